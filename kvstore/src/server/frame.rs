@@ -54,7 +54,7 @@ impl fmt::Display for Refusal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Stranger => write!(f, "it does not speak the peers' protocol"),
-            Self::Version(version) => write!(f, "it speaks version {version}; this server knows versions 1 and 2"),
+            Self::Version(version) => write!(f, "it speaks version {version}, which this server does not know"),
             Self::WrongServer(id) => write!(f, "it wanted server {id}"),
             Self::Unknown(id) => write!(f, "server {id} is not known here"),
             Self::Proof => write!(f, "it has another secret"),

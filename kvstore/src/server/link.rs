@@ -150,7 +150,13 @@ impl From<std::io::Error> for Failure {
 
 impl From<Refusal> for Failure {
     fn from(refusal: Refusal) -> Self {
-        Self::Other(refusal.to_string())
+        Self::Other(match refusal {
+            Refusal::WrongServer(found) => format!(
+                "this is the address of server {found}. Correct this server's peers file and restart it, or run 'kvstore admin \
+                 move ID HOST:PORT'"
+            ),
+            refusal => refusal.to_string(),
+        })
     }
 }
 

@@ -167,15 +167,20 @@ impl Peers {
         stream.set_nodelay(true)?;
         let mut hello = [0; HELLO];
         stream.read_exact(&mut hello).await?;
-        let from = handshake::read_hello(self.own, &hello)?;
+        let nonce = nonce().map_err(io::Error::other)?;
+        let welcome = handshake::welcome(&self.secret, self.own, &hello, nonce);
+        let from = handshake::read_hello(self.own, &hello);
+        if matches!(from, Err(Refusal::WrongServer(_))) {
+            // The welcome names this server. So the dialer can tell its operator whose address it has.
+            stream.write_all(&welcome).await?;
+        }
+        let from = from?;
         let version = handshake::version_of(&hello);
         let tells_identity = version >= WITH_IDENTITY;
         // A peer of this version also tells addresses, perhaps its own.
         if !tells_identity && self.book.get(from).is_none() {
             return Err(Refusal::Unknown(from).into());
         }
-        let nonce = nonce().map_err(io::Error::other)?;
-        let welcome = handshake::welcome(&self.secret, self.own, &hello, nonce);
         stream.write_all(&welcome).await?;
         let mut proof = [0; PROOF];
         stream.read_exact(&mut proof).await?;

@@ -163,3 +163,19 @@ fn a_mistyped_move_does_not_keep_a_cluster_from_starting() {
     assert!(has(&cluster, "k"));
     cluster.stop_all();
 }
+
+#[test]
+fn a_server_whose_peers_file_exchanges_two_addresses_says_so() {
+    let mut cluster = super::recovery::start(&[1, 2, 3]);
+    cluster.stop(3);
+    let (file, log) = (cluster.directory.join("peers-3.json"), cluster.directory.join("log-3"));
+    cluster.spawn_server(3, &["--insecure"], |command| {
+        let text = std::fs::read_to_string(&file)?;
+        std::fs::write(&file, text.replace(":1,", ":x,").replace(":2,", ":1,").replace(":x,", ":2,"))?;
+        command.stderr(std::fs::File::create(log)?).spawn()
+    });
+    until("it names the mistake", || cluster.log(3).contains("this is the address of server 2. Correct"));
+    cluster.stop(3);
+    cluster.start_server(3);
+    cluster.all_apply_the_same(&[1, 2, 3]);
+}
