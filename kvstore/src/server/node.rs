@@ -11,6 +11,7 @@ use tracing::{error, info, warn};
 
 use super::disk::{Disk, Done};
 use super::link::{Links, nonce};
+use super::rescue::rescue;
 use super::status::{Status, role_name};
 use crate::bytes::Bytes;
 use crate::machine::StateMachine;
@@ -169,7 +170,21 @@ impl Node {
             .enable_time()
             .build()
             .map_err(|error| format!("cannot start a runtime: {error}"))?;
-        runtime.block_on(self.serve(inbox, done))
+        let result = runtime.block_on(self.serve(inbox, done));
+        // A removed server's files are no longer needed.
+        let Some(loss) = self.disk.find_loss().filter(|_| !self.is_removed()) else { return result };
+        let (raft, mut backup) = (self.replica.raft(), self.backup());
+        // The leader may have acknowledged entries that this server has not applied.
+        backup.apply(raft.log().slice(backup.last.index.next()..=raft.log().last_index()));
+        Err(rescue(raft.id(), self.links.book.directory(), &backup, &loss))
+    }
+
+    /// The state as far as the log is applied.
+    fn backup(&self) -> Backup {
+        let raft = self.replica.raft();
+        let index = raft.last_applied();
+        let last = LogPosition { index, term: raft.log().term_at(index).unwrap_or_default() };
+        Backup { last, machine: self.replica.machine().clone() }
     }
 
     async fn serve(
@@ -262,8 +277,10 @@ impl Node {
             Done::SnapshotStored { last, size, checksum } => {
                 info!(index = last.index.0, size, "snapshot taken");
                 self.links.metrics.snapshots.add(1);
+                self.disk.note_new_files();
                 Ok(Input::SnapshotStored { last, size, checksum })
             }
+            Done::FilesLost => Err("files of the data directory were deleted or changed".to_owned()),
             // Nobody knows what is on the disk now: an fsync that failed once must not be believed later.
             Done::Failed(error) => Err(match error.kind() {
                 io::ErrorKind::StorageFull => format!("the disk is full: {error}; make room, and start it again"),
@@ -311,10 +328,7 @@ impl Node {
                 return;
             }
             Event::Backup(answer) => {
-                let raft = self.replica.raft();
-                let index = raft.last_applied();
-                let last = LogPosition { index, term: raft.log().term_at(index).unwrap_or_default() };
-                let _ = answer.send(Backup { last, machine: self.replica.machine().clone() });
+                let _ = answer.send(self.backup());
                 return;
             }
             Event::CopyLog(answer) => {

@@ -123,10 +123,8 @@ impl Directory {
         let spare = if is_segment { self.spare.take() } else { None };
         // Always waited for: it would go on writing zeros to what is somebody else's by then.
         let is_ready = spare.is_some_and(|spare| matches!(spare.thread.join(), Ok(Ok(()))) && spare.size == size);
-        if is_ready {
-            fs::rename(self.path.join(SPARE), &path)?;
-        } else {
-            // The log waits for it.
+        // An operator may have deleted the spare file to make room.
+        if !is_ready || fs::rename(self.path.join(SPARE), &path).is_err() {
             fill(&path, size, Haste::Now)?;
         }
         if is_segment {

@@ -50,19 +50,24 @@ impl Backup {
     /// All that a stopped server holds, entries included of which it does not know whether they were committed.
     #[must_use]
     pub fn of(recovered: Recovered) -> Self {
-        let Recovered { restored, mut machine, .. } = recovered;
-        let mut last = restored.snapshot.as_ref().map_or(LogPosition::default(), |snapshot| snapshot.last);
-        let first = restored.base.index.0 + 1;
-        let in_snapshot = last.index.0;
-        for (index, entry) in (first..).zip(&restored.entries).filter(|(index, _)| *index > in_snapshot) {
+        let Recovered { restored, machine, .. } = recovered;
+        let last = restored.snapshot.as_ref().map_or(LogPosition::default(), |snapshot| snapshot.last);
+        let in_snapshot = last.index.0.saturating_sub(restored.base.index.0) as usize;
+        let mut backup = Self { last, machine };
+        backup.apply(restored.entries.get(in_snapshot..).unwrap_or_default());
+        backup
+    }
+
+    /// Applies the entries that follow [`last`](Self::last).
+    pub(crate) fn apply(&mut self, entries: &[raft_core::Entry<crate::Bytes>]) {
+        for entry in entries {
             let command = match &entry.payload {
                 raft_core::Payload::Command(command) => Some(&**command),
                 raft_core::Payload::Noop | raft_core::Payload::Membership(_) => None,
             };
-            machine.apply(index, command);
-            last = LogPosition { index: raft_core::LogIndex(index), term: entry.term };
+            self.last = LogPosition { index: self.last.index.next(), term: entry.term };
+            self.machine.apply(self.last.index.0, command);
         }
-        Self { last, machine }
     }
 
     /// The state of the latest whole snapshot in `files`, for a server whose log is gone. `None` if there is none.

@@ -9,6 +9,7 @@ mod addresses;
 mod bounds;
 mod cluster;
 mod copies;
+mod deletions;
 mod hostile;
 mod load;
 mod log_output;

@@ -6,7 +6,7 @@ use super::cluster::{Cluster, Timing, until};
 use super::recovery::{JOIN, assert_has, last_words, put, restore, start};
 
 /// The names of a server's files that begin with `prefix`.
-fn files(cluster: &Cluster, id: u64, prefix: &str) -> Vec<String> {
+pub(super) fn files(cluster: &Cluster, id: u64, prefix: &str) -> Vec<String> {
     let entries = fs::read_dir(cluster.data(id)).expect("a directory");
     let names = entries.map(|entry| entry.expect("a file").file_name().into_string().expect("text"));
     names.filter(|name| name.starts_with(prefix)).collect()
