@@ -337,6 +337,8 @@ pub(crate) struct DiskChange {
 /// A client asks for a command.
 #[derive(Debug)]
 pub(crate) struct Question {
+    /// The command as the subject's [own model](Subject::model_input) reads it.
+    pub(crate) model_input: Option<String>,
     pub(crate) id: RequestId,
     /// The [digest](Subject::command_digest) of the command.
     pub(crate) digest: u64,

@@ -19,7 +19,7 @@ pub(crate) const NAME: &str = "linearizability";
 const STEPS: u64 = 250_000;
 
 /// The number of fitting operations that a violation shows before the one that does not fit.
-const SHOWN: usize = 3;
+pub(crate) const SHOWN: usize = 3;
 
 /// The moment of an event.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]

@@ -269,7 +269,7 @@ fn look_at<S: Subject>(world: &World<S>, seed: u64, shown: &mut BTreeSet<Part>) 
     let mut choice = Choices::new(seed).plan();
     for number in 0..20 {
         let command = S::draw_command(&plan.settings, 0, number, &mut choice);
-        add(Part::Access, S::access(&command).is_some());
+        add(Part::Access, S::access(&command).is_some() || S::model_input(&command).is_some());
         add(Part::ReadsByState, S::access(&command).is_some() && (view.shows_roles || S::SHOWS_DECIDED));
         add(Part::Once, S::takes_effect_once(&command));
         add(Part::ConfirmedReads, S::is_confirmed_read(&command));

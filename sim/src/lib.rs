@@ -163,6 +163,7 @@ mod judges;
 mod latency;
 mod marks;
 mod membership;
+mod model_history;
 mod nemesis;
 mod network;
 mod node;

@@ -214,7 +214,7 @@ pub(crate) use Acknowledged as Checker;
 
 impl<S: Subject> Observer<S> for Acknowledged {
     fn asked(&mut self, _: &Cluster<S>, question: &Question) {
-        let &Question { id, digest, access, is_repeated } = question;
+        let &Question { id, digest, access, is_repeated, .. } = question;
         if is_repeated {
             self.asked_again(id, digest);
         } else {

@@ -10,6 +10,7 @@ use super::About;
 use crate::facts::{Answered, Arrival, Observer, Question, Verdict};
 use crate::failure::Violation;
 use crate::history::{History, Judgement, NAME, Stamp};
+use crate::model_history::ModelHistory;
 use crate::subject::{Response, Subject};
 use crate::view::Cluster;
 
@@ -22,6 +23,7 @@ pub(super) const ABOUT: &[About] = &[
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Checker {
     pub(crate) history: History,
+    of_model: ModelHistory,
     /// The number of keys that were too costly to check.
     pub(crate) keys_left_open: u64,
 }
@@ -33,6 +35,9 @@ impl Hash for Checker {
 
 impl<S: Subject> Observer<S> for Checker {
     fn asked(&mut self, _: &Cluster<S>, question: &Question) {
+        if let Some(input) = &question.model_input {
+            self.of_model.asked(question.id, input);
+        }
         if question.is_repeated {
             self.history.asked_again(question.id);
         } else {
@@ -42,26 +47,32 @@ impl<S: Subject> Observer<S> for Checker {
 
     fn arrived(&mut self, _: &Cluster<S>, arrival: &Arrival) {
         self.history.arrived(arrival.id, arrival.at);
+        self.of_model.arrived(arrival.id, arrival.at);
     }
 
     fn answered(&mut self, _: &Cluster<S>, answered: &Answered<'_, S>) -> Verdict {
         match answered.response {
-            Response::Done { answer, .. } => self.history.done(answered.id, answered.at, S::outcome(answer)),
+            Response::Done { answer, .. } => {
+                self.of_model.done(answered.id, answered.at, || S::model_output(answer));
+                self.history.done(answered.id, answered.at, S::outcome(answer))
+            }
             Response::NotLeader { .. } | Response::NoEffect => {
                 self.history.refused(answered.id);
+                self.of_model.refused(answered.id);
                 Ok(())
             }
         }
     }
 
     fn judge_run(&mut self) -> Option<(Box<Violation>, Stamp)> {
-        match self.history.judge() {
-            Judgement::Linearizable => None,
-            Judgement::LeftOpen(keys) => {
-                self.keys_left_open = keys;
-                None
+        self.keys_left_open = 0;
+        for judgement in [self.history.judge(), self.of_model.judge(S::check_model)] {
+            match judgement {
+                Judgement::Linearizable => {}
+                Judgement::LeftOpen(keys) => self.keys_left_open += keys,
+                Judgement::Violated(violation, shown_at) => return Some((violation, shown_at)),
             }
-            Judgement::Violated(violation, shown_at) => Some((violation, shown_at)),
         }
+        None
     }
 }

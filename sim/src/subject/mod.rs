@@ -15,7 +15,7 @@ use serde::de::DeserializeOwned;
 
 use crate::choices::Choice;
 use crate::fault::WriteError;
-use crate::linearizability::{Access, Outcome};
+use crate::linearizability::{Access, Op, Outcome, Verdict};
 
 #[doc(hidden)]
 #[expect(deprecated, reason = "the old name of `LeadershipMessage`")]
@@ -107,6 +107,7 @@ pub use crate::synchronous::Synchronous;
 /// | Function | What is checked |
 /// |---|---|
 /// | [`access`](Self::access) and [`outcome`](Self::outcome) | what clients saw is linearizable (`linearizability`). With `observe` or `decided`, a node that answers a read also has everything that was committed when the read came (`linearizable_reads`) |
+/// | [`model_input`](Self::model_input), [`model_output`](Self::model_output), [`check_model`](Self::check_model) | further commands, such as transactions, are linearizable by your own model (`linearizability`) |
 /// | [`takes_effect_once`](Self::takes_effect_once) | a request that a client repeats takes effect once and gets the same answer (`exactly_once`) |
 /// | [`is_confirmed_read`](Self::is_confirmed_read) | a leader answers a read only after a quorum has answered a message that it sent after the read came (`read_confirmation`) |
 /// | [`ENDS_REQUESTS`](Self::ENDS_REQUESTS) | every request and every operation comes to an end (`liveness`) |
@@ -401,6 +402,31 @@ pub trait Subject: Sized {
     fn outcome(answer: &Self::Answer) -> Option<Outcome> {
         let _ = answer;
         None
+    }
+
+    /// `command` as text for [`check_model`](Self::check_model), if it does more than an [`access`](Self::access) can say:
+    /// for example, a transaction on several keys. A violation quotes this text.
+    fn model_input(command: &Self::Command) -> Option<String> {
+        let _ = command;
+        None
+    }
+
+    /// The answer to a command that has a [`model_input`](Self::model_input), as text. `None` where it does not say what
+    /// the command did.
+    fn model_output(answer: &Self::Answer) -> Option<String> {
+        let _ = answer;
+        None
+    }
+
+    /// Judges the commands that have a [`model_input`](Self::model_input), at the end of a run. Call
+    /// [`linearizability::check`](crate::linearizability::check) with your own [`Model`](crate::linearizability::Model),
+    /// and keep the order of `history`.
+    ///
+    /// # Panics
+    /// The default panics if there are such commands: nothing would judge them.
+    fn check_model(history: &[Op<String, String>]) -> Verdict {
+        assert!(history.is_empty(), "Subject::model_input returns commands, but check_model is not implemented");
+        Verdict::Linearizable
     }
 
     /// True if the command takes effect once, however often a client sends it under one [`RequestId`], and gets the

@@ -125,6 +125,18 @@ macro_rules! delegate_to_inner {
             $S::outcome(answer)
         }
 
+        fn model_input(command: &$S::Command) -> Option<String> {
+            $S::model_input(command)
+        }
+
+        fn model_output(answer: &$S::Answer) -> Option<String> {
+            $S::model_output(answer)
+        }
+
+        fn check_model(history: &[$crate::linearizability::Op<String, String>]) -> $crate::linearizability::Verdict {
+            $S::check_model(history)
+        }
+
         fn takes_effect_once(command: &$S::Command) -> bool {
             $S::takes_effect_once(command)
         }

@@ -179,7 +179,8 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
             let detail = format!("Subject::command_digest returns 0 for {command:?}, but 0 stands for no command");
             self.fail(FailureKind::Crash, &Violation::new("crash", detail));
         }
-        self.observer.asked(&self.cluster, &Question { id, digest, access, is_repeated });
+        let model_input = S::model_input(&command);
+        self.observer.asked(&self.cluster, &Question { model_input, id, digest, access, is_repeated });
         ClientRequest { id, command, is_read: access.is_some_and(|access| access.is_read()) }
     }
 
