@@ -162,6 +162,11 @@ impl<'a> Reader<'a> {
         if count > self.0.len() { Err(Malformed::CutShort) } else { Ok(count) }
     }
 
+    /// A count, and then that many items.
+    pub(crate) fn list<T>(&mut self, read: impl Fn(&mut Self) -> Result<T, Malformed>) -> Result<Vec<T>, Malformed> {
+        (0..self.count()?).map(|_| read(self)).collect()
+    }
+
     /// All that follows.
     pub(crate) fn rest(self) -> &'a [u8] {
         self.0

@@ -3,8 +3,8 @@
 use std::fmt;
 
 use crate::bytes::Bytes;
-use crate::cluster_name;
 use crate::codec::{Malformed, Reader, Write, checksum};
+use crate::{cluster_name, transaction};
 
 /// The longest key, in bytes.
 pub const LONGEST_KEY: usize = 64 << 10;
@@ -174,16 +174,25 @@ impl Command {
         Ok(command)
     }
 
-    /// A number that identifies it: its trace, or a checksum if it has none. An entry that names the cluster has 0, as an entry
-    /// without a command: no client asked for it.
+    /// A number that identifies it: its trace, or a checksum if it has none. Entries that no client asked for have 0: the
+    /// cluster's identity, and empty transactions.
     #[must_use]
     pub fn digest(bytes: &[u8]) -> u64 {
         let mut reader = Reader::new(bytes);
         match (reader.integer(), reader.integer(), reader.integer()) {
             (Ok(cluster_name::VERSION), ..) => 0,
             (_, _, Ok(trace)) if trace != 0 => trace,
+            // A transaction without watches and calls.
+            (Ok(transaction::VERSION), ..) if reader.rest() == [0, 0] => 0,
             _ => checksum(bytes) | 1,
         }
+    }
+
+    /// The trace of a log entry of any version; 0 if it has none.
+    pub(crate) fn trace_of(entry: &[u8]) -> u64 {
+        let mut reader = Reader::new(entry);
+        let (_version, _time_ms) = (reader.integer(), reader.integer());
+        reader.integer().unwrap_or(0)
     }
 }
 

@@ -1,7 +1,7 @@
 //! `kvstore admin`.
 
 use std::fs::File;
-use std::io::{self, Write};
+use std::io::{self, IsTerminal, Write};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
@@ -9,13 +9,10 @@ use clap::Subcommand;
 use kvstore::server::read_secret;
 
 use super::operator_request::{Reply, ask};
+use super::status_table::table;
+use super::survey::{self, Answer, TO_OPERATORS};
 use super::{Problem, addresses, print};
 
-/// The port for operators is this much higher than the one for peers, unless a server was started with another.
-const TO_OPERATORS: u16 = 2_000;
-/// What to do if the leader was found through other servers, and does not answer.
-const NOT_NAMED: &str =
-    "the servers that you name do not include the leader: if it listens for operators elsewhere, use --servers";
 /// How long to wait before the servers are asked again.
 const PAUSE: Duration = Duration::from_millis(100);
 
@@ -78,8 +75,15 @@ enum Verb {
         /// Its id
         id: u64,
     },
-    /// Show the status of every server
-    Status,
+    /// Show the status of every server: a table on a terminal, and otherwise each server's address and JSON
+    Status {
+        /// Print the table, also into a pipe or a file
+        #[arg(long)]
+        table: bool,
+        /// Print one JSON array
+        #[arg(long, conflicts_with = "table")]
+        json: bool,
+    },
     /// Take a snapshot on every server
     Snapshot,
     /// Write all data to a file, from which 'kvstore restore' makes a new cluster
@@ -92,7 +96,6 @@ enum Verb {
 pub(super) fn run(args: &Args) -> Result<(), Problem> {
     let addresses = addresses(args.peers.as_deref(), &args.servers, TO_OPERATORS)?;
     let secret = args.secret_file.as_deref().map(read_secret).transpose().map_err(Problem::Usage)?;
-    let ask = |address: &str, method: &str, target: &str| ask(address, method, target, secret.as_deref());
     let at = |address: &str| format!("?address={}", address.trim_start_matches("tcp://"));
     let target = match &args.verb {
         Verb::Add { id, address, learner: false } => format!("/add/{id}{}", at(address)),
@@ -106,22 +109,12 @@ pub(super) fn run(args: &Args) -> Result<(), Problem> {
         Verb::Remove { id } => format!("/remove/{id}"),
         Verb::Promote { id } => format!("/promote/{id}"),
         Verb::Transfer { id } => format!("/transfer/{id}"),
-        Verb::Status => return ask_all(&addresses, |address| ask(address, "GET", "/status")),
-        Verb::Snapshot => return ask_all(&addresses, |address| ask(address, "POST", "/snapshot")),
-    };
-    let reply = insist(Duration::from_secs(args.wait), || {
-        let post = |address: &str| ask(address, "POST", &target);
-        match ask_the_leader(&addresses, post) {
-            Err(Refused::NobodyLeads(problem)) => match find_leader_elsewhere(&addresses, ask) {
-                Some(leader) => ask_the_leader(&[leader], post).map_err(|refused| match refused {
-                    Refused::NobodyLeads(problem) => Refused::NobodyLeads(format!("{problem}; {NOT_NAMED}")),
-                    refused => refused,
-                }),
-                None => Err(Refused::NobodyLeads(problem)),
-            },
-            answer => answer,
+        Verb::Status { table, json } => {
+            return status(&addresses, *table || !json && io::stdout().is_terminal(), *json);
         }
-    })?;
+        Verb::Snapshot => return snapshot(&addresses, secret.as_deref()),
+    };
+    let reply = insist(Duration::from_secs(args.wait), || ask_the_leader(&addresses, &target, secret.as_deref()))?;
     match &args.verb {
         Verb::Backup { file } => {
             store(file, &reply.body).map_err(|error| Problem::Failed(format!("{}: {error}", file.display())))?;
@@ -160,52 +153,58 @@ enum Refused {
     ByTheLeader(String),
 }
 
-/// Asks one server after the other. Those that do not lead say so, and do nothing.
-fn ask_the_leader(addresses: &[String], ask: impl Fn(&str) -> io::Result<Reply>) -> Result<Reply, Refused> {
+/// Finds the leader, and sends it the command. No command goes to a server that hangs: it might carry it out much later.
+fn ask_the_leader(addresses: &[String], target: &str, secret: Option<&[u8]>) -> Result<Reply, Refused> {
+    let answers = survey::statuses_of_members(addresses, |answers| survey::leader(answers).is_some());
     let mut problems = Vec::new();
-    for address in addresses {
-        match ask(address) {
-            Ok(reply) if reply.status == 200 => return Ok(reply),
-            Ok(reply) if matches!(reply.status, 421 | 503) => problems.push(format!("{address}: {}", reply.text())),
-            Ok(reply) => return Err(Refused::ByTheLeader(format!("{address}: {}", reply.text()))),
+    // Without a leader, each server says why. A follower can also take a backup.
+    for answer in survey::leader(&answers).map_or(answers.as_slice(), std::slice::from_ref) {
+        let address = &answer.address;
+        match answer.reply.as_ref().map(|_| ask(address, "POST", target, secret)) {
+            Ok(Ok(reply)) if reply.status == 200 => return Ok(reply),
+            Ok(Ok(reply)) if matches!(reply.status, 421 | 503) => problems.push(format!("{address}: {}", reply.text())),
+            Ok(Ok(reply)) => return Err(Refused::ByTheLeader(format!("{address}: {}", reply.text()))),
+            Ok(Err(error)) => problems.push(format!("{address}: {error}")),
             Err(error) => problems.push(format!("{address}: {error}")),
         }
     }
     Err(Refused::NobodyLeads(problems.join("; ")))
 }
 
-/// Returns where the leader listens for operators if the command line does not name it, because it was added to the cluster later.
-fn find_leader_elsewhere(addresses: &[String], ask: impl Fn(&str, &str, &str) -> io::Result<Reply>) -> Option<String> {
-    let leader_known_at = |address: &String| {
-        let reply = ask(address, "GET", "/status").ok()?;
-        let status: serde_json::Value = serde_json::from_slice(&reply.body).ok()?;
-        let leader = status["members"].as_array()?.iter().find(|member| member["id"] == status["leader"])?;
-        let (host, port) = leader["address"].as_str()?.rsplit_once(':')?;
-        Some(format!("{host}:{}", port.parse::<u16>().ok()?.checked_add(TO_OPERATORS)?))
+fn status(addresses: &[String], as_table: bool, as_json: bool) -> Result<(), Problem> {
+    let answers = match as_table || as_json {
+        true => survey::statuses_of_members(addresses, |_| false),
+        false => survey::statuses(addresses, |_| false),
     };
-    addresses.iter().filter_map(leader_known_at).find(|leader| !addresses.contains(leader))
+    let json = |answer: &Answer| match answer.status() {
+        Some(status) => serde_json::json!({ "address": answer.address, "status": status }),
+        None => serde_json::json!({ "address": answer.address, "error": answer.text() }),
+    };
+    print(&match (as_table, as_json) {
+        (true, _) => table(&answers),
+        (_, true) => format!("{:#}\n", answers.iter().map(json).collect::<serde_json::Value>()),
+        _ => one_by_one(&answers),
+    })?;
+    if answers.iter().any(|answer| answer.status().is_some()) { Ok(()) } else { check_refusals(&answers) }
 }
 
-/// Asks all servers, and prints what each says. Fails if none does what it is asked for, with the reasons that they gave.
-fn ask_all(addresses: &[String], ask: impl Fn(&str) -> io::Result<Reply>) -> Result<(), Problem> {
-    let mut is_done = false;
-    let mut refusals: Vec<String> = Vec::new();
-    for address in addresses {
-        let text = match ask(address) {
-            Ok(reply) => {
-                let text = reply.text();
-                is_done |= reply.status == 200;
-                if reply.status != 200 && !refusals.contains(&text) {
-                    refusals.push(text.clone());
-                }
-                text
-            }
-            Err(error) => error.to_string(),
-        };
-        print(&format!("{address}\n{text}\n"))?;
-    }
+fn snapshot(addresses: &[String], secret: Option<&[u8]>) -> Result<(), Problem> {
+    let answers = survey::ask_all(addresses, ("POST", "/snapshot"), secret, |_| false);
+    print(&one_by_one(&answers))?;
+    check_refusals(&answers)
+}
+
+fn one_by_one(answers: &[Answer]) -> String {
+    answers.iter().map(|answer| format!("{}\n{}\n", answer.address, answer.text())).collect()
+}
+
+/// Fails if a server has refused, or none has answered.
+fn check_refusals(answers: &[Answer]) -> Result<(), Problem> {
+    let replies = || answers.iter().filter_map(|answer| answer.reply.as_ref().ok());
+    let mut refusals: Vec<String> = replies().filter(|reply| reply.status != 200).map(Reply::text).collect();
+    refusals.dedup();
     match refusals.as_slice() {
-        _ if is_done => Ok(()),
+        [] if replies().next().is_some() => Ok(()),
         [] => Err(Problem::Failed("no server answered".to_owned())),
         refusals => Err(Problem::Failed(refusals.join("; "))),
     }

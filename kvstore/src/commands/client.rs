@@ -67,12 +67,8 @@ pub(super) fn run(args: &Args) -> Result<(), Problem> {
             None => "Not_Found".to_owned(),
         }),
     };
-    let result = answer.map_err(|failure| Problem::Failed(failure.to_string())).and_then(|text| {
-        print(&format!(
-            "{text}
-"
-        ))
-    });
+    let result =
+        answer.map_err(|failure| Problem::Failed(failure.to_string())).and_then(|text| print(&format!("{text}\n")));
     client.close();
     result
 }

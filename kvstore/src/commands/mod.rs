@@ -2,9 +2,12 @@
 
 mod admin;
 mod client;
+mod local;
 mod operator_request;
 mod restore;
 mod serve;
+mod status_table;
+mod survey;
 
 use std::io::{self, Write};
 use std::path::Path;
@@ -12,7 +15,7 @@ use std::process::ExitCode;
 
 use clap::{CommandFactory, Parser, Subcommand};
 use kvstore::cluster_files::ClusterFiles;
-use kvstore::server::{LogOutput, Options};
+use kvstore::server::LogOutput;
 
 /// A replicated key-value store.
 #[derive(Parser, Debug)]
@@ -25,7 +28,9 @@ struct Args {
 #[derive(Subcommand, Debug)]
 enum Verb {
     /// Run a server
-    Serve(Options),
+    Serve(serve::Args),
+    /// Run a cluster on this machine to try things out; Ctrl-C stops it and deletes its data
+    Local(local::Args),
     /// Read or change one key; a command takes effect once, even if it has to be sent again
     Client(client::Args),
     /// Show the servers, change the members, move leadership, take snapshots
@@ -76,7 +81,8 @@ pub(crate) fn run() -> ExitCode {
 
 fn carry_out(verb: Verb, log: &LogOutput) -> Result<(), Problem> {
     match verb {
-        Verb::Serve(options) => serve::run(&options, log),
+        Verb::Serve(args) => serve::run(&args, log),
+        Verb::Local(args) => local::run(&args),
         Verb::Client(args) => client::run(&args),
         Verb::Admin(args) => admin::run(&args),
         Verb::Restore(args) => print(&(restore::run(&args)? + "\n")),

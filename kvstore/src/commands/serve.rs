@@ -1,6 +1,7 @@
 //! `kvstore serve`.
 
 use std::backtrace::Backtrace;
+use std::net::SocketAddr;
 
 use kvstore::server::{LogOutput, Options, Server};
 use tokio::signal::unix::{SignalKind, signal};
@@ -9,8 +10,47 @@ use tracing_subscriber::EnvFilter;
 
 use super::Problem;
 
-pub(super) fn run(options: &Options, log: &LogOutput) -> Result<(), Problem> {
-    let settings = options.settings().map_err(Problem::Usage)?;
+#[derive(clap::Args, Debug)]
+pub(super) struct Args {
+    #[command(flatten)]
+    options: Options,
+    /// Redirect clients to the leader with MOVED, instead of forwarding their commands
+    #[arg(long, conflicts_with = "forward")]
+    no_forward: bool,
+    /// Where clients reach this server, for MOVED and CLUSTER SLOTS [default: where it listens for them]
+    #[arg(long, value_name = "HOST[:PORT]")]
+    announce: Option<String>,
+    /// Stop when stdin closes. So the servers of `kvstore local` end with it, even if it is killed
+    #[arg(long, hide = true)]
+    stop_with_stdin: bool,
+}
+
+/// The value of `--announce` as `host:port`. The default port is that of `clients`.
+fn announced(given: &str, clients: &str) -> Result<String, Problem> {
+    let default_port = clients.rsplit(':').next().unwrap_or_default();
+    let (host, port) = given.rsplit_once(':').filter(|_| !given.ends_with(']')).unwrap_or((given, default_port));
+    let is_name = host.bytes().all(|byte| byte.is_ascii_alphanumeric() || b".-_".contains(&byte));
+    let address = format!("{host}:{port}");
+    let is_host =
+        address.parse::<SocketAddr>().map_or(is_name && !host.is_empty(), |address| !address.ip().is_unspecified());
+    if is_host && port.parse::<u16>().is_ok_and(|port| port > 0) {
+        return Ok(address);
+    }
+    Err(Problem::Usage(format!("--announce: {given:?} is no HOST or HOST:PORT that a client can connect to")))
+}
+
+#[expect(clippy::disallowed_methods, reason = "a real server")]
+async fn stdin_closed() {
+    let (sender, closed) = tokio::sync::oneshot::channel();
+    std::thread::spawn(move || sender.send(std::io::copy(&mut std::io::stdin(), &mut std::io::sink())));
+    let _ = closed.await;
+}
+
+pub(super) fn run(args: &Args, log: &LogOutput) -> Result<(), Problem> {
+    let mut settings = args.options.settings().map_err(Problem::Usage)?;
+    settings.forward = !args.no_forward;
+    let clients = &settings.listen.clients;
+    let announced = args.announce.as_ref().map_or_else(|| Ok(clients.clone()), |given| announced(given, clients))?;
     start_log(log)?;
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(2)
@@ -21,11 +61,12 @@ pub(super) fn run(options: &Options, log: &LogOutput) -> Result<(), Problem> {
         let failed = |error: std::io::Error| Problem::Failed(format!("signals: {error}"));
         let mut terminate = signal(SignalKind::terminate()).map_err(failed)?;
         let mut interrupt = signal(SignalKind::interrupt()).map_err(failed)?;
-        let server = Server::start(settings).await.map_err(Problem::Failed)?;
+        let server = Server::start_announcing(settings, announced).await.map_err(Problem::Failed)?;
         tokio::select! {
             ended = server.ended() => return ended.map_err(Problem::Failed),
             _ = terminate.recv() => {}
             _ = interrupt.recv() => {}
+            () = stdin_closed(), if args.stop_with_stdin => {}
         }
         info!("stopping");
         server.stop().await;

@@ -1,5 +1,6 @@
 //! The state machine: a map from bytes to bytes, and the sessions of its clients. Equal logs make equal ones.
 
+pub(crate) mod keyspace;
 mod sessions;
 mod snapshot;
 
@@ -10,6 +11,8 @@ use crate::bytes::Bytes;
 use crate::cluster_name::ClusterName;
 use crate::command::{Command, Condition, LONGEST_VALUE, Operation, Stamp};
 use crate::registry::ClusterId;
+use crate::transaction::{Reply, Transaction};
+use keyspace::{Keyspace, NEVER};
 use sessions::{Known, Sessions};
 
 /// The state that a log builds, command by command.
@@ -17,9 +20,7 @@ use sessions::{Known, Sessions};
 /// A copy costs next to nothing and shares what is not changed: a snapshot is written from one while the original goes on.
 #[derive(Clone, Debug, Default)]
 pub struct StateMachine {
-    map: OrdMap<Bytes, Bytes>,
-    /// The length of all keys and values in `map`.
-    map_bytes: u64,
+    keys: Keyspace,
     sessions: Sessions,
     /// The identity of the cluster, once its leader has committed one.
     cluster: Option<ClusterId>,
@@ -29,17 +30,56 @@ pub struct StateMachine {
     /// of the state.
     introduced_at: OrdMap<u64, u64>,
     last_introduction: u64,
-    /// The latest clock of any command.
-    now_ms: u64,
     /// All that was applied, in order, in one number.
     history: u64,
 }
 
+/// The result of a log entry.
+pub(crate) enum Applied {
+    Answer(Answer),
+    /// The replies of a transaction. `None` if a watched key had changed.
+    Replies(Option<Vec<Reply>>),
+}
+
 impl StateMachine {
     /// Applies the entry at `index`: a command in bytes, or `None` for an entry that holds none.
+    ///
+    /// A transaction answers [`Answer::Done`], or [`Answer::NotSet`] if a watched key has changed.
     pub fn apply(&mut self, index: u64, command: Option<&[u8]>) -> Answer {
+        match self.apply_entry(index, command) {
+            Applied::Answer(answer) => answer,
+            Applied::Replies(Some(_)) => Answer::Done,
+            Applied::Replies(None) => Answer::NotSet,
+        }
+    }
+
+    /// Like [`apply`](Self::apply), but returns the replies of a transaction.
+    pub(crate) fn apply_entry(&mut self, index: u64, command: Option<&[u8]>) -> Applied {
         self.note(command.map_or(0, Command::digest));
-        let Some(command) = command else { return Answer::Done };
+        let Some(command) = command else { return Applied::Answer(Answer::Done) };
+        let Ok((transaction, time_ms)) = Transaction::decode(command) else {
+            return Applied::Answer(self.apply_command(index, command));
+        };
+        self.keys.begin_revisions();
+        self.advance(time_ms);
+        Applied::Replies(transaction.run(&mut self.keys, time_ms))
+    }
+
+    /// Runs a transaction that only reads, outside the log.
+    ///
+    /// Returns `None` if one of its keys has expired by `clock_ms`, but not by the log's time. It must then go through the log:
+    /// otherwise a server with a slower clock could still return the key later.
+    pub(crate) fn read(&mut self, transaction: &Transaction, clock_ms: u64) -> Option<Option<Vec<Reply>>> {
+        debug_assert!(!transaction.writes());
+        (!transaction.names_overdue_key(&self.keys, clock_ms)).then(|| transaction.run(&mut self.keys, clock_ms))
+    }
+
+    fn advance(&mut self, time_ms: u64) {
+        self.keys.advance(time_ms);
+        self.sessions.expire(self.now_ms());
+    }
+
+    fn apply_command(&mut self, index: u64, command: &[u8]) -> Answer {
         match Command::decode(command) {
             Ok(command) => self.carry_out(index, command),
             Err(_) => match ClusterName::decode(command) {
@@ -59,10 +99,9 @@ impl StateMachine {
 
     /// Carries out the command at `index`, once however often it comes.
     fn carry_out(&mut self, index: u64, command: Command) -> Answer {
-        self.now_ms = self.now_ms.max(command.time_ms);
-        self.sessions.expire(self.now_ms);
+        self.advance(command.time_ms);
         let Some(stamp) = command.stamp else { return self.operate(index, None, command.operation) };
-        match self.sessions.look_up(stamp, self.now_ms) {
+        match self.sessions.look_up(stamp, self.now_ms()) {
             Known::New => {}
             Known::Answer(answer) => return answer,
         }
@@ -74,28 +113,30 @@ impl StateMachine {
     fn operate(&mut self, index: u64, session: Option<u64>, operation: Operation) -> Answer {
         match operation {
             Operation::Insert { key, value } | Operation::Update { key, value } => {
-                self.insert(key, value);
+                self.keys.set(&key, value, NEVER);
                 Answer::Done
             }
             Operation::Delete { key } => {
-                self.remove(&key);
+                self.keys.remove(&key);
                 Answer::Deleted
             }
             Operation::View { key } => self.view(&key),
-            Operation::Put { key, value, condition, wants_old } => self.put(key, value, condition, wants_old),
-            Operation::Remove { keys } => Answer::Removed(keys.iter().filter(|key| self.remove(key)).count() as u64),
-            Operation::Append { key, value } => self.append(key, &value),
+            Operation::Put { key, value, condition, wants_old } => self.put(&key, value, condition, wants_old),
+            Operation::Remove { keys } => {
+                Answer::Removed(keys.iter().filter_map(|key| self.keys.remove(key)).count() as u64)
+            }
+            Operation::Append { key, value } => self.append(&key, &value),
             Operation::CompareAndSet { key, expected, value } => {
-                let found = self.map.get(&key);
+                let found = self.get(&key);
                 if found == expected.as_ref() {
-                    self.insert(key, value);
+                    self.keys.set(&key, value, NEVER);
                     Answer::Done
                 } else {
                     Answer::Differs(found.cloned())
                 }
             }
             Operation::OpenSession { client, expires_after_ms } => {
-                self.sessions.open(index, client, expires_after_ms, self.now_ms);
+                self.sessions.open(index, client, expires_after_ms, self.now_ms());
                 Answer::Session(index)
             }
             Operation::CloseSession => match session {
@@ -114,8 +155,8 @@ impl StateMachine {
         }
     }
 
-    fn put(&mut self, key: Bytes, value: Bytes, condition: Condition, wants_old: bool) -> Answer {
-        let old = self.map.get(&key);
+    fn put(&mut self, key: &Bytes, value: Bytes, condition: Condition, wants_old: bool) -> Answer {
+        let old = self.get(key);
         let is_set = match condition {
             Condition::Always => true,
             Condition::IfAbsent => old.is_none(),
@@ -127,42 +168,25 @@ impl StateMachine {
             (false, false) => Answer::NotSet,
         };
         if is_set {
-            self.insert(key, value);
+            self.keys.set(key, value, NEVER);
         }
         answer
     }
 
-    fn append(&mut self, key: Bytes, more: &[u8]) -> Answer {
-        let old: &[u8] = self.map.get(&key).map_or(&[], |old| old);
+    fn append(&mut self, key: &Bytes, more: &[u8]) -> Answer {
+        let old: &[u8] = self.get(key).map_or(&[], |old| old);
         if old.len() + more.len() > LONGEST_VALUE {
             return Answer::TooLong;
         }
         let value = [old, more].concat();
         let length = value.len() as u64;
-        self.insert(key, value.into());
+        self.keys.update(key, value.into());
         Answer::Length(length)
-    }
-
-    fn insert(&mut self, key: Bytes, value: Bytes) {
-        let (key_bytes, value_bytes) = (key.len() as u64, value.len() as u64);
-        match self.map.insert(key, value) {
-            Some(old) => self.map_bytes = self.map_bytes + value_bytes - old.len() as u64,
-            None => self.map_bytes += key_bytes + value_bytes,
-        }
-    }
-
-    /// Returns whether the key was there.
-    fn remove(&mut self, key: &[u8]) -> bool {
-        let old = self.map.remove(key);
-        if let Some(old) = &old {
-            self.map_bytes -= (key.len() + old.len()) as u64;
-        }
-        old.is_some()
     }
 
     /// The length of all keys, values and answers that sessions remember: nearly the size of a snapshot.
     pub(crate) fn size_bytes(&self) -> u64 {
-        self.map_bytes + self.sessions.answer_bytes()
+        self.keys.size_bytes() + self.sessions.answer_bytes()
     }
 
     /// Whether a session may still have to remember an answer to the command of `stamp`.
@@ -175,13 +199,13 @@ impl StateMachine {
         self.sessions.answer_bytes() - self.sessions.confirmed_bytes(stamp)
     }
 
-    /// What stands at `key`.
+    /// The value of `key`.
     #[must_use]
     pub fn get(&self, key: &[u8]) -> Option<&Bytes> {
-        self.map.get(key)
+        self.keys.get(key).map(|item| &item.value)
     }
 
-    /// What stands at `key`, as the answer to a question.
+    /// The value of `key`, as the answer to [`Operation::View`].
     #[must_use]
     pub fn view(&self, key: &[u8]) -> Answer {
         self.get(key).map_or(Answer::NotFound, |value| Answer::Value(value.clone()))
@@ -189,19 +213,19 @@ impl StateMachine {
 
     /// All keys from `from` on with their values, in the order of their bytes.
     pub fn range(&self, from: Bytes) -> impl Iterator<Item = (&Bytes, &Bytes)> {
-        self.map.range(from..)
+        self.keys.range(from)
     }
 
     /// How many keys there are.
     #[must_use]
     pub fn len(&self) -> usize {
-        self.map.len()
+        self.keys.len()
     }
 
     /// Whether there is no key.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.map.is_empty()
+        self.len() == 0
     }
 
     /// Where servers that were added can be reached, by id.
@@ -251,7 +275,25 @@ impl StateMachine {
     /// The log's own time, in milliseconds since 1970.
     #[must_use]
     pub fn now_ms(&self) -> u64 {
-        self.now_ms
+        self.keys.now_ms()
+    }
+
+    /// Whether the log has had a transaction. From then on, all members must run a version that knows them.
+    #[must_use]
+    pub fn has_transactions(&self) -> bool {
+        self.keys.revision() > 0
+    }
+
+    /// How many keys have a deadline.
+    #[must_use]
+    pub fn expiring_keys(&self) -> usize {
+        self.keys.expiring()
+    }
+
+    /// The earliest deadline of any key, in milliseconds since 1970.
+    #[must_use]
+    pub fn next_expiry_ms(&self) -> Option<u64> {
+        self.keys.next_deadline_ms()
     }
 
     /// All that was applied, in order, in one number: equal on servers that applied the same log.

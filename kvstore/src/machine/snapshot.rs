@@ -1,18 +1,17 @@
 //! The state machine in bytes: a version, all of the state, and a checksum over both.
 //!
-//! Version 2 adds the identity of the cluster. A state without one is written as version 1, so that servers of an older version
-//! read it until all members of the cluster know version 2.
-
-use imbl::OrdMap;
+//! Version 2 adds the identity of the cluster, and version 3 the deadlines and revisions of keys. A state is written in the oldest
+//! version that can hold it, so that older servers read it during an upgrade.
 
 use super::StateMachine;
+use super::keyspace::Keyspace;
 use super::sessions::Sessions;
-use crate::bytes::Bytes;
 use crate::codec::{Malformed, Reader, Write, checksum};
 use crate::registry::ClusterId;
 
 const MAGIC: &[u8; 6] = b"kvsnap";
-const VERSION: u64 = 2;
+const VERSION: u64 = 3;
+const WITHOUT_REVISIONS: u64 = 2;
 const WITHOUT_CLUSTER: u64 = 1;
 
 impl StateMachine {
@@ -26,11 +25,18 @@ impl StateMachine {
     pub(crate) fn snapshot_after(&self, mut bytes: Vec<u8>) -> Vec<u8> {
         let start = bytes.len();
         // Nearly the final size: a buffer that grows would take twice as much for a while.
-        bytes.reserve_exact(self.size_bytes() as usize + 8 * self.map.len() + 64 * self.sessions.len() + 1_000);
+        bytes.reserve_exact(self.size_bytes() as usize + self.keys.overhead_bytes() + 64 * self.sessions.len() + 1_000);
         bytes.extend(MAGIC);
-        bytes.integer(if self.cluster.is_some() { VERSION } else { WITHOUT_CLUSTER });
-        bytes.integer(self.now_ms);
+        bytes.integer(match self.cluster {
+            _ if self.has_transactions() => VERSION,
+            Some(_) => WITHOUT_REVISIONS,
+            None => WITHOUT_CLUSTER,
+        });
+        bytes.integer(self.now_ms());
         bytes.extend(self.history.to_le_bytes());
+        if self.has_transactions() {
+            bytes.flag(self.cluster.is_some());
+        }
         if let Some(ClusterId(cluster)) = self.cluster {
             bytes.extend(cluster.to_le_bytes());
         }
@@ -40,19 +46,15 @@ impl StateMachine {
             bytes.integer(*server);
             bytes.bytes(address);
         }
-        bytes.integer(self.map.len() as u64);
-        for (key, value) in &self.map {
-            bytes.bytes(key);
-            bytes.bytes(value);
-        }
+        self.keys.encode(&mut bytes);
         bytes.extend(checksum(&bytes[start..]).to_le_bytes());
         bytes
     }
 
-    /// The state that [`snapshot`](Self::snapshot) made `bytes` of.
+    /// Reads what [`snapshot`](Self::snapshot) wrote.
     ///
     /// # Errors
-    /// Where it did not, or another version of it did.
+    /// If the bytes are damaged, or a later version wrote them.
     pub fn restore(bytes: &[u8]) -> Result<Self, Malformed> {
         let (body, sum) = bytes.split_last_chunk().ok_or(Malformed::CutShort)?;
         if checksum(body) != u64::from_le_bytes(*sum) {
@@ -67,25 +69,23 @@ impl StateMachine {
             return Err(Malformed::Version { found: version, known: VERSION });
         }
         let (now_ms, history) = (reader.integer()?, reader.fixed()?);
-        let cluster = if version == WITHOUT_CLUSTER { None } else { Some(ClusterId(reader.fixed()?)) };
+        let has_cluster = if version == VERSION { reader.flag()? } else { version == WITHOUT_REVISIONS };
+        let cluster = if has_cluster { Some(ClusterId(reader.fixed()?)) } else { None };
         let sessions = Sessions::decode(&mut reader)?;
         let count = reader.count()?;
         let addresses =
             (0..count).map(|_| Ok((reader.integer()?, reader.bytes()?))).collect::<Result<_, Malformed>>()?;
-        let count = reader.count()?;
-        let map =
-            (0..count).map(|_| Ok((reader.bytes()?, reader.bytes()?))).collect::<Result<OrdMap<_, _>, Malformed>>()?;
+        let keys = Keyspace::decode(&mut reader, now_ms, version == VERSION)?;
         reader.end()?;
-        let map_bytes = map.iter().map(|(key, value): (&Bytes, &Bytes)| (key.len() + value.len()) as u64).sum();
-        Ok(Self { map, map_bytes, sessions, cluster, addresses, now_ms, history, ..Self::default() })
+        Ok(Self { keys, sessions, cluster, addresses, history, ..Self::default() })
     }
 }
 
 impl PartialEq for StateMachine {
     fn eq(&self, other: &Self) -> bool {
-        (self.now_ms, self.history, self.cluster) == (other.now_ms, other.history, other.cluster)
+        (self.history, self.cluster) == (other.history, other.cluster)
             && self.sessions == other.sessions
             && self.addresses == other.addresses
-            && self.map == other.map
+            && self.keys == other.keys
     }
 }

@@ -1,15 +1,48 @@
-//! What is committed is applied, and whoever asked is answered.
+//! Applies committed entries, and ends the requests that wait for them.
 
-use raft_core::{LogIndex, Payload, ProposalOutcome, ReadOutcome, RejectReason};
+use raft_core::{LogIndex, Payload, ProposalId, ProposalOutcome, ReadOutcome, RejectReason, Term};
 use rand_chacha::rand_core::Rng;
 
-use super::{Outcome, Output, Replica};
+use super::{CHANGE, Completion, NAMING, Outcome, Output, Read, Replica, TICK, Task};
+use crate::machine::Applied;
 use crate::storage::Files;
+
+/// The results of the entries applied last. The core reports the outcomes of their proposals in the same step.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Results {
+    /// From the entry at `first` on. `None` where this server waits for no result: results may hold large values.
+    completions: Vec<Option<Completion>>,
+    first: u64,
+    /// The number of commands that were proposed here and have no outcome, and a lower bound on their terms.
+    open: usize,
+    open_since: Term,
+}
+
+impl Results {
+    pub(super) fn note_proposed(&mut self, term: Term, count: usize) {
+        if self.open == 0 {
+            self.open_since = term;
+        }
+        self.open += count;
+    }
+
+    pub(super) fn clear(&mut self) {
+        self.completions.clear();
+    }
+
+    fn push(&mut self, term: Term, completion: Completion) {
+        self.completions.push((self.open > 0 && term >= self.open_since).then_some(completion));
+    }
+
+    fn take(&mut self, index: LogIndex) -> Option<Completion> {
+        self.completions.get_mut(usize::try_from(index.0.checked_sub(self.first)?).ok()?)?.take()
+    }
+}
 
 impl<F: Files, R: Rng> Replica<F, R> {
     pub(super) fn apply(&mut self, first: LogIndex, last: LogIndex) {
-        self.answers.clear();
-        self.answers_from = first;
+        self.results.clear();
+        self.results.first = first.0;
         for (index, entry) in (first.0..).zip(self.raft.log().slice(first..=last)) {
             let command = match &entry.payload {
                 Payload::Command(command) => Some(&**command),
@@ -20,48 +53,69 @@ impl<F: Files, R: Rng> Replica<F, R> {
                 }
             };
             self.applied_bytes += 16 + command.map_or(0, |command| command.len() as u64);
-            self.answers.push(self.machine.apply(index, command));
+            let completion = match self.machine.apply_entry(index, command) {
+                Applied::Answer(answer) => Completion::Other(Outcome::Done { answer, index: LogIndex(index) }),
+                Applied::Replies(replies) => Completion::Replied(replies),
+            };
+            if let Some(outbox) = &mut self.outbox {
+                outbox.note_applied(entry.term, command, &completion);
+            }
+            self.results.push(entry.term, completion);
         }
         self.applied = last;
     }
 
-    pub(super) fn proposal_outcome(&mut self, is_change: bool, outcome: ProposalOutcome) -> Outcome {
-        match outcome {
-            ProposalOutcome::Committed { .. } if is_change => Outcome::Changed,
+    pub(super) fn end_proposal(&mut self, id: ProposalId, outcome: ProposalOutcome, outputs: &mut Vec<Output>) {
+        let is_change = id.0 & CHANGE != 0;
+        self.results.open = self.results.open.saturating_sub(usize::from(!is_change));
+        self.under_way.end(id.0);
+        let completion = match outcome {
+            ProposalOutcome::Committed { .. } if is_change => Completion::Other(Outcome::Changed),
             ProposalOutcome::Committed { index, .. } => {
-                // Its `Apply` came right before: the answer is among the last.
-                let place = index.0.checked_sub(self.answers_from.0).and_then(|place| usize::try_from(place).ok());
-                match place.and_then(|place| self.answers.get(place)) {
-                    Some(answer) => Outcome::Done { answer: answer.clone(), index },
-                    None => Outcome::Unknown,
-                }
+                self.results.take(index).unwrap_or(Completion::Other(Outcome::Unknown))
             }
-            ProposalOutcome::Rejected(RejectReason::NotLeader { leader }) => Outcome::NotLeader { leader },
-            ProposalOutcome::Rejected(RejectReason::TransferInProgress { to }) => {
-                Outcome::NotLeader { leader: Some(to) }
-            }
-            ProposalOutcome::Rejected(RejectReason::TooMuchUncommitted { uncommitted_bytes }) => {
-                Outcome::Again(format!("{uncommitted_bytes} bytes wait to be committed already"))
-            }
-            ProposalOutcome::Rejected(RejectReason::Membership(error)) => Outcome::Refused(error.to_string()),
-            ProposalOutcome::Rejected(RejectReason::ChangeInProgress) => {
-                Outcome::Again("the change of membership before this one is not complete".to_owned())
-            }
-            ProposalOutcome::Rejected(_) => {
-                Outcome::Again("the leader is new, and has committed nothing yet".to_owned())
-            }
-            ProposalOutcome::Superseded => Outcome::Again("another leader's entry took its place".to_owned()),
-            _ => Outcome::Unknown,
+            outcome => Completion::Other(failure(outcome)),
+        };
+        match id {
+            NAMING => {}
+            TICK => self.ticks.is_under_way = false,
+            _ => self.end(id.0 & !CHANGE, completion, outputs),
         }
     }
 
     pub(super) fn end_read(&mut self, id: u64, outcome: ReadOutcome, outputs: &mut Vec<Output>) {
-        let Some(query) = self.reads.remove(&id) else { return };
-        let outcome = match outcome {
-            ReadOutcome::Ready { .. } => Outcome::Found(query.ask(&self.machine)),
-            ReadOutcome::NotLeader { leader } => Outcome::NotLeader { leader },
-            _ => Outcome::Again("leadership changed".to_owned()),
+        let Some(read) = self.reads.remove(&id) else { return };
+        let completion = match (outcome, read) {
+            (ReadOutcome::Ready { .. }, Read::Query(query)) => {
+                Completion::Other(Outcome::Found(query.ask(&self.machine)))
+            }
+            (ReadOutcome::Ready { .. }, Read::Transaction { trace, transaction }) => {
+                match self.machine.read(&transaction, self.clock.wall_ms) {
+                    Some(replies) => Completion::Replied(replies),
+                    None => return self.route(id, trace, Task::Transaction(transaction), outputs),
+                }
+            }
+            (ReadOutcome::NotLeader { leader }, _) => Completion::Other(Outcome::NotLeader { leader }),
+            _ => Completion::Other(Outcome::Again("leadership changed".to_owned())),
         };
-        outputs.push(Output::Answer { id, outcome });
+        self.end(id, completion, outputs);
+    }
+}
+
+/// The outcome of a request whose proposal is not known to be committed.
+fn failure(outcome: ProposalOutcome) -> Outcome {
+    match outcome {
+        ProposalOutcome::Rejected(RejectReason::NotLeader { leader }) => Outcome::NotLeader { leader },
+        ProposalOutcome::Rejected(RejectReason::TransferInProgress { to }) => Outcome::NotLeader { leader: Some(to) },
+        ProposalOutcome::Rejected(RejectReason::TooMuchUncommitted { uncommitted_bytes }) => {
+            Outcome::Again(format!("{uncommitted_bytes} bytes wait to be committed already"))
+        }
+        ProposalOutcome::Rejected(RejectReason::Membership(error)) => Outcome::Refused(error.to_string()),
+        ProposalOutcome::Rejected(RejectReason::ChangeInProgress) => {
+            Outcome::Again("the change of membership before this one is not complete".to_owned())
+        }
+        ProposalOutcome::Rejected(_) => Outcome::Again("the leader is new, and has committed nothing yet".to_owned()),
+        ProposalOutcome::Superseded => Outcome::Again("another leader's entry took its place".to_owned()),
+        _ => Outcome::Unknown,
     }
 }

@@ -14,7 +14,7 @@ use crate::storage::Batch;
 pub struct Clock {
     /// On the node's own monotonic clock.
     pub now: Time,
-    /// Milliseconds since 1970. Sessions expire by it, and nothing else depends on it.
+    /// Milliseconds since 1970. Sessions and keys expire by it, and nothing else depends on it.
     pub wall_ms: u64,
 }
 
@@ -108,7 +108,7 @@ pub enum Output {
     MembershipChanged {
         /// The entry that says so.
         index: LogIndex,
-        /// They.
+        /// The members.
         membership: Arc<Membership>,
     },
     /// This leader has proof that a follower lost what it had acknowledged.

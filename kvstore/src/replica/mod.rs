@@ -14,15 +14,20 @@
 //!     Stop            stop: nothing more will come
 //! wait for a message, a request, the disk, or next_deadline()
 //! ```
+//!
+//! Transactions and forwarding have entry points of their own: see [`Replica::submit`].
 
 mod answering;
 mod boundary;
+mod forwarding;
 mod remembering;
 mod repeating;
 mod request;
 #[cfg(test)]
 mod slow_follower;
 mod storing;
+mod task;
+mod ticking;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -33,17 +38,21 @@ use raft_core::{
 };
 use rand_chacha::rand_core::Rng;
 
+use self::answering::Results;
 pub use self::boundary::{Clock, Input, Output};
+use self::forwarding::{Inbox, Outbox};
 use self::remembering::UnderWay;
 use self::repeating::Repeat;
 #[expect(deprecated, reason = "the old name of `QueryAnswer`")]
 pub use self::request::Found;
 pub use self::request::{Outcome, Query, QueryAnswer, Request};
 pub use self::storing::SnapshotPolicy;
-use crate::answer::Answer;
+pub(crate) use self::task::Completion;
+use self::task::Read;
+pub use self::task::{Notice, Task};
+use self::ticking::Ticks;
 use crate::bytes::Bytes;
 use crate::cluster_name::ClusterName;
-use crate::command::Command;
 use crate::machine::StateMachine;
 use crate::registry::ClusterId;
 use crate::storage::{Files, Log, Recovered, StorageError};
@@ -74,11 +83,16 @@ pub struct Replica<F, R> {
     applied_bytes: u64,
     /// How many bytes the state machine had when the last snapshot was begun.
     snapshot_state_bytes: u64,
-    /// The answers to the entries applied last, the first of them to the entry at `answers_from`.
-    answers: Vec<Answer>,
-    answers_from: LogIndex,
-    /// The reads under way, and the questions they are to answer.
-    reads: BTreeMap<u64, Query>,
+    results: Results,
+    /// The reads under way, by request id.
+    reads: BTreeMap<u64, Read>,
+    /// The tasks that this server has forwarded. `None` if it forwards none.
+    outbox: Option<Outbox>,
+    inbox: Inbox,
+    ticks: Ticks,
+    notices: Vec<Notice>,
+    /// The time of the current input.
+    clock: Clock,
     /// The changes of the members that were applied since somebody last asked.
     applied_members: Vec<(LogIndex, Arc<Membership>)>,
     /// Where the log has changed since somebody last asked.
@@ -96,6 +110,12 @@ const MOST_BATCH_BYTES: usize = 2 << 20;
 const CHANGE: u64 = 1 << 63;
 /// The proposal of the cluster's identity: nobody waits for its outcome.
 const NAMING: ProposalId = ProposalId(CHANGE - 1);
+/// The proposal of an empty transaction (`ticking.rs`).
+const TICK: ProposalId = ProposalId(CHANGE - 2);
+/// The id of reads that only make the leader send a heartbeat.
+const HEARTBEAT: u64 = CHANGE - 3;
+/// The ids of tasks that followers have forwarded have this bit.
+const FORWARDED: u64 = 1 << 61;
 
 impl<F: Files, R: Rng> Replica<F, R> {
     /// A server that starts with what its disk holds. `files` reads that disk; what is written is to be seen in it at once.
@@ -130,8 +150,12 @@ impl<F: Files, R: Rng> Replica<F, R> {
             storing: None,
             applied,
             applied_bytes: 0,
-            answers: Vec::new(),
-            answers_from: LogIndex(0),
+            results: Results::default(),
+            outbox: None,
+            inbox: Inbox::default(),
+            ticks: Ticks::default(),
+            notices: Vec::new(),
+            clock: Clock { now, wall_ms: 0 },
             reads: BTreeMap::new(),
             applied_members: Vec::new(),
             log_changed_from: None,
@@ -147,12 +171,13 @@ impl<F: Files, R: Rng> Replica<F, R> {
         if self.is_stopped || self.withholds(&input) {
             return;
         }
-        if let Some(input) = self.core_input(clock, input, outputs) {
+        self.clock = clock;
+        if let Some(input) = self.core_input(input, outputs) {
             self.step_all(clock.now, input, outputs);
         }
     }
 
-    /// Steps the core, and with whatever that leads to.
+    /// Steps the core with `input`, and then with the inputs that its effects cause.
     fn step_all(&mut self, now: Time, input: CoreInput<Bytes>, outputs: &mut Vec<Output>) {
         let mut next = Some(input);
         while let Some(input) = next {
@@ -160,7 +185,7 @@ impl<F: Files, R: Rng> Replica<F, R> {
             next = self.inputs.pop_front();
         }
         // Large values must not stay here until the next command.
-        self.answers.clear();
+        self.results.clear();
     }
 
     /// Proposes an identity for the cluster, for a leader whose cluster has none. All members must run a version that knows
@@ -173,11 +198,14 @@ impl<F: Files, R: Rng> Replica<F, R> {
 
     /// Begins a batch of all that waits for the disk, and of the commands that came meanwhile, unless one is under way.
     pub fn flush(&mut self, clock: Clock, outputs: &mut Vec<Output>) {
+        self.clock = clock;
+        self.tick_if_due(clock);
         let is_full = self.proposed_bytes >= MOST_HELD_BYTES;
-        // The batch under way is waited for anyway, before any command is applied. Who does not lead says so at once.
+        // No command is applied before the current batch is durable, so holding it costs no time. A follower refuses at once.
         if self.writing.is_none() || is_full || self.raft.role() != RoleName::Leader {
             self.propose(clock.now, outputs);
         }
+        self.flush_outbox(outputs);
         if self.is_stopped || self.repeat_last_batch(outputs) {
             return;
         }
@@ -205,32 +233,21 @@ impl<F: Files, R: Rng> Replica<F, R> {
             let count = count_up_to(MOST_HELD_BYTES, self.proposals.iter().map(|(_, command)| command.len()));
             let rest = self.proposals.split_off(count);
             let proposals = std::mem::replace(&mut self.proposals, rest);
+            self.results.note_proposed(self.raft.term(), proposals.len());
             self.step_all(now, CoreInput::ProposeAll { proposals }, outputs);
         }
     }
 
-    /// What the core is told, where it is told anything.
-    fn core_input(&mut self, clock: Clock, input: Input, outputs: &mut Vec<Output>) -> Option<CoreInput<Bytes>> {
+    /// Translates an input for the core. `None` if the core need not know of it.
+    fn core_input(&mut self, input: Input, outputs: &mut Vec<Output>) -> Option<CoreInput<Bytes>> {
         Some(match input {
             Input::Receive { from, message } => CoreInput::Receive { from, message },
             Input::Request { id, request: Request::Command { stamp, trace, operation } } => {
-                if let Err(problem) = operation.check_sizes() {
-                    let outcome = Outcome::Refused(problem.to_string());
-                    outputs.push(Output::Answer { id, outcome });
-                    return None;
-                }
-                if let Err(outcome) = self.count_answer(id, stamp, &operation) {
-                    outputs.push(Output::Answer { id, outcome });
-                    return None;
-                }
-                let command = Command { stamp, time_ms: clock.wall_ms, trace, operation };
-                let command = command.encode();
-                self.proposed_bytes += command.len();
-                self.proposals.push((ProposalId(id), command));
+                self.hold_proposal(id, trace, Task::Command(stamp, operation), outputs);
                 return None;
             }
             Input::Request { id, request: Request::Read { query, mode } } => {
-                self.reads.insert(id, query);
+                self.reads.insert(id, Read::Query(query));
                 CoreInput::Read { id: ReadId(id), mode }
             }
             Input::Request { id, request: Request::ChangeMembership(changes) } => {
@@ -279,13 +296,7 @@ impl<F: Files, R: Rng> Replica<F, R> {
                 let data = self.load(snapshot, offset, length);
                 self.inputs.push_back(CoreInput::SnapshotChunkLoaded { to, snapshot, offset, data });
             }
-            Effect::ProposalOutcome { id: NAMING, .. } => {}
-            Effect::ProposalOutcome { id, outcome } => {
-                self.under_way.end(id.0);
-                let is_change = id.0 & CHANGE != 0;
-                let outcome = self.proposal_outcome(is_change, outcome);
-                outputs.push(Output::Answer { id: id.0 & !CHANGE, outcome });
-            }
+            Effect::ProposalOutcome { id, outcome } => self.end_proposal(id, outcome, outputs),
             Effect::ReadOutcome { id, outcome } => self.end_read(id.0, outcome, outputs),
             Effect::TransferOutcome { to, outcome } => outputs.push(Output::TransferEnded { to, outcome }),
             Effect::RoleChanged { term, role, leader } => outputs.push(Output::RoleChanged { term, role, leader }),
@@ -316,7 +327,11 @@ impl<F: Files, R: Rng> Replica<F, R> {
         match self.repeat {
             Repeat::Due { since, .. } => Some(since),
             Repeat::UnderWay => None,
-            Repeat::Done => self.raft.next_deadline(),
+            Repeat::Done if self.is_stopped => self.raft.next_deadline(),
+            Repeat::Done => {
+                let of_outbox = self.outbox.as_ref().and_then(Outbox::next_deadline);
+                [self.raft.next_deadline(), of_outbox, self.ticks.due].into_iter().flatten().min()
+            }
         }
     }
 

@@ -12,6 +12,7 @@ use super::{Outcome, Replica};
 use crate::bytes::Bytes;
 use crate::command::{LONGEST_VALUE, Operation, Stamp};
 use crate::storage::Files;
+use crate::transaction::Transaction;
 
 /// The most bytes of values in the answers that all sessions remember.
 const MOST_ANSWER_BYTES: u64 = 64 << 20;
@@ -31,29 +32,43 @@ pub(super) struct UnderWay {
 /// What one command adds to the sums in [`UnderWay`].
 #[derive(Clone, Debug)]
 struct Share {
-    written: Option<(Bytes, u64)>,
+    written: Vec<(Bytes, u64)>,
     answer_bytes: u64,
 }
 
 impl UnderWay {
-    fn begin(&mut self, id: u64, written: Option<(Bytes, u64)>, answer_bytes: u64) {
-        if written.is_none() && answer_bytes == 0 {
+    fn begin(&mut self, id: u64, written: Vec<(Bytes, u64)>, answer_bytes: u64) {
+        if written.is_empty() && answer_bytes == 0 {
             return;
         }
-        if let Some((key, bytes)) = &written {
+        for (key, bytes) in &written {
             *self.written.entry(key.clone()).or_default() += bytes;
         }
         self.answer_bytes += answer_bytes;
         self.commands.insert(id, Share { written, answer_bytes });
     }
 
+    /// Counts the values that a transaction may write. Sessions remember none of its replies.
+    pub(super) fn begin_transaction(&mut self, id: u64, transaction: &Transaction) {
+        let mut written = Vec::new();
+        for call in transaction.calls().iter().filter(|call| call.writes()) {
+            let longest = call.arguments().iter().map(|argument| argument.len() as u64).max().unwrap_or(0);
+            let bytes = match call.name() {
+                "rename" | "renamenx" => LONGEST_VALUE as u64,
+                name if name == "append" && longest > 0 || longest > SMALL_VALUE => longest,
+                _ => continue,
+            };
+            written.extend(call.keys().map(|key| (key.clone(), bytes)));
+        }
+        self.begin(id, written, 0);
+    }
+
     /// The command of request `id` has its outcome.
     pub(super) fn end(&mut self, id: u64) {
         let Some(Share { written, answer_bytes }) = self.commands.remove(&id) else { return };
         self.answer_bytes -= answer_bytes;
-        if let Some((key, bytes)) = written
-            && let Some(sum) = self.written.get_mut(&key)
-        {
+        for (key, bytes) in written {
+            let Some(sum) = self.written.get_mut(&key) else { continue };
             *sum -= bytes;
             if *sum == 0 {
                 self.written.remove(&key);
@@ -108,7 +123,7 @@ impl<F: Files, R: Rng> Replica<F, R> {
             }
             _ => 0,
         };
-        self.under_way.begin(id, written(operation), answer_bytes);
+        self.under_way.begin(id, written(operation).into_iter().collect(), answer_bytes);
         Ok(())
     }
 

@@ -130,7 +130,10 @@ impl<F: Files, R: Rng> Replica<F, R> {
             Ok(machine) => {
                 self.machine = machine;
                 self.applied = snapshot.last.index;
-                self.answers.clear();
+                self.results.clear();
+                if let Some(outbox) = &mut self.outbox {
+                    outbox.note_restored();
+                }
                 self.applied_bytes = 0;
                 self.snapshot_state_bytes = self.machine.size_bytes();
                 outputs.push(Output::Restored { last: snapshot.last });

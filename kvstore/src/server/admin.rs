@@ -17,7 +17,7 @@
 //! `permission.rs` decides who may post. A command begins once its request is complete, and then goes on without its
 //! connection: a caller that is cut off has sent the whole command or none.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -77,6 +77,8 @@ struct Page {
     status: Status,
     /// The cluster's identity.
     cluster: Option<ClusterId>,
+    /// Where servers listen for operators, by id.
+    operators: BTreeMap<u64, String>,
 }
 
 fn plain(status: u16, text: impl Into<String>) -> Reply {
@@ -116,6 +118,11 @@ impl Admin {
             _ = displaced => Err(plain(408, "others came while this request was not complete")),
         };
         let reply = match received {
+            Ok(Some(head)) if head.method == "HEAD" => {
+                // The caller may be gone.
+                let _ = self.show(&head.target).await.write_head(&mut stream).await;
+                return;
+            }
             Ok(Some(head)) if head.method == "GET" => self.show(&head.target).await,
             Ok(Some(head)) => match commands.try_acquire() {
                 Ok(_place) => self.carry_out(&head.target, from).await,
@@ -140,7 +147,7 @@ impl Admin {
     /// as its reply, and sent nothing more.
     async fn receive(&self, stream: &mut TcpStream, from: SocketAddr) -> Result<Option<Head>, Reply> {
         let head = read_head(stream, SLOWEST).await?;
-        if head.method == "GET" {
+        if head.method != "POST" {
             return Ok(Some(head));
         }
         let known = self.book.get(self.own).map_or(String::new(), |addresses| addresses.peers);
@@ -151,7 +158,7 @@ impl Admin {
         let sent = permission::no_proof().write_with(&challenge, stream).await;
         sent.map_err(|error| plain(400, error.to_string()))?;
         let Ok(head) = read_head(stream, SLOWEST_PROOF).await else { return Ok(None) };
-        if head.method != "GET" {
+        if head.method == "POST" {
             permission::check_proof(&head, secret, &nonce)?;
         }
         Ok(Some(head))
@@ -161,7 +168,11 @@ impl Admin {
         match target.split('?').next().unwrap_or_default() {
             "/metrics" => self.metrics().await,
             "/" | "/status" => match self.status().await {
-                Some(status) => match serde_json::to_string_pretty(&Page { status, cluster: self.book.cluster() }) {
+                Some(status) => match serde_json::to_string_pretty(&Page {
+                    status,
+                    cluster: self.book.cluster(),
+                    operators: self.book.operators(),
+                }) {
                     Ok(text) => Reply { status: 200, kind: "application/json", body: (text + "\n").into() },
                     Err(error) => plain(500, error.to_string()),
                 },
@@ -536,12 +547,13 @@ fn is_address(text: &str) -> bool {
 /// Reads a request to show something or to carry out a command.
 async fn read_head(stream: &mut TcpStream, within: Duration) -> Result<Head, Reply> {
     match timeout(within, Head::read(stream)).await {
-        Ok(Ok(head)) if matches!(&*head.method, "GET" | "POST") => Ok(head),
-        Ok(Ok(_)) => Err(plain(404, "use GET or POST")),
+        Ok(Ok(head)) if matches!(&*head.method, "GET" | "HEAD" | "POST") => Ok(head),
+        Ok(Ok(_)) => Err(plain(404, "use GET, HEAD or POST")),
         Ok(Err(reason)) => Err(plain(400, reason)),
         Err(_) => Err(plain(408, "too slow")),
     }
 }
+
 /// Whether a program accepts connections at `address`.
 async fn answers_at(address: &str) -> bool {
     timeout(FIRST_CONTACT, TcpStream::connect(address)).await.is_ok_and(|connected| connected.is_ok())

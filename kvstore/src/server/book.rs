@@ -37,8 +37,9 @@ struct Known {
     /// The registry's count, as far as it is on the disk. Peers must not hear of a higher one: after a crash, this server would look
     /// like a copy of itself.
     durable_count: u64,
-    /// Where servers listen for clients, as far as they have said so.
+    /// Where servers listen for clients and for operators, as far as they have said so.
     clients: BTreeMap<NodeId, String>,
+    operators: BTreeMap<NodeId, String>,
     /// The latest version of the handshake that each peer has spoken.
     versions: BTreeMap<NodeId, u16>,
     /// The cluster that this server joins, while the log here does not name it yet.
@@ -69,6 +70,7 @@ impl Book {
             durable_count: registry.start().number,
             registry,
             clients: BTreeMap::new(),
+            operators: BTreeMap::new(),
             versions: BTreeMap::new(),
             cluster_of_peer: None,
             other_founders: None,
@@ -161,11 +163,22 @@ impl Book {
         self.write().clients.insert(id, clients.to_owned());
     }
 
+    pub(super) fn set_operators(&self, id: NodeId, address: &str) {
+        self.write().operators.insert(id, address.to_owned());
+    }
+
+    /// Where servers have said that they listen for operators.
+    pub(super) fn operators(&self) -> BTreeMap<u64, String> {
+        let known = self.read();
+        let peers = known.registry.addresses();
+        known.operators.iter().filter_map(|(id, told)| Some((id.0, reachable(told, peers.get(&id.0)?)))).collect()
+    }
+
     /// Where a server listens; `None` if it is not known here.
     pub(super) fn get(&self, id: NodeId) -> Option<Addresses> {
         let known = self.read();
         let peers = known.registry.addresses().get(&id.0)?.clone();
-        let clients = known.clients.get(&id).cloned().unwrap_or_else(|| further(&peers, 1_000));
+        let clients = known.clients.get(&id).map_or_else(|| further(&peers, 1_000), |told| reachable(told, &peers));
         Some(Addresses { peers, clients })
     }
 
@@ -301,14 +314,14 @@ impl Book {
     }
 
     /// Takes over what a peer says of itself, after this server and the peer have accepted each other.
-    pub(super) fn accept(&self, peer: NodeId, greeting: &Greeting) {
+    pub(super) fn accept(&self, peer: NodeId, version: u16, greeting: &Greeting) {
         let identity = &greeting.identity;
         let founders = self.founders();
         let both_begin = !founders.is_empty() && !greeting.founders.is_empty() && identity.cluster.is_none();
         if both_begin && founders != greeting.founders {
             self.write().other_founders = Some((peer, greeting.founders.clone()));
         }
-        self.note_version(peer, handshake::WITH_IDENTITY);
+        self.note_version(peer, version);
         // A server that waits to be added belongs to the cluster that calls it. One that was started to found a cluster does not.
         if identity.cluster.is_some() && self.cluster().is_none() && self.founders().is_empty() {
             self.write().cluster_of_peer = identity.cluster;
@@ -329,7 +342,7 @@ impl Book {
 
     /// Whether a server runs a version that does not tell its identity.
     pub(super) fn is_old(&self, server: NodeId) -> bool {
-        self.read().versions.get(&server).is_some_and(|version| *version != handshake::WITH_IDENTITY)
+        self.read().versions.get(&server).is_some_and(|version| *version < handshake::WITH_IDENTITY)
     }
 
     /// Whether all these servers have connected in this run.
@@ -338,15 +351,48 @@ impl Book {
         servers.into_iter().all(|server| known.versions.contains_key(&server))
     }
 
-    /// Whether all these servers run a version that knows identities.
-    pub(super) fn all_tell_identity(&self, servers: impl IntoIterator<Item = NodeId>) -> bool {
+    /// Whether all these servers have spoken this version of the handshake, or a later one.
+    pub(super) fn all_speak(&self, version: u16, servers: impl IntoIterator<Item = NodeId>) -> bool {
         let known = self.read();
-        servers.into_iter().all(|server| known.versions.get(&server) == Some(&handshake::WITH_IDENTITY))
+        servers.into_iter().all(|server| known.versions.get(&server) >= Some(&version))
+    }
+
+    /// Whether a member is known to run a version without transactions.
+    pub(super) fn has_met_older_member(&self) -> bool {
+        let known = self.read();
+        let mut versions = known.registry.members().iter().filter_map(|member| known.versions.get(&NodeId(*member)));
+        versions.any(|version| *version < handshake::WITH_TRANSACTIONS)
+    }
+
+    /// The oldest version of the handshake whose servers know all entries of this cluster's log.
+    pub(super) fn oldest_version(&self) -> u16 {
+        let registry = &self.read().registry;
+        match registry.cluster() {
+            _ if registry.has_transactions() => handshake::WITH_TRANSACTIONS,
+            Some(_) => handshake::WITH_IDENTITY,
+            None => super::frame::VERSION,
+        }
+    }
+
+    pub(super) fn has_transactions(&self) -> bool {
+        self.read().registry.has_transactions()
+    }
+
+    pub(super) fn set_has_transactions(&self) {
+        self.update(Registry::set_has_transactions);
     }
 
     /// Tells when a peer may be reachable that was not before: it has connected, or its address has changed.
     pub(super) fn news(&self) -> watch::Receiver<()> {
         self.0.news.subscribe()
+    }
+}
+
+/// A server that listens for clients on all interfaces is reached at the host of its address for peers.
+fn reachable(clients: &str, peers: &str) -> String {
+    match (clients.parse::<std::net::SocketAddr>(), peers.rsplit_once(':')) {
+        (Ok(address), Some((host, _))) if address.ip().is_unspecified() => format!("{host}:{}", address.port()),
+        _ => clients.to_owned(),
     }
 }
 

@@ -21,13 +21,17 @@ pub const LONGEST_FRAME: usize = 16 << 20;
 pub const HEADER: usize = 4 + 1 + 1;
 const TAG: usize = 16;
 
-/// The kinds of frames. [`Content`] has the first two; the others are of version 2 of the handshake (`greeting.rs`).
+/// The kinds of frames. [`Content`] has the first two; the others came with later versions of the handshake.
 const RAFT: u8 = 0;
 const INTRODUCTION: u8 = 1;
 /// The sender's identity.
 pub(super) const GREETING: u8 = 2;
 /// Whether the sender accepts the receiver.
 pub(super) const VERDICT: u8 = 3;
+/// A forwarded task, or its result.
+pub(super) const FORWARDED: u8 = 4;
+/// Where the sender listens for operators.
+pub(super) const OPERATORS: u8 = 5;
 
 /// Why a connection is closed.
 #[derive(Clone, PartialEq, Eq, Debug)]

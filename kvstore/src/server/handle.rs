@@ -1,4 +1,4 @@
-//! A server from its start to its end, as whoever runs it sees it.
+//! A server from its start to its end, for the program that runs it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -6,14 +6,13 @@ use std::time::Duration;
 use raft_core::{Entry, NodeId, Time};
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
-use tokio::net::TcpListener;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinHandle;
 use tracing::{error, info};
 
 use super::admin::Admin;
 use super::book::Book;
-use super::clients::Clients;
+use super::clients::{Clients, LONGEST_ANSWER};
 use super::disk::Disk;
 use super::handshake::Secret;
 use super::leaderless;
@@ -21,8 +20,9 @@ use super::link::{Links, nonce};
 use super::metrics::Metrics;
 use super::node::{Event, Leadership, Node, now};
 use super::objections::removed;
-use super::options::{Listen, Settings};
+use super::options::Settings;
 use super::peers::Peers;
+use super::ports::Ports;
 use super::registry_file;
 use super::runs::Runs;
 use super::status::Status;
@@ -52,10 +52,19 @@ impl Server {
     /// # Errors
     /// In one line: what is wrong with its disk or its ports.
     pub async fn start(settings: Settings) -> Result<Self, String> {
+        let clients = settings.listen.clients.clone();
+        Self::start_announcing(settings, clients).await
+    }
+
+    /// Like [`start`](Self::start), for a server that clients reach at `announced` (`host:port`) and not where it listens.
+    ///
+    /// # Errors
+    /// In one line: what is wrong with its disk or its ports.
+    pub async fn start_announcing(settings: Settings, announced: String) -> Result<Self, String> {
         let directory = settings.data.display().to_string();
         let store = Directory::open(&settings.data).map_err(|error| format!("{directory}: {error}"))?;
         super::restoring::check_complete(&settings.data)?;
-        let Ports { peers, clients, admin } = Ports::open(&settings.listen).await?;
+        let Ports { peers, clients, admin } = Ports::open(&settings).await?;
         let metrics = Arc::new(Metrics::default());
         let (events, inbox) = mpsc::channel(QUEUE);
         let runs = Runs::default();
@@ -93,12 +102,17 @@ impl Server {
         let origin = now();
         let rng = ChaCha8Rng::from_seed(nonce()?);
         let config = settings.config(&book.founders());
-        let replica = Replica::new(&config, settings.snapshots, recovered, store.reader(), Time(0), rng)
+        let mut replica = Replica::new(&config, settings.snapshots, recovered, store.reader(), Time(0), rng)
             .map_err(|error| format!("{directory}: {error}"))?;
+        let election = Duration::from_millis(settings.timeouts.election_ms.1);
+        if settings.forward {
+            replica.forward_tasks(u64::from_le_bytes(nonce()?), election, LONGEST_ANSWER);
+        }
 
         let (leadership, leadership_seen) = watch::channel(Leadership { is_leader: false, leader: None });
         let (disk, disk_done) = Disk::start(store, metrics.clone());
-        book.set_clients(settings.id, &settings.listen.clients);
+        book.set_clients(settings.id, &announced);
+        book.set_operators(settings.id, &settings.listen.admin);
         info!(
             id = settings.id.0,
             peers = settings.listen.peers,
@@ -116,6 +130,8 @@ impl Server {
             leadership: leadership_seen.clone(),
             metrics: metrics.clone(),
             forward,
+            runs: runs.clone(),
+            patience: (3 * election).clamp(Duration::from_secs(3), LONGEST_ANSWER),
         };
         let for_operators = Admin {
             own,
@@ -130,9 +146,9 @@ impl Server {
         tasks.push(Task::spawn(for_operators.listen(admin)));
         tasks.push(Task::spawn(renew(book.clone())));
         tasks.push(Task::spawn(leaderless::watch(leadership_seen, book.clone(), runs)));
-        let links = Links::new(&settings, book.clone(), events.clone(), metrics);
+        let links = Links::new(&settings, announced, book.clone(), events.clone(), metrics);
         // Long enough for an election.
-        let patience = 2 * Duration::from_millis(settings.timeouts.election_ms.1) + Duration::from_millis(500);
+        let patience = 2 * election + Duration::from_millis(500);
         let mut node = Node::new(replica, origin, disk, links, leadership, patience);
         let (ended_sender, ended) = watch::channel(None);
         start_thread(settings.id, move || {
@@ -305,27 +321,6 @@ impl Task {
 impl Drop for Task {
     fn drop(&mut self) {
         self.0.abort();
-    }
-}
-
-/// Where a server listens.
-struct Ports {
-    peers: TcpListener,
-    clients: TcpListener,
-    admin: TcpListener,
-}
-
-impl Ports {
-    async fn open(listen: &Listen) -> Result<Self, String> {
-        let open = async |whom: &str, address: &str| {
-            let listener = TcpListener::bind(address).await;
-            listener.map_err(|error| format!("cannot listen for {whom} on {address}: {error}"))
-        };
-        Ok(Self {
-            peers: open("peers", &listen.peers).await?,
-            clients: open("clients", &listen.clients).await?,
-            admin: open("operators", &listen.admin).await?,
-        })
     }
 }
 

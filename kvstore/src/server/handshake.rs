@@ -8,7 +8,7 @@
 //! ```
 //!
 //! From version 2 on, both sides then say which cluster and which data directory they are of (`greeting.rs`). Version 1 goes on
-//! without that. Older versions are spoken while a cluster is upgraded, version 1 only until the cluster has an identity.
+//! without that. Older versions are spoken while a cluster is upgraded, until its log has an entry that they do not know.
 
 use std::fmt;
 
@@ -23,6 +23,8 @@ pub(super) const WITH_IDENTITY: u16 = 2;
 pub(super) const WITH_COMPANY: u16 = 3;
 /// The version in which servers also tell how far each run on a data directory has counted.
 pub(super) const WITH_COUNTS: u16 = 4;
+/// The version of servers that know transactions and forwarded tasks. Its greeting is that of the version before.
+pub(super) const WITH_TRANSACTIONS: u16 = 5;
 
 /// How many bytes a hello, a welcome and a proof have.
 pub const HELLO: usize = 6 + 2 + 8 + 8 + NONCE;
@@ -95,11 +97,7 @@ fn check_magic(bytes: &[u8]) -> Result<(), Refusal> {
         return Err(Refusal::Stranger);
     }
     let version = version_of(bytes);
-    if [VERSION, WITH_IDENTITY, WITH_COMPANY, WITH_COUNTS].contains(&version) {
-        Ok(())
-    } else {
-        Err(Refusal::Version(version))
-    }
+    if (VERSION..=WITH_TRANSACTIONS).contains(&version) { Ok(()) } else { Err(Refusal::Version(version)) }
 }
 
 /// The version that a hello or a welcome names.

@@ -110,16 +110,23 @@ impl Reply {
         self.write_with("connection: close", stream).await
     }
 
+    /// Writes the reply without its body, for a `HEAD` request.
+    pub(super) async fn write_head(&self, stream: &mut TcpStream) -> io::Result<()> {
+        timeout(SLOWEST_PIECE, stream.write_all(self.head("connection: close").as_bytes())).await?
+    }
+
+    fn head(&self, header: &str) -> String {
+        let Self { status, kind, body } = self;
+        let (reason, length) = (reason(*status), body.bytes.len());
+        format!("HTTP/1.1 {status} {reason}\r\ncontent-type: {kind}\r\ncontent-length: {length}\r\n{header}\r\n\r\n")
+    }
+
     /// Writes the reply with one more header line.
     ///
     /// # Errors
     /// Where the connection breaks, or takes no byte for [`SLOWEST_PIECE`].
     pub(super) async fn write_with(&self, header: &str, stream: &mut TcpStream) -> io::Result<()> {
-        let Self { status, kind, body: Body { bytes: body, .. } } = self;
-        let (reason, length) = (reason(*status), body.len());
-        let head = format!(
-            "HTTP/1.1 {status} {reason}\r\ncontent-type: {kind}\r\ncontent-length: {length}\r\n{header}\r\n\r\n"
-        );
+        let (head, body) = (self.head(header), &self.body.bytes);
         let first = body.len().min(PIECE);
         let begin = [head.as_bytes(), &body[..first]].concat();
         for piece in std::iter::once(&*begin).chain(body[first..].chunks(PIECE)) {

@@ -12,9 +12,9 @@ use tokio::time::{sleep, timeout};
 use tracing::{debug, info, warn};
 
 use super::book::Book;
-use super::frame::{self, Content, GREETING, Refusal, Seal, VERDICT};
+use super::frame::{Content, FORWARDED, GREETING, OPERATORS, Refusal, Seal, VERDICT};
 use super::greeting::{Greeting, write_objection};
-use super::handshake::{self, Secret, WELCOME, WITH_COMPANY, WITH_COUNTS, WITH_IDENTITY};
+use super::handshake::{self, Secret, WELCOME, WITH_IDENTITY, WITH_TRANSACTIONS};
 use super::metrics::Metrics;
 use super::node::Event;
 use super::objections::{describe, reason_to_stop};
@@ -48,8 +48,24 @@ pub(super) struct Links {
     open: BTreeMap<NodeId, Queue>,
 }
 
+/// A message for a peer.
+#[derive(Debug)]
+pub(super) enum Outgoing {
+    Raft(Message<Bytes>),
+    Forwarded(Bytes),
+}
+
+impl Outgoing {
+    fn write(self, seal: &mut Seal, out: &mut Vec<u8>) {
+        match self {
+            Self::Raft(message) => seal.write(&Content::Raft(message), out),
+            Self::Forwarded(message) => seal.write_frame(FORWARDED, out, |out| out.extend_from_slice(&message)),
+        }
+    }
+}
+
 /// A message that waits for a peer, with its share of [`QUEUE_BYTES`].
-type Queued = (Message<Bytes>, OwnedSemaphorePermit);
+type Queued = (Outgoing, OwnedSemaphorePermit);
 
 /// The messages that wait for one peer.
 #[derive(Debug)]
@@ -60,7 +76,7 @@ struct Queue {
 
 impl Queue {
     /// Returns whether there was room.
-    fn push(&self, message: Message<Bytes>) -> bool {
+    fn push(&self, message: Outgoing) -> bool {
         let bytes = u32::try_from(data_bytes(&message)).unwrap_or(u32::MAX);
         let Ok(share) = self.free_bytes.clone().try_acquire_many_owned(bytes) else { return false };
         self.messages.try_send((message, share)).is_ok()
@@ -68,28 +84,35 @@ impl Queue {
 }
 
 /// How many bytes of commands or of a snapshot a message carries.
-fn data_bytes(message: &Message<Bytes>) -> usize {
+fn data_bytes(message: &Outgoing) -> usize {
     match message {
-        Message::AppendEntries(append) => {
+        Outgoing::Raft(Message::AppendEntries(append)) => {
             let commands = append.entries.iter().map(|entry| match &entry.payload {
                 Payload::Command(command) => command.len(),
                 Payload::Noop | Payload::Membership(_) => 0,
             });
             commands.sum()
         }
-        Message::InstallSnapshot(part) => part.data.len(),
+        Outgoing::Raft(Message::InstallSnapshot(part)) => part.data.len(),
+        Outgoing::Forwarded(message) => message.len(),
         _ => 0,
     }
 }
 
 impl Links {
-    /// The links run on the tokio runtime that this is called on.
-    pub(super) fn new(settings: &Settings, book: Book, events: mpsc::Sender<Event>, metrics: Arc<Metrics>) -> Self {
+    /// The links run on the tokio runtime that this is called on. `clients` is where clients reach this server.
+    pub(super) fn new(
+        settings: &Settings,
+        clients: String,
+        book: Book,
+        events: mpsc::Sender<Event>,
+        metrics: Arc<Metrics>,
+    ) -> Self {
         Self {
             own: settings.id,
             secret: settings.secret.clone().unwrap_or_else(|| Secret::new(b"")),
             book,
-            clients: settings.listen.clients.clone(),
+            clients,
             events,
             metrics,
             runtime: tokio::runtime::Handle::current(),
@@ -98,7 +121,7 @@ impl Links {
     }
 
     /// Puts a message on its way. It may get lost.
-    pub(super) fn send(&mut self, to: NodeId, message: Message<Bytes>) {
+    pub(super) fn send(&mut self, to: NodeId, message: Outgoing) {
         if !self.open(to).push(message) {
             self.metrics.messages_dropped.add(1);
         }
@@ -241,15 +264,12 @@ impl Link {
     }
 
     async fn connect_at(&self, address: &str) -> Result<Connection, String> {
-        let mut connected = self.connect_in(WITH_COUNTS, address).await;
+        let mut connected = self.connect_in(WITH_TRANSACTIONS, address).await;
         // Servers of older versions hang up on a version that they do not know.
-        for version in [WITH_COMPANY, WITH_IDENTITY] {
+        for version in (self.book.oldest_version()..WITH_TRANSACTIONS).rev() {
             if matches!(connected, Err(Failure::HungUp(_))) {
                 connected = self.connect_in(version, address).await;
             }
-        }
-        if matches!(connected, Err(Failure::HungUp(_))) && self.book.cluster().is_none() {
-            connected = self.connect_in(frame::VERSION, address).await;
         }
         connected.map_err(|failure| match failure {
             Failure::HungUp(problem) | Failure::Other(problem) => format!("{address}: {problem}"),
@@ -267,6 +287,9 @@ impl Link {
         }
         let mut first = Vec::new();
         connection.seal.write(&Content::Introduction { clients: self.clients.clone() }, &mut first);
+        if let Some(own) = self.book.operators().get(&self.own.0).filter(|_| version >= WITH_TRANSACTIONS) {
+            connection.seal.write_frame(OPERATORS, &mut first, |out| out.extend(own.as_bytes()));
+        }
         connection.stream.write_all(&first).await?;
         Ok(connection)
     }
@@ -310,7 +333,7 @@ impl Link {
         connection.stream.write_all(&bytes).await?;
         match judged {
             Ok(()) => {
-                self.book.accept(self.to, &answer);
+                self.book.accept(self.to, version, &answer);
                 Ok(())
             }
             Err(objection) => Err(Failure::Other(format!("refused: {}", describe(objection)))),
@@ -339,12 +362,15 @@ impl Link {
                 }
             };
             out.clear();
-            seal.write(&Content::Raft(message), &mut out);
+            if version < self.book.oldest_version() {
+                return Some(());
+            }
+            message.write(&mut seal, &mut out);
             let mut count = 1;
             while out.len() < WRITE
                 && let Ok((message, _share)) = messages.try_recv()
             {
-                seal.write(&Content::Raft(message), &mut out);
+                message.write(&mut seal, &mut out);
                 count += 1;
             }
             match timeout(STALLED, writer.write_all(&out)).await {

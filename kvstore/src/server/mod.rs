@@ -1,44 +1,42 @@
 //! The server: a [`Replica`](crate::replica::Replica) on real clocks, sockets and files.
 //!
 //! ```text
-//!  clients ─▶ clients.rs ─┐                       ┌─▶ disk.rs      one thread: a batch, an fsync, and back
+//!  clients ─▶ clients/ ───┐                       ┌─▶ disk.rs      one thread: a batch, an fsync, and back
 //!  operators ▶ admin.rs ──┼─▶ node.rs: Replica ───┼─▶ link.rs      one connection to each peer, out
-//!  peers ──▶ peers.rs ────┘   one thread          └─▶ whoever asked
+//!  peers ──▶ peers.rs ────┘   one thread          └─▶ the caller
 //! ```
 //!
-//! Every queue on the way is bounded: who sends faster than this server works, waits.
+//! Every queue on the way is bounded: a sender that is faster than this server waits.
 
 mod admin;
 mod book;
 mod clients;
-mod commands;
 mod disk;
 mod file_guard;
 mod file_limit;
-mod forward;
 pub mod frame;
 mod greeting;
 mod handle;
 pub mod handshake;
 mod http;
-mod intake;
+mod inline;
 mod leaderless;
 mod link;
 mod log_output;
-mod memory;
 mod metrics;
 mod node;
 mod objections;
 mod options;
 mod peers;
 mod permission;
+mod ports;
 mod registry_file;
-mod replies;
 mod rescue;
 pub mod resp;
 mod restoring;
 mod runs;
 mod status;
+mod upgrading;
 
 pub use handle::Server;
 pub use log_output::LogOutput;

@@ -10,19 +10,17 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tracing::{error, info, warn};
 
 use super::disk::{Disk, Done};
-use super::link::{Links, nonce};
+use super::link::{Links, Outgoing};
 use super::rescue::rescue;
 use super::status::{Status, role_name};
+use super::upgrading::Upgrading;
 use crate::bytes::Bytes;
 use crate::machine::StateMachine;
-use crate::registry::ClusterId;
-use crate::replica::{Clock, Input, Outcome, Output, Replica, Request};
+use crate::replica::{Clock, Completion, Input, Notice, Outcome, Output, Replica, Request, Task};
 use crate::storage::{Backup, DirectoryReader};
 
 /// The most inputs that are taken at once.
 const AT_ONCE: usize = 512;
-/// A leader proposes an identity for the cluster again if the last proposal has had no effect for so long.
-const NAMING_PAUSE: Duration = Duration::from_secs(1);
 /// The longest time that a server on an empty directory waits to meet all founders, before it begins a cluster. A founder that has
 /// data may know that this server had data too.
 const FOUNDING: Duration = Duration::from_secs(2);
@@ -40,7 +38,15 @@ pub(super) enum Event {
         from: NodeId,
         message: Message<Bytes>,
     },
+    Forwarded {
+        from: NodeId,
+        message: Bytes,
+    },
     Unreachable(NodeId),
+    Submitted {
+        task: Task,
+        answer: oneshot::Sender<Completion>,
+    },
     Asked {
         request: Request,
         answer: oneshot::Sender<Outcome>,
@@ -77,8 +83,8 @@ pub(super) struct Node {
     links: Links,
     leadership: watch::Sender<Leadership>,
     /// Who waits for an answer, and since when.
-    waiting: BTreeMap<u64, (oneshot::Sender<Outcome>, Instant)>,
-    next_request: u64,
+    waiting: BTreeMap<u64, (Caller, Instant)>,
+    last_request: u64,
     transfers: Vec<(NodeId, oneshot::Sender<TransferOutcome>)>,
     membership_index: LogIndex,
     was_member: bool,
@@ -91,9 +97,14 @@ pub(super) struct Node {
     founding: Option<Instant>,
     /// The entries up to here have been searched for addresses.
     addresses_index: u64,
-    /// When this leader last proposed an identity for the cluster.
-    named_at: Option<Instant>,
+    upgrading: Upgrading,
     end: Option<End>,
+}
+
+/// Where the answer to a request or a task goes.
+enum Caller {
+    OfRequest(oneshot::Sender<Outcome>),
+    OfTask(oneshot::Sender<Completion>),
 }
 
 /// The server is about to stop.
@@ -105,10 +116,13 @@ enum End {
     Failed(String),
 }
 
-#[expect(clippy::disallowed_methods, reason = "the one place where a server reads clocks")]
 fn clock(origin: Instant) -> Clock {
-    let since_1970 = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
-    Clock { now: Time(Instant::now().duration_since(origin).as_nanos() as u64), wall_ms: since_1970.as_millis() as u64 }
+    Clock { now: Time(now().duration_since(origin).as_nanos() as u64), wall_ms: since_1970().as_millis() as u64 }
+}
+
+#[expect(clippy::disallowed_methods, reason = "a real server")]
+pub(super) fn since_1970() -> Duration {
+    SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default()
 }
 
 #[expect(clippy::disallowed_methods, reason = "a real server")]
@@ -146,7 +160,7 @@ impl Node {
             links,
             leadership,
             waiting: BTreeMap::new(),
-            next_request: 1,
+            last_request: 0,
             transfers: Vec::new(),
             membership_index: LogIndex(0),
             was_member: false,
@@ -155,7 +169,7 @@ impl Node {
             began_empty,
             founding,
             addresses_index: 0,
-            named_at: None,
+            upgrading: Upgrading::default(),
             end: None,
         }
     }
@@ -223,10 +237,16 @@ impl Node {
             if self.founding.is_none() && self.replica.next_deadline().is_some_and(|deadline| deadline <= time.now) {
                 self.replica.step(time, Input::DeadlineReached, &mut outputs);
             }
-            self.name_cluster();
+            self.upgrading.pursue(&mut self.replica, &self.links.book, time);
             self.replica.flush(clock(self.origin), &mut outputs);
             for output in outputs.drain(..) {
                 self.carry_out(output);
+            }
+            for notice in self.replica.take_notices() {
+                match notice {
+                    Notice::Replied { id, replies } => self.answer(id, Completion::Replied(replies)),
+                    Notice::Send { to, message } => self.links.send(to, Outgoing::Forwarded(message)),
+                }
             }
             self.follow_log();
             match (self.is_removed(), &self.end) {
@@ -300,10 +320,14 @@ impl Node {
             Event::Received { from, message } => Input::Receive { from, message },
             Event::Unreachable(peer) => Input::PeerUnreachable { peer },
             Event::Asked { request, answer } => {
-                let id = self.next_request;
-                self.next_request += 1;
-                self.waiting.insert(id, (answer, now()));
-                Input::Request { id, request }
+                Input::Request { id: self.register(Caller::OfRequest(answer)), request }
+            }
+            Event::Submitted { task, answer } => {
+                let id = self.register(Caller::OfTask(answer));
+                return self.replica.submit(clock(self.origin), id, 0, task, outputs);
+            }
+            Event::Forwarded { from, message } => {
+                return self.replica.receive_forwarded(clock(self.origin), from, &message, outputs);
             }
             Event::Transfer { to, answer } => {
                 self.transfers.push((to, answer));
@@ -319,7 +343,7 @@ impl Node {
                 return;
             }
             Event::Look(answer) => {
-                // Whoever asked may have gone.
+                // The caller may have gone.
                 let _ = answer.send(Status::of(&self.replica, &self.links.book));
                 return;
             }
@@ -351,7 +375,25 @@ impl Node {
         self.replica.step(clock(self.origin), input, outputs);
     }
 
-    /// Whoever is to lead after this server, where it leads and is not alone.
+    /// Returns the id for a new request.
+    fn register(&mut self, caller: Caller) -> u64 {
+        self.last_request += 1;
+        self.waiting.insert(self.last_request, (caller, now()));
+        self.last_request
+    }
+
+    fn answer(&mut self, id: u64, completion: Completion) {
+        let Some((caller, since)) = self.waiting.remove(&id) else { return };
+        self.links.metrics.answers.observe(now() - since);
+        // The caller may have gone.
+        match (caller, completion) {
+            (Caller::OfTask(answer), completion) => drop(answer.send(completion)),
+            (Caller::OfRequest(answer), Completion::Other(outcome)) => drop(answer.send(outcome)),
+            (Caller::OfRequest(_), Completion::Replied(_)) => {}
+        }
+    }
+
+    /// The voter that should lead after this server. `None` if this server does not lead, or is alone.
     fn successor(&self) -> Option<NodeId> {
         let raft = self.replica.raft();
         let voters = raft.progress().filter(|(id, _)| raft.membership().is_voter(*id));
@@ -370,14 +412,8 @@ impl Node {
                 }
             }
             Output::StoreSnapshot { last, machine } => self.disk.store_snapshot(last, machine),
-            Output::Send { to, message } => self.links.send(to, message),
-            Output::Answer { id, outcome } => {
-                if let Some((answer, since)) = self.waiting.remove(&id) {
-                    self.links.metrics.answers.observe(now() - since);
-                    // Whoever asked may have gone.
-                    let _ = answer.send(outcome);
-                }
-            }
+            Output::Send { to, message } => self.links.send(to, Outgoing::Raft(message)),
+            Output::Answer { id, outcome } => self.answer(id, Completion::Other(outcome)),
             Output::TransferEnded { to, outcome } => {
                 if let Some(place) = self.transfers.iter().position(|(target, _)| *target == to) {
                     let _ = self.transfers.remove(place).1.send(outcome);
@@ -477,6 +513,9 @@ impl Node {
             book.set_cluster(cluster);
             info!(%cluster, "the cluster's identity");
         }
+        if machine.has_transactions() && !book.has_transactions() {
+            book.set_has_transactions();
+        }
         if machine.last_introduction() > self.addresses_index {
             let mut news: Vec<_> =
                 machine.introductions().filter(|(index, ..)| *index > self.addresses_index).collect();
@@ -488,22 +527,6 @@ impl Node {
         }
         for (index, members) in self.replica.take_applied_members() {
             self.links.book.follow_members(index.0, ids_of(&members));
-        }
-    }
-
-    /// Proposes an identity for a cluster that has none, once all members run a version that knows such an entry.
-    fn name_cluster(&mut self) {
-        let raft = self.replica.raft();
-        if raft.role() != RoleName::Leader || self.replica.machine().cluster().is_some() {
-            return;
-        }
-        let others = raft.membership().members().iter().map(|member| member.id).filter(|id| *id != raft.id());
-        if self.named_at.is_some_and(|at| at + NAMING_PAUSE > now()) || !self.links.book.all_tell_identity(others) {
-            return;
-        }
-        if let Ok(number) = nonce() {
-            self.named_at = Some(now());
-            self.replica.name_cluster(ClusterId(u64::from_le_bytes(number)));
         }
     }
 }

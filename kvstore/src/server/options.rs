@@ -40,7 +40,7 @@ pub struct Options {
     /// Wait until `kvstore admin add` adds this new server to the cluster
     #[arg(long)]
     pub join: bool,
-    /// Forward clients' commands to the leader, instead of redirecting the clients
+    /// Forward clients' commands to the leader; `kvstore serve` does so by default
     #[arg(long)]
     pub forward: bool,
     /// Take a snapshot after N entries or 4 MiB of log, but not before the log is as large as the last snapshot, unless most

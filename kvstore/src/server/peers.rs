@@ -12,7 +12,7 @@ use tokio::time::timeout;
 use tracing::{info, warn};
 
 use super::book::Book;
-use super::frame::{self, Content, GREETING, HEADER, Refusal, Seal, VERDICT};
+use super::frame::{self, Content, FORWARDED, GREETING, HEADER, OPERATORS, Refusal, Seal, VERDICT};
 use super::greeting::{self, Greeting};
 use super::handshake::{self, HELLO, PROOF, Secret, WITH_IDENTITY};
 use super::link::nonce;
@@ -47,7 +47,7 @@ pub(super) enum Closed {
     Refused(Refusal),
     /// The peer is not the server that it should be.
     Objection(Objection),
-    /// It does not say which cluster it is of, and this cluster has an identity.
+    /// Its version does not know all entries of the log.
     OldVersion,
     Slow,
     /// This server stops.
@@ -86,7 +86,7 @@ impl Peers {
                     Err(Closed::Refused(refusal)) => refusal.to_string(),
                     Err(Closed::Objection(objection)) => describe(objection),
                     Err(Closed::OldVersion) => {
-                        "it runs an older version, which does not tell its cluster: upgrade it".to_owned()
+                        "it runs an older version, which cannot read this cluster's log: upgrade it".to_owned()
                     }
                     Err(Closed::Slow) => "it is too slow".to_owned(),
                     Err(Closed::Io(error)) if error.kind() != io::ErrorKind::UnexpectedEof => {
@@ -139,17 +139,28 @@ impl Peers {
                     self.hear_verdict(from, identity, content)?;
                     continue;
                 }
+                (OPERATORS, Some(_)) => {
+                    self.book.set_operators(from, &String::from_utf8_lossy(content));
+                    continue;
+                }
+                (FORWARDED, Some(_)) => {
+                    self.metrics.messages_received.add(1);
+                    let event = Event::Forwarded { from, message: content.into() };
+                    self.events.send(event).await.map_err(|_| Closed::Stopping)?;
+                    bytes.shrink_to(PIECE);
+                    continue;
+                }
                 // The peer counts on while it runs.
                 (GREETING, Some(_)) => {
                     let greeting = Greeting::decode(version, content).map_err(Refusal::Content)?;
                     self.book.judge(from, &greeting.identity).map_err(Closed::Objection)?;
-                    self.book.accept(from, &greeting);
+                    self.book.accept(from, version, &greeting);
                     continue;
                 }
                 _ => {}
             }
             match Content::decode(kind, content).map_err(Refusal::Content)? {
-                Content::Raft(_) if identity.is_none() && self.book.cluster().is_some() => {
+                Content::Raft(_) if version < self.book.oldest_version() => {
                     return Err(Closed::OldVersion);
                 }
                 Content::Raft(message) => {
@@ -214,7 +225,7 @@ impl Peers {
             judged = Err(Objection::Copy);
         }
         if judged.is_ok() {
-            self.book.accept(from, &greeting);
+            self.book.accept(from, version, &greeting);
         }
         let mut out = Vec::new();
         answers.write_frame(GREETING, &mut out, |out| self.book.greeting(judged.err()).encode(version, out));

@@ -1,4 +1,4 @@
-//! Splits the bytes that clients send into commands of the Redis protocol (RESP2).
+//! Splits the bytes that clients send into commands of the Redis protocol.
 //!
 //! The limits on lengths, on the number of arguments and on nesting are checked before a command is decoded.
 
@@ -10,13 +10,13 @@ use redis_protocol::resp2::types::BytesFrame;
 use crate::command::LONGEST_VALUE;
 
 /// The most arguments of one command.
-pub const MOST_ARGUMENTS: usize = 4_096;
+pub const MOST_ARGUMENTS: usize = 250_000;
 /// The longest argument, in bytes.
 pub const LONGEST_ARGUMENT: usize = LONGEST_VALUE;
 /// The most bytes of one command.
 pub const LONGEST_COMMAND: usize = 8 << 20;
 /// The longest line: of a length, or of a command as people type it.
-const LONGEST_LINE: usize = 16 << 10;
+const LONGEST_LINE: usize = 64 << 10;
 
 /// The error for HTTP requests, which a web page can have a browser send.
 pub(crate) const HTTP: Refusal = Refusal::NoCommand("this is HTTP, and the port speaks the Redis protocol");
@@ -90,12 +90,10 @@ impl Splitter {
             None => return Ok(None),
             Some(b'*') => {}
             Some(_) => {
-                return Ok(line(buffer, 0)?.map(|(line, end)| typed(line).map(|words| (words, end))).transpose()?.map(
-                    |(words, end)| {
-                        let _ = buffer.split_to(end);
-                        words
-                    },
-                ));
+                let Some((line, end)) = line(buffer, 0)? else { return Ok(None) };
+                let words = super::inline::split(line)?;
+                buffer.advance(end);
+                return Ok(Some(words));
             }
         }
         let Some(end) = self.scan(buffer)? else { return Ok(None) };
@@ -114,7 +112,9 @@ impl Splitter {
         let mut missing = match self.missing {
             Some(missing) => missing,
             None => {
-                let Some((count, end)) = number(buffer, 0, MOST_ARGUMENTS, "too many arguments")? else {
+                let Some((count, end)) =
+                    number(buffer, 0, MOST_ARGUMENTS, "the command has more than 250000 arguments")?
+                else {
                     return Ok(None);
                 };
                 self.scanned = end;
@@ -206,7 +206,7 @@ fn line(buffer: &[u8], start: usize) -> Result<Option<(&[u8], usize)>, Refusal> 
     let longest = &rest[..rest.len().min(LONGEST_LINE)];
     match longest.iter().position(|byte| *byte == b'\n') {
         Some(end) => Ok(Some((longest[..end].strip_suffix(b"\r").unwrap_or(&longest[..end]), start + end + 1))),
-        None if rest.len() >= LONGEST_LINE => Err(Refusal::TooLarge("a line is too long")),
+        None if rest.len() >= LONGEST_LINE => Err(Refusal::TooLarge("too big inline request")),
         None => Ok(None),
     }
 }
@@ -218,37 +218,8 @@ fn number(buffer: &[u8], start: usize, most: usize, what: &'static str) -> Resul
     match digits.and_then(|digits| digits.parse::<usize>().ok()) {
         Some(number) if number <= most => Ok(Some((number, end))),
         Some(_) => Err(Refusal::TooLarge(what)),
-        None => Err(Refusal::NoCommand("a length is no number")),
-    }
-}
-
-/// Splits a command that was typed as a line of words.
-fn typed(line: &[u8]) -> Result<Vec<Bytes>, Refusal> {
-    let words: Vec<_> = line.split(u8::is_ascii_whitespace).filter(|word| !word.is_empty()).collect();
-    if words.len() > MOST_ARGUMENTS || !line.iter().all(|byte| (b' '..=b'~').contains(byte) || *byte == b'\t') {
-        return Err(Refusal::NoCommand("neither a command nor text"));
-    }
-    if is_http(&words) {
-        return Err(HTTP);
-    }
-    Ok(words.into_iter().map(Bytes::copy_from_slice).collect())
-}
-
-/// Whether a typed line is a line of an HTTP request: `POST / HTTP/1.1`, or a header such as `Host: a`.
-///
-/// Commands in the body of a request would be carried out like typed ones, and any web page can have a browser send one here.
-fn is_http(words: &[&[u8]]) -> bool {
-    // People may type `SET key HTTP/1.1`. Browsers send no such method without asking first, with `OPTIONS`.
-    let takes_two = |name: &[u8]| {
-        let commands: [&[u8]; 7] = [b"SET", b"SETNX", b"APPEND", b"DEL", b"UNLINK", b"MGET", b"EXISTS"];
-        commands.iter().any(|command| name.eq_ignore_ascii_case(command))
-            || name.to_ascii_uppercase().starts_with(b"KV.")
-    };
-    match words {
-        // No command has a colon in its name.
-        [name, ..] if name.contains(&b':') => true,
-        [method, _, version] => version.to_ascii_uppercase().starts_with(b"HTTP/") && !takes_two(method),
-        _ => false,
+        None if line[0] == b'*' => Err(Refusal::NoCommand("invalid multibulk length")),
+        None => Err(Refusal::NoCommand("invalid bulk length")),
     }
 }
 
@@ -297,7 +268,8 @@ mod tests {
 
     #[test]
     fn what_claims_too_much_is_refused_before_it_has_come() {
-        for claim in ["*4097\r\n", "*1\r\n$8388600\r\n", "*99999999999999999999999999\r\n", "*-1\r\n", "*1\r\n$-1\r\n"]
+        for claim in
+            ["*250001\r\n", "*1\r\n$8388600\r\n", "*99999999999999999999999999\r\n", "*-1\r\n", "*1\r\n$-1\r\n"]
         {
             assert!(all(claim.as_bytes()).is_err(), "{claim}");
         }

@@ -174,7 +174,9 @@ fn a_server_whose_peers_file_exchanges_two_addresses_says_so() {
         std::fs::write(&file, text.replace(":1,", ":x,").replace(":2,", ":1,").replace(":x,", ":2,"))?;
         command.stderr(std::fs::File::create(log)?).spawn()
     });
-    super::cluster::until("it names the mistake", || cluster.log(3).contains("this is the address of server 2. Correct"));
+    super::cluster::until("it names the mistake", || {
+        cluster.log(3).contains("this is the address of server 2. Correct")
+    });
     cluster.stop(3);
     cluster.start_server(3);
     cluster.all_apply_the_same(&[1, 2, 3]);

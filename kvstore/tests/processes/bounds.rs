@@ -1,71 +1,13 @@
 //! Memory and disk of a server: they follow the data that there is, whatever clients write, ask for, and leave half done.
 
 use std::fs;
-use std::io::{Read, Write};
-use std::net::TcpStream;
+use std::io::Write;
 use std::process::Command;
 
-use super::cluster::{Cluster, PATIENCE, Timing, until};
+use super::cluster::{Cluster, Timing, until};
+use super::wire::{Client, command};
 
 const MIB: usize = 1 << 20;
-
-/// A connection to the clients' port.
-struct Client(TcpStream);
-
-impl Client {
-    fn connect(cluster: &Cluster, id: u64) -> Self {
-        let stream = TcpStream::connect(("127.0.0.1", cluster.ports(id).clients)).expect("a server");
-        stream.set_read_timeout(Some(PATIENCE)).expect("a socket");
-        stream.set_write_timeout(Some(PATIENCE)).expect("a socket");
-        Self(stream)
-    }
-
-    fn send(&mut self, words: &[&[u8]]) {
-        self.0.write_all(&command(words)).expect("sent");
-    }
-
-    /// Sends a command, and expects its whole reply to be `expected`.
-    fn expect(&mut self, words: &[&[u8]], expected: &str) {
-        self.send(words);
-        self.expect_reply(expected);
-    }
-
-    fn expect_reply(&mut self, expected: &str) {
-        assert_eq!(String::from_utf8_lossy(&self.read(expected.len())), expected);
-    }
-
-    fn read(&mut self, length: usize) -> Vec<u8> {
-        let mut reply = vec![0; length];
-        self.0.read_exact(&mut reply).expect("a reply");
-        reply
-    }
-
-    fn line(&mut self) -> String {
-        let mut line = Vec::new();
-        while !line.ends_with(b"\r\n") {
-            line.extend(self.read(1));
-        }
-        String::from_utf8(line).expect("text").trim_end().to_owned()
-    }
-
-    /// What comes until the server hangs up.
-    fn rest(mut self) -> String {
-        let mut rest = Vec::new();
-        // The server may hang up before it has read everything.
-        let _ = self.0.read_to_end(&mut rest);
-        String::from_utf8_lossy(&rest).into_owned()
-    }
-}
-
-fn command(words: &[&[u8]]) -> Vec<u8> {
-    let mut bytes = format!("*{}\r\n", words.len()).into_bytes();
-    for word in words {
-        bytes.extend(format!("${}\r\n", word.len()).bytes());
-        bytes.extend_from_slice(word);
-        bytes.extend(b"\r\n");
-    }
-    bytes
-}
 
 fn resident_mib(cluster: &Cluster, id: u64) -> usize {
     let status = fs::read_to_string(format!("/proc/{}/status", cluster.pid(id))).expect("a process");
@@ -217,7 +159,7 @@ fn a_scan_over_long_keys_comes_in_short_pages() {
     for number in 0..50 {
         client.expect(&[b"SET", key(number).as_bytes(), b""], "+OK\r\n");
     }
-    let (mut cursor, mut found, mut pages) = ("0".to_owned(), 0, 0);
+    let (mut cursor, mut found, mut pages) = ("0".to_owned(), Vec::new(), 0);
     loop {
         client.send(&[b"SCAN", cursor.as_bytes(), b"COUNT", b"10000"]);
         assert_eq!(client.line(), "*2");
@@ -226,15 +168,16 @@ fn a_scan_over_long_keys_comes_in_short_pages() {
         let count: u32 = client.line().trim_start_matches('*').parse().expect("a count");
         for _ in 0..count {
             assert_eq!(client.line(), "$60000");
-            assert_eq!(client.line(), key(found));
-            found += 1;
+            found.push(client.line());
         }
         pages += 1;
         if cursor == "0" {
             break;
         }
     }
-    assert_eq!((found, pages), (50, 3));
+    found.sort_unstable();
+    assert!(found.into_iter().eq((0..50).map(key)));
+    assert_eq!(pages, 3);
     cluster.stop_all();
 }
 
@@ -325,6 +268,25 @@ fn a_web_page_cannot_send_commands() {
     }
     let mut client = Client::connect(&cluster, 1);
     client.expect(&[b"DBSIZE"], ":0\r\n");
-    assert_eq!(cluster.log(1).matches("this is HTTP, and the port speaks the Redis protocol").count(), 3);
+    // Another thread writes the log, which is complete once the server has stopped.
     cluster.stop_all();
+    assert_eq!(cluster.log(1).matches("this is HTTP, and the port speaks the Redis protocol").count(), 3);
+}
+
+#[test]
+fn many_arguments_and_large_transactions_work_up_to_their_limits() {
+    let cluster = Cluster::start_with(1, Timing::STEADY, &["--insecure"]);
+    let mut client = Client::connect(&cluster, 1);
+    let numbers: Vec<String> = (0..40_000).map(|number| number.to_string()).collect();
+    let words: Vec<&[u8]> =
+        std::iter::once("MSET").chain(numbers.iter().map(String::as_str)).map(str::as_bytes).collect();
+    client.expect(&words, "+OK\r\n");
+    let large: [&[u8]; 3] = [b"SET", b"large", &vec![b'x'; 3 * MIB]];
+    client.ask("MULTI");
+    client.expect(&large, "+QUEUED\r\n");
+    client.expect(&large, "+QUEUED\r\n");
+    client.expect(&large, "-ERR the transaction has more than 8 MiB or 250000 arguments\r\n");
+    assert!(client.ask("EXEC").starts_with("-EXECABORT"));
+    assert_eq!(client.ask("DBSIZE"), ":20000");
+    assert_eq!(client.ask("*250001"), "-ERR Protocol error: the command has more than 250000 arguments");
 }

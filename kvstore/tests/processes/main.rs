@@ -10,7 +10,9 @@ mod bounds;
 mod cluster;
 mod copies;
 mod deletions;
+mod forwarding;
 mod hostile;
+mod libraries;
 mod load;
 mod log_output;
 mod mishaps;
@@ -21,9 +23,12 @@ mod readme;
 mod recovery;
 mod redis;
 mod rounds;
+mod same_as_redis;
 mod stored_data;
+mod tools;
 mod upgrade;
 mod web;
+mod wire;
 
 use std::time::Duration;
 

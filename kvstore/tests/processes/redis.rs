@@ -52,7 +52,7 @@ fn redis_clients_get_what_redis_says() {
         ("DEL a b", ":1\r\n"),
         ("GET a", "$-1\r\n"),
         ("GET", "-ERR wrong number of arguments for 'get' command\r\n"),
-        ("NOTHING", "-ERR unknown command 'NOTHING'\r\n"),
+        ("NOTHING", "-ERR unknown command 'NOTHING', with args beginning with: \r\n"),
         // In one write: answered in their order, each seeing the ones before.
         ("SET p 1\r\nGET p\r\nSET p 2\r\nGET p", "+OK\r\n$1\r\n1\r\n+OK\r\n$1\r\n2\r\n"),
         ("KV.INSERT 1 hello", "+Done\r\n"),
@@ -66,13 +66,6 @@ fn redis_clients_get_what_redis_says() {
     for field in ["raft_role:leader", "raft_term:", &format!("raft_leader:{leader}"), "raft_commit:"] {
         assert!(info.contains(field), "{field}: {info}");
     }
-    for key in 0..25 {
-        redis.expect(&format!("SET key{key:02} x"), "+OK\r\n");
-    }
-    let page = redis.ask("SCAN 0 MATCH key0* COUNT 5");
-    let cursor = page.split("\r\n").nth(2).expect("a cursor").to_owned();
-    assert!(page.contains("key04") && !page.contains("key05"), "{page}");
-    assert!(redis.ask(&format!("SCAN {cursor} MATCH key* COUNT 5")).contains("key05"));
     cluster.stop_all();
 }
 
@@ -85,7 +78,7 @@ fn a_follower_says_where_the_leader_is_or_passes_commands_on() {
     redis.expect("SET f 1", "+OK\r\n");
     redis.expect("GET f", "$1\r\n1\r\n");
     cluster.stop_all();
-    cluster.flags = vec!["--insecure".to_owned()];
+    cluster.flags = vec!["--insecure".to_owned(), "--no-forward".to_owned()];
     cluster.servers().into_iter().for_each(|id| cluster.start_server(id));
     let leader = cluster.leader_of_all();
     let follower = cluster.servers().into_iter().find(|id| *id != leader).expect("three");
@@ -98,15 +91,15 @@ fn a_follower_says_where_the_leader_is_or_passes_commands_on() {
     cluster.stop_all();
 }
 
-/// A follower of three servers that pass nothing on, and the leader.
-fn follower_and_leader(cluster: &Cluster) -> (u64, u64) {
+/// A follower, and the leader.
+pub(super) fn follower_and_leader(cluster: &Cluster) -> (u64, u64) {
     let leader = cluster.leader_of_all();
     (cluster.servers().into_iter().find(|id| *id != leader).expect("three"), leader)
 }
 
 #[test]
 fn a_redis_library_sets_reads_and_is_told_where_the_leader_is() {
-    let mut cluster = Cluster::start_with(3, Timing::STEADY, &["--insecure"]);
+    let mut cluster = Cluster::start_with(3, Timing::STEADY, &["--insecure", "--no-forward"]);
     let (follower, leader) = follower_and_leader(&cluster);
     let connect = |address: &str| {
         let client = redis::Client::open(format!("redis://{address}/")).expect("an address");
@@ -155,7 +148,7 @@ fn redis_cli_sets_reads_and_follows_the_leader() {
             writeln!(io::stderr(), "SKIPPED redis_cli_sets_reads_and_follows_the_leader: redis-cli is not installed");
         return;
     }
-    let mut cluster = Cluster::start_with(3, Timing::STEADY, &["--insecure"]);
+    let mut cluster = Cluster::start_with(3, Timing::STEADY, &["--insecure", "--no-forward"]);
     let (follower, leader) = follower_and_leader(&cluster);
     let (follower, leader) = (cluster.ports(follower).clients, cluster.ports(leader).clients);
     for (port, arguments, expected) in [

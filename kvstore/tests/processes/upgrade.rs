@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use super::cluster::{Cluster, Timing, until};
 use super::load::Load;
+use super::wire::Client;
 
 /// The older program, where `KVSTORE_OLD` names one.
 fn old_program(test: &str) -> Option<PathBuf> {
@@ -43,7 +44,14 @@ fn replaces_all(old: PathBuf, is_next: impl Fn(u64, u64) -> bool) {
             applied > Some(0) && applied.unwrap_or(0) + 100 >= leader["committed"].as_u64().unwrap_or(u64::MAX)
         });
         load.wait_for(50);
+        let mut client = Client::connect(&cluster, id);
+        until("a new server takes plain writes", || client.ask("SET plain 1") == "+OK");
+        if !left.is_empty() {
+            assert!(client.ask("INCR plain").starts_with('-'), "an old server would skip this entry");
+        }
     }
+    let mut client = Client::connect(&cluster, 1);
+    until("new commands work", || client.ask("GETDEL plain") == "$1|1");
     let pause = load.longest_pause();
     println!("the longest time without an acknowledged write was {pause:?}");
     assert!(pause <= 6 * Timing::USUAL.longest_election(), "{pause:?} without a write\n{}", cluster.all_logs());

@@ -1,4 +1,4 @@
-//! What one client sends, until whole commands of it have come.
+//! Reads a client's bytes until whole commands have arrived.
 //!
 //! A connection has a small buffer of its own. A larger command takes its memory from a pool that all connections share, and keeps it
 //! until it is answered: so the pool also bounds what large commands take further on, in the log and on the way to the peers.
@@ -12,14 +12,16 @@ use tokio::net::tcp::OwnedReadHalf;
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::{Instant, timeout_at};
 
-use super::clients::{AHEAD, Closed, SLOWEST};
 use super::memory::Memory;
-use super::resp::{HTTP, LONG_ARGUMENT, LONGEST_COMMAND, Refusal, Splitter};
+use super::{AHEAD, Closed, SLOWEST};
+use crate::server::resp::{HTTP, LONG_ARGUMENT, LONGEST_COMMAND, Refusal, Splitter};
 
 /// The buffer that each connection has for itself, in bytes.
 const OWN_BUFFER: usize = 16 << 10;
 /// A client that sends nothing for so long in the middle of a large command loses its connection if others wait for the memory.
 const IDLE: Duration = Duration::from_secs(2);
+/// A client must complete a command within this time. While others wait for its memory, it has only [`SLOWEST`].
+const LONGEST_UPLOAD: Duration = Duration::from_secs(600);
 /// The most bytes that a client may still send after the error for which its connection closes: as many as Redis takes in one value.
 const MOST_DISCARDED: usize = 512 << 20;
 
@@ -101,28 +103,28 @@ impl Intake {
         Ok(())
     }
 
-    /// Waits for more. Returns whether any came: otherwise the client has hung up.
-    pub(super) async fn read(&mut self) -> Result<bool, Closed> {
+    /// Waits for more bytes.
+    pub(super) async fn read(&mut self) -> Result<(), Closed> {
         self.make_room().await?;
-        if !self.buffer.is_empty() || self.splitter.is_discarding() {
-            self.begun.get_or_insert_with(Instant::now);
-        }
-        loop {
+        let has_more =
+            |read: std::io::Result<usize>| if matches!(read, Ok(1..)) { Ok(()) } else { Err(Closed::ByClient) };
+        if self.buffer.is_empty() && !self.splitter.is_discarding() {
             // Between commands there may be silence for as long as the client likes.
-            let end = self.begun.map(|begun| begun + SLOWEST);
-            let look = self.taken.as_ref().map(|_| Instant::now() + IDLE);
-            let read = self.stream.read_buf(&mut self.buffer);
-            let read = match [end, look].into_iter().flatten().min() {
-                None => Ok(read.await),
-                Some(at) => timeout_at(at, read).await,
-            };
-            match read {
-                Ok(count) => return Ok(count.is_ok_and(|count| count > 0)),
-                Err(_) if end.is_some_and(|end| end <= Instant::now()) => return Err("it is too slow".into()),
-                Err(_) if self.taken.is_some() && self.memory.is_scarce() => {
-                    return Err("other clients need the memory of the command that it does not complete".into());
-                }
-                Err(_) => {}
+            self.begun = None;
+            return has_more(self.stream.read_buf(&mut self.buffer).await);
+        }
+        let silent_since = Instant::now();
+        let begun = *self.begun.get_or_insert(silent_since);
+        loop {
+            let (silence, age) = (silent_since.elapsed(), begun.elapsed());
+            if silence >= SLOWEST || age >= LONGEST_UPLOAD {
+                return Err("the command is too slow: it may pause for 30 seconds, and take 10 minutes".into());
+            }
+            if self.taken.is_some() && self.memory.is_scarce() && (silence >= IDLE || age >= SLOWEST) {
+                return Err("the command is too slow, and other clients need its memory".into());
+            }
+            if let Ok(read) = timeout_at(Instant::now() + IDLE, self.stream.read_buf(&mut self.buffer)).await {
+                return has_more(read);
             }
         }
     }

@@ -6,12 +6,18 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
 
-use super::clients::SLOWEST;
+use super::SLOWEST;
+use crate::bytes::Bytes;
+use crate::transaction::{Listing, Reply};
 
 /// The most bytes that large commands of all clients have, from their arrival to their answer.
 const MOST_COMMAND_BYTES: usize = 32 << 20;
 /// Memory is scarce while the values on their way to all clients have more bytes than this.
 const MOST_REPLY_BYTES: usize = 128 << 20;
+/// The most bytes that large transactions of all clients have, from `WATCH` or `MULTI` to the answer.
+const MOST_TRANSACTION_BYTES: usize = 128 << 20;
+/// How many threads search keys for `KEYS` and `SCAN` at once.
+const MOST_SEARCHES: usize = 2;
 /// Blocks of this size come from the system, or nearly so.
 const LARGE_BLOCK: usize = 4 << 20;
 /// Memory for commands is counted in units of this many bytes.
@@ -23,10 +29,12 @@ pub(super) fn return_unused() {
     drop(std::hint::black_box(Vec::<u8>::with_capacity(LARGE_BLOCK)));
 }
 
-/// Who has how much.
+/// The pools and counters that all connections share.
 #[derive(Debug)]
 pub(super) struct Memory {
     for_commands: Arc<Semaphore>,
+    for_transactions: Arc<Semaphore>,
+    searches: Semaphore,
     /// How many connections wait for memory for a command.
     waiting: AtomicUsize,
     /// The bytes of values on their way to clients. A value may be replaced or deleted meanwhile: then only its reply keeps it.
@@ -36,7 +44,13 @@ pub(super) struct Memory {
 impl Default for Memory {
     fn default() -> Self {
         let for_commands = Arc::new(Semaphore::new(MOST_COMMAND_BYTES / UNIT));
-        Self { for_commands, waiting: AtomicUsize::new(0), reply_bytes: AtomicUsize::new(0) }
+        Self {
+            for_commands,
+            for_transactions: Arc::new(Semaphore::new(MOST_TRANSACTION_BYTES / UNIT)),
+            searches: Semaphore::new(MOST_SEARCHES),
+            waiting: AtomicUsize::new(0),
+            reply_bytes: AtomicUsize::new(0),
+        }
     }
 }
 
@@ -70,9 +84,34 @@ impl Memory {
         timeout(SLOWEST, self.for_commands.clone().acquire_many_owned(units)).await.ok()?.ok()
     }
 
-    /// Counts the values of replies until these have been sent.
-    pub(super) fn hold_for_replies(&self, bytes: usize) -> Counted<'_> {
-        Counted::new(&self.reply_bytes, bytes)
+    /// Grows the share of an open transaction to `bytes`. Returns `false` if the pool has too little.
+    pub(super) fn grow_for_transaction(&self, share: &mut Option<OwnedSemaphorePermit>, bytes: usize) -> bool {
+        let missing = bytes.div_ceil(UNIT).saturating_sub(share.as_ref().map_or(0, OwnedSemaphorePermit::num_permits));
+        let Ok(more) = self.for_transactions.clone().try_acquire_many_owned(missing as u32) else { return false };
+        match share {
+            Some(share) => share.merge(more),
+            None => *share = Some(more),
+        }
+        true
+    }
+
+    /// Counts the values of replies until these have been sent. The same value several times in a row counts once.
+    pub(super) fn hold_for_replies<'v>(&self, values: impl Iterator<Item = &'v Bytes>) -> Counted<'_> {
+        let mut last = std::ptr::null();
+        let distinct = values.filter(|value| std::mem::replace(&mut last, value.as_ptr()) != value.as_ptr());
+        Counted::new(&self.reply_bytes, distinct.map(|value| value.len()).sum())
+    }
+
+    /// Computes the reply to `KEYS` or `SCAN` on another thread, and counts it until it has been sent.
+    pub(super) async fn compute(&self, listing: Listing) -> (Reply, Option<Counted<'_>>) {
+        let _search = self.searches.acquire().await;
+        let reply = tokio::task::spawn_blocking(move || listing.compute()).await;
+        let Ok(Reply::Array(keys)) = reply else { return (Reply::error("ERR the server stops"), None) };
+        let bytes = size_of_val(keys.as_slice());
+        if bytes > UNIT && self.reply_bytes.load(Ordering::Relaxed) > MOST_REPLY_BYTES {
+            return (Reply::error("TRYAGAIN the replies to other clients take all the memory for long ones"), None);
+        }
+        (Reply::Array(keys), Some(Counted::new(&self.reply_bytes, bytes)))
     }
 
     /// Whether connections that make no progress must give back what they have.

@@ -1,21 +1,22 @@
-//! Commands passed on to the leader (`--forward`), each client's over a connection of its own.
+//! Passes a write on to the leader's port for clients, while some member runs an older version. Such a leader does not know the
+//! messages by which followers forward otherwise.
 
 use bytes::{Bytes as Wire, BytesMut};
 use raft_core::NodeId;
-use redis_protocol::resp2::types::BytesFrame as Frame;
 use tokio::io::AsyncReadExt;
 use tokio::net::TcpStream;
 use tokio::net::tcp::OwnedReadHalf;
 use tokio::time::timeout;
 
-use super::clients::{Clients, Closed, LONGEST_ANSWER, SLOWEST, unknown};
-use super::commands;
+use super::asking::{no_leader, unknown};
 use super::replies::Replies;
+use super::{Clients, Closed, LONGEST_ANSWER, SLOWEST};
+use crate::transaction::Reply;
 
 /// The most bytes of a leader's reply that this server has at once.
 const PIECE: usize = 64 << 10;
 
-/// The connection to whoever led last.
+/// The connection to the latest leader.
 #[derive(Debug, Default)]
 pub(super) struct WayToLeader(Option<Way>);
 
@@ -31,11 +32,11 @@ impl WayToLeader {
     pub(super) async fn pass_on(
         &mut self,
         server: &Clients,
-        command: Vec<Wire>,
+        command: &[Wire],
         replies: &mut Replies,
     ) -> Result<(), Closed> {
         let Some(leader) = server.leadership.borrow().leader else {
-            return replies.send(&commands::error("CLUSTERDOWN no leader is known")).await;
+            return replies.send(no_leader()).await;
         };
         let known = self.0.take().filter(|way| way.leader == leader);
         let way = match known {
@@ -44,16 +45,16 @@ impl WayToLeader {
         };
         let Some(mut way) = way else {
             // Nothing was sent.
-            return replies.send(&commands::error("CLUSTERDOWN the leader cannot be reached")).await;
+            return replies.send(Reply::error("CLUSTERDOWN the leader cannot be reached")).await;
         };
-        let command = Frame::Array(command.into_iter().map(Frame::BulkString).collect());
-        match way.ask(&command).await {
+        let command = Reply::Array(command.iter().map(|word| Reply::Bulk((**word).into())).collect());
+        match way.ask(command).await {
             Some(first) => {
                 way.relay(first, replies).await?;
                 self.0 = Some(way);
                 Ok(())
             }
-            None => replies.send(&unknown()).await,
+            None => replies.send(unknown()).await,
         }
     }
 }
@@ -69,7 +70,7 @@ async fn connect(server: &Clients, leader: NodeId, replies: &Replies) -> Option<
 
 impl Way {
     /// Sends a command, and returns the first piece of the reply.
-    async fn ask(&mut self, command: &Frame) -> Option<BytesMut> {
+    async fn ask(&mut self, command: Reply) -> Option<BytesMut> {
         let asked = async {
             self.output.send(command).await.ok()?;
             self.output.flush().await.ok()?;

@@ -1,19 +1,18 @@
 //! Sends replies to one client. Large values are written from the store's own memory, and replies are encoded one after the other.
 //! So a client that reads slowly, or never, costs little memory.
 
+use std::fmt::{Display, Write};
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::BytesMut;
-use redis_protocol::resp2::encode::extend_encode;
-use redis_protocol::resp2::types::BytesFrame as Frame;
 use tokio::io::AsyncWriteExt;
 use tokio::net::tcp::OwnedWriteHalf;
 use tokio::time::timeout;
-use tracing::debug;
 
-use super::clients::{Closed, SLOWEST};
 use super::memory::Memory;
+use super::{Closed, SLOWEST};
+use crate::transaction::Reply;
 
 /// The most bytes that are written at once, and collected before they are written.
 const PIECE: usize = 64 << 10;
@@ -28,43 +27,79 @@ pub(super) struct Replies {
     stream: OwnedWriteHalf,
     output: BytesMut,
     memory: Arc<Memory>,
+    pub(super) speaks_resp3: bool,
 }
 
 impl Replies {
     pub(super) fn new(stream: OwnedWriteHalf, memory: Arc<Memory>) -> Self {
-        Self { stream, output: BytesMut::new(), memory }
+        Self { stream, output: BytesMut::new(), memory, speaks_resp3: false }
     }
 
     pub(super) fn memory(&self) -> &Arc<Memory> {
         &self.memory
     }
 
-    /// Sends a frame, or keeps it for [`flush`](Self::flush) where it is small.
-    pub(super) async fn send(&mut self, frame: &Frame) -> Result<(), Closed> {
-        match frame {
-            Frame::Array(_) => {}
-            Frame::BulkString(value) if value.len() > LONG => {}
-            small => {
-                encode(&mut self.output, small);
-                return self.flush_if_long().await;
+    /// Sends replies, and counts their values against the limit for all clients meanwhile.
+    pub(super) async fn send_all(&mut self, replies: Vec<Reply>) -> Result<(), Closed> {
+        // The deepest values are those of `MGET` in the reply to `EXEC`.
+        let values = replies.iter().flat_map(elements).flat_map(elements).filter_map(|reply| match reply {
+            Reply::Bulk(value) => Some(value),
+            _ => None,
+        });
+        let memory = self.memory.clone();
+        let _held = memory.hold_for_replies(values);
+        for reply in replies {
+            self.send(reply).await?;
+        }
+        Ok(())
+    }
+
+    /// Sends a reply, or keeps it for [`flush`](Self::flush) if it is small.
+    pub(super) async fn send(&mut self, reply: Reply) -> Result<(), Closed> {
+        let is_resp3 = self.speaks_resp3;
+        match reply {
+            Reply::Status(text) => self.line('+', text),
+            Reply::Error(text) => self.line('-', text),
+            Reply::Integer(number) => self.line(':', number),
+            Reply::Nil | Reply::NilArray if is_resp3 => self.line('_', ""),
+            Reply::Nil => self.line('$', -1),
+            Reply::NilArray => self.line('*', -1),
+            Reply::Bulk(value) => self.send_string('$', &value).await?,
+            Reply::Text(text) if is_resp3 => self.send_string('=', format!("txt:{text}").as_bytes()).await?,
+            Reply::Text(text) => self.send_string('$', text.as_bytes()).await?,
+            Reply::Map(all) if is_resp3 => self.send_list('%', all.len() / 2, all).await?,
+            Reply::Set(all) if is_resp3 => self.send_list('~', all.len(), all).await?,
+            Reply::Array(all) | Reply::Map(all) | Reply::Set(all) => self.send_list('*', all.len(), all).await?,
+            Reply::Listing(listing) => {
+                let memory = self.memory.clone();
+                let (reply, _held) = memory.compute(*listing).await;
+                Box::pin(self.send(reply)).await?;
             }
         }
-        let mut rest = vec![frame];
-        while let Some(next) = rest.pop() {
-            match next {
-                Frame::Array(frames) => {
-                    self.output.extend_from_slice(format!("*{}\r\n", frames.len()).as_bytes());
-                    rest.extend(frames.iter().rev());
-                }
-                Frame::BulkString(value) if value.len() > LONG => {
-                    self.output.extend_from_slice(format!("${}\r\n", value.len()).as_bytes());
-                    self.flush().await?;
-                    write(&mut self.stream, value, &self.memory).await?;
-                    self.output.extend_from_slice(b"\r\n");
-                }
-                small => encode(&mut self.output, small),
-            }
-            self.flush_if_long().await?;
+        self.flush_if_long().await
+    }
+
+    fn line(&mut self, kind: char, text: impl Display) {
+        // The buffer grows, so this cannot fail.
+        let _ = write!(self.output, "{kind}{text}\r\n");
+    }
+
+    async fn send_string(&mut self, kind: char, bytes: &[u8]) -> Result<(), Closed> {
+        self.line(kind, bytes.len());
+        if bytes.len() > LONG {
+            self.flush().await?;
+            write(&mut self.stream, bytes, &self.memory).await?;
+        } else {
+            self.output.extend_from_slice(bytes);
+        }
+        self.output.extend_from_slice(b"\r\n");
+        Ok(())
+    }
+
+    async fn send_list(&mut self, kind: char, count: usize, replies: Vec<Reply>) -> Result<(), Closed> {
+        self.line(kind, count);
+        for reply in replies {
+            Box::pin(self.send(reply)).await?;
         }
         Ok(())
     }
@@ -134,9 +169,7 @@ async fn write(stream: &mut OwnedWriteHalf, bytes: &[u8], memory: &Memory) -> Re
     Ok(())
 }
 
-pub(super) fn encode(output: &mut BytesMut, frame: &Frame) {
-    // Fails on frames that we never make.
-    if let Err(problem) = extend_encode(output, frame, false) {
-        debug!(%problem, "cannot encode");
-    }
+/// The elements of an array, or else the reply itself.
+fn elements(reply: &Reply) -> &[Reply] {
+    if let Reply::Array(replies) = reply { replies } else { std::slice::from_ref(reply) }
 }

@@ -1,0 +1,162 @@
+//! The follower's side: the tasks that wait for their result.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use raft_core::{NodeId, Term, Time};
+
+use super::message::{Message, Ticket};
+use crate::bytes::Bytes;
+use crate::command::Command;
+use crate::replica::{Completion, Notice, Outcome, Task};
+
+/// Further tasks wait while those on their way have this many bytes. So they cannot fill the queue to the leader.
+const WINDOW_BYTES: usize = 4 << 20;
+/// A task counts with at least this many bytes, because that queue also limits the number of messages.
+const LEAST_BYTES: usize = 4 << 10;
+
+#[derive(Clone, Debug)]
+pub(in crate::replica) struct Outbox {
+    run: u64,
+    resend_ns: u64,
+    timeout_ns: u64,
+    /// By number, which is also the order of their terms and deadlines.
+    open: BTreeMap<u64, Open>,
+    /// The trace and the number of each open task.
+    traces: BTreeSet<(u64, u64)>,
+    next_number: u64,
+    /// The leader and term of the latest task, and the first number in that term. Tasks of earlier terms are no longer sent.
+    leadership: Option<(NodeId, Term)>,
+    first_of_term: u64,
+    /// The next number to send, and the bytes of this term's open tasks before it.
+    unsent: u64,
+    sent_bytes: usize,
+    /// When the open tasks are sent again, unless one ends before.
+    resend_at: Option<Time>,
+    /// The requests that have ended since the last flush.
+    ended: Vec<(u64, Completion)>,
+}
+
+#[derive(Clone, Debug)]
+struct Open {
+    id: u64,
+    term: Term,
+    trace: u64,
+    entry: Bytes,
+    deadline: Time,
+}
+
+impl Open {
+    fn window_bytes(&self) -> usize {
+        self.entry.len().max(LEAST_BYTES)
+    }
+}
+
+impl Outbox {
+    pub(super) fn new(run: u64, resend_ns: u64, timeout_ns: u64) -> Self {
+        Self {
+            run,
+            resend_ns,
+            timeout_ns,
+            open: BTreeMap::new(),
+            traces: BTreeSet::new(),
+            next_number: 0,
+            leadership: None,
+            first_of_term: 0,
+            unsent: 0,
+            sent_bytes: 0,
+            resend_at: None,
+            ended: Vec::new(),
+        }
+    }
+
+    /// Adds a task for this leader and term. The next [`flush`](Self::flush) sends it.
+    pub(in crate::replica) fn push(&mut self, now: Time, leadership: (NodeId, Term), id: u64, trace: u64, task: Task) {
+        let number = self.next_number;
+        self.next_number += 1;
+        if self.leadership.replace(leadership) != Some(leadership) {
+            self.first_of_term = number;
+            self.rewind();
+        }
+        // The trace identifies the entry in the log. It must not be 0.
+        let trace = if trace == 0 { self.run.wrapping_add(number) | 1 << 63 } else { trace };
+        let deadline = Time(now.0.saturating_add(self.timeout_ns));
+        self.traces.insert((trace, number));
+        // The leader puts in its own time.
+        self.open.insert(number, Open { id, term: leadership.1, trace, entry: task.encode(0, trace), deadline });
+    }
+
+    fn rewind(&mut self) {
+        (self.unsent, self.sent_bytes, self.resend_at) = (self.first_of_term, 0, None);
+    }
+
+    /// Gives up late tasks, and sends those that are due. Returns the requests that have ended.
+    pub(super) fn flush(&mut self, now: Time, notices: &mut Vec<Notice>) -> Vec<(u64, Completion)> {
+        if self.resend_at.is_some_and(|at| at <= now) {
+            self.rewind();
+        }
+        self.end_oldest_while(|open| open.deadline <= now, &Outcome::Unknown);
+        if let Some((to, term)) = self.leadership
+            && let Some((&oldest_open, _)) = self.open.range(self.first_of_term..).next()
+        {
+            for (&number, open) in self.open.range(self.unsent..) {
+                if self.sent_bytes >= WINDOW_BYTES {
+                    break;
+                }
+                (self.unsent, self.sent_bytes) = (number + 1, self.sent_bytes + open.window_bytes());
+                let task =
+                    Message::Task { ticket: Ticket { run: self.run, number }, term, oldest_open, entry: &open.entry };
+                notices.extend(task.encode().map(|message| Notice::Send { to, message }));
+            }
+            self.resend_at.get_or_insert(Time(now.0.saturating_add(self.resend_ns)));
+        }
+        std::mem::take(&mut self.ended)
+    }
+
+    pub(in crate::replica) fn next_deadline(&self) -> Option<Time> {
+        let (_, oldest) = self.open.first_key_value()?;
+        Some(self.resend_at.map_or(oldest.deadline, |at| at.min(oldest.deadline)))
+    }
+
+    /// Closes the task whose result the leader has sent. Returns its request id, unless it has ended before.
+    pub(super) fn end(&mut self, ticket: Ticket) -> Option<u64> {
+        if ticket.run == self.run { self.remove(ticket.number) } else { None }
+    }
+
+    fn remove(&mut self, number: u64) -> Option<u64> {
+        let open = self.open.remove(&number)?;
+        self.traces.remove(&(open.trace, number));
+        if (self.first_of_term..self.unsent).contains(&number) {
+            self.sent_bytes -= open.window_bytes();
+            self.resend_at = None;
+        }
+        Some(open.id)
+    }
+
+    fn end_oldest_while(&mut self, has_ended: impl Fn(&Open) -> bool, outcome: &Outcome) {
+        while let Some((&number, open)) = self.open.first_key_value()
+            && has_ended(open)
+            && let Some(id) = self.remove(number)
+        {
+            self.ended.push((id, Completion::Other(outcome.clone())));
+        }
+    }
+
+    /// The replica calls this for each entry that it applies, with the entry's result.
+    pub(in crate::replica) fn note_applied(&mut self, term: Term, command: Option<&[u8]>, completion: &Completion) {
+        if self.open.is_empty() {
+            return;
+        }
+        self.end_oldest_while(|open| open.term < term, &Outcome::NotLeader { leader: None });
+        let Some(trace) = command.map(Command::trace_of) else { return };
+        while let Some(&(_, number)) = self.traces.range((trace, 0)..=(trace, u64::MAX)).next()
+            && let Some(id) = self.remove(number)
+        {
+            self.ended.push((id, completion.clone()));
+        }
+    }
+
+    /// A snapshot has replaced entries that this server has not seen. Any task may be among them.
+    pub(in crate::replica) fn note_restored(&mut self) {
+        self.end_oldest_while(|_| true, &Outcome::Unknown);
+    }
+}

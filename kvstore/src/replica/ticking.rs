@@ -1,0 +1,55 @@
+//! Ticks: empty transactions by which a leader advances the log's time. So keys expire although no client writes.
+
+use raft_core::{RoleName, Time};
+use rand_chacha::rand_core::Rng;
+
+use super::{Clock, Replica, TICK};
+use crate::storage::Files;
+use crate::transaction::Transaction;
+
+const NS_PER_MS: u64 = 1_000_000;
+/// The least time between two ticks.
+const PAUSE_NS: u64 = 10 * NS_PER_MS;
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Ticks {
+    pub(super) is_under_way: bool,
+    /// When the next tick is due.
+    pub(super) due: Option<Time>,
+    earliest_ns: u64,
+}
+
+impl<F: Files, R: Rng> Replica<F, R> {
+    /// Proposes the log's first transaction, if this server leads. It allows transactions and forwarding from then on, so all
+    /// members must run a version that knows them. Call this until [`has_transactions`](crate::StateMachine::has_transactions)
+    /// is true.
+    pub fn allow_transactions(&mut self, clock: Clock) {
+        if !self.machine.has_transactions() && self.may_tick() && self.ticks.earliest_ns <= clock.now.0 {
+            self.tick(clock);
+        }
+    }
+
+    /// Ticks if a key has expired by this server's clock, and otherwise notes when one will.
+    pub(super) fn tick_if_due(&mut self, clock: Clock) {
+        self.ticks.due = None;
+        let Some(deadline_ms) = self.machine.next_expiry_ms().filter(|_| self.may_tick()) else { return };
+        // An earlier entry may have left some expired keys, and this clock may be behind the log's time.
+        let left_ms = if deadline_ms <= self.machine.now_ms() { 0 } else { deadline_ms.saturating_sub(clock.wall_ms) };
+        let due_ns = clock.now.0.saturating_add(left_ms.saturating_mul(NS_PER_MS)).max(self.ticks.earliest_ns);
+        if due_ns <= clock.now.0 {
+            self.tick(clock);
+        } else {
+            self.ticks.due = Some(Time(due_ns));
+        }
+    }
+
+    fn may_tick(&self) -> bool {
+        self.raft.role() == RoleName::Leader && !self.ticks.is_under_way
+    }
+
+    fn tick(&mut self, clock: Clock) {
+        self.ticks.is_under_way = true;
+        self.ticks.earliest_ns = clock.now.0.saturating_add(PAUSE_NS);
+        self.proposals.push((TICK, Transaction::default().encode(clock.wall_ms, 0)));
+    }
+}

@@ -1,0 +1,136 @@
+//! Gives clients' commands to the replica. A command that surely had no effect is tried again until a leader takes it.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use raft_core::NodeId;
+use tokio::sync::oneshot;
+use tokio::time::{Instant, sleep, timeout_at};
+
+use super::operations::{OperationCall, Said};
+use super::{Clients, LONGEST_ANSWER};
+use crate::replica::{Completion, Outcome, Task};
+use crate::server::node::Event;
+use crate::transaction::{Reply, Transaction};
+
+/// The time between two attempts.
+const PAUSE: Duration = Duration::from_millis(20);
+
+impl Clients {
+    /// Fails with a redirect if this server neither leads nor forwards, unless the client has asked to read here.
+    pub(super) fn check_leader(&self, reads_here: bool) -> Result<(), Reply> {
+        if self.forward || reads_here || self.leadership.borrow().is_leader { Ok(()) } else { Err(self.redirect(None)) }
+    }
+
+    /// Returns the replies of a transaction, or `None` if a watched key has changed.
+    pub(super) async fn transact(&self, transaction: Transaction) -> Result<Option<Vec<Reply>>, Reply> {
+        let writes = transaction.calls().iter().filter(|call| call.writes()).count();
+        self.metrics.commands.add(writes as u64);
+        self.metrics.reads.add((transaction.calls().len() - writes) as u64);
+        let (transaction, mut give_up) = (Arc::new(transaction), None);
+        loop {
+            let pending = self.submit(Task::Transaction(transaction.clone())).await;
+            let outcome = match completion(pending, Instant::now() + LONGEST_ANSWER).await {
+                Completion::Replied(replies) => return Ok(replies),
+                Completion::Other(outcome) => outcome,
+            };
+            if !matches!(outcome, Outcome::Again(_)) && !self.waits_for_leader(&outcome) {
+                return Err(self.error(outcome));
+            }
+            let is_too_new = writes > 0 && !self.book.has_transactions() && self.leadership.borrow().leader.is_some();
+            if is_too_new && self.book.has_met_older_member() || !self.pause(&mut give_up).await {
+                return Err(if is_too_new { needs_upgrade() } else { self.error(outcome) });
+            }
+        }
+    }
+
+    /// Returns the replies to the first calls, usually all. The others must be relayed to a leader that may be of an older version.
+    pub(super) async fn operate(&self, calls: &[OperationCall]) -> Vec<Said> {
+        self.metrics.commands.add(calls.len() as u64);
+        let (mut outcomes, mut give_up) = (Vec::with_capacity(calls.len()), None);
+        while !self.must_relay() {
+            let mut pending = Vec::new();
+            for call in &calls[outcomes.len()..] {
+                pending.push(self.submit(call.task.clone()).await);
+            }
+            let deadline = Instant::now() + LONGEST_ANSWER;
+            for pending in pending {
+                outcomes.push(match completion(pending, deadline).await {
+                    Completion::Other(outcome) => outcome,
+                    Completion::Replied(_) => Outcome::Unknown,
+                });
+            }
+            // Only the last ones may be repeated: none must take effect after a later one.
+            let repeated = outcomes.iter().rev().take_while(|outcome| self.waits_for_leader(outcome)).count();
+            if repeated == 0 || !self.pause(&mut give_up).await {
+                break;
+            }
+            outcomes.truncate(calls.len() - repeated);
+        }
+        let say = |(outcome, call): (Outcome, &OperationCall)| match outcome {
+            Outcome::Done { answer, .. } => call.say(answer),
+            outcome => Said::Reply(self.error(outcome)),
+        };
+        outcomes.into_iter().zip(calls).map(say).collect()
+    }
+
+    fn must_relay(&self) -> bool {
+        self.forward
+            && !self.book.has_transactions()
+            && self.leadership.borrow().leader.is_some_and(|id| id != self.own)
+    }
+
+    fn waits_for_leader(&self, outcome: &Outcome) -> bool {
+        self.forward && matches!(outcome, Outcome::NotLeader { .. })
+    }
+
+    /// Waits before the next attempt, or returns `false` if it is time to give up. The first call sets that time.
+    pub(super) async fn pause(&self, give_up: &mut Option<Instant>) -> bool {
+        let goes_on = Instant::now() < *give_up.get_or_insert_with(|| Instant::now() + self.patience);
+        if goes_on {
+            sleep(PAUSE).await;
+        }
+        goes_on
+    }
+
+    /// Returns `None` if the replica has stopped.
+    async fn submit(&self, task: Task) -> Option<oneshot::Receiver<Completion>> {
+        let (answer, pending) = oneshot::channel();
+        self.events.send(Event::Submitted { task, answer }).await.ok().map(|()| pending)
+    }
+
+    fn error(&self, outcome: Outcome) -> Reply {
+        match outcome {
+            // Clients of a forwarding server need not understand a redirect.
+            Outcome::NotLeader { .. } if self.forward => no_leader(),
+            Outcome::NotLeader { leader } => self.redirect(leader),
+            Outcome::Again(why) => Reply::error(format!("TRYAGAIN {why}")),
+            Outcome::Refused(why) => Reply::error(format!("ERR {why}")),
+            _ => unknown(),
+        }
+    }
+
+    /// The leader has all slots, so the reply always names slot 0.
+    fn redirect(&self, leader: Option<NodeId>) -> Reply {
+        let leader = leader.or(self.leadership.borrow().leader).filter(|leader| *leader != self.own);
+        let addresses = leader.and_then(|leader| self.book.get(leader));
+        addresses.map_or_else(no_leader, |addresses| Reply::error(format!("MOVED 0 {}", addresses.clients)))
+    }
+}
+
+async fn completion(pending: Option<oneshot::Receiver<Completion>>, deadline: Instant) -> Completion {
+    let Some(pending) = pending else { return Completion::Other(Outcome::Again("the server stops".to_owned())) };
+    timeout_at(deadline, pending).await.ok().and_then(Result::ok).unwrap_or(Completion::Other(Outcome::Unknown))
+}
+
+fn needs_upgrade() -> Reply {
+    Reply::error("ERR this command works once all members run this version: upgrade, start or remove the others")
+}
+
+pub(super) fn no_leader() -> Reply {
+    Reply::error("CLUSTERDOWN no leader is known")
+}
+
+pub(super) fn unknown() -> Reply {
+    Reply::error("UNKNOWN whether the command took effect is not known")
+}

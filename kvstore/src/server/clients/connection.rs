@@ -1,0 +1,242 @@
+//! One client's connection: carries out its commands in their order.
+//!
+//! Commands on keys that arrive together become one transaction. The next one begins when that has ended. So a retry cannot
+//! change their order.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use bytes::Bytes as Wire;
+use tokio::net::TcpStream;
+
+use super::catalogue::LocalCall;
+use super::intake::{Intake, Received};
+use super::memory::Memory;
+use super::multi::{Multi, Queued};
+use super::operations::{OperationCall, Said};
+use super::profile::Profile;
+use super::relay::WayToLeader;
+use super::replies::Replies;
+use super::{AHEAD, Clients, Closed};
+use crate::bytes::Bytes;
+use crate::transaction::{Call, Reply, Transaction, Watch, table};
+
+pub(super) struct Connection {
+    server: Clients,
+    profile: Profile,
+    intake: Intake,
+    replies: Replies,
+    multi: Multi,
+    /// The commands that wait to be carried out together. At most one of the two lists has any.
+    calls: Vec<Call>,
+    operations: Vec<OperationCall>,
+    older_leader: WayToLeader,
+}
+
+/// A known command with the right number of arguments.
+enum Parsed {
+    Call(Call),
+    Operation(OperationCall),
+    Local(LocalCall),
+}
+
+impl Connection {
+    pub(super) fn new(server: Clients, id: u64, stream: TcpStream, address: SocketAddr, memory: &Arc<Memory>) -> Self {
+        let profile = Profile::new(id, address, stream.local_addr().unwrap_or(address));
+        let (input, output) = stream.into_split();
+        Self {
+            server,
+            profile,
+            intake: Intake::new(input, memory.clone()),
+            replies: Replies::new(output, memory.clone()),
+            multi: Multi::default(),
+            calls: Vec::new(),
+            operations: Vec::new(),
+            older_leader: WayToLeader::default(),
+        }
+    }
+
+    pub(super) async fn serve(mut self) -> Result<(), Closed> {
+        let refusal = loop {
+            let (commands, refusal) = self.intake.split();
+            let has_more = commands.len() == AHEAD;
+            for command in commands {
+                self.take(command).await?;
+            }
+            self.run_waiting().await?;
+            if let Some(refusal) = refusal {
+                break refusal.to_string();
+            }
+            self.replies.flush().await?;
+            self.intake.release();
+            if !has_more {
+                match self.intake.read().await {
+                    Err(Closed::Refused(reason)) => break reason,
+                    read => read?,
+                }
+            }
+        };
+        self.server.note_refusal(self.profile.address, &refusal);
+        self.replies.send(Reply::error(format!("ERR {refusal}"))).await?;
+        self.replies.finish().await?;
+        self.intake.discard_rest().await;
+        Ok(())
+    }
+
+    /// Answers a command, or adds it to those that wait.
+    async fn take(&mut self, command: Received) -> Result<(), Closed> {
+        let is_exec = command.as_ref().is_ok_and(|words| words[0].eq_ignore_ascii_case(b"exec"));
+        let words = command.map_err(|refusal| Reply::error(format!("ERR {refusal}")));
+        let reply = match words.and_then(|words| self.parse(words)) {
+            Ok(Parsed::Local(call)) if !self.multi.is_open() || call.is_immediate() => {
+                self.run_waiting().await?;
+                return self.run_local(&call).await;
+            }
+            Ok(Parsed::Call(call)) if call.name() == "watch" => {
+                self.run_waiting().await?;
+                self.watch(call).await.unwrap_or_else(|error| error)
+            }
+            Ok(Parsed::Local(call)) => self.multi.queue(Queued::Local(call), self.replies.memory()),
+            Ok(Parsed::Call(call)) if self.multi.is_open() => {
+                self.multi.queue(Queued::Call(call), self.replies.memory())
+            }
+            Ok(Parsed::Call(call)) => {
+                // During an upgrade, a new command may be refused. The reads around it must still work.
+                if !self.operations.is_empty() || !self.server.book.has_transactions() {
+                    self.run_waiting().await?;
+                }
+                self.calls.push(call);
+                return Ok(());
+            }
+            Ok(Parsed::Operation(call)) => {
+                self.run_calls().await?;
+                self.operations.push(call);
+                return Ok(());
+            }
+            Err(Reply::Error(error)) if is_exec => {
+                self.run_waiting().await?;
+                self.multi = Multi::default();
+                Reply::error(error.replacen("ERR", "EXECABORT Transaction discarded because of:", 1))
+            }
+            Err(error) => {
+                self.run_waiting().await?;
+                self.multi.fail();
+                error
+            }
+        };
+        self.replies.send(reply).await
+    }
+
+    /// Reads a command. Fails with a redirect too, if this server will not carry it out.
+    fn parse(&self, words: Vec<Wire>) -> Result<Parsed, Reply> {
+        let (name, rest) = words.split_first().ok_or_else(Reply::syntax_error)?;
+        let arguments: Vec<Bytes> = rest.iter().map(|word| Bytes::from(&**word)).collect();
+        if table::find(name).is_some() {
+            let call = Call::new(name, arguments)?;
+            self.server.check_leader(!call.writes() && self.profile.reads_here)?;
+            let needs_old_entry = !self.multi.is_open() && !self.server.book.has_transactions();
+            let operation = needs_old_entry.then(|| OperationCall::of_redis(&call, words)).flatten();
+            return Ok(operation.map_or(Parsed::Call(call), Parsed::Operation));
+        }
+        if !name.get(..3).is_some_and(|prefix| prefix.eq_ignore_ascii_case(b"kv.")) {
+            return LocalCall::new(name, arguments).map(Parsed::Local);
+        }
+        if self.multi.is_open() {
+            return Err(Reply::error("ERR Command not allowed inside a transaction"));
+        }
+        let call = OperationCall::of_verb(&arguments, words)?;
+        self.server.check_leader(false)?;
+        Ok(Parsed::Operation(call))
+    }
+
+    async fn run_waiting(&mut self) -> Result<(), Closed> {
+        self.run_calls().await?;
+        self.run_operations().await
+    }
+
+    async fn run_calls(&mut self) -> Result<(), Closed> {
+        let count = self.calls.len();
+        if count == 0 {
+            return Ok(());
+        }
+        let transaction = Transaction::new(Vec::new(), std::mem::take(&mut self.calls));
+        let replies = self.server.transact(transaction).await;
+        self.replies.send_all(replies.map_or_else(|error| vec![error; count], Option::unwrap_or_default)).await
+    }
+
+    async fn run_operations(&mut self) -> Result<(), Closed> {
+        if self.operations.is_empty() {
+            return Ok(());
+        }
+        let calls = std::mem::take(&mut self.operations);
+        let answered = self.server.operate(&calls).await;
+        let (memory, rest) = (self.replies.memory().clone(), &calls[answered.len()..]);
+        let _held = memory.hold_for_replies(answered.iter().filter_map(Said::value));
+        for said in answered {
+            match said {
+                Said::Reply(reply) => self.replies.send(reply).await?,
+                Said::Escaped(prefix, value) => self.replies.send_escaped(prefix, &value).await?,
+            }
+        }
+        for call in rest {
+            self.older_leader.pass_on(&self.server, &call.words, &mut self.replies).await?;
+        }
+        Ok(())
+    }
+
+    async fn run_local(&mut self, call: &LocalCall) -> Result<(), Closed> {
+        let reply = match call.name {
+            "exec" => self.exec().await,
+            _ => self.answer(call).await,
+        };
+        self.replies.speaks_resp3 = self.profile.speaks_resp3;
+        self.replies.send_all(vec![reply.unwrap_or_else(|error| error)]).await?;
+        if call.name == "quit" {
+            self.replies.flush().await?;
+            return Err(Closed::ByClient);
+        }
+        Ok(())
+    }
+
+    async fn answer(&mut self, call: &LocalCall) -> Result<Reply, Reply> {
+        match call.family() {
+            "multi" => self.multi.open(),
+            "discard" => self.multi.discard(),
+            "unwatch" => {
+                self.multi = Multi::default();
+                Ok(Reply::OK)
+            }
+            "reset" => {
+                self.multi = Multi::default();
+                self.profile.reset();
+                Ok(Reply::status("RESET"))
+            }
+            "cluster" => self.server.describe_cluster(call).await,
+            "command" => Ok(call.describe_commands()),
+            "info" | "config" | "time" => self.server.describe(call).await,
+            _ => self.profile.answer(call),
+        }
+    }
+
+    async fn watch(&mut self, call: Call) -> Result<Reply, Reply> {
+        if self.multi.is_open() {
+            return Err(Reply::error("ERR WATCH inside MULTI is not allowed"));
+        }
+        let replies = self.server.transact(Transaction::new(Vec::new(), vec![call.clone()])).await;
+        let watches = replies.map(|replies| Watch::from_reply(&call, replies?.first()?));
+        let watches = watches.and_then(|watches| watches.ok_or_else(Reply::syntax_error));
+        self.multi.watch(&call, watches, self.replies.memory())
+    }
+
+    async fn exec(&mut self) -> Result<Reply, Reply> {
+        let Some(block) = self.multi.close()? else { return Ok(Reply::NilArray) };
+        let Some(replies) = self.server.transact(block.transaction).await? else { return Ok(Reply::NilArray) };
+        let (mut of_keys, mut all) = (replies.into_iter(), Vec::new());
+        for (position, call) in &block.local {
+            all.extend(of_keys.by_ref().take(position - all.len()));
+            all.push(self.answer(call).await.unwrap_or_else(|error| error));
+        }
+        all.extend(of_keys);
+        Ok(Reply::Array(all))
+    }
+}

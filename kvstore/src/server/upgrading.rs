@@ -1,0 +1,51 @@
+//! A leader begins to use newer kinds of log entries once all members run a version that knows them.
+
+use std::time::{Duration, Instant};
+
+use raft_core::{LogIndex, Payload, RoleName};
+use rand_chacha::ChaCha8Rng;
+
+use super::book::Book;
+use super::handshake::{WITH_IDENTITY, WITH_TRANSACTIONS};
+use super::link::nonce;
+use super::node::now;
+use crate::registry::ClusterId;
+use crate::replica::{Clock, Replica};
+use crate::storage::DirectoryReader;
+
+/// A leader proposes an identity for the cluster again if the last proposal has had no effect for so long.
+const NAMING_PAUSE: Duration = Duration::from_secs(1);
+
+#[derive(Default)]
+pub(super) struct Upgrading {
+    /// When this leader last proposed an identity for the cluster.
+    named_at: Option<Instant>,
+}
+
+impl Upgrading {
+    /// Proposes the entries that are due. The replica's thread calls this before each flush.
+    pub(super) fn pursue(&mut self, replica: &mut Replica<DirectoryReader, ChaCha8Rng>, book: &Book, clock: Clock) {
+        let (raft, machine) = (replica.raft(), replica.machine());
+        if raft.role() != RoleName::Leader || machine.cluster().is_some() && machine.has_transactions() {
+            return;
+        }
+        let others = || raft.membership().members().iter().map(|member| member.id).filter(|id| *id != raft.id());
+        let names = machine.cluster().is_none()
+            && self.named_at.is_none_or(|at| at + NAMING_PAUSE <= now())
+            && book.all_speak(WITH_IDENTITY, others());
+        // A new cluster does not wait for a founder that is down.
+        let log = raft.log();
+        let is_new = raft.snapshot().is_none()
+            && log
+                .slice(LogIndex(0)..=log.last_index())
+                .iter()
+                .all(|entry| !matches!(entry.payload, Payload::Command(_)));
+        if book.all_speak(WITH_TRANSACTIONS, others()) || is_new && !book.has_met_older_member() {
+            replica.allow_transactions(clock);
+        }
+        if names && let Ok(number) = nonce() {
+            self.named_at = Some(now());
+            replica.name_cluster(ClusterId(u64::from_le_bytes(number)));
+        }
+    }
+}

@@ -1,0 +1,106 @@
+//! Commands that set and show the deadlines of keys.
+
+use super::numbers::integer;
+use super::{Context, Replied, Reply, option};
+use crate::bytes::Bytes;
+use crate::machine::keyspace::NEVER;
+
+/// How a command gives a time: from now on, or since 1970.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Unit {
+    Seconds,
+    Milliseconds,
+    UnixSeconds,
+    UnixMilliseconds,
+}
+
+impl Unit {
+    /// The unit that an option of `SET` names.
+    pub(super) fn of_option(name: &str) -> Option<Self> {
+        match name {
+            "ex" => Some(Self::Seconds),
+            "px" => Some(Self::Milliseconds),
+            "exat" => Some(Self::UnixSeconds),
+            "pxat" => Some(Self::UnixMilliseconds),
+            _ => None,
+        }
+    }
+
+    /// The length of one unit, and the time from which it counts, both in milliseconds.
+    fn length_and_origin(self, now_ms: u64) -> (u32, u64) {
+        match self {
+            Self::Seconds => (1_000, now_ms),
+            Self::Milliseconds => (1, now_ms),
+            Self::UnixSeconds => (1_000, 0),
+            Self::UnixMilliseconds => (1, 0),
+        }
+    }
+}
+
+fn invalid_time(on: &Context<'_>) -> Reply {
+    Reply::error(format!("ERR invalid expire time in '{}' command", on.name))
+}
+
+/// `time` in milliseconds since 1970. An earlier time gives 0.
+fn deadline(on: &Context<'_>, time: i64, unit: Unit) -> Result<u64, Reply> {
+    let (length, origin) = unit.length_and_origin(on.keys.now_ms());
+    let deadline = time.checked_mul(length.into()).and_then(|ms| ms.checked_add_unsigned(origin));
+    deadline.map(|ms| ms.max(0).unsigned_abs()).ok_or_else(|| invalid_time(on))
+}
+
+/// The deadline for commands like `SET`, which take positive times only.
+pub(super) fn positive_deadline(on: &Context<'_>, time: &[u8], unit: Unit) -> Result<u64, Reply> {
+    match integer(time)? {
+        time @ 1.. => deadline(on, time, unit),
+        _ => Err(invalid_time(on)),
+    }
+}
+
+/// `EXPIRE key time [NX | XX | GT | LT]`, and its forms with other units.
+pub(super) fn expire(on: &mut Context<'_>, words: &[Bytes], unit: Unit) -> Replied {
+    let (mut if_none, mut if_any, mut if_later, mut if_sooner) = (false, false, false, false);
+    for word in &words[2..] {
+        match option(word).as_str() {
+            "nx" => if_none = true,
+            "xx" => if_any = true,
+            "gt" => if_later = true,
+            "lt" => if_sooner = true,
+            _ => return Err(Reply::error(format!("ERR Unsupported option {}", Reply::quote(word)))),
+        }
+    }
+    if if_none && (if_any || if_later || if_sooner) {
+        return Err(Reply::error("ERR NX and XX, GT or LT options at the same time are not compatible"));
+    }
+    if if_later && if_sooner {
+        return Err(Reply::error("ERR GT and LT options at the same time are not compatible"));
+    }
+    let new = deadline(on, integer(&words[1])?, unit)?;
+    Ok(set_deadline_if(on, &words[0], new, |old| {
+        let conditions =
+            [(if_none, old == NEVER), (if_any, old != NEVER), (if_later, new > old), (if_sooner, new < old)];
+        conditions.iter().all(|(is_asked, holds)| !is_asked || *holds)
+    }))
+}
+
+/// `PERSIST key`
+#[expect(clippy::unnecessary_wraps, reason = "all commands in the table have one signature")]
+pub(super) fn persist(on: &mut Context<'_>, words: &[Bytes]) -> Replied {
+    Ok(set_deadline_if(on, &words[0], NEVER, |old| old != NEVER))
+}
+
+/// Replies 1 if the key exists and `allows` accepts its old deadline, and 0 otherwise.
+fn set_deadline_if(on: &mut Context<'_>, key: &Bytes, new: u64, allows: impl Fn(u64) -> bool) -> Reply {
+    let Some(item) = on.keys.get(key).filter(|item| allows(item.expires_ms)).cloned() else { return Reply::Integer(0) };
+    on.keys.set(key, item.value, new);
+    Reply::Integer(1)
+}
+
+/// `TTL key`, and its forms with other units.
+pub(super) fn show(on: &Context<'_>, key: &[u8], unit: Unit) -> Reply {
+    let (length, origin) = unit.length_and_origin(on.clock_ms);
+    match on.keys.get(key).map(|item| item.expires_ms) {
+        None => Reply::Integer(-2),
+        Some(NEVER) => Reply::Integer(-1),
+        Some(deadline) => Reply::count((deadline.saturating_sub(origin) + u64::from(length / 2)) / u64::from(length)),
+    }
+}

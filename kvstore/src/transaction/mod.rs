@@ -1,0 +1,252 @@
+//! Redis commands on keys, and transactions of them.
+//!
+//! A [`Transaction`] is a list of commands that run at one moment. The server makes one of each `MULTI` block, and of the
+//! commands of a pipeline that arrive together. It is one log entry, or none if it only reads.
+//!
+//! The log holds commands as clients sent them. So all servers must understand them alike: a new command, or a change to what
+//! one does, needs a new version of the entry and of the peers' handshake.
+
+mod expiry;
+mod keys;
+mod listing;
+mod numbers;
+mod pattern;
+mod reply;
+mod strings;
+pub(crate) mod table;
+#[cfg(test)]
+mod tests;
+
+pub use listing::Listing;
+pub use reply::Reply;
+use table::DataCommand;
+#[cfg(feature = "server")]
+pub(crate) use {numbers::integer, pattern::matches};
+
+use crate::bytes::Bytes;
+use crate::codec::{Malformed, Reader, Write};
+use crate::command::{LONGEST_KEY, LONGEST_VALUE};
+use crate::machine::keyspace::{Item, Keyspace};
+
+/// The version of a transaction's log entry. Version 1 is a [`Command`](crate::Command), and 2 names the cluster.
+pub(crate) const VERSION: u64 = 3;
+/// The most bytes of values in one reply. Also the most bytes that a transaction returns of values that it has written itself.
+const LONGEST_REPLY: usize = 64 << 20;
+
+/// One command with its arguments.
+#[derive(Clone, Debug)]
+pub struct Call {
+    command: &'static DataCommand,
+    arguments: Vec<Bytes>,
+}
+
+impl Call {
+    /// The command `name`, in any letter case. As in Redis, options and numbers are only checked when it runs.
+    ///
+    /// # Errors
+    /// Returns the reply to an unknown command, a wrong number of arguments, or a key or value that is too long.
+    pub fn new(name: &[u8], arguments: Vec<Bytes>) -> Result<Self, Reply> {
+        let command = table::find(name).ok_or_else(|| Reply::unknown_command(name, &arguments))?;
+        table::check_arity(command.name, command.arity, arguments.len())?;
+        let call = Self { command, arguments };
+        if command.writes && call.keys().any(|key| key.len() > LONGEST_KEY) {
+            return Err(Reply::error("ERR a key is longer than 64 KiB"));
+        }
+        if call.arguments.iter().any(|argument| argument.len() > LONGEST_VALUE) {
+            return Err(Reply::error("ERR a value is longer than 4 MiB"));
+        }
+        Ok(call)
+    }
+
+    /// The command's name, in lower case.
+    #[must_use]
+    pub fn name(&self) -> &'static str {
+        self.command.name
+    }
+
+    /// The arguments after the name.
+    #[must_use]
+    pub fn arguments(&self) -> &[Bytes] {
+        &self.arguments
+    }
+
+    /// Whether the command may change keys.
+    #[must_use]
+    pub fn writes(&self) -> bool {
+        self.command.writes
+    }
+
+    /// The arguments that are keys.
+    pub fn keys(&self) -> impl Iterator<Item = &Bytes> {
+        let (count, step) = self.command.keys.count_and_step();
+        self.arguments.iter().step_by(step).take(count)
+    }
+
+    /// The length of all arguments.
+    #[must_use]
+    pub fn size_bytes(&self) -> usize {
+        self.arguments.iter().map(|argument| argument.len()).sum()
+    }
+}
+
+/// A key as `WATCH` found it. Only the client's connection keeps this, so it outlives a change of leader.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Watch {
+    key: Bytes,
+    revision: u64,
+    existed: bool,
+}
+
+impl Watch {
+    /// Reads the state machine's reply to a call of `WATCH`. `None` if it is an error.
+    #[must_use]
+    pub fn from_reply(call: &Call, reply: &Reply) -> Option<Vec<Self>> {
+        let Reply::Array(numbers) = reply else { return None };
+        let [Reply::Integer(revision), found @ ..] = numbers.as_slice() else { return None };
+        let watch = |(key, found): (&Bytes, &Reply)| Self {
+            key: key.clone(),
+            revision: revision.unsigned_abs(),
+            existed: *found == Reply::Integer(1),
+        };
+        Some(call.keys().zip(found).map(watch).collect())
+    }
+
+    fn has_changed(&self, keys: &Keyspace) -> bool {
+        // Writes at revision 0 leave no trace.
+        self.revision == 0
+            || keys.get(&self.key).is_some() != self.existed
+            || keys.was_written_after(&self.key, self.revision)
+    }
+}
+
+/// Commands that run at one moment, unless a watched key has changed. An empty one only advances the log's time.
+#[derive(Clone, Debug, Default)]
+pub struct Transaction {
+    watches: Vec<Watch>,
+    calls: Vec<Call>,
+}
+
+impl Transaction {
+    /// A transaction of these calls.
+    #[must_use]
+    pub fn new(watches: Vec<Watch>, calls: Vec<Call>) -> Self {
+        Self { watches, calls }
+    }
+
+    /// The commands, in their order.
+    #[must_use]
+    pub fn calls(&self) -> &[Call] {
+        &self.calls
+    }
+
+    pub(crate) fn writes(&self) -> bool {
+        self.calls.iter().any(Call::writes)
+    }
+
+    /// Whether it names a key that has expired by `clock_ms`, but not yet by the log's time.
+    pub(crate) fn names_overdue_key(&self, keys: &Keyspace, clock_ms: u64) -> bool {
+        let mut named = self.calls.iter().flat_map(Call::keys).chain(self.watches.iter().map(|watch| &watch.key));
+        keys.next_deadline_ms().is_some_and(|deadline| deadline <= clock_ms)
+            && named.any(|key| keys.get(key).is_some_and(|item| item.expires_ms <= clock_ms))
+    }
+
+    /// Runs the commands, and returns a reply for each. Returns `None` if a watched key has changed.
+    pub(crate) fn run(&self, keys: &mut Keyspace, clock_ms: u64) -> Option<Vec<Reply>> {
+        if self.watches.iter().any(|watch| watch.has_changed(keys)) {
+            return None;
+        }
+        let (clock_ms, first_revision) = (clock_ms.max(keys.now_ms()), keys.revision());
+        let mut context = Context { keys, name: "", clock_ms, first_revision, returned: (0, 0), appended_bytes: 0 };
+        let run = |call: &Call| {
+            context.name = call.name();
+            (call.command.run)(&mut context, &call.arguments).unwrap_or_else(|error| error)
+        };
+        Some(self.calls.iter().map(run).collect())
+    }
+
+    /// The log entry. It begins like that of a [`Command`](crate::Command), with a version, a time and a trace.
+    #[must_use]
+    pub fn encode(&self, time_ms: u64, trace: u64) -> Bytes {
+        let size: usize = self.calls.iter().map(|call| 16 + 2 * call.arguments.len() + call.size_bytes()).sum();
+        let mut bytes = Vec::with_capacity(32 + size);
+        for number in [VERSION, time_ms, trace, self.watches.len() as u64] {
+            bytes.integer(number);
+        }
+        for watch in &self.watches {
+            bytes.bytes(&watch.key);
+            bytes.integer(watch.revision);
+            bytes.flag(watch.existed);
+        }
+        bytes.integer(self.calls.len() as u64);
+        for call in &self.calls {
+            bytes.bytes(call.name().as_bytes());
+            bytes.integer(call.arguments.len() as u64);
+            call.arguments.iter().for_each(|argument| bytes.bytes(argument));
+        }
+        bytes.into()
+    }
+
+    /// Reads a log entry, and returns its time too.
+    ///
+    /// # Errors
+    /// If [`encode`](Self::encode) did not write these bytes.
+    pub fn decode(bytes: &[u8]) -> Result<(Self, u64), Malformed> {
+        let mut reader = Reader::new(bytes);
+        let found = reader.integer()?;
+        if found != VERSION {
+            return Err(Malformed::Version { found, known: VERSION });
+        }
+        let (time_ms, _trace) = (reader.integer()?, reader.integer()?);
+        let watches = reader
+            .list(|reader| Ok(Watch { key: reader.bytes()?, revision: reader.integer()?, existed: reader.flag()? }))?;
+        let calls = reader.list(|reader| {
+            Call::new(reader.slice()?, reader.list(Reader::bytes)?).map_err(|_| Malformed::Nonsense("not a command"))
+        })?;
+        reader.end()?;
+        Ok((Self { watches, calls }, time_ms))
+    }
+}
+
+/// The reply to a command. An error is a reply too: the `Result` only lets commands return early.
+type Replied = Result<Reply, Reply>;
+
+/// What a running command works on.
+struct Context<'a> {
+    keys: &'a mut Keyspace,
+    /// The name of the command, for its errors.
+    name: &'static str,
+    /// The time from which `TTL` counts. For a read outside the log, it may be later than the log's time.
+    clock_ms: u64,
+    /// The revision before the transaction.
+    first_revision: u64,
+    /// The bytes returned of values that the transaction has written, and the revision of the last such value.
+    returned: (usize, u64),
+    /// The length of the values that `APPEND` has made since the last listing.
+    appended_bytes: usize,
+}
+
+impl Context<'_> {
+    /// The value of a key as a reply.
+    ///
+    /// Replies share older values with the store. But `APPEND` and `GET` in turn make a new copy each time, so there is a limit.
+    fn value(&mut self, key: &[u8]) -> Replied {
+        let Some(Item { value, revision, .. }) = self.keys.get(key) else { return Ok(Reply::Nil) };
+        let (bytes, last) = self.returned;
+        if *revision > self.first_revision && *revision != last {
+            if bytes + value.len() > LONGEST_REPLY {
+                return Err(too_many_bytes());
+            }
+            self.returned = (bytes + value.len(), *revision);
+        }
+        Ok(Reply::Bulk(value.clone()))
+    }
+}
+
+fn too_many_bytes() -> Reply {
+    Reply::error(format!("ERR the values have more than {} MiB together: ask for fewer", LONGEST_REPLY >> 20))
+}
+
+/// An option of a command in lower case. All options are short, so a long argument is cut.
+pub(crate) fn option(argument: &[u8]) -> String {
+    String::from_utf8_lossy(&argument[..argument.len().min(32)]).to_ascii_lowercase()
+}

@@ -1,0 +1,81 @@
+//! Replies to Redis commands, before they are encoded for a client.
+
+use std::borrow::Cow;
+
+use super::Listing;
+use crate::bytes::Bytes;
+
+/// An error repeats at most this many bytes of a command, as in Redis.
+const QUOTED: usize = 128;
+
+/// A reply. RESP2 has arrays for maps and sets, and bulk strings for texts.
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub enum Reply {
+    /// A short status, such as `OK`.
+    Status(Cow<'static, str>),
+    /// An error of one line. Its first word is its code.
+    Error(String),
+    /// A number.
+    Integer(i64),
+    /// A key or a value.
+    Bulk(Bytes),
+    /// A text for people.
+    Text(String),
+    /// No value.
+    Nil,
+    /// No array: the reply to `EXEC` if a watched key has changed.
+    NilArray,
+    /// A list.
+    Array(Vec<Reply>),
+    /// A list without order.
+    Set(Vec<Reply>),
+    /// Names and values in turn.
+    Map(Vec<Reply>),
+    /// The reply to `KEYS` or `SCAN`, which is still to be computed.
+    Listing(Box<Listing>),
+}
+
+impl Reply {
+    /// The status `OK`.
+    pub const OK: Self = Self::status("OK");
+
+    pub(crate) const fn status(text: &'static str) -> Self {
+        Self::Status(Cow::Borrowed(text))
+    }
+
+    /// An error. Line ends become spaces, since the text may quote a client.
+    pub(crate) fn error(text: impl AsRef<str>) -> Self {
+        Self::Error(text.as_ref().replace(['\r', '\n'], " "))
+    }
+
+    pub(crate) fn bulk(text: impl AsRef<str>) -> Self {
+        Self::Bulk(text.as_ref().into())
+    }
+
+    pub(crate) fn count(count: impl TryInto<i64>) -> Self {
+        Self::Integer(count.try_into().unwrap_or(i64::MAX))
+    }
+
+    pub(crate) fn syntax_error() -> Self {
+        Self::error("ERR syntax error")
+    }
+
+    pub(crate) fn wrong_count(name: &str) -> Self {
+        Self::error(format!("ERR wrong number of arguments for '{name}' command"))
+    }
+
+    pub(crate) fn unknown_command(name: &[u8], arguments: &[Bytes]) -> Self {
+        let mut shown = String::new();
+        for argument in arguments {
+            let Some(room @ 1..) = QUOTED.checked_sub(shown.len()) else { break };
+            shown += &format!("'{}' ", Self::quote(&argument[..argument.len().min(room)]));
+        }
+        Self::error(format!("ERR unknown command '{}', with args beginning with: {shown}", Self::quote(name)))
+    }
+
+    /// The start of an argument, for an error.
+    pub(crate) fn quote(argument: &[u8]) -> Cow<'_, str> {
+        String::from_utf8_lossy(&argument[..argument.len().min(QUOTED)])
+    }
+}

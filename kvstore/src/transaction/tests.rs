@@ -1,0 +1,122 @@
+//! What depends on the log's time, on snapshots or on limits. `tests/processes/same_as_redis.rs` has the everyday replies.
+
+use super::*;
+use crate::machine::Applied;
+use crate::{Command, Operation, StateMachine};
+
+fn calls(script: &str) -> Vec<Call> {
+    let call = |line: &str| {
+        let words: Vec<Bytes> = line.split(' ').map(Bytes::from).collect();
+        Call::new(&words[0], words[1..].to_vec()).expect("a command")
+    };
+    script.split_terminator("; ").map(call).collect()
+}
+
+fn run_watching(machine: &mut StateMachine, time_ms: u64, watches: Vec<Watch>, script: &str) -> Option<Vec<Reply>> {
+    match machine.apply_entry(1, Some(&Transaction::new(watches, calls(script)).encode(time_ms, 0))) {
+        Applied::Replies(replies) => replies,
+        Applied::Answer(answer) => panic!("{answer}"),
+    }
+}
+
+fn run(machine: &mut StateMachine, time_ms: u64, script: &str) -> Vec<Reply> {
+    run_watching(machine, time_ms, Vec::new(), script).expect("nothing is watched")
+}
+
+fn after(script: &str) -> StateMachine {
+    let mut machine = StateMachine::default();
+    run(&mut machine, 1_000, script);
+    machine
+}
+
+#[test]
+fn keys_expire_by_the_logs_time_which_never_goes_back() {
+    let mut machine = after("SET a 1 PX 100");
+    assert_eq!(run(&mut machine, 1_099, "PTTL a"), [Reply::Integer(1)]);
+    assert_eq!(run(&mut machine, 500, "PTTL a"), [Reply::Integer(1)]);
+    assert_eq!(run(&mut machine, 1_100, "GET a; DBSIZE"), [Reply::Nil, Reply::Integer(0)]);
+    assert_eq!((machine.size_bytes(), machine.next_expiry_ms()), (0, None));
+}
+
+#[test]
+fn a_read_of_an_overdue_key_must_go_through_the_log() {
+    let mut machine = after("SET a 1 PX 100; SET b 2");
+    let mut read = |script, clock_ms| machine.read(&Transaction::new(Vec::new(), calls(script)), clock_ms).flatten();
+    assert_eq!(read("PTTL a", 1_060), Some(vec![Reply::Integer(40)]));
+    assert_eq!(read("MGET b a", 1_100), None);
+    assert_eq!(read("GET b", 1_100), Some(vec![Reply::bulk("2")]));
+}
+
+#[test]
+fn many_keys_that_expire_together_vanish_at_once_and_are_removed_in_steps() {
+    let mut machine = after(&(1_000..3_500).map(|key| format!("SET {key} 7 PX 5; ")).collect::<String>());
+    let replies = run(&mut machine, 2_000, "EXISTS 3499; DEL 3498; INCR 3497; TTL 3497; DBSIZE");
+    assert_eq!(replies, [0, 0, 1, -1, 1_499].map(Reply::Integer));
+    assert_eq!(machine.range(Bytes::new()).count(), 1);
+    run(&mut machine, 2_000, "");
+    assert_eq!(run(&mut machine, 2_000, "DBSIZE"), [Reply::Integer(1)]);
+}
+
+#[test]
+fn a_watch_notices_each_change_also_across_a_snapshot() {
+    for (before, between, is_conflict) in [
+        ("SET k 1", "SET other 1; DEL other; GET k", false),
+        ("SET k 1; DEL k", "DEL k", false),
+        ("SET k 1", "SET k 1", true),
+        ("SET k 1 PX 5", "", true),
+        ("", "SET k 1; DEL k", true),
+        ("", "SET k 1 PX 5", true),
+        ("", "SET k 1; FLUSHALL", true),
+    ] {
+        let mut machine = after(before);
+        let watches =
+            Watch::from_reply(&calls("WATCH k")[0], &run(&mut machine, 1_000, "WATCH k")[0]).expect("a watch");
+        run(&mut machine, 1_000, between);
+        let mut restored = StateMachine::restore(&machine.snapshot()).expect("its own bytes");
+        assert!(restored == machine);
+        assert_eq!(
+            run_watching(&mut restored, 2_000, watches, "SET k 2").is_none(),
+            is_conflict,
+            "{before} | {between}"
+        );
+    }
+}
+
+#[test]
+fn snapshots_keep_their_old_version_until_the_first_transaction() {
+    let mut machine = StateMachine::default();
+    let key = || Bytes::from("k");
+    for operation in [Operation::Insert { key: key(), value: key() }, Operation::Delete { key: key() }] {
+        machine.apply(1, Some(&Command::new(operation).encode()));
+        assert!(machine.snapshot().starts_with(b"kvsnap\x01"));
+        assert!(StateMachine::restore(&machine.snapshot()).is_ok_and(|restored| restored == machine));
+    }
+    run(&mut machine, 0, "");
+    assert!(machine.snapshot().starts_with(b"kvsnap\x03"));
+}
+
+#[test]
+fn decimals_are_exact_up_to_their_limit() {
+    let replies =
+        run(&mut after("SET f 1000000.1"), 0, "INCRBYFLOAT f 0.2; INCRBYFLOAT f 1e21; INCRBYFLOAT f 9e999; GET f");
+    assert!(
+        matches!(&replies[..], [sum, Reply::Error(_), Reply::Error(_), kept] if sum == kept && *sum == Reply::bulk("1000000.3"))
+    );
+}
+
+#[test]
+fn a_short_transaction_cannot_keep_many_copies_of_a_large_value() {
+    let mut machine = after(&format!("SET k {}", "x".repeat(4_000_000)));
+    for read in ["GET k", "KEYS *"] {
+        let replies = run(&mut machine, 0, &format!("APPEND k x; {read}; ").repeat(20));
+        assert_eq!(replies.iter().filter(|reply| matches!(reply, Reply::Error(_))).count(), 4, "{read}");
+    }
+}
+
+#[test]
+fn an_entry_that_is_cut_is_refused() {
+    let watch = Watch { key: "k".into(), revision: 300, existed: true };
+    let bytes = Transaction::new(vec![watch], calls("MSET a 1 b 2; DBSIZE")).encode(5, 6);
+    assert_eq!(Transaction::decode(&bytes).map(|(read, time_ms)| read.encode(time_ms, 6)), Ok(bytes.clone()));
+    assert!((0..bytes.len()).all(|end| Transaction::decode(&bytes[..end]).is_err()));
+}
