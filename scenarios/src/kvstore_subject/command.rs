@@ -6,6 +6,7 @@ use kvstore::{Answer, Bytes, Condition, Operation};
 use sim::linearizability::{Access, Outcome, Value as InHistory, Verb};
 use sim::{Choice, RequestId};
 
+use super::script;
 use crate::kv::{ReadPath, Value};
 use crate::raft_core_subject::Settings;
 
@@ -57,6 +58,9 @@ impl Asked {
 
     /// Draws the next request of a client.
     pub(super) fn draw(settings: &Settings, request: RequestId, choice: &mut Choice) -> Self {
+        if script::is_upgraded(settings) && request.number > 1 && choice.below(2) == 0 {
+            return Self { request, wish: script::draw(request, choice) };
+        }
         if settings.sessions {
             return Self::draw_in_session(settings, request, choice);
         }
@@ -128,6 +132,7 @@ impl Asked {
     /// The request in the terms of the linearizability checker. `None` if the checker does not know the operation.
     pub(super) fn access(&self) -> Option<Access> {
         let (key, verb) = match &self.wish {
+            wish if script::of(wish).is_some() => return None,
             Wish::Read { key, .. } => (*key, Verb::Get),
             Wish::Operate { operation, .. } => match operation {
                 Operation::Insert { key, value } | Operation::Update { key, value } => {
@@ -199,6 +204,9 @@ pub(super) fn outcome(answer: &Answer) -> Option<Outcome> {
 
 impl fmt::Display for Asked {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if let Some(script) = script::of(&self.wish) {
+            return f.write_str(script);
+        }
         match &self.wish {
             Wish::Operate { operation, .. } => write!(f, "{operation}"),
             Wish::Read { key, path } => write!(f, "{key}:view|{path:?}"),

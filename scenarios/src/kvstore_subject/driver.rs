@@ -2,14 +2,15 @@
 
 use std::sync::Arc;
 
-use kvstore::replica::{Input as ReplicaInput, Outcome, Output, Query, QueryAnswer, Request};
+use kvstore::replica::{Clock, Input as ReplicaInput, Notice, Outcome, Output, Query, QueryAnswer, Request, Task};
 use kvstore::storage::{Batch, FileName, FileOperation};
 use kvstore::{Answer, Operation as Verb, Stamp, checksum, decode_message, encode_message};
 use sim::{Input, Operation, Outputs, RequestId, Response};
 
 use super::command::{self, Asked, Place, Wish};
 use super::disk::Write;
-use super::{Feature, Kvstore, OPERATION, Writing, is_snapshot};
+use super::script::{self, Next};
+use super::{FORWARDED, Feature, Kvstore, OPERATION, Writing, is_snapshot};
 use crate::raft_core_subject::{changes_between, core_id, membership, read_mode, sim_id};
 
 /// The number of answers that a client confirms together.
@@ -26,9 +27,19 @@ fn request_id(number: u64) -> RequestId {
 }
 
 impl Kvstore {
-    /// Translates an input of the simulator to one of the replica. `None` if the replica need not know of it.
-    pub(super) fn replica_input(&mut self, input: Input<Self>, out: &mut impl Outputs<Self>) -> Option<ReplicaInput> {
+    /// Translates an input of the simulator to one of the replica. `None` if the replica need not know of it, or has got it in
+    /// another way.
+    pub(super) fn replica_input(
+        &mut self,
+        clock: Clock,
+        input: Input<Self>,
+        out: &mut impl Outputs<Self>,
+    ) -> Option<ReplicaInput> {
         Some(match input {
+            Input::Receive { from, message } if message.first() == Some(&FORWARDED) => {
+                self.replica.receive_forwarded(clock, core_id(from), &message[1..], &mut self.outputs);
+                return None;
+            }
             Input::Receive { from, message } => match decode_message(&message) {
                 Ok(message) => ReplicaInput::Receive { from: core_id(from), message },
                 Err(problem) => {
@@ -36,13 +47,7 @@ impl Kvstore {
                     return None;
                 }
             },
-            Input::Request { id, command } => match self.request(command, out) {
-                Some(request) => ReplicaInput::Request { id: number(id), request },
-                None => {
-                    out.respond(id, Response::NoEffect);
-                    return None;
-                }
-            },
+            Input::Request { id, command } => return self.take_request(clock, number(id), command, out),
             Input::Operate { operation: Operation::TransferLeadership { to } } => {
                 ReplicaInput::TransferLeadership { to: core_id(to) }
             }
@@ -56,6 +61,75 @@ impl Kvstore {
             },
             Input::DeadlineReached => ReplicaInput::DeadlineReached,
         })
+    }
+
+    /// Submits a client's request as a task, or returns it as an input.
+    fn take_request(
+        &mut self,
+        clock: Clock,
+        id: u64,
+        asked: Asked,
+        out: &mut impl Outputs<Self>,
+    ) -> Option<ReplicaInput> {
+        if let Some(script) = script::of(&asked.wish) {
+            let next = self.scripts.begin(id, asked.digest(), script);
+            self.pursue_script(clock, id, next, out);
+            return None;
+        }
+        let needs_session = asked.takes_effect_once();
+        match self.request(asked, out) {
+            // A follower that does not know the session yet only redirects.
+            Some(Request::Command { stamp, trace, operation })
+                if self.is_upgraded && (stamp.is_some() || !needs_session) =>
+            {
+                self.replica.submit(clock, id, trace, Task::Command(stamp, operation), &mut self.outputs);
+            }
+            Some(request) => return Some(ReplicaInput::Request { id, request }),
+            None => out.respond(request_id(id), Response::NoEffect),
+        }
+        None
+    }
+
+    fn pursue_script(&mut self, clock: Clock, id: u64, next: Next, out: &mut impl Outputs<Self>) {
+        match next {
+            Next::Submit(trace, task) => self.replica.submit(clock, id, trace, task, &mut self.outputs),
+            Next::Answer(text) => {
+                out.exercised(
+                    if text == script::CONFLICT { Feature::WatchConflict } else { Feature::Transaction } as u8
+                );
+                out.respond(
+                    request_id(id),
+                    Response::Done { answer: Answer::Value(text.as_str().into()), index: None },
+                );
+            }
+        }
+    }
+
+    /// Flushes the replica and carries out what it asks for, until no script goes on any more.
+    pub(super) fn flush(&mut self, clock: Clock, out: &mut impl Outputs<Self>) {
+        loop {
+            let mut outputs = std::mem::take(&mut self.outputs);
+            self.replica.flush(clock, &mut outputs);
+            outputs.drain(..).for_each(|output| self.carry_out(output, out));
+            self.outputs = outputs;
+            let notices = self.replica.take_notices();
+            if notices.is_empty() {
+                return;
+            }
+            for notice in notices {
+                match notice {
+                    Notice::Send { to, message } => {
+                        out.exercised(Feature::Forwarded as u8);
+                        out.send(sim_id(to), [&[FORWARDED], &*message].concat().into());
+                    }
+                    Notice::Replied { id, replies } => {
+                        let next = self.scripts.go_on(id, replies);
+                        self.pursue_script(clock, id, next, out);
+                    }
+                    unknown => out.stop(format!("the subject does not carry out {unknown:?}")),
+                }
+            }
+        }
     }
 
     /// The request to the replica. `None` if the command needs a session, the client has none, and this server leads.
@@ -92,7 +166,7 @@ impl Kvstore {
     }
 
     /// Carries out an output of the replica.
-    pub(super) fn carry_out(&mut self, output: Output, out: &mut impl Outputs<Self>) {
+    fn carry_out(&mut self, output: Output, out: &mut impl Outputs<Self>) {
         match output {
             Output::Send { to, message } => out.send(sim_id(to), encode_message(&message).into()),
             Output::Write(batch) => self.write(batch, out),
@@ -104,6 +178,7 @@ impl Kvstore {
                 out.end_operation();
             }
             Output::Answer { id, outcome } => {
+                self.scripts.forget(id);
                 if matches!(&outcome, Outcome::Done { answer: Answer::SessionExpired, .. }) {
                     out.exercised(Feature::SessionExpired as u8);
                 }

@@ -7,17 +7,20 @@ mod disk;
 mod driver;
 mod plans;
 mod restore_test;
+mod script;
+mod script_model;
 mod short_reads;
 
 use std::collections::VecDeque;
 use std::sync::Arc;
+use std::time::Duration;
 
 use kvstore::registry::ClusterId;
 use kvstore::replica::{Clock, Output, Replica, SnapshotPolicy};
 use kvstore::storage::{FileName, FileOperation, MemoryFiles, recover};
 use kvstore::{Answer, Bytes, Operation as Verb, StateMachine, decode_message};
 use raft_core::{LogIndex, LogPosition, Message, Payload, RoleName, Time};
-use sim::linearizability::{self, Access};
+use sim::linearizability::{self, Access, Op, Verdict};
 use sim::{
     AppliedDigest, Choice, Claim, Input, LogEntry, Membership, NodeId, NodeSet, Observation, Outputs, RequestId, Setup,
     Subject,
@@ -27,6 +30,7 @@ use self::addresses::KnownAddresses;
 pub use self::command::{Asked, Place, Wish};
 use self::disk::identify;
 pub use self::disk::{ByteDisk, Write};
+use self::script::Scripts;
 use self::short_reads::ShortReads;
 use crate::raft_core_subject::{Settings, claim_in, describe_message, membership, sim_id, sim_role, term_and_vote};
 
@@ -36,6 +40,13 @@ const SEGMENT_BYTES: u64 = 16 << 10;
 const BEGINNING_MS: u64 = 1_700_000_000_000;
 /// The id of requests that come from an operator. No client waits for their answer.
 const OPERATION: u64 = 1 << 62;
+/// The first byte of a forwarded task or its result. Smaller ones are the kinds of Raft's messages.
+const FORWARDED: u8 = Message::<Bytes>::KINDS.len() as u8;
+const MESSAGE_KINDS: [&str; FORWARDED as usize + 1] = {
+    let mut kinds = ["Forwarded"; FORWARDED as usize + 1];
+    kinds.split_at_mut(FORWARDED as usize).0.copy_from_slice(Message::<Bytes>::KINDS);
+    kinds
+};
 
 macro_rules! features {
     ($($feature:ident $name:literal,)*) => {
@@ -62,6 +73,10 @@ features! {
     ClusterNamed "clusters_named",
     AddressChanged "addresses_changed",
     Restore "restores",
+    Forwarded "forwarded_messages",
+    Transaction "transactions",
+    WatchConflict "watch_conflicts",
+    KeyExpired "keys_expired",
 }
 
 /// A simulated server.
@@ -90,6 +105,9 @@ pub struct Kvstore {
     is_named: bool,
     /// The last index that this node had applied when it last proposed an identity.
     named_at: Option<LogIndex>,
+    /// See [`script::is_upgraded`].
+    is_upgraded: bool,
+    scripts: Scripts,
     /// Empty between steps. Kept so that its memory is used again.
     outputs: Vec<Output>,
 }
@@ -109,13 +127,13 @@ impl Subject for Kvstore {
     type Disk = ByteDisk;
 
     const NAME: &'static str = "kvstore";
-    const MESSAGE_KINDS: &'static [&'static str] = Message::<Bytes>::KINDS;
+    const MESSAGE_KINDS: &'static [&'static str] = &MESSAGE_KINDS;
     const FEATURES: &'static [&'static str] = Feature::NAMES;
     const ENDS_REQUESTS: bool = true;
     const APPLIES_ONLY_DURABLE: bool = true;
     const ONLY_MEMBERS_CAMPAIGN: bool = true;
 
-    fn start(setup: Setup<'_, Settings>, disk: &ByteDisk) -> Result<Self, String> {
+    fn start(mut setup: Setup<'_, Settings>, disk: &ByteDisk) -> Result<Self, String> {
         let config = setup.settings.config(&setup);
         let recovered =
             recover(&ShortReads::of(disk.found()), config.id.0, SEGMENT_BYTES).map_err(|error| error.to_string())?;
@@ -133,9 +151,20 @@ impl Subject for Kvstore {
         for (file, bytes) in disk.found().iter().filter(|(file, _)| is_snapshot(*file)) {
             cache.carry_out(&FileOperation::Write { file, offset: 0, data: bytes.into() });
         }
-        let replica = Replica::new(&config, policy, recovered, ShortReads::of(cache), Time(setup.now_ns), setup.jitter)
-            .map_err(|error| error.to_string())?;
+        let run = script::is_upgraded(setup.settings).then(|| setup.jitter.below(1 << 62));
+        let mut replica =
+            Replica::new(&config, policy, recovered, ShortReads::of(cache), Time(setup.now_ns), setup.jitter)
+                .map_err(|error| error.to_string())?;
+        if let Some(run) = run {
+            replica.forward_tasks(
+                run,
+                config.heartbeat_interval,
+                Duration::from_millis(2 * setup.settings.election_timeout_ms.1),
+            );
+        }
         Ok(Self {
+            is_upgraded: run.is_some(),
+            scripts: Scripts::default(),
             membership: membership(replica.raft().membership()),
             addresses: KnownAddresses::of(config.id.0, replica.raft().last_applied().0, replica.machine()),
             has_restored,
@@ -185,16 +214,18 @@ impl Subject for Kvstore {
             self.store_snapshot(out);
         }
         let clock = Clock { now: Time(now_ns), wall_ms: BEGINNING_MS + now_ns / 1_000_000 };
-        let mut outputs = std::mem::take(&mut self.outputs);
-        if let Some(input) = self.replica_input(input, out) {
-            self.replica.step(clock, input, &mut outputs);
+        let next_expiry_ms = self.machine().next_expiry_ms();
+        if let Some(input) = self.replica_input(clock, input, out) {
+            self.replica.step(clock, input, &mut self.outputs);
             self.name_cluster();
-            self.replica.flush(clock, &mut outputs);
         }
-        for output in outputs.drain(..) {
-            self.carry_out(output, out);
+        if self.is_upgraded {
+            self.replica.allow_transactions(clock);
         }
-        self.outputs = outputs;
+        self.flush(clock, out);
+        if next_expiry_ms.is_some_and(|deadline| deadline <= self.machine().now_ms()) {
+            out.exercised(Feature::KeyExpired as u8);
+        }
         self.follow_cluster(out);
     }
 
@@ -222,6 +253,18 @@ impl Subject for Kvstore {
         command::outcome(answer)
     }
 
+    fn model_input(command: &Asked) -> Option<String> {
+        script::of(&command.wish).map(str::to_owned)
+    }
+
+    fn model_output(answer: &Answer) -> Option<String> {
+        Some(answer.to_string())
+    }
+
+    fn check_model(history: &[Op<String, String>]) -> Verdict {
+        script_model::check_scripts(history)
+    }
+
     fn takes_effect_once(command: &Asked) -> bool {
         command.takes_effect_once()
     }
@@ -229,6 +272,7 @@ impl Subject for Kvstore {
     fn describe(message: &Self::Message) -> String {
         match decode_message(message) {
             Ok(message) => describe_message(&message),
+            Err(_) if Self::message_kind(message) == FORWARDED => format!("Forwarded, {} bytes", message.len()),
             Err(problem) => format!("{} bytes: {problem}", message.len()),
         }
     }
