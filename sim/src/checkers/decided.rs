@@ -76,7 +76,7 @@ impl Decided {
                     self.sequence.push((digest, node));
                 }
                 None => {
-                    let detail = format!("{node} has decided {digest:#x} at {end}, which no client has asked for");
+                    let detail = format!("{node} has decided {digest} at {end}, which no client has asked for");
                     return Err(Violation::new(NAME, detail));
                 }
             }
@@ -93,7 +93,7 @@ impl Decided {
 
 /// The violation for a `node` that has decided `digest` at `index`, where the node `by` had decided `decided`.
 fn disagrees(node: NodeId, index: u64, digest: u64, (decided, by): (u64, NodeId)) -> Box<Violation> {
-    let detail = format!("{node} has decided {digest:#x} at {index}, where {by} had decided {decided:#x}");
+    let detail = format!("{node} has decided {digest} at {index}, where {by} had decided {decided}");
     Violation::new(NAME, detail)
 }
 
