@@ -84,6 +84,15 @@ fn help_and_lists_fit_100_columns() {
 }
 
 #[test]
+fn the_heads_of_replays_and_searches_fit_100_columns() {
+    for command in (0..10).map(|seed| format!("replay {seed}")).chain(["explore --depth 2".to_owned()]) {
+        let text = String::from_utf8(output(&command).stdout).expect("text");
+        let longest = text.lines().take_while(|line| !line.is_empty()).map(|line| line.chars().count()).max();
+        assert!(longest.expect("lines") <= 100, "{command}: {text}");
+    }
+}
+
+#[test]
 fn an_unknown_variable_is_refused() {
     let mut command = raft_sim("fuzz --count 1");
     command.env("RAFT_SIM_SEDE", "1");

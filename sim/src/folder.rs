@@ -16,7 +16,7 @@ use crate::scenario::Scenario;
 use crate::shrink::Shrunk;
 use crate::subject::Subject;
 use crate::tape::{Otherwise, Tape};
-use crate::trace::{Length, Named, Slice, legend, timeline};
+use crate::trace::{Length, Named, Slice, legend, timeline, wrapped};
 use crate::{PlanError, record_tape};
 
 /// The files in the folder of a failing run, each with a description.
@@ -175,23 +175,22 @@ fn report_text<S: Subject>(
     let shrunk_again = replay_tape.map_or(String::new(), |command| format!("shrunk     {command}\n"));
     let mut text = format!(
         "{} in the scenario {scenario}, seed {seed:#x}, fails in {checker} ({kind})\n\n  {detail}\n  after event {event}, at \
-         {virtual_ms} ms\n\nsignature  {signature}\nrun        {} nodes, {}\noriginal   {replay}\n{shrunk_again}\
-         test       copy test.rs and tape.json to the tests folder of your crate (without a lib.rs: see test.rs)\n\n",
+         {virtual_ms} ms\n\nsignature  {signature}\nrun        {}\noriginal   {replay}\n{shrunk_again}\
+         test       copy test.rs and tape.json to your crate's tests folder (without a lib.rs: see test.rs)\n\n",
         S::NAME,
-        plan.nodes,
-        shrink_summary(shrunk),
+        wrapped(&format!("{} nodes, {}", plan.nodes, shrink_summary(shrunk)), 11),
     );
-    for hint in hints_of::<S>(&shrunk.tape, &shrunk.failure) {
-        text += &format!("warning: {hint}\n\n");
-    }
+    text += &warnings_of::<S>(&shrunk.tape, &shrunk.failure);
     text += &timeline_of(world, &shrunk.failure);
     text
 }
 
-/// The mistakes of the subject that may have misled the checkers in the run of `tape`, which ends in `failure`.
-pub(crate) fn hints_of<S: Subject>(tape: &Tape<S::Settings>, failure: &Failure) -> Vec<String> {
+/// One paragraph for each mistake of the subject that may have misled the checkers in the run of `tape`, which ends in
+/// `failure`.
+pub(crate) fn warnings_of<S: Subject>(tape: &Tape<S::Settings>, failure: &Failure) -> String {
     let world = World::<S>::taped(tape.plan.clone(), tape.seed, Arc::new(tape.decisions.clone()));
-    world.map_or_else(|_| Vec::new(), |world| hints_at(world, failure))
+    let hints = world.map_or_else(|_| Vec::new(), |world| hints_at(world, failure));
+    hints.iter().map(|hint| wrapped(&format!("Warning: {hint}."), 0) + "\n\n").collect()
 }
 
 fn report_json<S: Subject>(shrunk: &Shrunk<S::Settings>, report: &RunReport, original: &Original<'_>) -> String {

@@ -169,6 +169,7 @@ mod node;
 mod operation;
 mod page;
 mod plan_error;
+mod plan_text;
 mod replayed;
 mod runner;
 mod scenario;

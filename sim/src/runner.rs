@@ -10,7 +10,7 @@ use crate::coverage::{check_faults, never_met, unsupported_faults};
 use crate::engine::{Engine, Pct};
 use crate::environment::Environment;
 use crate::failure::{Failure, FailureKind};
-use crate::folder::{Original, PAGE, hints_of, page_of_seed, shrink_summary, timeline_of, write_run};
+use crate::folder::{Original, PAGE, page_of_seed, shrink_summary, timeline_of, warnings_of, write_run};
 use crate::judges::Judges;
 use crate::plan_error::PlanError;
 use crate::run::{record_seed, record_tape, run_seed, run_tape};
@@ -18,6 +18,7 @@ use crate::scenario::Scenario;
 use crate::shrink::{Shrinking, Shrunk, shrink_seed};
 use crate::subject::Subject;
 use crate::tape::Tape;
+use crate::trace::wrapped;
 
 /// Runs seeds of `scenario` in a test, and fails the test with all that is needed to find the cause.
 ///
@@ -126,7 +127,7 @@ fn shrunk<S: Subject>(
     // Unlike `eprintln`, this is shown while the test still runs.
     let _ = writeln!(
         io::stderr(),
-        "\n{} fails with seed {seed:#x} ({}). Looking for a short run that fails in the same way, for up to {} s.\n\
+        "\n{} fails with seed {seed:#x} ({}).\nLooking for a short run that fails in the same way, for up to {} s.\n\
          replay: {replay}",
         S::NAME,
         failure.checker,
@@ -149,12 +150,10 @@ pub fn check_tape<S: Subject>(json: &str) {
     let report = run_tape::<S>(&tape).unwrap_or_else(|problem| panic!("{problem}"));
     let Some(failure) = report.failure else { return };
     let mut text = format!(
-        "\nthe tape of {} in the scenario {} fails\n\n  {} ({}): {}\n  after event {}, at {} ms of virtual time\n\n",
+        "\nthe tape of {} in the scenario {} fails\n\n  {}\n  after event {}, at {} ms of virtual time\n\n",
         S::NAME,
         tape.scenario,
-        failure.checker,
-        failure.kind,
-        failure.indented_detail(2),
+        failure.with_detail(2),
         failure.event,
         failure.virtual_ms
     );
@@ -168,35 +167,32 @@ pub fn check_tape<S: Subject>(json: &str) {
 fn failure_text<S: Subject>(scenario: &Scenario<S>, seed: u64, failure: &Failure, environment: &Environment) -> String {
     let order = if scenario.engine() == Engine::Time { "" } else { " under random priorities" };
     let mut text = format!(
-        "\nscenario {} of {} fails with seed {seed:#x}{order}\n\n  {} ({}): {}\n  after event {}, at {} ms of virtual time\n\n",
+        "\nscenario {} of {} fails with seed {seed:#x}{order}\n\n  {}\n  after event {}, at {} ms of virtual time\n\n",
         scenario.name,
         S::NAME,
-        failure.checker,
-        failure.kind,
-        failure.indented_detail(2),
+        failure.with_detail(2),
         failure.event,
         failure.virtual_ms
     );
     if scenario.engine() != Engine::Time {
-        text += "Random priorities let nodes notice their deadlines at any time. If your protocol relies on clocks, as leases\n\
-                 do, return true from `trusts_clocks`. Its seeds are then run in the order of time only.\n\n";
+        text += "Random priorities let nodes notice their deadlines at any time. If your protocol relies on clocks,\n\
+                 as leases do, return true from `trusts_clocks`. Its seeds are then run in the order of time only.\n\n";
     }
     let replay = cargo_test::command("RAFT_SIM_SEED", &format!("{seed:#x}"), cargo_test::name().as_deref());
     let mut more = String::new();
     if let Some(shrunk) = shrunk(scenario, seed, failure, &replay) {
         if let Ok((world, _)) = record_tape::<S>(&shrunk.tape) {
-            let detail = shrunk.failure.detail.lines().next().unwrap_or_default();
-            text += &format!("A run that fails in the same way:\n\n  {detail}\n  {}\n\n", shrink_summary(&shrunk));
-            for hint in hints_of::<S>(&shrunk.tape, &shrunk.failure) {
-                text += &format!("Warning: {hint}.\n\n");
-            }
+            let detail = wrapped(shrunk.failure.detail.lines().next().unwrap_or_default(), 2);
+            let summary = wrapped(&shrink_summary(&shrunk), 2);
+            text += &format!("A run that fails in the same way:\n\n  {detail}\n  {summary}\n\n");
+            text += &warnings_of::<S>(&shrunk.tape, &shrunk.failure);
             text += &timeline_of(&world, &shrunk.failure);
         }
         let folder = cargo_test::run_folder(environment, S::NAME, &scenario.folder_label(), seed);
         let page = page_of_seed(scenario, seed, &replay);
         more = match write_run::<S>(&folder, &shrunk, &Original { seed, replay: &replay, page }, None) {
             Ok(()) => format!(
-                "\nlook:   open {} in a browser\nfiles:  {}, with a report, every event, and a test to paste",
+                "\nlook:   open {} in a browser\nfiles:  {}\n        with a report, every event, and a test to paste",
                 cargo_test::shown(&folder.join(PAGE)),
                 cargo_test::shown(&folder)
             ),

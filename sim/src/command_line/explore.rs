@@ -132,7 +132,7 @@ pub(super) fn run<S: Explorable>(args: &ExploreArgs, session: &Session, settings
             count => format!("clients ask {}", counted(count.into(), "time")),
         };
         print(&format!(
-            "{}: {} on {nodes}, every run of up to {depth} in which {asked}\n\n{}\n{moves} tried in {wall}",
+            "{}: {} on {nodes}, every run of up to {depth}\nin which {asked}\n\n{}\n{moves} tried in {wall}",
             session.title,
             S::NAME,
             result(&found)

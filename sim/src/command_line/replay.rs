@@ -18,7 +18,6 @@ use super::tape_file::TapeFile;
 use crate::checked_world::World;
 use crate::failure::Failure;
 use crate::folder::title_of;
-use crate::in_words::clocks_in_words;
 use crate::page::{Title, data_of, run_page};
 use crate::plan_error::PlanError;
 use crate::run::{RunReport, record_seed, record_tape, run_seed, run_tape};
@@ -148,18 +147,14 @@ fn head<S: Subject>(session: &Session, run: &Run<'_>, world: &World<S>, report: 
         if plan.heal.is_some() && shows_roles { ", then a phase in which one quorum works normally" } else { "" };
     format!(
         "{}: {} in the scenario {scenario}, seed {:#x}\n{about}\
-         {} for {} ms, {}{heal}\n  settings  {}\n  messages  {}\n  disks     {}\n  clocks    {}\n  clients   {}\n",
+         {} for {} ms, {}{heal}\n{}",
         session.title,
         S::NAME,
         report.seed,
         counted(plan.nodes.into(), "node"),
         plan.duration_ns / 1_000_000,
         counted(plan.faults.len() as u64, "planned fault"),
-        wrapped(&format!("{:?}", plan.settings), 12),
-        plan.network.in_words(),
-        plan.disk.in_words(),
-        clocks_in_words(&plan.clock_drift_ppm),
-        plan.clients.in_words()
+        plan.surroundings_in_words()
     )
 }
 

@@ -18,7 +18,7 @@ use crate::run::{record_tape, run_tape};
 use crate::scenario::Scenario;
 use crate::shrink::{Shrinking, Shrunk, Sizes, shrink_seed, shrink_tape_to};
 use crate::subject::Subject;
-use crate::trace::{Length, Slice, timeline};
+use crate::trace::{Length, Slice, timeline, wrapped};
 
 /// What `shrink --json` prints.
 #[derive(Serialize)]
@@ -138,7 +138,7 @@ fn shrink_and_show<S: Subject>(
                 folder.display()
             ),
         };
-        let summary = shrink_summary(&shrunk);
+        let summary = wrapped(&shrink_summary(&shrunk), 0);
         print(&format!("{lines}\nFAILED: {}\n{summary}\n\n{saved}", shrunk.failure.with_detail(8)))
     };
     exit::conclude(exit::code(std::iter::once(&shrunk.failure)), printed.err().as_slice())

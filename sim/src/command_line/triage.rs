@@ -23,6 +23,7 @@ use crate::scenario::Scenario;
 use crate::shrink::{Shrinking, shrink_seed};
 use crate::subject::Subject;
 use crate::text_file;
+use crate::trace::wrapped;
 
 /// The file that `fuzz --out` writes, and `fuzz --against` reads. If the folder has the campaign of another protocol or
 /// scenario already, the name also has those of this one: `campaign-SUBJECT-SCENARIO.json`.
@@ -234,7 +235,7 @@ impl Triage {
             let state = if shows_states { format!("{:<9}  ", state.name()) } else { String::new() };
             let _ = writeln!(text, "  {state}{signature}");
             if let Some(shrunk) = shrunk {
-                let _ = writeln!(text, "    {shrunk}");
+                let _ = writeln!(text, "    {}", wrapped(shrunk, 4));
             }
             if let Some(folder) = folder {
                 let _ = writeln!(text, "    {}/", folder.display());

@@ -17,7 +17,7 @@ use crate::run::{record_tape, run_tape};
 use crate::shrink::{Shrinking, shrink_tape};
 use crate::subject::Subject;
 use crate::tape::{Decisions, Tape};
-use crate::trace::{Length, Slice, timeline};
+use crate::trace::{Length, Slice, timeline, wrapped};
 
 /// The file with the failing case.
 const CASE: &str = "case.json";
@@ -118,11 +118,9 @@ fn save<S: Subject>(tape: &Tape<S::Settings>, test: &Test) -> Result<PathBuf, St
 /// The failure of the run, and the events that led to it.
 fn failure_text<S: Subject>(tape: &Tape<S::Settings>, failure: &Failure) -> String {
     let mut text = format!(
-        "{} breaks a rule\n\n  {} ({}): {}\n  after event {}, at {} ms of virtual time\n\n",
+        "{} breaks a rule\n\n  {}\n  after event {}, at {} ms of virtual time\n\n",
         S::NAME,
-        failure.checker,
-        failure.kind,
-        failure.detail,
+        failure.with_detail(2),
         failure.event,
         failure.virtual_ms
     );
@@ -172,6 +170,6 @@ fn replay_once<S: Subject>(file: &Path, test: &Test) -> Result<(), String> {
     Err(format!(
         "{}\n{}\n{place}\nProptest does not know that a tape was run, so the input below means nothing",
         failure_text::<S>(&shrunk.tape, &shrunk.failure),
-        shrink_summary(&shrunk),
+        wrapped(&shrink_summary(&shrunk), 0),
     ))
 }
