@@ -16,7 +16,9 @@ pub use crate::operation::{Operation, OperationClass, TimedOperation};
 pub use crate::plan_error::PlanError;
 
 /// What one run is given. Times are nanoseconds of virtual time since the start of the run.
-#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+///
+/// `{:?}` prints every field. `{:#?}` prints a summary in words: proptest shows a failing case in this format.
+#[derive(Clone, PartialEq, Serialize, Deserialize)]
 pub struct Plan<Settings> {
     /// The number of nodes, 1 to 7.
     pub nodes: u8,

@@ -175,3 +175,11 @@ fn a_tape_that_cannot_be_read_fails_the_test_with_the_reason() {
     let (passed, text) = run_failing_test(&folder, Some(&folder.join("none.json")));
     assert!(!passed && text.contains("none.json: "), "{text}");
 }
+
+#[test]
+fn the_plan_of_a_failing_case_is_shown_in_words() {
+    let (_, text) = run_failing_test(&empty_folder("a_plan_in_words"), None);
+    let (_, plan) = text.split_once("minimal failing input: plan = ").expect("proptest shows the case");
+    assert!(plan.starts_with("a cluster of 3 for ") && plan.contains("  fault     "), "{plan}");
+    assert!(plan.contains("crash of") && !plan.contains("_ns"), "{plan}");
+}
