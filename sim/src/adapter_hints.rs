@@ -9,7 +9,7 @@ use crate::choices::Choices;
 use crate::failure::Failure;
 use crate::node::NodeId;
 use crate::run::catch_panic;
-use crate::subject::Subject;
+use crate::subject::{LogEntry, Subject};
 
 /// So many clients, and so many requests of each, are looked at to find commands with equal digests.
 const CLIENTS: u16 = 4;
@@ -21,6 +21,12 @@ pub(crate) fn hints_in<S: Subject>(world: &World<S>) -> Vec<String> {
     // The functions of a subject may panic where they are called in another order than usual.
     let _ = catch_panic(|| hints.extend(equal_digests::<S>(world)));
     let _ = catch_panic(|| hints.extend(unreported_log_change(world)));
+    let _ = catch_panic(|| hints.extend(decided_ignores_from(world)));
+    // A correct subject may panic at index 0, so ask only if the panic can be caught.
+    if cfg!(panic = "unwind") {
+        let _ = catch_panic(|| hints.extend(decided_counts_from_zero(world)));
+        let _ = catch_panic(|| hints.extend(log_counts_from_zero(world)));
+    }
     hints
 }
 
@@ -33,7 +39,15 @@ pub(crate) fn hints_at<S: Subject>(world: World<S>, failure: &Failure) -> Vec<St
     let checkers: Vec<&'static str> = ALL.iter().map(|about| about.name).collect();
     let mut world = world.without(&checkers);
     let _ = catch_panic(|| while world.events() < failure.event && world.step() {});
-    if world.failure().is_some() { Vec::new() } else { hints_in(&world) }
+    if world.failure().is_some() {
+        return Vec::new();
+    }
+    let mut hints = hints_in(&world);
+    // A correct subject may panic after its last index.
+    if cfg!(panic = "unwind") {
+        let _ = catch_panic(|| hints.extend(last_index_counts_from_zero(&world)));
+    }
+    hints
 }
 
 /// Two commands of a run with the same digest.
@@ -71,8 +85,7 @@ fn equal_digests<S: Subject>(world: &World<S>) -> Option<String> {
 /// A log entry that has changed since the node showed it, although the node has reported no change.
 fn unreported_log_change<S: Subject>(world: &World<S>) -> Option<String> {
     let cluster = world.cluster();
-    NodeId::all(cluster.plan.nodes).find_map(|node| {
-        let subject = cluster.subjects[node].as_deref().filter(|subject| subject.shows_state())?;
+    visible_nodes(world).find_map(|(node, subject)| {
         let (log, base) = (&cluster.view.nodes[node].log, cluster.seen(node).snapshot_index);
         let changed = (base + 1..=log.len() as u64)
             .find(|index| subject.log_entry(*index).is_some_and(|entry| entry != log[*index as usize - 1]))?;
@@ -81,4 +94,65 @@ fn unreported_log_change<S: Subject>(world: &World<S>) -> Option<String> {
              the checkers judge an old log"
         ))
     })
+}
+
+/// A `decided` that returns the same sequence from position 2 as from position 1.
+fn decided_ignores_from<S: Subject>(world: &World<S>) -> Option<String> {
+    let (node, _) = visible_nodes(world).find(|(_, subject)| {
+        S::SHOWS_DECIDED && subject.decided(1).next().is_some() && subject.decided(1).eq(subject.decided(2))
+    })?;
+    Some(format!(
+        "Subject::decided ignores `from`: {node} returns the same for 1 and for 2, so that the checkers see commands at \
+         wrong positions. Skip the first `from - 1` commands"
+    ))
+}
+
+/// A command at position 0. A placeholder there is correct, and so is treating 0 as 1.
+fn decided_counts_from_zero<S: Subject>(world: &World<S>) -> Option<String> {
+    let (node, _) = visible_nodes(world).filter(|_| S::SHOWS_DECIDED).find(|(_, subject)| {
+        let at_zero = subject.decided(0).next();
+        at_zero.is_some_and(|digest| digest != LogEntry::NO_COMMAND) && at_zero != subject.decided(1).next()
+    })?;
+    Some(format!(
+        "Subject::decided counts from 0: {node} has a command at position 0, which the checkers never see. The first \
+         command has position 1, also in Response::Done"
+    ))
+}
+
+/// A leader's entry at index 0. A placeholder of term 0 there is correct, and so is treating 0 as 1.
+fn log_counts_from_zero<S: Subject>(world: &World<S>) -> Option<String> {
+    let (node, _) = whole_logs(world).find(|(_, subject)| {
+        subject.log_entry(0).is_some_and(|entry| entry.term > 0 && Some(entry) != subject.log_entry(1))
+    })?;
+    Some(format!(
+        "Subject::log_entry counts from 0: {node} has an entry at index 0, which the checkers never see. The first \
+         entry has index 1, also in Observation and Response::Done"
+    ))
+}
+
+/// Logs that all have an entry after their last index.
+fn last_index_counts_from_zero<S: Subject>(world: &World<S>) -> Option<String> {
+    let last_index = |node| world.cluster().seen(node).last_index;
+    let mut logs = whole_logs(world).filter(|(_, subject)| subject.log_entry(1).is_some()).peekable();
+    let (node, _) = *logs.peek()?;
+    logs.all(|(node, subject)| subject.log_entry(last_index(node) + 1).is_some_and(|entry| entry.term > 0)).then(|| {
+        format!(
+            "Observation::last_index is too low: {node} shows {}, but Subject::log_entry returns an entry after that. \
+             All indexes of Observation count from 1",
+            last_index(node)
+        )
+    })
+}
+
+/// The visible nodes that show the log of a Raft, and have no snapshot.
+fn whole_logs<S: Subject>(world: &World<S>) -> impl Iterator<Item = (NodeId, &S)> {
+    let cluster = world.cluster();
+    let is_raft = cluster.view.shows_roles && !S::SHOWS_DECIDED;
+    visible_nodes(world).filter(move |(node, _)| is_raft && cluster.seen(*node).snapshot_index == 0)
+}
+
+/// The nodes that are up, and not in the middle of a step.
+fn visible_nodes<S: Subject>(world: &World<S>) -> impl Iterator<Item = (NodeId, &S)> {
+    let nodes = NodeId::all(world.plan().nodes).filter_map(|node| Some((node, world.node(node)?)));
+    nodes.filter(|(_, subject)| subject.shows_state())
 }

@@ -157,6 +157,7 @@ pub fn check_tape<S: Subject>(json: &str) {
         failure.event,
         failure.virtual_ms
     );
+    text += &warnings_of::<S>(&tape, &failure);
     if let Ok((world, _)) = record_tape::<S>(&tape) {
         text += &timeline_of(&world, &failure);
     }

@@ -186,9 +186,7 @@ impl Acknowledged {
         let (client, number) = id.shown();
         let entry = index.checked_sub(1).and_then(|place| committed.get(place as usize));
         if entry.is_none_or(|entry| entry.digest != digest) {
-            return Err(Violation::found(NAME, move || {
-                format!("client {client} was told that its command {number} is committed at {index}, where it is not")
-            }));
+            return Err(misplaced(id, digest, index, committed));
         }
         if index <= after {
             return Err(Violation::found(NAME, move || {
@@ -201,6 +199,21 @@ impl Acknowledged {
         self.last_acknowledged = self.last_acknowledged.max(index);
         Ok(())
     }
+}
+
+/// The violation for a command that was acknowledged at `index`, and is not there. If the index is off by one, a second
+/// line names the likely mistake of the subject. Only the first line is part of the signature.
+#[cold]
+fn misplaced(id: RequestId, digest: u64, index: u64, committed: &[LogEntry]) -> Box<Violation> {
+    let (client, number) = id.shown();
+    let mut detail =
+        format!("client {client} was told that its command {number} is committed at {index}, where it is not");
+    let nearby = (1..).zip(committed).find(|(at, entry)| index.abs_diff(*at) == 1 && entry.digest == digest);
+    if let Some((at, _)) = nearby {
+        let suspect = if at > index { "the index in Response::Done" } else { "Subject::decided or log_entry" };
+        detail += &format!("\nIt is at {at}. Check that {suspect} counts from 1, not from 0.");
+    }
+    Violation::new(NAME, detail)
 }
 
 /// The violation for a command that was refused and is committed.

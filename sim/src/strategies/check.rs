@@ -11,7 +11,7 @@ use proptest::test_runner::TestCaseError;
 use crate::cargo_test;
 use crate::environment::{Environment, TAPE};
 use crate::failure::Failure;
-use crate::folder::{FILES, shrink_summary, write_folder};
+use crate::folder::{FILES, shrink_summary, warnings_of, write_folder};
 use crate::plan::Plan;
 use crate::run::{record_tape, run_tape};
 use crate::shrink::{Shrinking, shrink_tape};
@@ -124,6 +124,7 @@ fn failure_text<S: Subject>(tape: &Tape<S::Settings>, failure: &Failure) -> Stri
         failure.event,
         failure.virtual_ms
     );
+    text += &warnings_of::<S>(tape, failure);
     if let Ok((world, _)) = record_tape::<S>(tape) {
         let records = world.records();
         let events = timeline(tape.plan.nodes, records, &Slice::of(records, failure), Length::Slice);

@@ -29,7 +29,7 @@ pub struct TermAndVote {
     pub voted_for: Option<NodeId>,
 }
 
-/// The state of a Raft node, as the checkers see it.
+/// The state of a Raft node, as the checkers see it. Indexes count from 1, and 0 stands for no entry.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub struct Observation {
     /// Its term and vote in memory.

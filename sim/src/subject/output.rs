@@ -53,7 +53,8 @@ pub enum Response<Answer> {
     Done {
         /// The result of the command.
         answer: Answer,
-        /// The index of the command in the log. `None` for protocols without one, and for reads that use no log entry.
+        /// The index of the command in the log, counted from 1. `None` for protocols without a log, and for reads that
+        /// use no log entry.
         index: Option<u64>,
     },
     /// The command has no effect and never will. The client should ask the leader.

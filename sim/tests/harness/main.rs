@@ -16,6 +16,7 @@ mod mistakes;
 mod operations;
 #[expect(unused_qualifications, reason = "what is pasted names everything by its whole path")]
 mod pasted;
+mod positions;
 mod program;
 mod repeats;
 mod shelves;

@@ -73,6 +73,14 @@ fn a_mistake_of_the_adapter_is_named_beside_the_failure_that_it_causes() {
 }
 
 #[test]
+fn log_indexes_that_count_from_zero_are_named() {
+    let text = failure(Mistake::EntriesFromZero);
+    assert!(text.contains("Subject::log_entry counts from 0"), "{text}");
+    let text = failure(Mistake::LastIndexFromZero);
+    assert!(text.contains("Observation::last_index is too low"), "{text}");
+}
+
+#[test]
 fn a_raft_passes_although_its_disk_supports_no_torn_writes() {
     let mut nemesis = Nemesis::raft();
     nemesis.faults.push(FaultClass::TornWrite);

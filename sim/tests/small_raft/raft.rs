@@ -38,6 +38,10 @@ pub(crate) enum Mistake {
     HidesChanges,
     /// The protocol is right. It tells the simulator each time that its log may have changed from the first entry on.
     ShowsAll,
+    /// The adapter counts the index of `log_entry` from 0.
+    EntriesFromZero,
+    /// The adapter counts the last index that it shows from 0.
+    LastIndexFromZero,
     /// The protocol is right, but the commands of different clients look the same.
     RepeatsDigests,
 }
@@ -419,7 +423,7 @@ impl Subject for Raft {
             role: self.role,
             commit_index: self.commit as u64,
             applied_index: self.commit as u64,
-            last_index: log.len() as u64,
+            last_index: log.len().saturating_sub(usize::from(self.mistake == Mistake::LastIndexFromZero)) as u64,
             log_changed_from: match self.mistake {
                 Mistake::ShowsAll => Some(1),
                 _ => kept.map(|kept| kept as u64 + 1),
@@ -429,7 +433,8 @@ impl Subject for Raft {
     }
 
     fn log_entry(&self, index: u64) -> Option<LogEntry> {
-        let Entry { term, command } = self.saved.log.get(index as usize - 1)?;
+        let first = usize::from(self.mistake != Mistake::EntriesFromZero);
+        let Entry { term, command } = self.saved.log.get(index as usize - first)?;
         Some(LogEntry { term: *term, digest: *command })
     }
 }
