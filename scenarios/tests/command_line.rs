@@ -339,6 +339,16 @@ fn list_names_scenarios_checkers_and_faults() {
 }
 
 #[test]
+fn list_states_properties_in_standard_terms() {
+    let checkers = json("list --json")["checkers"].to_string();
+    for term in
+        ["validity", "agreement", "is linearizable", "up-to-date", "steps down", "ReadIndex", "leadership transfer"]
+    {
+        assert!(checkers.contains(term), "{term}: {checkers}");
+    }
+}
+
+#[test]
 fn a_time_limit_ends_a_campaign_early_and_clean() {
     let document = json("fuzz --count 1000000000 --time 300ms --json");
     assert!(document["runs"].as_u64() < Some(1_000_000_000));

@@ -38,9 +38,9 @@ macro_rules! marks {
 }
 
 marks! {
-    DeposedWithTail "deposed_with_tail" "a leader is deposed that has entries which nobody knows to be committed",
+    DeposedWithTail "deposed_with_tail" "a leader is deposed with uncommitted entries in its log",
     SupersededAppends "superseded_appends" "a leader appends although a later term has had a leader",
-    TailTruncated "tail_truncated" "a log loses entries to those of a later leader",
+    TailTruncated "tail_truncated" "a log is truncated because it conflicts with the log of a later leader",
     OlderEntriesCommitted "older_entries_committed" "an entry of a later term commits entries of earlier ones with it",
     LeaderLeaves "leader_leaves" "a leader commits the configuration in which it has no vote any more",
     JointTakenOver "joint_taken_over" "a joint configuration is left by a later leader than the one that entered it",

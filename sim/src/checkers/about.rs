@@ -11,10 +11,16 @@ pub struct About {
 
 /// The properties that the engine itself checks.
 pub(super) const OF_ENGINE: &[About] = &[
-    About { name: "runaway", property: "timers move on, and messages do not multiply without end" },
-    About { name: "liveness", property: "a healed core leads, commits, answers everyone, and then stays as it is" },
+    About {
+        name: "runaway",
+        property: "no timer fires endlessly at one instant, and the number of messages stays bounded",
+    },
+    About {
+        name: "liveness",
+        property: "after the faults end for a quorum, it elects a leader, commits, replies to all clients, and stays stable",
+    },
     About { name: "limits", property: "no message is larger than the settings of its sender allow" },
-    About { name: "honest_peers", property: "no server refuses what another sends" },
+    About { name: "honest_peers", property: "no server rejects a message from a peer as invalid" },
 ];
 
 /// Joins the lists in `parts` to one. `COUNT` is the number of their items.

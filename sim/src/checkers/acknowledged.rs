@@ -15,7 +15,7 @@ const NAME: &str = "acknowledged";
 
 pub(super) const ABOUT: &[About] = &[About {
     name: NAME,
-    property: "clients are told the truth: acknowledged commands are committed in real-time order, refused ones never; and every answer belongs to a request",
+    property: "acknowledged commands are committed in real-time order, rejected commands are never committed, and every reply matches a request",
 }];
 
 /// Remembers the requests of clients and the answers to them.

@@ -19,7 +19,7 @@ use crate::view::Cluster;
 const NAME: &str = "check_quorum";
 
 pub(super) const ABOUT: &[About] =
-    &[About { name: NAME, property: "a leader that has not heard from a quorum for too long stops leading" }];
+    &[About { name: NAME, property: "a leader steps down if no quorum replies within its CheckQuorum timeout" }];
 
 /// Remembers when each node last heard from each other node.
 #[derive(Clone, Debug, Default)]

@@ -13,7 +13,7 @@ use crate::view::Cluster;
 const NAME: &str = "commit_rule";
 
 pub(super) const ABOUT: &[About] =
-    &[About { name: NAME, property: "a leader counts replicas only for entries of its own term" }];
+    &[About { name: NAME, property: "a leader commits by counting replicas only for entries of its current term" }];
 
 /// Checks that a leader moves its commit index only to entries of its own term. `node`, which leads `term`, has moved
 /// its commit index to `index`. The entry there is of `entry_term`.

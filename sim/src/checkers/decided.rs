@@ -21,7 +21,7 @@ const NAME: &str = "decided";
 
 pub(super) const ABOUT: &[About] = &[About {
     name: NAME,
-    property: "what nodes decide was asked for, is the same everywhere, and is never taken back",
+    property: "nodes decide only commands that clients sent (validity), decide the same command at each position (agreement), and never revoke a decision",
 }];
 
 /// Remembers the sequence, and how much of it each node has shown.

@@ -21,8 +21,7 @@ use crate::view::Cluster;
 
 pub(super) const NAME: &str = "durability";
 
-pub(super) const ABOUT: &[About] =
-    &[About { name: NAME, property: "what is committed stays on the disks of a quorum" }];
+pub(super) const ABOUT: &[About] = &[About { name: NAME, property: "committed entries stay durable on a quorum" }];
 
 /// Remembers how much of the committed log each disk has.
 #[derive(Clone, Hash, Debug, Default)]

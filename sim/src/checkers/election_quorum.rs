@@ -17,7 +17,7 @@ const NAME: &str = "election_quorum";
 
 pub(super) const ABOUT: &[About] = &[About {
     name: NAME,
-    property: "a leader was sent the votes of a quorum; in a joint configuration, of both quorums",
+    property: "a leader was granted votes by a quorum; in a joint configuration, by a majority of both the old and the new voters",
 }];
 
 /// Checks that `node` was elected by a quorum. It leads `term` and uses the configuration `membership`. `voters` have

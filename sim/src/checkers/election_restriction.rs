@@ -16,7 +16,7 @@ const NAME: &str = "election_restriction";
 
 pub(super) const ABOUT: &[About] = &[About {
     name: NAME,
-    property: "a server neither votes for a candidate whose log is older than its own, nor says that it would",
+    property: "a server grants no vote or pre-vote to a candidate whose log is less up-to-date than its own",
 }];
 
 /// Checks that `voter` votes only for a candidate whose log is at least as new as its own. `candidate` has asked for

@@ -20,7 +20,7 @@ const NAME: &str = "election_timeout";
 
 pub(super) const ABOUT: &[About] = &[About {
     name: NAME,
-    property: "a server with a vote campaigns after an election timeout without a leader, no sooner and no later",
+    property: "a voter that hears from no leader starts an election when its election timeout expires, not earlier or later",
 }];
 
 /// Remembers since when each node has waited for its election timeout.

@@ -18,7 +18,7 @@ const NAME: &str = "handovers";
 
 pub(super) const ABOUT: &[About] = &[About {
     name: NAME,
-    property: "a leader that has a vote hands over only to a voter that has acknowledged all of its log",
+    property: "a leader that is a voter transfers leadership only to a voter that has acknowledged its whole log",
 }];
 
 /// Checks that `leader` asks only a voter to campaign. It asks `to`, and uses the configuration `membership`.

@@ -10,7 +10,7 @@ use crate::view::Cluster;
 const NAME: &str = "invariant";
 
 pub(super) const ABOUT: &[About] =
-    &[About { name: NAME, property: "the subject's own condition on all its nodes and disks holds" }];
+    &[About { name: NAME, property: "the protocol's own invariant over all nodes and disks holds" }];
 
 /// The checker. It remembers nothing.
 #[derive(Clone, Hash, Debug, Default)]

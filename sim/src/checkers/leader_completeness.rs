@@ -16,7 +16,7 @@ use crate::view::Cluster;
 const NAME: &str = "leader_completeness";
 
 pub(super) const ABOUT: &[About] =
-    &[About { name: NAME, property: "a leader has everything that was committed in earlier terms" }];
+    &[About { name: NAME, property: "a leader's log contains every entry that was committed in earlier terms" }];
 
 /// Remembers what was committed in each term, and where the log of each leader ended at its election.
 #[derive(Clone, Hash, Debug, Default)]

@@ -11,7 +11,7 @@ use crate::view::Cluster;
 const NAME: &str = "leader_hints";
 
 pub(super) const ABOUT: &[About] =
-    &[About { name: NAME, property: "a server that does not lead never names itself as the leader" }];
+    &[About { name: NAME, property: "a server that is not the leader never redirects a client to itself" }];
 
 /// Checks that `node`, which tells a client that `leader` leads, does not wrongly name itself. `role` is the role of
 /// `node`.

@@ -16,7 +16,7 @@ const NAME: &str = "leases";
 
 pub(super) const ABOUT: &[About] = &[About {
     name: NAME,
-    property: "a lease ends before the silence that it rests on, and no server votes while a lease rests on its silence",
+    property: "a lease expires before the servers that granted it may vote again, and none of them votes while it is valid",
 }];
 
 /// Checks that `voter` breaks no promise when it votes for `candidate` in `term`. `vouchers` are the nodes that have

@@ -14,8 +14,8 @@ use crate::subject::{Response, Subject};
 use crate::view::Cluster;
 
 pub(super) const ABOUT: &[About] = &[
-    About { name: NAME, property: "for each key, one order of all operations explains what clients were told" },
-    About { name: "exactly_once", property: "a request that is repeated takes effect once, and gets the same answer" },
+    About { name: NAME, property: "the history of client operations on each key is linearizable" },
+    About { name: "exactly_once", property: "a retried request takes effect once, and gets the same reply" },
 ];
 
 /// Remembers what clients asked for and were told.

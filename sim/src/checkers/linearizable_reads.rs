@@ -16,7 +16,7 @@ const NAME: &str = "linearizable_reads";
 
 pub(super) const ABOUT: &[About] = &[About {
     name: NAME,
-    property: "a server that answers a read without a log entry has applied everything that was committed when the read arrived; if it answers as leader, no later term had a leader by then",
+    property: "a read that bypasses the log sees every entry that was committed when it arrived; if a leader serves it, no later term had a leader by then",
 }];
 
 /// Remembers the state of the cluster at the time when each read arrived.

@@ -14,7 +14,10 @@ use crate::view::{Cluster, Link};
 
 const NAME: &str = "log_matching";
 
-pub(super) const ABOUT: &[About] = &[About { name: NAME, property: "logs that share an entry are identical up to it" }];
+pub(super) const ABOUT: &[About] = &[About {
+    name: NAME,
+    property: "if two logs have an entry with the same index and term, they are identical up to that index",
+}];
 
 impl LogMatching {
     /// Called when `node` appends `entry` at `index`, right after an entry of `previous_term`. Checks it against all

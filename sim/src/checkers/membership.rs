@@ -20,7 +20,7 @@ const NAME: &str = "membership";
 
 pub(super) const ABOUT: &[About] = &[About {
     name: NAME,
-    property: "configurations change as Raft allows; a server uses the last one in its log; learners do not campaign; a removed leader steps down",
+    property: "membership changes follow Raft's rules: a server uses the latest configuration in its log, learners start no elections, and a removed leader steps down",
 }];
 
 impl Memberships {

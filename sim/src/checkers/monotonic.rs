@@ -9,9 +9,9 @@ use crate::subject::{Disk, Subject, TermAndVote};
 use crate::view::Cluster;
 
 pub(super) const ABOUT: &[About] = &[
-    About { name: "monotonic_term", property: "a term never falls, not even across a crash" },
-    About { name: "monotonic_commit", property: "a commit index never falls while a server runs" },
-    About { name: "monotonic_applied", property: "the last applied index never falls while a server runs" },
+    About { name: "monotonic_term", property: "a server's term never decreases, even across a crash" },
+    About { name: "monotonic_commit", property: "a server's commit index never decreases between restarts" },
+    About { name: "monotonic_applied", property: "a server's last applied index never decreases between restarts" },
 ];
 
 /// Checks that the term of `node` never falls while it runs. It has changed from `before` to `now`.

@@ -12,7 +12,7 @@ use crate::view::Cluster;
 const NAME: &str = "one_vote";
 
 pub(super) const ABOUT: &[About] =
-    &[About { name: NAME, property: "a server votes for one candidate in a term, and remembers it" }];
+    &[About { name: NAME, property: "a server votes for at most one candidate per term, even across a crash" }];
 
 /// Remembers every vote that was sent.
 #[derive(Clone, Hash, Debug, Default)]

@@ -17,7 +17,7 @@ const NAME: &str = "pre_vote";
 
 pub(super) const ABOUT: &[About] = &[About {
     name: NAME,
-    property: "a server that uses PreVote campaigns only after a quorum has granted it pre-votes for that term, or after a leader has told it to campaign",
+    property: "with PreVote, a server starts an election only with pre-votes from a quorum for that term, or in a leadership transfer",
 }];
 
 /// For each candidate, the answers of voters are remembered for this many terms. One would not be enough: a node may

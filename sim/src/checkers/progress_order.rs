@@ -15,7 +15,7 @@ const NAME: &str = "progress_order";
 
 pub(super) const ABOUT: &[About] = &[About {
     name: NAME,
-    property: "a follower's match index is what it acknowledged, never falls, and lies below its next index",
+    property: "a follower's match index covers only entries that it acknowledged, never decreases, and is less than its next index",
 }];
 
 impl Acknowledgements {

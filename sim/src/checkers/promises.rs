@@ -10,8 +10,10 @@ use crate::view::Cluster;
 
 const NAME: &str = "promises";
 
-pub(super) const ABOUT: &[About] =
-    &[About { name: NAME, property: "votes and acknowledgements are sent only once they are durable" }];
+pub(super) const ABOUT: &[About] = &[About {
+    name: NAME,
+    property: "a server persists a vote or log entry before it sends the vote or acknowledges the entry",
+}];
 
 /// Checks that a crash cannot take back what `node` has promised in a message. `disk` is its disk when it sent the
 /// message. For an acknowledgement, `entry` is the entry that the node's log has in memory at the acknowledged index,

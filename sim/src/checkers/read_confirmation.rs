@@ -20,7 +20,7 @@ const NAME: &str = "read_confirmation";
 
 pub(super) const ABOUT: &[About] = &[About {
     name: NAME,
-    property: "a leader answers a read without a log entry only by a lease, or after a quorum has answered a message that it sent after the read arrived",
+    property: "a leader serves a read that bypasses the log only under a lease, or after a quorum has acknowledged a message sent after the read arrived (ReadIndex)",
 }];
 
 /// Remembers which messages of a node each other node has received and answered. Times are numbers that never decrease,

@@ -17,7 +17,7 @@ const NAME: &str = "silence";
 
 pub(super) const ABOUT: &[About] = &[About {
     name: NAME,
-    property: "a server that has just heard from a leader ignores candidates: it neither votes, nor says that it would, nor takes up their terms; where leases rely on that, not even after a restart",
+    property: "leader stickiness: a server that recently heard from a leader grants no vote or pre-vote, and does not adopt the term of a candidate; with leases, this also holds after a restart",
 }];
 
 /// What a voter does for a candidate that it should ignore.

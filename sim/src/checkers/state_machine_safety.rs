@@ -15,7 +15,7 @@ pub use crate::view::CommittedLog as StateMachineSafety;
 const NAME: &str = "state_machine_safety";
 
 pub(super) const ABOUT: &[About] =
-    &[About { name: NAME, property: "no two servers believe different entries to be committed at one index" }];
+    &[About { name: NAME, property: "no two servers commit different entries at the same index" }];
 
 impl StateMachineSafety {
     /// Called when `node` commits `entry` at `index`. Checks that no node has committed another entry there. Returns

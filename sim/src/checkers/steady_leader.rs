@@ -20,7 +20,7 @@ const NAME: &str = "steady_leader";
 
 pub(super) const ABOUT: &[About] = &[About {
     name: NAME,
-    property: "a leader that hears from a quorum, and whose disk and clock work, stays in office and refuses pre-votes",
+    property: "a leader in contact with a quorum, with a working disk and clock, does not step down and rejects pre-votes",
 }];
 
 /// Remembers when the followers of each leader last answered it.
