@@ -1,8 +1,9 @@
 //! The results of a campaign are never lost, whatever happens to its output.
 
 use std::fs;
+use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output};
+use std::process::{Command, Output, Stdio};
 
 /// A campaign that fails in a few seconds.
 const FAILING: &str = "fuzz --subject kvstore-go --count 20 --shrink-time 200ms";
@@ -104,6 +105,24 @@ fn the_summary_comes_before_shrinking_begins() {
     let output = shell(&here, &format!("timeout -s KILL 8 {line}"));
     let text = words(&output.stdout);
     assert!(text.contains("runs FAILED") && text.contains("replay 0x"), "{text}");
+}
+
+#[test]
+fn a_second_ctrl_c_ends_shrinking_and_still_prints_the_failures() {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_raft-sim"));
+    command.args("fuzz --subject kvstore-go --count 1000000000 --shrink-time 1h --out all".split(' '));
+    let mut running = command.current_dir(folder("interrupted")).stdout(Stdio::piped()).spawn().expect("it starts");
+    let id = running.id().to_string();
+    let ctrl_c = || assert!(Command::new("kill").args(["-INT", &id]).status().expect("kill starts").success());
+    // The handler must be in place, and some seeds must have failed.
+    std::thread::sleep(std::time::Duration::from_secs(5));
+    ctrl_c();
+    let mut lines = BufReader::new(running.stdout.take().expect("a pipe")).lines().map(|line| line.expect("text"));
+    let has_summary = lines.any(|line| line.contains("FAILED"));
+    ctrl_c();
+    let rest = lines.collect::<Vec<_>>().join("\n");
+    assert_eq!(running.wait().expect("it ends").code(), Some(1), "{rest}");
+    assert!(has_summary && rest.contains("not shrunk: interrupted"), "{rest}");
 }
 
 #[test]

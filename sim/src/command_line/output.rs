@@ -79,3 +79,13 @@ pub(super) fn end(program: &str, outcome: Result<ExitCode, String>) -> ExitCode 
         ExitCode::from(exit::USAGE)
     })
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_failure_is_red_and_ordinary_lines_have_no_colour() {
+        assert_eq!(coloured("20 seeds\n1 run FAILED"), "20 seeds\n\x1b[1;31m1 run FAILED\x1b[0m");
+    }
+}
