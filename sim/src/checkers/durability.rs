@@ -19,7 +19,7 @@ use crate::node::{NodeId, NodeSet, PerNode};
 use crate::subject::{Disk, Role, Subject};
 use crate::view::Cluster;
 
-pub(super) const NAME: &str = "durability";
+pub(crate) const NAME: &str = "durability";
 
 pub(super) const ABOUT: &[About] = &[About { name: NAME, property: "committed entries stay durable on a quorum" }];
 

@@ -16,6 +16,7 @@ use std::sync::Arc;
 use self::recording::Recording;
 pub(crate) use self::tries::Sizes;
 use self::tries::{Candidate, FailingRun, Tries};
+use crate::checkers::durability;
 use crate::choices::Choices;
 use crate::engine::Engine;
 use crate::failure::{Failure, FailureKind};
@@ -295,6 +296,13 @@ fn replay_recording_alone<S: Subject>(
         candidates.extend([Jitter::Least, failing.decisions.jitter].map(|jitter| whole(&plan, jitter)));
     }
     candidates.push(whole(&failing.plan, failing.decisions.jitter));
+    // If disks do not show their logs, durability is checked only in plans with crashes or lost writes. The recording
+    // lacks the crashes that were planned for after the failure, so lost writes must keep the check on.
+    if failing.failure.checker == durability::NAME && !failing.plan.disk.loses {
+        let mut plan = Plan { duration_ns: failing.ends_ns(), heal: None, ..failing.plan.clone() };
+        plan.disk.loses = true;
+        candidates.extend([Jitter::Least, failing.decisions.jitter].map(|jitter| whole(&plan, jitter)));
+    }
     tries.first(candidates)
 }
 

@@ -6,7 +6,7 @@ use std::panic::catch_unwind;
 use std::process::Command;
 
 use raft::{ELECTION_TIMEOUT_NS, Mistake, Raft};
-use sim::{FaultClass, Nemesis, Scenario};
+use sim::{Fault, FaultClass, Nemesis, NodeSet, Scenario, Shrinking, TimedFault};
 
 /// The number of seeds that a user's first test runs.
 const SEEDS: u64 = 300;
@@ -62,6 +62,19 @@ fn mistakes_in_replication_are_found() {
         assert!(text.contains(rule), "{mistake:?}: {text}");
         assert!(!text.contains("Warning"), "the adapter is right: {text}");
     }
+}
+
+#[test]
+fn a_failure_of_durability_before_the_first_crash_is_shrunk() {
+    let scenario = Scenario::<Raft>::new("late_crash", "", &[], |choice| {
+        let mut plan = Nemesis::plain(&[]).draw(choice, 3, Mistake::AcknowledgesEarly, ELECTION_TIMEOUT_NS);
+        plan.disk.write_ns = (1_000_000, 50_000_000);
+        plan.faults = vec![TimedFault::at(plan.duration_ns - 1, Fault::Crash { nodes: NodeSet(1), down_ns: 0 })];
+        plan
+    });
+    let shrunk = sim::shrink_seed(&scenario, 0, &Shrinking::usual()).expect("a plan").expect("a failure");
+    assert!(shrunk.failure.detail.contains("after a crash"), "{}", shrunk.failure.detail);
+    assert!(shrunk.is_done && shrunk.steps.1 <= 10, "{}", sim::shrink_summary(&shrunk));
 }
 
 #[test]
