@@ -6,7 +6,7 @@ use std::panic::catch_unwind;
 use std::process::Command;
 
 use raft::{ELECTION_TIMEOUT_NS, Mistake, Raft};
-use sim::{FaultClass, Nemesis, Scenario};
+use sim::{Fault, FaultClass, Nemesis, NodeSet, Scenario, Shrinking, TimedFault};
 
 /// The number of seeds that a user's first test runs.
 const SEEDS: u64 = 300;
@@ -15,11 +15,16 @@ fn scenario(nemesis: Nemesis, mistake: Mistake) -> Scenario<Raft> {
     Scenario::from_nemesis("small_raft", nemesis, mistake, ELECTION_TIMEOUT_NS)
 }
 
-/// Runs the usual test on a Raft with a mistake. Returns the text of its failure.
+/// Runs the usual test on a Raft with a mistake. Returns the text of its failure, which must fit 100 columns.
 fn failure(mistake: Mistake) -> String {
     let panic = catch_unwind(|| sim::check(&scenario(Nemesis::raft(), mistake), SEEDS));
     let panic = panic.err().unwrap_or_else(|| panic!("{mistake:?} is not found"));
-    panic.downcast_ref::<String>().expect("a text").clone()
+    let text = panic.downcast_ref::<String>().expect("a text").clone();
+    // The command and the paths at the end are never wrapped, so that users can copy them.
+    for line in text.lines().take_while(|line| !line.starts_with("replay: ")) {
+        assert!(line.chars().count() <= 100, "{mistake:?}: {line}");
+    }
+    text
 }
 
 #[test]
@@ -60,11 +65,32 @@ fn mistakes_in_replication_are_found() {
 }
 
 #[test]
+fn a_failure_of_durability_before_the_first_crash_is_shrunk() {
+    let scenario = Scenario::<Raft>::new("late_crash", "", &[], |choice| {
+        let mut plan = Nemesis::plain(&[]).draw(choice, 3, Mistake::AcknowledgesEarly, ELECTION_TIMEOUT_NS);
+        plan.disk.write_ns = (1_000_000, 50_000_000);
+        plan.faults = vec![TimedFault::at(plan.duration_ns - 1, Fault::Crash { nodes: NodeSet(1), down_ns: 0 })];
+        plan
+    });
+    let shrunk = sim::shrink_seed(&scenario, 0, &Shrinking::usual()).expect("a plan").expect("a failure");
+    assert!(shrunk.failure.detail.contains("after a crash"), "{}", shrunk.failure.detail);
+    assert!(shrunk.is_done && shrunk.steps.1 <= 10, "{}", sim::shrink_summary(&shrunk));
+}
+
+#[test]
 fn a_mistake_of_the_adapter_is_named_beside_the_failure_that_it_causes() {
     let text = failure(Mistake::HidesChanges);
     assert!(text.contains("Observation::log_changed_from did not say so"), "{text}");
     let text = failure(Mistake::RepeatsDigests);
     assert!(text.contains("Subject::draw_command returns 1 for two requests"), "{text}");
+}
+
+#[test]
+fn log_indexes_that_count_from_zero_are_named() {
+    let text = failure(Mistake::EntriesFromZero);
+    assert!(text.contains("Subject::log_entry counts from 0"), "{text}");
+    let text = failure(Mistake::LastIndexFromZero);
+    assert!(text.contains("Observation::last_index is too low"), "{text}");
 }
 
 #[test]
