@@ -1,16 +1,14 @@
 // Opens pages of failing runs in a browser, and uses them as people do.
 //
 // `cargo test` writes the pages: a run of a small Raft, one of an async register whose history is not linearizable, and one
-// of a protocol that is no Raft. CHROMIUM names the browser, unless it is on the PATH.
+// of a protocol that is no Raft.
 
 import assert from 'node:assert/strict';
-import { execFileSync } from 'node:child_process';
-import { existsSync, mkdtempSync, readFileSync, readdirSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { existsSync, readFileSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { after, before, test } from 'node:test';
-import { pathToFileURL } from 'node:url';
-import { chromium } from 'playwright-core';
+import { test } from 'node:test';
+import { drawn } from '../browser.mjs';
+import { eventNumber, open, text, writePage } from './opening.mjs';
 
 const root = new URL('../../../', import.meta.url).pathname;
 const target = process.env.CARGO_TARGET_DIR ?? join(root, 'target');
@@ -24,29 +22,6 @@ function pageOf(name) {
   }
   throw new Error(`there is no run of ${name}: run \`cargo test -p sim\` first`);
 }
-
-let browser;
-before(async () => {
-  const executablePath = process.env.CHROMIUM ?? execFileSync('which', ['chromium'], { encoding: 'utf8' }).trim();
-  browser = await chromium.launch({ executablePath, args: ['--disable-gpu', '--disable-background-networking'] });
-});
-after(() => browser?.close());
-
-/** Opens a page, lets `use` look at it, and fails if the page has reported an error or asked for anything on a network. */
-async function open(file, use, options = {}) {
-  const page = await browser.newPage({ viewport: { width: 1300, height: 900 }, ...options });
-  const errors = [];
-  page.on('pageerror', (error) => errors.push(error.message));
-  page.on('console', (message) => message.type() === 'error' && errors.push(message.text()));
-  page.on('request', (request) => !request.url().startsWith('file:') && errors.push(request.url()));
-  await page.goto(pathToFileURL(file).href);
-  await use(page);
-  assert.deepEqual(errors, []);
-  await page.close();
-}
-
-const text = (page, selector) => page.textContent(selector);
-const eventNumber = async (page) => Number((await text(page, '#event-title')).match(/Event (\d+)/)[1]);
 
 test('a failure of a Raft is shown with its rule, its state and its cause', () => open(pageOf('small-raft'), async (page) => {
   assert.match(await text(page, '#failure-rule'), /The rule: .+ \(Raft paper, /);
@@ -85,14 +60,13 @@ test('filters and the search leave only what is asked for', () => open(pageOf('s
 
 test('the timeline zooms, and a click on it chooses an event', () => open(pageOf('small-raft'), async (page) => {
   const picture = () => page.evaluate(() => document.getElementById('canvas').toDataURL());
-  const settled = () => page.evaluate(() => new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done))));
-  await settled();
+  await drawn(page);
   const whole = await picture();
   await page.keyboard.press('+');
-  await settled();
+  await drawn(page);
   assert.notEqual(await picture(), whole);
   await page.keyboard.press('0');
-  await settled();
+  await drawn(page);
   assert.equal(await picture(), whole);
   await page.click('#canvas', { position: { x: 90, y: 60 } });
   assert.ok(await eventNumber(page) < 3);
@@ -115,10 +89,7 @@ function changed(file, change) {
   const page = readFileSync(file, 'utf8');
   const data = JSON.parse(page.match(/<script type="application\/json" id="data">(.*?)<\/script>/s)[1]);
   change(data);
-  const json = JSON.stringify(data).replaceAll('<', '\\u003c');
-  const other = join(mkdtempSync(join(tmpdir(), 'page-')), 'run.html');
-  writeFileSync(other, page.replace(/(id="data">).*?(<\/script>)/s, (_, start, end) => start + json + end));
-  return other;
+  return writePage(data);
 }
 
 test('two runs stand beside each other, at the event in which they differ first', () => {
