@@ -8,8 +8,9 @@ import { EventList, placeOf } from './list.js';
 import { Run, nodeName } from './run.js';
 import { blockedLinks, stateTable } from './state.js';
 import { Timeline } from './timeline.js';
+import { unpack } from './unpack.js';
 
-const run = new Run(JSON.parse(byId('data').textContent));
+const run = new Run(unpack(JSON.parse(byId('data').textContent)));
 const { data, events, failure } = run;
 const untouched = data.beside ? document.documentElement.cloneNode(true) : null;
 // The page of the other run is told where the difference is.

@@ -8,6 +8,7 @@ import { existsSync, readFileSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { drawn } from '../browser.mjs';
+import { unpack } from '../src/unpack.js';
 import { eventNumber, open, text, writePage } from './opening.mjs';
 
 const root = new URL('../../../', import.meta.url).pathname;
@@ -87,7 +88,7 @@ test('a protocol that is no Raft shows what it says of itself', () => open(pageO
 /** Writes a page with other data, and returns its path. `change` changes the data. */
 function changed(file, change) {
   const page = readFileSync(file, 'utf8');
-  const data = JSON.parse(page.match(/<script type="application\/json" id="data">(.*?)<\/script>/s)[1]);
+  const data = unpack(JSON.parse(page.match(/<script type="application\/json" id="data">(.*?)<\/script>/s)[1]));
   change(data);
   return writePage(data);
 }
@@ -123,4 +124,8 @@ test('text with markup stays text, in light and dark', async () => {
       assert.equal(await opened.locator('img').count(), 0);
     }, { colorScheme });
   }
+});
+
+test('the page of a shrunk run is under 300 KB', () => {
+  for (const name of ['small-raft', 'register-', 'clumsy']) assert.ok(readFileSync(pageOf(name)).length < 300_000, name);
 });

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
-use crate::node::NodeId;
+use crate::fault::{Fault, TimedFault};
+use crate::node::{MAX_NODES, NodeId};
 use crate::subject::Role;
 use crate::trace::{Change, Message, Record, Request, What};
 
@@ -38,6 +39,12 @@ pub(super) struct Event {
     /// The number of a fault in the plan.
     #[serde(skip_serializing_if = "Option::is_none")]
     fault: Option<usize>,
+    /// The planned duration of a fault in ns. Some faults end without an event.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    lasts: Option<u64>,
+    /// The nodes whose disks a fault stalls.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    stalls: Vec<usize>,
     /// The changes, for people.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     changes: Vec<String>,
@@ -90,8 +97,8 @@ fn is_false(value: &bool) -> bool {
 }
 
 impl Event {
-    /// `keys` has the key of each request, by client and number.
-    pub(super) fn of(record: &Record, keys: &BTreeMap<(u16, u32), u64>) -> Self {
+    /// `keys` has the key of each request, by client and number. `faults` are those of the plan.
+    pub(super) fn of(record: &Record, keys: &BTreeMap<(u16, u32), u64>, faults: &[TimedFault]) -> Self {
         let mut event = Self {
             at: record.at_ns,
             words: record.happening(),
@@ -114,7 +121,21 @@ impl Event {
         };
         event.add_what(&record.what);
         event.key = event.request.and_then(|request| keys.get(&request).copied());
+        if let What::Fault { number, says } = &record.what
+            && let Some(planned) = faults.get(*number)
+        {
+            event.add_fault(planned.fault, says);
+        }
         event
+    }
+
+    fn add_fault(&mut self, planned: Fault, says: &str) {
+        self.lasts = Some(planned.lasts_ns());
+        if matches!(planned, Fault::StallDisk { .. }) {
+            // A trigger may aim the fault at other nodes than the plan names. Only the record's text has those.
+            let struck = NodeId::all(MAX_NODES as u8).filter(|node| says.contains(&node.to_string()));
+            self.stalls = struck.map(NodeId::index).collect();
+        }
     }
 
     fn add_what(&mut self, what: &What) {
@@ -208,5 +229,19 @@ fn name_of_role(role: Role) -> &'static str {
         Role::PreCandidate => "pre-candidate",
         Role::Candidate => "candidate",
         Role::Leader => "leader",
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::node::NodeSet;
+
+    #[test]
+    fn a_stall_names_the_nodes_that_it_struck() {
+        let stall = |nodes| Fault::StallDisk { nodes: NodeSet(nodes), for_ns: 5 };
+        let mut event = Event::default();
+        event.add_fault(stall(0b001), &stall(0b110).in_words());
+        assert_eq!((event.stalls, event.lasts), (vec![1, 2], Some(5)));
     }
 }

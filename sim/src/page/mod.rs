@@ -5,6 +5,7 @@
 //! builds `page/dist/run.html` from them. This module puts the data of a run into that file.
 
 mod events;
+mod packing;
 mod references;
 
 use std::collections::BTreeMap;
@@ -13,6 +14,7 @@ use serde::Serialize;
 use serde_json::{Map, Value};
 
 use self::events::Event;
+use self::packing::Packed;
 use crate::checked_world::World;
 use crate::checkers;
 use crate::failure::Failure;
@@ -54,7 +56,8 @@ struct Data<'a> {
     /// The numbers of the events that led to the failure.
     slice: Vec<u64>,
     /// By number. Event 0 is the start of the nodes.
-    events: Vec<Event>,
+    #[serde(flatten)]
+    events: Packed,
     puzzle: Option<Puzzle>,
 }
 
@@ -88,7 +91,7 @@ pub(crate) fn run_page<S: Subject>(world: &World<S>, failure: Option<&Failure>, 
             reference: references::of(&failure.checker),
         }),
         slice: slice.events().collect(),
-        events: records.iter().map(|record| Event::of(record, &keys)).collect(),
+        events: Packed::of(records.iter().map(|record| Event::of(record, &keys, &world.plan().faults))),
         puzzle: if is_about_calls { history.puzzle() } else { None },
     };
     // Plain data can always be serialised.
