@@ -11,4 +11,11 @@ export function element(name, attributes = {}, ...children) {
   return made;
 }
 
+/** Replaces the children of `parent`. If one had the focus, it goes to the new child with the same id, or to `parent`. */
+export function refill(parent, ...children) {
+  const focused = parent.contains(document.activeElement) && document.activeElement;
+  parent.replaceChildren(...children);
+  if (focused) (byId(focused.id) ?? parent).focus({ preventScroll: true });
+}
+
 export const byId = (id) => document.getElementById(id);

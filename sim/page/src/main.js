@@ -2,7 +2,7 @@
 
 import { firstDifference, inWords, pageWith } from './beside.js';
 import { callsView } from './calls.js';
-import { byId, element } from './dom.js';
+import { byId, element, refill } from './dom.js';
 import { eventDetails } from './event.js';
 import { EventList, placeOf } from './list.js';
 import { Run, nodeName } from './run.js';
@@ -19,6 +19,8 @@ const difference = data.beside ? firstDifference(events, data.beside.events) : d
 /** The events that pass the filters, in order. */
 let shown = [];
 let current = 0;
+/** The last log index in the table of nodes, once the user has chosen one. */
+let logsUntil;
 
 run.difference = difference;
 const timeline = new Timeline(run, byId('canvas'), byId('crowded'), choose);
@@ -56,15 +58,18 @@ if (data.beside) {
 /** Shows an event in all parts of the page. */
 function choose(event) {
   current = Math.max(0, Math.min(event, run.last));
-  const state = run.stateAt(current);
-  const changed = new Set((events[current].states ?? []).map(({ node }) => node));
   byId('state-event').textContent = current;
-  byId('state').replaceChildren(stateTable(run, state, changed));
-  byId('links').textContent = blockedLinks(state);
+  showState(logsUntil);
+  byId('links').textContent = blockedLinks(run.stateAt(current));
   byId('event-title').textContent = `Event ${current} of ${run.last}, at ${(events[current].at / 1e6).toFixed(3)} ms`;
   byId('event').replaceChildren(...eventDetails(run, current, choose));
   timeline.show(current);
   list.show(current);
+}
+
+function showState(until) {
+  logsUntil = until;
+  refill(byId('state'), stateTable(run, current, until, showState));
 }
 
 /** Goes so many events forwards or backwards, among those that pass the filters. */

@@ -2,7 +2,10 @@
 
 /** States are stored for every so many events, and computed from there for all others. */
 const STORED_EVERY = 2000;
+/** The number of colours for terms in the style sheet. */
+const TERM_COLOURS = 8;
 
+export const termColour = (term) => `term-${term % TERM_COLOURS}`;
 export const nodeName = (node) => `n${node + 1}`;
 export const clientName = (client) => `c${client + 1}`;
 
@@ -19,6 +22,7 @@ export class Run {
     this.showsRoles = this.events.some((event) => event.states?.some((state) => state.role));
     // Some protocols have no disk, or do not say what is on it.
     this.showsDisk = this.events.some((event) => event.states?.some((state) => state.durable > 0));
+    this.showsSnapshots = this.events.some((event) => event.states?.some((state) => state.snapshot > 0));
     this.walk();
   }
 

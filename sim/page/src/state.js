@@ -1,51 +1,91 @@
 // The state of the cluster after an event: a row for each node, with its log.
 
 import { element } from './dom.js';
-import { nodeName } from './run.js';
+import { nodeName, termColour } from './run.js';
 
-/** So many entries of the longest log are shown. */
-const ENTRIES = 20;
-/** The number of colours for terms in the style sheet. */
-const TERM_COLOURS = 8;
+/** The number of log entries that are shown at a time. */
+const ENTRIES = 10;
 
-/** The table of nodes. `changed` has the nodes that the event has changed. */
-export function stateTable(run, { nodes }, changed) {
-  if (!run.showsRoles) {
-    const rows = nodes.map((node, index) =>
-      element('tr', { class: changed.has(index) && 'changed' },
-        element('th', { scope: 'row' }, nodeName(index)),
-        element('td', {}, node.isUp ? node.status || 'up' : 'down')));
-    return element('table', {}, element('tbody', {}, ...rows));
-  }
-  const last = Math.max(...nodes.map((node) => node.log.length));
+/** The table of nodes after an event. The logs are shown up to the index `until`; `showUntil` is called to change it. */
+export function stateTable(run, event, until, showUntil) {
+  const { nodes } = run.stateAt(event);
+  const before = event > 0 ? run.stateAt(event - 1).nodes : nodes;
+  const changed = new Set((run.events[event].states ?? []).map(({ node }) => node));
+  const rows = (cells) => element('tbody', {}, ...nodes.map((node, index) =>
+    element('tr', { class: changed.has(index) && 'changed' },
+      element('th', { scope: 'row' }, nodeName(index)), ...cells(node, before[index]))));
+  if (!run.showsRoles) return element('table', {}, rows((node) => [element('td', { class: 'status' }, run.label(node))]));
+
+  const longest = Math.max(...nodes.map((node) => node.log.length));
+  const last = Math.min(longest, Math.max(ENTRIES, until ?? indexAtFault(run, event) + ENTRIES / 2));
   const first = Math.max(1, last - ENTRIES + 1);
   const indexes = Array.from({ length: last - first + 1 }, (_, place) => first + place);
+  const columns = columnsOf(run);
   const head = element('tr', {},
-    ...['', 'role', 'term', 'vote', 'commit', 'applied', ...(run.showsDisk ? ['on disk'] : [])].map((title) => element('th', { scope: 'col' }, title)),
+    ...['', 'role', ...columns.map(([title]) => title)].map((title) => element('th', { scope: 'col' }, title)),
     ...indexes.map((index) => element('th', { scope: 'col', class: 'index' }, String(index))));
-  const rows = nodes.map((node, index) => row(node, index, indexes, changed.has(index), run.showsDisk));
-  const members = nodes.map((node) => node.members).filter((text, place, all) => text && all.indexOf(text) === place);
+  const body = rows((node, earlier) => [
+    element('td', {}, role(node)),
+    ...columns.map(([, valueOf]) => element('td', {}, value(valueOf, node, earlier))),
+    ...indexes.map((index) => element('td', { class: 'cell' }, index <= node.log.length ? entry(node, index, run.showsDisk) : null)),
+  ]);
   return element('div', {},
-    element('table', {}, element('thead', {}, head), element('tbody', {}, ...rows)),
-    first > 1 ? element('p', { class: 'faint' }, `Entries 1 to ${first - 1} are not shown.`) : null,
-    last === 0 ? null : element('p', { class: 'faint' },
-      'Logs: the number in a box is the term of the entry. ',
-      element('span', { class: 'entry committed term-1' }, '1'), ' committed, ',
-      element('span', { class: 'entry term-1' }, '1'), ' not committed',
-      ...(run.showsDisk ? [', ', element('span', { class: 'entry volatile term-1' }, '1'), ' not on the disk yet'] : [])),
-    members.length ? element('p', {}, `Configuration: ${members.join('; ')}`) : null);
+    element('div', { class: 'scrolls' }, element('table', {}, element('thead', {}, head), body)),
+    longest > ENTRIES ? pager(first, last, longest, showUntil) : null,
+    longest > 0 ? legend(run) : null,
+    ...configurations(nodes));
 }
 
-function row(node, index, indexes, isChanged, showsDisk) {
-  const { isUp, isPaused, role, term, vote, log, commit, applied, durable } = node;
-  const doing = !isUp ? 'down' : isPaused ? `${role}, paused` : role;
-  return element('tr', { class: isChanged && 'changed' },
-    element('th', { scope: 'row' }, nodeName(index)),
-    element('td', {}, element('span', { class: `role ${isUp ? role : 'down'}` }, doing)),
-    element('td', {}, isUp ? String(term) : ''),
-    element('td', {}, isUp && vote !== null ? nodeName(vote) : ''),
-    ...[commit, applied, ...(showsDisk ? [durable] : [])].map((index) => element('td', {}, isUp ? String(index) : '')),
-    ...indexes.map((place) => element('td', { class: 'cell' }, place <= log.length ? entry(node, place, showsDisk) : null)));
+/** The first log index that the failure names, if `event` is the failure. Infinity otherwise. */
+function indexAtFault({ failure }, event) {
+  return Number((failure?.event === event && failure.detail.match(/entry (?:of term \d+ at )?(\d+)/)?.[1]) || Infinity);
+}
+
+/** The title of each column, and the function that gives its value for a node. */
+function columnsOf({ showsDisk, showsSnapshots }) {
+  return [
+    ['term', (node) => node.term],
+    ['vote', (node) => (node.vote === null ? '–' : nodeName(node.vote))],
+    ['commit', (node) => node.commit],
+    ['applied', (node) => node.applied],
+    showsDisk && ['on disk', (node) => node.durable],
+    showsSnapshots && ['snapshot', (node) => node.snapshot],
+  ].filter(Boolean);
+}
+
+function role({ isUp, isPaused, role: name }) {
+  if (!isUp) return element('span', { class: 'role down' }, 'down');
+  return element('span', { class: `role ${name}` }, isPaused ? `${name}, paused` : name);
+}
+
+/** A value of a node, with the earlier value if the event has changed it. */
+function value(valueOf, node, earlier) {
+  if (!node.isUp) return null;
+  const [old, now] = [valueOf(earlier), valueOf(node)];
+  return old === now ? String(now) : element('mark', {}, `${old}→${now}`);
+}
+
+function pager(first, last, longest, showUntil) {
+  const button = (id, name, until) => element('button', { id, onclick: () => showUntil(until) }, name);
+  return element('p', { class: 'group' }, `Entries ${first} to ${last} of ${longest}`,
+    button('log-first', 'First', 0), button('log-earlier', 'Earlier', last - ENTRIES),
+    button('log-later', 'Later', last + ENTRIES), button('log-last', 'Last', Infinity));
+}
+
+function legend({ showsDisk }) {
+  const sign = (look, meaning) => element('span', {}, element('span', { class: `entry term-1 ${look}` }, '1'), ` ${meaning}`);
+  return element('p', { class: 'legend' }, 'A box is a log entry, with its term:',
+    sign('committed', 'committed'), sign('', 'not committed'), showsDisk ? sign('volatile', 'not on disk yet') : null);
+}
+
+/** A line for each configuration, with the nodes that use it. */
+function configurations(nodes) {
+  return [...new Set(nodes.map((node) => node.members).filter(Boolean))].map((members) => {
+    const users = nodes.flatMap((node, index) => (node.members === members ? [nodeName(index)] : []));
+    const joint = members.match(/^(\{.*?\}) with (\{.*?\})(.*)/);
+    const words = joint ? `joint, needs majorities of both ${joint[1]} (new) and ${joint[2]} (old)${joint[3]}` : members;
+    return element('p', {}, 'Configuration of ', element('b', {}, users.join(' ')), `: ${words}`);
+  });
 }
 
 function entry({ isUp, log, commit, applied, durable, snapshot }, index, showsDisk) {
@@ -58,7 +98,7 @@ function entry({ isUp, log, commit, applied, durable, snapshot }, index, showsDi
     showsDisk && (isOnDisk ? 'on the disk' : 'not on the disk'),
     index <= snapshot && 'in the snapshot',
   ];
-  const looks = ['entry', `term-${term % TERM_COLOURS}`, index <= commit && 'committed', !isOnDisk && 'volatile', !isUp && 'gone'];
+  const looks = ['entry', termColour(term), index <= commit && 'committed', !isOnDisk && 'volatile', !isUp && 'gone'];
   return element('span', { class: looks.filter(Boolean).join(' '), title: facts.filter(Boolean).join(', ') }, String(term));
 }
 
