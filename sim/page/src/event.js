@@ -14,10 +14,16 @@ export function eventDetails(run, number, choose) {
     element('p', { class: 'happened' }, words),
     changes.length ? element('ul', {}, ...changes.map((change) => element('li', {}, change))) : null,
     lost.length ? element('p', {}, `Sent and lost: ${lost.map(([to, says]) => `${says} to n${to + 1}`).join('; ')}`) : null,
-    cause !== undefined && cause !== number ? element('p', {}, 'Caused by ', link(cause)) : null,
+    cause !== undefined && cause !== number ? element('p', {}, `Caused ${delay(run.events[cause], run.events[number])}by `, link(cause)) : null,
     effects.length
-      ? element('p', {}, 'Caused ', ...effects.slice(0, MOST_EFFECTS).map(link),
+      ? element('p', {}, 'Leads to ', ...effects.slice(0, MOST_EFFECTS).map(link),
         effects.length > MOST_EFFECTS ? ` and ${effects.length - MOST_EFFECTS} more` : null)
       : null,
   ].filter(Boolean);
+}
+
+/** The time between a cause and its effect, which shows a late message. Empty if it is less than a microsecond. */
+function delay(cause, effect) {
+  const ns = effect.at - cause.at;
+  return ns < 1000 ? '' : `${(ns / 1e6).toFixed(3)} ms earlier `;
 }

@@ -6,7 +6,7 @@ import { byId, element, refill } from './dom.js';
 import { eventDetails } from './event.js';
 import { EventList, placeOf } from './list.js';
 import { Run, nodeName } from './run.js';
-import { blockedLinks, stateTable } from './state.js';
+import { activeFaults, blockedLinks, stateTable } from './state.js';
 import { Timeline } from './timeline.js';
 import { unpack } from './unpack.js';
 
@@ -39,6 +39,8 @@ if (failure) {
   const reference = failure.reference ? ` (${failure.reference})` : '';
   byId('failure-rule').textContent = failure.rule ? `The rule: ${failure.rule}${reference}.` : '';
 }
+const signs = { slice: run.slice.size, writes: timeline.writes.length, cuts: timeline.cuts.length, roles: run.showsRoles };
+for (const sign of document.querySelectorAll('[data-sign]')) sign.hidden = !signs[sign.dataset.sign];
 if (data.puzzle) {
   byId('calls').hidden = false;
   byId('calls').append(...callsView(data.puzzle, run.last, choose));
@@ -61,6 +63,7 @@ function choose(event) {
   byId('state-event').textContent = current;
   showState(logsUntil);
   byId('links').textContent = blockedLinks(run.stateAt(current));
+  byId('faults').textContent = activeFaults(timeline.faults, current);
   byId('event-title').textContent = `Event ${current} of ${run.last}, at ${(events[current].at / 1e6).toFixed(3)} ms`;
   byId('event').replaceChildren(...eventDetails(run, current, choose));
   timeline.show(current);

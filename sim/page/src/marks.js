@@ -1,17 +1,18 @@
 // What the timeline draws: arrows for messages and requests, and bars for faults, writes and requests. Each mark goes from
 // one event to another.
 
-import { clientName, nodeName } from './run.js';
+import { nodeName } from './run.js';
 
 /** More rows would push the nodes off the screen. */
 const MOST_CLIENTS = 8;
+const MOST_FAULT_ROWS = 4;
 
-/** The clients that have a row of their own, the busiest first if there are too many. */
+/** The clients that have a row of their own. If there are too many: those that led to the failure, then the busiest. */
 export function clientsOf(run) {
   const requests = new Map();
-  for (const { kind, request } of run.events) {
-    if (kind === 'ask') requests.set(request[0], (requests.get(request[0]) ?? 0) + 1);
-  }
+  run.events.forEach(({ kind, request }, event) => {
+    if (kind === 'ask') requests.set(request[0], (requests.get(request[0]) ?? 0) + (run.slice.has(event) ? run.last : 1));
+  });
   const busiest = [...requests].sort((one, other) => other[1] - one[1]).slice(0, MOST_CLIENTS);
   return busiest.map(([client]) => client).sort((one, other) => one - other);
 }
@@ -23,17 +24,17 @@ export function arrowsOf(run) {
     const isInSlice = run.slice.has(event);
     const add = (arrow) => arrows.push({ from: cause ?? event, to: event, event, isInSlice, ...arrow });
     if (link) {
-      const ends = { fromRow: `n${link[0]}`, toRow: `n${link[1]}`, label: message };
+      const ends = { fromRow: `n${link[0]}`, toRow: `n${link[1]}`, message, words };
       if (kind === 'delivery') add(ends);
       if (kind === 'drop') add({ ...ends, isLost: true });
     } else if (kind === 'request') {
-      add({ fromRow: `c${request[0]}`, toRow: `n${node}`, label: 'request', isLost });
+      add({ fromRow: `c${request[0]}`, toRow: `n${node}`, isLost });
     } else if (kind === 'answer' && cause !== undefined) {
       const at = run.events[cause].node;
-      if (at !== undefined) add({ fromRow: `n${at}`, toRow: `c${request[0]}`, label: 'answer' });
+      if (at !== undefined) add({ fromRow: `n${at}`, toRow: `c${request[0]}` });
     }
     for (const [to] of lost ?? []) {
-      add({ from: event, fromRow: `n${node}`, toRow: `n${to}`, label: words, isLost: true, isShort: true });
+      add({ from: event, fromRow: `n${node}`, toRow: `n${to}`, isInSlice: false, isLost: true, isShort: true });
     }
   });
   return arrows;
@@ -41,20 +42,19 @@ export function arrowsOf(run) {
 
 /** Faults, from the event in which each strikes to the one in which it ends. They are put into as few rows as possible. */
 export function faultsOf(run) {
-  const open = new Map();
+  const struck = new Map();
   const bars = [];
-  run.events.forEach(({ kind, fault, words }, event) => {
+  run.events.forEach(({ kind, fault, words, lasts, stalls = [] }, event) => {
     if (kind === 'fault') {
-      const bar = { from: event, to: run.last, label: words.replace(/^FAULT /, ''), row: 0 };
-      open.set(fault, bar);
+      const bar = { from: event, ...plannedEnd(run, event, lasts), label: words.replace(/^FAULT /, ''), stalls };
+      struck.set(fault, bar);
       bars.push(bar);
-    } else if (kind === 'fault_ends' && open.has(fault)) {
-      open.get(fault).to = event;
-      open.delete(fault);
+    } else if (kind === 'fault_ends' && struck.has(fault)) {
+      Object.assign(struck.get(fault), { to: event, isOpen: false });
     } else if (kind === 'heals') {
-      open.forEach((bar) => { bar.to = event; });
-      open.clear();
-      bars.push({ from: event, to: run.last, label: 'the faults are over', row: 0, isHealed: true });
+      struck.forEach((bar) => Object.assign(bar, { to: Math.min(bar.to, event), isOpen: false }));
+      struck.clear();
+      bars.push({ from: event, to: run.last, isOpen: true, label: 'the faults are over for a quorum', stalls, isHealed: true });
     }
   });
   const ends = [];
@@ -63,7 +63,31 @@ export function faultsOf(run) {
     bar.row = free === -1 ? ends.length : free;
     ends[bar.row] = bar.to;
   }
-  return { bars, rows: Math.min(ends.length, 4) };
+  return { bars, rows: Math.min(ends.length, MOST_FAULT_ROWS) };
+}
+
+/** The end of a fault that strikes in the event `from`: the first event that is at least `lasts` ns later. */
+function plannedEnd({ events, last }, from, lasts = Infinity) {
+  for (let to = from; to <= last; to++) {
+    if (events[to].at >= events[from].at + lasts) return { to, isOpen: false };
+  }
+  return { to: last, isOpen: true };
+}
+
+/** The times in which the disk of a node is stalled, from the result of `faultsOf`. */
+export function stallsOf({ bars }) {
+  return bars.flatMap(({ from, to, isOpen, stalls }) => stalls.map((node) => ({ from, to, isOpen, node, label: 'disk stalled' })));
+}
+
+/** The requests of operators. Each has the room up to the next one. */
+export function operationsOf(run) {
+  const marks = [];
+  run.events.forEach(({ kind, words }, event) => {
+    if (kind !== 'operation') return;
+    if (marks.length) Object.assign(marks.at(-1), { to: event, isOpen: false });
+    marks.push({ from: event, isOpen: true, label: words.replace(/^OPERATION (──▶ \S+\s+)?/, '') });
+  });
+  return marks;
 }
 
 /** Writes, from the event that starts each to the one in which it is on the disk or fails. */
@@ -103,12 +127,13 @@ export function requestsOf(run) {
     const id = request?.join();
     if (kind === 'ask' && !open.has(id)) {
       const label = words.replace(/^\S+ asks \S+\s+/, '');
-      const bar = { from: event, to: run.last, row: `c${request[0]}`, label, name: clientName(request[0]) };
+      const bar = { from: event, to: run.last, isOpen: true, row: `c${request[0]}`, label };
       open.set(id, bar);
       bars.push(bar);
     } else if ((kind === 'answer' || kind === 'gives_up') && open.has(id)) {
-      open.get(id).to = event;
-      open.get(id).isAnswered = kind === 'answer';
+      const [bar, isAnswered] = [open.get(id), kind === 'answer'];
+      const answer = isAnswered ? words.replace(/^\S+ ◀──\s+/, '') : 'no answer';
+      Object.assign(bar, { to: event, isOpen: false, isAnswered, label: `${bar.label} → ${answer}` });
       open.delete(id);
     }
   });

@@ -39,8 +39,9 @@ export class Run {
       cluster.nodes.forEach((node, index) => {
         const label = this.label(node);
         if (open[index]?.label === label) return;
-        if (open[index]) open[index].to = number;
-        open[index] = { from: number, to: this.last, label, short: this.short(node), look: look(node) };
+        if (open[index]) Object.assign(open[index], { to: number, isOpen: false });
+        const stripe = this.showsRoles && node.isUp && termColour(node.term);
+        open[index] = { from: number, to: this.last, isOpen: true, stripe, label, short: this.short(node), look: look(node) };
         this.roles[index].push(open[index]);
       });
     });

@@ -111,3 +111,9 @@ export function blockedLinks({ blocked }) {
   });
   return words.length ? `No message arrives on these links now: ${words.join(', ')}` : '';
 }
+
+/** The faults that are in effect after an event, in words. The timeline has no room for all of them. */
+export function activeFaults({ bars }, event) {
+  const active = bars.filter(({ from, to, isOpen, isHealed }) => !isHealed && from <= event && (isOpen || event < to));
+  return active.length ? `Faults now: ${active.map(({ label }) => label).join('; ')}` : '';
+}

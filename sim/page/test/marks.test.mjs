@@ -19,6 +19,11 @@ test('faults that overlap stand in different rows', () => {
   const events = [fault('fault', 0), fault('fault', 1), fault('fault_ends', 0), fault('fault', 2), { kind: 'heals', words: '' }];
   const { bars, rows } = faultsOf({ last: 4, events });
   assert.deepEqual(bars.map(({ label, row, from, to }) => [label, row, from, to]),
-    [['0', 0, 0, 2], ['1', 1, 1, 4], ['2', 0, 3, 4], ['the faults are over', 0, 4, 4]]);
+    [['0', 0, 0, 2], ['1', 1, 1, 4], ['2', 0, 3, 4], ['the faults are over for a quorum', 0, 4, 4]]);
   assert.equal(rows, 2);
+});
+
+test('a fault that has no event for its end lasts as long as planned', () => {
+  const events = [{ at: 0, kind: 'fault', fault: 0, words: '', lasts: 5 }, { at: 4 }, { at: 5 }, { at: 9 }];
+  assert.equal(faultsOf({ last: 3, events }).bars[0].to, 2);
 });

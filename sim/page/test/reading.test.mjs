@@ -33,3 +33,29 @@ test('a long log opens at the entry at fault, and keys reach the others', () => 
     assert.match(await text(page, '#state'), /Entries 16 to 25 of 100/);
   },
 ));
+
+test('the timeline names messages, answers, stalls, operations and the failure', () => openRun(runOf([
+  { kind: 'ask', request: [0, 0], words: 'c1 asks n1  get' },
+  { kind: 'fault', fault: 0, lasts: 9e6, stalls: [1], words: 'FAULT a stall' },
+  { kind: 'operation', words: 'OPERATION ──▶ n1  add n2' },
+  { kind: 'answer', request: [0, 0], words: 'c1 ◀──  7' },
+  { kind: 'delivery', cause: 3, link: [1, 0], message: 'Reply', words: 'n2 ──▶ n1  vote granted t1' },
+]), async (page) => {
+  const { texts } = await lastPicture(page);
+  for (const words of ['get → 7', 'disk stalled', '▼ add n2', 'vote granted t1', '✗ failure']) {
+    assert.ok(texts.includes(words), `${words} in ${texts}`);
+  }
+  assert.equal(await text(page, '#faults'), 'Faults now: a stall');
+  assert.match(await text(page, '#event'), /Caused 2.000 ms earlier/);
+}));
+
+test('a run of 100,000 events draws few lines and rows at every zoom', () => {
+  const events = Array.from({ length: 100_000 }, (_, cause) => ({ kind: 'delivery', cause, link: [0, 1], message: 'Ping' }));
+  return openRun({ ...runOf(events), slice: [...events.keys()] }, async (page) => {
+    for (let zoom = 0; zoom < 20; zoom++) {
+      assert.ok((await lastPicture(page)).lines < 5000, `zoom ${zoom}`);
+      await page.keyboard.press('+');
+    }
+    assert.ok(await page.locator('#list .row').count() < 30);
+  });
+});

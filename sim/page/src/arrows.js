@@ -1,0 +1,95 @@
+// Draws the arrows of the timeline, and finds room for their labels.
+
+import { head, line } from './shapes.js';
+import { BAND, BAR, LEFT } from './sizes.js';
+
+/** If more arrows are in view, only those that led to the failure are drawn. */
+const MOST_ARROWS = 1000;
+/** If more arrows are in view, only those that led to the failure have labels. */
+const MOST_LABELS = 40;
+/** Where on an arrow its label may stand: in the middle, or nearer to an end. */
+const LABEL_PLACES = [0.5, 0.3, 0.7, 0.2, 0.8, 0.1, 0.9];
+const LABEL_HEIGHT = 13;
+
+/** The arrows to draw behind the bars and in front of them, those to label, and the number that is left out. */
+export function chooseArrows(view) {
+  const inView = view.arrows.filter((arrow) => view.isInView(arrow) && view.isShown(arrow.event));
+  const current = inView.filter((arrow) => arrow.event === view.current);
+  const inSlice = inView.filter((arrow) => arrow.isInSlice && arrow.event !== view.current).slice(-MOST_ARROWS);
+  const behind = inView.length > MOST_ARROWS ? [] : inView.filter((arrow) => !arrow.isInSlice && arrow.event !== view.current);
+  const inFront = [...inSlice, ...current];
+  const labelled = [[...behind, ...inFront], inFront].find((arrows) => arrows.length <= MOST_LABELS) ?? current;
+  return { behind, inFront, labelled, leftOut: inView.length - behind.length - inFront.length };
+}
+
+/** The two ends of an arrow. Null if one of them is at a client that has no row. */
+function endsOf(view, arrow) {
+  const [start, end] = [view.rows.get(arrow.fromRow), view.rows.get(arrow.toRow)];
+  if (start === undefined || end === undefined) return null;
+  const isDown = end > start;
+  const heightOf = (row) => (row.startsWith('n') ? BAND : BAR);
+  const from = { x: view.x(arrow.from), y: isDown ? start + heightOf(arrow.fromRow) : start };
+  if (arrow.isShort) return { from, to: { x: from.x + 8, y: from.y + (isDown ? 9 : -9) } };
+  const to = { x: view.x(arrow.to), y: isDown ? end : end + heightOf(arrow.toRow) };
+  // At a high zoom, an end may be millions of pixels away.
+  const at = (x) => ({ x, y: from.y + ((to.y - from.y) * (x - from.x)) / (to.x - from.x) });
+  return { from: from.x < 0 ? at(0) : from, to: to.x > view.width + 10 ? at(view.width + 10) : to };
+}
+
+export function drawArrow(view, context, arrow) {
+  const ends = endsOf(view, arrow);
+  if (!ends) return;
+  const { from, to } = ends;
+  const isCurrent = arrow.event === view.current && !arrow.isShort;
+  context.strokeStyle = context.fillStyle = view.colour(isCurrent ? 'accent' : arrow.isInSlice ? 'text' : 'message');
+  context.lineWidth = isCurrent ? 2.8 : arrow.isInSlice ? 1.8 : 0.8;
+  if (arrow.isLost) {
+    context.setLineDash([4, 3]);
+    line(context, from.x, from.y, to.x, to.y);
+    context.setLineDash([]);
+    line(context, to.x - 3, to.y - 3, to.x + 3, to.y + 3);
+    line(context, to.x - 3, to.y + 3, to.x + 3, to.y - 3);
+  } else {
+    line(context, from.x, from.y, to.x, to.y);
+    head(context, from, to);
+  }
+  context.lineWidth = 1;
+}
+
+/** Writes labels on arrows, the last first. A label is left out if it would cover one of `boxes` or another label. */
+export function drawLabels(view, context, arrows, boxes) {
+  const taken = [...boxes];
+  const isFree = (box) => taken.every((other) => box.x > other.x + other.width + 6 || box.x + box.width + 6 < other.x
+    || box.y >= other.y + other.height || box.y + box.height <= other.y);
+  for (const arrow of [...arrows].reverse()) {
+    const ends = arrow.words && endsOf(view, arrow);
+    if (!ends) continue;
+    const isCurrent = arrow.event === view.current;
+    const room = isCurrent ? view.width / 4 : Math.max(ends.to.x - ends.from.x, 110);
+    const label = labelOf(context, arrow, room);
+    const box = placesOn(view, ends, context.measureText(label).width).find(isFree);
+    if (!box) continue;
+    taken.push(box);
+    context.lineWidth = 4;
+    context.strokeStyle = view.colour('background');
+    context.strokeText(label, box.x, box.y + box.height / 2);
+    context.lineWidth = 1;
+    context.fillStyle = view.colour(isCurrent ? 'accent' : arrow.isInSlice ? 'text' : 'faint');
+    context.fillText(label, box.x, box.y + box.height / 2);
+  }
+}
+
+/** The text of a message if it fits into `room`. Otherwise its text up to the term, or its type. */
+function labelOf(context, { words, message }, room) {
+  const says = words.replace(/^.*? {2}/, '');
+  return context.measureText(says).width <= room ? says : says.match(/^.{1,24}? t\d+\b/)?.[0] ?? message;
+}
+
+function placesOn(view, { from, to }, width) {
+  return LABEL_PLACES.map((place) => ({
+    x: Math.max(LEFT, Math.min(from.x + (to.x - from.x) * place - width / 2, view.width - width - 4)),
+    y: from.y + (to.y - from.y) * place - LABEL_HEIGHT / 2,
+    width,
+    height: LABEL_HEIGHT,
+  }));
+}
