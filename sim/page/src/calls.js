@@ -9,9 +9,10 @@ const MOST_CALLS = 30;
 export function callsView({ key, calls }, last, choose) {
   const misfit = calls.find((call) => call.is_misfit);
   const until = misfit.returned?.event ?? last;
-  const shown = calls.filter((call) => call.called.event <= until).slice(-MOST_CALLS);
+  const shown = calls.filter((call) => call.called.event <= until)
+    .filter((call, place, all) => call === misfit || place >= all.length - MOST_CALLS);
   const from = Math.min(...shown.map((call) => call.called.event));
-  const percent = (event) => (94 * (Math.min(event, until) - from)) / Math.max(until - from, 1);
+  const percent = (event) => (100 * (Math.min(event, until) - from)) / Math.max(until - from, 1);
   const words = (call) => `${call.what} → ${call.answer}`;
   const row = (call) => {
     const end = call.returned?.event ?? until;
@@ -23,19 +24,17 @@ export function callsView({ key, calls }, last, choose) {
     }, call.is_misfit ? '✗' : call.place === null ? '?' : String(call.place + 1));
     bar.style.left = `${percent(call.called.event)}%`;
     bar.style.width = `max(${percent(end) - percent(call.called.event)}%, 2em)`;
-    const label = element('span', { class: 'call-words' }, words(call));
-    // The text stands on the side with more room.
-    if (percent(end) < 60) label.style.left = `calc(${percent(end)}% + 2.6em)`;
-    else label.style.right = `calc(${100 - percent(call.called.event)}% + 0.6em)`;
-    return element('div', { class: 'call-lane' }, element('b', {}, clientName(call.client)),
-      element('div', { class: 'call-bars' }, bar, label));
+    return element('div', { class: 'call-lane' },
+      element('span', { class: 'call-words' }, element('b', {}, clientName(call.client)), ` ${words(call)}`),
+      element('div', { class: 'call-bars' }, bar));
   };
   const order = shown.filter((call) => call.place !== null).sort((one, other) => one.place - other.place);
   return [
     element('h2', {}, `Calls on key ${key}`),
     element('p', {}, 'Each bar lasts from the arrival of the request to its answer. In a correct history, all calls have one '
       + 'order that explains their answers and keeps to their times. The numbers are the longest order that fits. The call '
-      + 'with ✗ fits nowhere in it. A value like <2-7> was written by request 7 of client 2.'),
+      + 'with ✗ fits nowhere in it, and calls with ? are not part of it. '
+      + 'A value like <2-7> was written by request 7 of client 2.'),
     shown.length < calls.length ? element('p', { class: 'faint' }, `${calls.length - shown.length} calls are not shown.`) : null,
     ...shown.map(row),
     element('details', {}, element('summary', {}, 'The order as a list'),

@@ -40,7 +40,7 @@ export class EventList {
     const text = changes.length ? `${words} ⇒ ${changes.join('; ')}` : words;
     const row = element('button', { class: looks.filter(Boolean).join(' '), tabindex: -1, onclick: () => this.choose(event) },
       element('span', { class: 'number' }, String(event)),
-      element('span', { class: 'time' }, (at / 1e6).toFixed(3)),
+      element('span', { class: 'time' }, `${(at / 1e6).toFixed(3)} ms`),
       text);
     row.style.top = `${place * ROW}px`;
     return row;

@@ -15,6 +15,8 @@ const { data, events, failure } = run;
 const untouched = data.beside ? document.documentElement.cloneNode(true) : null;
 // The page of the other run is told where the difference is.
 const difference = data.beside ? firstDifference(events, data.beside.events) : data.difference;
+/** What the other run does there, in words. */
+const comparison = data.beside ? inWords(data.beside.events[difference]) : data.comparison;
 
 /** The events that pass the filters, in order. */
 let shown = [];
@@ -30,7 +32,7 @@ const list = new EventList(run, byId('list'), choose);
 
 document.title = data.title;
 byId('title').textContent = data.title;
-byId('note').textContent = data.note;
+byId('note').textContent = data.note || (failure ? '' : 'Nothing was violated in this run.');
 byId('replay').textContent = data.replay;
 if (failure) {
   byId('failure').hidden = false;
@@ -46,12 +48,12 @@ if (data.puzzle) {
   byId('calls').append(...callsView(data.puzzle, run.last, choose));
 }
 
-if (data.beside) {
+if (comparison) {
   byId('difference').hidden = false;
   byId('difference').append(...(difference === null ? ['Both runs are the same.'] : [
     element('p', {}, element('b', {}, `The runs differ first in event ${difference}.`)),
     element('p', {}, `This run: ${inWords(events[difference])}`),
-    element('p', {}, `The other run: ${inWords(data.beside.events[difference])}`),
+    element('p', {}, `The other run: ${comparison}`),
   ]));
 }
 
@@ -90,6 +92,9 @@ function addOptions(id, names) {
   byId(id).closest('label').hidden = names.length === 0;
 }
 
+/** The number of events that have an effect. The others are never listed. */
+const listed = events.filter(({ kind }) => kind !== 'lapses').length;
+
 function filter() {
   const [node, message, key, text] = ['node', 'message', 'key', 'search'].map((id) => byId(id).value);
   const onlySlice = byId('only-slice').checked;
@@ -108,8 +113,9 @@ function filter() {
   const isAll = !onlySlice && !node && !message && !key && !wanted;
   const passing = new Set(isAll ? [] : shown);
   timeline.isShown = (event) => isAll || passing.has(event);
-  byId('count').textContent = `${shown.length.toLocaleString('en')} of ${events.length.toLocaleString('en')} events`;
+  byId('count').textContent = `${shown.length.toLocaleString('en')} of ${listed.toLocaleString('en')} events`;
   list.setEvents(shown);
+  list.show(current);
   timeline.draw();
 }
 
@@ -133,10 +139,10 @@ byId('even').addEventListener('change', () => {
 const nameOfOther = data.beside ? 'the other run' : 'the run before shrinking';
 function toggleOther() {
   const frame = byId('other');
-  if (data.beside) frame.srcdoc ||= pageWith(untouched, { ...data.beside, difference });
+  if (data.beside) frame.srcdoc ||= pageWith(untouched, { ...data.beside, difference, comparison: inWords(events[difference]) });
   else frame.src ||= data.original;
   frame.hidden = !frame.hidden;
-  byId('views').classList.toggle('two', !frame.hidden);
+  document.body.classList.toggle('two', !frame.hidden);
   byId('beside').textContent = `${frame.hidden ? 'Show' : 'Hide'} ${nameOfOther}`;
 }
 byId('beside').hidden = !data.original && !data.beside;

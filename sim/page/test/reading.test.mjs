@@ -59,3 +59,19 @@ test('a run of 100,000 events draws few lines and rows at every zoom', () => {
     assert.ok(await page.locator('#list .row').count() < 30);
   });
 });
+
+test('the call at fault and all labels are visible, also in a narrow window', () => {
+  const call = (place) => ({ client: 0, called: { event: 0 }, returned: { event: 1 }, what: 'put <1-1>', answer: 'done', place });
+  const calls = [{ ...call(null), is_misfit: true }, ...Array.from({ length: 40 }, (_, place) => call(place))];
+  return openRun({ ...runOf([{}]), puzzle: { key: 0, calls } }, async (page) => {
+    assert.equal(await page.locator('.call.misfit').count(), 1);
+    assert.ok((await page.locator('.call-words').first().boundingBox()).x > 0);
+    assert.equal(await page.evaluate(() => document.documentElement.scrollWidth), 380);
+  }, { viewport: { width: 380, height: 700 } });
+});
+
+test('the timelines of two runs stand side by side', () => openRun({ ...runOf([{}]), beside: runOf([{}, {}]) }, async (page) => {
+  const other = await page.frameLocator('#other').locator('#canvas').boundingBox();
+  const own = await page.locator('#canvas').boundingBox();
+  assert.ok(other.x > page.viewportSize().width / 2 && Math.abs(own.y - other.y) < 50);
+}));
