@@ -5,7 +5,7 @@ import { callsView } from './calls.js';
 import { byId, element, refill } from './dom.js';
 import { eventDetails } from './event.js';
 import { EventList, placeOf } from './list.js';
-import { Run, nodeName } from './run.js';
+import { Run, nodeName, searchable } from './run.js';
 import { activeFaults, blockedLinks, stateTable } from './state.js';
 import { Timeline } from './timeline.js';
 import { unpack } from './unpack.js';
@@ -67,7 +67,7 @@ function choose(event) {
   byId('links').textContent = blockedLinks(run.stateAt(current));
   byId('faults').textContent = activeFaults(timeline.faults, current);
   byId('event-title').textContent = `Event ${current} of ${run.last}, at ${(events[current].at / 1e6).toFixed(3)} ms`;
-  byId('event').replaceChildren(...eventDetails(run, current, choose));
+  refill(byId('event'), ...eventDetails(run, current, choose));
   timeline.show(current);
   list.show(current);
 }
@@ -85,6 +85,12 @@ function step(by) {
   if (shown[next] !== undefined) choose(shown[next]);
 }
 
+/** Goes forwards (1) or backwards (-1) by a twentieth of the events that pass the filters. */
+function leap(direction) {
+  const place = placeOf(shown, current) + direction * Math.ceil(shown.length / 20);
+  choose(shown[Math.max(0, Math.min(place, shown.length - 1))] ?? current);
+}
+
 // ---- Filters ----
 
 function addOptions(id, names) {
@@ -98,7 +104,7 @@ const listed = events.filter(({ kind }) => kind !== 'lapses').length;
 function filter() {
   const [node, message, key, text] = ['node', 'message', 'key', 'search'].map((id) => byId(id).value);
   const onlySlice = byId('only-slice').checked;
-  const wanted = text.trim().toLowerCase();
+  const wanted = searchable(text.trim());
   const concerns = (event) => event.node === Number(node) || event.link?.includes(Number(node))
     || event.states?.some((state) => state.node === Number(node));
   const isShown = (number) => {
@@ -161,8 +167,12 @@ const actions = {
 for (const [id, action] of Object.entries(actions)) byId(id).addEventListener('click', action);
 
 const keys = {
-  ArrowLeft: actions.previous,
-  ArrowRight: actions.next,
+  ArrowLeft: ({ shiftKey }) => (shiftKey ? timeline.scrollBy(-0.25) : step(-1)),
+  ArrowRight: ({ shiftKey }) => (shiftKey ? timeline.scrollBy(0.25) : step(1)),
+  p: () => leap(-1),
+  n: () => leap(1),
+  Home: () => choose(shown[0] ?? current),
+  End: () => choose(shown.at(-1) ?? current),
   '+': actions['zoom-in'],
   '=': actions['zoom-in'],
   '-': actions['zoom-out'],
@@ -174,13 +184,16 @@ const keys = {
   s: () => !byId('only-slice').closest('label').hidden && byId('only-slice').click(),
   '/': () => byId('search').focus(),
 };
+byId('search').addEventListener('keydown', ({ key, target }) => {
+  if (key === 'Enter') choose(shown[placeOf(shown, current + 1)] ?? shown[0] ?? current);
+  if (key === 'Escape') target.blur();
+});
 document.addEventListener('keydown', (press) => {
-  const isTyping = press.target.matches('input[type=search], select');
-  if (press.target.matches('input[type=search]') && press.key === 'Escape') press.target.blur();
+  const needsKeys = press.target.matches('input[type=search], select, .scrolls');
   const action = keys[press.key];
-  if (!action || isTyping || press.ctrlKey || press.metaKey || press.altKey || byId('help-text').open) return;
+  if (!action || needsKeys || press.ctrlKey || press.metaKey || press.altKey || byId('help-text').open) return;
   press.preventDefault();
-  action();
+  action(press);
 });
 
 filter();

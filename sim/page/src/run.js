@@ -8,6 +8,8 @@ const TERM_COLOURS = 8;
 export const termColour = (term) => `term-${term % TERM_COLOURS}`;
 export const nodeName = (node) => `n${node + 1}`;
 export const clientName = (client) => `c${client + 1}`;
+/** Text as the search compares it: in lower case, and with single spaces, as the browser shows it. */
+export const searchable = (text) => text.toLowerCase().replace(/ {2,}/g, ' ');
 
 export class Run {
   constructor(data) {
@@ -92,10 +94,10 @@ export class Run {
     return this.caused.get(number) ?? [];
   }
 
-  /** All text of an event, in lower case, for the search. */
+  /** All text of an event, for the search. */
   text(number) {
     const { words, changes = [] } = this.events[number];
-    return `${words} ${changes.join(' ')}`.toLowerCase();
+    return searchable(`${words} ${changes.join(' ')}`);
   }
 }
 

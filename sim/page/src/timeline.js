@@ -86,6 +86,11 @@ export class Timeline {
     select(this.canvas).call(this.zoom.scaleBy, factor, [isVisible ? x : this.width / 2, 0]);
   }
 
+  /** Scrolls by a share of the width, to the right if it is positive. */
+  scrollBy(share) {
+    select(this.canvas).call(this.zoom.translateBy, (-share * this.width) / this.transform.k, 0);
+  }
+
   /** Marks an event, and moves it into view. */
   show(event) {
     this.current = event;

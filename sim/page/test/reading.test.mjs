@@ -75,3 +75,21 @@ test('the timelines of two runs stand side by side', () => openRun({ ...runOf([{
   const own = await page.locator('#canvas').boundingBox();
   assert.ok(other.x > page.viewportSize().width / 2 && Math.abs(own.y - other.y) < 50);
 }));
+
+test('keys alone reach every part of a run', () => openRun(
+  runOf(Array.from({ length: 99 }, (_, cause) => ({ cause, words: `step  ${cause + 1}` }))),
+  async (page) => {
+    const after = async (...keys) => {
+      for (const key of keys) await page.keyboard.press(key);
+      return eventNumber(page);
+    };
+    assert.equal(await after('Home', 'n', 'n', 'p'), 5);
+    assert.equal(await after('End', '+', '+'), 99);
+    const { texts } = await lastPicture(page);
+    assert.equal(await after('Shift+ArrowLeft'), 99);
+    assert.notDeepEqual((await lastPicture(page)).texts, texts);
+    await page.focus('.event-link');
+    assert.equal(await after('Enter', 'Tab', 'Enter'), 97);
+    assert.equal(await after('/', ...'step 42', 'Enter'), 42);
+  },
+));
