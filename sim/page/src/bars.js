@@ -4,6 +4,8 @@ import { fitText, hatch } from './shapes.js';
 import { BAND, BAR, FAULT, LEFT, TERM, TOP } from './sizes.js';
 
 const HATCHED_LOOKS = ['candidate', 'pre-candidate', 'paused'];
+/** If more requests are in view, they have no text and no hatching. They may overlap, so their width sets no limit. */
+const MOST_DETAILED_REQUESTS = 100;
 
 /** Draws all bars that are in view. Returns the boxes of those that have a label. */
 export function drawBars(view, context) {
@@ -19,10 +21,8 @@ export function drawBars(view, context) {
   for (const cut of view.cuts) {
     painter.bar({ ...cut, label: `✕ ${cut.label}` }, laneOf(cut.node) + BAND + 7, BAR - 1, 'fault', true);
   }
-  for (const request of view.requests) {
-    const y = view.rows.get(request.row);
-    if (y !== undefined) painter.bar(request, y, BAR, request.isAnswered ? 'request' : 'open-request', !request.isAnswered);
-  }
+  const requests = view.requests.filter((request) => view.isInView(request) && view.rows.has(request.row));
+  for (const request of requests) painter.request(request, requests.length <= MOST_DETAILED_REQUESTS);
   return painter.boxes;
 }
 
@@ -70,6 +70,15 @@ class BarPainter {
     if (!box) return;
     if (isHatched) this.hatch(box);
     this.text(box, mark.label);
+  }
+
+  request(request, isDetailed) {
+    const box = this.fill(request, this.view.rows.get(request.row), BAR, request.isAnswered ? 'request' : 'open-request');
+    if (!box || !isDetailed) return;
+    if (!request.isAnswered) this.hatch(box);
+    this.text(box, request.label);
+    // This line separates requests of one client that overlap.
+    this.context.fillRect(box.x, box.y, 1, BAR);
   }
 
   operation(operation) {

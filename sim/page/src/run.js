@@ -37,7 +37,7 @@ export class Run {
       if (number % STORED_EVERY === 0) {
         this.stored.push(copy(cluster));
       }
-      if (!event.states && number > 0) return;
+      if (number > 0 && !event.states?.some(changesLane)) return;
       cluster.nodes.forEach((node, index) => {
         const label = this.label(node);
         if (open[index]?.label === label) return;
@@ -83,15 +83,11 @@ export class Run {
 
   /** The events that an event has caused. */
   effects(number) {
-    if (!this.caused) {
-      this.caused = new Map();
-      this.events.forEach(({ cause, kind }, effect) => {
-        if (cause === undefined || kind === 'lapses') return;
-        if (!this.caused.has(cause)) this.caused.set(cause, []);
-        this.caused.get(cause).push(effect);
-      });
+    const effects = [];
+    for (let event = number + 1; event <= this.last; event++) {
+      if (this.events[event].cause === number && this.events[event].kind !== 'lapses') effects.push(event);
     }
-    return this.caused.get(number) ?? [];
+    return effects;
   }
 
   /** All text of an event, for the search. */
@@ -99,6 +95,11 @@ export class Run {
     const { words, changes = [] } = this.events[number];
     return searchable(`${words} ${changes.join(' ')}`);
   }
+}
+
+/** True if a change in the state of a node can change the label of its lane. */
+function changesLane(changes) {
+  return (changes.role ?? changes.term ?? changes.status ?? changes.is_up ?? changes.is_paused) !== undefined;
 }
 
 /** How a lane is drawn. */
@@ -113,19 +114,22 @@ function copy({ nodes, blocked }) {
 
 /** Changes the state of the cluster as an event did. */
 function apply(cluster, event) {
-  for (const { node: index, logs = [], ...changes } of event.states ?? []) {
-    const node = cluster.nodes[index];
+  for (const changes of event.states ?? []) {
+    const node = cluster.nodes[changes.node];
     if (changes.is_up === true) {
       // A node that starts has forgotten everything that is not on its disk.
       Object.assign(node, { role: 'follower', term: 0, vote: null, commit: 0, snapshot: 0, log: [], status: '' });
     }
     if (changes.term !== undefined && changes.term !== node.term) node.vote = null;
-    for (const [from, terms] of logs) {
+    for (const [from, terms] of changes.logs ?? []) {
       node.log.length = Math.min(node.log.length, from - 1);
       node.log.push(...terms);
     }
-    const { is_up: isUp = node.isUp, is_paused: isPaused = node.isPaused, ...others } = changes;
-    Object.assign(node, others, { isUp, isPaused: isUp && isPaused });
+    for (const field in changes) {
+      if (field in node) node[field] = changes[field];
+    }
+    node.isUp = changes.is_up ?? node.isUp;
+    node.isPaused = node.isUp && (changes.is_paused ?? node.isPaused);
   }
   if (event.blocked) cluster.blocked = event.blocked;
 }

@@ -50,7 +50,8 @@ test('the timeline names messages, answers, stalls, operations and the failure',
 }));
 
 test('a run of 100,000 events draws few lines and rows at every zoom', () => {
-  const events = Array.from({ length: 100_000 }, (_, cause) => ({ kind: 'delivery', cause, link: [0, 1], message: 'Ping' }));
+  const events = Array.from({ length: 100_000 }, (_, cause) =>
+    (cause % 100 ? { kind: 'delivery', cause, link: [0, 1], message: 'Ping' } : { kind: 'ask', request: [0, cause] }));
   return openRun({ ...runOf(events), slice: [...events.keys()] }, async (page) => {
     for (let zoom = 0; zoom < 20; zoom++) {
       assert.ok((await lastPicture(page)).lines < 5000, `zoom ${zoom}`);
