@@ -7,9 +7,12 @@ import { BAND, BAR, LEFT } from './sizes.js';
 const MOST_ARROWS = 1000;
 /** If more arrows are in view, only those that led to the failure have labels. */
 const MOST_LABELS = 40;
-/** Where on an arrow its label may stand: in the middle, or nearer to an end. */
-const LABEL_PLACES = [0.5, 0.3, 0.7, 0.2, 0.8, 0.1, 0.9];
+/** Where on an arrow its label may stand, as a share of its length, best first. */
+const LABEL_PLACES = [0.35, 0.65, 0.5, 0.2, 0.8, 0.1, 0.9];
 const LABEL_HEIGHT = 13;
+/** Of more arrows than these, only those that run at least LEAST_RUN pixels from left to right have labels. */
+const FEW_ARROWS = 12;
+const LEAST_RUN = 24;
 
 /** The arrows to draw behind the bars and in front of them, those to label, and the number that is left out. */
 export function chooseArrows(view) {
@@ -56,15 +59,18 @@ export function drawArrow(view, context, arrow) {
   context.lineWidth = 1;
 }
 
-/** Writes labels on arrows, the last first. A label is left out if it would cover one of `boxes` or another label. */
+/** Writes labels on arrows, the last first. A label is left out if it would cover one of `boxes`, a head or a label. */
 export function drawLabels(view, context, arrows, boxes) {
-  const taken = [...boxes];
+  const heads = arrows.filter((arrow) => !arrow.isShort).map((arrow) => endsOf(view, arrow)?.to).filter(Boolean);
+  const taken = [...boxes, ...heads.map(({ x, y }) => ({ x, y: y - 6, width: 0, height: 12 }))];
   const isFree = (box) => taken.every((other) => box.x > other.x + other.width + 6 || box.x + box.width + 6 < other.x
     || box.y >= other.y + other.height || box.y + box.height <= other.y);
   for (const arrow of [...arrows].reverse()) {
     const ends = arrow.words && endsOf(view, arrow);
     if (!ends) continue;
     const isCurrent = arrow.event === view.current;
+    // Among steep arrows, a reader cannot tell which one a label belongs to.
+    if (!isCurrent && arrows.length > FEW_ARROWS && ends.to.x - ends.from.x < LEAST_RUN) continue;
     const room = isCurrent ? view.width / 4 : Math.max(ends.to.x - ends.from.x, 110);
     const label = labelOf(context, arrow, room);
     const box = placesOn(view, ends, context.measureText(label).width).find(isFree);

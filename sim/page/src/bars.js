@@ -17,9 +17,10 @@ export function drawBars(view, context) {
   for (const operation of view.operations) painter.operation(operation);
   view.run.roles.forEach((stretches, node) => stretches.forEach((stretch) => painter.role(stretch, laneOf(node))));
   for (const write of view.writes) painter.write(write, laneOf(write.node) + BAND + 2);
-  for (const stall of view.stalls) painter.stall(stall, laneOf(stall.node) + BAND + 7 + BAR);
+  for (const stall of view.stalls) painter.stall(stall, laneOf(stall.node) + BAND + 7);
+  const cutsY = BAND + 7 + (view.stalls.length ? BAR : 0);
   for (const cut of view.cuts) {
-    painter.bar({ ...cut, label: `✕ ${cut.label}` }, laneOf(cut.node) + BAND + 7, BAR - 1, 'fault', true);
+    painter.bar({ ...cut, label: `✕ ${cut.label}` }, laneOf(cut.node) + cutsY, BAR - 1, 'fault', true);
   }
   const requests = view.requests.filter((request) => view.isInView(request) && view.rows.has(request.row));
   for (const request of requests) painter.request(request, requests.length <= MOST_DETAILED_REQUESTS);

@@ -5,7 +5,7 @@ export const LEFT = 66;
 export const TOP = 38;
 /** The heights of rows: for faults or operations, for a node, and for a client. */
 export const FAULT = 17;
-export const LANE = 60;
+export const LANE = 66;
 export const CLIENT = 20;
 /** The heights of bars: a node's role, the stripe of its term in that bar, and all others. */
 export const BAND = 22;

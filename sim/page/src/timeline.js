@@ -8,7 +8,7 @@ import { drawBars } from './bars.js';
 import { arrowsOf, clientsOf, cutsOf, faultsOf, operationsOf, requestsOf, stallsOf, writesOf } from './marks.js';
 import { clientName, nodeName } from './run.js';
 import { line } from './shapes.js';
-import { BAND, CLIENT, FAULT, LANE, LEFT, TOP } from './sizes.js';
+import { BAND, BAR, CLIENT, FAULT, LANE, LEFT, TOP } from './sizes.js';
 
 /** The time in view at the highest zoom, in ms. */
 const LEAST_MS = 0.02;
@@ -44,7 +44,8 @@ export class Timeline {
     this.rows = new Map();
     this.operationsY = TOP + this.faults.rows * FAULT;
     let y = this.operationsY + (this.operations.length ? FAULT : 0) + 4;
-    for (let node = 0; node < this.run.nodes; node++, y += LANE) this.rows.set(`n${node}`, y);
+    const lane = LANE + (this.stalls.length && this.cuts.length ? BAR : 0);
+    for (let node = 0; node < this.run.nodes; node++, y += lane) this.rows.set(`n${node}`, y);
     for (const client of this.clients) {
       this.rows.set(`c${client}`, y);
       y += CLIENT;
