@@ -76,10 +76,8 @@ export function drawLabels(view, context, arrows, boxes) {
     const box = placesOn(view, ends, context.measureText(label).width).find(isFree);
     if (!box) continue;
     taken.push(box);
-    context.lineWidth = 4;
-    context.strokeStyle = view.colour('background');
-    context.strokeText(label, box.x, box.y + box.height / 2);
-    context.lineWidth = 1;
+    context.fillStyle = view.colour('background');
+    context.fillRect(box.x - 1, box.y + 1, box.width + 2, box.height - 2);
     context.fillStyle = view.colour(isCurrent ? 'accent' : arrow.isInSlice ? 'text' : 'faint');
     context.fillText(label, box.x, box.y + box.height / 2);
   }

@@ -157,7 +157,6 @@ export class Timeline {
     context.font = '12px system-ui, sans-serif';
     context.textBaseline = 'middle';
     context.textAlign = 'left';
-    context.lineJoin = 'round';
     context.save();
     context.beginPath();
     context.rect(LEFT, 0, this.width - LEFT, this.height);
