@@ -170,6 +170,10 @@ fn check_perfetto(trace: &Value, records: &[Value]) {
         let record = &records[end["id"].as_u64().expect("an event") as usize];
         assert_eq!(end["ts"].as_u64(), record["at_ns"].as_u64().map(|at_ns| at_ns / 1_000));
     }
+    for pair in events.windows(2).filter(|pair| pair[1]["ph"] == "s" || pair[1]["ph"] == "f") {
+        let is_at_slice = pair[0]["ph"] == "X" && ["ts", "tid"].iter().all(|field| pair[0][field] == pair[1][field]);
+        assert!(is_at_slice, "each end of a flow has its own slice: {pair:?}");
+    }
 }
 
 #[test]

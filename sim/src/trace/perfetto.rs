@@ -80,7 +80,7 @@ fn role_name(role: Role) -> &'static str {
     }
 }
 
-/// A slice for each request, from the client's first attempt to the answer. Requests without an answer end with the run.
+/// A slice for each request, from the client's first attempt until it gets an answer, it gives up, or the run ends.
 fn requests(records: &[Record]) -> Vec<Value> {
     let mut open: BTreeMap<(u16, u32), (u64, String)> = BTreeMap::new();
     let mut slices = Vec::new();
@@ -107,6 +107,11 @@ fn requests(records: &[Record]) -> Vec<Value> {
                     end_slice((*client, *number), request, record.at_ns, says);
                 }
             }
+            What::GivesUp { client, number } => {
+                if let Some(request) = open.remove(&(*client, *number)) {
+                    end_slice((*client, *number), request, record.at_ns, "none: the client gave up");
+                }
+            }
             _ => {}
         }
     }
@@ -118,7 +123,8 @@ fn requests(records: &[Record]) -> Vec<Value> {
     slices
 }
 
-/// The two ends of the arrow for a message that has arrived.
+/// The two ends of the arrow for a message that has arrived. A flow connects slices, so each end gets a slice of no
+/// length. Without it, the arrow would connect the slices of the two roles.
 fn flow(records: &[Record], record: &Record) -> Vec<Value> {
     let What::Delivery(message) = &record.what else { return Vec::new() };
     let Some(sent) = record.cause.and_then(|cause| records.get(cause as usize)) else { return Vec::new() };
@@ -128,7 +134,19 @@ fn flow(records: &[Record], record: &Record) -> Vec<Value> {
             "pid": CLUSTER, "tid": node.index(), "ts": us(at_ns), "args": { "says": message.says },
         })
     };
-    vec![end("s", message.from, sent.at_ns), end("f", message.to, record.at_ns)]
+    let slice = |verb: &str, node: NodeId, record: &Record| {
+        json!({
+            "ph": "X", "name": format!("{verb} {}", message.message), "cat": "message", "pid": CLUSTER,
+            "tid": node.index(), "ts": us(record.at_ns), "dur": 0,
+            "args": { "event": record.event, "says": message.says, "changes": record.changes_in_words() },
+        })
+    };
+    vec![
+        slice("send", message.from, sent),
+        end("s", message.from, sent.at_ns),
+        slice("receive", message.to, record),
+        end("f", message.to, record.at_ns),
+    ]
 }
 
 /// A mark for an event that is no message and no request.
