@@ -186,6 +186,20 @@ fn a_run_is_written_as_a_page() {
 }
 
 #[test]
+fn the_page_of_a_campaign_lists_new_failures_first_and_links_to_earlier_runs() {
+    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("campaign-pages");
+    let (first, second) = (folder.join("first"), folder.join("second"));
+    let fuzz = |options: &str| output(&format!("fuzz --subject kvstore-go {options}"));
+    fuzz(&format!("--count 20 --out {}", first.display()));
+    fuzz(&format!("--seeds 20..40 --no-shrink --against {} --out {}", first.display(), second.display()));
+    let page = fs::read_to_string(second.join("index.html")).expect("a page");
+    for text in ["Seeds from 0x14 on", "Since the earlier campaign", "href=\"../first/kvstore-go-", "--html run.html"] {
+        assert!(page.contains(text), "{text} in {page}");
+    }
+    assert!(page.rfind("<b>new").expect("a new failure") < page.find("<b>ongoing").expect("an ongoing failure"));
+}
+
+#[test]
 fn a_page_shows_a_run_beside_that_of_another_page() {
     let (first, second) = (file("first.html", ""), file("second.html", ""));
     let first_seed = output(&format!("replay 0x11 --scenario elections --html {} --json", first.display()));

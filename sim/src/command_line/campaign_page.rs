@@ -8,7 +8,7 @@ use std::time::Duration;
 use super::numbers::{counted, grouped, readable};
 use super::session::Session;
 use super::summary::counts;
-use super::triage::{DistinctFailure, Triage};
+use super::triage::{DistinctFailure, State, Triage};
 use crate::campaign::CampaignReport;
 use crate::folder::PAGE;
 use crate::judges::Judges;
@@ -21,6 +21,7 @@ pub(super) struct Campaigned<'a, S: Subject> {
     pub(super) scenario: &'a Scenario<S>,
     pub(super) report: &'a CampaignReport,
     pub(super) judges: &'a Judges,
+    pub(super) first_seed: u64,
     pub(super) wall: Duration,
     /// True if the campaign was compared with an earlier one.
     pub(super) compares: bool,
@@ -32,13 +33,14 @@ const STYLE: &str = "\
 body{max-width:1000px;margin:0 auto;padding:16px;font:14px/1.5 system-ui,sans-serif}
 h1{font-size:20px;margin:0}h2{font-size:16px;margin:24px 0 6px}p{margin:4px 0}.faint{color:var(--faint)}
 article{margin:10px 0;padding:8px 12px;border-left:4px solid var(--bad);background:var(--panel);overflow-wrap:anywhere}
+article.fixed{border-color:var(--line)}pre{overflow-wrap:anywhere}
 .counts{display:grid;grid-template-columns:repeat(auto-fill,minmax(290px,1fr));gap:0 24px}
 .counts div{display:flex;justify-content:space-between;border-bottom:1px solid var(--line)}
 .never{color:var(--bad);font-weight:600}code,pre{font:12px ui-monospace,monospace;white-space:pre-wrap}";
 
 /// The page as HTML.
 pub(super) fn campaign_page<S: Subject>(campaign: &Campaigned<'_, S>, triage: &Triage) -> String {
-    let Campaigned { session, scenario, report, judges, wall, compares } = campaign;
+    let Campaigned { session, scenario, report, judges, first_seed, wall, compares } = campaign;
     let title = escaped(&format!("{} in the scenario {}", S::NAME, scenario.label()));
     let mut page = format!(
         "<!doctype html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n\
@@ -51,13 +53,14 @@ pub(super) fn campaign_page<S: Subject>(campaign: &Campaigned<'_, S>, triage: &T
         counted(report.totals.events, "event"),
         counted(report.totals.commits, "commit"),
     );
-    let open = triage.ways.iter().filter(|way| !way.is_fixed()).count();
-    let _ = match open {
-        0 => writeln!(page, "<h2>No failure</h2>"),
-        some => writeln!(page, "<h2>{}</h2>", counted(some as u64, "distinct failure")),
+    let nodes = match report.nodes {
+        Some((least, most)) if least < most => format!(", clusters of {least} to {most} nodes"),
+        Some((nodes, _)) => format!(", clusters of {}", counted(nodes.into(), "node")),
+        None => String::new(),
     };
-    let folder = triage.file.as_deref().and_then(Path::parent).unwrap_or(Path::new("."));
-    triage.ways.iter().for_each(|way| add_failure(&mut page, way, folder, *compares));
+    let failed = report.failures.len() as u64 + triage.known.iter().map(|known| known.runs).sum::<u64>();
+    let _ = writeln!(page, "<p>Seeds from {first_seed:#x} on{nodes}. {} failed.</p>", counted(failed, "run"));
+    add_failures(&mut page, triage, *compares);
     if !triage.known.is_empty() {
         page += "<h2>Known failures</h2>\n";
         for DistinctFailure { signature, runs, .. } in &triage.known {
@@ -68,15 +71,33 @@ pub(super) fn campaign_page<S: Subject>(campaign: &Campaigned<'_, S>, triage: &T
         if counts.is_empty() {
             continue;
         }
+        let title = if title == "marks" { "marks (rare states)" } else { title };
         let _ = writeln!(page, "<h2>How often: {title}</h2>\n<div class=\"counts\">");
         for (name, count) in counts {
             let count = if count == 0 { "<span class=\"never\">never</span>".to_owned() } else { grouped(count) };
-            let _ = writeln!(page, "<div><span>{}</span><span>{count}</span></div>", name.replace('_', " "));
+            let _ = writeln!(page, "<div><span>{}</span><span>{count}</span></div>", escaped(&name.replace('_', " ")));
         }
         page += "</div>\n";
     }
     let _ = writeln!(page, "<h2>Checkers</h2>\n<pre>{}</pre>\n</body>\n</html>", escaped(&judges.text()));
     page
+}
+
+/// The distinct failures, new ones first. `compares`: with how they compare with the earlier campaign.
+fn add_failures(page: &mut String, triage: &Triage, compares: bool) {
+    let _ = match triage.ways.iter().filter(|way| !way.is_fixed()).count() {
+        0 if triage.known.is_empty() => writeln!(page, "<h2>No failure</h2>"),
+        0 => writeln!(page, "<h2>No failure except known ones</h2>"),
+        open => writeln!(page, "<h2>{}</h2>", counted(open as u64, "distinct failure")),
+    };
+    let states = [State::New, State::Regressed, State::Ongoing, State::Fixed];
+    let in_state = |state: State| triage.ways.iter().filter(move |way| way.state == state);
+    if compares {
+        let counts = states.map(|state| format!("{} {}", in_state(state).count(), state.name()));
+        let _ = writeln!(page, "<p>Since the earlier campaign: {}.</p>", counts.join(", "));
+    }
+    let folder = triage.file.as_deref().and_then(Path::parent).unwrap_or(Path::new("."));
+    states.into_iter().flat_map(in_state).for_each(|way| add_failure(page, way, folder, compares));
 }
 
 /// A failure, with links to its run. `compares`: with how it compares with the earlier campaign.
@@ -85,23 +106,37 @@ fn add_failure(page: &mut String, way: &DistinctFailure, folder: &Path, compares
     let state = if compares { format!("{}: ", state.name()) } else { String::new() };
     let _ = writeln!(
         page,
-        "<article><p><b>{state}{}</b>, {}</p><p>{}</p><p class=\"faint\">Signature: {}</p>",
+        "<article class=\"{}\"><p><b>{state}{}</b>, {}</p><p>{}</p><p class=\"faint\">Signature: {}</p>",
+        way.state.name(),
         escaped(signature.split(':').next().unwrap_or_default()),
         counted(*runs, "run"),
         escaped(detail).replace('\n', "<br>"),
         escaped(signature)
     );
     // Runs of an earlier campaign may be in another folder.
-    let run = way.folder.as_deref().and_then(|run| run.strip_prefix(folder).ok());
+    let run = way.folder.as_deref().and_then(|run| Some(link(&folder.canonicalize().ok()?, &run.canonicalize().ok()?)));
     if let Some(run) = run {
         let shrunk = shrunk.as_deref().map_or(String::new(), |shrunk| format!(" ({})", escaped(shrunk)));
-        let run = escaped(&run.to_string_lossy());
         let _ = writeln!(
             page,
             "<p><a href=\"{run}/{PAGE}\">Look at the run</a>{shrunk}, <a href=\"{run}/report.txt\">report</a></p>"
         );
+    } else if !way.is_fixed() {
+        *page += "<p>To look at the run, add <code>--html run.html</code> to this command:</p>\n";
     }
     let _ = writeln!(page, "<p><code>{}</code></p></article>", escaped(replay));
+}
+
+/// The relative URL of `target` for a page in `folder`. Both paths are canonical.
+fn link(folder: &Path, target: &Path) -> String {
+    let shared = folder.iter().zip(target).take_while(|(one, other)| one == other).count();
+    let encoded = |byte: &u8| match byte {
+        b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'-' | b'_' | b'.' => char::from(*byte).to_string(),
+        _ => format!("%{byte:02X}"),
+    };
+    let up = folder.iter().skip(shared).map(|_| "..".to_owned());
+    let down = target.iter().skip(shared).map(|name| name.as_encoded_bytes().iter().map(encoded).collect());
+    up.chain(down).collect::<Vec<String>>().join("/")
 }
 
 /// Writes the page beside the file of its campaign: `index.html` beside `campaign.json`, with the same addition to its name
@@ -123,6 +158,12 @@ fn escaped(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn links_reach_runs_of_this_campaign_and_of_an_earlier_one() {
+        assert_eq!(link(Path::new("/out/today"), Path::new("/out/today/run-0x1")), "run-0x1");
+        assert_eq!(link(Path::new("/out/today"), Path::new("/out/night #1/run-0x1")), "../night%20%231/run-0x1");
+    }
 
     #[test]
     fn text_stays_text() {

@@ -84,8 +84,9 @@ pub(super) fn run<S: Subject>(session: &Session, args: &FuzzArgs, found: Found<S
     }
     if let Some(file) = &triage.file {
         let compares = args.against.is_some();
+        let first_seed = campaign.seeds.start;
         let page = campaign_page(
-            &Campaigned { session, scenario: &scenario, report: &report, judges: &judges, wall, compares },
+            &Campaigned { session, scenario: &scenario, report: &report, judges: &judges, first_seed, wall, compares },
             &triage,
         );
         problems.extend(write_page(file, &page).err());
