@@ -179,6 +179,10 @@ fn check_perfetto(trace: &Value, records: &[Value]) {
         let record = &records[end["id"].as_u64().expect("an event") as usize];
         assert_eq!(end["ts"].as_u64(), record["at_ns"].as_u64().map(|at_ns| at_ns / 1_000));
     }
+    for pair in events.windows(2).filter(|pair| pair[1]["ph"] == "s" || pair[1]["ph"] == "f") {
+        let is_at_slice = pair[0]["ph"] == "X" && ["ts", "tid"].iter().all(|field| pair[0][field] == pair[1][field]);
+        assert!(is_at_slice, "each end of a flow has its own slice: {pair:?}");
+    }
 }
 
 #[test]
@@ -188,6 +192,20 @@ fn a_run_is_written_as_a_page() {
     assert_eq!(output.status.code(), Some(0), "{}", String::from_utf8_lossy(&output.stderr));
     let page = fs::read_to_string(path).expect("a page");
     assert!(page.starts_with("<!doctype html>") && page.contains("raft-core in the scenario elections, seed 0x11"));
+}
+
+#[test]
+fn the_page_of_a_campaign_lists_new_failures_first_and_links_to_earlier_runs() {
+    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("campaign-pages");
+    let (first, second) = (folder.join("first"), folder.join("second"));
+    let fuzz = |options: &str| output(&format!("fuzz --subject kvstore-go {options}"));
+    fuzz(&format!("--count 20 --out {}", first.display()));
+    fuzz(&format!("--seeds 20..40 --no-shrink --against {} --out {}", first.display(), second.display()));
+    let page = fs::read_to_string(second.join("index.html")).expect("a page");
+    for text in ["Seeds from 0x14 on", "Since the earlier campaign", "href=\"../first/kvstore-go-", "--html run.html"] {
+        assert!(page.contains(text), "{text} in {page}");
+    }
+    assert!(page.rfind("<b>new").expect("a new failure") < page.find("<b>ongoing").expect("an ongoing failure"));
 }
 
 #[test]

@@ -2,22 +2,27 @@
 
 import { firstDifference, inWords, pageWith } from './beside.js';
 import { callsView } from './calls.js';
-import { byId, element } from './dom.js';
+import { byId, element, refill } from './dom.js';
 import { eventDetails } from './event.js';
 import { EventList, placeOf } from './list.js';
-import { Run, nodeName } from './run.js';
-import { blockedLinks, stateTable } from './state.js';
+import { Run, nodeName, searchable } from './run.js';
+import { activeFaults, blockedLinks, stateTable } from './state.js';
 import { Timeline } from './timeline.js';
+import { unpack } from './unpack.js';
 
-const run = new Run(JSON.parse(byId('data').textContent));
+const run = new Run(unpack(JSON.parse(byId('data').textContent)));
 const { data, events, failure } = run;
 const untouched = data.beside ? document.documentElement.cloneNode(true) : null;
 // The page of the other run is told where the difference is.
 const difference = data.beside ? firstDifference(events, data.beside.events) : data.difference;
+/** What the other run does there, in words. */
+const comparison = data.beside ? inWords(data.beside.events[difference]) : data.comparison;
 
 /** The events that pass the filters, in order. */
 let shown = [];
 let current = 0;
+/** The last log index in the table of nodes, once the user has chosen one. */
+let logsUntil;
 
 run.difference = difference;
 const timeline = new Timeline(run, byId('canvas'), byId('crowded'), choose);
@@ -27,7 +32,7 @@ const list = new EventList(run, byId('list'), choose);
 
 document.title = data.title;
 byId('title').textContent = data.title;
-byId('note').textContent = data.note;
+byId('note').textContent = data.note || (failure ? '' : 'Nothing was violated in this run.');
 byId('replay').textContent = data.replay;
 if (failure) {
   byId('failure').hidden = false;
@@ -36,17 +41,19 @@ if (failure) {
   const reference = failure.reference ? ` (${failure.reference})` : '';
   byId('failure-rule').textContent = failure.rule ? `The rule: ${failure.rule}${reference}.` : '';
 }
+const signs = { slice: run.slice.size, writes: timeline.writes.length, cuts: timeline.cuts.length, roles: run.showsRoles };
+for (const sign of document.querySelectorAll('[data-sign]')) sign.hidden = !signs[sign.dataset.sign];
 if (data.puzzle) {
   byId('calls').hidden = false;
   byId('calls').append(...callsView(data.puzzle, run.last, choose));
 }
 
-if (data.beside) {
+if (comparison) {
   byId('difference').hidden = false;
   byId('difference').append(...(difference === null ? ['Both runs are the same.'] : [
     element('p', {}, element('b', {}, `The runs differ first in event ${difference}.`)),
     element('p', {}, `This run: ${inWords(events[difference])}`),
-    element('p', {}, `The other run: ${inWords(data.beside.events[difference])}`),
+    element('p', {}, `The other run: ${comparison}`),
   ]));
 }
 
@@ -55,15 +62,19 @@ if (data.beside) {
 /** Shows an event in all parts of the page. */
 function choose(event) {
   current = Math.max(0, Math.min(event, run.last));
-  const state = run.stateAt(current);
-  const changed = new Set((events[current].states ?? []).map(({ node }) => node));
   byId('state-event').textContent = current;
-  byId('state').replaceChildren(stateTable(run, state, changed));
-  byId('links').textContent = blockedLinks(state);
+  showState(logsUntil);
+  byId('links').textContent = blockedLinks(run.stateAt(current));
+  byId('faults').textContent = activeFaults(timeline.faults, current);
   byId('event-title').textContent = `Event ${current} of ${run.last}, at ${(events[current].at / 1e6).toFixed(3)} ms`;
-  byId('event').replaceChildren(...eventDetails(run, current, choose));
+  refill(byId('event'), ...eventDetails(run, current, choose));
   timeline.show(current);
   list.show(current);
+}
+
+function showState(until) {
+  logsUntil = until;
+  refill(byId('state'), stateTable(run, current, until, showState));
 }
 
 /** Goes so many events forwards or backwards, among those that pass the filters. */
@@ -74,6 +85,12 @@ function step(by) {
   if (shown[next] !== undefined) choose(shown[next]);
 }
 
+/** Goes forwards (1) or backwards (-1) by a twentieth of the events that pass the filters. */
+function leap(direction) {
+  const place = placeOf(shown, current) + direction * Math.ceil(shown.length / 20);
+  choose(shown[Math.max(0, Math.min(place, shown.length - 1))] ?? current);
+}
+
 // ---- Filters ----
 
 function addOptions(id, names) {
@@ -81,10 +98,13 @@ function addOptions(id, names) {
   byId(id).closest('label').hidden = names.length === 0;
 }
 
+/** The number of events that have an effect. The others are never listed. */
+const listed = events.filter(({ kind }) => kind !== 'lapses').length;
+
 function filter() {
   const [node, message, key, text] = ['node', 'message', 'key', 'search'].map((id) => byId(id).value);
   const onlySlice = byId('only-slice').checked;
-  const wanted = text.trim().toLowerCase();
+  const wanted = searchable(text.trim());
   const concerns = (event) => event.node === Number(node) || event.link?.includes(Number(node))
     || event.states?.some((state) => state.node === Number(node));
   const isShown = (number) => {
@@ -99,8 +119,9 @@ function filter() {
   const isAll = !onlySlice && !node && !message && !key && !wanted;
   const passing = new Set(isAll ? [] : shown);
   timeline.isShown = (event) => isAll || passing.has(event);
-  byId('count').textContent = `${shown.length.toLocaleString('en')} of ${events.length.toLocaleString('en')} events`;
+  byId('count').textContent = `${shown.length.toLocaleString('en')} of ${listed.toLocaleString('en')} events`;
   list.setEvents(shown);
+  list.show(current);
   timeline.draw();
 }
 
@@ -124,10 +145,10 @@ byId('even').addEventListener('change', () => {
 const nameOfOther = data.beside ? 'the other run' : 'the run before shrinking';
 function toggleOther() {
   const frame = byId('other');
-  if (data.beside) frame.srcdoc ||= pageWith(untouched, { ...data.beside, difference });
+  if (data.beside) frame.srcdoc ||= pageWith(untouched, { ...data.beside, difference, comparison: inWords(events[difference]) });
   else frame.src ||= data.original;
   frame.hidden = !frame.hidden;
-  byId('views').classList.toggle('two', !frame.hidden);
+  document.body.classList.toggle('two', !frame.hidden);
   byId('beside').textContent = `${frame.hidden ? 'Show' : 'Hide'} ${nameOfOther}`;
 }
 byId('beside').hidden = !data.original && !data.beside;
@@ -146,8 +167,12 @@ const actions = {
 for (const [id, action] of Object.entries(actions)) byId(id).addEventListener('click', action);
 
 const keys = {
-  ArrowLeft: actions.previous,
-  ArrowRight: actions.next,
+  ArrowLeft: ({ shiftKey }) => (shiftKey ? timeline.scrollBy(-0.25) : step(-1)),
+  ArrowRight: ({ shiftKey }) => (shiftKey ? timeline.scrollBy(0.25) : step(1)),
+  p: () => leap(-1),
+  n: () => leap(1),
+  Home: () => choose(shown[0] ?? current),
+  End: () => choose(shown.at(-1) ?? current),
   '+': actions['zoom-in'],
   '=': actions['zoom-in'],
   '-': actions['zoom-out'],
@@ -159,13 +184,16 @@ const keys = {
   s: () => !byId('only-slice').closest('label').hidden && byId('only-slice').click(),
   '/': () => byId('search').focus(),
 };
+byId('search').addEventListener('keydown', ({ key, target }) => {
+  if (key === 'Enter') choose(shown[placeOf(shown, current + 1)] ?? shown[0] ?? current);
+  if (key === 'Escape') target.blur();
+});
 document.addEventListener('keydown', (press) => {
-  const isTyping = press.target.matches('input[type=search], select');
-  if (press.target.matches('input[type=search]') && press.key === 'Escape') press.target.blur();
+  const needsKeys = press.target.matches('input[type=search], select, .scrolls');
   const action = keys[press.key];
-  if (!action || isTyping || press.ctrlKey || press.metaKey || press.altKey || byId('help-text').open) return;
+  if (!action || needsKeys || press.ctrlKey || press.metaKey || press.altKey || byId('help-text').open) return;
   press.preventDefault();
-  action();
+  action(press);
 });
 
 filter();

@@ -1,0 +1,101 @@
+// What a reader can learn from a page, on small runs that are written out here. These tests need no cargo.
+
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { eventNumber, lastPicture, open, text, writePage } from './opening.mjs';
+
+/** A run of two nodes. `events` follow event 0, one each millisecond, and the last of them fails. */
+function runOf(events, detail = 'something is wrong') {
+  const start = { kind: 'begins', states: [{ node: 0, role: 'candidate', term: 1 }] };
+  return {
+    title: 'a run', note: '', replay: '', nodes: 2, slice: [],
+    failure: { checker: 'rule', kind: 'safety', event: events.length, virtual_ms: events.length, detail },
+    events: [start, ...events].map((event, number) => ({ at: number * 1e6, kind: 'timer', words: `step ${number}`, ...event })),
+  };
+}
+
+const openRun = (run, use, options) => open(writePage(run), use, options);
+
+test('the state shows what an event changed, and the configuration of each node', () => openRun(runOf([
+  { states: [{ node: 0, snapshot: 10, members: '{n1}' }, { node: 1, members: '{n2} with {n1}' }] },
+  { states: [{ node: 0, snapshot: 5 }] },
+]), async (page) => {
+  assert.equal(await text(page, '#state mark'), '10→5');
+  assert.match(await text(page, '#state'), /of n1: \{n1\}.*of n2: joint, .*\{n2\} \(new\) and \{n1\} \(old\)/);
+}));
+
+test('a long log opens at the entry at fault, and keys reach the others', () => openRun(
+  runOf([{ states: [{ node: 0, logs: [[1, Array(100).fill(1)]] }] }], 'n1 lost entry 40'),
+  async (page) => {
+    assert.match(await text(page, '#state'), /Entries 36 to 45 of 100/);
+    await page.press('#log-earlier', 'Enter');
+    await page.keyboard.press('Enter');
+    assert.match(await text(page, '#state'), /Entries 16 to 25 of 100/);
+  },
+));
+
+test('the timeline names messages, answers, stalls, operations and the failure', () => openRun(runOf([
+  { kind: 'ask', request: [0, 0], words: 'c1 asks n1  get' },
+  { kind: 'fault', fault: 0, lasts: 9e6, stalls: [1], words: 'FAULT a stall' },
+  { kind: 'operation', words: 'OPERATION ──▶ n1  add n2' },
+  { kind: 'answer', request: [0, 0], words: 'c1 ◀──  7' },
+  { kind: 'delivery', cause: 3, link: [1, 0], message: 'Reply', words: 'n2 ──▶ n1  vote granted t1' },
+]), async (page) => {
+  const { texts } = await lastPicture(page);
+  for (const words of ['get → 7', 'disk stalled', '▼ add n2', 'vote granted t1', '✗ failure']) {
+    assert.ok(texts.includes(words), `${words} in ${texts}`);
+  }
+  assert.equal(await text(page, '#faults'), 'Faults now: a stall');
+  assert.match(await text(page, '#event'), /Caused 2.000 ms earlier/);
+}));
+
+test('a run of 100,000 events draws few lines and rows at every zoom', () => {
+  const events = Array.from({ length: 100_000 }, (_, cause) =>
+    (cause % 100 ? { kind: 'delivery', cause, link: [0, 1], message: 'Ping' } : { kind: 'ask', request: [0, cause] }));
+  return openRun({ ...runOf(events), slice: [...events.keys()] }, async (page) => {
+    for (let zoom = 0; zoom < 20; zoom++) {
+      assert.ok((await lastPicture(page)).lines < 5000, `zoom ${zoom}`);
+      await page.keyboard.press('+');
+    }
+    assert.ok(await page.locator('#list .row').count() < 30);
+  });
+});
+
+test('the call at fault and all labels are visible, also in a narrow window', () => {
+  const call = (place) => ({ client: 0, called: { event: 0 }, returned: { event: 1 }, what: 'put <1-1>', answer: 'done', place });
+  const calls = [{ ...call(null), is_misfit: true }, ...Array.from({ length: 40 }, (_, place) => call(place))];
+  return openRun({ ...runOf([{}]), puzzle: { key: 0, calls } }, async (page) => {
+    assert.equal(await page.locator('.call.misfit').count(), 1);
+    assert.ok((await page.locator('.call-words').first().boundingBox()).x > 0);
+    assert.equal(await page.evaluate(() => document.documentElement.scrollWidth), 380);
+  }, { viewport: { width: 380, height: 700 } });
+});
+
+test('the timelines of two runs stand side by side', () => openRun({ ...runOf([{}]), beside: runOf([{}, {}]) }, async (page) => {
+  const other = await page.frameLocator('#other').locator('#canvas').boundingBox();
+  const own = await page.locator('#canvas').boundingBox();
+  assert.ok(other.x > page.viewportSize().width / 2 && Math.abs(own.y - other.y) < 50);
+}));
+
+test('keys alone reach every part of a run', () => openRun(
+  runOf(Array.from({ length: 99 }, (_, cause) => ({ cause, words: `step  ${cause + 1}` }))),
+  async (page) => {
+    const after = async (...keys) => {
+      for (const key of keys) await page.keyboard.press(key);
+      return eventNumber(page);
+    };
+    assert.equal(await after('Home', 'n', 'n', 'p'), 5);
+    assert.equal(await after('End', '+', '+'), 99);
+    const { texts } = await lastPicture(page);
+    assert.equal(await after('Shift+ArrowLeft'), 99);
+    assert.notDeepEqual((await lastPicture(page)).texts, texts);
+    await page.focus('.event-link');
+    assert.equal(await after('Enter', 'Tab', 'Enter'), 97);
+    assert.equal(await after('/', ...'step 42', 'Enter'), 42);
+  },
+));
+
+test('the state says so if entries of the failing event are missing', () => openRun(
+  runOf([{ node: 1, states: [{ node: 1, durable: 1 }] }]),
+  async (page) => assert.match(await text(page, '#state'), /before the newest entries of n2 were recorded/),
+));
