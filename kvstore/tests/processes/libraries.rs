@@ -50,7 +50,10 @@ fn everyday_calls(redis: &mut impl ConnectionLike) -> RedisResult<()> {
         (redis.persist("{t}lock")?, redis.strlen("{t}lock")?, redis.get_del("{t}lock")?),
         (true, 4, "mine".to_owned())
     );
-    assert_eq!(redis::pipe().atomic().incr("{t}a", 1).get("{t}a").query(redis), Ok((2, 2)));
+    // The crate's blocking cluster client has no transactions.
+    if redis.supports_pipelining() {
+        assert_eq!(redis::pipe().atomic().incr("{t}a", 1).get("{t}a").query(redis), Ok((2, 2)));
+    }
     assert_eq!(redis.keys("{t}[a]"), Ok(vec!["{t}a".to_owned()]));
     Ok(())
 }
