@@ -73,6 +73,8 @@ pub fn disk(bytes: &[u8]) {
     if let Ok(command) = Command::decode(bytes) {
         assert_eq!(Command::decode(&command.encode()).as_ref(), Ok(&command));
     }
+    // Any entry can be applied, transactions included.
+    StateMachine::default().apply(1, Some(bytes));
     if let Ok(machine) = StateMachine::restore(bytes) {
         assert_eq!(StateMachine::restore(&machine.snapshot()).as_ref(), Ok(&machine));
     }
