@@ -58,11 +58,11 @@ impl Asked {
 
     /// Draws the next request of a client.
     pub(super) fn draw(settings: &Settings, request: RequestId, choice: &mut Choice) -> Self {
-        if script::is_upgraded(settings) && request.number > 1 && choice.below(2) == 0 {
-            return Self { request, wish: script::draw(request, choice) };
-        }
         if settings.sessions {
             return Self::draw_in_session(settings, request, choice);
+        }
+        if script::is_upgraded(settings) && choice.below(2) == 0 {
+            return Self { request, wish: script::draw(request, choice) };
         }
         let number = choice.below(settings.keys);
         let value: Bytes = Value::of_request(request).as_str().into();

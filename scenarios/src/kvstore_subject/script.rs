@@ -19,7 +19,8 @@ pub(super) const CONFLICT: &str = "conflict";
 /// A script that begins with `WATCH` runs this many commands first, and the others as a second transaction.
 const BEFORE_MULTI: usize = 2;
 
-/// Whether servers forward and clients send scripts. The other runs stand for clusters that still have an older member.
+/// Whether servers forward, and clients without sessions send scripts. The other runs stand for clusters that still have an
+/// older member.
 pub(super) fn is_upgraded(settings: &Settings) -> bool {
     settings.keys.is_multiple_of(3)
 }
