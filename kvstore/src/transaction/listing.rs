@@ -10,6 +10,8 @@ use crate::machine::keyspace::Keyspace;
 const LARGEST_PAGE: (i64, usize) = (10_000, 1 << 20);
 /// The longest pattern, in bytes. Matching a key may take its length times that of the pattern.
 const LONGEST_PATTERN: usize = 4 << 10;
+/// About the memory that a copy of the keys takes once the next command has changed the original.
+const COPY_BYTES: usize = 16 << 10;
 
 /// A search for keys in the state of one moment.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -47,7 +49,7 @@ fn listing(on: &mut Context<'_>, pattern: Bytes, page: Option<(u64, usize)>) -> 
         return Err(Reply::error("ERR the pattern is longer than 4 KiB"));
     }
     // The copy keeps the values alive that the transaction has made so far.
-    on.returned.0 += std::mem::take(&mut on.appended_bytes);
+    on.returned.0 += COPY_BYTES + std::mem::take(&mut on.appended_bytes);
     if on.returned.0 > super::LONGEST_REPLY {
         return Err(too_many_bytes());
     }

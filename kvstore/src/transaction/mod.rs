@@ -156,7 +156,8 @@ impl Transaction {
             return None;
         }
         let (clock_ms, first_revision) = (clock_ms.max(keys.now_ms()), keys.revision());
-        let mut context = Context { keys, name: "", clock_ms, first_revision, returned: (0, 0), appended_bytes: 0 };
+        let mut context =
+            Context { keys, name: "", clock_ms, first_revision, returned: (0, 0), appended_bytes: 0, copied_bytes: 0 };
         let run = |call: &Call| {
             context.name = call.name();
             (call.command.run)(&mut context, &call.arguments).unwrap_or_else(|error| error)
@@ -221,8 +222,9 @@ struct Context<'a> {
     first_revision: u64,
     /// The bytes returned of values that the transaction has written, and the revision of the last such value.
     returned: (usize, u64),
-    /// The length of the values that `APPEND` has made since the last listing.
+    /// The length of the values that `APPEND` has made since the last listing, and in all.
     appended_bytes: usize,
+    copied_bytes: u64,
 }
 
 impl Context<'_> {

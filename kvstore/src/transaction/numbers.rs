@@ -9,6 +9,8 @@ const PLACES: usize = 17;
 const ONE: u128 = 10_u128.pow(PLACES as u32);
 /// Decimals are less than 10^21 in size.
 const TOO_LARGE: u128 = 10_u128.pow(21) * ONE;
+/// A longer text is no number, as in Redis.
+const LONGEST_DECIMAL: usize = 5 << 10;
 
 /// Reads an integer as Redis does: without a plus sign, spaces or leading zeros.
 pub(crate) fn integer(text: &[u8]) -> Result<i64, Reply> {
@@ -50,7 +52,10 @@ fn too_large() -> Reply {
 /// Reads a number like `-1.5e3`, in units of the last decimal place. Further places are rounded.
 fn decimal(text: &[u8]) -> Result<i128, Reply> {
     let invalid = || Reply::error("ERR value is not a valid float");
-    let text = str::from_utf8(text).map_err(|_| invalid())?;
+    let text = Some(text)
+        .filter(|text| text.len() < LONGEST_DECIMAL)
+        .and_then(|text| str::from_utf8(text).ok())
+        .ok_or_else(invalid)?;
     let unsigned = text.strip_prefix(['-', '+']).unwrap_or(text);
     if ["inf", "infinity"].iter().any(|name| unsigned.eq_ignore_ascii_case(name)) {
         return Err(Reply::error("ERR increment would produce NaN or Infinity"));
@@ -63,6 +68,8 @@ fn decimal(text: &[u8]) -> Result<i128, Reply> {
         return Err(invalid());
     }
     let Some(kept) = (whole.len() + PLACES).checked_add_signed(exponent.into()) else { return Ok(0) };
+    // With this many more zeros, every number but 0 overflows.
+    let kept = kept.min(number.len() + 40);
     let mut digits = digits.map(|digit| i128::from(digit - b'0')).chain(std::iter::repeat(0));
     let size = digits.by_ref().take(kept).try_fold(0_i128, |size, digit| size.checked_mul(10)?.checked_add(digit));
     let size = size.and_then(|size| size.checked_add((digits.next() >= Some(5)).into())).ok_or_else(too_large)?;

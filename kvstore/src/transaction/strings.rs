@@ -8,6 +8,9 @@ use crate::bytes::Bytes;
 use crate::command::{Condition, LONGEST_VALUE};
 use crate::machine::keyspace::NEVER;
 
+/// `APPEND` copies its value, and the log waits meanwhile. This limit for one transaction is enough for any pipeline.
+const MOST_COPIED: u64 = 4 << 30;
+
 /// The options of `SET` and `GETEX`.
 #[derive(Default)]
 struct Options<'a> {
@@ -152,6 +155,10 @@ pub(super) fn append(on: &mut Context<'_>, words: &[Bytes]) -> Replied {
     if length > LONGEST_VALUE {
         return Err(Reply::error("ERR the value would be longer than 4 MiB"));
     }
+    if on.copied_bytes + length as u64 > MOST_COPIED {
+        return Err(Reply::error("ERR the transaction appends too often to large values"));
+    }
+    on.copied_bytes += length as u64;
     let value = [old, &words[1]].concat();
     on.keys.update(&words[0], value.into());
     on.appended_bytes += length;
