@@ -154,6 +154,7 @@ impl Node {
             _ => Some(now() + FOUNDING),
         };
         Self {
+            upgrading: Upgrading::new(&replica),
             replica,
             origin,
             disk,
@@ -169,7 +170,6 @@ impl Node {
             began_empty,
             founding,
             addresses_index: 0,
-            upgrading: Upgrading::default(),
             end: None,
         }
     }
@@ -238,6 +238,7 @@ impl Node {
                 self.replica.step(time, Input::DeadlineReached, &mut outputs);
             }
             self.upgrading.pursue(&mut self.replica, &self.links.book, time);
+            self.upgrading.mark_directory(&mut self.replica, time, &mut outputs);
             self.replica.flush(clock(self.origin), &mut outputs);
             for output in outputs.drain(..) {
                 self.carry_out(output);

@@ -44,7 +44,7 @@ pub struct Options {
     #[arg(long)]
     pub forward: bool,
     /// Take a snapshot after N entries or 4 MiB of log, but not before the log is as large as the last snapshot, unless most
-    /// data was deleted; 0: only on `kvstore admin snapshot`
+    /// data was deleted; 0: only on `kvstore admin snapshot`, and once when the format of the data changes
     #[arg(long, value_name = "N", default_value_t = 100_000)]
     pub snapshot_entries: u64,
     /// Size of a log file in MiB

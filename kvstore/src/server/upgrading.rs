@@ -10,19 +10,43 @@ use super::handshake::{WITH_IDENTITY, WITH_TRANSACTIONS};
 use super::link::nonce;
 use super::node::now;
 use crate::registry::ClusterId;
-use crate::replica::{Clock, Replica};
+use crate::replica::{Clock, Input, Output, Replica};
 use crate::storage::DirectoryReader;
 
 /// A leader proposes an identity for the cluster again if the last proposal has had no effect for so long.
 const NAMING_PAUSE: Duration = Duration::from_secs(1);
 
-#[derive(Default)]
 pub(super) struct Upgrading {
     /// When this leader last proposed an identity for the cluster.
     named_at: Option<Instant>,
+    /// This server has a snapshot in the format for transactions, or is writing one.
+    has_new_snapshot: bool,
 }
 
 impl Upgrading {
+    /// For a replica that has just started, and so has the state of its snapshot.
+    pub(super) fn new(replica: &Replica<DirectoryReader, ChaCha8Rng>) -> Self {
+        Self { named_at: None, has_new_snapshot: replica.machine().has_transactions() }
+    }
+
+    /// Takes a snapshot after the log's first transaction, so that the first release refuses this directory. That release does not
+    /// read `server.json`, and would skip all transactions without a word.
+    pub(super) fn mark_directory(
+        &mut self,
+        replica: &mut Replica<DirectoryReader, ChaCha8Rng>,
+        clock: Clock,
+        outputs: &mut Vec<Output>,
+    ) {
+        if !self.has_new_snapshot && replica.machine().has_transactions() {
+            // The replica ignores this while it stores another snapshot, and if it has just got one from the leader.
+            replica.step(clock, Input::TakeSnapshot, outputs);
+            self.has_new_snapshot = outputs.iter().any(|output| match output {
+                Output::StoreSnapshot { machine, .. } => machine.has_transactions(),
+                _ => false,
+            });
+        }
+    }
+
     /// Proposes the entries that are due. The replica's thread calls this before each flush.
     pub(super) fn pursue(&mut self, replica: &mut Replica<DirectoryReader, ChaCha8Rng>, book: &Book, clock: Clock) {
         let (raft, machine) = (replica.raft(), replica.machine());

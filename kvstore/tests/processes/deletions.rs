@@ -5,7 +5,7 @@ use std::path::Path;
 
 use super::cluster::{Cluster, Timing, until};
 use super::mishaps::files;
-use super::recovery::{assert_has, last_words, put, restore, start};
+use super::recovery::{assert_has, last_words, put, restore, start, take_snapshots};
 
 /// Checks that server `id` stops because of `loss`, and that the backup which it names has `keys` keys.
 fn assert_rescued(cluster: &mut Cluster, id: u64, loss: &str, keys: u64) {
@@ -53,8 +53,7 @@ fn a_deleted_snapshot_stops_its_server_and_a_deleted_spare_file_does_not() {
     until("the spare file is deleted", || fs::remove_file(cluster.data(1).join("spare")).is_ok());
     cluster.client().command("put", &[b"a", &vec![b'x'; 600_000]]).expect("a write");
     cluster.client().command("put", &[b"b", &vec![b'x'; 600_000]]).expect("a write to the next log file");
-    assert!(cluster.admin(&["snapshot"]).0);
-    until("there is a snapshot", || cluster.log(1).contains("snapshot taken"));
+    take_snapshots(&cluster);
     put(&cluster, 3);
     fs::remove_file(cluster.data(1).join(&files(&cluster, 1, "snapshot-")[0])).expect("the snapshot");
     assert_rescued(&mut cluster, 1, "snapshot-", 5);

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use super::cluster::{Cluster, Timing, until};
-use super::recovery::start;
+use super::recovery::{start, take_snapshots};
 use super::redis::follower_and_leader;
 use super::wire::Client;
 
@@ -67,7 +67,7 @@ fn scans_and_deadlines_outlive_a_restart_of_all_servers() {
     let (mut cursor, mut found) = ("0".to_owned(), Vec::new());
     for page in 0.. {
         if page == 2 {
-            assert!(cluster.admin(&["snapshot"]).0);
+            take_snapshots(&cluster);
             cluster.stop_all();
             cluster.start_servers(&[1, 2, 3]);
             cluster.leader_of_all();

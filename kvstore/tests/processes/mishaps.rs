@@ -3,7 +3,7 @@
 use std::fs;
 
 use super::cluster::{Cluster, Timing, until};
-use super::recovery::{JOIN, assert_has, last_words, put, restore, start};
+use super::recovery::{JOIN, assert_has, last_words, put, restore, start, take_snapshots};
 
 /// The names of a server's files that begin with `prefix`.
 pub(super) fn files(cluster: &Cluster, id: u64, prefix: &str) -> Vec<String> {
@@ -17,9 +17,7 @@ fn servers_whose_log_was_deleted_begin_no_new_cluster_and_their_snapshots_can_be
     let mut cluster = start(&[1, 2, 3]);
     put(&cluster, 50);
     cluster.all_apply_the_same(&[1, 2, 3]);
-    let (is_done, text) = cluster.admin(&["snapshot"]);
-    assert!(is_done, "{text}");
-    until("all have a snapshot", || [1, 2, 3].iter().all(|id| !files(&cluster, *id, "snapshot-").is_empty()));
+    take_snapshots(&cluster);
     cluster.stop_all();
     for id in [1, 2, 3] {
         for name in files(&cluster, id, "log-") {

@@ -15,7 +15,19 @@ pub(super) fn start(ids: &[u64]) -> Cluster {
     cluster.start_servers(ids);
     cluster.all_apply_the_same(ids);
     until("the cluster has an identity", || ids.iter().all(|id| identity(&cluster, *id).is_some()));
+    until("all have their first snapshot", || ids.iter().all(|id| cluster.log(*id).contains("snapshot taken")));
     cluster
+}
+
+/// Has all servers take a snapshot, and waits until it has replaced their earlier one.
+pub(super) fn take_snapshots(cluster: &Cluster) {
+    for id in cluster.servers() {
+        until("it has the snapshot", || {
+            cluster.admin_at(&[id], &["snapshot"]);
+            let applied = cluster.status(id).and_then(|status| status["applied"].as_u64()).unwrap_or(0);
+            matches!(&super::mishaps::files(cluster, id, "snapshot-")[..], [name] if name.contains(&format!("-{applied:020}-")))
+        });
+    }
 }
 
 fn identity(cluster: &Cluster, id: u64) -> Option<String> {

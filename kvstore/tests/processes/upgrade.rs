@@ -73,3 +73,19 @@ fn an_upgrade_that_begins_with_the_leader_loses_nothing_and_never_stops_the_serv
         replaces_all(old, |id, leader| id == leader);
     }
 }
+
+#[test]
+fn an_older_program_refuses_a_directory_whose_entries_it_would_skip() {
+    let Some(old) = old_program("an_older_program_refuses_a_directory") else { return };
+    let mut cluster = super::recovery::start(&[1]);
+    assert_eq!(Client::connect(&cluster, 1).ask("INCR n"), ":1");
+    cluster.stop(1);
+    let new = std::mem::replace(&mut cluster.program, old);
+    cluster.start_server(1);
+    let words = super::recovery::last_words(&mut cluster, 1);
+    assert!(words.contains("version 3") || words.contains("format 3"), "{words}");
+    cluster.program = new;
+    cluster.start_server(1);
+    cluster.leader();
+    assert_eq!(Client::connect(&cluster, 1).ask("INCR n"), ":2");
+}
