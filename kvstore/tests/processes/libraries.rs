@@ -8,9 +8,9 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 use redis::cluster::ClusterClient;
-use redis::{Commands, ConnectionLike, RedisResult};
+use redis::{AsyncCommands, RedisResult};
 
-use super::cluster::{Cluster, Timing, until};
+use super::cluster::{Cluster, PATIENCE, Timing, until};
 use super::redis::follower_and_leader;
 
 /// Runs the script once more on a client's open connection.
@@ -29,33 +29,42 @@ fn survives_changes_of_leader(connect: impl Fn(u16, &str, u8) -> Round) {
             clients.iter_mut().for_each(|round| round());
         };
         run_all("at first");
-        let next = 6 - follower - leader;
-        cluster.admin_until(&["transfer", &next.to_string()], "another one leads", |cluster| cluster.leader() == next);
-        run_all("after a transfer");
-        cluster.kill(next);
+        // Cluster clients may stay with the first leader while it forwards. So that one is killed.
+        for next in [6 - follower - leader, leader] {
+            cluster
+                .admin_until(&["transfer", &next.to_string()], "another one leads", |cluster| cluster.leader() == next);
+            run_all("after a transfer");
+        }
+        cluster.kill(leader);
         run_all("after a kill");
     }
 }
 
-fn everyday_calls(redis: &mut impl ConnectionLike) -> RedisResult<()> {
-    // A library reports the loss of its own connection, and an application tries again.
-    until("a leader is found", || redis.del::<_, ()>(&["{t}a", "{t}b", "{t}n", "{t}lock"]).is_ok());
-    let () = redis.mset(&[("{t}a", "1"), ("{t}b", "two\r\nlines")])?;
-    assert_eq!(redis.mget(&["{t}b", "{t}n"]), Ok(("two\r\nlines".to_owned(), None::<String>)));
-    assert_eq!((redis.set_nx("{t}a", 2)?, redis.set_nx("{t}lock", 2)?), (false, true));
-    assert_eq!((redis.incr("{t}n", 5)?, redis.incr("{t}n", 0.5)?), (5, "5.5".to_owned()));
-    let () = redis.set_ex("{t}lock", "mine", 1_000)?;
-    assert!((900..=1_000).contains(&redis.ttl::<_, i64>("{t}lock")?));
-    assert_eq!(
-        (redis.persist("{t}lock")?, redis.strlen("{t}lock")?, redis.get_del("{t}lock")?),
-        (true, 4, "mine".to_owned())
-    );
-    // The crate's blocking cluster client has no transactions.
-    if redis.supports_pipelining() {
-        assert_eq!(redis::pipe().atomic().incr("{t}a", 1).get("{t}a").query(redis), Ok((2, 2)));
-    }
-    assert_eq!(redis.keys("{t}[a]"), Ok(vec!["{t}a".to_owned()]));
+async fn everyday_calls(redis: &mut impl AsyncCommands) -> RedisResult<()> {
+    let () = redis.mset(&[("{t}a", "1"), ("{t}b", "two\r\nlines")]).await?;
+    assert_eq!(redis.mget(&["{t}b", "{t}n"]).await, Ok(("two\r\nlines".to_owned(), None::<String>)));
+    assert_eq!((redis.set_nx("{t}a", 2).await?, redis.set_nx("{t}lock", 2).await?), (false, true));
+    assert_eq!((redis.incr("{t}n", 5).await?, redis.incr("{t}n", 0.5).await?), (5, "5.5".to_owned()));
+    let () = redis.set_ex("{t}lock", "mine", 1_000).await?;
+    assert!((900..=1_000).contains(&redis.ttl::<_, i64>("{t}lock").await?));
+    assert_eq!((redis.persist("{t}lock").await?, redis.strlen("{t}lock").await?), (true, 4));
+    assert_eq!(redis.get_del("{t}lock").await, Ok("mine".to_owned()));
+    assert_eq!(redis::pipe().atomic().incr("{t}a", 1).get("{t}a").query_async(redis).await, Ok((2, 2)));
+    assert_eq!(redis.keys("{t}[a]").await, Ok(vec!["{t}a".to_owned()]));
     Ok(())
+}
+
+fn rounds_on(connect: impl Future<Output = RedisResult<impl AsyncCommands + 'static>>) -> Round {
+    let runtime =
+        tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().expect("a runtime");
+    let mut redis = runtime.block_on(connect).expect("a connection");
+    Box::new(move || {
+        // A library reports the loss of its own connection, and an application tries again.
+        until("a leader is found", || {
+            runtime.block_on(redis.del::<_, ()>(&["{t}a", "{t}b", "{t}n", "{t}lock"])).is_ok()
+        });
+        runtime.block_on(everyday_calls(&mut redis)).expect("everyday calls");
+    })
 }
 
 #[test]
@@ -63,11 +72,19 @@ fn the_redis_crate_works() {
     survives_changes_of_leader(|port, mode, version| {
         let url = format!("redis://127.0.0.1:{port}/?protocol=resp{version}");
         if mode == "plain" {
-            let mut redis = redis::Client::open(url).and_then(|client| client.get_connection()).expect("a connection");
-            return Box::new(move || everyday_calls(&mut redis).expect("plain mode"));
+            // The default of half a second is too short for a busy machine.
+            let config = redis::AsyncConnectionConfig::new().set_response_timeout(Some(PATIENCE));
+            return rounds_on(
+                redis::Client::open(url).expect("an address").get_multiplexed_async_connection_with_config(&config),
+            );
         }
-        let mut redis = ClusterClient::new([url]).and_then(|client| client.get_connection()).expect("a connection");
-        Box::new(move || everyday_calls(&mut redis).expect("cluster mode"))
+        rounds_on(
+            ClusterClient::builder([url])
+                .response_timeout(PATIENCE)
+                .build()
+                .expect("an address")
+                .get_async_connection(),
+        )
     });
 }
 
