@@ -264,21 +264,32 @@ impl Link {
     }
 
     async fn connect_at(&self, address: &str) -> Result<Connection, String> {
-        let mut connected = self.connect_in(WITH_TRANSACTIONS, address).await;
-        // Servers of older versions hang up on a version that they do not know.
-        for version in (self.book.oldest_version()..WITH_TRANSACTIONS).rev() {
-            if matches!(connected, Err(Failure::HungUp(_))) {
-                connected = self.connect_in(version, address).await;
-            }
-        }
-        connected.map_err(|failure| match failure {
-            Failure::HungUp(problem) | Failure::Other(problem) => format!("{address}: {problem}"),
-        })
+        let connected = async { self.introduce(self.agree_on_version(address).await?).await };
+        connected.await.map_err(|(Failure::HungUp(problem) | Failure::Other(problem))| format!("{address}: {problem}"))
     }
 
-    async fn connect_in(&self, version: u16, address: &str) -> Result<Connection, Failure> {
-        let shaking = timeout(HANDSHAKE, self.shake_hands(version, address));
-        let (mut connection, answers) = shaking.await.map_err(|_| Failure::Other("no answer".to_owned()))??;
+    /// Shakes hands in the latest version that the peer knows. Older servers hang up on a version that they do not know.
+    async fn agree_on_version(&self, address: &str) -> Result<(Connection, Option<Seal>), Failure> {
+        let try_version = |version| async move {
+            let shaking = timeout(HANDSHAKE, self.shake_hands(version, address));
+            shaking.await.map_err(|_| Failure::Other("no answer".to_owned()))?
+        };
+        let mut shaken = try_version(WITH_TRANSACTIONS).await;
+        for version in (self.book.oldest_version()..WITH_TRANSACTIONS).rev() {
+            if matches!(shaken, Err(Failure::HungUp(_))) {
+                shaken = try_version(version).await;
+            }
+        }
+        match shaken? {
+            // A proxy hangs up too, while its server is down. A server that has just started must not pass for an old one.
+            older if older.0.version < WITH_TRANSACTIONS => try_version(WITH_TRANSACTIONS).await.or(Ok(older)),
+            latest => Ok(latest),
+        }
+    }
+
+    /// Exchanges what this version has after the handshake: identities and addresses.
+    async fn introduce(&self, (mut connection, answers): (Connection, Option<Seal>)) -> Result<Connection, Failure> {
+        let version = connection.version;
         match answers {
             Some(answers) => timeout(SLOWEST_GREETING, self.greet(&mut connection, answers))
                 .await

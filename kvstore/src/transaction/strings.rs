@@ -33,10 +33,10 @@ impl<'a> Options<'a> {
         while let Some(word) = words.next() {
             match (option(word).as_str(), options.lifetime) {
                 ("nx", _) if is_set && options.condition != Condition::IfPresent => {
-                    options.condition = Condition::IfAbsent
+                    options.condition = Condition::IfAbsent;
                 }
                 ("xx", _) if is_set && options.condition != Condition::IfAbsent => {
-                    options.condition = Condition::IfPresent
+                    options.condition = Condition::IfPresent;
                 }
                 ("get", _) if is_set => options.wants_old = true,
                 ("keepttl", None | Some(Lifetime::Kept)) if is_set => options.lifetime = Some(Lifetime::Kept),
