@@ -9,6 +9,7 @@ use std::sync::Arc;
 use bytes::Bytes as Wire;
 use tokio::net::TcpStream;
 
+use super::backlog::Backlog;
 use super::catalogue::LocalCall;
 use super::intake::{Intake, Received};
 use super::memory::Memory;
@@ -44,11 +45,12 @@ impl Connection {
     pub(super) fn new(server: Clients, id: u64, stream: TcpStream, address: SocketAddr, memory: &Arc<Memory>) -> Self {
         let profile = Profile::new(id, address, stream.local_addr().unwrap_or(address));
         let (input, output) = stream.into_split();
+        let backlog = Backlog::shared(input);
         Self {
             server,
             profile,
-            intake: Intake::new(input, memory.clone()),
-            replies: Replies::new(output, memory.clone()),
+            intake: Intake::new(backlog.clone(), memory.clone()),
+            replies: Replies::new(output, Some(backlog), memory.clone()),
             multi: Multi::default(),
             calls: Vec::new(),
             operations: Vec::new(),

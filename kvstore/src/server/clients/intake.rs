@@ -8,10 +8,10 @@ use std::time::Duration;
 
 use bytes::{Bytes as Wire, BytesMut};
 use tokio::io::AsyncReadExt;
-use tokio::net::tcp::OwnedReadHalf;
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::{Instant, timeout_at};
 
+use super::backlog::SharedBacklog;
 use super::memory::Memory;
 use super::{AHEAD, Closed, SLOWEST};
 use crate::server::resp::{HTTP, LONG_ARGUMENT, LONGEST_COMMAND, Refusal, Splitter};
@@ -23,7 +23,7 @@ const IDLE: Duration = Duration::from_secs(2);
 /// A client must complete a command within this time. While others wait for its memory, it has only [`SLOWEST`].
 const LONGEST_UPLOAD: Duration = Duration::from_secs(600);
 /// The most bytes that a client may still send after the error for which its connection closes: as many as Redis takes in one value.
-const MOST_DISCARDED: usize = 512 << 20;
+pub(super) const MOST_DISCARDED: usize = 512 << 20;
 
 /// A command that has come whole, or the reason why it is not carried out.
 pub(super) type Received = Result<Vec<Wire>, Refusal>;
@@ -31,7 +31,7 @@ pub(super) type Received = Result<Vec<Wire>, Refusal>;
 /// The receiving side of a client's connection.
 #[derive(Debug)]
 pub(super) struct Intake {
-    stream: OwnedReadHalf,
+    backlog: SharedBacklog,
     buffer: BytesMut,
     splitter: Splitter,
     /// When the first bytes of an incomplete command came.
@@ -42,9 +42,9 @@ pub(super) struct Intake {
 }
 
 impl Intake {
-    pub(super) fn new(stream: OwnedReadHalf, memory: Arc<Memory>) -> Self {
+    pub(super) fn new(backlog: SharedBacklog, memory: Arc<Memory>) -> Self {
         let buffer = BytesMut::with_capacity(OWN_BUFFER);
-        Self { stream, buffer, splitter: Splitter::default(), begun: None, memory, taken: None }
+        Self { backlog, buffer, splitter: Splitter::default(), begun: None, memory, taken: None }
     }
 
     /// All commands that have come whole, [`AHEAD`] at most, and the reason to close the connection after them.
@@ -106,12 +106,11 @@ impl Intake {
     /// Waits for more bytes.
     pub(super) async fn read(&mut self) -> Result<(), Closed> {
         self.make_room().await?;
-        let has_more =
-            |read: std::io::Result<usize>| if matches!(read, Ok(1..)) { Ok(()) } else { Err(Closed::ByClient) };
+        let mut backlog = self.backlog.lock().await;
         if self.buffer.is_empty() && !self.splitter.is_discarding() {
             // Between commands there may be silence for as long as the client likes.
             self.begun = None;
-            return has_more(self.stream.read_buf(&mut self.buffer).await);
+            return backlog.read(&mut self.buffer).await;
         }
         let silent_since = Instant::now();
         let begun = *self.begun.get_or_insert(silent_since);
@@ -123,8 +122,8 @@ impl Intake {
             if self.taken.is_some() && self.memory.is_scarce() && (silence >= IDLE || age >= SLOWEST) {
                 return Err("the command is too slow, and other clients need its memory".into());
             }
-            if let Ok(read) = timeout_at(Instant::now() + IDLE, self.stream.read_buf(&mut self.buffer)).await {
-                return has_more(read);
+            if let Ok(read) = timeout_at(Instant::now() + IDLE, backlog.read(&mut self.buffer)).await {
+                return read;
             }
         }
     }
@@ -139,7 +138,7 @@ impl Intake {
         let mut discarded = 0;
         while discarded < MOST_DISCARDED {
             self.buffer.clear();
-            match timeout_at(end, self.stream.read_buf(&mut self.buffer)).await {
+            match timeout_at(end, self.backlog.lock().await.stream.read_buf(&mut self.buffer)).await {
                 Ok(Ok(count @ 1..)) => discarded += count,
                 _ => return,
             }

@@ -16,6 +16,8 @@ const MOST_COMMAND_BYTES: usize = 32 << 20;
 const MOST_REPLY_BYTES: usize = 128 << 20;
 /// The most bytes that large transactions of all clients have, from `WATCH` or `MULTI` to the answer.
 const MOST_TRANSACTION_BYTES: usize = 128 << 20;
+/// The most bytes that are read ahead for all clients.
+const MOST_BACKLOG_BYTES: usize = 256 << 20;
 /// How many threads search keys for `KEYS` and `SCAN` at once.
 const MOST_SEARCHES: usize = 2;
 /// Blocks of this size come from the system, or nearly so.
@@ -34,6 +36,7 @@ pub(super) fn return_unused() {
 pub(super) struct Memory {
     for_commands: Arc<Semaphore>,
     for_transactions: Arc<Semaphore>,
+    for_backlogs: Arc<Semaphore>,
     searches: Semaphore,
     /// How many connections wait for memory for a command.
     waiting: AtomicUsize,
@@ -47,6 +50,7 @@ impl Default for Memory {
         Self {
             for_commands,
             for_transactions: Arc::new(Semaphore::new(MOST_TRANSACTION_BYTES / UNIT)),
+            for_backlogs: Arc::new(Semaphore::new(MOST_BACKLOG_BYTES / UNIT)),
             searches: Semaphore::new(MOST_SEARCHES),
             waiting: AtomicUsize::new(0),
             reply_bytes: AtomicUsize::new(0),
@@ -82,6 +86,10 @@ impl Memory {
         }
         let _waits = Counted::new(&self.waiting, 1);
         timeout(SLOWEST, self.for_commands.clone().acquire_many_owned(units)).await.ok()?.ok()
+    }
+
+    pub(super) fn take_for_backlog(&self, bytes: usize) -> Option<OwnedSemaphorePermit> {
+        self.for_backlogs.clone().try_acquire_many_owned(bytes.div_ceil(UNIT) as u32).ok()
     }
 
     /// Grows the share of an open transaction to `bytes`. Returns `false` if the pool has too little.

@@ -5,10 +5,11 @@
 //! | One client's commands, in their order | `connection.rs`, `multi.rs` |
 //! | Commands that need the replica | `asking.rs` (retries and redirects), `operations.rs` (`KV.` commands), `relay.rs` (to older leaders) |
 //! | Commands that the server answers itself | `catalogue.rs` (their table), `profile.rs` (about the connection), `about.rs` (about the server), `topology.rs` (`CLUSTER`) |
-//! | Bytes, and limits on memory | `intake.rs`, `replies.rs`, `memory.rs` |
+//! | Bytes, and limits on memory | `intake.rs`, `backlog.rs`, `replies.rs`, `memory.rs` |
 
 mod about;
 mod asking;
+mod backlog;
 mod catalogue;
 mod connection;
 mod intake;

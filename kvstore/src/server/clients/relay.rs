@@ -65,7 +65,7 @@ async fn connect(server: &Clients, leader: NodeId, replies: &Replies) -> Option<
     // A leader that is gone already is noticed with the first write.
     let _ = stream.set_nodelay(true);
     let (input, output) = stream.into_split();
-    Some(Way { leader, input, output: Replies::new(output, replies.memory().clone()) })
+    Some(Way { leader, input, output: Replies::new(output, None, replies.memory().clone()) })
 }
 
 impl Way {

@@ -8,8 +8,9 @@ use std::time::Duration;
 use bytes::BytesMut;
 use tokio::io::AsyncWriteExt;
 use tokio::net::tcp::OwnedWriteHalf;
-use tokio::time::timeout;
+use tokio::time::{Instant, sleep};
 
+use super::backlog::SharedBacklog;
 use super::memory::Memory;
 use super::{Closed, SLOWEST};
 use crate::transaction::Reply;
@@ -20,19 +21,23 @@ const PIECE: usize = 64 << 10;
 const LONG: usize = 16 << 10;
 /// While memory is scarce, a client that takes nothing for so long loses its connection.
 const HASTE: Duration = Duration::from_secs(5);
+/// A client that neither takes nor sends anything for so long may be waiting for the server to read.
+const STALLED: Duration = Duration::from_millis(2_500);
 
 /// The sending side of a connection: to a client, or to the leader in a client's place.
 #[derive(Debug)]
 pub(super) struct Replies {
     stream: OwnedWriteHalf,
     output: BytesMut,
+    /// Where a client's further commands go while a write waits.
+    backlog: Option<SharedBacklog>,
     memory: Arc<Memory>,
     pub(super) speaks_resp3: bool,
 }
 
 impl Replies {
-    pub(super) fn new(stream: OwnedWriteHalf, memory: Arc<Memory>) -> Self {
-        Self { stream, output: BytesMut::new(), memory, speaks_resp3: false }
+    pub(super) fn new(stream: OwnedWriteHalf, backlog: Option<SharedBacklog>, memory: Arc<Memory>) -> Self {
+        Self { stream, backlog, output: BytesMut::new(), memory, speaks_resp3: false }
     }
 
     pub(super) fn memory(&self) -> &Arc<Memory> {
@@ -88,7 +93,7 @@ impl Replies {
         self.line(kind, bytes.len());
         if bytes.len() > LONG {
             self.flush().await?;
-            write(&mut self.stream, bytes, &self.memory).await?;
+            write(&mut self.stream, bytes, self.backlog.as_ref(), &self.memory).await?;
         } else {
             self.output.extend_from_slice(bytes);
         }
@@ -131,7 +136,7 @@ impl Replies {
     /// Sends all that was kept.
     pub(super) async fn flush(&mut self) -> Result<(), Closed> {
         if !self.output.is_empty() {
-            write(&mut self.stream, &self.output, &self.memory).await?;
+            write(&mut self.stream, &self.output, self.backlog.as_ref(), &self.memory).await?;
             self.output.clear();
             if self.output.capacity() > 4 * PIECE {
                 self.output = BytesMut::new();
@@ -147,23 +152,35 @@ impl Replies {
     }
 }
 
-/// Writes bytes, as long as the other side takes some every now and then.
-async fn write(stream: &mut OwnedWriteHalf, bytes: &[u8], memory: &Memory) -> Result<(), Closed> {
+/// Writes bytes, as long as the other side takes or sends some every now and then.
+async fn write(
+    stream: &mut OwnedWriteHalf,
+    bytes: &[u8],
+    backlog: Option<&SharedBacklog>,
+    memory: &Memory,
+) -> Result<(), Closed> {
     let mut rest = bytes;
-    let mut waited = Duration::ZERO;
+    // When the other side last took bytes, and when it last took or sent any.
+    let (mut taken_at, mut active_at) = (Instant::now(), Instant::now());
     while !rest.is_empty() {
-        match timeout(HASTE, stream.write(&rest[..rest.len().min(PIECE)])).await {
-            Ok(Ok(0) | Err(_)) => return Err(Closed::ByClient),
-            Ok(Ok(count)) => {
-                rest = &rest[count..];
-                waited = Duration::ZERO;
+        let read_ahead = async { Some(backlog?.lock().await.read_ahead(memory).await) };
+        tokio::select! {
+            biased;
+            written = stream.write(&rest[..rest.len().min(PIECE)]) => {
+                let Ok(count @ 1..) = written else { return Err(Closed::ByClient) };
+                (rest, taken_at) = (&rest[count..], Instant::now());
+                active_at = taken_at;
+                continue;
             }
-            Err(_) => {
-                waited += HASTE;
-                if waited >= SLOWEST || memory.is_scarce() {
-                    return Err("it does not take its answers".into());
+            Some(true) = read_ahead => active_at = Instant::now(),
+            () = sleep(STALLED) => {
+                if let Some(backlog) = backlog {
+                    backlog.lock().await.drop_excess();
                 }
             }
+        }
+        if active_at.elapsed() >= SLOWEST || taken_at.elapsed() >= HASTE && memory.is_scarce() {
+            return Err("it does not take its answers".into());
         }
     }
     Ok(())
