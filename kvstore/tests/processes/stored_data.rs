@@ -144,3 +144,9 @@ fn a_cluster_that_was_never_written_to_starts() {
 fn servers_that_never_had_a_leader_start() {
     opens_whole("started");
 }
+
+#[test]
+fn directories_of_formats_2_and_3_open_whole() {
+    opens_whole("format2");
+    opens_whole("format3");
+}
