@@ -54,13 +54,13 @@ impl Registry {
         {
             return Err(Objection::Removed);
         }
+        // It was removed before the cluster had an identity.
+        if self.cluster.is_some() && identity.has_data && identity.cluster.is_none() && self.is_former_member(peer) {
+            return Err(Objection::Removed);
+        }
         let Some(known) = self.peers.get(&peer) else {
             // Every member was known before the cluster got its identity, and a new member comes without data.
             return match self.cluster {
-                // It was removed before the cluster had an identity.
-                Some(_) if identity.has_data && identity.cluster.is_none() && self.is_former_member(peer) => {
-                    Err(Objection::Removed)
-                }
                 Some(expected) if identity.has_data && identity.cluster.is_none() => {
                     Err(Objection::OtherCluster { expected, found: None })
                 }

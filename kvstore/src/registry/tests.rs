@@ -195,6 +195,8 @@ fn a_server_that_was_removed_by_an_older_version_is_told_so() {
     registry.set_cluster(CLUSTER);
     let nameless = Identity { cluster: None, ..identity(44, 1, 6) };
     assert_eq!(registry.judge(4, &nameless, true), Err(Objection::Removed));
+    registry.remember(4, &nameless);
+    assert_eq!(registry.judge(4, &nameless, true), Err(Objection::Removed), "they met before the identity");
     let stranger = Objection::OtherCluster { expected: CLUSTER, found: None };
     assert_eq!(registry.judge(5, &nameless, true), Err(stranger));
 }

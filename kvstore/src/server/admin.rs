@@ -37,7 +37,7 @@ use super::metrics::Metrics;
 use super::node::Event;
 use super::permission::{self, Permission};
 use super::runs::Runs;
-use super::status::{MemberStatus, Status, role_name};
+use super::status::{MemberStatus, Status, TO_BE_PROMOTED, role_name};
 use crate::command::Operation;
 use crate::registry::ClusterId;
 use crate::replica::{Outcome, Query, Request};
@@ -244,6 +244,9 @@ impl Admin {
         }
         if verb == "promote" && !is_member {
             return Err(plain(409, format!("server {id} is no member: add it")));
+        }
+        if verb == "promote" && status.members.iter().any(|member| member.id == id.0 && member.role == TO_BE_PROMOTED) {
+            return Err(plain(409, format!("server {id} is being promoted already: it votes once it has caught up")));
         }
         let is_elsewhere = |known: &str| address.is_some_and(|address| address != known);
         if is_member

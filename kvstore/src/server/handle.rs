@@ -24,6 +24,7 @@ use super::options::Settings;
 use super::peers::Peers;
 use super::ports::Ports;
 use super::registry_file;
+use super::rescue;
 use super::runs::Runs;
 use super::status::Status;
 use crate::bytes::Bytes;
@@ -84,7 +85,7 @@ impl Server {
             Ok(read) => read,
             Err(problem) => {
                 early.as_ref().inspect(|book| book.close());
-                return Err(format!("{directory}: {problem}"));
+                return Err(rescue::mention(&settings.data, &format!("{directory}: {problem}")));
             }
         };
         let book = match early {
@@ -265,6 +266,12 @@ fn open_book_early(settings: &Settings, store: &Directory) -> Result<Option<Book
 /// Reads what the server remembers apart from its log, and begins a run. A directory of an older version gets a registry now.
 fn open_book(settings: &Settings, recovered: &Recovered) -> Result<Book, String> {
     let own = settings.id.0;
+    if !recovered.has_data() && !settings.join && rescue::find(&settings.data).is_some() {
+        let advice = format!(
+            "run 'kvstore admin replace {own}', and start it with --join on an empty directory; or delete the file to begin a new cluster"
+        );
+        return Err(rescue::mention(&settings.data, &advice));
+    }
     let registry = match registry_file::load(&settings.data, own) {
         Ok(Some(registry)) => {
             registry
@@ -286,11 +293,12 @@ fn open_book(settings: &Settings, recovered: &Recovered) -> Result<Book, String>
 /// What the operator is told if a part of the log is missing.
 fn incomplete(settings: &Settings, problem: &str) -> String {
     let (directory, own) = (settings.data.display(), settings.id);
-    format!(
+    let advice = format!(
         "{directory}: {problem}. Was the directory copied in part, or did a clean-up delete log files? Put them back. If that is \
          impossible and the other servers have their data, empty the directory and run 'kvstore admin replace {own}'. If a \
          majority has lost data, 'kvstore restore --from {directory}' makes a new cluster from what is left here"
-    )
+    );
+    rescue::mention(&settings.data, &advice)
 }
 
 fn begin_run(settings: &Settings, mut registry: Registry, has_data: bool) -> Result<Book, String> {

@@ -30,6 +30,7 @@ mod options;
 mod peers;
 mod permission;
 mod ports;
+mod refusal_note;
 mod registry_file;
 mod rescue;
 pub mod resp;

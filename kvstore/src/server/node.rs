@@ -11,7 +11,8 @@ use tracing::{error, info, warn};
 
 use super::disk::{Disk, Done};
 use super::link::{Links, Outgoing};
-use super::rescue::rescue;
+use super::refusal_note;
+use super::rescue::{self, rescue};
 use super::status::{Status, role_name};
 use super::upgrading::Upgrading;
 use crate::bytes::Bytes;
@@ -153,6 +154,7 @@ impl Node {
             1 => Some(now() + FOUNDING_ALONE),
             _ => Some(now() + FOUNDING),
         };
+        let noted = refusal_note::load(links.book.directory()).filter(|_| began_empty && !founders.is_empty());
         Self {
             upgrading: Upgrading::new(&replica),
             replica,
@@ -165,7 +167,7 @@ impl Node {
             transfers: Vec::new(),
             membership_index: LogIndex(0),
             was_member: false,
-            refusal: None,
+            refusal: noted.map(|reason| (reason, now() + FOUNDING + patience)),
             patience,
             began_empty,
             founding,
@@ -187,6 +189,10 @@ impl Node {
         let result = runtime.block_on(self.serve(inbox, done));
         // A removed server's files are no longer needed.
         let Some(loss) = self.disk.find_loss().filter(|_| !self.is_removed()) else { return result };
+        // An operator who stops a server and deletes its directory wants it gone.
+        if matches!(self.end, Some(End::At(_))) && rescue::is_gone(self.links.book.directory()) {
+            return Ok(());
+        }
         let (raft, mut backup) = (self.replica.raft(), self.backup());
         // The leader may have acknowledged entries that this server has not applied.
         backup.apply(raft.log().slice(backup.last.index.next()..=raft.log().last_index()));
@@ -257,8 +263,8 @@ impl Node {
                 _ => {}
             }
             self.note_leader();
-            if self.links.book.has_had_leader() {
-                self.refusal = None;
+            if self.links.book.has_had_leader() && self.refusal.take().is_some() {
+                refusal_note::remove(self.links.book.directory());
             }
             match (&self.end, &self.refusal) {
                 (Some(End::Failed(problem)), _) => return Err(problem.clone()),
@@ -268,7 +274,12 @@ impl Node {
                     self.links.book.set_removed();
                     return Ok(());
                 }
-                (None, Some((reason, at))) if *at <= now() => return Err(reason.clone()),
+                (None, Some((reason, at))) if *at <= now() => {
+                    if !self.links.book.has_data() {
+                        refusal_note::store(self.links.book.directory(), reason);
+                    }
+                    return Err(reason.clone());
+                }
                 _ => {}
             }
         }
@@ -340,7 +351,9 @@ impl Node {
                 let book = &self.links.book;
                 let has_founded = self.began_empty && book.founders() == [self.replica.raft().id().0];
                 let patience = if has_founded || book.is_restored() { Duration::ZERO } else { self.patience };
-                self.refusal.get_or_insert((reason, now() + patience));
+                if self.refusal.as_ref().is_none_or(|(_, at)| now() + patience < *at) {
+                    self.refusal = Some((reason, now() + patience));
+                }
                 return;
             }
             Event::Look(answer) => {

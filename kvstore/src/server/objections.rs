@@ -14,7 +14,9 @@ pub(super) fn reason_to_stop(book: &Book, peer: NodeId, identity: &Identity, obj
         return Some(explain_restored(book, peer, identity));
     }
     let is_undecided = !identity.has_had_leader && book.judge(peer, identity).is_err();
-    if book.has_had_leader() || is_undecided {
+    // The peer has never met a server of this id with data: its operator has mistyped an address.
+    let is_stranger = book.has_founded_alone() && !identity.lineages.contains_key(&book.own().0);
+    if book.has_had_leader() || is_undecided || is_stranger {
         return None;
     }
     Some(explain(book, peer, identity, objection))
@@ -42,7 +44,7 @@ fn explain(book: &Book, peer: NodeId, identity: &Identity, objection: Objection)
     let is_empty = if book.has_founded_alone() { "was empty when this server started" } else { "is empty" };
     let lost_data = format!(
         "{directory} {is_empty}, but server {peer} knows that server {own} has data; start it on its own directory, or, {replace}; if \
-         server {peer} is left over from an old cluster, stop it first"
+         server {peer} is left over from an old cluster, stop it first, and empty {directory} again"
     );
     match objection {
         Objection::OtherCluster { .. } if book.has_founded_alone() => lost_data,

@@ -7,7 +7,7 @@ use std::time::Duration;
 use raft_core::NodeId;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::{Semaphore, mpsc};
+use tokio::sync::{Mutex, Semaphore, mpsc};
 use tokio::time::timeout;
 use tracing::{info, warn};
 
@@ -17,7 +17,7 @@ use super::greeting::{self, Greeting};
 use super::handshake::{self, HELLO, PROOF, Secret, WITH_IDENTITY};
 use super::link::nonce;
 use super::metrics::Metrics;
-use super::node::Event;
+use super::node::{Event, since_1970};
 use super::objections::{describe, reason_to_stop};
 use super::runs::{OpenRun, Runs};
 use crate::registry::{Identity, Objection};
@@ -69,6 +69,7 @@ impl From<Refusal> for Closed {
 impl Peers {
     pub(super) async fn listen(self, listener: TcpListener) {
         let places = Arc::new(Semaphore::new(MOST_CONNECTIONS));
+        let last_warning = Arc::new(Mutex::new(None));
         loop {
             let Ok(place) = places.clone().acquire_owned().await else { return };
             let (stream, address) = match listener.accept().await {
@@ -79,7 +80,7 @@ impl Peers {
                     continue;
                 }
             };
-            let peers = self.clone();
+            let (peers, last_warning) = (self.clone(), last_warning.clone());
             tokio::spawn(async move {
                 let _place = place;
                 let closed = match peers.serve(stream).await {
@@ -96,7 +97,11 @@ impl Peers {
                     _ => return,
                 };
                 peers.metrics.connections_refused.add(1);
-                warn!(%address, reason = closed, "peer's connection closed");
+                // A refused server tries again twice a second. That is logged once a minute.
+                let warning = (address.ip(), closed.clone(), since_1970().as_secs() / 60);
+                if last_warning.lock().await.replace(warning.clone()) != Some(warning) {
+                    warn!(%address, reason = closed, "peer's connection closed");
+                }
             });
         }
     }

@@ -20,11 +20,10 @@ const PAUSE: Duration = Duration::from_secs(1);
 #[expect(clippy::disallowed_methods, reason = "a real disk")]
 pub(super) fn rescue(own: NodeId, directory: &Path, backup: &Backup, loss: &str) -> String {
     std::thread::sleep(PAUSE);
-    let name = format!("rescue-server-{own}-term-{}-entry-{}.backup", backup.last.term.0, backup.last.index.0);
+    let (term, index) = (backup.last.term.0, backup.last.index.0);
+    let name = format!("rescue-server-{own}-term-{term}-entry-{index}{}", suffix(directory));
     let bytes = backup.encode();
-    let absolute = std::path::absolute(directory).unwrap_or_else(|_| directory.to_owned());
-    let mut folders = absolute.ancestors().map(Path::to_owned).chain([std::env::temp_dir()]);
-    let otherwise = match folders.find_map(|folder| store(&folder, &name, &bytes).ok()) {
+    let otherwise = match folders(directory).iter().find_map(|folder| store(folder, &name, &bytes).ok()) {
         Some(file) => format!(
             "Its data is saved in {0}: if a majority has lost files, 'kvstore restore --from {0}' makes a new cluster",
             file.display()
@@ -36,6 +35,52 @@ pub(super) fn rescue(own: NodeId, directory: &Path, backup: &Backup, loss: &str)
          have a leader, empty the directory and run 'kvstore admin replace {own}'",
         directory.display()
     )
+}
+
+/// The latest backup that a server on `directory` has left.
+pub(super) fn find(directory: &Path) -> Option<PathBuf> {
+    let suffix = suffix(directory);
+    let position = |entry: &fs::DirEntry| {
+        let name = entry.file_name().into_string().ok()?;
+        let (_, rest) = name.strip_prefix("rescue-server-")?.strip_suffix(&suffix)?.split_once("-term-")?;
+        let (term, index) = rest.split_once("-entry-")?;
+        Some((term.parse::<u64>().ok()?, index.parse::<u64>().ok()?))
+    };
+    let entries = folders(directory).into_iter().flat_map(fs::read_dir).flatten().flatten();
+    entries.filter_map(|entry| Some((position(&entry)?, entry.path()))).max().map(|(_, path)| path)
+}
+
+/// Puts a word about such a backup before a problem with `directory`. The usual advice would miss or delete it.
+pub(super) fn mention(directory: &Path, problem: &str) -> String {
+    let Some(file) = find(directory) else { return problem.to_owned() };
+    format!(
+        "this server saved its data in {0} when its files vanished. Keep that file: if a majority has lost files, 'kvstore restore \
+         --from {0}' brings the data back. Otherwise: {problem}",
+        file.display()
+    )
+}
+
+fn absolute(directory: &Path) -> PathBuf {
+    std::path::absolute(directory).unwrap_or_else(|_| directory.to_owned()).components().collect()
+}
+
+/// Where a backup may go, the best place first.
+fn folders(directory: &Path) -> Vec<PathBuf> {
+    absolute(directory).ancestors().map(Path::to_owned).chain([std::env::temp_dir()]).collect()
+}
+
+/// The end of a backup's name. It tells data directories apart that have the same parent.
+fn suffix(directory: &Path) -> String {
+    format!("-{:08x}.backup", crate::checksum(absolute(directory).as_os_str().as_encoded_bytes()) as u32)
+}
+
+/// Whether the whole directory is gone, or is just being deleted.
+#[expect(clippy::disallowed_methods, reason = "a real disk")]
+pub(super) fn is_gone(directory: &Path) -> bool {
+    if directory.exists() {
+        std::thread::sleep(PAUSE / 5);
+    }
+    !directory.exists()
 }
 
 /// Writes a new file that only its owner can read: the folder may be open to more users than the data directory was.

@@ -6,7 +6,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use super::link::nonce;
-use super::registry_file;
+use super::{registry_file, rescue};
 use crate::registry::{ClusterId, DirectoryId, Registry};
 use crate::storage::{Backup, Directory, FileName, owner, recover};
 
@@ -52,7 +52,16 @@ pub fn restore(from: &Path, server: u64, to: &Path) -> Result<Restored, String> 
     if from.is_dir() {
         check_complete(from)?;
     }
-    let (backup, missing) = read(from).map_err(|problem| format!("{}: {problem}", from.display()))?;
+    let (backup, missing) =
+        read(from).map_err(|problem| rescue::mention(from, &format!("{}: {problem}", from.display())))?;
+    let is_later = |file: &PathBuf| read(file).is_ok_and(|(saved, _)| saved.last.index > backup.last.index);
+    if let Some(file) = rescue::find(from).filter(|file| missing.is_some() && is_later(file)) {
+        return Err(format!(
+            "{}: files are missing, but its server saved later data: restore from {}",
+            from.display(),
+            file.display()
+        ));
+    }
     let restored = write(backup, server, to).map_err(|problem| format!("{}: {problem}", to.display()))?;
     Ok(Restored { missing, ..restored })
 }
@@ -64,7 +73,7 @@ fn read(from: &Path) -> Result<(Backup, Option<String>), String> {
         let backup = Backup::decode(&fs::read(from).map_err(text)?).map_err(|problem| problem.to_string())?;
         return Ok((backup, None));
     }
-    if !from.join("lock").exists() {
+    if !["lock", "server.json"].iter().any(|name| from.join(name).exists()) {
         return Err("this is neither a backup nor the data directory of a server".to_owned());
     }
     let (directory, _lock) = Directory::open_to_read(from).map_err(text)?;

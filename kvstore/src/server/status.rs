@@ -8,6 +8,8 @@ use super::book::Book;
 use crate::replica::Replica;
 use crate::storage::Files;
 
+pub(super) const TO_BE_PROMOTED: &str = "learner, to be promoted";
+
 /// A server at one moment.
 #[derive(Clone, Debug, Serialize)]
 pub struct Status {
@@ -73,7 +75,7 @@ impl Status {
             MemberRole::Incoming => "incoming voter",
             MemberRole::Outgoing { .. } => "outgoing voter",
             MemberRole::Learner { is_promoted: false } => "learner",
-            MemberRole::Learner { is_promoted: true } => "learner, to be promoted",
+            MemberRole::Learner { is_promoted: true } => TO_BE_PROMOTED,
         };
         let address = |id| book.get(id).map(|addresses| addresses.peers);
         Self {

@@ -39,7 +39,7 @@ impl Directory {
     pub fn open(path: &Path) -> io::Result<Self> {
         make(path)?;
         let lock = lock(OpenOptions::new().create(true).write(true).truncate(false).open(path.join("lock"))?)?;
-        let itself = File::open(path)?;
+        let itself = lock_directory(path)?;
         itself.sync_all()?;
         Ok(Self { path: path.to_owned(), itself, _lock: lock, open: None, spare: None })
     }
@@ -50,7 +50,11 @@ impl Directory {
     /// # Errors
     /// Where the directory cannot be read, or a server runs on it.
     pub fn open_to_read(path: &Path) -> io::Result<(DirectoryReader, File)> {
-        let lock = lock(File::open(path.join("lock"))?)?;
+        let itself = lock_directory(path)?;
+        let lock = match File::open(path.join("lock")) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => itself,
+            file => lock(file?)?,
+        };
         Ok((DirectoryReader { path: path.to_owned() }, lock))
     }
 
@@ -161,6 +165,14 @@ fn lock(file: File) -> io::Result<File> {
             Err(io::Error::new(io::ErrorKind::ResourceBusy, "another server runs on this directory"))
         }
         Err(TryLockError::Error(error)) => Err(error),
+    }
+}
+
+/// Opens and locks the directory itself, since somebody may delete the file `lock`. Some file systems only lock files.
+fn lock_directory(path: &Path) -> io::Result<File> {
+    match lock(File::open(path)?) {
+        Err(error) if error.kind() != io::ErrorKind::ResourceBusy => File::open(path),
+        locked => locked,
     }
 }
 

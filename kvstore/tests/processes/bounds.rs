@@ -290,3 +290,20 @@ fn many_arguments_and_large_transactions_work_up_to_their_limits() {
     assert_eq!(client.ask("DBSIZE"), ":20000");
     assert_eq!(client.ask("*250001"), "-ERR Protocol error: the command has more than 250000 arguments");
 }
+
+#[test]
+fn a_client_may_send_a_long_pipeline_before_it_reads_and_gets_an_error_beyond_the_limit() {
+    let cluster = Cluster::start_with(1, Timing::STEADY, &["--insecure"]);
+    let text = vec![b'x'; MIB];
+    let echo = |count: usize| {
+        let mut client = Client::connect(&cluster, 1);
+        (0..count).for_each(|_| client.send(&[b"ECHO", &text]));
+        (0..count).find_map(|answered| match client.line() {
+            line if line.starts_with('$') && client.read(MIB + 2).starts_with(&text) => None,
+            line => Some((answered, line)),
+        })
+    };
+    assert_eq!(echo(80), None);
+    let (answered, error) = echo(250).expect("an error");
+    assert!(answered >= 127 && error.contains("before their replies were read"), "{answered}: {error}");
+}

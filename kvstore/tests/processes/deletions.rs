@@ -30,6 +30,13 @@ fn servers_whose_files_are_all_lost_stop_and_save_their_data() {
     assert_rescued(&mut cluster, 1, "log-0000000001 was deleted or moved", 30);
     assert_rescued(&mut cluster, 2, "was deleted or moved", 30);
     assert_rescued(&mut cluster, 3, "log-0000000001 was overwritten", 30);
+    // A supervisor starts them again.
+    cluster.start_servers(&[1, 2, 3]);
+    for id in [1, 2, 3] {
+        assert_rescued(&mut cluster, id, "Keep that file", 30);
+        let (is_done, text) = restore(&cluster.data(id), 1, &cluster.directory.join("new"));
+        assert!(!is_done && text.contains("rescue-server-"), "{text}");
+    }
 }
 
 #[test]
@@ -57,4 +64,12 @@ fn a_deleted_snapshot_stops_its_server_and_a_deleted_spare_file_does_not() {
     put(&cluster, 3);
     fs::remove_file(cluster.data(1).join(&files(&cluster, 1, "snapshot-")[0])).expect("the snapshot");
     assert_rescued(&mut cluster, 1, "snapshot-", 5);
+}
+
+#[test]
+fn a_directory_stays_locked_without_its_lock_file() {
+    let mut cluster = start(&[1]);
+    fs::remove_file(cluster.data(1).join("lock")).expect("the file");
+    let (is_done, text) = cluster.serve_in_directory_of(1, 1);
+    assert!(!is_done && text.contains("another server runs on this directory"), "{text}");
 }

@@ -182,3 +182,33 @@ fn a_damaged_registry_is_named_with_what_to_do() {
     let words = last_words(&mut cluster, 1);
     assert!(words.contains("server.json: the file is damaged") && words.contains("kvstore restore"), "{words}");
 }
+
+#[test]
+fn empty_servers_that_were_refused_begin_no_cluster_while_the_one_with_data_is_down() {
+    let mut cluster = start(&[1, 2, 3]);
+    put(&cluster, 5);
+    for id in [1, 2] {
+        cluster.stop(id);
+        fs::remove_dir_all(cluster.data(id)).expect("its files");
+    }
+    for expected in ["is empty", "an earlier start was refused"] {
+        cluster.start_servers(&[1, 2]);
+        for id in [1, 2] {
+            let words = last_words(&mut cluster, id);
+            assert!(words.contains(expected), "{words}");
+        }
+        cluster.kill(3);
+    }
+    [1, 2].into_iter().for_each(|id| fs::remove_file(cluster.data(id).join("refused")).expect("the note"));
+    cluster.start_servers(&[1, 2]);
+    assert_has(&cluster, 0);
+}
+
+#[test]
+fn a_mistyped_add_does_not_stop_the_server_of_another_cluster() {
+    let (cluster, mut other) = (start(&[1, 2]), start(&[4]));
+    cluster.add_at(4, other.ports(4).peers);
+    until("it has refused twice", || other.metric(4, "kvstore_connections_refused_total") > Some(1));
+    put(&other, 3);
+    other.stop(4);
+}

@@ -1,0 +1,36 @@
+//! An empty server remembers that a peer has refused it.
+//!
+//! A supervisor starts such servers again and again. Without the note, they would begin a new cluster as soon as that peer is down.
+
+use std::fs;
+use std::path::Path;
+
+use tracing::warn;
+
+const FILE: &str = "refused";
+
+/// Notes why the server stops. The first reason stays.
+pub(super) fn store(directory: &Path, reason: &str) {
+    let path = directory.join(FILE);
+    if !path.exists()
+        && let Err(error) = fs::write(&path, reason)
+    {
+        warn!(%error, "cannot store {}", path.display());
+    }
+}
+
+/// Why the server must stop again, unless it finds a leader.
+pub(super) fn load(directory: &Path) -> Option<String> {
+    let path = directory.join(FILE);
+    let reason = fs::read_to_string(&path).ok()?;
+    Some(format!(
+        "an earlier start was refused: {reason}. To begin a new cluster all the same, delete {}",
+        path.display()
+    ))
+}
+
+/// The server has found its cluster.
+pub(super) fn remove(directory: &Path) {
+    // Usually there is none. One that stays does no harm, since only empty servers read it.
+    let _ = fs::remove_file(directory.join(FILE));
+}
