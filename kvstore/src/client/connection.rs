@@ -21,7 +21,10 @@ impl Connection {
             match TcpStream::connect_timeout(&resolved, patience) {
                 Ok(stream) => {
                     stream.set_nodelay(true)?;
-                    return Ok(Self { stream, input: BytesMut::new() });
+                    let mut connection = Self { stream, input: BytesMut::new() };
+                    // A command that waits for an election would time out here, with an unknown outcome. Older servers never wait.
+                    connection.ask(&[b"CLIENT", b"NO-WAIT"], patience)?;
+                    return Ok(connection);
                 }
                 Err(error) => last = error,
             }

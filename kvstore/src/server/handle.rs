@@ -132,6 +132,7 @@ impl Server {
             metrics: metrics.clone(),
             forward,
             runs: runs.clone(),
+            waits: true,
             patience: (3 * election).clamp(Duration::from_secs(3), LONGEST_ANSWER),
         };
         let for_operators = Admin {

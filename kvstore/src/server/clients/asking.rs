@@ -17,8 +17,12 @@ use crate::transaction::{Reply, Transaction};
 const PAUSE: Duration = Duration::from_millis(20);
 
 impl Clients {
-    /// Fails with a redirect if this server neither leads nor forwards, unless the client has asked to read here.
+    /// Fails with a redirect if this server neither leads nor forwards, unless the client has asked to read here. Also fails
+    /// if the client would have to wait for a leader, and does not want to.
     pub(super) fn check_leader(&self, reads_here: bool) -> Result<(), Reply> {
+        if self.forward && !self.waits && !self.leadership.borrow().leader.is_some_and(|leader| self.is_up(leader)) {
+            return Err(no_leader());
+        }
         if self.forward || reads_here || self.leadership.borrow().is_leader { Ok(()) } else { Err(self.redirect(None)) }
     }
 
@@ -74,6 +78,11 @@ impl Clients {
         outcomes.into_iter().zip(calls).map(say).collect()
     }
 
+    /// Whether a server is connected to this one. That is not known of the first release.
+    pub(super) fn is_up(&self, id: NodeId) -> bool {
+        id == self.own || self.runs.is_connected(id) || self.book.is_old(id)
+    }
+
     fn must_relay(&self) -> bool {
         self.forward
             && !self.book.has_transactions()
@@ -81,7 +90,7 @@ impl Clients {
     }
 
     fn waits_for_leader(&self, outcome: &Outcome) -> bool {
-        self.forward && matches!(outcome, Outcome::NotLeader { .. })
+        self.forward && self.waits && matches!(outcome, Outcome::NotLeader { .. })
     }
 
     /// Waits before the next attempt, or returns `false` if it is time to give up. The first call sets that time.

@@ -12,7 +12,7 @@ const LOCAL: &[(&str, i8)] = &[
     ("readonly", 1), ("readwrite", 1), ("asking", 1), ("info", -1), ("time", 1),
     ("config", -2), ("config|get", -3),
     ("client", -2), ("client|id", 2), ("client|getname", 2), ("client|setname", 3), ("client|setinfo", 4),
-    ("client|info", 2), ("client|no-evict", 3), ("client|no-touch", 3),
+    ("client|info", 2), ("client|no-evict", 3), ("client|no-touch", 3), ("client|no-wait", 2),
     ("cluster", -2), ("cluster|slots", 2), ("cluster|shards", 2), ("cluster|nodes", 2), ("cluster|info", 2),
     ("cluster|myid", 2), ("cluster|keyslot", 3),
     ("command", -1), ("command|count", 2), ("command|info", -2), ("command|docs", -2), ("command|list", 2),

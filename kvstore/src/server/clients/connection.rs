@@ -211,7 +211,12 @@ impl Connection {
             "reset" => {
                 self.multi = Multi::default();
                 self.profile.reset();
+                self.server.waits = true;
                 Ok(Reply::status("RESET"))
+            }
+            "client" if call.name == "client|no-wait" => {
+                self.server.waits = false;
+                Ok(Reply::OK)
             }
             "cluster" => self.server.describe_cluster(call).await,
             "command" => Ok(call.describe_commands()),

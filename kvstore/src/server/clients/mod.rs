@@ -61,6 +61,8 @@ pub(super) struct Clients {
     pub(super) forward: bool,
     /// How long a command waits for a leader that takes it.
     pub(super) patience: Duration,
+    /// False in the copy of a connection that has sent `CLIENT NO-WAIT`: its client would rather ask another server.
+    pub(super) waits: bool,
 }
 
 /// Why a connection ends.

@@ -58,8 +58,7 @@ impl Clients {
     fn endpoints(&self) -> Option<Vec<Endpoint>> {
         let leader = self.leadership.borrow().leader?;
         let endpoint = |id: NodeId| {
-            let is_up = id == self.own || self.runs.is_connected(id) || self.book.is_old(id);
-            let address = self.book.get(id).filter(|_| is_up)?.clients;
+            let address = self.book.get(id).filter(|_| self.is_up(id))?.clients;
             let (host, port) = address.rsplit_once(':')?;
             Some(Endpoint {
                 id,
