@@ -356,6 +356,23 @@ pub trait Program: Sized + 'static {
         None
     }
 
+    /// The leader's term, if `message` tells a leader that its sender follows it. See
+    /// [`Subject::follows_leader_of`](crate::Subject::follows_leader_of).
+    fn follows_leader_of(message: &Self::Message) -> Option<u64> {
+        let _ = message;
+        None
+    }
+
+    /// True if the simulator is to call [`over_limit`](Self::over_limit) for every message, request and reply.
+    const HAS_LIMITS: bool = false;
+
+    /// How `message` exceeds the settings of its sender, in words such as "5 entries in one message, and its settings
+    /// allow 4". The run then fails. `None` if the message is within the limits.
+    fn over_limit(settings: &Self::Settings, message: &Self::Message) -> Option<String> {
+        let _ = (settings, message);
+        None
+    }
+
     // ---- Clients' operations ----
 
     /// A number that identifies this command among all commands of the run, and is not 0. By default it is computed from
@@ -394,6 +411,10 @@ pub trait Program: Sized + 'static {
     /// True if a node ends every request and every operation that it takes while it is up, in a cluster that makes
     /// progress.
     const ENDS_REQUESTS: bool = false;
+
+    /// True if a new leader answers confirmed reads before any client has written. See
+    /// [`Subject::READS_WHEN_IDLE`](crate::Subject::READS_WHEN_IDLE).
+    const READS_WHEN_IDLE: bool = false;
 
     // ---- An invariant of your own ----
 

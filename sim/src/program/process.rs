@@ -96,6 +96,8 @@ impl<P: Program> Subject for Process<P> {
     const WRITES_MAY_OVERTAKE: bool = P::FILES > 1;
     const APPLIES_ONLY_DURABLE: bool = P::APPLIES_ONLY_DURABLE;
     const ONLY_MEMBERS_CAMPAIGN: bool = P::ONLY_MEMBERS_CAMPAIGN;
+    const HAS_LIMITS: bool = P::HAS_LIMITS;
+    const READS_WHEN_IDLE: bool = P::READS_WHEN_IDLE;
     const ENDS_REQUESTS: bool = P::ENDS_REQUESTS;
     const LEADS_ONLY_BY_DURABLE_VOTES: bool = P::LEADS_ONLY_BY_DURABLE_VOTES;
 
@@ -170,6 +172,14 @@ impl<P: Program> Subject for Process<P> {
 
     fn says_of_leader(packet: &Self::Message) -> Option<LeadershipMessage> {
         packet.message().and_then(P::says_of_leader)
+    }
+
+    fn follows_leader_of(packet: &Self::Message) -> Option<u64> {
+        packet.message().and_then(P::follows_leader_of)
+    }
+
+    fn over_limit(settings: &P::Settings, packet: &Self::Message) -> Option<String> {
+        packet.message().and_then(|message| P::over_limit(settings, message))
     }
 
     // ---- What the node shows ----

@@ -22,6 +22,7 @@ pub(crate) enum Mistake {
     SendsByAnother,
     ReceivesByAnother,
     SendsNameless,
+    SendsTooMuch,
     WritesToNoFile,
 }
 
@@ -53,6 +54,10 @@ pub(super) async fn run(node: Node<Sample>, mistake: Mistake) -> Result<(), Stri
         Mistake::SendsByAnother => shared.send(peer, Message::Stored),
         Mistake::ReceivesByAnother => drop(shared.recv().await),
         Mistake::SendsNameless => node.send(peer, Message::Nameless),
+        Mistake::SendsTooMuch => {
+            node.send(peer, Message::Number(9));
+            drop(node.call(peer, Message::Number(10), Duration::from_millis(10)).await);
+        }
         Mistake::WritesToNoFile => node.write(Record::Numbered { file: 3, number: 0 }).await,
     }
     std::future::pending().await
@@ -115,4 +120,10 @@ fn a_message_type_without_a_name_is_named() {
 #[test]
 fn a_file_that_does_not_exist_is_named() {
     says(Mistake::WritesToNoFile, "Program::file returns 3, but Program::FILES is 2");
+}
+
+#[test]
+fn a_message_over_the_limit_is_named() {
+    let Failure { checker, detail, .. } = failure(Mistake::SendsTooMuch);
+    assert_eq!((checker.as_str(), detail.as_str()), ("limits", "n1 sends n2 Number(10), and its settings allow 9"));
 }

@@ -103,6 +103,7 @@ impl Program for Sample {
     const MARKS: &'static [&'static str] = FEATURES;
     const FILES: u8 = 2;
     const HAS_INVARIANT: bool = true;
+    const HAS_LIMITS: bool = true;
 
     async fn run(node: Node<Self>) -> Result<(), String> {
         match *node.settings() {
@@ -113,6 +114,11 @@ impl Program for Sample {
             Settings::Writer(on_error) => files::run(node, on_error).await,
             Settings::Mistaken(mistake) => misuse::run(node, mistake).await,
         }
+    }
+
+    fn over_limit(settings: &Settings, message: &Message) -> Option<String> {
+        let is_over = matches!((settings, message), (Settings::Mistaken(_), Message::Number(10..)));
+        is_over.then(|| format!("{message:?}, and its settings allow 9"))
     }
 
     fn file(record: &Record) -> u8 {
