@@ -248,6 +248,14 @@ fn may_follow(before: Membership, after: Membership) -> bool {
     }
 }
 
+/// True if `before` is a joint configuration, and `after` keeps one of its two sets of voters. All quorums of both then
+/// contain a majority of that set. A subject may [allow such changes](Subject::REDIRECTS_JOINT_CHANGES).
+#[must_use]
+pub fn keeps_one_half(before: Membership, after: Membership) -> bool {
+    let is_kept = |half| after.voters == half || after.outgoing == half;
+    before.is_joint() && !after.voters.is_empty() && (is_kept(before.voters) || is_kept(before.outgoing))
+}
+
 /// The checker.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Checker {
@@ -278,6 +286,11 @@ impl<S: Subject> Observer<S> for Checker {
             let committed = committed_position(change.now, &cluster.view.nodes[change.node].log, place);
             configurations.proposed(change.node, place, membership, committed)?;
         }
+        if S::REDIRECTS_JOINT_CHANGES
+            && configurations.in_force(change.node).is_some_and(|before| keeps_one_half(before, membership))
+        {
+            return Ok(());
+        }
         configurations.may_create(change.node, index, membership)
     }
 
@@ -298,11 +311,18 @@ impl<S: Subject> Observer<S> for Checker {
     }
 
     fn committed(&mut self, cluster: &Cluster<S>, _: &Change, index: u64, entry: LogEntry) -> Verdict {
-        cluster.view.configurations.may_commit(index, entry.term)
+        let configurations = &cluster.view.configurations;
+        if S::REDIRECTS_JOINT_CHANGES
+            && let Some(after) = configurations.known_at(index, entry.term)
+            && configurations.latest_committed().is_some_and(|before| keeps_one_half(before, after))
+        {
+            return Ok(());
+        }
+        configurations.may_commit(index, entry.term)
     }
 
     fn stepped(&mut self, cluster: &Cluster<S>, change: &Change, _: &S) -> Verdict {
-        if change.now.role != Role::Leader || !change.moves_commit && !change.is_elected {
+        if S::LEADS_WITHOUT_VOTE || change.now.role != Role::Leader || !change.moves_commit && !change.is_elected {
             return Ok(());
         }
         cluster.view.configurations.leads(change.node, change.now.commit_index)

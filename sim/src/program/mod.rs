@@ -507,6 +507,12 @@ pub trait Program: Sized + 'static {
 
     /// True if a node never campaigns when its own configuration does not name it.
     const ONLY_MEMBERS_CAMPAIGN: bool = false;
+
+    /// True if a leader may go on leading after it has committed a configuration that gives it no vote.
+    const LEADS_WITHOUT_VOTE: bool = false;
+
+    /// True if a joint configuration may be followed by any configuration that keeps one of its two sets of voters.
+    const REDIRECTS_JOINT_CHANGES: bool = false;
 }
 
 /// A running node of the program `P`, as a [`Subject`](crate::Subject). Name it wherever a subject is asked for:

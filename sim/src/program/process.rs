@@ -96,6 +96,8 @@ impl<P: Program> Subject for Process<P> {
     const WRITES_MAY_OVERTAKE: bool = P::FILES > 1;
     const APPLIES_ONLY_DURABLE: bool = P::APPLIES_ONLY_DURABLE;
     const ONLY_MEMBERS_CAMPAIGN: bool = P::ONLY_MEMBERS_CAMPAIGN;
+    const LEADS_WITHOUT_VOTE: bool = P::LEADS_WITHOUT_VOTE;
+    const REDIRECTS_JOINT_CHANGES: bool = P::REDIRECTS_JOINT_CHANGES;
     const HAS_LIMITS: bool = P::HAS_LIMITS;
     const READS_WHEN_IDLE: bool = P::READS_WHEN_IDLE;
     const ENDS_REQUESTS: bool = P::ENDS_REQUESTS;

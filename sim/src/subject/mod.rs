@@ -282,6 +282,14 @@ pub trait Subject: Sized {
     /// §4.2.2).
     const ONLY_MEMBERS_CAMPAIGN: bool = false;
 
+    /// True if a leader may go on leading after it has committed a configuration that gives it no vote. Raft lets it step
+    /// down then (dissertation §4.2.2). To lead on is safe, as long as the leader does not count itself in a quorum.
+    const LEADS_WITHOUT_VOTE: bool = false;
+
+    /// True if a joint configuration may be followed by any configuration that keeps one of its two sets of voters. So a
+    /// change that is half done may be taken back, or lead into the next one. Raft allows only the new voters to follow (§6).
+    const REDIRECTS_JOINT_CHANGES: bool = false;
+
     // ---- The state of any other protocol ----
 
     /// True if the simulator is to call [`invariant`](Self::invariant).

@@ -81,6 +81,8 @@ macro_rules! delegate_to_inner {
         const SHOWS_DECIDED: bool = $S::SHOWS_DECIDED;
         const APPLIES_ONLY_DURABLE: bool = $S::APPLIES_ONLY_DURABLE;
         const ONLY_MEMBERS_CAMPAIGN: bool = $S::ONLY_MEMBERS_CAMPAIGN;
+        const LEADS_WITHOUT_VOTE: bool = $S::LEADS_WITHOUT_VOTE;
+        const REDIRECTS_JOINT_CHANGES: bool = $S::REDIRECTS_JOINT_CHANGES;
         const ENDS_REQUESTS: bool = $S::ENDS_REQUESTS;
         const HAS_LIMITS: bool = $S::HAS_LIMITS;
         const LEADS_ONLY_BY_DURABLE_VOTES: bool = $S::LEADS_ONLY_BY_DURABLE_VOTES;

@@ -1,6 +1,6 @@
 //! Configurations follow each other so that no two majorities decide apart, and each server goes by the last of its log.
 
-use sim::checkers::membership::{Memberships, stands};
+use sim::checkers::membership::{Memberships, keeps_one_half, stands};
 use sim::{Membership, NodeId, Violation};
 
 use crate::configurations::{joint, voters, with_learners};
@@ -370,4 +370,16 @@ fn a_leader_whose_removal_is_committed_leads_no_more() {
     logs.0.leads(N1, 4).expect("it commits the configuration that leaves it out");
     logs.0.leads(N2, 9).expect("n2's log has nothing of it");
     assert_rejected(logs.0.leads(N1, 5), NAME, &["n1 leads on", "{n2 n3}, at 5, is committed"]);
+}
+
+#[test]
+fn a_joint_change_is_redirected_only_if_one_half_stays() {
+    let (old, new, other) = (&[N1, N2][..], &[N3][..], &[N4, N5][..]);
+    for after in [voters(old), voters(new), joint(new, other), joint(old, other)] {
+        assert!(keeps_one_half(joint(old, new), after), "{after}");
+    }
+    for after in [voters(other), voters(&[N1]), joint(&[N1, N3], other), joint(old, &[])] {
+        assert!(!keeps_one_half(joint(old, new), after), "{after}");
+    }
+    assert!(!keeps_one_half(voters(old), voters(other)));
 }
