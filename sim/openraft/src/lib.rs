@@ -72,7 +72,7 @@ pub use log_store::LogStore;
 pub use network::{Network, Peer};
 pub use program::Server;
 pub use runtime::Runtime;
-pub use service::{AnswerOf, CommandOf, Node, Raft, ReadResult, Request, Service};
+pub use service::{AnswerOf, CommandOf, Node, Raft, ReadResult, Request, Service, Snapshot};
 pub use state_machine::{SnapshotBuilder, StateMachine};
 pub use types::{LeaderNumber, Types};
 

@@ -12,7 +12,7 @@ use openraft::{AsyncRuntime, ChangeMembers};
 use sim::engine::Fingerprint;
 use sim::linearizability::{Access, Outcome};
 use sim::program::{Client, Incoming, Node, OperatorRequest, Program, Received};
-use sim::{Choice, Claim, NodeId, Operation};
+use sim::{Choice, Claim, Membership, NodeId, Operation};
 
 use crate::disk::{Image, Stored};
 use crate::host::{Host, PeerOf};
@@ -36,6 +36,8 @@ impl<S: Service> Program for Server<S> {
 
     const NAME: &'static str = S::NAME;
     const MESSAGE_KINDS: &'static [&'static str] = Message::<S::Types, Image<DataOf<S>>>::KINDS;
+    const LEADS_WITHOUT_VOTE: bool = true;
+    const REDIRECTS_JOINT_CHANGES: bool = true;
 
     async fn run(node: Node<Self>) -> Result<(), String> {
         let host = Host::new(node.clone());
@@ -53,7 +55,7 @@ impl<S: Service> Program for Server<S> {
             match node.recv_any().await {
                 Incoming::Message(received) => drop(node.spawn(handle(host, service, received))),
                 Incoming::Request(request) => drop(node.spawn(answer(service, request.command, request.client))),
-                Incoming::Operation(request) => drop(node.spawn(operate(service, request))),
+                Incoming::Operation(request) => drop(node.spawn(operate(host, service, request))),
             }
         }
     }
@@ -117,7 +119,7 @@ async fn handle<S: Service>(host: Rc<Host<S>>, service: Rc<S>, received: Receive
             host.received(&meta);
             let (leader, last) = (number::<S::Types>(&vote), index::<S::Types>(meta.last_log_id.as_ref()));
             let snapshot = openraft::Snapshot { meta, snapshot: image };
-            raft.install_full_snapshot(vote, snapshot).await.ok().map(|response| {
+            service.install_snapshot(vote, snapshot).await.ok().map(|response| {
                 let is_accepted = number::<S::Types>(&response.vote) == leader;
                 let acknowledged = Acknowledged { leader, index: if is_accepted { last } else { 0 } };
                 Message::Installed(response, acknowledged)
@@ -153,13 +155,20 @@ async fn answer<S: Service>(service: Rc<S>, request: Request<S>, client: Client<
 }
 
 /// Does what an operator asks for. The operator learns only that it has ended.
-async fn operate<S: Service>(service: Rc<S>, OperatorRequest { operation, operator }: OperatorRequest<Server<S>>) {
+async fn operate<S: Service>(host: Rc<Host<S>>, service: Rc<S>, OperatorRequest { operation, operator }: OperatorRequest<Server<S>>) {
     match operation {
         Operation::TransferLeadership { to } => {
             let _ = service.raft().trigger().transfer_leader(to_openraft(to)).await;
         }
         Operation::ChangeMembership { voters, learners } => {
+            let requested = Membership { voters, learners, ..Membership::default() };
+            host.node.show(move |shown| shown.requested.push(requested));
             let _ = change_members(service.raft(), voters, learners).await;
+            host.node.show(move |shown| {
+                if let Some(place) = shown.requested.iter().position(|other| *other == requested) {
+                    shown.requested.remove(place);
+                }
+            });
         }
     }
     drop(operator);

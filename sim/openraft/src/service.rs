@@ -6,7 +6,9 @@ use std::rc::Rc;
 
 use fragile::Fragile;
 use openraft::RaftTypeConfig;
-use openraft::errors::{LinearizableReadError, RaftError};
+use openraft::errors::{Fatal, LinearizableReadError, RaftError};
+use openraft::raft::SnapshotResponse;
+use openraft::type_config::alias::{SnapshotOf, VoteOf};
 use openraft::storage::RaftStateMachine;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -14,6 +16,7 @@ use sim::Choice;
 use sim::engine::Fingerprint;
 use sim::linearizability::{Access, Outcome};
 
+use crate::disk::Image;
 use crate::host::Host;
 use crate::log_store::LogStore;
 use crate::network::Network;
@@ -53,6 +56,19 @@ pub trait Service: Sized + 'static {
     /// # Errors
     /// The error of `ensure_linearizable`.
     fn read(&self, query: Self::Query) -> impl Future<Output = ReadResult<Self>>;
+
+    /// Handles a snapshot that the leader with `vote` has sent, and returns the reply. Replace this if your real handler does
+    /// more than to call `install_full_snapshot`.
+    ///
+    /// # Errors
+    /// Where openraft has stopped. The leader's connection then breaks.
+    fn install_snapshot(
+        &self,
+        vote: VoteOf<Self::Types>,
+        snapshot: Snapshot<Self>,
+    ) -> impl Future<Output = Result<SnapshotResponse<Self::Types>, Fatal<Self::Types>>> {
+        self.raft().install_full_snapshot(vote, snapshot)
+    }
 
     /// The next request of a client. `number` counts the requests of this client from 0. Put `client` and `number` into each
     /// write, so that no two of a run are equal. Draw everything else, such as a key, from `choice`.
@@ -108,6 +124,9 @@ pub type CommandOf<S> = <<S as Service>::Types as RaftTypeConfig>::D;
 
 /// What the state machine returns: the type `R` of `declare_raft_types!`.
 pub type AnswerOf<S> = <<S as Service>::Types as RaftTypeConfig>::R;
+
+/// A snapshot as nodes send it to each other.
+pub type Snapshot<S> = SnapshotOf<<S as Service>::Types, Image<DataOf<S>>>;
 
 /// The result of [`Service::read`].
 pub type ReadResult<S> =

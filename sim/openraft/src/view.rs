@@ -1,7 +1,7 @@
 //! What a node shows the checkers.
 
 use sim::program::{RaftView, View};
-use sim::{LogEntry, Membership, NodeSet, Observation, Role};
+use sim::{LogEntry, Membership, Observation, Role};
 
 /// The state of a node as the checkers see it: a [`RaftView`], and the term of the last entry that a snapshot has replaced.
 #[derive(Clone, Default, Debug)]
@@ -10,6 +10,8 @@ pub struct Shown {
     pub(crate) snapshot_term: u64,
     /// The configurations in the log, with their indexes.
     memberships: Vec<(u64, Membership)>,
+    /// The configurations that operators have asked this node for, and still wait for.
+    pub(crate) requested: Vec<Membership>,
     /// The last observation.
     last: Observation,
 }
@@ -57,14 +59,14 @@ impl View for Shown {
         self.raft.log_entry(index)
     }
 
-    /// A configuration is in force for a node as soon as it is in its log, and for others once they get the entry.
+    fn log_membership(&self, index: u64) -> Option<Membership> {
+        let place = self.memberships.binary_search_by_key(&index, |(held, _)| *held).ok()?;
+        Some(self.memberships[place].1)
+    }
+
+    /// One request of an operator takes several entries. Its voters may be in no log yet when the faults end.
     fn coming_memberships(&self) -> impl Iterator<Item = Membership> {
-        let Observation { commit_index, membership, .. } = self.raft.state;
-        // A node that leaves a joint configuration keeps the new half.
-        let is_joint = membership.filter(|membership| membership.is_joint());
-        let settled = is_joint.map(|joint| Membership { outgoing: NodeSet::default(), ..joint });
-        let not_committed = self.memberships.iter().filter(move |(index, _)| *index > commit_index);
-        settled.into_iter().chain(not_committed.map(|(_, membership)| *membership))
+        self.requested.iter().copied()
     }
 
     fn snapshot_term(&self) -> Option<u64> {

@@ -8,11 +8,14 @@ mod plans;
 use std::error::Error;
 use std::sync::Arc;
 
+use openraft::errors::Fatal;
+use openraft::raft::SnapshotResponse;
+use openraft::type_config::alias::VoteOf;
 use openraft::{Config, ReadPolicy, SnapshotPolicy};
 use serde::{Deserialize, Serialize};
 use sim::linearizability::{Access, Outcome};
 use sim::{Choice, RequestId};
-use sim_openraft::{Node, Raft, ReadResult, Request, Service, Simulated};
+use sim_openraft::{Node, Raft, ReadResult, Request, Service, Simulated, Snapshot};
 
 use self::machine::{Machine, Types};
 pub(crate) use self::plans::protocol;
@@ -25,6 +28,7 @@ pub type Openraft = Simulated<Server>;
 pub struct Server {
     raft: Raft<Self>,
     machine: Machine,
+    durable_snapshots: bool,
 }
 
 /// What an operator sets. `None` stands for the default of openraft.
@@ -42,6 +46,9 @@ pub struct Settings {
     pub snapshots: Option<(u64, u64)>,
     /// Whether the log store keeps the commit index across a restart.
     pub saves_committed: bool,
+    /// Whether a follower delays its reply to a snapshot until all entries that the snapshot covers are durable.
+    #[serde(default)]
+    pub durable_snapshots: bool,
     /// The number of keys that clients use.
     pub keys: u64,
     /// Whether clients also read without writing to the log: by read index, and by lease.
@@ -79,7 +86,7 @@ impl Service for Server {
         let (config, machine) = (Arc::new(node.settings().config().validate()?), Machine::default());
         let state_machine = node.state_machine(machine.clone());
         let raft = Raft::<Self>::new(node.id(), config, node.network(), node.log_store(), state_machine).await?;
-        Ok(Self { raft, machine })
+        Ok(Self { raft, machine, durable_snapshots: node.settings().durable_snapshots })
     }
 
     fn raft(&self) -> &Raft<Self> {
@@ -90,6 +97,17 @@ impl Service for Server {
         let by_lease = query.verb == Verb::Read(ReadPath::Lease);
         self.raft.ensure_linearizable(if by_lease { ReadPolicy::LeaseRead } else { ReadPolicy::ReadIndex }).await?;
         Ok(self.machine.look_up(query.key))
+    }
+
+    async fn install_snapshot(&self, vote: VoteOf<Types>, snapshot: Snapshot<Self>) -> Result<SnapshotResponse<Types>, Fatal<Types>> {
+        let last = snapshot.meta.last_log_id;
+        let response = self.raft.install_full_snapshot(vote, snapshot).await?;
+        if self.durable_snapshots && response.vote == vote {
+            let mut flushed = self.raft.watch_log_progress();
+            let covered = flushed.wait_until(|point| point.as_ref().is_some_and(|point| point.last_log_id >= last));
+            covered.await.map_err(|_| Fatal::Stopped)?;
+        }
+        Ok(response)
     }
 
     fn draw_request(settings: &Settings, client: u16, number: u32, choice: &mut Choice) -> Request<Self> {

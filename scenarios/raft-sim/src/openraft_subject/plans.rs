@@ -24,7 +24,7 @@ fn scenarios() -> Vec<Scenario<Openraft>> {
         scenario(
             "openraft-safe",
             "any settings but `enable_leader_restore`, with changes of members, snapshots, transfers and all reads",
-            nemesis,
+            nemesis.clone(),
             draw_settings,
         ),
         scenario(
@@ -32,6 +32,17 @@ fn scenarios() -> Vec<Scenario<Openraft>> {
             "openraft's own settings: a leader that restarts goes on leading, and acknowledged writes are lost",
             Nemesis { nodes: vec![(3, 1)], ..Nemesis::crashes() },
             |_| default_settings(),
+        ),
+        scenario(
+            "openraft-snapshots",
+            "a snapshot after every few entries and no log behind it; followers reply to snapshots when openraft does",
+            Nemesis { operations: vec![OperationClass::ChangeMembership], quiet_ppm: 600_000, ..nemesis },
+            |choice| Settings {
+                snapshots: Some((choice.within((1, 3)), 0)),
+                durable_snapshots: false,
+                reads: (true, false),
+                ..draw_settings(choice)
+            },
         ),
     ]
 }
@@ -69,6 +80,7 @@ fn default_settings() -> Settings {
         leader_restore: None,
         snapshots: None,
         saves_committed: true,
+        durable_snapshots: false,
         keys: 2,
         reads: (false, false),
     }
@@ -86,6 +98,7 @@ fn draw_settings(choice: &mut Choice) -> Settings {
             every => Some((every, *choice.pick(&[0, 1, 10]))),
         },
         saves_committed: choice.chance_ppm(700_000),
+        durable_snapshots: true,
         keys: choice.within((1, 8)),
         reads: (choice.chance_ppm(700_000), choice.chance_ppm(300_000)),
     }
