@@ -1,7 +1,7 @@
 //! The executor of one node: tasks on a single thread, and timers in virtual time.
 
 use std::cell::{Cell, RefCell, RefMut};
-use std::collections::BTreeMap;
+use std::collections::VecDeque;
 use std::convert::Infallible;
 use std::fmt;
 use std::future::poll_fn;
@@ -42,8 +42,8 @@ struct State {
     ready: RefCell<Vec<Arc<AtomicU64>>>,
     /// The number of tasks that have not ended.
     tasks: Cell<usize>,
-    /// By time in ns and number.
-    timers: RefCell<BTreeMap<(u64, u64), Waker>>,
+    /// Sorted by time in ns and number. Most timers are added near one end, where this is faster than a tree.
+    timers: RefCell<VecDeque<((u64, u64), Waker)>>,
     next_timer: Cell<u64>,
     random: RefCell<Choice>,
     /// Decides the order of tasks, together with the time.
@@ -138,12 +138,14 @@ impl Executor {
     /// # Panics
     /// Outside the tasks of a node.
     #[must_use]
+    #[inline]
     pub fn current() -> Self {
         let current = CURRENT.with_borrow(Clone::clone);
         current.expect("no task of a simulated node is running here")
     }
 
     /// The number of tasks that have not ended.
+    #[inline]
     pub(super) fn tasks(&self) -> usize {
         self.0.tasks.get() + self.0.tokio.borrow().as_ref().map_or(0, tokio::Runtime::tasks)
     }
@@ -153,10 +155,12 @@ impl Executor {
     /// The time on the node's clock. It never runs back: where a fault sets the clock back, the time stands still until
     /// the clock has caught up.
     #[must_use]
+    #[inline]
     pub fn now(&self) -> Duration {
         Duration::from_nanos(self.now_ns())
     }
 
+    #[inline]
     pub(super) fn now_ns(&self) -> u64 {
         self.0.now_ns.get()
     }
@@ -171,6 +175,7 @@ impl Executor {
         self.sleep_until_ns(in_ns(time))
     }
 
+    #[inline]
     pub(super) fn sleep_until_ns(&self, at_ns: u64) -> Sleep {
         Sleep { executor: self.clone(), at_ns, timer: None }
     }
@@ -196,8 +201,9 @@ impl Executor {
     }
 
     /// When the next timer is due, in ns on the node's clock.
+    #[inline]
     pub(super) fn deadline_ns(&self) -> Option<u64> {
-        let own_ns = self.0.timers.borrow().first_key_value().map(|((at_ns, _), _)| *at_ns);
+        let own_ns = self.0.timers.borrow().front().map(|((at_ns, _), _)| *at_ns);
         let tokio_ns = self.0.tokio.borrow().as_ref().and_then(tokio::Runtime::deadline_ns);
         own_ns.into_iter().chain(tokio_ns).min()
     }
@@ -265,6 +271,7 @@ impl Executor {
     ///
     /// # Panics
     /// If something else uses the node.
+    #[inline]
     pub(super) fn check_use(&self, does: &str) -> bool {
         let (node, phase) = (self.0.node, self.0.phase.get());
         assert!(
@@ -281,6 +288,7 @@ impl Executor {
     }
 
     /// The node's clock shows `now_ns`.
+    #[inline]
     pub(super) fn set_time(&self, now_ns: u64) {
         self.0.now_ns.set(self.now_ns().max(now_ns));
     }
@@ -288,8 +296,8 @@ impl Executor {
     /// Fires the timers that are due, and polls tasks until none is ready.
     pub(super) fn run(&self) {
         let mut timers = self.0.timers.borrow_mut();
-        while let Some(first) = timers.first_entry().filter(|first| first.key().0 <= self.now_ns()) {
-            first.remove().wake();
+        while let Some((_, waker)) = timers.pop_front_if(|((at_ns, _), _)| *at_ns <= self.now_ns()) {
+            waker.wake();
         }
         drop(timers);
         let _entered = self.enter(Phase::Runs);
@@ -325,6 +333,17 @@ impl Executor {
     /// else. So shrinking can leave out earlier steps without another order in this one.
     fn take_ready(&self, polls: u32) -> Option<usize> {
         let ready = self.0.ready.borrow();
+        // Most of the time, a node has few tasks and at most one of them is ready.
+        if let [only] = &ready[..] {
+            let word = only.load(Ordering::Relaxed);
+            if word == 0 {
+                return None;
+            }
+            if word.is_power_of_two() {
+                only.fetch_and(!word, Ordering::Relaxed);
+                return Some(word.trailing_zeros() as usize);
+            }
+        }
         let words = || ready.iter().map(|word| word.load(Ordering::Relaxed));
         let count: u32 = words().map(u64::count_ones).sum();
         let mut skipped = match count {
@@ -407,7 +426,10 @@ pub struct Sleep {
 impl Sleep {
     fn cancel(&mut self) {
         if let Some(number) = self.timer.take() {
-            self.executor.0.timers.borrow_mut().remove(&(self.at_ns, number));
+            let mut timers = self.executor.0.timers.borrow_mut();
+            if let Ok(place) = timers.binary_search_by_key(&(self.at_ns, number), |(key, _)| *key) {
+                timers.remove(place);
+            }
         }
     }
 }
@@ -425,7 +447,10 @@ impl Future for Sleep {
         }
         let number = *sleep.timer.get_or_insert_with(|| state.next_timer.replace(state.next_timer.get() + 1));
         let mut timers = state.timers.borrow_mut();
-        timers.entry((sleep.at_ns, number)).or_insert_with(|| context.waker().clone()).clone_from(context.waker());
+        match timers.binary_search_by_key(&(sleep.at_ns, number), |(key, _)| *key) {
+            Ok(place) => timers[place].1.clone_from(context.waker()),
+            Err(place) => timers.insert(place, ((sleep.at_ns, number), context.waker().clone())),
+        }
         Poll::Pending
     }
 }

@@ -17,6 +17,7 @@ impl Instant {
 }
 
 impl openraft::Instant for Instant {
+    #[inline]
     fn now() -> Self {
         Self(Executor::current().now())
     }
@@ -25,6 +26,7 @@ impl openraft::Instant for Instant {
 impl Add<Duration> for Instant {
     type Output = Self;
 
+    #[inline]
     fn add(self, duration: Duration) -> Self {
         Self(self.0.saturating_add(duration))
     }
@@ -39,6 +41,7 @@ impl AddAssign<Duration> for Instant {
 impl Sub<Duration> for Instant {
     type Output = Self;
 
+    #[inline]
     fn sub(self, duration: Duration) -> Self {
         Self(self.0.saturating_sub(duration))
     }
@@ -53,6 +56,7 @@ impl SubAssign<Duration> for Instant {
 impl Sub for Instant {
     type Output = Duration;
 
+    #[inline]
     fn sub(self, earlier: Self) -> Duration {
         self.0.saturating_sub(earlier.0)
     }

@@ -97,10 +97,9 @@ impl<T: OptionalSend + OptionalSync> async_runtime::WatchSender<Watch, T> for Wa
         if self.0.get().receivers.get() == 0 {
             return Err(SendError(value));
         }
-        self.send_if_modified(|held| {
-            *held = value;
-            true
-        });
+        // openraft's metrics are large, and a closure that owned them would copy them twice more.
+        *self.0.get().value.borrow_mut() = value;
+        self.send_if_modified(|_| true);
         Ok(())
     }
 
