@@ -1,4 +1,6 @@
-//! A replicated key-value store on openraft: its types, its state machine and its service.
+//! A replicated key-value store on openraft: its types, its state machine and its log.
+
+mod log;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -9,6 +11,9 @@ use futures_util::{Stream, StreamExt};
 use openraft::storage::{EntryResponder, RaftStateMachine};
 use openraft::type_config::alias::{LogIdOf, SnapshotMetaOf, SnapshotOf, StoredMembershipOf};
 use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder};
+use serde::{Deserialize, Serialize};
+
+pub use log::FileLog;
 
 openraft::declare_raft_types!(
     /// The types of the store.
@@ -20,7 +25,7 @@ openraft::declare_raft_types!(
 );
 
 /// Sets a key.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Command {
     /// The key.
     pub key: String,
@@ -35,7 +40,7 @@ impl fmt::Display for Command {
 }
 
 /// What clients get back.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum Answer {
     /// The command has taken effect.
     Done,

@@ -7,13 +7,22 @@ use std::rc::Rc;
 use openraft::type_config::alias::LeaderIdOf;
 use openraft::vote::RaftLeaderId;
 use openraft::{EntryPayload, LogId};
-use sim::{AppliedDigest, Disk, LogEntry, Membership, NodeSet, TermAndVote};
+use sim::{AppliedDigest, Choice, Disk, LogEntry, Membership, NodeSet, TermAndVote};
 
+use crate::directory::{self, Change, Directory};
+use crate::service::{DataOf, Service};
 use crate::types::{EntryOf, LogIdOf, SnapshotMetaOf, Types, VoteOf, creator, ids, index, membership, number, to_sim};
 
-/// The disk of a node. `D` is the data of a snapshot.
+/// The disk of a node of the service `S`. With a log store of its own, the service has its vote and its log in `directory`,
+/// where the checkers cannot read them.
+pub struct NodeDisk<S: Service> {
+    pub(crate) stored: Stored<S::Types, DataOf<S>>,
+    pub(crate) directory: Directory,
+}
+
+/// The vote, the log and the snapshot of a node. `D` is the data of a snapshot.
 #[derive(Clone, Debug)]
-pub struct Stored<C: Types, D> {
+pub(crate) struct Stored<C: Types, D> {
     pub(crate) vote: Option<VoteOf<C>>,
     /// The last vote that the node gave, as the number of the candidate and the node. openraft replaces a vote by the name of
     /// the leader, and the checkers want to know both.
@@ -61,6 +70,8 @@ pub enum Write<C: Types, D> {
     Purge(LogIdOf<C>),
     /// A snapshot. A newer one stays.
     Snapshot(Rc<Snapshot<C, D>>),
+    /// What one sync of a file or of the directory makes durable.
+    Files(Rc<[Change]>),
 }
 
 impl<C: Types, D> Clone for Write<C, D> {
@@ -70,10 +81,18 @@ impl<C: Types, D> Clone for Write<C, D> {
             Self::Committed(id) => Self::Committed(id.clone()),
             Self::Append(records) => Self::Append(Rc::clone(records)),
             Self::Truncate(from) => Self::Truncate(*from),
+            Self::Files(changes) => Self::Files(Rc::clone(changes)),
             Self::Purge(id) => Self::Purge(id.clone()),
             Self::Snapshot(snapshot) => Self::Snapshot(Rc::clone(snapshot)),
         }
     }
+}
+
+/// The entry at index 0, as `Raft::initialize` would write it.
+pub(crate) fn founding_entry<C: Types>(members: NodeSet) -> EntryOf<C> {
+    let founder = LeaderIdOf::<C>::new(0, 0).to_committed();
+    let config = openraft::Membership::new_with_defaults(vec![ids(members)], []);
+    openraft::Entry { log_id: LogId::new(founder, 0), payload: EntryPayload::Membership(config) }
 }
 
 impl<C: Types> Record<C> {
@@ -100,10 +119,7 @@ impl<C: Types, D> Stored<C, D> {
     /// starts with it until it is purged.
     pub(crate) fn found(&mut self, members: NodeSet) {
         if self.purged.is_none() {
-            let founder = LeaderIdOf::<C>::new(0, 0).to_committed();
-            let config = openraft::Membership::new_with_defaults(vec![ids(members)], []);
-            let entry = openraft::Entry { log_id: LogId::new(founder, 0), payload: EntryPayload::Membership(config) };
-            self.log.insert(0, Record::new(entry, |_| LogEntry::NO_COMMAND));
+            self.log.insert(0, Record::new(founding_entry::<C>(members), |_| LogEntry::NO_COMMAND));
         }
     }
 
@@ -129,11 +145,14 @@ impl<C: Types, D> Stored<C, D> {
         self.log.range(range).map(|(_, record)| record)
     }
 
-    /// The last configuration in the log, or else the one of the snapshot.
-    pub(crate) fn membership(&self) -> Membership {
-        let in_log = self.log.values().rev().find_map(|record| record.membership);
+    /// The last configuration in the log, or else the one of the snapshot. A node without either shows the first `members`,
+    /// because the checkers do not see the entry at index 0 arrive.
+    pub(crate) fn membership(&self, members: NodeSet) -> Membership {
+        // After a crash, the log may still have entries that a snapshot from a leader has replaced.
+        let first = self.base().map_or(0, |base| base.index + 1);
+        let in_log = self.log.range(first..).rev().find_map(|(_, record)| record.membership);
         let in_snapshot = || Some(membership(self.snapshot.as_ref()?.meta.last_membership.membership()));
-        in_log.or_else(in_snapshot).unwrap_or_default()
+        in_log.or_else(in_snapshot).unwrap_or(Membership { voters: members, ..Membership::default() })
     }
 
     /// The term and vote as the checkers see them.
@@ -142,12 +161,8 @@ impl<C: Types, D> Stored<C, D> {
         let voted_for = self.given.filter(|(candidate, _)| *candidate == term).map(|(_, node)| to_sim(node));
         TermAndVote { term, voted_for }
     }
-}
 
-impl<C: Types, D: Clone + Debug> Disk for Stored<C, D> {
-    type Write = Write<C, D>;
-
-    fn write(&mut self, write: &Write<C, D>) {
+    pub(crate) fn write(&mut self, write: &Write<C, D>) {
         match write {
             Write::Vote(vote) => {
                 if !vote.committed {
@@ -155,6 +170,7 @@ impl<C: Types, D: Clone + Debug> Disk for Stored<C, D> {
                 }
                 self.vote = Some(vote.clone());
             }
+            Write::Files(_) => {}
             Write::Committed(id) => self.committed.clone_from(id),
             Write::Append(records) => {
                 self.log.extend(records.iter().map(|record| (record.entry.log_id.index, Rc::clone(record))));
@@ -171,28 +187,62 @@ impl<C: Types, D: Clone + Debug> Disk for Stored<C, D> {
             }
         }
     }
+}
+
+impl<S: Service> Disk for NodeDisk<S> {
+    type Write = Write<S::Types, DataOf<S>>;
+
+    fn write(&mut self, write: &Self::Write) {
+        match write {
+            Write::Files(changes) => changes.iter().for_each(|change| self.directory.apply(change)),
+            _ => self.stored.write(write),
+        }
+    }
+
+    fn torn(write: &Self::Write, choice: &mut Choice) -> Option<Self::Write> {
+        let Write::Files(changes) = write else { return None };
+        Some(Write::Files(directory::torn(changes, choice).into()))
+    }
 
     fn term_and_vote(&self) -> Option<TermAndVote> {
-        Some(self.term_and_vote())
+        (!S::HAS_OWN_LOG_STORE).then(|| self.stored.term_and_vote())
     }
 
     fn last_index(&self) -> u64 {
-        index::<C>(self.last()).max(self.snapshot_index())
+        index::<S::Types>(self.stored.last()).max(self.snapshot_index())
     }
 
     fn snapshot_index(&self) -> u64 {
-        index::<C>(self.base())
+        if S::HAS_OWN_LOG_STORE { 0 } else { index::<S::Types>(self.stored.base()) }
     }
 
     fn log_entry(&self, index: u64) -> Option<LogEntry> {
-        self.log.get(&index).filter(|_| index > self.snapshot_index()).map(|record| record.shown)
+        self.stored.log.get(&index).filter(|_| index > self.snapshot_index()).map(|record| record.shown)
     }
 
-    fn changes_log_from(write: &Write<C, D>) -> Option<u64> {
+    fn changes_log_from(write: &Self::Write) -> Option<u64> {
         match write {
             Write::Append(records) => records.first().map(|record| record.entry.log_id.index),
             Write::Truncate(from) => Some(*from),
             _ => None,
         }
+    }
+}
+
+impl<S: Service> Default for NodeDisk<S> {
+    fn default() -> Self {
+        Self { stored: Stored::default(), directory: Directory::default() }
+    }
+}
+
+impl<S: Service> Clone for NodeDisk<S> {
+    fn clone(&self) -> Self {
+        Self { stored: self.stored.clone(), directory: self.directory.clone() }
+    }
+}
+
+impl<S: Service> Debug for NodeDisk<S> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_tuple("NodeDisk").field(&self.stored).field(&self.directory).finish()
     }
 }

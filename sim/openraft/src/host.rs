@@ -3,15 +3,17 @@
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 
+use futures_util::future::Either;
 use openraft::metrics::RaftServerMetrics;
 use openraft::vote::RaftLeaderId;
 use openraft::{RaftTypeConfig, ServerState};
 use sim::program::Node;
-use sim::{AppliedDigest, Disk, LogEntry, Membership, Role};
+use sim::{AppliedDigest, LogEntry, Membership, Role};
 
 use crate::disk::{Record, Snapshot, Stored, Write};
 use crate::program::Server;
 use crate::service::{DataOf, Service};
+use crate::stalls::Replication;
 use crate::types::{EntryOf, LogIdOf, SnapshotMetaOf, Types, VoteOf, creator, index, membership, number, to_openraft};
 use crate::view::Shown;
 
@@ -23,6 +25,8 @@ pub(crate) struct Host<S: Service> {
     pub(crate) stored: RefCell<Stored<S::Types, DataOf<S>>>,
     /// The last vote that is durable.
     pub(crate) durable_vote: RefCell<Option<VoteOf<S::Types>>>,
+    /// By follower, what this node has sent to it as the leader.
+    pub(crate) replications: RefCell<[Replication; sim::MAX_NODES]>,
     /// The term and the role that the checkers see.
     role: Cell<(u64, Role)>,
     /// By index, a digest of everything that the state machine has applied up to there. Snapshots contain it.
@@ -32,12 +36,30 @@ pub(crate) struct Host<S: Service> {
 }
 
 impl<S: Service> Host<S> {
-    /// Shows the checkers what the disk holds.
     pub(crate) fn new(node: Node<Server<S>>) -> Rc<Self> {
-        let mut stored = node.disk().clone();
-        if node.members().contains(node.id()) {
-            stored.found(node.members());
+        let stored = node.disk().stored.clone();
+        let host = Rc::new(Self {
+            saves_committed: S::saves_committed(node.settings()),
+            durable_vote: RefCell::new(stored.vote.clone()),
+            role: Cell::new((0, Role::Follower)),
+            applied: RefCell::default(),
+            received: RefCell::default(),
+            replications: RefCell::default(),
+            stored: RefCell::new(stored),
+            node,
+        });
+        if !S::HAS_OWN_LOG_STORE {
+            if host.node.members().contains(host.node.id()) {
+                host.stored.borrow_mut().found(host.node.members());
+            }
+            host.show_found();
         }
+        host
+    }
+
+    /// Shows the checkers what the node has found on its disk. Called once, before anything else is shown or written.
+    pub(crate) fn show_found(&self) {
+        let stored = self.stored.borrow();
         let base = stored.base().cloned();
         let snapshot = stored.snapshot.as_deref();
         let applied_index = snapshot.map_or(0, |snapshot| index::<S::Types>(snapshot.meta.last_log_id.as_ref()));
@@ -45,8 +67,8 @@ impl<S: Service> Host<S> {
         let (first, term_and_vote) = (index::<S::Types>(base.as_ref()) + 1, stored.term_and_vote());
         let log: Vec<LogEntry> = stored.records(first..).map(|record| record.shown).collect();
         let memberships = memberships(stored.records(first..));
-        let membership = stored.membership();
-        node.show(move |shown| {
+        let membership = stored.membership(self.node.members());
+        self.show(move |shown| {
             shown.set_log(first, log, memberships);
             shown.snapshot_term = base.as_ref().map_or(0, creator::<S::Types>);
             let state = &mut shown.raft.state;
@@ -55,25 +77,23 @@ impl<S: Service> Host<S> {
             (state.commit_index, state.applied_index, state.applied) = (applied_index, applied_index, Some(applied));
             state.membership = Some(membership);
         });
-        Rc::new(Self {
-            saves_committed: S::saves_committed(node.settings()),
-            durable_vote: RefCell::new(stored.vote.clone()),
-            role: Cell::new((term_and_vote.term, Role::Follower)),
-            applied: RefCell::new(vec![(applied_index, applied)]),
-            received: RefCell::default(),
-            stored: RefCell::new(stored),
-            node,
-        })
+        self.role.set((term_and_vote.term, Role::Follower));
+        self.applied.replace(vec![(applied_index, applied)]);
     }
 
     fn show(&self, change: impl FnOnce(&mut Shown) + 'static) {
         self.node.show(change);
     }
 
-    /// Starts a write. Its effect can be read at once, and the returned future completes when it is durable.
+    /// Starts a write. Its effect can be read at once, and the returned future completes when it is durable. For a service
+    /// with its own log store, only snapshots go to the disk from here.
     pub(crate) fn write(&self, write: Write<S::Types, DataOf<S>>) -> impl Future<Output = ()> + Unpin + use<S> {
+        self.replications.borrow_mut().iter_mut().for_each(Replication::note_activity);
         self.stored.borrow_mut().write(&write);
-        self.node.write(write)
+        if S::HAS_OWN_LOG_STORE && !matches!(write, Write::Snapshot(_)) {
+            return Either::Left(std::future::ready(()));
+        }
+        Either::Right(self.node.write(write))
     }
 
     // ---- Votes ----
@@ -131,7 +151,7 @@ impl<S: Service> Host<S> {
 
     pub(crate) fn truncate(&self, from: u64) {
         let _written = self.write(Write::Truncate(from));
-        let membership = self.stored.borrow().membership();
+        let membership = self.stored.borrow().membership(self.node.members());
         self.show(move |shown| {
             shown.set_log(from.max(1), [], []);
             shown.raft.state.membership = Some(membership);

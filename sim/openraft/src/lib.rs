@@ -41,6 +41,15 @@
 //! Then a scenario takes [`Simulated<MyService>`](Simulated), and [`sim::check`] runs its seeds. `examples/openraft-kv` is a
 //! whole application with its test.
 //!
+//! # Your own log store
+//!
+//! Let your store use [`Files`] in place of the file system, set [`Service::HAS_OWN_LOG_STORE`], and pass
+//! `node.own_log_store(MyLog::open)?` to `Raft::new`. A crash loses what the store has not synced. `examples/openraft-kv` has
+//! such a store. A store on RocksDB or another library that calls the operating system cannot run here.
+//!
+//! The checkers cannot read your files. They open your store on a copy of the disk after each commit, which is slower. A vote
+//! that was not synced is noticed only when a crash loses it and the node votes again.
+//!
 //! # What is checked
 //!
 //! Every property of Figure 3 of the Raft paper, what the messages of openraft promise, and the disks. With
@@ -56,20 +65,26 @@
 
 #![forbid(unsafe_code)]
 
+mod directory;
 mod disk;
+mod files;
 mod host;
 mod log_store;
 mod message;
 mod network;
+mod own_log_store;
 mod program;
 pub mod runtime;
 mod service;
+mod stalls;
 mod state_machine;
 mod types;
 mod view;
 
+pub use files::{File, Files};
 pub use log_store::LogStore;
 pub use network::{Network, Peer};
+pub use own_log_store::OwnLogStore;
 pub use program::Server;
 pub use runtime::Runtime;
 pub use service::{AnswerOf, CommandOf, Node, Raft, ReadResult, Request, Service, Snapshot};

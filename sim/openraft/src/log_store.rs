@@ -20,6 +20,12 @@ use crate::types::{EntryOf, LogIdOf, VoteOf};
 pub struct LogStore<S: Service>(pub(crate) Fragile<Rc<Host<S>>>);
 
 impl<S: Service> LogStore<S> {
+    /// Completes when all earlier writes are durable. Takes as long as a write.
+    pub async fn sync(&self) {
+        let written = Fragile::new(self.host().write(Write::Files(Rc::default())));
+        done(written).await;
+    }
+
     fn host(&self) -> &Host<S> {
         self.0.get()
     }

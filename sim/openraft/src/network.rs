@@ -22,7 +22,7 @@ use crate::log_store::done;
 use crate::message::Message;
 use crate::runtime::Runtime;
 use crate::service::{DataOf, Service};
-use crate::types::{VoteOf, to_sim};
+use crate::types::{VoteOf, index, to_sim};
 
 /// Connects a node to all others. [`Node::network`](crate::Node::network) makes it.
 pub struct Network<S: Service>(pub(crate) Fragile<Rc<Host<S>>>);
@@ -63,10 +63,39 @@ impl<S: Service> Peer<S> {
         within: Duration,
         expected: impl FnOnce(MessageOf<S>) -> Option<T>,
     ) -> Result<T, NetworkError<S::Types>> {
+        self.note_request(&request);
         let call = Fragile::new(self.host.get().node.call(self.to, request, within));
         // The reply need not be `Send`, and nothing else is awaited while it exists.
-        let reply = done(call).await.map_err(|error| NetworkError::new(&error))?;
+        let reply = done(call).await.map_err(|error| {
+            self.note_activity();
+            NetworkError::new(&error)
+        })?;
+        self.check_for_stall(&reply);
         expected(reply).ok_or_else(|| NetworkError::new(&WrongReply))
+    }
+
+    fn note_request(&self, request: &MessageOf<S>) {
+        let has_entries = matches!(request, Message::Append(append) if !append.entries.is_empty());
+        if has_entries || matches!(request, Message::Snapshot(..)) {
+            self.note_activity();
+        }
+    }
+
+    fn note_activity(&self) {
+        self.host.get().replications.borrow_mut()[usize::from(self.to.0)].note_activity();
+    }
+
+    /// Fails the run if this follower has been behind for too long, and was sent only heartbeats.
+    fn check_for_stall(&self, reply: &MessageOf<S>) {
+        let (host, to) = (self.host.get(), self.to);
+        let (Message::Appended(_, acknowledged) | Message::Installed(_, acknowledged)) = reply else { return };
+        let Some(limit) = S::longest_replication_pause(host.node.settings()) else { return };
+        let last = index::<S::Types>(host.stored.borrow().last());
+        let replication = &mut host.replications.borrow_mut()[usize::from(to.0)];
+        if replication.replied((acknowledged.leader, acknowledged.index), last, host.node.now(), limit) {
+            let ms = limit.as_millis();
+            host.node.stop(format!("{to} lacks entry {last} and answers, but was sent only heartbeats for {ms} ms"));
+        }
     }
 }
 

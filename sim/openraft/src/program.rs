@@ -14,12 +14,12 @@ use sim::linearizability::{Access, Outcome};
 use sim::program::{Client, Incoming, Node, OperatorRequest, Program, Received};
 use sim::{Choice, Claim, Membership, NodeId, Operation};
 
-use crate::disk::{Image, Stored};
+use crate::disk::{Image, NodeDisk};
 use crate::host::{Host, PeerOf};
 use crate::message::{Acknowledged, Message};
 use crate::runtime::Runtime;
 use crate::service::{self, AnswerOf, DataOf, Raft, Request, Service};
-use crate::types::{ids, index, number, to_openraft, to_sim};
+use crate::types::{ids, index, membership, number, to_openraft, to_sim};
 use crate::view::Shown;
 
 /// A [`Service`] as a program of the simulator.
@@ -31,7 +31,7 @@ impl<S: Service> Program for Server<S> {
     type Message = Message<S::Types, Image<DataOf<S>>>;
     type Command = Request<S>;
     type Answer = AnswerOf<S>;
-    type Disk = Stored<S::Types, DataOf<S>>;
+    type Disk = NodeDisk<S>;
     type View = Shown;
 
     const NAME: &'static str = S::NAME;
@@ -155,7 +155,11 @@ async fn answer<S: Service>(service: Rc<S>, request: Request<S>, client: Client<
 }
 
 /// Does what an operator asks for. The operator learns only that it has ended.
-async fn operate<S: Service>(host: Rc<Host<S>>, service: Rc<S>, OperatorRequest { operation, operator }: OperatorRequest<Server<S>>) {
+async fn operate<S: Service>(
+    host: Rc<Host<S>>,
+    service: Rc<S>,
+    OperatorRequest { operation, operator }: OperatorRequest<Server<S>>,
+) {
     match operation {
         Operation::TransferLeadership { to } => {
             let _ = service.raft().trigger().transfer_leader(to_openraft(to)).await;
@@ -197,17 +201,24 @@ async fn finish_changes<S: Service>(service: Rc<S>) {
 /// How long an operator waits before a change of members is tried again.
 const RETRY: Duration = Duration::from_millis(100);
 
-/// Adds the new nodes as learners, changes the voters, and removes the nodes that are no longer in the cluster.
+/// Adds the new nodes as learners, changes the voters, and removes the nodes that are no longer in the cluster. Leaves out
+/// the steps that would change nothing, since openraft writes an entry for each.
 async fn change_members<S: Service>(
     raft: &Raft<S>,
     voters: sim::NodeSet,
     learners: sim::NodeSet,
 ) -> Result<(), RaftError<S::Types, ClientWriteError<S::Types>>> {
-    for node in ids(voters.union(learners)) {
+    let current = || membership(raft.server_metrics().borrow_watched().membership_config.membership());
+    let known = current();
+    for node in ids(voters.union(learners).difference(known.voters.union(known.outgoing).union(known.learners))) {
         raft.add_learner(node, PeerOf::<S>::default(), false).await?;
     }
-    raft.change_membership(ids(voters), true).await?;
-    let gone = raft.learner_ids().filter(|id| !ids(learners).contains(id)).collect();
-    raft.change_membership(ChangeMembers::RemoveNodes(gone), true).await?;
+    if current().voters != voters {
+        raft.change_membership(ids(voters), true).await?;
+    }
+    let gone = current().learners.difference(learners);
+    if !gone.is_empty() {
+        raft.change_membership(ChangeMembers::RemoveNodes(ids(gone)), true).await?;
+    }
     Ok(())
 }

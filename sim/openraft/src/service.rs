@@ -2,14 +2,16 @@
 
 use std::error::Error;
 use std::fmt::{self, Debug};
+use std::io;
 use std::rc::Rc;
+use std::time::Duration;
 
 use fragile::Fragile;
 use openraft::RaftTypeConfig;
 use openraft::errors::{Fatal, LinearizableReadError, RaftError};
 use openraft::raft::SnapshotResponse;
+use openraft::storage::{RaftLogStorage, RaftStateMachine};
 use openraft::type_config::alias::{SnapshotOf, VoteOf};
-use openraft::storage::RaftStateMachine;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use sim::Choice;
@@ -17,9 +19,11 @@ use sim::engine::Fingerprint;
 use sim::linearizability::{Access, Outcome};
 
 use crate::disk::Image;
+use crate::files::Files;
 use crate::host::Host;
 use crate::log_store::LogStore;
 use crate::network::Network;
+use crate::own_log_store::OwnLogStore;
 use crate::state_machine::StateMachine;
 use crate::types::{Types, to_openraft};
 
@@ -38,6 +42,9 @@ pub trait Service: Sized + 'static {
 
     /// The name of the service, as tapes and reports show it.
     const NAME: &'static str;
+
+    /// True if [`start`](Self::start) calls [`Node::own_log_store`] instead of [`Node::log_store`].
+    const HAS_OWN_LOG_STORE: bool = false;
 
     /// Starts the service on `node`, at the beginning of a run and again after each crash.
     ///
@@ -100,7 +107,14 @@ pub trait Service: Sized + 'static {
         false
     }
 
-    /// True if the log store writes the commit index. openraft can do without it, but then a restarted node does not know
+    /// The longest time that an idle leader may send only heartbeats to a follower that answers them and lacks entries. A run
+    /// with a longer pause fails. Allow for the timeout of a snapshot and for `Config::backoff`. `None` checks nothing.
+    fn longest_replication_pause(settings: &Self::Settings) -> Option<Duration> {
+        let _ = settings;
+        None
+    }
+
+    /// True if [`Node::log_store`] writes the commit index. openraft can do without it, but then a restarted node does not know
     /// which entries it has applied before.
     fn saves_committed(settings: &Self::Settings) -> bool {
         let _ = settings;
@@ -157,9 +171,33 @@ impl<S: Service> Node<S> {
     }
 
     /// The log on the node's disk.
+    ///
+    /// # Panics
+    /// Where [`Service::HAS_OWN_LOG_STORE`] is true.
     #[must_use]
     pub fn log_store(&self) -> LogStore<S> {
+        assert!(!S::HAS_OWN_LOG_STORE, "Service::HAS_OWN_LOG_STORE is true: call own_log_store, not log_store");
         LogStore(self.0.clone())
+    }
+
+    /// Your own log store, which `open` opens on the node's [`Files`]. Call this once, before the first `await` of
+    /// [`Service::start`].
+    ///
+    /// Opening takes no simulated time: a sync in `open` completes at once, and becomes durable before any later one. The
+    /// checker `durability` also opens the store on copies of the disk, to see what a crash would leave.
+    ///
+    /// # Errors
+    /// Where `open` fails, or the store cannot be read. Also where the store waits for a timer or another task in `open`,
+    /// in its first reads, or in the `append` of the first entry.
+    ///
+    /// # Panics
+    /// Unless [`Service::HAS_OWN_LOG_STORE`] is true.
+    pub fn own_log_store<L: RaftLogStorage<S::Types>>(
+        &self,
+        open: impl AsyncFnOnce(Files) -> io::Result<L>,
+    ) -> io::Result<OwnLogStore<S, L>> {
+        assert!(S::HAS_OWN_LOG_STORE, "own_log_store needs `const HAS_OWN_LOG_STORE: bool = true;` in your Service");
+        OwnLogStore::open(self.0.get(), open)
     }
 
     /// Keeps the snapshots of `state_machine` on the node's disk.

@@ -1,0 +1,69 @@
+//! The contents of a simulated directory, and what a crash leaves of changes to it.
+
+use std::collections::BTreeMap;
+use std::rc::Rc;
+
+use sim::Choice;
+
+/// Files by name. As in a real file system, a file has a number, and keeps it when it is renamed.
+#[derive(Clone, Default, Debug)]
+pub(crate) struct Directory {
+    pub(crate) names: BTreeMap<String, u64>,
+    contents: BTreeMap<u64, Rc<Vec<u8>>>,
+}
+
+/// A change to a directory, or to the file with a number.
+#[derive(Clone, Debug)]
+pub enum Change {
+    /// Replaces all names.
+    Names(BTreeMap<String, u64>),
+    /// Writes bytes. A gap before them is filled with zeros.
+    Write { file: u64, offset: usize, bytes: Vec<u8> },
+    /// Cuts a file, or extends it with zeros.
+    SetLen { file: u64, len: usize },
+}
+
+impl Directory {
+    pub(crate) fn bytes(&self, file: u64) -> &[u8] {
+        self.contents.get(&file).map_or(&[], |bytes| bytes)
+    }
+
+    /// Adds an empty file, and returns its number.
+    pub(crate) fn create(&mut self, name: &str) -> u64 {
+        let file = self.names.values().chain(self.contents.keys()).max().map_or(0, |last| last + 1);
+        self.contents.insert(file, Rc::default());
+        self.names.insert(name.to_owned(), file);
+        file
+    }
+
+    pub(crate) fn apply(&mut self, change: &Change) {
+        match change {
+            Change::Names(names) => {
+                // An empty file keeps its number too, after it has lost its name.
+                names.values().for_each(|file| _ = self.contents.entry(*file).or_default());
+                self.names.clone_from(names);
+            }
+            Change::Write { file, offset, bytes } => {
+                let (held, end) = (self.bytes_mut(*file), offset + bytes.len());
+                held.resize(held.len().max(end), 0);
+                held[*offset..end].copy_from_slice(bytes);
+            }
+            Change::SetLen { file, len } => self.bytes_mut(*file).resize(*len, 0),
+        }
+    }
+
+    fn bytes_mut(&mut self, file: u64) -> &mut Vec<u8> {
+        Rc::make_mut(self.contents.entry(file).or_default())
+    }
+}
+
+/// What a crash during a sync leaves of `changes`: the first few, and the first bytes of the next write.
+pub(crate) fn torn(changes: &[Change], choice: &mut Choice) -> Vec<Change> {
+    let (kept, lost) = changes.split_at(choice.below(changes.len().max(1) as u64) as usize);
+    let mut kept = kept.to_vec();
+    if let Some(Change::Write { file, offset, bytes }) = lost.first() {
+        let bytes = bytes[..choice.below(bytes.len().max(1) as u64) as usize].to_vec();
+        kept.push(Change::Write { file: *file, offset: *offset, bytes });
+    }
+    kept
+}
