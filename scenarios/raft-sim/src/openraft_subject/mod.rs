@@ -7,6 +7,7 @@ mod plans;
 
 use std::error::Error;
 use std::sync::Arc;
+use std::time::Duration;
 
 use openraft::errors::Fatal;
 use openraft::raft::SnapshotResponse;
@@ -15,7 +16,7 @@ use openraft::{Config, ReadPolicy, SnapshotPolicy};
 use serde::{Deserialize, Serialize};
 use sim::linearizability::{Access, Outcome};
 use sim::{Choice, RequestId};
-use sim_openraft::{Node, Raft, ReadResult, Request, Service, Simulated, Snapshot};
+use sim_openraft::{LogStore, Node, Raft, ReadResult, Request, Service, Simulated, Snapshot};
 
 use self::machine::{Machine, Types};
 pub(crate) use self::plans::protocol;
@@ -28,6 +29,7 @@ pub type Openraft = Simulated<Server>;
 pub struct Server {
     raft: Raft<Self>,
     machine: Machine,
+    log: LogStore<Self>,
     durable_snapshots: bool,
 }
 
@@ -86,7 +88,7 @@ impl Service for Server {
         let (config, machine) = (Arc::new(node.settings().config().validate()?), Machine::default());
         let state_machine = node.state_machine(machine.clone());
         let raft = Raft::<Self>::new(node.id(), config, node.network(), node.log_store(), state_machine).await?;
-        Ok(Self { raft, machine, durable_snapshots: node.settings().durable_snapshots })
+        Ok(Self { raft, machine, log: node.log_store(), durable_snapshots: node.settings().durable_snapshots })
     }
 
     fn raft(&self) -> &Raft<Self> {
@@ -99,13 +101,14 @@ impl Service for Server {
         Ok(self.machine.look_up(query.key))
     }
 
-    async fn install_snapshot(&self, vote: VoteOf<Types>, snapshot: Snapshot<Self>) -> Result<SnapshotResponse<Types>, Fatal<Types>> {
-        let last = snapshot.meta.last_log_id;
+    async fn install_snapshot(
+        &self,
+        vote: VoteOf<Types>,
+        snapshot: Snapshot<Self>,
+    ) -> Result<SnapshotResponse<Types>, Fatal<Types>> {
         let response = self.raft.install_full_snapshot(vote, snapshot).await?;
-        if self.durable_snapshots && response.vote == vote {
-            let mut flushed = self.raft.watch_log_progress();
-            let covered = flushed.wait_until(|point| point.as_ref().is_some_and(|point| point.last_log_id >= last));
-            covered.await.map_err(|_| Fatal::Stopped)?;
+        if self.durable_snapshots {
+            self.log.sync().await;
         }
         Ok(response)
     }
@@ -140,6 +143,11 @@ impl Service for Server {
 
     fn trusts_clocks(settings: &Settings) -> bool {
         settings.reads.1
+    }
+
+    /// A request times out after 200 ms at most, and the default backoff grows to 1 s.
+    fn longest_replication_pause(_: &Settings) -> Option<Duration> {
+        Some(Duration::from_millis(1_500))
     }
 
     fn saves_committed(settings: &Settings) -> bool {

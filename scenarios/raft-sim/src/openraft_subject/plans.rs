@@ -2,7 +2,7 @@
 
 use openraft::Config;
 use sim::command_line::Protocol;
-use sim::{Choice, FaultClass, Nemesis, OperationClass, Plan, Scenario, Subject};
+use sim::{Choice, Clients, FaultClass, Nemesis, Operation, OperationClass, Plan, Scenario, Subject};
 
 use super::{Openraft, Settings};
 
@@ -36,7 +36,7 @@ fn scenarios() -> Vec<Scenario<Openraft>> {
         scenario(
             "openraft-snapshots",
             "a snapshot after every few entries and no log behind it; followers reply to snapshots when openraft does",
-            Nemesis { operations: vec![OperationClass::ChangeMembership], quiet_ppm: 600_000, ..nemesis },
+            Nemesis { operations: vec![OperationClass::ChangeMembership], ..nemesis },
             |choice| Settings {
                 snapshots: Some((choice.within((1, 3)), 0)),
                 durable_snapshots: false,
@@ -44,7 +44,27 @@ fn scenarios() -> Vec<Scenario<Openraft>> {
                 ..draw_settings(choice)
             },
         ),
+        idle(),
     ]
+}
+
+/// Some faults of replication last only until the next write, so busy clients hide them.
+fn idle() -> Scenario<Openraft> {
+    let (name, about) =
+        ("openraft-idle", "learners come and go, writes are seconds apart, and the whole log is purged");
+    let nemesis = Nemesis { operations: vec![OperationClass::ChangeMembership], ..Nemesis::raft() };
+    let busy = scenario(name, about, nemesis, |choice| Settings { snapshots: Some((1, 0)), ..draw_settings(choice) });
+    Scenario::new(name, about, &busy.faults.clone(), move |choice| {
+        let mut plan = busy.plan(choice.below(u64::MAX));
+        plan.clients = Clients::Closed { count: 1, think_ns: (1_000 * MS, 5_000 * MS), timeout_ns: 1_000 * MS };
+        plan.operations = plan.operations.iter().copied().step_by(4).collect();
+        for timed in &mut plan.operations {
+            if let Operation::ChangeMembership { voters, learners } = &mut timed.operation {
+                (*voters, *learners) = (plan.members, learners.difference(plan.members));
+            }
+        }
+        plan
+    })
 }
 
 fn scenario(
