@@ -173,6 +173,17 @@ impl<S: Service> Host<S> {
         self.show(move |shown| shown.raft.state.commit_index = index.max(shown.raft.state.commit_index));
     }
 
+    /// openraft reports that the entry with this id is committed.
+    ///
+    /// A leader that is deposed right after a commit calls `save_committed` only when it follows or leads again. If it leads,
+    /// the checkers would take that for a commit of the new term. So they learn of it while the node campaigns.
+    pub(crate) fn reported_committed(&self, id: &LogIdOf<S::Types>) {
+        let is_logged = || self.stored.borrow().records(id.index..=id.index).any(|record| record.entry.log_id == *id);
+        if self.role.get().1 == Role::Candidate && is_logged() {
+            self.save_committed(id);
+        }
+    }
+
     // ---- The state machine ----
 
     /// The state machine is given `entry`.

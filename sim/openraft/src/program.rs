@@ -49,6 +49,12 @@ impl<S: Service> Program for Server<S> {
                 host.reported(metrics);
             }
         });
+        let reporting = Rc::downgrade(&host);
+        service.raft().metrics().observe(move |metrics| {
+            if let (Some(host), Some(id)) = (reporting.upgrade(), &metrics.local_committed) {
+                host.reported_committed(id);
+            }
+        });
         node.spawn(finish_changes(Rc::clone(&service)));
         loop {
             let (host, service) = (Rc::clone(&host), Rc::clone(&service));
