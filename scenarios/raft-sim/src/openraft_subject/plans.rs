@@ -101,7 +101,8 @@ fn default_settings() -> Settings {
         snapshots: None,
         saves_committed: true,
         durable_snapshots: false,
-        keys: 2,
+        // With few keys, a lost write is overwritten before a client can miss it.
+        keys: 16,
         reads: (false, false),
     }
 }

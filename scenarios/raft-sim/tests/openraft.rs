@@ -1,0 +1,49 @@
+//! The subject `openraft`, through the command line: `cargo test --features openraft`.
+
+#![cfg(feature = "openraft")]
+
+use std::process::Command;
+
+/// Returns whether the command has succeeded, and its output.
+fn raft_sim(arguments: &str) -> (bool, String) {
+    let output = Command::new(env!("CARGO_BIN_EXE_raft-sim")).args(arguments.split(' ')).output();
+    let output = output.expect("the program starts");
+    (output.status.success(), String::from_utf8_lossy(&output.stdout).into_owned())
+}
+
+#[test]
+fn each_tape_shows_its_fault() {
+    for (tape, checker) in [
+        ("lost-write", "linearizability"),
+        ("two-entries-at-one-index", "log_matching"),
+        ("endless-transfer", "liveness"),
+        ("transfer-to-itself", "leader_hints"),
+        ("stale-lease-read", "linearizable_reads"),
+        ("early-snapshot-reply", "promises"),
+    ] {
+        let (_, text) = raft_sim(&format!("replay --tape tests/tapes/{tape}.json"));
+        assert!(text.contains(&format!("FAILED: {checker} ")), "{tape}: {text}");
+    }
+}
+
+#[test]
+fn the_adapter_raises_no_false_alarm() {
+    for (seed, about) in [
+        ("0x191", "a voter campaigns before its removal is committed"),
+        ("0x3bc", "a new node gets the founding entry"),
+        ("0x1cd7", "a crash comes between a snapshot and the purge of the log"),
+        ("0xadf", "a leader is deposed right after a commit, and leads again"),
+    ] {
+        let (is_clean, text) = raft_sim(&format!("replay {seed} --subject openraft"));
+        assert!(is_clean, "{about}: {text}");
+    }
+}
+
+#[test]
+fn processes_with_one_job_and_with_two_have_one_hash() {
+    let hash = |jobs: u8| {
+        let (_, text) = raft_sim(&format!("fuzz --subject openraft --count 50 --no-shrink --json --jobs {jobs}"));
+        text.lines().find(|line| line.contains("trace_hash")).expect("a hash").to_owned()
+    };
+    assert_eq!(hash(1), hash(2));
+}
