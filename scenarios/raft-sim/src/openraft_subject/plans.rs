@@ -2,7 +2,9 @@
 
 use openraft::Config;
 use sim::command_line::Protocol;
-use sim::{Choice, Clients, FaultClass, Nemesis, Operation, OperationClass, Plan, Scenario, Subject};
+use sim::{
+    Choice, Clients, FaultClass, Nemesis, NodeId, Operation, OperationClass, Plan, Scenario, Subject, TimedOperation,
+};
 
 use super::{Openraft, Settings};
 
@@ -45,6 +47,7 @@ fn scenarios() -> Vec<Scenario<Openraft>> {
             },
         ),
         idle(),
+        promotions(),
     ]
 }
 
@@ -63,6 +66,27 @@ fn idle() -> Scenario<Openraft> {
                 (*voters, *learners) = (plan.members, learners.difference(plan.members));
             }
         }
+        plan
+    })
+}
+
+/// The target of a transfer may not know yet that it has a vote.
+fn promotions() -> Scenario<Openraft> {
+    let (name, about) = ("openraft-promotions", "the leadership is transferred to nodes that have just become voters");
+    let nemesis = Nemesis { operations: vec![OperationClass::ChangeMembership], ..Nemesis::raft() };
+    let changes = scenario(name, about, nemesis, draw_settings);
+    Scenario::new(name, about, &changes.faults.clone(), move |choice| {
+        let mut plan = changes.plan(choice.below(u64::MAX));
+        let mut before = plan.members;
+        for TimedOperation { at_ns, operation } in plan.operations.clone() {
+            let Operation::ChangeMembership { voters, .. } = operation else { continue };
+            if let Some(to) = NodeId::all(plan.nodes).find(|node| voters.difference(before).contains(*node)) {
+                let at_ns = (at_ns + choice.within((MS, 200 * MS))).min(plan.duration_ns - 1);
+                plan.operations.push(TimedOperation { at_ns, operation: Operation::TransferLeadership { to } });
+            }
+            before = voters;
+        }
+        plan.operations.sort_by_key(|timed| timed.at_ns);
         plan
     })
 }
