@@ -12,14 +12,14 @@ use openraft::{AsyncRuntime, ChangeMembers};
 use sim::engine::Fingerprint;
 use sim::linearizability::{Access, Outcome};
 use sim::program::{Client, Incoming, Node, OperatorRequest, Program, Received};
-use sim::{Choice, Claim, NodeId, Operation};
+use sim::{Choice, Claim, Membership, NodeId, Operation};
 
-use crate::disk::{Image, Stored};
+use crate::disk::{Image, NodeDisk};
 use crate::host::{Host, PeerOf};
 use crate::message::{Acknowledged, Message};
 use crate::runtime::Runtime;
 use crate::service::{self, AnswerOf, DataOf, Raft, Request, Service};
-use crate::types::{ids, index, number, to_openraft, to_sim};
+use crate::types::{ids, index, membership, number, to_openraft, to_sim};
 use crate::view::Shown;
 
 /// A [`Service`] as a program of the simulator.
@@ -31,11 +31,13 @@ impl<S: Service> Program for Server<S> {
     type Message = Message<S::Types, Image<DataOf<S>>>;
     type Command = Request<S>;
     type Answer = AnswerOf<S>;
-    type Disk = Stored<S::Types, DataOf<S>>;
+    type Disk = NodeDisk<S>;
     type View = Shown;
 
     const NAME: &'static str = S::NAME;
     const MESSAGE_KINDS: &'static [&'static str] = Message::<S::Types, Image<DataOf<S>>>::KINDS;
+    const LEADS_WITHOUT_VOTE: bool = true;
+    const REDIRECTS_JOINT_CHANGES: bool = true;
 
     async fn run(node: Node<Self>) -> Result<(), String> {
         let host = Host::new(node.clone());
@@ -47,13 +49,19 @@ impl<S: Service> Program for Server<S> {
                 host.reported(metrics);
             }
         });
+        let reporting = Rc::downgrade(&host);
+        service.raft().metrics().observe(move |metrics| {
+            if let (Some(host), Some(id)) = (reporting.upgrade(), &metrics.local_committed) {
+                host.reported_committed(id);
+            }
+        });
         node.spawn(finish_changes(Rc::clone(&service)));
         loop {
             let (host, service) = (Rc::clone(&host), Rc::clone(&service));
             match node.recv_any().await {
                 Incoming::Message(received) => drop(node.spawn(handle(host, service, received))),
                 Incoming::Request(request) => drop(node.spawn(answer(service, request.command, request.client))),
-                Incoming::Operation(request) => drop(node.spawn(operate(service, request))),
+                Incoming::Operation(request) => drop(node.spawn(operate(host, service, request))),
             }
         }
     }
@@ -117,7 +125,7 @@ async fn handle<S: Service>(host: Rc<Host<S>>, service: Rc<S>, received: Receive
             host.received(&meta);
             let (leader, last) = (number::<S::Types>(&vote), index::<S::Types>(meta.last_log_id.as_ref()));
             let snapshot = openraft::Snapshot { meta, snapshot: image };
-            raft.install_full_snapshot(vote, snapshot).await.ok().map(|response| {
+            service.install_snapshot(vote, snapshot).await.ok().map(|response| {
                 let is_accepted = number::<S::Types>(&response.vote) == leader;
                 let acknowledged = Acknowledged { leader, index: if is_accepted { last } else { 0 } };
                 Message::Installed(response, acknowledged)
@@ -153,13 +161,24 @@ async fn answer<S: Service>(service: Rc<S>, request: Request<S>, client: Client<
 }
 
 /// Does what an operator asks for. The operator learns only that it has ended.
-async fn operate<S: Service>(service: Rc<S>, OperatorRequest { operation, operator }: OperatorRequest<Server<S>>) {
+async fn operate<S: Service>(
+    host: Rc<Host<S>>,
+    service: Rc<S>,
+    OperatorRequest { operation, operator }: OperatorRequest<Server<S>>,
+) {
     match operation {
         Operation::TransferLeadership { to } => {
             let _ = service.raft().trigger().transfer_leader(to_openraft(to)).await;
         }
         Operation::ChangeMembership { voters, learners } => {
+            let requested = Membership { voters, learners, ..Membership::default() };
+            host.node.show(move |shown| shown.requested.push(requested));
             let _ = change_members(service.raft(), voters, learners).await;
+            host.node.show(move |shown| {
+                if let Some(place) = shown.requested.iter().position(|other| *other == requested) {
+                    shown.requested.remove(place);
+                }
+            });
         }
     }
     drop(operator);
@@ -188,17 +207,24 @@ async fn finish_changes<S: Service>(service: Rc<S>) {
 /// How long an operator waits before a change of members is tried again.
 const RETRY: Duration = Duration::from_millis(100);
 
-/// Adds the new nodes as learners, changes the voters, and removes the nodes that are no longer in the cluster.
+/// Adds the new nodes as learners, changes the voters, and removes the nodes that are no longer in the cluster. Leaves out
+/// the steps that would change nothing, since openraft writes an entry for each.
 async fn change_members<S: Service>(
     raft: &Raft<S>,
     voters: sim::NodeSet,
     learners: sim::NodeSet,
 ) -> Result<(), RaftError<S::Types, ClientWriteError<S::Types>>> {
-    for node in ids(voters.union(learners)) {
+    let current = || membership(raft.server_metrics().borrow_watched().membership_config.membership());
+    let known = current();
+    for node in ids(voters.union(learners).difference(known.voters.union(known.outgoing).union(known.learners))) {
         raft.add_learner(node, PeerOf::<S>::default(), false).await?;
     }
-    raft.change_membership(ids(voters), true).await?;
-    let gone = raft.learner_ids().filter(|id| !ids(learners).contains(id)).collect();
-    raft.change_membership(ChangeMembers::RemoveNodes(gone), true).await?;
+    if current().voters != voters {
+        raft.change_membership(ids(voters), true).await?;
+    }
+    let gone = current().learners.difference(learners);
+    if !gone.is_empty() {
+        raft.change_membership(ChangeMembers::RemoveNodes(ids(gone)), true).await?;
+    }
     Ok(())
 }

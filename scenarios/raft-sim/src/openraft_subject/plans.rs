@@ -2,7 +2,9 @@
 
 use openraft::Config;
 use sim::command_line::Protocol;
-use sim::{Choice, FaultClass, Nemesis, OperationClass, Plan, Scenario, Subject};
+use sim::{
+    Choice, Clients, FaultClass, Nemesis, NodeId, Operation, OperationClass, Plan, Scenario, Subject, TimedOperation,
+};
 
 use super::{Openraft, Settings};
 
@@ -24,7 +26,7 @@ fn scenarios() -> Vec<Scenario<Openraft>> {
         scenario(
             "openraft-safe",
             "any settings but `enable_leader_restore`, with changes of members, snapshots, transfers and all reads",
-            nemesis,
+            nemesis.clone(),
             draw_settings,
         ),
         scenario(
@@ -33,7 +35,60 @@ fn scenarios() -> Vec<Scenario<Openraft>> {
             Nemesis { nodes: vec![(3, 1)], ..Nemesis::crashes() },
             |_| default_settings(),
         ),
+        scenario(
+            "openraft-snapshots",
+            "a snapshot after every few entries and no log behind it; followers reply to snapshots when openraft does",
+            Nemesis { operations: vec![OperationClass::ChangeMembership], ..nemesis },
+            |choice| Settings {
+                snapshots: Some((choice.within((1, 3)), 0)),
+                durable_snapshots: false,
+                reads: (true, false),
+                ..draw_settings(choice)
+            },
+        ),
+        idle(),
+        promotions(),
     ]
+}
+
+/// Some faults of replication last only until the next write, so busy clients hide them.
+fn idle() -> Scenario<Openraft> {
+    let (name, about) =
+        ("openraft-idle", "learners come and go, writes are seconds apart, and the whole log is purged");
+    let nemesis = Nemesis { operations: vec![OperationClass::ChangeMembership], ..Nemesis::raft() };
+    let busy = scenario(name, about, nemesis, |choice| Settings { snapshots: Some((1, 0)), ..draw_settings(choice) });
+    Scenario::new(name, about, &busy.faults.clone(), move |choice| {
+        let mut plan = busy.plan(choice.below(u64::MAX));
+        plan.clients = Clients::Closed { count: 1, think_ns: (1_000 * MS, 5_000 * MS), timeout_ns: 1_000 * MS };
+        plan.operations = plan.operations.iter().copied().step_by(4).collect();
+        for timed in &mut plan.operations {
+            if let Operation::ChangeMembership { voters, learners } = &mut timed.operation {
+                (*voters, *learners) = (plan.members, learners.difference(plan.members));
+            }
+        }
+        plan
+    })
+}
+
+/// The target of a transfer may not know yet that it has a vote.
+fn promotions() -> Scenario<Openraft> {
+    let (name, about) = ("openraft-promotions", "the leadership is transferred to nodes that have just become voters");
+    let nemesis = Nemesis { operations: vec![OperationClass::ChangeMembership], ..Nemesis::raft() };
+    let changes = scenario(name, about, nemesis, draw_settings);
+    Scenario::new(name, about, &changes.faults.clone(), move |choice| {
+        let mut plan = changes.plan(choice.below(u64::MAX));
+        let mut before = plan.members;
+        for TimedOperation { at_ns, operation } in plan.operations.clone() {
+            let Operation::ChangeMembership { voters, .. } = operation else { continue };
+            if let Some(to) = NodeId::all(plan.nodes).find(|node| voters.difference(before).contains(*node)) {
+                let at_ns = (at_ns + choice.within((MS, 200 * MS))).min(plan.duration_ns - 1);
+                plan.operations.push(TimedOperation { at_ns, operation: Operation::TransferLeadership { to } });
+            }
+            before = voters;
+        }
+        plan.operations.sort_by_key(|timed| timed.at_ns);
+        plan
+    })
 }
 
 fn scenario(
@@ -69,7 +124,9 @@ fn default_settings() -> Settings {
         leader_restore: None,
         snapshots: None,
         saves_committed: true,
-        keys: 2,
+        durable_snapshots: false,
+        // With few keys, a lost write is overwritten before a client can miss it.
+        keys: 16,
         reads: (false, false),
     }
 }
@@ -86,6 +143,7 @@ fn draw_settings(choice: &mut Choice) -> Settings {
             every => Some((every, *choice.pick(&[0, 1, 10]))),
         },
         saves_committed: choice.chance_ppm(700_000),
+        durable_snapshots: true,
         keys: choice.within((1, 8)),
         reads: (choice.chance_ppm(700_000), choice.chance_ppm(300_000)),
     }
