@@ -128,6 +128,7 @@ impl<P: Command, R: Rng> Raft<P, R> {
     }
 
     /// Acknowledges what matches as far as it is durable.
+    #[inline]
     pub(crate) fn send_owed_append_reply(&mut self, effects: &mut Vec<Effect<P>>) {
         let Role::Follower(follower) = &self.role else { return };
         let (Some(leader), true) = (follower.leader, follower.is_append_reply_owed) else { return };

@@ -126,6 +126,7 @@ impl<P> Log<P> {
         self.last_index()
     }
 
+    #[inline]
     pub(crate) fn extend(&mut self, entries: &[Entry<P>])
     where
         P: Clone,

@@ -169,6 +169,7 @@ impl Progress {
     /// is news.
     ///
     /// Acknowledgements overtake each other, so an old one must not take anything back.
+    #[inline]
     pub(crate) fn accepted(&mut self, match_index: LogIndex, round: Round, base: LogIndex) -> bool {
         let is_news = match_index > self.match_index;
         if is_news {
@@ -259,6 +260,7 @@ impl InFlight {
         self.appends.len() < settings.max_appends_in_flight && self.bytes < settings.max_bytes_in_flight
     }
 
+    #[inline]
     fn acknowledged(&mut self, match_index: LogIndex) {
         while let Some(&(last, bytes)) = self.appends.front()
             && last <= match_index
@@ -314,6 +316,7 @@ impl SnapshotTransfer {
     ///
     /// The same said twice means that a part arrived which does not come next: the one that does is late or lost. It is
     /// sent again at once, but only once.
+    #[inline]
     pub(crate) fn acknowledged(&mut self, received: u64) {
         if received > self.acknowledged {
             self.acknowledged = received;

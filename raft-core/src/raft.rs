@@ -258,7 +258,7 @@ impl<P: Command, R: Rng> Raft<P, R> {
     }
 
     /// A write completed: everything that was withheld is judged again, against the state of now.
-    #[inline(never)]
+    #[inline]
     fn persisted(&mut self, sequence: Sequence, effects: &mut Vec<Effect<P>>) {
         if !self.durability.completed(sequence) {
             return;
@@ -296,7 +296,7 @@ impl<P: Command, R: Rng> Raft<P, R> {
     }
 
     /// Asks for one write of all that this step changed.
-    #[inline(never)]
+    #[inline]
     fn persist_unsaved(&mut self, effects: &mut Vec<Effect<P>>) {
         let now = TermAndVote { term: self.term, voted_for: self.voted_for };
         let sequence = self.durability.submit(now, self.log.last_index(), self.now);

@@ -123,7 +123,7 @@ impl<P: Command, R: Rng> Raft<P, R> {
         effects.push(Effect::Send { to: follower.id, message });
     }
 
-    #[inline(never)]
+    #[inline]
     pub(crate) fn receive_append_entries_reply(
         &mut self,
         from: NodeId,

@@ -62,15 +62,19 @@ impl Value {
     /// This value in the history that the simulator checks.
     #[must_use]
     pub fn in_history(&self) -> linearizability::Value {
-        linearizability::Value::of(self.as_str().as_bytes())
+        linearizability::Value::of(self.as_bytes())
     }
 
     /// The text.
     #[must_use]
     pub fn as_str(&self) -> &str {
-        let length = self.0.iter().position(|byte| *byte == 0).unwrap_or(Self::LONGEST);
         // The bytes are always text.
-        std::str::from_utf8(&self.0[..length]).unwrap_or_default()
+        std::str::from_utf8(self.as_bytes()).unwrap_or_default()
+    }
+
+    fn as_bytes(&self) -> &[u8] {
+        let length = self.0.iter().position(|byte| *byte == 0).unwrap_or(Self::LONGEST);
+        &self.0[..length]
     }
 }
 
@@ -173,6 +177,7 @@ impl Map {
     pub const SESSION: usize = size_of::<u16>() + size_of::<u32>() + 1 + Value::LONGEST;
 
     /// Applies a command, unless it has already taken effect in its session.
+    #[inline]
     pub fn apply(&mut self, command: &Command) -> Answer {
         if !command.is_in_session {
             return self.carry_out(command);
@@ -188,7 +193,7 @@ impl Map {
         answer
     }
 
-    #[inline]
+    #[inline(always)]
     fn carry_out(&mut self, command: &Command) -> Answer {
         let key = command.key;
         let place = self.place(key);
@@ -201,7 +206,7 @@ impl Map {
                 }
                 return Answer::Deleted;
             }
-            Verb::View | Verb::Read(_) => return self.look_up(key),
+            Verb::View | Verb::Read(_) => return now().map_or(Answer::NotFound, Answer::Value),
             Verb::Append(more) => {
                 let before = now().unwrap_or(Value([0; Value::LONGEST]));
                 let Some(value) = before.then(*more) else { return Answer::Full(before) };
@@ -231,6 +236,7 @@ impl Map {
     }
 
     /// The position of the key in `values`, or the position at which to insert it.
+    #[inline]
     fn place(&self, key: i64) -> Result<usize, usize> {
         self.values.binary_search_by_key(&key, |(key, _)| *key)
     }

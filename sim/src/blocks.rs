@@ -16,19 +16,21 @@ pub struct Blocks<T> {
     blocks: Vec<Vec<T>>,
     /// How many items at the start of the first block have been dropped. Always less than the length of that block.
     dropped: usize,
+    /// The number of items, without the dropped ones.
+    len: usize,
 }
 
 impl<T> Blocks<T> {
     /// An empty list.
     #[must_use]
     pub fn new() -> Self {
-        Self { blocks: Vec::new(), dropped: 0 }
+        Self { blocks: Vec::new(), dropped: 0, len: 0 }
     }
 
     /// The number of items in the list.
     #[must_use]
     pub fn len(&self) -> usize {
-        self.blocks.last().map_or(0, |last| (self.blocks.len() - 1) * BLOCK + last.len() - self.dropped)
+        self.len
     }
 
     /// True if the list has no items.
@@ -51,15 +53,20 @@ impl<T> Blocks<T> {
     }
 
     /// Adds an item at the end.
+    #[inline]
     pub fn push(&mut self, item: T) {
         match self.blocks.last_mut() {
             Some(last) if last.len() < BLOCK => last.push(item),
-            _ => {
-                let mut block = Vec::with_capacity(BLOCK);
-                block.push(item);
-                self.blocks.push(block);
-            }
+            _ => self.start_block(item),
         }
+        self.len += 1;
+    }
+
+    #[cold]
+    fn start_block(&mut self, first: T) {
+        let mut block = Vec::with_capacity(BLOCK);
+        block.push(first);
+        self.blocks.push(block);
     }
 
     /// Removes all items after the first `len`.
@@ -67,6 +74,7 @@ impl<T> Blocks<T> {
         if len == 0 {
             return self.clear();
         }
+        self.len = self.len.min(len);
         let len = len + self.dropped;
         self.blocks.truncate(len.div_ceil(BLOCK));
         let before_last = self.blocks.len().saturating_sub(1) * BLOCK;
@@ -80,6 +88,7 @@ impl<T> Blocks<T> {
         if count >= self.len() {
             return self.clear();
         }
+        self.len -= count;
         let dropped = self.dropped + count;
         self.blocks.drain(..dropped / BLOCK);
         self.dropped = dropped % BLOCK;
@@ -89,6 +98,7 @@ impl<T> Blocks<T> {
     pub fn clear(&mut self) {
         self.blocks.clear();
         self.dropped = 0;
+        self.len = 0;
     }
 
     /// All items, in order.
@@ -114,8 +124,11 @@ impl<T> Default for Blocks<T> {
 }
 
 impl<T> Extend<T> for Blocks<T> {
+    #[inline]
     fn extend<I: IntoIterator<Item = T>>(&mut self, items: I) {
-        items.into_iter().for_each(|item| self.push(item));
+        for item in items {
+            self.push(item);
+        }
     }
 }
 

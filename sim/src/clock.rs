@@ -11,6 +11,8 @@ pub(crate) struct Clock {
     frozen_ns: Option<u64>,
     /// The latest time that the clock showed before it was set back.
     highest_ns: u64,
+    /// True if the clock does not drift, and was never set or stopped. It shows the world's time then.
+    is_exact: bool,
 }
 
 const ONE: u64 = 1 << 32;
@@ -20,16 +22,21 @@ impl Clock {
     pub(crate) fn new(drift_ppm: i32) -> Self {
         let rate = i128::from(ONE) * (1_000_000 + i128::from(drift_ppm)) / 1_000_000;
         let rate = u64::try_from(rate).unwrap_or(ONE).max(1);
-        Self { rate, offset_ns: 0, frozen_ns: None, highest_ns: 0 }
+        Self { rate, offset_ns: 0, frozen_ns: None, highest_ns: 0, is_exact: rate == ONE }
     }
 
-    pub(crate) fn local_ns(self, world_ns: u64) -> u64 {
+    #[inline]
+    pub(crate) fn local_ns(&self, world_ns: u64) -> u64 {
+        if self.is_exact {
+            return world_ns;
+        }
         match self.frozen_ns {
             Some(frozen_ns) => frozen_ns,
             None => self.running_ns(world_ns).saturating_add_signed(self.offset_ns),
         }
     }
 
+    #[inline]
     fn running_ns(self, world_ns: u64) -> u64 {
         if self.rate == ONE {
             return world_ns;
@@ -39,7 +46,11 @@ impl Clock {
 
     /// The earliest time of the world at which this clock shows at least `local_ns`. The largest number if the clock is
     /// stopped before that.
-    pub(crate) fn world_ns(self, local_ns: u64) -> u64 {
+    #[inline]
+    pub(crate) fn world_ns(&self, local_ns: u64) -> u64 {
+        if self.is_exact {
+            return local_ns;
+        }
         if self.frozen_ns.is_some_and(|frozen_ns| frozen_ns < local_ns) {
             return u64::MAX;
         }
@@ -54,6 +65,7 @@ impl Clock {
     /// run.
     pub(crate) fn step(&mut self, world_ns: u64, by_ns: i64) {
         let now_ns = self.local_ns(world_ns);
+        self.is_exact = false;
         self.highest_ns = self.highest_ns.max(now_ns);
         let by_ns = by_ns.max(i64::try_from(now_ns).map_or(i64::MIN, |now_ns| -now_ns));
         self.offset_ns = self.offset_ns.saturating_add(by_ns);
@@ -62,6 +74,7 @@ impl Clock {
 
     /// Stops the clock.
     pub(crate) fn freeze(&mut self, world_ns: u64) {
+        self.is_exact = false;
         self.frozen_ns = Some(self.local_ns(world_ns));
     }
 

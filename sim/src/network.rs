@@ -112,7 +112,7 @@ impl Links {
     }
 
     /// Decides when a message arrives, or that it is lost.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn route(&mut self, from: NodeId, to: NodeId, message_kind: u8, counts: &mut FaultCounts) -> Arrivals {
         if !self.is_plain {
             return self.route_with_faults(from, to, message_kind, counts);
@@ -158,7 +158,7 @@ impl Links {
     }
 
     /// The link for a message. `None` if the message is lost there.
-    #[inline]
+    #[inline(always)]
     fn link_unless_lost(
         &mut self,
         from: NodeId,

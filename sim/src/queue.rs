@@ -81,16 +81,28 @@ impl<T> Queue<T> {
 
     /// Adds `item` at time `at_ns`, after all events with the same time.
     pub fn push(&mut self, at_ns: u64, item: T) {
+        self.push_inlined(at_ns, item);
+    }
+
+    /// Like [`push`](Self::push), for messages, which are most events. Inlining builds `item` directly in its slot.
+    #[inline(always)]
+    pub(crate) fn push_inlined(&mut self, at_ns: u64, item: T) {
         let slot = self.fill_slot(Slot { at_ns, next: NONE, item: Some(item) });
         let bucket = at_ns >> BUCKET_BITS;
         debug_assert!(bucket >= self.base, "an event in the past");
         if bucket < self.base + BUCKETS {
             self.link(bucket, slot);
         } else {
-            self.pushed_far += 1;
-            self.far.push(Reverse((at_ns, self.pushed_far, slot)));
-            self.far_ns = self.far_ns.min(at_ns);
+            self.push_far(at_ns, slot);
         }
+    }
+
+    /// Adds a slot to the heap, because the calendar does not cover its time.
+    #[inline(never)]
+    fn push_far(&mut self, at_ns: u64, slot: u32) {
+        self.pushed_far += 1;
+        self.far.push(Reverse((at_ns, self.pushed_far, slot)));
+        self.far_ns = self.far_ns.min(at_ns);
     }
 
     /// The time of the next event. `None` if the queue is empty.
@@ -167,6 +179,7 @@ impl<T> Queue<T> {
         }
     }
 
+    #[inline(always)]
     fn fill_slot(&mut self, slot: Slot<T>) -> u32 {
         if self.free == NONE {
             self.slots.push(slot);
@@ -182,7 +195,7 @@ impl<T> Queue<T> {
     ///
     /// Events leave the heap as soon as the calendar covers their bucket. So they are in the bucket before any event
     /// that is pushed later.
-    #[inline]
+    #[inline(always)]
     fn link(&mut self, bucket: u64, slot: u32) {
         let bucket = (bucket % BUCKETS) as usize;
         let at_ns = self.slots[slot as usize].at_ns;

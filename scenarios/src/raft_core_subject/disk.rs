@@ -116,6 +116,7 @@ impl RaftDisk {
 impl Disk for RaftDisk {
     type Write = Write;
 
+    #[inline]
     fn write(&mut self, write: &Write) {
         let write = match write {
             Write::Persist(write) => write,

@@ -105,14 +105,17 @@ pub(crate) fn follows_leader_of<P>(message: &Message<P>) -> Option<u64> {
 }
 
 /// What an append has too much of. `most` are the most entries, and the most bytes of several entries.
+#[inline]
 pub(crate) fn over_limit<P: raft_core::Command>(most: (usize, u64), message: &Message<P>) -> Option<String> {
     let Message::AppendEntries(append) = message else { return None };
-    let count = append.entries.len();
-    if count <= 1 {
-        // An entry that is larger than the limit is sent alone.
-        return None;
-    }
-    let bytes: u64 = append.entries.iter().map(raft_core::Entry::size_bytes).sum();
+    // An entry that is larger than the limit is sent alone.
+    if append.entries.len() <= 1 { None } else { batch_over_limit(most, &append.entries) }
+}
+
+#[inline(never)]
+fn batch_over_limit<P: raft_core::Command>(most: (usize, u64), entries: &[raft_core::Entry<P>]) -> Option<String> {
+    let count = entries.len();
+    let bytes: u64 = entries.iter().map(raft_core::Entry::size_bytes).sum();
     let (most_entries, most_bytes) = most;
     (count > most_entries || bytes > most_bytes).then(|| {
         format!(

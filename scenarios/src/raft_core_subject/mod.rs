@@ -147,9 +147,10 @@ impl Subject for RaftCore {
         if self.snapshot_every.is_some() && !matches!(input, Input::Written) {
             self.take_snapshot_if_due(out);
         }
-        if let Some(input) = self.core_input(input) {
-            // Called here and not in `step_core`, because the compiler knows the kind of input here.
-            self.features.on_input(&self.raft, &input);
+        // Most inputs are messages. The `Option` of `core_input` would make the compiler copy them field by field.
+        if let Input::Receive { from, message } = input {
+            self.step_core(Time(now_ns), CoreInput::Receive { from: core_id(from), message }, out);
+        } else if let Some(input) = self.core_input(input) {
             self.step_core(Time(now_ns), input, out);
         }
     }
@@ -259,6 +260,7 @@ impl Subject for RaftCore {
         self.digest_at_snapshot()
     }
 
+    #[inline]
     fn observe(&mut self) -> Option<Observation> {
         Some(Observation {
             term_and_vote: term_and_vote(self.raft.term(), self.raft.voted_for()),
@@ -342,13 +344,16 @@ impl RaftCore {
     /// Gives an input to the core, and carries out all effects.
     #[inline(never)]
     fn step_core(&mut self, now: Time, input: CoreInput<Command>, out: &mut impl Outputs<Self>) {
+        self.features.on_input(&self.raft, &input);
         if let Err(error) = self.raft.step(now, input, &mut self.effects) {
             out.refuse(error.to_string());
         }
         // Effects are popped from the end, and must be carried out in order.
         self.effects.reverse();
-        while let Some(effect) = self.effects.pop() {
-            self.features.on_effect(&self.raft, &effect, out);
+        while let Some(effect) = self.effects.last() {
+            // Before the effect is popped: a reference to the popped effect would cost a copy.
+            self.features.on_effect(&self.raft, effect, out);
+            let Some(effect) = self.effects.pop() else { break };
             match effect {
                 Effect::Send { to, message } => out.send(sim_id(to), message),
                 Effect::Persist(write) => self.persist(write, out),
@@ -364,7 +369,6 @@ impl RaftCore {
     /// Gives the core an input that resulted from carrying out an effect.
     #[cold]
     fn step_again(&mut self, now: Time, input: CoreInput<Command>, out: &mut impl Outputs<Self>) {
-        self.features.on_input(&self.raft, &input);
         self.step_core(now, input, out);
     }
 
@@ -393,6 +397,7 @@ impl RaftCore {
         }
     }
 
+    #[inline]
     fn persist(&mut self, write: Persist<Command>, out: &mut impl Outputs<Self>) {
         let mut changed_from = write.log.as_ref().map(|log| log.first);
         if let Some(snapshot) = &write.snapshot {

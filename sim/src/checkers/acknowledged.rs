@@ -170,6 +170,10 @@ impl Acknowledged {
     /// Where a client was told so.
     #[inline]
     pub fn committed(&self, entry: LogEntry) -> Result<(), Box<Violation>> {
+        // Digests often grow with the number of the request. Then most entries need no search.
+        if self.refused.last_key_value().is_none_or(|(highest, _)| *highest < entry.digest) {
+            return Ok(());
+        }
         match self.refused.get(&entry.digest) {
             None => Ok(()),
             Some((id, _)) => Err(contradicted(*id)),
@@ -226,6 +230,7 @@ fn contradicted(id: RequestId) -> Box<Violation> {
 pub(crate) use Acknowledged as Checker;
 
 impl<S: Subject> Observer<S> for Acknowledged {
+    #[inline]
     fn asked(&mut self, _: &Cluster<S>, question: &Question) {
         let &Question { id, digest, access, is_repeated, .. } = question;
         if is_repeated {
@@ -235,10 +240,12 @@ impl<S: Subject> Observer<S> for Acknowledged {
         }
     }
 
+    #[inline]
     fn committed(&mut self, _: &Cluster<S>, _: &Change, _: u64, entry: LogEntry) -> Verdict {
         Self::committed(self, entry)
     }
 
+    #[inline]
     fn answered(&mut self, cluster: &Cluster<S>, answered: &Answered<'_, S>) -> Verdict {
         let (id, committed) = (answered.id, cluster.view.committed.log());
         match answered.response {

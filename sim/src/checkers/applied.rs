@@ -77,6 +77,7 @@ impl<S: Subject> Observer<S> for Applied {
         Ok(())
     }
 
+    #[inline]
     fn stepped(&mut self, cluster: &Cluster<S>, change: &Change, _: &S) -> Verdict {
         let Change { node, now, .. } = change;
         if let Some(digest) = now.applied.filter(|_| change.applies) {

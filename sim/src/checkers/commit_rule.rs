@@ -20,6 +20,7 @@ pub(super) const ABOUT: &[About] =
 ///
 /// # Errors
 /// Where the entry is of another term than `term`.
+#[inline]
 pub fn leader_committed(node: NodeId, term: u64, index: u64, entry_term: u64) -> Result<(), Box<Violation>> {
     if entry_term == term {
         return Ok(());
@@ -34,6 +35,7 @@ pub fn leader_committed(node: NodeId, term: u64, index: u64, entry_term: u64) ->
 pub(crate) struct Checker;
 
 impl<S: Subject> Observer<S> for Checker {
+    #[inline]
     fn commit_moved(&mut self, cluster: &Cluster<S>, change: &Change) -> Verdict {
         if change.now.role != Role::Leader {
             return Ok(());

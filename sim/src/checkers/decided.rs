@@ -127,6 +127,7 @@ impl<S: Subject> Observer<S> for Decided {
         self.shows(node, from, subject.decided(from)).map(|_| ())
     }
 
+    #[inline]
     fn asked(&mut self, _: &Cluster<S>, question: &Question) {
         if S::SHOWS_DECIDED {
             Self::asked(self, question.digest);

@@ -94,6 +94,7 @@ impl Durability {
 
     /// Updates `held` after the log on the disk of `node` has changed from the index `first` on. Returns true if the
     /// disk has lost the last committed entry. Otherwise the entry is still on a quorum.
+    #[inline]
     fn loses_last(&mut self, node: NodeId, first: u64, disk: &impl Disk, committed: &StateMachineSafety) -> bool {
         let held = &mut self.held[node];
         let before = *held;
@@ -127,6 +128,7 @@ impl Durability {
     }
 
     /// Looks for further committed entries on the disk of `node`, after those that it is known to have.
+    #[inline]
     fn update_held(&mut self, node: NodeId, disk: &impl Disk, committed: &StateMachineSafety) {
         let held = &mut self.held[node];
         let last = committed.log().len() as u64;
@@ -157,12 +159,12 @@ impl Durability {
         if under.is_quorum(holders) {
             return Ok(());
         }
-        let share = |voters: NodeSet| format!("{} of {}", holders.intersection(voters).len(), voters.len());
-        let mut counts = share(under.voters);
-        if under.is_joint() {
-            counts = format!("{counts} and {}", share(under.outgoing));
-        }
         Err(Violation::found(NAME, move || {
+            let share = |voters: NodeSet| format!("{} of {}", holders.intersection(voters).len(), voters.len());
+            let mut counts = share(under.voters);
+            if under.is_joint() {
+                counts = format!("{counts} and {}", share(under.outgoing));
+            }
             format!("entry {index} is committed and on the disks of only {counts} voters of {under}")
         }))
     }
@@ -176,6 +178,7 @@ impl<S: Subject> Observer<S> for Durability {
         Ok(())
     }
 
+    #[inline]
     fn disk_changed(&mut self, cluster: &Cluster<S>, node: NodeId, disk: &DiskChange) -> Verdict {
         match disk.log_from {
             Some(first) => self.disk_changed(node, first, &cluster.disks[node], &cluster.view.committed),
@@ -188,6 +191,7 @@ impl<S: Subject> Observer<S> for Durability {
         self.disk_gone(node, &cluster.disks[node], &in_force, &cluster.view.committed)
     }
 
+    #[inline]
     fn stepped(&mut self, cluster: &Cluster<S>, change: &Change, _: &S) -> Verdict {
         let Change { before, now, .. } = change;
         let is_claimed = change.moves_commit && (change.commits_first || now.role == Role::Leader);

@@ -205,6 +205,7 @@ impl<S: Subject> Observer<S> for ElectionSafety {
         self.entry_received(change.node, appended.entry.term)
     }
 
+    #[inline]
     fn commit_moved(&mut self, _: &Cluster<S>, change: &Change) -> Verdict {
         if change.now.role == Role::Leader { self.entry_committed(change.term()) } else { Ok(()) }
     }

@@ -98,6 +98,7 @@ impl LeaderCompleteness {
 pub(crate) use LeaderCompleteness as Checker;
 
 impl<S: Subject> Observer<S> for LeaderCompleteness {
+    #[inline]
     fn log_recorded(&mut self, cluster: &Cluster<S>, change: &Change) -> Verdict {
         if !change.is_elected {
             return Ok(());

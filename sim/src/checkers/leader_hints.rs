@@ -30,6 +30,7 @@ pub fn named(node: NodeId, role: Role, leader: NodeId) -> Result<(), Box<Violati
 pub(crate) struct Checker;
 
 impl<S: Subject> Observer<S> for Checker {
+    #[inline]
     fn answered(&mut self, cluster: &Cluster<S>, answered: &Answered<'_, S>) -> Verdict {
         match answered.response {
             Response::NotLeader { leader: Some(leader) } if cluster.view.shows_roles => {

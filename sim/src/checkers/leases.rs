@@ -73,6 +73,7 @@ impl<S: Subject> Observer<S> for Checker {
 
     /// If a leader answers a read by its lease, the lease must end before any node on whose promise it rests listens to
     /// candidates again. Each node measures this time by its own clock.
+    #[inline]
     fn answered(&mut self, cluster: &Cluster<S>, answered: &Answered<'_, S>) -> Verdict {
         let leader = answered.node;
         if !answered.is_read || !cluster.keeps_time || cluster.seen(leader).role != Role::Leader {

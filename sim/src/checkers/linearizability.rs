@@ -34,6 +34,7 @@ impl Hash for Checker {
 }
 
 impl<S: Subject> Observer<S> for Checker {
+    #[inline]
     fn asked(&mut self, _: &Cluster<S>, question: &Question) {
         if let Some(input) = &question.model_input {
             self.of_model.asked(question.id, input);
@@ -45,11 +46,13 @@ impl<S: Subject> Observer<S> for Checker {
         }
     }
 
+    #[inline]
     fn arrived(&mut self, _: &Cluster<S>, arrival: &Arrival) {
         self.history.arrived(arrival.id, arrival.at);
         self.of_model.arrived(arrival.id, arrival.at);
     }
 
+    #[inline]
     fn answered(&mut self, _: &Cluster<S>, answered: &Answered<'_, S>) -> Verdict {
         match answered.response {
             Response::Done { answer, .. } => {

@@ -90,12 +90,14 @@ impl LinearizableReads {
 pub(crate) use LinearizableReads as Checker;
 
 impl<S: Subject> Observer<S> for LinearizableReads {
+    #[inline]
     fn arrived(&mut self, cluster: &Cluster<S>, arrival: &Arrival) {
         if arrival.is_read {
             Self::arrived(self, arrival.id, cluster.view.committed.last_index(), cluster.view.latest_led);
         }
     }
 
+    #[inline]
     fn answered(&mut self, cluster: &Cluster<S>, answered: &Answered<'_, S>) -> Verdict {
         let &Answered { node, id, response, is_read, .. } = answered;
         if let Response::Done { index: None, .. } = response

@@ -105,6 +105,7 @@ impl<S: Subject> Observer<S> for Checker {
         }
     }
 
+    #[inline]
     fn log_recorded(&mut self, cluster: &Cluster<S>, change: &Change) -> Verdict {
         // The view has the log up to the first entry that the node does not show.
         let recorded = cluster.view.nodes[change.node].log.len() as u64;

@@ -48,6 +48,7 @@ impl<S: Subject> Observer<S> for Checker {
         Ok(())
     }
 
+    #[inline]
     fn log_changed(&mut self, cluster: &Cluster<S>, change: &Change, log: &LogChange) -> Verdict {
         let Change { before, now, .. } = change;
         let is_superseded = now.role == Role::Leader && change.term() < cluster.view.latest_led;
@@ -76,11 +77,13 @@ impl<S: Subject> Observer<S> for Checker {
         Ok(())
     }
 
+    #[inline]
     fn committed(&mut self, _: &Cluster<S>, change: &Change, _: u64, entry: LogEntry) -> Verdict {
         self.commits_older |= entry.term < change.term();
         Ok(())
     }
 
+    #[inline]
     fn stepped(&mut self, cluster: &Cluster<S>, change: &Change, _: &S) -> Verdict {
         if !change.commits_first {
             return Ok(());

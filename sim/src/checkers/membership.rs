@@ -281,6 +281,7 @@ impl<S: Subject> Observer<S> for Checker {
         configurations.may_create(change.node, index, membership)
     }
 
+    #[inline]
     fn log_recorded(&mut self, cluster: &Cluster<S>, change: &Change) -> Verdict {
         let Some(membership) = change.now.membership else { return Ok(()) };
         let (node, configurations) = (change.node, &cluster.view.configurations);
@@ -297,10 +298,12 @@ impl<S: Subject> Observer<S> for Checker {
         configurations.uses(node, membership)
     }
 
+    #[inline]
     fn committed(&mut self, cluster: &Cluster<S>, _: &Change, index: u64, entry: LogEntry) -> Verdict {
         cluster.view.configurations.may_commit(index, entry.term)
     }
 
+    #[inline]
     fn stepped(&mut self, cluster: &Cluster<S>, change: &Change, _: &S) -> Verdict {
         if change.now.role != Role::Leader || !change.moves_commit && !change.is_elected {
             return Ok(());

@@ -140,7 +140,7 @@ macro_rules! checkers {
                 Ok(())
             }
 
-            #[inline]
+            #[inline(always)]
             fn leads(&mut self, cluster: &Cluster<S>, node: NodeId, now: &Observation, subject: &S) -> Verdict {
                 $(tell!(self.$checker.leads(cluster, node, now, subject));)*
                 Ok(())

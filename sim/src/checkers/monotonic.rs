@@ -89,10 +89,12 @@ impl<S: Subject> Observer<S> for Checker {
         term(change.node, change.before.term_and_vote.term, change.term())
     }
 
+    #[inline]
     fn commit_moved(&mut self, _: &Cluster<S>, change: &Change) -> Verdict {
         commit(change.node, change.before.commit_index, change.now.commit_index)
     }
 
+    #[inline]
     fn stepped(&mut self, _: &Cluster<S>, change: &Change, _: &S) -> Verdict {
         applied(change.node, change.before.applied_index, change.now.applied_index)
     }

@@ -113,9 +113,9 @@ impl<S: Subject> Observer<S> for Checker {
         Ok(())
     }
 
-    #[inline(never)]
+    #[inline(always)]
     fn leads(&mut self, cluster: &Cluster<S>, node: NodeId, now: &Observation, subject: &S) -> Verdict {
-        let (term, membership) = (now.term_and_vote.term, now.membership);
+        let term = now.term_and_vote.term;
         let order = &mut self.leaders[node];
         let is_same_term = order.term == term;
         let mut followers = NodeSet::default();
@@ -127,7 +127,7 @@ impl<S: Subject> Observer<S> for Checker {
                 continue;
             }
             // The leader may keep anything about a node that has left the configuration.
-            if membership.is_some_and(|membership| !membership.members().contains(follower)) {
+            if now.membership.is_some_and(|membership| !membership.members().contains(follower)) {
                 continue;
             }
             let (known, _) = order.last_observed(term, follower);
@@ -143,6 +143,7 @@ impl<S: Subject> Observer<S> for Checker {
         Ok(())
     }
 
+    #[inline]
     fn log_recorded(&mut self, _: &Cluster<S>, change: &Change) -> Verdict {
         if let Some(membership) = change.now.membership.filter(|_| change.before.membership != change.now.membership) {
             self.leaders[change.node].configured(membership);

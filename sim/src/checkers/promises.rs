@@ -21,7 +21,7 @@ pub(super) const ABOUT: &[About] = &[About {
 ///
 /// # Errors
 /// Where the disk does not hold what the node has promised.
-#[inline]
+#[inline(always)]
 pub fn made(
     node: NodeId,
     promise: Promise,
@@ -70,6 +70,7 @@ pub fn made(
 pub(crate) struct Checker;
 
 impl<S: Subject> Observer<S> for Checker {
+    #[inline]
     fn acknowledged(&mut self, cluster: &Cluster<S>, node: NodeId, term: u64, index: u64, subject: &S) -> Verdict {
         // Where a snapshot has replaced the entry in memory, the disk may still hold it. It is the committed one.
         let entry = match index {

@@ -159,6 +159,7 @@ impl<S: Subject> Observer<S> for Checker {
         }
     }
 
+    #[inline]
     fn arrived(&mut self, cluster: &Cluster<S>, arrival: &Arrival) {
         if !arrival.is_confirmed_read || cluster.is_searched {
             return;
@@ -170,6 +171,7 @@ impl<S: Subject> Observer<S> for Checker {
         }
     }
 
+    #[inline]
     fn answered(&mut self, cluster: &Cluster<S>, answered: &Answered<'_, S>) -> Verdict {
         let &Answered { node, id, response, is_read, .. } = answered;
         let Some(confirmations) = self.confirmations.as_mut().filter(|_| is_read) else { return Ok(()) };

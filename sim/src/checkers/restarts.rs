@@ -26,6 +26,7 @@ pub(crate) struct Checker {
 }
 
 impl<S: Subject> Observer<S> for Checker {
+    #[inline]
     fn stepped(&mut self, cluster: &Cluster<S>, change: &Change, _: &S) -> Verdict {
         let Change { before, now, .. } = change;
         let is_claimed = change.moves_commit && (change.commits_first || now.role == Role::Leader);

@@ -141,6 +141,7 @@ impl<S: Subject> Observer<S> for Checker {
         followed(*node, index, before.last_index, now.last_index)
     }
 
+    #[inline]
     fn stepped(&mut self, cluster: &Cluster<S>, change: &Change, _: &S) -> Verdict {
         let Change { node, now, .. } = change;
         if !change.applies {
@@ -152,6 +153,7 @@ impl<S: Subject> Observer<S> for Checker {
         if *is_installing { Ok(()) } else { applied(*node, now.snapshot_index, now.applied_index) }
     }
 
+    #[inline]
     fn disk_changed(&mut self, cluster: &Cluster<S>, node: NodeId, _: &DiskChange) -> Verdict {
         let (disk, view) = (&cluster.disks[node], &cluster.view.nodes[node]);
         let snapshot = disk.snapshot_index();

@@ -96,15 +96,18 @@ impl<S: Subject> Observer<S> for Checker {
         cluster.view.committed.at(index).map_or(Ok(()), |known| agrees(change.node, index, entry, known))
     }
 
+    #[inline]
     fn log_recorded(&mut self, _: &Cluster<S>, change: &Change) -> Verdict {
         let Change { node, before, now, .. } = change;
         StateMachineSafety::kept(*node, before.commit_index, now.last_index)
     }
 
+    #[inline]
     fn committed(&mut self, cluster: &Cluster<S>, change: &Change, index: u64, entry: LogEntry) -> Verdict {
         cluster.view.committed.at(index).map_or(Ok(()), |known| agrees(change.node, index, entry, known))
     }
 
+    #[inline]
     fn stepped(&mut self, _: &Cluster<S>, change: &Change, _: &S) -> Verdict {
         let Change { node, now, .. } = change;
         StateMachineSafety::indexes(*node, now.applied_index, now.commit_index, now.last_index)

@@ -15,6 +15,7 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
     // ---- Writes that start and complete ----
 
     /// Starts a write that `node` asks for in the current step.
+    #[inline]
     pub(super) fn write(&mut self, node: NodeId, write: <S::Disk as Disk>::Write) {
         self.notice(Moment::WriteStarts, node, node);
         let mut delay_ns = self.draw_write_ns(node);
@@ -45,6 +46,7 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
     }
 
     /// How long the next write of `node` takes, in ns. A stalled disk is not considered.
+    #[inline]
     fn draw_write_ns(&mut self, node: NodeId) -> u64 {
         let host = &mut self.hosts[node];
         let mut write_ns = match self.cluster.plan.disk.write_ns {

@@ -17,14 +17,14 @@ const CROWDED: usize = 500;
 
 impl<S: Subject, O: Observer<S>> Simulator<S, O> {
     /// A node sends a message in the step under way.
-    #[inline(never)]
+    #[inline(always)]
     pub(super) fn send(&mut self, from: NodeId, to: NodeId, message: S::Message) {
         if let Some(claim) = S::claim(from, to, &message) {
             self.unfinished.claims.push(claim);
         }
         let kind = S::message_kind(&message);
         if self.cluster.is_searched {
-            return self.post(0, from, to, kind, message);
+            return self.post_rare(0, from, to, kind, message);
         }
         let disturbs = self.ambushes.watch_candidates() && self.disturbs(to, &message);
         let mut arrivals = self.links.route(from, to, kind, &mut self.counts);
@@ -44,7 +44,7 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
             Sent { to, message, says, copies: copies as u8 }
         });
         if arrivals.again_ns.is_some() || arrivals.stale_ns.is_some() {
-            self.post_copies(&arrivals, from, to, kind, &message);
+            self.post_copies(arrivals.again_ns, arrivals.stale_ns, from, to, kind, &message);
         }
         if let Some(first_ns) = arrivals.first_ns {
             self.post(first_ns, from, to, kind, message);
@@ -57,11 +57,19 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
 
     /// Sends the second copy of a message, and the one that arrives long after the others.
     #[cold]
-    fn post_copies(&mut self, arrivals: &Arrivals, from: NodeId, to: NodeId, kind: u8, message: &S::Message) {
-        if let Some(again_ns) = arrivals.again_ns {
-            self.post(again_ns, from, to, kind, message.clone());
+    fn post_copies(
+        &mut self,
+        again_ns: Option<u64>,
+        stale_ns: Option<u64>,
+        from: NodeId,
+        to: NodeId,
+        kind: u8,
+        message: &S::Message,
+    ) {
+        if let Some(again_ns) = again_ns {
+            self.post_rare(again_ns, from, to, kind, message.clone());
         }
-        if let Some(stale_ns) = arrivals.stale_ns {
+        if let Some(stale_ns) = stale_ns {
             let letter = self.seal(from, to, message.clone());
             self.growth.stale_to_come += 1;
             self.queue.push(self.cluster.now_ns + stale_ns, Event::DeliverStaleCopy { from, to, kind, letter });
@@ -69,14 +77,21 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
     }
 
     /// Puts one copy of a message on its way, which takes `delay_ns`.
-    #[inline(never)]
+    #[inline(always)]
     fn post(&mut self, delay_ns: u64, from: NodeId, to: NodeId, kind: u8, message: S::Message) {
         let letter = self.seal(from, to, message);
         let mut at_ns = self.cluster.now_ns + delay_ns;
         if let Some(connections) = &mut self.connections {
             at_ns = connections.sent(letter.place(), from, to, at_ns);
         }
-        self.queue.push(at_ns, Event::Deliver { from, to, kind, letter });
+        self.queue.push_inlined(at_ns, Event::Deliver { from, to, kind, letter });
+    }
+
+    /// Like [`post`](Self::post), but not inlined: for second copies, and for exhaustive searches.
+    #[cold]
+    #[inline(never)]
+    fn post_rare(&mut self, delay_ns: u64, from: NodeId, to: NodeId, kind: u8, message: S::Message) {
+        self.post(delay_ns, from, to, kind, message);
     }
 
     /// Puts the message into the mail, where it stays until it arrives.

@@ -121,7 +121,7 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
     }
 
     /// Records what the node's log holds now.
-    #[inline(never)]
+    #[inline(always)]
     fn observe_log(&mut self, change: &Change, subject: &S) -> Verdict {
         let Change { node, before, now, .. } = change;
         let installed = match now.snapshot_index == before.snapshot_index {
@@ -156,7 +156,7 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
         Ok(())
     }
 
-    #[inline]
+    #[inline(always)]
     fn observe_entry(&mut self, change: &Change, index: u64, entry: LogEntry, subject: &S) -> Verdict {
         let (node, view) = (change.node, &self.cluster.view);
         let previous_term = view.nodes[node].log.last().map_or(0, |previous| previous.term);
@@ -203,7 +203,7 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
     }
 
     /// The node's commit index has moved. Returns whether the node is the first to commit some entry.
-    #[inline(never)]
+    #[inline(always)]
     fn observe_commit(&mut self, change: &Change) -> Result<bool, Box<Violation>> {
         let Change { node, before, now, .. } = change;
         let (view, first) = (&self.cluster.view, before.commit_index as usize);
@@ -254,7 +254,7 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
     // ---- Disks ----
 
     /// The disk of a node has changed, its log from `log_from` on.
-    #[inline(never)]
+    #[inline(always)]
     pub(super) fn observe_disk(&mut self, node: NodeId, log_from: Option<u64>) -> Verdict {
         let disk = &self.cluster.disks[node];
         let Some(durable) = disk.term_and_vote() else { return Ok(()) };

@@ -103,6 +103,7 @@ impl<'a, S: Subject, O: Observer<S>> StepOutputs<'a, S, O> {
 }
 
 impl<S: Subject, O: Observer<S>> Outputs<S> for StepOutputs<'_, S, O> {
+    #[inline(never)]
     fn send(&mut self, to: NodeId, message: S::Message) {
         if to.0 >= self.simulator.cluster.plan.nodes {
             return self.names_a_stranger(to);
@@ -195,7 +196,7 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
 
     /// Reports what the messages of a node bind it to. The disk is as it was when the node sent them. `subject` may
     /// have changed in the rest of the step.
-    #[inline(never)]
+    #[inline(always)]
     fn judge_claims(&mut self, node: NodeId, subject: &S) -> Verdict {
         for place in 0..self.unfinished.claims.len() {
             let claim = self.unfinished.claims[place];

@@ -16,7 +16,13 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
     #[inline(always)]
     pub(super) fn step_node(&mut self, node: NodeId, input: Input<S>) -> Verdict {
         let local_ns = self.cluster.local_ns(node);
-        self.with_subject(node, local_ns, |subject, outputs| subject.step(local_ns, input, outputs))
+        // The same as `with_subject`, whose closure would copy each message twice more.
+        let Some(mut subject) = self.cluster.subjects[node].take() else { return Ok(()) };
+        let mut outputs = StepOutputs::new(self, node);
+        subject.step(local_ns, input, &mut outputs);
+        let result = outputs.end_step(&mut subject, local_ns);
+        self.cluster.subjects[node] = Some(subject);
+        result
     }
 
     /// Lets `step` change a node that is up, and ends the step. `local_ns` is the time on the node's clock.
