@@ -11,8 +11,10 @@ use crate::view::Cluster;
 
 const NAME: &str = "snapshots";
 
-pub(super) const ABOUT: &[About] =
-    &[About { name: NAME, property: "a snapshot replaces only entries that are committed and applied" }];
+pub(super) const ABOUT: &[About] = &[About {
+    name: NAME,
+    property: "a snapshot replaces only entries that are committed and applied, never replaces a newer snapshot, and loses no matching entries after it",
+}];
 
 /// Checks that `node` never replaces its snapshot by an older one. Its log in memory began after a snapshot of the
 /// first `before` entries. Now it begins after one of the first `now`.
@@ -164,5 +166,16 @@ impl<S: Subject> Observer<S> for Checker {
         let is_excused = view.lost_log_in == Some(term);
         let acknowledged = if is_excused { 0 } else { view.acknowledged.in_term(term) };
         on_disk(node, view.durable_snapshot, snapshot, disk.last_index(), acknowledged)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_rule_covers_a_node_that_goes_back_to_an_older_snapshot() {
+        assert_eq!(replaced(NodeId(0), 10, 5).expect_err("a violation").checker, ABOUT[0].name);
+        assert!(ABOUT[0].property.contains("never replaces a newer snapshot"));
     }
 }
