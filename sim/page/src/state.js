@@ -33,16 +33,7 @@ export function stateTable(run, event, until, showUntil) {
     element('div', { class: 'scrolls' }, element('table', {}, element('thead', {}, head), body)),
     longest > ENTRIES ? pager(first, last, longest, showUntil) : null,
     longest > 0 ? legend(run) : null,
-    unrecordedEntries(run, event, nodes),
     ...configurations(nodes));
-}
-
-/** A note if a checker ended the run before the new entries of the failing event were recorded. */
-function unrecordedEntries({ failure, events }, event, nodes) {
-  const { node, states } = events[event];
-  const isBehind = failure?.event === event
-    && states?.some((state) => state.node === node && !state.logs && state.durable > nodes[node].log.length);
-  return isBehind ? element('p', {}, `The run ended before the newest entries of ${nodeName(node)} were recorded.`) : null;
 }
 
 /** The first log index that the failure names, if `event` is the failure. Infinity otherwise. */

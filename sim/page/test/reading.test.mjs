@@ -94,8 +94,3 @@ test('keys alone reach every part of a run', () => openRun(
     assert.equal(await after('/', ...'step 42', 'Enter'), 42);
   },
 ));
-
-test('the state says so if entries of the failing event are missing', () => openRun(
-  runOf([{ node: 1, states: [{ node: 1, durable: 1 }] }]),
-  async (page) => assert.match(await text(page, '#state'), /before the newest entries of n2 were recorded/),
-));

@@ -54,7 +54,11 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
     fn observe_watched(&mut self, node: NodeId, subject: &mut S, is_new_alarm: bool) -> Result<bool, Box<Violation>> {
         let before = self.remember(node, is_new_alarm);
         let result = self.observe_subject(node, subject);
-        self.tell_changes(node, &before);
+        match result {
+            Ok(_) => self.tell_changes(node, &before),
+            Err(_) => self.tell_failed_step(node, &before, subject),
+        }
+        self.notice_leader(node, &before);
         self.tell_status(node, subject);
         result
     }

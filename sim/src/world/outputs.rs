@@ -61,10 +61,10 @@ impl<'a, S: Subject, O: Observer<S>> StepOutputs<'a, S, O> {
             }
             // Before the next write: a message must not have promised what that write makes durable.
             if !self.simulator.unfinished.claims.is_empty() {
-                self.simulator.judge_claims(node, subject)?;
+                self.simulator.judge_claims(node, subject).inspect_err(|_| self.simulator.abort_step(node, subject))?;
             }
             let Some(write) = self.simulator.unfinished.durable_at_once.pop_front() else { break };
-            self.simulator.store(node, &write)?;
+            self.simulator.store(node, &write).inspect_err(|_| self.simulator.abort_step(node, subject))?;
             subject.step(local_ns, Input::Written, &mut self);
         }
         let Self { simulator, complaints, .. } = self;
@@ -175,6 +175,13 @@ impl<S: Subject, O: Observer<S>> Outputs<S> for StepOutputs<'_, S, O> {
 }
 
 impl<S: Subject, O: Observer<S>> Simulator<S, O> {
+    /// Called when a message or a write breaks a rule before the node was observed. Adds its state to the trace.
+    #[cold]
+    fn abort_step(&mut self, node: NodeId, subject: &mut S) {
+        let before = self.remember(node, false);
+        self.tell_failed_step(node, &before, subject);
+    }
+
     /// Ends the step of a node that refuses its input, or stops.
     #[cold]
     fn end_broken_step(&mut self, Complaints { refused, stopped, .. }: Complaints) -> Verdict {

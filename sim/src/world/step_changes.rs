@@ -9,12 +9,15 @@ use crate::node::NodeId;
 use crate::subject::{Disk, LogEntry, Observation, Role, Subject};
 use crate::trace::{Change, LogDetails, Source, StateChange};
 
+/// Everything that a node shows, and its log.
+type State = (Observation, Vec<LogEntry>);
+
 /// What a node showed before a step.
 pub(super) struct Before {
     role: Role,
     commit_index: u64,
-    /// Everything that the node showed, and its log. `None` unless the run is recorded.
-    state: Option<Box<(Observation, Vec<LogEntry>)>>,
+    /// `None` unless the run is recorded.
+    state: Option<Box<State>>,
 }
 
 impl<S: Subject, O: Observer<S>> Simulator<S, O> {
@@ -40,27 +43,54 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
         }
     }
 
-    /// Called when the step is recorded. `before` is what [`remember`](Self::remember) returned.
+    /// Called when the view has the step. Adds what it changed to the trace. `before` is what
+    /// [`remember`](Self::remember) returned.
     #[inline(never)]
     pub(super) fn tell_changes(&mut self, node: NodeId, before: &Before) {
+        if let Some(before) = &before.state {
+            self.note_changes(node, before, None);
+        }
+    }
+
+    /// Like [`tell_changes`](Self::tell_changes), for a step that broke a rule. The view has only the part of the step
+    /// before the violation, so this reads the state and the log from the node.
+    #[cold]
+    pub(super) fn tell_failed_step(&mut self, node: NodeId, before: &Before, subject: &mut S) {
+        let Some(before) = &before.state else { return };
+        let now = if subject.shows_state() && !S::SHOWS_DECIDED { subject.observe() } else { None };
+        let now = now.map(|now| {
+            let entry = |index| match index <= now.snapshot_index {
+                true => self.cluster.view.committed.at(index).or_else(|| before.1.get(index as usize - 1).copied()),
+                false => subject.log_entry(index),
+            };
+            (now, (1..=now.last_index).map_while(entry).collect())
+        });
+        self.note_changes(node, before, now.as_ref());
+    }
+
+    /// Adds the difference between two states to the trace. Without `now`, the later state is that of the view.
+    fn note_changes(&mut self, node: NodeId, (seen_before, log_before): &State, now: Option<&State>) {
+        let view = &self.cluster.view.nodes[node];
+        let (seen, log) = now.map_or((&view.seen, &view.log), |(seen, log)| (seen, log));
+        let change = StateChange::between(node, (seen_before, log_before), (seen, log));
+        let changed_from = change.as_ref().and_then(|change| change.log_from);
+        let changed =
+            changed_from.map(|from| (from, log[from as usize - 1..].iter().map(|entry| entry.term).collect()));
+        if let Some(change) = change {
+            self.trace.note_change(|| Change::State(change));
+        }
+        let reached = (seen.applied_index, self.cluster.disks[node].last_index());
+        if changed.is_some() || self.hosts[node].shown_reached != reached {
+            self.hosts[node].shown_reached = reached;
+            self.trace.note_log(LogDetails { node, changed, applied: reached.0, durable: reached.1 });
+        }
+    }
+
+    /// Called after a step. Triggers the faults that wait for a leader to be elected or to commit.
+    pub(super) fn notice_leader(&mut self, node: NodeId, before: &Before) {
         let seen = self.cluster.seen(node);
         let leads = seen.role == Role::Leader;
         let (is_new, commits) = (before.role != Role::Leader, seen.commit_index > before.commit_index);
-        if let Some((seen_before, log_before)) = before.state.as_deref() {
-            let log = &self.cluster.view.nodes[node].log;
-            let change = StateChange::between(node, (seen_before, log_before), (seen, log));
-            let changed_from = change.as_ref().and_then(|change| change.log_from);
-            let changed =
-                changed_from.map(|from| (from, log[from as usize - 1..].iter().map(|entry| entry.term).collect()));
-            if let Some(change) = change {
-                self.trace.note_change(|| Change::State(change));
-            }
-            let reached = (seen.applied_index, self.cluster.disks[node].last_index());
-            if changed.is_some() || self.hosts[node].shown_reached != reached {
-                self.hosts[node].shown_reached = reached;
-                self.trace.note_log(LogDetails { node, changed, applied: reached.0, durable: reached.1 });
-            }
-        }
         if leads && is_new {
             self.notice(Moment::LeaderElected, node, node);
         }

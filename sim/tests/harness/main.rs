@@ -14,6 +14,7 @@ mod healed_plans;
 mod in_step;
 mod mistakes;
 mod operations;
+mod pages;
 #[expect(unused_qualifications, reason = "what is pasted names everything by its whole path")]
 mod pasted;
 mod positions;
