@@ -101,6 +101,10 @@ class BarPainter {
 
   write(write, y) {
     const box = this.fill(write, y, 4, write.hasFailed ? 'bad' : 'write');
+    if (box && write.isUnfinished) {
+      this.context.fillStyle = this.view.colour('background');
+      this.context.fillRect(box.x + 1, y + 1, box.width - 2, 2);
+    }
     if (box && write.hasFailed) this.context.fillText('✗', box.x + box.width, y + 3);
   }
 

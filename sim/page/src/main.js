@@ -41,7 +41,8 @@ if (failure) {
   const reference = failure.reference ? ` (${failure.reference})` : '';
   byId('failure-rule').textContent = failure.rule ? `The rule: ${failure.rule}${reference}.` : '';
 }
-const signs = { slice: run.slice.size, writes: timeline.writes.length, cuts: timeline.cuts.length, roles: run.showsRoles };
+const unfinished = timeline.writes.some((write) => write.isUnfinished);
+const signs = { slice: run.slice.size, unfinished, writes: timeline.writes.length, cuts: timeline.cuts.length, roles: run.showsRoles };
 for (const sign of document.querySelectorAll('[data-sign]')) sign.hidden = !signs[sign.dataset.sign];
 if (data.puzzle) {
   byId('calls').hidden = false;

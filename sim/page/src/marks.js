@@ -90,15 +90,30 @@ export function operationsOf(run) {
   return marks;
 }
 
-/** Writes, from the event that starts each to the one in which it is on the disk or fails. */
+/**
+ * Writes, from the event that starts each to the one in which it is on the disk or fails. A write that never completes lasts
+ * until its node crashes, an earlier write fails, or the run ends.
+ */
 export function writesOf(run) {
-  const writes = [];
-  run.events.forEach(({ kind, cause, node }, event) => {
+  const bars = [];
+  /** For each node, the events that started its unfinished writes. */
+  const open = Array.from({ length: run.nodes }, () => []);
+  const abandon = (node, end) => {
+    for (const from of open[node].splice(0)) bars.push({ from, node, isUnfinished: true, label: 'a write that never completes', ...end });
+  };
+  run.events.forEach(({ kind, cause, node, writes = [], states = [] }, to) => {
     if ((kind === 'written' || kind === 'write_fails') && cause !== undefined) {
-      writes.push({ from: cause, to: event, node, hasFailed: kind === 'write_fails' });
+      bars.push({ from: cause, to, node, hasFailed: kind === 'write_fails' });
+      if (open[node].includes(cause)) open[node].splice(open[node].indexOf(cause), 1);
     }
+    if (kind === 'write_fails') abandon(node, { to });
+    // A node may crash, start and write in one event.
+    for (const state of states) if (state.is_up === true) abandon(state.node, { to });
+    for (const writer of writes) open[writer].push(to);
+    for (const state of states) if (state.is_up === false) abandon(state.node, { to });
   });
-  return writes;
+  open.forEach((_, node) => abandon(node, { to: run.last, isOpen: true }));
+  return bars;
 }
 
 /** For each node, the times in which no message passes between it and some others, in one direction or in both. */

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { cutsOf, faultsOf } from '../src/marks.js';
+import { cutsOf, faultsOf, writesOf } from '../src/marks.js';
 
 test('a node is cut off from others while a link to or from them is blocked', () => {
   const events = [{}, { blocked: [[0, 1], [2, 0]] }, {}, { blocked: [[0, 1]] }, { blocked: [] }, {}];
@@ -26,4 +26,13 @@ test('faults that overlap stand in different rows', () => {
 test('a fault that has no event for its end lasts as long as planned', () => {
   const events = [{ at: 0, kind: 'fault', fault: 0, words: '', lasts: 5 }, { at: 4 }, { at: 5 }, { at: 9 }];
   assert.equal(faultsOf({ last: 3, events }).bars[0].to, 2);
+});
+
+test('a write that never completes lasts until a crash, a failed write or the end of the run', () => {
+  const events = [
+    { writes: [0, 0, 1, 1, 2] }, { kind: 'written', node: 0, cause: 0 }, { states: [{ node: 0, is_up: false }] },
+    { kind: 'write_fails', node: 1, cause: 0 }, {},
+  ];
+  assert.deepEqual(writesOf({ nodes: 3, last: 4, events }).map(({ node, to, isUnfinished = false }) => [node, to, isUnfinished]),
+    [[0, 1, false], [0, 2, true], [1, 3, false], [1, 3, true], [2, 4, true]]);
 });

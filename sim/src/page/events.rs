@@ -45,6 +45,9 @@ pub(super) struct Event {
     /// The nodes whose disks a fault stalls.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     stalls: Vec<usize>,
+    /// The node of each write that starts.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    writes: Vec<usize>,
     /// The changes, for people.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     changes: Vec<String>,
@@ -106,6 +109,7 @@ impl Event {
             cause: record.cause,
             changes: record.changes.iter().map(ToString::to_string).collect(),
             states: states(record),
+            writes: record.details.writes.iter().map(|node| node.index()).collect(),
             lost: record
                 .sent
                 .iter()

@@ -104,6 +104,14 @@ impl Trace {
         }
     }
 
+    /// Adds the start of a write to the record of the current event.
+    #[inline]
+    pub(crate) fn note_write(&mut self, node: NodeId) {
+        if let Some(recorder) = &mut self.recorder {
+            recorder.add(|record| record.details.writes.push(node));
+        }
+    }
+
     /// Adds what a node says that it is doing to the record of the current event.
     pub(crate) fn note_status(&mut self, node: NodeId, status: String) {
         if let Some(recorder) = &mut self.recorder {
@@ -131,7 +139,7 @@ impl Trace {
         }
     }
 
-    /// Forgets the causes of the unfinished writes of `node`, which has crashed.
+    /// Forgets the causes of the unfinished writes of `node`, after a crash or a failed write.
     pub(crate) fn writes_are_over(&mut self, node: NodeId) {
         if let Some(recorder) = &mut self.recorder {
             recorder.causes.writes_are_over(node);

@@ -55,6 +55,8 @@ impl Record {
 pub(crate) struct Details {
     /// The logs that have changed.
     pub(crate) logs: Vec<LogDetails>,
+    /// The node of each write that has started, without writes that take no time.
+    pub(crate) writes: Vec<NodeId>,
     /// What nodes say that they are doing now.
     pub(crate) statuses: Vec<(NodeId, String)>,
     /// The links that are blocked from now on. `None` where nothing has changed.

@@ -42,6 +42,7 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
         };
         host.writes.push_back(write);
         self.trace.leads_to(Source::Write(node, host.writes.len() - 1));
+        self.trace.note_write(node);
         self.queue.push(ends_ns, host.written(node));
     }
 
@@ -134,6 +135,7 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
         self.trace.note(self.cluster.now_ns, Some(node), Source::Write(node, 0), || What::WriteFails {
             error: format!("{error:?}"),
         });
+        self.trace.writes_are_over(node);
         let (local_ns, mut goes_on) = (self.cluster.local_ns(node), true);
         self.with_subject(node, local_ns, |subject, outputs| {
             goes_on = subject.write_failed(local_ns, error, outputs);
