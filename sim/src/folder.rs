@@ -10,7 +10,7 @@ use serde::Serialize;
 use crate::adapter_hints::hints_at;
 use crate::checked_world::World;
 use crate::failure::Failure;
-use crate::page::{Title, run_page};
+use crate::page::{SMALL_PAGE_BYTES, Title, excerpt_page, run_page};
 use crate::run::{RunReport, record_seed};
 use crate::scenario::Scenario;
 use crate::shrink::Shrunk;
@@ -38,6 +38,8 @@ pub const FILES: &[(&str, &str)] = &[
 pub(crate) const PAGE: &str = "run.html";
 /// The file with the run before it was shrunk, as a page. It is written where the scenario of the run is known.
 const ORIGINAL_PAGE: &str = "original.html";
+/// The file with all events of the shrunk run, as a page. It is written if [`PAGE`] has only an excerpt.
+const WHOLE_PAGE: &str = "whole.html";
 /// A page with more events would be slow.
 const MOST_EVENTS_ON_A_PAGE: usize = 200_000;
 
@@ -109,12 +111,9 @@ pub(crate) fn write_run<S: Subject>(
         note: &shrink_summary(shrunk),
         replay: replay_tape.unwrap_or_default(),
         original: if original.page.is_some() { ORIGINAL_PAGE } else { "" },
-        beside: None,
+        ..Title::default()
     };
-    let page = match world.records().len() {
-        0..=MOST_EVENTS_ON_A_PAGE => run_page(&world, Some(&shrunk.failure), title),
-        events => format!("This run has {events} events, too many for a page. timeline.txt shows what matters."),
-    };
+    let (page, whole_page) = pages_of(&world, &shrunk.failure, title);
     let contents = [
         report_text::<S>(shrunk, &world, original, replay_tape),
         report_json::<S>(shrunk, &report, original),
@@ -131,11 +130,24 @@ pub(crate) fn write_run<S: Subject>(
         let path = folder.join(name);
         fs::write(&path, content).map_err(|error| at(&path, &error))?;
     }
-    if let Some(page) = &original.page {
-        let path = folder.join(ORIGINAL_PAGE);
+    for (name, page) in [(ORIGINAL_PAGE, &original.page), (WHOLE_PAGE, &whole_page)] {
+        let Some(page) = page else { continue };
+        let path = folder.join(name);
         fs::write(&path, page).map_err(|error| at(&path, &error))?;
     }
     Ok(())
+}
+
+/// The contents of [`PAGE`] and [`WHOLE_PAGE`] for a shrunk run.
+fn pages_of<S: Subject>(world: &World<S>, failure: &Failure, title: Title<'_>) -> (String, Option<String>) {
+    if world.records().len() > MOST_EVENTS_ON_A_PAGE {
+        return (excerpt_page(world, failure, title), None);
+    }
+    let whole = run_page(world, Some(failure), title);
+    if whole.len() < SMALL_PAGE_BYTES {
+        return (whole, None);
+    }
+    (excerpt_page(world, failure, Title { whole: WHOLE_PAGE, ..title }), Some(whole))
 }
 
 /// The old name of [`shrink_summary`].

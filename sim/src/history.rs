@@ -250,7 +250,7 @@ impl History {
                 is_misfit: place == stuck.unplaced,
             })
         });
-        Some(Puzzle { key: stuck.key, calls: calls.collect() })
+        Some(Puzzle { key: stuck.key, calls: calls.collect(), left_out: 0 })
     }
 
     fn order_words(&self, stuck: &Stuck, places: &[usize], most: usize) -> String {
@@ -297,6 +297,23 @@ impl History {
 pub(crate) struct Puzzle {
     key: u64,
     calls: Vec<Call>,
+    /// The number of calls that [`shortened`](Self::shortened) has removed.
+    left_out: usize,
+}
+
+impl Puzzle {
+    /// Keeps the call that does not fit, and the last calls before its answer. A page shows no others.
+    pub(crate) fn shortened(self) -> Self {
+        const MOST_CALLS: usize = 30;
+        let Self { key, mut calls, .. } = self;
+        let all = calls.len();
+        let answered = calls.iter().find(|call| call.is_misfit).and_then(|call| call.returned);
+        calls.retain(|call| answered.is_none_or(|answered| call.called.event <= answered.event));
+        let last = calls.split_off(calls.len().saturating_sub(MOST_CALLS));
+        calls.retain(|call| call.is_misfit);
+        calls.extend(last);
+        Self { key, left_out: all - calls.len(), calls }
+    }
 }
 
 /// An operation of a [`Puzzle`].

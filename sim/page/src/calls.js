@@ -6,11 +6,12 @@ import { clientName } from './run.js';
 /** Of a long history, only the last calls before the one that does not fit are shown. */
 const MOST_CALLS = 30;
 
-export function callsView({ key, calls }, last, choose) {
+export function callsView({ key, calls, left_out: leftOut = 0 }, last, choose) {
   const misfit = calls.find((call) => call.is_misfit);
   const until = misfit.returned?.event ?? last;
   const shown = calls.filter((call) => call.called.event <= until)
     .filter((call, place, all) => call === misfit || place >= all.length - MOST_CALLS);
+  const hidden = leftOut + calls.length - shown.length;
   const from = Math.min(...shown.map((call) => call.called.event));
   const percent = (event) => (100 * (Math.min(event, until) - from)) / Math.max(until - from, 1);
   const words = (call) => `${call.what} → ${call.answer}`;
@@ -35,7 +36,7 @@ export function callsView({ key, calls }, last, choose) {
       + 'order that explains their answers and keeps to their times. The numbers are the longest order that fits. The call '
       + 'with ✗ fits nowhere in it, and calls with ? are not part of it. '
       + 'A value like <2-7> was written by request 7 of client 2.'),
-    shown.length < calls.length ? element('p', { class: 'faint' }, `${calls.length - shown.length} calls are not shown.`) : null,
+    hidden > 0 ? element('p', { class: 'faint' }, `${hidden} calls are not shown.`) : null,
     ...shown.map(row),
     element('details', {}, element('summary', {}, 'The order as a list'),
       element('ol', { start: (order[0]?.place ?? 0) + 1 },

@@ -9,7 +9,7 @@ export function eventDetails(run, number, choose) {
   const { words, changes = [], cause, lost = [] } = run.events[number];
   const effects = run.effects(number);
   const link = (event) =>
-    element('button', { class: 'event-link', onclick: () => choose(event) }, `${event}: ${run.events[event].words}`);
+    element('button', { class: 'event-link', onclick: () => choose(event) }, `${run.numbers[event]}: ${run.events[event].words}`);
   return [
     element('p', { class: 'happened' }, words),
     changes.length ? element('ul', {}, ...changes.map((change) => element('li', {}, change))) : null,
@@ -22,8 +22,8 @@ export function eventDetails(run, number, choose) {
   ].filter(Boolean);
 }
 
-/** The time between a cause and its effect, which shows a late message. Empty if it is less than a microsecond. */
+/** The time between a cause and its effect, which shows a late message. Empty if it is unknown or less than a microsecond. */
 function delay(cause, effect) {
   const ns = effect.at - cause.at;
-  return ns < 1000 ? '' : `${(ns / 1e6).toFixed(3)} ms earlier `;
+  return ns < 1000 || cause.kind === 'gap' ? '' : `${(ns / 1e6).toFixed(3)} ms earlier `;
 }

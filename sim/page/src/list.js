@@ -39,7 +39,7 @@ export class EventList {
     const looks = ['row', this.run.slice.has(event) && 'in-slice', event === this.current && 'current'];
     const text = changes.length ? `${words} ⇒ ${changes.join('; ')}` : words;
     const row = element('button', { class: looks.filter(Boolean).join(' '), tabindex: -1, onclick: () => this.choose(event) },
-      element('span', { class: 'number' }, String(event)),
+      element('span', { class: 'number' }, String(this.run.numbers[event])),
       element('span', { class: 'time' }, `${(at / 1e6).toFixed(3)} ms`),
       text);
     row.style.top = `${place * ROW}px`;

@@ -36,7 +36,7 @@ byId('note').textContent = data.note || (failure ? '' : 'Nothing was violated in
 byId('replay').textContent = data.replay;
 if (failure) {
   byId('failure').hidden = false;
-  byId('failure-name').textContent = `${failure.checker} (${failure.kind}) after event ${failure.event}, at ${failure.virtual_ms} ms`;
+  byId('failure-name').textContent = `${failure.checker} (${failure.kind}) after event ${data.failure.event}, at ${failure.virtual_ms} ms`;
   byId('failure-detail').textContent = failure.detail;
   const reference = failure.reference ? ` (${failure.reference})` : '';
   byId('failure-rule').textContent = failure.rule ? `The rule: ${failure.rule}${reference}.` : '';
@@ -46,7 +46,20 @@ const signs = { slice: run.slice.size, unfinished, writes: timeline.writes.lengt
 for (const sign of document.querySelectorAll('[data-sign]')) sign.hidden = !signs[sign.dataset.sign];
 if (data.puzzle) {
   byId('calls').hidden = false;
-  byId('calls').append(...callsView(data.puzzle, run.last, choose));
+  byId('calls').append(...callsView(data.puzzle, run.numbers.at(-1), (number) => choose(run.indexOf(number))));
+}
+
+if (run.gaps.length) {
+  const leftOut = run.gaps.reduce((sum, gap) => sum + events[gap].left_out, 0);
+  byId('excerpt').hidden = false;
+  byId('excerpt').append(`To stay small, this page leaves out ${leftOut.toLocaleString('en')} events. It has the start of the run, `
+    + 'its last faults, and the events before the failure. ', ...wayToAllEvents());
+}
+
+function wayToAllEvents() {
+  if (data.whole) return [element('a', { href: data.whole }, data.whole), ' in this folder has all events.'];
+  if (data.replay) return ['For all events, run ', element('code', {}, `${data.replay} --html whole.html`)];
+  return ['trace.jsonl in this folder has more events. For all of them, pass tape.json to sim::record_tape.'];
 }
 
 if (comparison) {
@@ -63,11 +76,12 @@ if (comparison) {
 /** Shows an event in all parts of the page. */
 function choose(event) {
   current = Math.max(0, Math.min(event, run.last));
-  byId('state-event').textContent = current;
+  byId('state-event').textContent = run.numbers[current];
   showState(logsUntil);
   byId('links').textContent = blockedLinks(run.stateAt(current));
   byId('faults').textContent = activeFaults(timeline.faults, current);
-  byId('event-title').textContent = `Event ${current} of ${run.last}, at ${(events[current].at / 1e6).toFixed(3)} ms`;
+  const ms = (events[current].at / 1e6).toFixed(3);
+  byId('event-title').textContent = `Event ${run.numbers[current]} of ${run.numbers.at(-1)}, at ${ms} ms`;
   refill(byId('event'), ...eventDetails(run, current, choose));
   timeline.show(current);
   list.show(current);

@@ -106,6 +106,7 @@ export function writesOf(run) {
       bars.push({ from: cause, to, node, hasFailed: kind === 'write_fails' });
       if (open[node].includes(cause)) open[node].splice(open[node].indexOf(cause), 1);
     }
+    if (kind === 'gap') open.forEach((_, writer) => abandon(writer, { to, isUnfinished: false, label: 'its end may be left out' }));
     if (kind === 'write_fails') abandon(node, { to });
     // A node may crash, start and write in one event.
     for (const state of states) if (state.is_up === true) abandon(state.node, { to });
@@ -150,6 +151,9 @@ export function requestsOf(run) {
       const answer = isAnswered ? words.replace(/^\S+ ◀──\s+/, '') : 'no answer';
       Object.assign(bar, { to: event, isOpen: false, isAnswered, label: `${bar.label} → ${answer}` });
       open.delete(id);
+    } else if (kind === 'gap') {
+      open.forEach((bar) => Object.assign(bar, { to: event, isOpen: false }));
+      open.clear();
     }
   });
   return bars;

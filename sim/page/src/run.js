@@ -1,5 +1,7 @@
 // The data of a run, and the state of the cluster after each event.
 
+import { placeOf } from './list.js';
+
 /** States are stored for every so many events, and computed from there for all others. */
 const STORED_EVERY = 2000;
 /** The number of colours for terms in the style sheet. */
@@ -16,9 +18,15 @@ export class Run {
     this.data = data;
     this.events = data.events;
     this.nodes = data.nodes;
-    this.slice = new Set(data.slice);
-    this.failure = data.failure;
     this.last = this.events.length - 1;
+    // The page names events by their index in `events`. Readers see their numbers in the run, which are higher after a gap.
+    // A gap stands for events that are left out, and has the number of the last of them.
+    let number = -1;
+    this.numbers = this.events.map((event) => (number += event.left_out ?? 1));
+    this.gaps = [...this.events.keys()].filter((index) => this.events[index].kind === 'gap');
+    for (const event of this.events) event.cause &&= this.indexOf(event.cause);
+    this.slice = new Set(data.slice.map((event) => this.indexOf(event)));
+    this.failure = data.failure && { ...data.failure, event: this.indexOf(data.failure.event) };
     this.stored = [];
     this.roles = Array.from({ length: this.nodes }, () => []);
     this.showsRoles = this.events.some((event) => event.states?.some((state) => state.role));
@@ -26,6 +34,11 @@ export class Run {
     this.showsDisk = this.events.some((event) => event.states?.some((state) => state.durable > 0));
     this.showsSnapshots = this.events.some((event) => event.states?.some((state) => state.snapshot > 0));
     this.walk();
+  }
+
+  /** The index of the event with this number in the run, or of the gap that stands for it. */
+  indexOf(number) {
+    return this.gaps.length ? placeOf(this.numbers, number) : number;
   }
 
   /** Goes through the whole run once: stores states, and collects the stretches in which a node stays as it is. */
@@ -37,7 +50,7 @@ export class Run {
       if (number % STORED_EVERY === 0) {
         this.stored.push(copy(cluster));
       }
-      if (number > 0 && !event.states?.some(changesLane)) return;
+      if (number > 0 && event.kind !== 'gap' && !event.states?.some(changesLane)) return;
       cluster.nodes.forEach((node, index) => {
         const label = this.label(node);
         if (open[index]?.label === label) return;
@@ -50,11 +63,7 @@ export class Run {
   }
 
   start() {
-    const nodes = Array.from({ length: this.nodes }, () => ({
-      isUp: true, isPaused: false, role: 'follower', term: 0, vote: null, commit: 0, snapshot: 0,
-      members: '', log: [], applied: 0, durable: 0, status: '',
-    }));
-    return { nodes, blocked: [] };
+    return { nodes: Array.from({ length: this.nodes }, newNode), blocked: [] };
   }
 
   /** What the lane of a node says. */
@@ -97,6 +106,13 @@ export class Run {
   }
 }
 
+function newNode() {
+  return {
+    isUp: true, isPaused: false, role: 'follower', term: 0, vote: null, commit: 0, snapshot: 0,
+    members: '', log: [], applied: 0, durable: 0, status: '',
+  };
+}
+
 /** True if a change in the state of a node can change the label of its lane. */
 function changesLane(changes) {
   return (changes.role ?? changes.term ?? changes.status ?? changes.is_up ?? changes.is_paused) !== undefined;
@@ -116,7 +132,10 @@ function copy({ nodes, blocked }) {
 function apply(cluster, event) {
   for (const changes of event.states ?? []) {
     const node = cluster.nodes[changes.node];
-    if (changes.is_up === true) {
+    if (event.kind === 'gap') {
+      // A gap has the whole state of each node.
+      Object.assign(node, newNode(), { log: (changes.terms ?? []).flatMap(([term, count]) => Array(count).fill(term)) });
+    } else if (changes.is_up === true) {
       // A node that starts has forgotten everything that is not on its disk.
       Object.assign(node, { role: 'follower', term: 0, vote: null, commit: 0, snapshot: 0, log: [], status: '' });
     }

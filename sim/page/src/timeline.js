@@ -37,7 +37,7 @@ export class Timeline {
     canvas.addEventListener('mousemove', (move) => { canvas.title = this.labelAt(move); });
     new ResizeObserver(() => this.resize()).observe(canvas.parentElement);
     matchMedia('(prefers-color-scheme: dark)').addEventListener('change', () => this.draw());
-    this.setEven(run.last < 400);
+    this.setEven(run.last < 400 || run.gaps.length > 0);
   }
 
   placeRows() {
@@ -166,6 +166,7 @@ export class Timeline {
     behind.forEach((arrow) => drawArrow(this, context, arrow));
     this.boxes = drawBars(this, context);
     inFront.forEach((arrow) => drawArrow(this, context, arrow));
+    this.drawGaps(context);
     this.drawCursor(context);
     drawLabels(this, context, labelled, this.boxes);
     this.crowded.textContent = leftOut ? `Zoom in to see ${leftOut.toLocaleString('en')} more messages.` : '';
@@ -187,8 +188,18 @@ export class Timeline {
       const x = scale(tick);
       const ms = this.isEven ? this.run.events[tick].at / 1e6 : tick;
       context.fillText(`${Number(ms.toFixed(3)).toLocaleString('en')} ms`, x + 4, 11);
-      if (this.isEven) context.fillText(String(tick), x + 4, 26);
+      if (this.isEven) context.fillText(String(this.run.numbers[tick]), x + 4, 26);
       line(context, x, 4, x, this.height);
+    }
+  }
+
+  /** Covers the times whose events are left out, because the lanes are not known there. */
+  drawGaps(context) {
+    for (const gap of this.run.gaps.filter((to) => this.isInView({ from: to - 1, to }))) {
+      context.fillStyle = this.colour('panel');
+      context.fillRect(this.x(gap - 1), TOP, this.x(gap) - this.x(gap - 1), this.height);
+      const name = `${this.run.events[gap].left_out.toLocaleString('en')} left out`;
+      this.drawMark(context, gap, 'faint', [6, 3], name, this.height - 16);
     }
   }
 

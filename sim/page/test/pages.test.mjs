@@ -129,3 +129,14 @@ test('text with markup stays text, in light and dark', async () => {
 test('the page of a shrunk run is under 300 KB', () => {
   for (const name of ['small-raft', 'register-', 'clumsy']) assert.ok(readFileSync(pageOf(name)).length < 300_000, name);
 });
+
+test('an excerpt says what it leaves out, and shows the failure as the whole page does', () => open(pageOf('usurper'), async (page) => {
+  const shown = () => Promise.all(['#failure', '#event-title', '#event', '#state'].map((part) => text(page, part)));
+  assert.match(await text(page, '#excerpt'), /leaves out [\d,]+ events/);
+  assert.ok(await page.isVisible('[data-sign=unfinished]'));
+  const inExcerpt = await shown();
+  await page.click('#excerpt a');
+  await page.waitForURL(/whole.html$/);
+  assert.ok(await page.isHidden('#excerpt'));
+  assert.deepEqual(inExcerpt, await shown());
+}));

@@ -135,7 +135,9 @@ fn page<S: Subject>(
 /// The run in a page that was written earlier.
 fn run_in_page(file: &Path) -> Result<Value, String> {
     let page = text_file::read(file).map_err(|error| format!("--beside: {}: {error}", file.display()))?;
-    data_of(&page).ok_or_else(|| format!("--beside: {}: this is no page of a run, as --html writes it", file.display()))
+    data_of(&page).ok_or_else(|| {
+        format!("--beside: {}: this is no page of a run, as --html writes it, with all events", file.display())
+    })
 }
 
 /// The text before the timeline: the cluster and its plan.

@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 use serde_json::{Map, Value};
 
-use self::events::Event;
+use self::events::{Event, excerpt};
 use self::packing::Packed;
 use crate::checked_world::World;
 use crate::checkers;
@@ -21,13 +21,18 @@ use crate::failure::Failure;
 use crate::history::Puzzle;
 use crate::node::NodeId;
 use crate::subject::Subject;
-use crate::trace::Slice;
+use crate::trace::{Record, Slice};
 
 /// The page, with [`PLACE`] where the data belongs.
 const TEMPLATE: &str = include_str!("../../page/dist/run.html");
 const PLACE: &str = "\"THE DATA OF THE RUN\"";
 /// What stands before the data in the template.
 const BEFORE_DATA: &str = "<script type=\"application/json\" id=\"data\">";
+
+/// The page of a shrunk run has fewer bytes than this.
+pub(crate) const SMALL_PAGE_BYTES: usize = 300_000;
+/// The most events at each end of an excerpt. More would not fit into a small page.
+const MOST_EXCERPT_EVENTS: usize = 1_500;
 
 /// What a page says about its run beside what happened in it.
 #[derive(Clone, Copy, Debug, Default, Serialize)]
@@ -40,6 +45,8 @@ pub(crate) struct Title<'a> {
     pub(crate) replay: &'a str,
     /// The file with the page of the run before it was shrunk, in the same folder. Empty if there is none.
     pub(crate) original: &'a str,
+    /// For an excerpt, the file with the page of all events, in the same folder. Empty if there is none.
+    pub(crate) whole: &'a str,
     /// The data of another run, from [`data_of`]. The page shows it beside this one, and marks the first difference.
     pub(crate) beside: Option<&'a Value>,
 }
@@ -55,7 +62,9 @@ struct Data<'a> {
     failure: Option<Violated<'a>>,
     /// The numbers of the events that led to the failure.
     slice: Vec<u64>,
-    /// By number. Event 0 is the start of the nodes.
+    /// True if events are left out.
+    is_excerpt: bool,
+    /// In order. Event 0 is the start of the nodes.
     #[serde(flatten)]
     events: Packed,
     puzzle: Option<Puzzle>,
@@ -73,11 +82,31 @@ struct Violated<'a> {
 
 /// The page of a recorded run.
 pub(crate) fn run_page<S: Subject>(world: &World<S>, failure: Option<&Failure>, title: Title<'_>) -> String {
+    page_of(world, failure, title, None)
+}
+
+/// The page of an [`excerpt`] of a recorded run, shortened until it fits into [`SMALL_PAGE_BYTES`].
+pub(crate) fn excerpt_page<S: Subject>(world: &World<S>, failure: &Failure, title: Title<'_>) -> String {
+    let mut count = MOST_EXCERPT_EVENTS;
+    loop {
+        let kept = excerpt::choose(world.records(), failure.event as usize, count);
+        let page = page_of(world, Some(failure), title, Some(&kept));
+        if page.len() < SMALL_PAGE_BYTES || count == 1 {
+            return page;
+        }
+        count = count * 2 / 3;
+    }
+}
+
+/// `kept` says for each event whether the page has it. `None` keeps all.
+fn page_of<S: Subject>(world: &World<S>, failure: Option<&Failure>, title: Title<'_>, kept: Option<&[bool]>) -> String {
     let (records, history) = (world.records(), world.history());
     let keys: BTreeMap<(u16, u32), u64> =
         history.ops().iter().map(|op| ((op.client, op.number), op.access.key)).collect();
     let slice = failure.map_or(Slice::default(), |failure| Slice::of(records, failure));
     let is_about_calls = failure.is_some_and(|failure| failure.checker == "linearizability");
+    let event_of = |record: &Record| Event::of(record, &keys, &world.plan().faults);
+    let puzzle = if is_about_calls { history.puzzle() } else { None };
     let data = Data {
         title,
         nodes: world.plan().nodes,
@@ -90,9 +119,16 @@ pub(crate) fn run_page<S: Subject>(world: &World<S>, failure: Option<&Failure>, 
             rule: checkers::ALL.iter().find(|about| about.name == failure.checker).map_or("", |about| about.property),
             reference: references::of(&failure.checker),
         }),
-        slice: slice.events().collect(),
-        events: Packed::of(records.iter().map(|record| Event::of(record, &keys, &world.plan().faults))),
-        puzzle: if is_about_calls { history.puzzle() } else { None },
+        slice: slice
+            .events()
+            .filter(|event| kept.is_none_or(|kept| kept.get(*event as usize) == Some(&true)))
+            .collect(),
+        is_excerpt: kept.is_some(),
+        events: match kept {
+            None => Packed::of(records.iter().map(event_of)),
+            Some(kept) => Packed::of(excerpt::events(world.plan().nodes, records, kept, event_of).into_iter()),
+        },
+        puzzle: if kept.is_some() { puzzle.map(Puzzle::shortened) } else { puzzle },
     };
     // Plain data can always be serialised.
     page_with(&serde_json::to_string(&data).unwrap_or_default())
@@ -103,14 +139,16 @@ fn page_with(json: &str) -> String {
     TEMPLATE.replacen(PLACE, &json.replace('<', "\\u003c"), 1)
 }
 
-/// The data of the run in a page, without other runs that the page shows beside it. `None` if the text is no such page.
+/// The data of the run in a page, without other runs that the page shows beside it. `None` if the text is no such page,
+/// or only an excerpt.
 pub(crate) fn data_of(page: &str) -> Option<Value> {
     let (_, data) = page.split_once(BEFORE_DATA)?;
     let (data, _) = data.split_once("</script>")?;
     let mut data: Map<String, Value> = serde_json::from_str(data).ok()?;
     data.remove("original");
     data.remove("beside");
-    data.get("events")?.is_array().then_some(data.into())
+    let is_whole = data.get("is_excerpt") != Some(&Value::Bool(true));
+    (is_whole && data.get("events")?.is_array()).then_some(data.into())
 }
 
 #[cfg(test)]
@@ -127,7 +165,8 @@ mod tests {
     fn the_data_of_a_page_can_be_read_again() {
         let data = serde_json::json!({ "title": "</script>", "events": [{ "at": u64::MAX }] });
         assert_eq!(data_of(&page_with(&data.to_string())), Some(data));
-        for other in ["", "<html></html>", TEMPLATE, &page_with("{}")] {
+        for other in ["", "<html></html>", TEMPLATE, &page_with("{}"), &page_with(r#"{"is_excerpt":true,"events":[]}"#)]
+        {
             assert_eq!(data_of(other), None);
         }
     }

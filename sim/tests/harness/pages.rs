@@ -1,7 +1,12 @@
 //! What the page of a run is given to show.
 
+use std::path::Path;
+
 use sim::trace::Change;
-use sim::{Choice, Disk, Input, LogEntry, Observation, Outputs, Plan, Role, Setup, Subject, TermAndVote, World};
+use sim::{
+    Choice, Disk, Input, LogEntry, Observation, Outputs, Plan, Role, Scenario, Setup, Shrinking, Subject, TermAndVote,
+    World, shrink_seed,
+};
 
 use crate::{Habit, MS, plan};
 
@@ -82,4 +87,16 @@ fn the_failing_event_has_the_entries_that_it_appended() {
     let changes = &world.records().last().expect("an event").changes;
     let [Change::State(change)] = &changes[..] else { panic!("{changes:?}") };
     assert_eq!((change.role, change.log_from, change.last_index), (Some(Role::Leader), Some(10), Some(10)));
+}
+
+// The browser tests open the pages that this test writes.
+#[test]
+fn the_page_of_a_long_shrunk_run_is_under_300_kb() {
+    let scenario = Scenario::<Usurper>::new("long", "fails late", &[], |_| usurpers(100));
+    let shrunk = shrink_seed(&scenario, 1, &Shrinking::usual()).expect("a plan").expect("it fails");
+    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("../raft-sim/usurper");
+    sim::write_folder::<Usurper>(&folder, &shrunk, "").expect("a folder");
+    let bytes = |name| folder.join(name).metadata().expect("a page").len();
+    assert!((200_000..300_000).contains(&bytes("run.html")));
+    assert!(bytes("whole.html") > 300_000);
 }

@@ -1,5 +1,7 @@
 //! The events of a run, as the page reads them.
 
+pub(super) mod excerpt;
+
 use std::collections::BTreeMap;
 
 use serde::Serialize;
@@ -12,6 +14,9 @@ use crate::trace::{Change, Message, Record, Request, What};
 /// An event. Nodes and clients are given by index, from 0.
 #[derive(Serialize, Default)]
 pub(super) struct Event {
+    /// For a gap, the number of events that it stands for.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    left_out: Option<usize>,
     /// The virtual time in ns.
     at: u64,
     kind: &'static str,
@@ -63,7 +68,7 @@ pub(super) struct Event {
 }
 
 /// A change in the state of a node. Fields are left out where nothing has changed.
-#[derive(Serialize, Default)]
+#[derive(Clone, Serialize, Default)]
 struct State {
     node: usize,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -85,6 +90,9 @@ struct State {
     /// Changes of the log, in order. From an index on, it has entries with these terms and no more.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     logs: Vec<(u64, Vec<u64>)>,
+    /// After a gap, the whole log: each term with its number of entries.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    terms: Vec<(u64, usize)>,
     #[serde(skip_serializing_if = "Option::is_none")]
     applied: Option<u64>,
     #[serde(skip_serializing_if = "Option::is_none")]
