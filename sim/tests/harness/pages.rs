@@ -93,7 +93,9 @@ fn the_failing_event_has_the_entries_that_it_appended() {
 #[test]
 fn the_page_of_a_long_shrunk_run_is_under_300_kb() {
     let scenario = Scenario::<Usurper>::new("long", "fails late", &[], |_| usurpers(100));
-    let shrunk = shrink_seed(&scenario, 1, &Shrinking::usual()).expect("a plan").expect("it fails");
+    let shrunk = shrink_seed(&scenario, 1, &Shrinking { most_events: 1, ..Shrinking::usual() })
+        .expect("a plan")
+        .expect("it fails");
     let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("../raft-sim/usurper");
     sim::write_folder::<Usurper>(&folder, &shrunk, "").expect("a folder");
     let bytes = |name| folder.join(name).metadata().expect("a page").len();
