@@ -165,11 +165,11 @@ impl Progress {
         }
     }
 
+    #[inline]
     /// The follower holds everything up to `match_index`; the leader's latest round is `round`. Returns whether that
     /// is news.
     ///
     /// Acknowledgements overtake each other, so an old one must not take anything back.
-    #[inline]
     pub(crate) fn accepted(&mut self, match_index: LogIndex, round: Round, base: LogIndex) -> bool {
         let is_news = match_index > self.match_index;
         if is_news {

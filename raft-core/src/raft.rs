@@ -68,6 +68,8 @@ pub struct Raft<P, R = ChaCha8Rng> {
 }
 
 #[derive(Clone, Hash, Debug)]
+// Every step asks for the role several times. A tag of its own is faster to read than one inside a field.
+#[repr(u8)]
 pub(crate) enum Role {
     Follower(Follower),
     PreCandidate(PreCandidate),
@@ -189,15 +191,6 @@ impl<P: Command, R: Rng> Raft<P, R> {
     pub fn step(&mut self, now: Time, input: Input<P>, effects: &mut Vec<Effect<P>>) -> Result<(), InputError> {
         self.validate(&input)?;
         self.now = self.now.max(now);
-        self.take(input, effects);
-        self.check_invariants(effects);
-        if self.unsaved.is_any() && !self.is_stopped {
-            self.persist_unsaved(effects);
-        }
-        Ok(())
-    }
-
-    fn take(&mut self, input: Input<P>, effects: &mut Vec<Effect<P>>) {
         match input {
             Input::Receive { from, message } => self.receive(from, message, effects),
             Input::Propose { id, command } => self.propose(id, command, effects),
@@ -213,6 +206,11 @@ impl<P: Command, R: Rng> Raft<P, R> {
             Input::PeerUnreachable { peer } => self.peer_unreachable(peer, effects),
             Input::DeadlineReached => self.deadline_reached(effects),
         }
+        self.check_invariants(effects);
+        if self.unsaved.is_any() && !self.is_stopped {
+            self.persist_unsaved(effects);
+        }
+        Ok(())
     }
 
     fn receive(&mut self, from: NodeId, message: Message<P>, effects: &mut Vec<Effect<P>>) {

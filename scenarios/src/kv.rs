@@ -111,6 +111,8 @@ pub enum ReadPath {
 
 /// What a client asks for, on one key.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+// With an aligned tag, log entries are copied in a few whole words.
+#[repr(u32)]
 pub enum Verb {
     /// Sets the value.
     Insert(Value),

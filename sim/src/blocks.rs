@@ -55,18 +55,34 @@ impl<T> Blocks<T> {
     /// Adds an item at the end.
     #[inline]
     pub fn push(&mut self, item: T) {
-        match self.blocks.last_mut() {
-            Some(last) if last.len() < BLOCK => last.push(item),
-            _ => self.start_block(item),
-        }
+        self.open_block().push(item);
         self.len += 1;
     }
 
+    /// Adds clones of `items` at the end. It copies each item less often than `extend` does.
+    #[inline]
+    pub fn extend_from_slice(&mut self, items: &[T])
+    where
+        T: Clone,
+    {
+        for item in items {
+            self.open_block().push(item.clone());
+            self.len += 1;
+        }
+    }
+
+    /// The last block, with room for one more item.
+    #[inline]
+    fn open_block(&mut self) -> &mut Vec<T> {
+        match self.blocks.len().checked_sub(1) {
+            Some(last) if self.blocks[last].len() < BLOCK => &mut self.blocks[last],
+            _ => self.start_block(),
+        }
+    }
+
     #[cold]
-    fn start_block(&mut self, first: T) {
-        let mut block = Vec::with_capacity(BLOCK);
-        block.push(first);
-        self.blocks.push(block);
+    fn start_block(&mut self) -> &mut Vec<T> {
+        self.blocks.push_mut(Vec::with_capacity(BLOCK))
     }
 
     /// Removes all items after the first `len`.
@@ -138,34 +154,38 @@ mod tests {
     use proptest::prelude::*;
 
     proptest! {
-        // The model to compare with is a simple Vec.
-        #[test]
-        fn holds_what_a_vec_holds(steps in prop::collection::vec((0usize..700, 0..4), 1..40)) {
-            let mut blocks = Blocks::new();
-            let mut twin = Vec::new();
-            for (number, (count, step)) in steps.into_iter().enumerate() {
-                let items = (0..count).map(|item| (number, item));
-                match step {
-                    0 => {
-                        let len = twin.len().saturating_sub(count);
-                        blocks.truncate(len);
-                        twin.truncate(len);
+            // The model to compare with is a simple Vec.
+            #[test]
+            fn holds_what_a_vec_holds(steps in prop::collection::vec((0usize..700, 0..4), 1..40)) {
+                let mut blocks = Blocks::new();
+                let mut twin = Vec::new();
+                for (number, (count, step)) in steps.into_iter().enumerate() {
+                    let items = (0..count).map(|item| (number, item));
+                    match step {
+                        0 => {
+                            let len = twin.len().saturating_sub(count);
+                            blocks.truncate(len);
+                            twin.truncate(len);
+                        }
+                        1 => {
+                            blocks.drop_first(count);
+                            twin.drain(..count.min(twin.len()));
+                        }
+    2 => {
+    blocks.extend_from_slice(&items.clone().collect::<Vec<_>>());
+    twin.extend(items);
+    }
+    _ => {
+    blocks.extend(items.clone());
+                            twin.extend(items);
+                        }
                     }
-                    1 => {
-                        blocks.drop_first(count);
-                        twin.drain(..count.min(twin.len()));
-                    }
-                    _ => {
-                        blocks.extend(items.clone());
-                        twin.extend(items);
-                    }
+                    prop_assert_eq!(blocks.len(), twin.len());
+                    prop_assert_eq!(blocks.is_empty(), twin.is_empty());
+                    prop_assert!(blocks.iter().eq(&twin));
+                    prop_assert_eq!(blocks.get(twin.len() / 2), twin.get(twin.len() / 2));
+                    prop_assert_eq!(blocks.get(twin.len()), None);
                 }
-                prop_assert_eq!(blocks.len(), twin.len());
-                prop_assert_eq!(blocks.is_empty(), twin.is_empty());
-                prop_assert!(blocks.iter().eq(&twin));
-                prop_assert_eq!(blocks.get(twin.len() / 2), twin.get(twin.len() / 2));
-                prop_assert_eq!(blocks.get(twin.len()), None);
             }
         }
-    }
 }

@@ -256,6 +256,8 @@ pub(crate) struct Change<'a> {
     pub(crate) is_elected: bool,
     /// Whether the node's commit index is another than before.
     pub(crate) moves_commit: bool,
+    /// Whether the node shows another configuration than before.
+    pub(crate) reconfigures: bool,
     /// Whether the node's state machine has taken in more, or a snapshot has taken the place of more of the log.
     pub(crate) applies: bool,
     /// Whether the node is the first to commit some entry. Known from [`Observer::stepped`] on.
@@ -272,6 +274,7 @@ impl<'a> Change<'a> {
             is_elected: now.role == Role::Leader && (before.role != Role::Leader || is_new_term),
             moves_commit: before.commit_index != now.commit_index,
             applies: applied(before) != applied(now),
+            reconfigures: before.membership != now.membership,
             commits_first: false,
             before,
             now,

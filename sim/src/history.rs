@@ -182,8 +182,10 @@ impl History {
     /// order fits, and operations that certainly had no effect.
     fn effective(&self) -> (Vec<Op<Access, Outcome>>, Vec<usize>) {
         let (mut history, mut places) = (Vec::new(), Vec::new());
-        let is_open = |op: &ClientOp| self.at_answers.get(&op.access.key) == Some(&None);
-        if !self.at_answers.values().any(Option::is_none) {
+        let open_keys: Vec<u64> =
+            self.at_answers.iter().filter(|(_, state)| state.is_none()).map(|(key, _)| *key).collect();
+        let is_open = |op: &ClientOp| open_keys.binary_search(&op.access.key).is_ok();
+        if open_keys.is_empty() {
             return (history, places);
         }
         // Room for all: to grow step by step would copy them again and again.

@@ -136,7 +136,7 @@ impl Disk for RaftDisk {
             if kept < self.entries.len() {
                 self.entries.truncate(kept);
             }
-            self.entries.extend(log.entries.iter().cloned());
+            self.entries.extend_from_slice(&log.entries);
         }
     }
 

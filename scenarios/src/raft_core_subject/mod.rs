@@ -342,23 +342,31 @@ impl RaftCore {
     }
 
     /// Gives an input to the core, and carries out all effects.
-    #[inline(never)]
+    #[inline(always)]
     fn step_core(&mut self, now: Time, input: CoreInput<Command>, out: &mut impl Outputs<Self>) {
         self.features.on_input(&self.raft, &input);
         if let Err(error) = self.raft.step(now, input, &mut self.effects) {
             out.refuse(error.to_string());
         }
-        // Effects are popped from the end, and must be carried out in order.
+        if !self.effects.is_empty() || !self.inputs.is_empty() {
+            self.carry_out_effects(now, out);
+        }
+    }
+
+    /// Carries out the effects of a step in order, and gives the core the inputs that result from them.
+    #[inline(never)]
+    fn carry_out_effects(&mut self, now: Time, out: &mut impl Outputs<Self>) {
+        // Effects are popped from the end. That is faster than `drain` for the one or two effects of most steps.
         self.effects.reverse();
         while let Some(effect) = self.effects.last() {
             // Before the effect is popped: a reference to the popped effect would cost a copy.
             self.features.on_effect(&self.raft, effect, out);
-            let Some(effect) = self.effects.pop() else { break };
-            match effect {
-                Effect::Send { to, message } => out.send(sim_id(to), message),
-                Effect::Persist(write) => self.persist(write, out),
-                Effect::Apply { first, last } => self.apply(first, last),
-                effect => self.carry_out_rare_effect(effect, out),
+            match self.effects.pop() {
+                Some(Effect::Send { to, message }) => out.send(sim_id(to), message),
+                Some(Effect::Persist(write)) => self.persist(write, out),
+                Some(Effect::Apply { first, last }) => self.apply(first, last),
+                Some(effect) => self.carry_out_rare_effect(effect, out),
+                None => {}
             }
         }
         if let Some(input) = self.inputs.pop_front() {
@@ -372,7 +380,7 @@ impl RaftCore {
         self.step_core(now, input, out);
     }
 
-    /// Carries out the effects that occur seldom. They are apart to keep `step_core` fast.
+    /// Carries out the effects that occur seldom. They are apart to keep `carry_out_effects` fast.
     #[inline(never)]
     fn carry_out_rare_effect(&mut self, effect: Effect<Command>, out: &mut impl Outputs<Self>) {
         match effect {
@@ -439,7 +447,7 @@ impl RaftCore {
     }
 
     /// Applies committed entries to the map, and keeps the answers for [`response`](Self::response).
-    #[inline(never)]
+    #[inline]
     fn apply(&mut self, first: LogIndex, last: LogIndex) {
         self.answers.clear();
         self.answers_from = first;

@@ -48,7 +48,7 @@ impl Durability {
     ///
     /// # Errors
     /// Where too few disks are left that have the last committed entry.
-    #[inline]
+    #[inline(always)]
     pub fn disk_changed(
         &mut self,
         node: NodeId,
@@ -178,7 +178,7 @@ impl<S: Subject> Observer<S> for Durability {
         Ok(())
     }
 
-    #[inline]
+    #[inline(always)]
     fn disk_changed(&mut self, cluster: &Cluster<S>, node: NodeId, disk: &DiskChange) -> Verdict {
         match disk.log_from {
             Some(first) => self.disk_changed(node, first, &cluster.disks[node], &cluster.view.committed),

@@ -290,7 +290,7 @@ impl<S: Subject> Observer<S> for Checker {
             self::stands(node, membership, S::ONLY_MEMBERS_CAMPAIGN)?;
         }
         // Where no log holds a configuration, the subject keeps its configuration elsewhere.
-        let is_unchecked = stands || change.before.membership != change.now.membership;
+        let is_unchecked = stands || change.reconfigures;
         if configurations.is_empty() || !is_unchecked && self.checked[node] == configurations.changes() {
             return Ok(());
         }

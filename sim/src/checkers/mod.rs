@@ -140,7 +140,7 @@ macro_rules! checkers {
                 Ok(())
             }
 
-            #[inline(always)]
+            #[inline]
             fn leads(&mut self, cluster: &Cluster<S>, node: NodeId, now: &Observation, subject: &S) -> Verdict {
                 $(tell!(self.$checker.leads(cluster, node, now, subject));)*
                 Ok(())
@@ -168,7 +168,7 @@ macro_rules! checkers {
                 Ok(())
             }
 
-            #[inline]
+            #[inline(always)]
             fn log_recorded(&mut self, cluster: &Cluster<S>, change: &Change) -> Verdict {
                 $(tell!(self.$checker.log_recorded(cluster, change));)*
                 Ok(())
@@ -186,7 +186,7 @@ macro_rules! checkers {
                 Ok(())
             }
 
-            #[inline]
+            #[inline(always)]
             fn stepped(&mut self, cluster: &Cluster<S>, change: &Change, subject: &S) -> Verdict {
                 $(tell!(self.$checker.stepped(cluster, change, subject));)*
                 Ok(())
@@ -236,7 +236,7 @@ macro_rules! checkers {
                 Ok(())
             }
 
-            #[inline]
+            #[inline(always)]
             fn disk_changed(&mut self, cluster: &Cluster<S>, node: NodeId, disk: &DiskChange) -> Verdict {
                 $(tell!(self.$checker.disk_changed(cluster, node, disk));)*
                 Ok(())

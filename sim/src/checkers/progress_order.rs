@@ -60,12 +60,6 @@ impl ProgressOrder {
         self.dismissed_all_but(membership.members());
     }
 
-    /// The match index and the next index of `follower` that were observed last in `term`. `(0, 0)` if there were none.
-    #[inline]
-    pub(super) fn last_observed(&self, term: u64, follower: NodeId) -> (u64, u64) {
-        if term == self.term { self.followers[follower] } else { (0, 0) }
-    }
-
     /// Checks what `leader` believes in `term` of `follower`: that its log matches the leader's up to `match_index`,
     /// and that it needs the entry at `next_index` next.
     ///
@@ -113,24 +107,26 @@ impl<S: Subject> Observer<S> for Checker {
         Ok(())
     }
 
-    #[inline(always)]
+    #[inline(never)]
     fn leads(&mut self, cluster: &Cluster<S>, node: NodeId, now: &Observation, subject: &S) -> Verdict {
         let term = now.term_and_vote.term;
         let order = &mut self.leaders[node];
-        let is_same_term = order.term == term;
+        if order.term != term {
+            *order = ProgressOrder { term, ..ProgressOrder::default() };
+        }
         let mut followers = NodeSet::default();
         for (follower, match_index, next_index) in subject.observe_progress() {
             followers = followers.with(follower);
             // In most steps, the leader learns something about one follower, or about none. A next index of 0 is always
             // judged. It is wrong, and it also stands for a follower that was not observed yet.
-            if is_same_term && order.followers[follower] == (match_index, next_index) && next_index != 0 {
+            if order.followers[follower] == (match_index, next_index) && next_index != 0 {
                 continue;
             }
             // The leader may keep anything about a node that has left the configuration.
             if now.membership.is_some_and(|membership| !membership.members().contains(follower)) {
                 continue;
             }
-            let (known, _) = order.last_observed(term, follower);
+            let (known, _) = order.followers[follower];
             order.observed(node, term, follower, match_index, next_index)?;
             if cluster.view.makes_promises && match_index != known {
                 cluster.view.nodes[follower].acknowledged.back(node, term, follower, match_index)?;
@@ -145,7 +141,7 @@ impl<S: Subject> Observer<S> for Checker {
 
     #[inline]
     fn log_recorded(&mut self, _: &Cluster<S>, change: &Change) -> Verdict {
-        if let Some(membership) = change.now.membership.filter(|_| change.before.membership != change.now.membership) {
+        if let Some(membership) = change.now.membership.filter(|_| change.reconfigures) {
             self.leaders[change.node].configured(membership);
         }
         Ok(())

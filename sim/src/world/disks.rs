@@ -15,7 +15,7 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
     // ---- Writes that start and complete ----
 
     /// Starts a write that `node` asks for in the current step.
-    #[inline]
+    #[inline(always)]
     pub(super) fn write(&mut self, node: NodeId, write: <S::Disk as Disk>::Write) {
         self.notice(Moment::WriteStarts, node, node);
         let mut delay_ns = self.draw_write_ns(node);

@@ -96,7 +96,7 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
         if !has_same_log || now.log_changed_from.is_some() {
             self.observe_log(&change, subject)?;
         }
-        if now.membership.is_some() && before.membership != now.membership {
+        if change.reconfigures && now.membership.is_some() {
             self.cluster.view.nodes[node].configuration += 1;
             self.cluster.view.configurations.shows_another();
         }

@@ -103,7 +103,7 @@ impl<'a, S: Subject, O: Observer<S>> StepOutputs<'a, S, O> {
 }
 
 impl<S: Subject, O: Observer<S>> Outputs<S> for StepOutputs<'_, S, O> {
-    #[inline(never)]
+    #[inline]
     fn send(&mut self, to: NodeId, message: S::Message) {
         if to.0 >= self.simulator.cluster.plan.nodes {
             return self.names_a_stranger(to);
@@ -121,6 +121,7 @@ impl<S: Subject, O: Observer<S>> Outputs<S> for StepOutputs<'_, S, O> {
         self.simulator.send(self.node, to, message);
     }
 
+    #[inline]
     fn write(&mut self, write: <S::Disk as Disk>::Write) {
         self.simulator.write(self.node, write);
     }
@@ -203,7 +204,7 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
 
     /// Reports what the messages of a node bind it to. The disk is as it was when the node sent them. `subject` may
     /// have changed in the rest of the step.
-    #[inline(always)]
+    #[inline(never)]
     fn judge_claims(&mut self, node: NodeId, subject: &S) -> Verdict {
         for place in 0..self.unfinished.claims.len() {
             let claim = self.unfinished.claims[place];

@@ -118,8 +118,8 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
     /// node leads. A node that is down, paused, or in the middle of a step does not count.
     pub(super) fn current_leader(&self) -> Option<NodeId> {
         NodeId::all(self.cluster.plan.nodes)
-            .filter(|node| self.cluster.subjects[*node].is_some() && !self.paused.contains(*node))
             .filter(|node| self.cluster.seen(*node).role == Role::Leader)
+            .filter(|node| self.cluster.subjects[*node].is_some() && !self.paused.contains(*node))
             .max_by_key(|node| self.cluster.seen(*node).term_and_vote.term)
     }
 
