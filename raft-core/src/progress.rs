@@ -165,6 +165,7 @@ impl Progress {
         }
     }
 
+    #[inline]
     /// The follower holds everything up to `match_index`; the leader's latest round is `round`. Returns whether that
     /// is news.
     ///
@@ -259,6 +260,7 @@ impl InFlight {
         self.appends.len() < settings.max_appends_in_flight && self.bytes < settings.max_bytes_in_flight
     }
 
+    #[inline]
     fn acknowledged(&mut self, match_index: LogIndex) {
         while let Some(&(last, bytes)) = self.appends.front()
             && last <= match_index
@@ -314,6 +316,7 @@ impl SnapshotTransfer {
     ///
     /// The same said twice means that a part arrived which does not come next: the one that does is late or lost. It is
     /// sent again at once, but only once.
+    #[inline]
     pub(crate) fn acknowledged(&mut self, received: u64) {
         if received > self.acknowledged {
             self.acknowledged = received;

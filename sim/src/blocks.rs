@@ -16,19 +16,21 @@ pub struct Blocks<T> {
     blocks: Vec<Vec<T>>,
     /// How many items at the start of the first block have been dropped. Always less than the length of that block.
     dropped: usize,
+    /// The number of items, without the dropped ones.
+    len: usize,
 }
 
 impl<T> Blocks<T> {
     /// An empty list.
     #[must_use]
     pub fn new() -> Self {
-        Self { blocks: Vec::new(), dropped: 0 }
+        Self { blocks: Vec::new(), dropped: 0, len: 0 }
     }
 
     /// The number of items in the list.
     #[must_use]
     pub fn len(&self) -> usize {
-        self.blocks.last().map_or(0, |last| (self.blocks.len() - 1) * BLOCK + last.len() - self.dropped)
+        self.len
     }
 
     /// True if the list has no items.
@@ -51,15 +53,36 @@ impl<T> Blocks<T> {
     }
 
     /// Adds an item at the end.
+    #[inline]
     pub fn push(&mut self, item: T) {
-        match self.blocks.last_mut() {
-            Some(last) if last.len() < BLOCK => last.push(item),
-            _ => {
-                let mut block = Vec::with_capacity(BLOCK);
-                block.push(item);
-                self.blocks.push(block);
-            }
+        self.open_block().push(item);
+        self.len += 1;
+    }
+
+    /// Adds clones of `items` at the end. It copies each item less often than `extend` does.
+    #[inline]
+    pub fn extend_from_slice(&mut self, items: &[T])
+    where
+        T: Clone,
+    {
+        for item in items {
+            self.open_block().push(item.clone());
+            self.len += 1;
         }
+    }
+
+    /// The last block, with room for one more item.
+    #[inline]
+    fn open_block(&mut self) -> &mut Vec<T> {
+        match self.blocks.len().checked_sub(1) {
+            Some(last) if self.blocks[last].len() < BLOCK => &mut self.blocks[last],
+            _ => self.start_block(),
+        }
+    }
+
+    #[cold]
+    fn start_block(&mut self) -> &mut Vec<T> {
+        self.blocks.push_mut(Vec::with_capacity(BLOCK))
     }
 
     /// Removes all items after the first `len`.
@@ -67,6 +90,7 @@ impl<T> Blocks<T> {
         if len == 0 {
             return self.clear();
         }
+        self.len = self.len.min(len);
         let len = len + self.dropped;
         self.blocks.truncate(len.div_ceil(BLOCK));
         let before_last = self.blocks.len().saturating_sub(1) * BLOCK;
@@ -80,6 +104,7 @@ impl<T> Blocks<T> {
         if count >= self.len() {
             return self.clear();
         }
+        self.len -= count;
         let dropped = self.dropped + count;
         self.blocks.drain(..dropped / BLOCK);
         self.dropped = dropped % BLOCK;
@@ -89,6 +114,7 @@ impl<T> Blocks<T> {
     pub fn clear(&mut self) {
         self.blocks.clear();
         self.dropped = 0;
+        self.len = 0;
     }
 
     /// All items, in order.
@@ -114,8 +140,11 @@ impl<T> Default for Blocks<T> {
 }
 
 impl<T> Extend<T> for Blocks<T> {
+    #[inline]
     fn extend<I: IntoIterator<Item = T>>(&mut self, items: I) {
-        items.into_iter().for_each(|item| self.push(item));
+        for item in items {
+            self.push(item);
+        }
     }
 }
 
@@ -125,34 +154,38 @@ mod tests {
     use proptest::prelude::*;
 
     proptest! {
-        // The model to compare with is a simple Vec.
-        #[test]
-        fn holds_what_a_vec_holds(steps in prop::collection::vec((0usize..700, 0..4), 1..40)) {
-            let mut blocks = Blocks::new();
-            let mut twin = Vec::new();
-            for (number, (count, step)) in steps.into_iter().enumerate() {
-                let items = (0..count).map(|item| (number, item));
-                match step {
-                    0 => {
-                        let len = twin.len().saturating_sub(count);
-                        blocks.truncate(len);
-                        twin.truncate(len);
+            // The model to compare with is a simple Vec.
+            #[test]
+            fn holds_what_a_vec_holds(steps in prop::collection::vec((0usize..700, 0..4), 1..40)) {
+                let mut blocks = Blocks::new();
+                let mut twin = Vec::new();
+                for (number, (count, step)) in steps.into_iter().enumerate() {
+                    let items = (0..count).map(|item| (number, item));
+                    match step {
+                        0 => {
+                            let len = twin.len().saturating_sub(count);
+                            blocks.truncate(len);
+                            twin.truncate(len);
+                        }
+                        1 => {
+                            blocks.drop_first(count);
+                            twin.drain(..count.min(twin.len()));
+                        }
+    2 => {
+    blocks.extend_from_slice(&items.clone().collect::<Vec<_>>());
+    twin.extend(items);
+    }
+    _ => {
+    blocks.extend(items.clone());
+                            twin.extend(items);
+                        }
                     }
-                    1 => {
-                        blocks.drop_first(count);
-                        twin.drain(..count.min(twin.len()));
-                    }
-                    _ => {
-                        blocks.extend(items.clone());
-                        twin.extend(items);
-                    }
+                    prop_assert_eq!(blocks.len(), twin.len());
+                    prop_assert_eq!(blocks.is_empty(), twin.is_empty());
+                    prop_assert!(blocks.iter().eq(&twin));
+                    prop_assert_eq!(blocks.get(twin.len() / 2), twin.get(twin.len() / 2));
+                    prop_assert_eq!(blocks.get(twin.len()), None);
                 }
-                prop_assert_eq!(blocks.len(), twin.len());
-                prop_assert_eq!(blocks.is_empty(), twin.is_empty());
-                prop_assert!(blocks.iter().eq(&twin));
-                prop_assert_eq!(blocks.get(twin.len() / 2), twin.get(twin.len() / 2));
-                prop_assert_eq!(blocks.get(twin.len()), None);
             }
         }
-    }
 }

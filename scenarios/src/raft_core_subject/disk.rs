@@ -116,6 +116,7 @@ impl RaftDisk {
 impl Disk for RaftDisk {
     type Write = Write;
 
+    #[inline]
     fn write(&mut self, write: &Write) {
         let write = match write {
             Write::Persist(write) => write,
@@ -135,7 +136,7 @@ impl Disk for RaftDisk {
             if kept < self.entries.len() {
                 self.entries.truncate(kept);
             }
-            self.entries.extend(log.entries.iter().cloned());
+            self.entries.extend_from_slice(&log.entries);
         }
     }
 

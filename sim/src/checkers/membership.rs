@@ -294,6 +294,7 @@ impl<S: Subject> Observer<S> for Checker {
         configurations.may_create(change.node, index, membership)
     }
 
+    #[inline]
     fn log_recorded(&mut self, cluster: &Cluster<S>, change: &Change) -> Verdict {
         let Some(membership) = change.now.membership else { return Ok(()) };
         let (node, configurations) = (change.node, &cluster.view.configurations);
@@ -302,7 +303,7 @@ impl<S: Subject> Observer<S> for Checker {
             self::stands(node, membership, S::ONLY_MEMBERS_CAMPAIGN)?;
         }
         // Where no log holds a configuration, the subject keeps its configuration elsewhere.
-        let is_unchecked = stands || change.before.membership != change.now.membership;
+        let is_unchecked = stands || change.reconfigures;
         if configurations.is_empty() || !is_unchecked && self.checked[node] == configurations.changes() {
             return Ok(());
         }
@@ -310,6 +311,7 @@ impl<S: Subject> Observer<S> for Checker {
         configurations.uses(node, membership)
     }
 
+    #[inline]
     fn committed(&mut self, cluster: &Cluster<S>, _: &Change, index: u64, entry: LogEntry) -> Verdict {
         let configurations = &cluster.view.configurations;
         if S::REDIRECTS_JOINT_CHANGES
@@ -321,6 +323,7 @@ impl<S: Subject> Observer<S> for Checker {
         configurations.may_commit(index, entry.term)
     }
 
+    #[inline]
     fn stepped(&mut self, cluster: &Cluster<S>, change: &Change, _: &S) -> Verdict {
         if S::LEADS_WITHOUT_VOTE || change.now.role != Role::Leader || !change.moves_commit && !change.is_elected {
             return Ok(());

@@ -11,8 +11,11 @@ use crate::view::Cluster;
 
 const NAME: &str = "snapshots";
 
-pub(super) const ABOUT: &[About] =
-    &[About { name: NAME, property: "a snapshot replaces only entries that are committed and applied" }];
+pub(super) const ABOUT: &[About] = &[About {
+    name: NAME,
+    property: "a snapshot replaces only entries that are committed and applied, never replaces a newer snapshot, and \
+               loses no matching entries after it",
+}];
 
 /// Checks that `node` never replaces its snapshot by an older one. Its log in memory began after a snapshot of the
 /// first `before` entries. Now it begins after one of the first `now`.
@@ -141,6 +144,7 @@ impl<S: Subject> Observer<S> for Checker {
         followed(*node, index, before.last_index, now.last_index)
     }
 
+    #[inline]
     fn stepped(&mut self, cluster: &Cluster<S>, change: &Change, _: &S) -> Verdict {
         let Change { node, now, .. } = change;
         if !change.applies {
@@ -152,6 +156,7 @@ impl<S: Subject> Observer<S> for Checker {
         if *is_installing { Ok(()) } else { applied(*node, now.snapshot_index, now.applied_index) }
     }
 
+    #[inline]
     fn disk_changed(&mut self, cluster: &Cluster<S>, node: NodeId, _: &DiskChange) -> Verdict {
         let (disk, view) = (&cluster.disks[node], &cluster.view.nodes[node]);
         let snapshot = disk.snapshot_index();
@@ -162,5 +167,16 @@ impl<S: Subject> Observer<S> for Checker {
         let is_excused = view.lost_log_in == Some(term);
         let acknowledged = if is_excused { 0 } else { view.acknowledged.in_term(term) };
         on_disk(node, view.durable_snapshot, snapshot, disk.last_index(), acknowledged)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_rule_covers_a_node_that_goes_back_to_an_older_snapshot() {
+        assert_eq!(replaced(NodeId(0), 10, 5).expect_err("a violation").checker, ABOUT[0].name);
+        assert!(ABOUT[0].property.contains("never replaces a newer snapshot"));
     }
 }

@@ -15,6 +15,7 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
     // ---- Writes that start and complete ----
 
     /// Starts a write that `node` asks for in the current step.
+    #[inline(always)]
     pub(super) fn write(&mut self, node: NodeId, write: <S::Disk as Disk>::Write) {
         self.notice(Moment::WriteStarts, node, node);
         let mut delay_ns = self.draw_write_ns(node);
@@ -41,10 +42,12 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
         };
         host.writes.push_back(write);
         self.trace.leads_to(Source::Write(node, host.writes.len() - 1));
+        self.trace.note_write(node);
         self.queue.push(ends_ns, host.written(node));
     }
 
     /// How long the next write of `node` takes, in ns. A stalled disk is not considered.
+    #[inline]
     fn draw_write_ns(&mut self, node: NodeId) -> u64 {
         let host = &mut self.hosts[node];
         let mut write_ns = match self.cluster.plan.disk.write_ns {
@@ -132,6 +135,7 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
         self.trace.note(self.cluster.now_ns, Some(node), Source::Write(node, 0), || What::WriteFails {
             error: format!("{error:?}"),
         });
+        self.trace.writes_are_over(node);
         let (local_ns, mut goes_on) = (self.cluster.local_ns(node), true);
         self.with_subject(node, local_ns, |subject, outputs| {
             goes_on = subject.write_failed(local_ns, error, outputs);

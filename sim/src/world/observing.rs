@@ -54,7 +54,11 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
     fn observe_watched(&mut self, node: NodeId, subject: &mut S, is_new_alarm: bool) -> Result<bool, Box<Violation>> {
         let before = self.remember(node, is_new_alarm);
         let result = self.observe_subject(node, subject);
-        self.tell_changes(node, &before);
+        match result {
+            Ok(_) => self.tell_changes(node, &before),
+            Err(_) => self.tell_failed_step(node, &before, subject),
+        }
+        self.notice_leader(node, &before);
         self.tell_status(node, subject);
         result
     }
@@ -92,7 +96,7 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
         if !has_same_log || now.log_changed_from.is_some() {
             self.observe_log(&change, subject)?;
         }
-        if now.membership.is_some() && before.membership != now.membership {
+        if change.reconfigures && now.membership.is_some() {
             self.cluster.view.nodes[node].configuration += 1;
             self.cluster.view.configurations.shows_another();
         }
@@ -121,7 +125,7 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
     }
 
     /// Records what the node's log holds now.
-    #[inline(never)]
+    #[inline(always)]
     fn observe_log(&mut self, change: &Change, subject: &S) -> Verdict {
         let Change { node, before, now, .. } = change;
         let installed = match now.snapshot_index == before.snapshot_index {
@@ -156,7 +160,7 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
         Ok(())
     }
 
-    #[inline]
+    #[inline(always)]
     fn observe_entry(&mut self, change: &Change, index: u64, entry: LogEntry, subject: &S) -> Verdict {
         let (node, view) = (change.node, &self.cluster.view);
         let previous_term = view.nodes[node].log.last().map_or(0, |previous| previous.term);
@@ -203,7 +207,7 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
     }
 
     /// The node's commit index has moved. Returns whether the node is the first to commit some entry.
-    #[inline(never)]
+    #[inline(always)]
     fn observe_commit(&mut self, change: &Change) -> Result<bool, Box<Violation>> {
         let Change { node, before, now, .. } = change;
         let (view, first) = (&self.cluster.view, before.commit_index as usize);
@@ -254,7 +258,7 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
     // ---- Disks ----
 
     /// The disk of a node has changed, its log from `log_from` on.
-    #[inline(never)]
+    #[inline(always)]
     pub(super) fn observe_disk(&mut self, node: NodeId, log_from: Option<u64>) -> Verdict {
         let disk = &self.cluster.disks[node];
         let Some(durable) = disk.term_and_vote() else { return Ok(()) };
