@@ -1,15 +1,17 @@
 //! Detects which features of `raft-core` a run exercises, so that they are counted. Fuzzing says nothing about a
 //! feature that no run reaches.
+//!
+//! An effect counts only if nothing but the feature can have caused it. So a core without the feature has a count of 0.
 
 use raft_core::{
-    AppendOutcome, Effect, Input, LogIndex, MemberRole, Membership, Message, NodeId, ProposalOutcome, Raft, ReadMode,
-    RequestVote,
+    AppendOutcome, Config, Effect, Input, LogIndex, MemberRole, Membership, Message, NodeId, ProposalOutcome, Raft,
+    ReadMode, RequestVote,
 };
 use raft_core::{ReadId, ReadOutcome, RejectReason, RoleName, Term, TransferOutcome};
-use sim::{Choice, Outputs};
+use sim::{Choice, NodeSet, Outputs};
 
 use super::RaftCore;
-use super::ids::OPERATION;
+use super::ids::{OPERATION, sim_id};
 use crate::kv::Command;
 
 macro_rules! features {
@@ -34,11 +36,11 @@ features! {
     features {
         /// A server asked for pre-votes.
         PreVote "pre_votes",
-        /// A leader stepped down although no server had a later term.
+        /// A leader stepped down because it did not hear from a quorum.
         StepDown "step_downs",
         /// A leader asked another server to take over, because an operator wanted it.
         Transfer "transfers",
-        /// A leader stepped down after such a transfer.
+        /// A leader stepped down because the target of such a transfer campaigned as it was asked to.
         TransferDone "transfers_done",
         /// A leader with a stalled disk asked another to take over.
         SlowDiskHandover "slow_disk_handovers",
@@ -92,17 +94,21 @@ features! {
 #[derive(Clone, Debug)]
 pub(super) struct FeatureTracker {
     priority: u32,
+    /// With CheckQuorum, a server also refuses pre-votes because it hears from a leader.
+    checks_quorum: bool,
     /// The term in which this server leads.
     leading_term: Option<Term>,
     membership_index: LogIndex,
-    /// Whether the membership has learners that are to be promoted.
-    has_promotable: bool,
+    /// The learners that are to be promoted.
+    promotable: NodeSet,
     /// The term in which this server is a candidate.
     campaign_term: Option<Term>,
     /// This server led until this step.
     is_deposed: bool,
-    /// The target of the last transfer that an operator requested.
-    transfer_to: Option<NodeId>,
+    /// How many transfers that an operator requested have not ended.
+    requested_transfers: u32,
+    /// The open reads that only one feature can serve.
+    reads: Vec<(ReadId, Feature)>,
     /// The cause of the effects of this step.
     cause: Cause,
 }
@@ -112,8 +118,15 @@ pub(super) struct FeatureTracker {
 enum Cause {
     /// A read by the leader's lease.
     LeaseRead(ReadId),
-    /// A request for a vote or a pre-vote, by a candidate with an equal log and a lower priority.
+    /// A request for a vote or a pre-vote, by a candidate with an equal log and a lower priority. There is no other reason
+    /// to refuse it.
     LowerPriority,
+    /// A request for a vote by this candidate, which its leader asked to campaign.
+    Successor(NodeId),
+    /// An operator's request to change the membership.
+    RequestedChange,
+    /// A chunk of the leader's snapshot.
+    SnapshotChunk,
     /// A request for a vote in this later term, by a candidate whose log is behind. There is no other reason to refuse
     /// it.
     OlderLog(Feature, Term),
@@ -123,15 +136,17 @@ enum Cause {
 }
 
 impl FeatureTracker {
-    pub(super) fn new(priority: u32) -> Self {
+    pub(super) fn new(config: &Config, raft: &Raft<Command, Choice>) -> Self {
         Self {
-            priority,
+            priority: config.priority,
+            checks_quorum: config.check_quorum,
             leading_term: None,
             membership_index: LogIndex(0),
-            has_promotable: false,
+            promotable: promotable(raft.membership()),
             campaign_term: None,
             is_deposed: false,
-            transfer_to: None,
+            requested_transfers: 0,
+            reads: Vec::new(),
             cause: Cause::Other,
         }
     }
@@ -150,25 +165,42 @@ impl FeatureTracker {
     #[inline(never)]
     fn cause_of(&mut self, raft: &Raft<Command, Choice>, input: &Input<Command>) -> Cause {
         match input {
-            Input::Receive { message: Message::PreVote(request), .. } => {
+            Input::Receive { message: Message::PreVote(request), .. }
+                if !self.checks_quorum && request.term > raft.term() =>
+            {
                 self.vote_request(raft, request.last, request.priority)
             }
-            Input::Receive { message: Message::RequestVote(request), .. } => match older_log(raft, request) {
+            Input::Receive { from, message: Message::RequestVote(request) } => match older_log(raft, request) {
                 Some(how) => Cause::OlderLog(how, request.term),
-                None if request.is_transfer => Cause::Other,
-                None => self.vote_request(raft, request.last, request.priority),
+                None if request.is_transfer => Cause::Successor(*from),
+                None if request.term > raft.term() => self.vote_request(raft, request.last, request.priority),
+                None => Cause::Other,
             },
+            Input::Receive { message: Message::InstallSnapshot(_), .. } => Cause::SnapshotChunk,
             Input::Receive { from, message: Message::AppendEntriesReply(reply) } => match reply.outcome {
                 AppendOutcome::Conflict { hint, .. } => Cause::RefusedAppend(*from, hint.index),
                 _ => Cause::Other,
             },
-            Input::Read { id, mode: ReadMode::Lease } => Cause::LeaseRead(*id),
-            Input::TransferLeadership { to } => {
-                self.transfer_to = Some(*to);
+            Input::Read { id, mode } => self.read_began(raft, *id, *mode),
+            Input::ChangeMembership { .. } => Cause::RequestedChange,
+            Input::TransferLeadership { .. } => {
+                self.requested_transfers += 1;
                 Cause::Other
             }
             _ => Cause::Other,
         }
+    }
+
+    fn read_began(&mut self, raft: &Raft<Command, Choice>, id: ReadId, mode: ReadMode) -> Cause {
+        let members = raft.membership();
+        match mode {
+            _ if raft.role() != RoleName::Leader => self.reads.push((id, Feature::ForwardedRead)),
+            // A sole voter needs neither a lease nor heartbeats.
+            _ if members.voters().chain(members.outgoing()).all(|voter| voter == raft.id()) => {}
+            ReadMode::ReadIndex => self.reads.push((id, Feature::ReadIndexRead)),
+            ReadMode::Lease => return Cause::LeaseRead(id),
+        }
+        Cause::Other
     }
 
     fn vote_request(&self, raft: &Raft<Command, Choice>, last: raft_core::LogPosition, priority: u32) -> Cause {
@@ -176,16 +208,17 @@ impl FeatureTracker {
         if is_equal_but_lower { Cause::LowerPriority } else { Cause::Other }
     }
 
-    /// Called for each effect of the step, before it is carried out.
+    /// Called for each effect of the step, before it is carried out. `is_writing`: a write of the core is not durable yet.
     #[inline]
     pub(super) fn on_effect(
         &mut self,
         raft: &Raft<Command, Choice>,
         effect: &Effect<Command>,
+        is_writing: bool,
         out: &mut impl Outputs<RaftCore>,
     ) {
         if !self.is_common(effect) {
-            self.on_rare_effect(raft, effect, out);
+            self.on_rare_effect(raft, effect, is_writing, out);
         }
     }
 
@@ -209,11 +242,12 @@ impl FeatureTracker {
         &mut self,
         raft: &Raft<Command, Choice>,
         effect: &Effect<Command>,
+        is_writing: bool,
         out: &mut impl Outputs<RaftCore>,
     ) {
         let feature = match effect {
             Effect::Send { to, message } => self.sent(raft, *to, message),
-            Effect::RoleChanged { term, role, leader } => self.role_changed(*term, *role, *leader),
+            Effect::RoleChanged { term, role, leader } => self.role_changed(raft, *term, *role, *leader, is_writing),
             Effect::MembershipChanged { index, membership } => self.membership_changed(raft, *index, membership),
             Effect::Fatal(raft_core::FatalError::LogLost { .. }) => Some(Feature::LostLog),
             Effect::RestoreSnapshot(_) => Some(Feature::SnapshotInstalled),
@@ -221,8 +255,12 @@ impl FeatureTracker {
                 Some(raft_core::SnapshotWrite::Taken { .. }) => Some(Feature::SnapshotTaken),
                 _ => None,
             },
-            Effect::ReadOutcome { id, outcome } => self.read_ended(raft, *id, *outcome),
-            Effect::TransferOutcome { outcome: TransferOutcome::SteppedDown, .. } => Some(Feature::TransferDone),
+            Effect::ReadOutcome { id, outcome } => self.read_ended(*id, *outcome),
+            Effect::TransferOutcome { to, outcome } => {
+                self.requested_transfers = self.requested_transfers.saturating_sub(1);
+                (*outcome == TransferOutcome::SteppedDown && self.cause == Cause::Successor(*to))
+                    .then_some(Feature::TransferDone)
+            }
             Effect::ProposalOutcome { id: OPERATION, outcome: ProposalOutcome::Committed { .. } } => {
                 Some(Feature::MembershipChange)
             }
@@ -270,8 +308,10 @@ impl FeatureTracker {
 
     fn sent(&self, raft: &Raft<Command, Choice>, to: NodeId, message: &Message<Command>) -> Option<Feature> {
         match message {
-            Message::TimeoutNow(_) if self.transfer_to == Some(to) => Some(Feature::Transfer),
-            Message::TimeoutNow(_) if raft.role() == RoleName::Leader => Some(Feature::SlowDiskHandover),
+            // A leader that has removed itself also names a successor, but without a transfer.
+            Message::TimeoutNow(_) if raft.status().transfer_to == Some(to) => {
+                Some(if self.requested_transfers > 0 { Feature::Transfer } else { Feature::SlowDiskHandover })
+            }
             Message::InstallSnapshot(part) if part.offset + part.data.len() as u64 == part.snapshot.size => {
                 Some(Feature::SnapshotSent)
             }
@@ -285,13 +325,23 @@ impl FeatureTracker {
         }
     }
 
-    fn role_changed(&mut self, term: Term, role: RoleName, leader: Option<NodeId>) -> Option<Feature> {
+    fn role_changed(
+        &mut self,
+        raft: &Raft<Command, Choice>,
+        term: Term,
+        role: RoleName,
+        leader: Option<NodeId>,
+        is_writing: bool,
+    ) -> Option<Feature> {
         let led = std::mem::replace(&mut self.leading_term, (role == RoleName::Leader).then_some(term));
         let stood = std::mem::replace(&mut self.campaign_term, (role == RoleName::Candidate).then_some(term));
         self.is_deposed |= led.is_some() && role != RoleName::Leader;
         match role {
             RoleName::PreCandidate => Some(Feature::PreVote),
-            RoleName::Follower if led == Some(term) && leader.is_none() => Some(Feature::StepDown),
+            RoleName::Follower if led == Some(term) && leader.is_none() => {
+                // A leader also steps down if it has removed itself, or if its disk hangs.
+                (raft.membership().is_voter(raft.id()) && !is_writing).then_some(Feature::StepDown)
+            }
             RoleName::Follower if stood == Some(term) && leader.is_some() => Some(Feature::EqualTermYield),
             _ => None,
         }
@@ -303,35 +353,41 @@ impl FeatureTracker {
         index: LogIndex,
         membership: &Membership,
     ) -> Option<Feature> {
-        let is_promotable = |role: MemberRole| role == MemberRole::Learner { is_promoted: true };
-        let had_promotable = self.has_promotable;
+        let waited = std::mem::replace(&mut self.promotable, promotable(membership));
         let before = std::mem::replace(&mut self.membership_index, index);
-        self.has_promotable = membership.members().iter().any(|member| is_promotable(member.role));
         if index < before {
-            Some(Feature::MembershipRolledBack)
+            (self.cause != Cause::SnapshotChunk).then_some(Feature::MembershipRolledBack)
         } else if raft.role() != RoleName::Leader {
             None
         } else if membership.is_joint() {
             Some(Feature::JointConfiguration)
-        } else if had_promotable && !self.has_promotable {
+        } else if self.cause != Cause::RequestedChange
+            && membership.voters().any(|voter| waited.contains(sim_id(voter)))
+        {
             Some(Feature::Promotion)
         } else {
             None
         }
     }
 
-    fn read_ended(&self, raft: &Raft<Command, Choice>, id: ReadId, outcome: ReadOutcome) -> Option<Feature> {
+    fn read_ended(&mut self, id: ReadId, outcome: ReadOutcome) -> Option<Feature> {
+        let place = self.reads.iter().position(|(read, _)| *read == id);
+        let served_by = place.map(|place| self.reads.swap_remove(place).1);
         match outcome {
             ReadOutcome::Lost => Some(Feature::LostRead),
-            ReadOutcome::Ready { .. } if raft.role() != RoleName::Leader => Some(Feature::ForwardedRead),
-            // Answered within the step that asked. If this is the only member, that does not take a lease.
-            ReadOutcome::Ready { .. } if self.cause == Cause::LeaseRead(id) => {
-                (raft.membership().members().len() > 1).then_some(Feature::LeaseRead)
-            }
-            ReadOutcome::Ready { .. } => Some(Feature::ReadIndexRead),
+            // Answered within the step that asked.
+            ReadOutcome::Ready { .. } if self.cause == Cause::LeaseRead(id) => Some(Feature::LeaseRead),
+            ReadOutcome::Ready { .. } => served_by,
             _ => None,
         }
     }
+}
+
+/// The learners that become voters once they have caught up.
+fn promotable(membership: &Membership) -> NodeSet {
+    let learners =
+        membership.members().iter().filter(|member| member.role == MemberRole::Learner { is_promoted: true });
+    learners.map(|member| sim_id(member.id)).fold(NodeSet::default(), NodeSet::with)
 }
 
 /// Whether the input is one of the common ones, for which the effects alone tell the features.

@@ -115,6 +115,7 @@ impl Subject for RaftCore {
         }
         Ok(Self {
             membership: membership(raft.membership()),
+            features: features::FeatureTracker::new(&config, &raft),
             raft,
             map,
             applied,
@@ -132,7 +133,6 @@ impl Subject for RaftCore {
             has_lost_entries: disk.has_lost_entries(),
             has_stopped: false,
             log_changed_from: None,
-            features: features::FeatureTracker::new(config.priority),
             effects: Vec::new(),
             inputs: VecDeque::new(),
         })
@@ -348,7 +348,7 @@ impl RaftCore {
         // Effects are popped from the end, and must be carried out in order.
         self.effects.reverse();
         while let Some(effect) = self.effects.pop() {
-            self.features.on_effect(&self.raft, &effect, out);
+            self.features.on_effect(&self.raft, &effect, self.last_durable < self.last_asked, out);
             match effect {
                 Effect::Send { to, message } => out.send(sim_id(to), message),
                 Effect::Persist(write) => self.persist(write, out),
