@@ -31,8 +31,9 @@ impl Explorable for RaftCore {
             log_changed_from: _,
             // The same as in the core.
             membership: _,
-            // Only counts what happened.
+            // These only count and check what happened.
             features: _,
+            audit: _,
             effects: _,
             inputs: _,
         } = self;

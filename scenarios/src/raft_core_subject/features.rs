@@ -72,6 +72,14 @@ features! {
         Backpressure "backpressure",
         /// A server learned that it had lost acknowledged entries, and stopped.
         LostLog "lost_logs",
+        /// The term of a [shadow](super::shadow) reached a limit such as 2^32.
+        LargeTerm "large_terms",
+        /// The last index of a shadow reached such a limit.
+        LargeIndex "large_indexes",
+        /// A shadow got an append whose round had reached such a limit.
+        LargeRound "large_rounds",
+        /// The clock of a shadow reached such a limit.
+        LargeTime "large_times",
     }
     // These are too rare to be expected in every 2,000 runs.
     marks {

@@ -1,5 +1,6 @@
 //! The subject `raft-core`: the Raft of this project, with the key-value map as its state machine.
 
+mod audit;
 mod disk;
 mod explored;
 mod features;
@@ -8,6 +9,7 @@ mod members;
 mod messages;
 mod plans;
 mod settings;
+mod shadow;
 mod snapshot;
 
 use std::collections::VecDeque;
@@ -23,6 +25,7 @@ use sim::{
     Operation, Outputs, RequestId, Response, Setup, Silence, Subject,
 };
 
+use self::audit::Audit;
 use self::disk::identify;
 pub(crate) use self::disk::term_and_vote;
 pub use self::disk::{RaftDisk, Write};
@@ -73,6 +76,7 @@ pub struct RaftCore {
     /// The core's membership, in the simulator's type.
     membership: Membership,
     features: features::FeatureTracker,
+    audit: Option<Box<Audit>>,
     /// Effects of the current step that are still to be carried out, the next one last.
     effects: Vec<Effect<Command>>,
     /// Inputs that result from carrying out effects. The core gets them within the same step.
@@ -105,6 +109,7 @@ impl Subject for RaftCore {
     fn start(setup: Setup<'_, Settings>, disk: &RaftDisk) -> Result<Self, String> {
         disk.check()?;
         let config = setup.settings.config(&setup);
+        let audit = Audit::draw(&setup, &config, disk);
         let raft =
             Raft::new(&config, disk.restored(), Time(setup.now_ns), setup.jitter).map_err(|error| error.to_string())?;
         let mut snapshots = SnapshotStore::default();
@@ -133,6 +138,7 @@ impl Subject for RaftCore {
             has_lost_entries: disk.has_lost_entries(),
             has_stopped: false,
             log_changed_from: None,
+            audit: audit?,
             effects: Vec::new(),
             inputs: VecDeque::new(),
         })
@@ -342,7 +348,11 @@ impl RaftCore {
     /// Gives an input to the core, and carries out all effects.
     #[inline(never)]
     fn step_core(&mut self, now: Time, input: CoreInput<Command>, out: &mut impl Outputs<Self>) {
-        if let Err(error) = self.raft.step(now, input, &mut self.effects) {
+        let stepped = match &mut self.audit {
+            None => self.raft.step(now, input, &mut self.effects),
+            Some(audit) => audit.step(&mut self.raft, now, input, &mut self.effects, out),
+        };
+        if let Err(error) = stepped {
             out.refuse(error.to_string());
         }
         // Effects are popped from the end, and must be carried out in order.

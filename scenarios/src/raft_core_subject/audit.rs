@@ -1,0 +1,63 @@
+//! Checks that need the core's own inputs and effects, which the simulator does not see. They take time, so only some
+//! starts of a server have them. They never change what a server does.
+
+use raft_core::{Config, Effect, Input, InputError, Raft, Time};
+use sim::{Choice, Disk, Outputs, Setup};
+
+use super::shadow::Shadow;
+use super::{RaftCore, RaftDisk, Settings};
+use crate::kv::Command;
+
+/// One in this many starts is audited.
+const ONE_IN: u64 = 5;
+
+/// The checks of one server, from a start to the next crash.
+#[derive(Clone, Debug)]
+pub(super) struct Audit {
+    /// `None` at a first start.
+    shadow: Option<Shadow>,
+}
+
+impl Audit {
+    /// Draws whether this start is audited. Clusters without snapshots never are: their indexes cannot be large, and the
+    /// benchmark and exhaustive searches, which must be fast, are among them.
+    ///
+    /// # Errors
+    /// If the core does not start with large numbers.
+    pub(super) fn draw(
+        setup: &Setup<'_, Settings>,
+        config: &Config,
+        disk: &RaftDisk,
+    ) -> Result<Option<Box<Self>>, String> {
+        if setup.settings.snapshots.is_none() {
+            return Ok(None);
+        }
+        // A copy leaves the core its numbers. The remainder is independent of the timeout that the core makes of this one.
+        let mut choice = setup.jitter.clone();
+        if !choice.below(u64::MAX).is_multiple_of(ONE_IN) {
+            return Ok(None);
+        }
+        let is_restart = disk.term_and_vote().is_some_and(|durable| durable.term > 0);
+        let start = || Shadow::start(config, disk.restored(), Time(setup.now_ns), setup.jitter.clone(), &mut choice);
+        Ok(Some(Box::new(Self { shadow: is_restart.then(start).transpose()? })))
+    }
+
+    /// Calls [`Raft::step`], and fails the run if a check does not hold. `effects` must be empty.
+    #[cold]
+    pub(super) fn step(
+        &mut self,
+        raft: &mut Raft<Command, Choice>,
+        now: Time,
+        input: Input<Command>,
+        effects: &mut Vec<Effect<Command>>,
+        out: &mut impl Outputs<RaftCore>,
+    ) -> Result<(), InputError> {
+        raft.step(now, input.clone(), effects)?;
+        if let Some(shadow) = &mut self.shadow
+            && let Err(problem) = shadow.follow(raft, now, input, effects, |feature| out.exercised(feature as u8))
+        {
+            out.stop(problem);
+        }
+        Ok(())
+    }
+}
