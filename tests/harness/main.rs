@@ -2,6 +2,7 @@
 //! `sim/tests/harness`.
 
 mod faults;
+mod features;
 mod flawed;
 mod hasty_reader;
 #[path = "../../sim/tests/harness/healed.rs"]
