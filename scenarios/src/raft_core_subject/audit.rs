@@ -4,6 +4,7 @@
 use raft_core::{Config, Effect, Input, InputError, Raft, Time};
 use sim::{Choice, Disk, Outputs, Setup};
 
+use super::limits::Limits;
 use super::shadow::Shadow;
 use super::{RaftCore, RaftDisk, Settings};
 use crate::kv::Command;
@@ -14,6 +15,7 @@ const ONE_IN: u64 = 5;
 /// The checks of one server, from a start to the next crash.
 #[derive(Clone, Debug)]
 pub(super) struct Audit {
+    limits: Limits,
     /// `None` at a first start.
     shadow: Option<Shadow>,
 }
@@ -39,7 +41,7 @@ impl Audit {
         }
         let is_restart = disk.term_and_vote().is_some_and(|durable| durable.term > 0);
         let start = || Shadow::start(config, disk.restored(), Time(setup.now_ns), setup.jitter.clone(), &mut choice);
-        Ok(Some(Box::new(Self { shadow: is_restart.then(start).transpose()? })))
+        Ok(Some(Box::new(Self { limits: Limits::new(config), shadow: is_restart.then(start).transpose()? })))
     }
 
     /// Calls [`Raft::step`], and fails the run if a check does not hold. `effects` must be empty.
@@ -52,8 +54,11 @@ impl Audit {
         effects: &mut Vec<Effect<Command>>,
         out: &mut impl Outputs<RaftCore>,
     ) -> Result<(), InputError> {
+        self.limits.before_step(raft);
         raft.step(now, input.clone(), effects)?;
-        if let Some(shadow) = &mut self.shadow
+        if let Err(problem) = self.limits.after_step(raft, &input, effects) {
+            out.stop(problem);
+        } else if let Some(shadow) = &mut self.shadow
             && let Err(problem) = shadow.follow(raft, now, input, effects, |feature| out.exercised(feature as u8))
         {
             out.stop(problem);
