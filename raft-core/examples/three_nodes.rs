@@ -4,6 +4,7 @@
 
 use std::collections::VecDeque;
 use std::error::Error;
+use std::hash::{BuildHasher, RandomState};
 
 use raft_core::{Config, Effect, Input, NodeId, Payload, ProposalId, Raft, Restored, Time};
 use rand_chacha::{ChaCha8Rng, rand_core::SeedableRng};
@@ -25,8 +26,9 @@ impl Cluster {
         let mut servers = Vec::new();
         for &id in ids {
             let config = Config::new(id, ids.to_vec());
-            // Each server draws its own election timeouts.
-            let raft = Raft::new(&config, Restored::default(), Time(0), ChaCha8Rng::seed_from_u64(id.0))?;
+            // Every start of every server needs a new seed: see `Raft::new`.
+            let rng = ChaCha8Rng::seed_from_u64(RandomState::new().hash_one(id));
+            let raft = Raft::new(&config, Restored::default(), Time(0), rng)?;
             servers.push(Server { raft, applied: Vec::new() });
         }
         Ok(Self { servers, now: Time(0), inputs: VecDeque::new() })

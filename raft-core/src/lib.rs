@@ -33,6 +33,8 @@
 //!
 //! - **Time** is the node's own monotonic clock, in nanoseconds ([`Time`]), read after the input has arrived: leases
 //!   count on it. There are no ticks: an idle follower costs nothing until its deadline.
+//! - **Every start gets a new seed** for `rng`, for example from the operating system. A constant or the server's id is not
+//!   enough: reads through a restarted follower could be stale ([`Raft::new`]).
 //! - **Every effect may be carried out on sight.** What promises something durable (a vote, an
 //!   acknowledgement, a commit) is withheld until the driver reports the write, and is judged again then. A
 //!   driver cannot get the order of writing and sending wrong.
@@ -69,11 +71,15 @@
 //! # One server alone
 //!
 //! ```
+//! use std::hash::{BuildHasher, RandomState};
+//!
 //! use raft_core::{Config, Effect, Input, NodeId, ProposalId, Raft, Restored, Time};
 //! use rand_chacha::{ChaCha8Rng, rand_core::SeedableRng};
 //!
 //! let config = Config::new(NodeId(1), vec![NodeId(1)]);
-//! let mut raft: Raft<&str> = Raft::new(&config, Restored::default(), Time(0), ChaCha8Rng::seed_from_u64(7))?;
+//! // A new seed at every start.
+//! let rng = ChaCha8Rng::seed_from_u64(RandomState::new().hash_one(config.id));
+//! let mut raft: Raft<&str> = Raft::new(&config, Restored::default(), Time(0), rng)?;
 //! let mut effects = Vec::new();
 //!
 //! let deadline = raft.next_deadline().expect("a follower has one");

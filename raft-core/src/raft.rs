@@ -132,8 +132,11 @@ impl<P> Unsaved<P> {
 impl<P: Command, R: Rng> Raft<P, R> {
     /// A server that starts, or starts again, at `now` with what its disk holds.
     ///
-    /// It starts as a follower. `rng` draws its election timeouts: nodes of one cluster need different ones. The state
-    /// machine starts from the restored snapshot, or empty.
+    /// It starts as a follower. The state machine starts from the restored snapshot, or empty.
+    ///
+    /// **`rng` needs a new seed for every start of every server.** It draws the election timeouts, and the numbers of the
+    /// reads that a follower forwards. With the same seed again, a follower can take a late reply from before its restart
+    /// for the reply to a new read, and that read can miss an acknowledged write.
     ///
     /// # Errors
     /// Where `config` or `restored` contradicts itself; the error says where.

@@ -34,6 +34,8 @@ pub(crate) struct Cluster {
 struct Server {
     config: Config,
     raft: Option<Raft<Command>>,
+    /// How often it has started. Each start needs a new seed.
+    starts: u64,
     disk: Disk<Command>,
     is_disk_stalled: bool,
     unwritten: VecDeque<Persist<Command>>,
@@ -83,6 +85,7 @@ impl Server {
         Self {
             config,
             raft: None,
+            starts: 0,
             disk,
             is_disk_stalled: false,
             unwritten: VecDeque::new(),
@@ -249,7 +252,9 @@ impl Cluster {
         self.crash(id);
         let now = self.now;
         let server = self.server_mut(id);
-        let raft = Raft::new(&server.config, server.disk.restored(), now, ChaCha8Rng::seed_from_u64(id));
+        let rng = ChaCha8Rng::seed_from_u64(server.starts << 32 | id);
+        server.starts += 1;
+        let raft = Raft::new(&server.config, server.disk.restored(), now, rng);
         server.raft = Some(raft.expect("what was written can be read"));
         if let Some((snapshot, bytes)) = server.disk.snapshot.clone() {
             server.applied = decode(&bytes);

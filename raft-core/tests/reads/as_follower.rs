@@ -116,6 +116,29 @@ fn an_answer_to_a_question_from_before_a_restart_is_not_taken() {
 }
 
 #[test]
+fn a_restarted_follower_serves_no_read_that_misses_an_acknowledged_write() {
+    let mut cluster = Cluster::of(3);
+    cluster.elect(1);
+    cluster.beat(1);
+    cluster.read(2, 50, ReadMode::ReadIndex);
+    cluster.deliver_from_to(2, 1);
+    cluster.deliver_from_to(1, 3);
+    cluster.deliver_from_to(3, 1);
+    let late = cluster.take(|sent| matches!(sent.message, Message::ReadIndexReply(_))).remove(0);
+    cluster.restart(2);
+    cluster.drop_all();
+    cluster.beat(1);
+    cluster.cut(1, 2);
+    cluster.propose(1, 9);
+    cluster.settle();
+    assert!(cluster.applied(1).contains(&9) && !cluster.applied(2).contains(&9));
+    cluster.heal();
+    cluster.read(2, 51, ReadMode::ReadIndex);
+    cluster.deliver(late);
+    assert_eq!(cluster.read_outcomes(2), []);
+}
+
+#[test]
 fn a_forwarded_read_that_is_not_answered_is_lost_after_the_longest_election_timeout() {
     let mut follower = follower();
     follower.read(7, ReadMode::ReadIndex);
