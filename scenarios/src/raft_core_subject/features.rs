@@ -216,23 +216,9 @@ impl FeatureTracker {
         if is_equal_but_lower { Cause::LowerPriority } else { Cause::Other }
     }
 
-    /// Called for each effect of the step, before it is carried out. `is_writing`: a write of the core is not durable yet.
-    #[inline]
-    pub(super) fn on_effect(
-        &mut self,
-        raft: &Raft<Command, Choice>,
-        effect: &Effect<Command>,
-        is_writing: bool,
-        out: &mut impl Outputs<RaftCore>,
-    ) {
-        if !self.is_common(effect) {
-            self.on_rare_effect(raft, effect, is_writing, out);
-        }
-    }
-
     /// Whether the effect belongs to normal replication, as nearly all do, and so to no feature.
     #[inline]
-    fn is_common(&self, effect: &Effect<Command>) -> bool {
+    pub(super) fn is_common(&self, effect: &Effect<Command>) -> bool {
         match effect {
             Effect::Send { message: Message::AppendEntries(_), .. } => !matches!(self.cause, Cause::RefusedAppend(..)),
             Effect::Send { message: Message::AppendEntriesReply(reply), .. } => {
@@ -245,8 +231,9 @@ impl FeatureTracker {
         }
     }
 
+    /// Called for every other effect, before it is carried out. `is_writing`: a write of the core is not durable yet.
     #[inline(never)]
-    fn on_rare_effect(
+    pub(super) fn on_rare_effect(
         &mut self,
         raft: &Raft<Command, Choice>,
         effect: &Effect<Command>,

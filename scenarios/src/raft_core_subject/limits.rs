@@ -55,7 +55,7 @@ impl Limits {
                     self.check_window(raft, *to, append)?;
                 }
                 Effect::LoadSnapshotChunk { to, offset, length, .. } => {
-                    self.check_chunk(raft, *to, *offset, *length)?
+                    self.check_chunk(raft, *to, *offset, *length)?;
                 }
                 _ => {}
             }

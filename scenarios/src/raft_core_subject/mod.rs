@@ -357,9 +357,13 @@ impl RaftCore {
             out.refuse(error.to_string());
         }
         // Effects are popped from the end, and must be carried out in order.
-        self.effects.reverse();
+        if self.effects.len() > 1 {
+            self.effects.reverse();
+        }
         while let Some(effect) = self.effects.pop() {
-            self.features.on_effect(&self.raft, &effect, self.last_durable < self.last_asked, out);
+            if !self.features.is_common(&effect) {
+                self.features.on_rare_effect(&self.raft, &effect, self.last_durable < self.last_asked, out);
+            }
             match effect {
                 Effect::Send { to, message } => out.send(sim_id(to), message),
                 Effect::Persist(write) => self.persist(write, out),
@@ -367,14 +371,15 @@ impl RaftCore {
                 effect => self.carry_out_rare_effect(effect, out),
             }
         }
-        if let Some(input) = self.inputs.pop_front() {
-            self.step_again(now, input, out);
+        if !self.inputs.is_empty() {
+            self.step_again(now, out);
         }
     }
 
     /// Gives the core an input that resulted from carrying out an effect.
     #[cold]
-    fn step_again(&mut self, now: Time, input: CoreInput<Command>, out: &mut impl Outputs<Self>) {
+    fn step_again(&mut self, now: Time, out: &mut impl Outputs<Self>) {
+        let Some(input) = self.inputs.pop_front() else { return };
         self.features.on_input(&self.raft, &input);
         self.step_core(now, input, out);
     }
