@@ -1,13 +1,16 @@
 //! The subject `raft-core`: the Raft of this project, with the key-value map as its state machine.
 
+mod audit;
 mod disk;
 mod explored;
 mod features;
 mod ids;
+mod limits;
 mod members;
 mod messages;
 mod plans;
 mod settings;
+mod shadow;
 mod snapshot;
 
 use std::collections::VecDeque;
@@ -23,6 +26,7 @@ use sim::{
     Operation, Outputs, RequestId, Response, Setup, Silence, Subject,
 };
 
+use self::audit::Audit;
 use self::disk::identify;
 pub(crate) use self::disk::term_and_vote;
 pub use self::disk::{RaftDisk, Write};
@@ -73,6 +77,7 @@ pub struct RaftCore {
     /// The core's membership, in the simulator's type.
     membership: Membership,
     features: features::FeatureTracker,
+    audit: Option<Box<Audit>>,
     /// Effects of the current step that are still to be carried out, the next one last.
     effects: Vec<Effect<Command>>,
     /// Inputs that result from carrying out effects. The core gets them within the same step.
@@ -105,6 +110,7 @@ impl Subject for RaftCore {
     fn start(setup: Setup<'_, Settings>, disk: &RaftDisk) -> Result<Self, String> {
         disk.check()?;
         let config = setup.settings.config(&setup);
+        let audit = Audit::draw(&setup, &config, disk);
         let raft =
             Raft::new(&config, disk.restored(), Time(setup.now_ns), setup.jitter).map_err(|error| error.to_string())?;
         let mut snapshots = SnapshotStore::default();
@@ -115,6 +121,7 @@ impl Subject for RaftCore {
         }
         Ok(Self {
             membership: membership(raft.membership()),
+            features: features::FeatureTracker::new(&config, &raft),
             raft,
             map,
             applied,
@@ -132,7 +139,7 @@ impl Subject for RaftCore {
             has_lost_entries: disk.has_lost_entries(),
             has_stopped: false,
             log_changed_from: None,
-            features: features::FeatureTracker::new(config.priority),
+            audit: audit?,
             effects: Vec::new(),
             inputs: VecDeque::new(),
         })
@@ -344,8 +351,11 @@ impl RaftCore {
     /// Gives an input to the core, and carries out all effects.
     #[inline(always)]
     fn step_core(&mut self, now: Time, input: CoreInput<Command>, out: &mut impl Outputs<Self>) {
-        self.features.on_input(&self.raft, &input);
-        if let Err(error) = self.raft.step(now, input, &mut self.effects) {
+        let stepped = match &mut self.audit {
+            None => self.raft.step(now, input, &mut self.effects),
+            Some(audit) => audit.step(&mut self.raft, now, input, &mut self.effects, out),
+        };
+        if let Err(error) = stepped {
             out.refuse(error.to_string());
         }
         if !self.effects.is_empty() || !self.inputs.is_empty() {
@@ -360,7 +370,9 @@ impl RaftCore {
         self.effects.reverse();
         while let Some(effect) = self.effects.last() {
             // Before the effect is popped: a reference to the popped effect would cost a copy.
-            self.features.on_effect(&self.raft, effect, out);
+            if !self.features.is_common(effect) {
+                self.features.on_rare_effect(&self.raft, effect, self.last_durable < self.last_asked, out);
+            }
             match self.effects.pop() {
                 Some(Effect::Send { to, message }) => out.send(sim_id(to), message),
                 Some(Effect::Persist(write)) => self.persist(write, out),
@@ -369,14 +381,16 @@ impl RaftCore {
                 None => {}
             }
         }
-        if let Some(input) = self.inputs.pop_front() {
-            self.step_again(now, input, out);
+        if !self.inputs.is_empty() {
+            self.step_again(now, out);
         }
     }
 
     /// Gives the core an input that resulted from carrying out an effect.
     #[cold]
-    fn step_again(&mut self, now: Time, input: CoreInput<Command>, out: &mut impl Outputs<Self>) {
+    fn step_again(&mut self, now: Time, out: &mut impl Outputs<Self>) {
+        let Some(input) = self.inputs.pop_front() else { return };
+        self.features.on_input(&self.raft, &input);
         self.step_core(now, input, out);
     }
 
