@@ -351,6 +351,7 @@ impl RaftCore {
     /// Gives an input to the core, and carries out all effects.
     #[inline(always)]
     fn step_core(&mut self, now: Time, input: CoreInput<Command>, out: &mut impl Outputs<Self>) {
+        self.features.on_input(&self.raft, &input);
         let stepped = match &mut self.audit {
             None => self.raft.step(now, input, &mut self.effects),
             Some(audit) => audit.step(&mut self.raft, now, input, &mut self.effects, out),
@@ -390,7 +391,6 @@ impl RaftCore {
     #[cold]
     fn step_again(&mut self, now: Time, out: &mut impl Outputs<Self>) {
         let Some(input) = self.inputs.pop_front() else { return };
-        self.features.on_input(&self.raft, &input);
         self.step_core(now, input, out);
     }
 
