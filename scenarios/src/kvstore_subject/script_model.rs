@@ -39,6 +39,8 @@ struct Step {
 type Said = Option<i64>;
 
 impl Step {
+    /// Parses one command of a script before the history is checked: a name, a key, then numbers.
+    /// A key is a side and the number of a pair: `b3` is side 1 of pair 3, and `a3` is side 0.
     fn parse(line: &str) -> Self {
         let mut words = line.split(' ');
         let (name, key) = (words.next().unwrap_or_default().to_owned(), words.next().unwrap_or_default());

@@ -256,7 +256,9 @@ impl<'a, M: Model> Search<'a, M> {
         fits.then_some(if op.is_read() { self.state } else { op.leaves })
     }
 
-    /// False if one of the last two rules of this module excludes the step. `state_after` is the state after the step.
+    /// Called before the search takes a step. False if the step loses a state that an operation with a known outcome
+    /// needs and no write can restore. Also false if `op` may never have happened, and no other operation needs
+    /// `state_after`, the state after the step.
     /// All operations must have footprints.
     fn is_worth_trying(&self, step: Step, op: &Seen, state_after: u32) -> bool {
         let own = |needs: u32| u32::from(op.needs == needs);
