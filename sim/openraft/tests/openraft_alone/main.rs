@@ -41,6 +41,11 @@ async fn until(mut is_true: impl FnMut() -> bool) {
     panic!("this takes longer than five seconds");
 }
 
+/// Waits until the first leader has applied an entry of its term. `initialize` returns before the election is over.
+async fn until_established(leader: &Raft) {
+    until(|| leader.metrics().borrow_watched().last_applied.is_some_and(|last| last.index > 0)).await;
+}
+
 /// By default, a leader that restarts goes on leading in its term (`enable_leader_restore`). It may then write another entry
 /// where it has written one before.
 #[test]
@@ -52,6 +57,7 @@ fn the_default_settings_lose_an_acknowledged_write() {
         network.start(3, &three).await;
         network.connect(&[(1, 2), (1, 3)]);
         leader.initialize(BTreeMap::from([(1, ()), (2, ()), (3, ())])).await.unwrap();
+        until_established(&leader).await;
         leader.client_write("first".to_owned()).await.unwrap();
         until(|| three.last_index() == one.last_index()).await;
 
@@ -96,6 +102,7 @@ fn a_transfer_to_a_server_that_does_not_exist_ends_all_writes() {
         let (network, server) = (Network::default(), Server::default());
         let leader = network.start(1, &server).await;
         leader.initialize(BTreeMap::from([(1, ())])).await.unwrap();
+        until_established(&leader).await;
         leader.client_write("first".to_owned()).await.unwrap();
         leader.trigger().transfer_leader(9).await.unwrap();
         // Ten of the longest election timeouts.
@@ -112,6 +119,7 @@ fn a_leader_that_transfers_to_itself_refuses_writes_and_names_itself() {
     TokioRuntime::run(async {
         let leader = Network::default().start(1, &Server::default()).await;
         leader.initialize(BTreeMap::from([(1, ())])).await.unwrap();
+        until_established(&leader).await;
         leader.client_write("first".to_owned()).await.unwrap();
         leader.trigger().transfer_leader(1).await.unwrap();
         let refusal = leader.client_write("more".to_owned()).await.unwrap_err();
@@ -151,6 +159,7 @@ fn a_snapshot_is_acknowledged_before_its_entries_are_durable() {
         let (leader, learner) = (network.start(1, &one).await, network.start(2, &two).await);
         network.connect(&[(1, 2)]);
         leader.initialize(BTreeMap::from([(1, ())])).await.unwrap();
+        until_established(&leader).await;
         leader.client_write("first".to_owned()).await.unwrap();
         let durable = leader.add_learner(2, (), true).await.unwrap().log_id;
         until(|| two.disk().applied == Some(durable)).await;
