@@ -40,10 +40,24 @@ impl ModelHistory {
         }
     }
 
-    pub(crate) fn done(&mut self, id: RequestId, now: Stamp, output: impl FnOnce() -> Option<String>) {
-        if let Some(request @ Request { returned: None, .. }) = self.0.get_mut(&id) {
-            request.returned = output().map(|output| (now, output));
+    /// Records an answer. Fails if the same request had another answer before.
+    pub(crate) fn done(
+        &mut self,
+        id: RequestId,
+        now: Stamp,
+        output: impl FnOnce() -> Option<String>,
+    ) -> Result<(), Box<Violation>> {
+        let Some((request, Some(output))) = self.0.get_mut(&id).map(|request| (request, output())) else {
+            return Ok(());
+        };
+        let (_, first) = request.returned.get_or_insert_with(|| (now, output.clone()));
+        if *first == output {
+            return Ok(());
         }
+        let (client, number) = id.shown();
+        let detail =
+            format!("client {client}'s request {number} was asked for again and answered with {output}, after {first}");
+        Err(Violation::new("exactly_once", detail))
     }
 
     /// Gives `check` the requests that may have had an effect.
@@ -107,7 +121,8 @@ mod tests {
             history.asked(id, "next");
             history.arrived(id, at(1));
         }
-        history.done(second, at(5), || Some("1".to_owned()));
+        let answers = ["1", "1", "2"].map(|answer| history.done(second, at(5), || Some(answer.to_owned())).is_ok());
+        assert_eq!(answers, [true, true, false], "a retry must get the same answer");
         assert!(matches!(history.judge(|ops| check(&Counter, ops, WORK)), Judgement::Linearizable));
         history.refused(first);
         let Judgement::Violated(violation, shown_at) = history.judge(|ops| check(&Counter, ops, WORK)) else {

@@ -56,7 +56,7 @@ impl<S: Subject> Observer<S> for Checker {
     fn answered(&mut self, _: &Cluster<S>, answered: &Answered<'_, S>) -> Verdict {
         match answered.response {
             Response::Done { answer, .. } => {
-                self.of_model.done(answered.id, answered.at, || S::model_output(answer));
+                self.of_model.done(answered.id, answered.at, || S::model_output(answer))?;
                 self.history.done(answered.id, answered.at, S::outcome(answer))
             }
             Response::NotLeader { .. } | Response::NoEffect => {

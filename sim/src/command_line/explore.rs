@@ -162,7 +162,7 @@ fn result(found: &Exploration) -> String {
             grouped(found.states),
             found.depth
         ),
-        Verdict::Violated(failure, steps) => violated(failure, steps),
+        Verdict::Violated(failure, steps) => describe_shortest_failure(failure, steps),
     };
     for (elections, states) in (0..).zip(&found.by_elections) {
         let elections = counted(elections, "won election");
@@ -177,7 +177,7 @@ fn result(found: &Exploration) -> String {
 }
 
 /// A shortest run that fails, event by event.
-fn violated(failure: &Failure, steps: &[Record]) -> String {
+fn describe_shortest_failure(failure: &Failure, steps: &[Record]) -> String {
     let mut text = format!("The shortest failing run has {}:\n\n", counted(steps.len() as u64, "event"));
     for record in steps {
         let (what, change) = (record.happening(), record.changes_in_words());
