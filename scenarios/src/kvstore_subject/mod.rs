@@ -42,7 +42,7 @@ const BEGINNING_MS: u64 = 1_700_000_000_000;
 const OPERATION: u64 = 1 << 62;
 /// The first byte of a forwarded task or its result. Smaller ones are the kinds of Raft's messages.
 const FORWARDED: u8 = Message::<Bytes>::KINDS.len() as u8;
-/// The number of kinds decides which random streams the links use. Another kind changes the trace hash of almost every run.
+/// Plans aim faults at kinds of messages. So another kind changes the trace hash of almost every run.
 const MESSAGE_KINDS: [&str; FORWARDED as usize + 1] = {
     let mut kinds = ["Forwarded"; FORWARDED as usize + 1];
     kinds.split_at_mut(FORWARDED as usize).0.copy_from_slice(Message::<Bytes>::KINDS);
