@@ -131,8 +131,12 @@ pub(super) fn run<S: Explorable>(args: &ExploreArgs, session: &Session, settings
             0 => "no client asks for anything (--commands)".to_owned(),
             count => format!("clients ask {}", counted(count.into(), "time")),
         };
+        let unchecked = match args.commands {
+            0 => "",
+            _ => "  The search does not check `linearizability`, which needs a whole history: use `fuzz` for that.\n",
+        };
         print(&format!(
-            "{}: {} on {nodes}, every run of up to {depth}\nin which {asked}\n\n{}\n{moves} tried in {wall}",
+            "{}: {} on {nodes}, every run of up to {depth}\nin which {asked}\n\n{}{unchecked}\n{moves} tried in {wall}",
             session.title,
             S::NAME,
             result(&found)
