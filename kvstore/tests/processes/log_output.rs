@@ -73,12 +73,8 @@ fn a_reader_of_the_log_that_ends_later_is_not_missed() {
     drop(reader);
     let load = Load::start(&cluster, 1, 9);
     load.wait_for(5);
-    until("the first snapshot", || cluster.metric(1, "kvstore_snapshots_total") > Some(0));
-    cluster.client().command("put", &[b"after", b"the first snapshot"]).expect("a write");
-    // The thread that replicates logs the snapshot.
-    let (done, text) = cluster.admin(&["snapshot"]);
-    assert!(done, "{text}");
-    until("a snapshot", || cluster.metric(1, "kvstore_snapshots_total") > Some(1));
+    // The thread that replicates logs each snapshot. The server may take one by itself, and ignores requests meanwhile.
+    until("two snapshots", || cluster.admin(&["snapshot"]).0 && cluster.metric(1, "kvstore_snapshots_total") > Some(1));
     load.wait_for(5);
     load.finish_and_check(&cluster);
     cluster.stop_all();
