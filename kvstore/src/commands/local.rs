@@ -59,10 +59,10 @@ struct Process {
 
 pub(super) fn run(args: &Args) -> Result<(), Problem> {
     for id in 1..=args.servers {
-        for (address, whom) in args.addresses(id).iter().zip(["peers", "clients", "operators"]) {
+        for (address, users) in args.addresses(id).iter().zip(["peers", "clients", "operators"]) {
             TcpListener::bind(address).map_err(|error| {
                 Problem::Failed(format!(
-                    "server {id} cannot listen for {whom} on {address}: {error}; choose another --port"
+                    "server {id} cannot listen for {users} on {address}: {error}; choose another --port"
                 ))
             })?;
         }

@@ -12,7 +12,7 @@ pub(super) struct Ports {
     pub(super) admin: TcpListener,
 }
 
-/// For whom each port is, and how an operator chooses another.
+/// The users of each port, and how an operator changes it.
 const USES: [(&str, &str); 3] =
     [("peers", "in the peers file"), ("clients", "with --clients"), ("operators", "with --admin")];
 
@@ -28,8 +28,9 @@ impl Ports {
 
 /// Opens the port at `index` of [`USES`].
 async fn open(settings: &Settings, index: usize) -> Result<TcpListener, String> {
-    let (address, (whom, how)) = (addresses(&settings.listen)[index], USES[index]);
-    let refuse = |reason: String| format!("cannot listen for {whom} on {address}: {reason}; choose another port {how}");
+    let (address, (users, how)) = (addresses(&settings.listen)[index], USES[index]);
+    let refuse =
+        |reason: String| format!("cannot listen for {users} on {address}: {reason}; choose another port {how}");
     // Otherwise the server that starts first would take the port, and the other one would fail.
     if let Some((id, _)) = settings.peers.iter().find(|(id, peer)| *id != settings.id && peer == address) {
         return Err(refuse(format!("server {id} listens for peers there")));
@@ -39,7 +40,7 @@ async fn open(settings: &Settings, index: usize) -> Result<TcpListener, String> 
             Some(other) => format!("{error}; it is also {other}"),
             None => format!("{error}; another program has it, or this server runs already"),
         }),
-        _ => format!("cannot listen for {whom} on {address}: {error}"),
+        _ => format!("cannot listen for {users} on {address}: {error}"),
     })
 }
 
@@ -47,10 +48,10 @@ async fn open(settings: &Settings, index: usize) -> Result<TcpListener, String> 
 fn other_use(settings: &Settings, index: usize) -> Option<String> {
     let own = addresses(&settings.listen);
     let use_in = |others: &[&str]| others.iter().position(|other| *other == own[index]).map(|found| USES[found].0);
-    use_in(&own[..index]).map(|whom| format!("this server's port for {whom}")).or_else(|| {
+    use_in(&own[..index]).map(|users| format!("this server's port for {users}")).or_else(|| {
         settings.peers.iter().filter(|(id, _)| *id != settings.id).find_map(|(id, peer)| {
             use_in(&addresses(&Listen::from_peers(peer)))
-                .map(|whom| format!("the default port of server {id} for {whom}"))
+                .map(|users| format!("the default port of server {id} for {users}"))
         })
     })
 }

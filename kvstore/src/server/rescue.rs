@@ -50,7 +50,7 @@ pub(super) fn find(directory: &Path) -> Option<PathBuf> {
     entries.filter_map(|entry| Some((position(&entry)?, entry.path()))).max().map(|(_, path)| path)
 }
 
-/// Puts a word about such a backup before a problem with `directory`. The usual advice would miss or delete it.
+/// Names the rescued backup of `directory`, if any, before `problem`. The usual advice would miss or delete that file.
 pub(super) fn mention(directory: &Path, problem: &str) -> String {
     let Some(file) = find(directory) else { return problem.to_owned() };
     format!(

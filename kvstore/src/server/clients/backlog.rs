@@ -55,7 +55,7 @@ impl Backlog {
         if matches!(self.stream.read_buf(buffer).await, Ok(1..)) { Ok(()) } else { Err(Closed::ByClient) }
     }
 
-    /// Waits for more bytes, and keeps or drops them. Returns `false` if there is no room, or the client sends no more.
+    /// Waits for more bytes, and keeps or drops them. Returns `false` if there is no room, or the input has ended.
     pub(super) async fn read_ahead(&mut self, memory: &Memory) -> bool {
         if let Some(dropped) = &mut self.dropped {
             let count = self.stream.read(&mut vec![0; PIECE]).await.unwrap_or(0);

@@ -61,7 +61,7 @@ pub(super) struct Clients {
     pub(super) forward: bool,
     /// How long a command waits for a leader that takes it.
     pub(super) patience: Duration,
-    /// False in the copy of a connection that has sent `CLIENT NO-WAIT`: its client would rather ask another server.
+    /// Whether commands wait for an election. `CLIENT NO-WAIT` turns this off for one connection.
     pub(super) waits: bool,
 }
 

@@ -95,7 +95,7 @@ fn the_default_settings_lose_an_acknowledged_write() {
     });
 }
 
-/// A leader that has been asked to hand over takes no more writes, whether or not the other server can lead.
+/// A leader that has been asked to hand over refuses all further writes, whether or not the other server can lead.
 #[test]
 fn a_transfer_to_a_server_that_does_not_exist_ends_all_writes() {
     TokioRuntime::run(async {
