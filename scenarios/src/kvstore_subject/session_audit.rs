@@ -1,13 +1,21 @@
-//! Checks when sessions end. A session must stay open while its client speaks, and must end once the client has been silent
-//! for too long. Both are measured in the log's time, which is the latest time in any entry.
+//! Checks what sessions promise. A session must stay open while its client speaks, and must end once the client has been
+//! silent for too long. Both are measured in the log's time, which is the latest time in any entry. And a session must not
+//! carry out a command twice.
 //!
-//! Clients cannot check this: all servers would make the same mistake, and a refused command breaks no rule of a history.
+//! Clients cannot check when sessions end: all servers would make the same mistake, and a refused command breaks no rule of
+//! a history. Few runs have a retry or a silence at the moment that shows a mistake, so the audit tries both on copies of the
+//! state machine.
 
 use std::collections::BTreeMap;
 
 use kvstore::transaction::Transaction;
 use kvstore::{Answer, Bytes, Command, Operation, Stamp, StateMachine};
 use raft_core::{Log, LogIndex, Payload};
+
+/// The audit tries a silence and retries after one in this many entries.
+const TRIAL_EVERY: u64 = 4;
+/// How many of the last commands of a session it retries.
+const RETRIED: usize = 3;
 
 /// Follows the entries that one server applies. It knows only the sessions opened since the server started, or since it last
 /// installed a snapshot.
@@ -25,18 +33,21 @@ pub(super) struct SessionAudit {
 struct Session {
     heard_ms: u64,
     expires_after_ms: u64,
+    /// The stamps of its last commands, the newest first.
+    recent: [Option<Stamp>; RETRIED],
 }
 
 impl SessionAudit {
     /// Called after each step, with the last index that `machine` has applied.
     ///
     /// # Errors
-    /// If a session has ended too early, or is open for too long.
+    /// If a session has ended too early, is open for too long, or would carry out a command again.
     pub(super) fn follow(&mut self, log: &Log<Bytes>, applied: u64, machine: &StateMachine) -> Result<(), String> {
         let Some(followed) = self.followed.replace(applied) else {
             (self.log_time_ms, self.open) = (machine.now_ms(), machine.open_sessions());
             return Ok(());
         };
+        let mut on_trial = None;
         for index in followed + 1..=applied {
             let Some(Payload::Command(command)) = log.entry(LogIndex(index)).map(|entry| &entry.payload) else {
                 continue;
@@ -44,15 +55,20 @@ impl SessionAudit {
             if let Ok(command) = Command::decode(command) {
                 self.advance(command.time_ms, machine)?;
                 self.note(index, &command);
+                on_trial = command.stamp.filter(|_| index.is_multiple_of(TRIAL_EVERY)).or(on_trial);
             } else if let Ok((_, time_ms)) = Transaction::decode(command) {
                 self.advance(time_ms, machine)?;
             }
         }
+        if let Some((id, session)) = on_trial.and_then(|stamp| self.sessions.get_key_value(&stamp.session)) {
+            session.try_silence(*id, machine)?;
+            session.try_retries(machine)?;
+        }
         if std::mem::replace(&mut self.open, machine.open_sessions()) == self.open {
             return Ok(());
         }
-        match self.sessions.iter().find(|(id, _)| !is_open(machine, **id)) {
-            Some((id, session)) => Err(self.in_words(*id, *session, "has ended")),
+        match self.sessions.iter().find(|(id, _)| !is_open(machine, **id, self.log_time_ms)) {
+            Some((id, session)) => Err(session.in_words(*id, "has ended", self.log_time_ms)),
             None => Ok(()),
         }
     }
@@ -62,8 +78,8 @@ impl SessionAudit {
         self.log_time_ms = self.log_time_ms.max(time_ms);
         let now_ms = self.log_time_ms;
         let expired = self.sessions.extract_if(.., |_, session| now_ms - session.heard_ms > session.expires_after_ms);
-        match expired.into_iter().find(|(id, _)| is_open(machine, *id)) {
-            Some((id, session)) => Err(self.in_words(id, session, "is still open")),
+        match expired.into_iter().find(|(id, _)| is_open(machine, *id, now_ms)) {
+            Some((id, session)) => Err(session.in_words(id, "is still open", now_ms)),
             None => Ok(()),
         }
     }
@@ -73,22 +89,58 @@ impl SessionAudit {
     fn note(&mut self, index: u64, command: &Command) {
         if let Some(session) = command.stamp.and_then(|stamp| self.sessions.get_mut(&stamp.session)) {
             session.heard_ms = self.log_time_ms;
+            session.recent.rotate_right(1);
+            session.recent[0] = command.stamp;
         }
         if let Operation::OpenSession { expires_after_ms, .. } = command.operation {
-            self.sessions.insert(index, Session { heard_ms: self.log_time_ms, expires_after_ms });
+            let session = Session { heard_ms: self.log_time_ms, expires_after_ms, recent: [None; RETRIED] };
+            self.sessions.insert(index, session);
             self.open += 1;
         }
     }
+}
 
-    fn in_words(&self, id: u64, Session { heard_ms, expires_after_ms }: Session, what: &str) -> String {
-        let silent_ms = self.log_time_ms - heard_ms;
+impl Session {
+    /// If the client says nothing more, the session must be open in its last millisecond, and closed in the next.
+    fn try_silence(&self, id: u64, machine: &StateMachine) -> Result<(), String> {
+        let last_ms = self.heard_ms + self.expires_after_ms;
+        if !is_open(machine, id, last_ms) {
+            return Err(self.in_words(id, "would have ended", last_ms));
+        }
+        if is_open(machine, id, last_ms + 1) {
+            return Err(self.in_words(id, "would still be open", last_ms + 1));
+        }
+        Ok(())
+    }
+
+    /// If a recent command arrives again, it must have no effect. Its stamp is sent with a write that is easy to notice.
+    fn try_retries(&self, machine: &StateMachine) -> Result<(), String> {
+        let key = Bytes::from("written by a retry");
+        for stamp in self.recent.into_iter().flatten() {
+            let write = Operation::Insert { key: key.clone(), value: Bytes::new() };
+            let (_, after) = try_on_copy(machine, stamp, machine.now_ms(), write);
+            if after.get(&key).is_some() {
+                return Err(format!("session {} would carry out command {} again", stamp.session, stamp.sequence));
+            }
+        }
+        Ok(())
+    }
+
+    fn in_words(&self, id: u64, what: &str, now_ms: u64) -> String {
+        let (silent_ms, expires_after_ms) = (now_ms - self.heard_ms, self.expires_after_ms);
         format!("session {id} {what} after {silent_ms} ms of silence, and expires after {expires_after_ms} ms")
     }
 }
 
-/// Whether a copy of `machine` accepts a command in `session`.
-fn is_open(machine: &StateMachine, session: u64) -> bool {
-    let stamp = Some(Stamp { session, sequence: u64::MAX, unanswered_from: 1 });
-    let probe = Command { stamp, time_ms: machine.now_ms(), ..Command::new(Operation::View { key: Bytes::new() }) };
-    machine.clone().apply(u64::MAX, Some(&probe.encode())) != Answer::SessionExpired
+/// Whether `machine` would accept a command in `session` at `time_ms`.
+fn is_open(machine: &StateMachine, session: u64, time_ms: u64) -> bool {
+    let stamp = Stamp { session, sequence: u64::MAX, unanswered_from: 1 };
+    try_on_copy(machine, stamp, time_ms, Operation::View { key: Bytes::new() }).0 != Answer::SessionExpired
+}
+
+/// Applies a command to a copy of `machine`. Returns the answer and the copy.
+fn try_on_copy(machine: &StateMachine, stamp: Stamp, time_ms: u64, operation: Operation) -> (Answer, StateMachine) {
+    let command = Command { stamp: Some(stamp), time_ms, ..Command::new(operation) };
+    let mut copy = machine.clone();
+    (copy.apply(u64::MAX, Some(&command.encode())), copy)
 }
