@@ -23,6 +23,8 @@ pub(super) struct Audit {
     duties: LeaderDuties,
     reads: ForwardedReads,
     costly: Option<Box<CostlyChecks>>,
+    /// `None` at a first start.
+    shadow: Option<Box<Shadow>>,
 }
 
 #[derive(Clone, Debug)]
@@ -30,8 +32,6 @@ struct CostlyChecks {
     limits: Limits,
     rate: SnapshotRate,
     proposals: OpenProposals,
-    /// `None` at a first start.
-    shadow: Option<Shadow>,
 }
 
 impl Audit {
@@ -48,8 +48,14 @@ impl Audit {
         if setup.settings.snapshots.is_none() {
             return Ok(None);
         }
-        let costly = CostlyChecks::draw(setup, config, disk)?;
-        Ok(Some(Box::new(Self { duties: LeaderDuties::default(), reads: ForwardedReads::default(), costly })))
+        // A copy leaves the core its numbers. The remainder is independent of the timeout that the core makes of this one.
+        let (mut choice, now) = (setup.jitter.clone(), Time(setup.now_ns));
+        let costly = choice.below(u64::MAX).is_multiple_of(ONE_IN).then(|| Box::new(CostlyChecks::new(config, now)));
+        let is_restart = disk.term_and_vote().is_some_and(|durable| durable.term > 0);
+        let has_shadow = is_restart && (costly.is_some() || disk.snapshot_index() > 0);
+        let start = || Shadow::start(config, disk.restored(), now, setup.jitter.clone(), &mut choice).map(Box::new);
+        let shadow = has_shadow.then(start).transpose()?;
+        Ok(Some(Box::new(Self { duties: LeaderDuties::default(), reads: ForwardedReads::default(), costly, shadow })))
     }
 
     /// Calls [`Raft::step`], and fails the run if a check does not hold. `effects` must be empty.
@@ -65,9 +71,10 @@ impl Audit {
         let is_timer = matches!(input, Input::DeadlineReached);
         let expectation = Expectation::of(raft, &input);
         self.reads.before_step(raft, &input);
-        match &mut self.costly {
-            None => raft.step(now, input, effects)?,
-            Some(costly) => costly.step(raft, now, input, effects, out)?,
+        if self.costly.is_none() && self.shadow.is_none() {
+            raft.step(now, input, effects)?;
+        } else {
+            self.costly_step(raft, now, input, effects, out)?;
         }
         let verdict = expectation.map_or(Ok(()), |expectation| expectation.check(raft, now));
         let verdict = verdict.and_then(|()| self.reads.after_step(raft, effects));
@@ -76,27 +83,9 @@ impl Audit {
         }
         Ok(())
     }
-}
-
-impl CostlyChecks {
-    fn draw(setup: &Setup<'_, Settings>, config: &Config, disk: &RaftDisk) -> Result<Option<Box<Self>>, String> {
-        // A copy leaves the core its numbers. The remainder is independent of the timeout that the core makes of this one.
-        let mut choice = setup.jitter.clone();
-        if !choice.below(u64::MAX).is_multiple_of(ONE_IN) {
-            return Ok(None);
-        }
-        let is_restart = disk.term_and_vote().is_some_and(|durable| durable.term > 0);
-        let start = || Shadow::start(config, disk.restored(), Time(setup.now_ns), setup.jitter.clone(), &mut choice);
-        Ok(Some(Box::new(Self {
-            limits: Limits::new(config),
-            rate: SnapshotRate::new(config, Time(setup.now_ns)),
-            proposals: OpenProposals::default(),
-            shadow: is_restart.then(start).transpose()?,
-        })))
-    }
 
     #[cold]
-    fn step(
+    fn costly_step(
         &mut self,
         raft: &mut Raft<Command, Choice>,
         now: Time,
@@ -104,17 +93,38 @@ impl CostlyChecks {
         effects: &mut Vec<Effect<Command>>,
         out: &mut impl Outputs<RaftCore>,
     ) -> Result<(), InputError> {
-        self.limits.before_step(raft);
+        if let Some(costly) = &mut self.costly {
+            costly.limits.before_step(raft);
+        }
         raft.step(now, input.clone(), effects)?;
-        let verdict = self.limits.after_step(raft, &input, effects);
-        let verdict = verdict.and_then(|()| self.rate.after_step(now, effects));
-        if let Err(problem) = verdict.and_then(|()| self.proposals.after_step(raft, &input, effects)) {
-            out.stop(problem);
-        } else if let Some(shadow) = &mut self.shadow
-            && let Err(problem) = shadow.follow(raft, now, input, effects, |feature| out.exercised(feature as u8))
-        {
+        let mut verdict = self.costly.as_mut().map_or(Ok(()), |costly| costly.after_step(raft, now, &input, effects));
+        if let Some(shadow) = self.shadow.as_mut().filter(|_| verdict.is_ok()) {
+            verdict = shadow.follow(raft, now, input, effects, |feature| out.exercised(feature as u8));
+        }
+        if let Err(problem) = verdict {
             out.stop(problem);
         }
+        // A wrong comparison of indexes shows only while the limit lies between them, which is brief. So every restart
+        // has a shadow for that time.
+        self.shadow.take_if(|shadow| self.costly.is_none() && shadow.has_applied_index_limit());
         Ok(())
+    }
+}
+
+impl CostlyChecks {
+    fn new(config: &Config, now: Time) -> Self {
+        Self { limits: Limits::new(config), rate: SnapshotRate::new(config, now), proposals: OpenProposals::default() }
+    }
+
+    fn after_step(
+        &mut self,
+        raft: &Raft<Command, Choice>,
+        now: Time,
+        input: &Input<Command>,
+        effects: &[Effect<Command>],
+    ) -> Result<(), String> {
+        self.limits.after_step(raft, input, effects)?;
+        self.rate.after_step(now, effects)?;
+        self.proposals.after_step(raft, input, effects)
     }
 }

@@ -29,6 +29,7 @@ pub(super) struct Shadow {
     clock_shift_ns: u64,
     /// The limits of the term, the last index, the leader's round and the clock, until they are reached.
     limits: [Option<u64>; 4],
+    index_limit: LogIndex,
     /// The core has reached [`Term::LIMIT`] or [`LogIndex::LIMIT`], beyond which it refuses to go.
     is_exhausted: bool,
     effects: Vec<Effect<Command>>,
@@ -63,7 +64,13 @@ impl Shadow {
         let raft = Raft::new(config, restored, Time(now.0 + clock_shift_ns), jitter)
             .map_err(|error| format!("it does not start with large numbers: {error}"))?;
         let limits = [term_limit, index_limit, round_limit, clock_limit].map(Some);
-        Ok(Self { raft, shift, clock_shift_ns, limits, is_exhausted: false, effects: Vec::new() })
+        let index_limit = LogIndex(index_limit);
+        Ok(Self { raft, shift, clock_shift_ns, limits, index_limit, is_exhausted: false, effects: Vec::new() })
+    }
+
+    /// True once the entry at the limit of indexes is applied, or if the shadow cannot get there.
+    pub(super) fn has_applied_index_limit(&self) -> bool {
+        self.is_exhausted || self.raft.term() >= Term::LIMIT || self.raft.last_applied() >= self.index_limit
     }
 
     /// Repeats the step that `server` has just made with `input`, and that had `effects`. Calls `count` for each limit that is
