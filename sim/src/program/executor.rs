@@ -20,6 +20,10 @@ use super::tokio;
 use crate::choices::Choice;
 use crate::node::NodeId;
 
+/// The order of ready tasks is drawn anew after this time, about 134 ms. A tape moves steps by nanoseconds, which must hardly
+/// ever take them into another period. It is no round number, because timers are often due at round times.
+const ORDER_PERIOD_NS: u64 = 1 << 27;
+
 /// The largest number of times that tasks are polled in one step of a node. Correct programs stay far below it.
 const MOST_POLLS: u32 = 100_000;
 
@@ -332,8 +336,8 @@ impl Executor {
 
     /// Removes one slot from those that are ready, and returns it. The seed decides which.
     ///
-    /// The choice depends on the time and on the number of tasks that were polled since the step began, and on nothing
-    /// else. So shrinking can leave out earlier steps without another order in this one.
+    /// The choice depends only on the [period](ORDER_PERIOD_NS) and on the number of tasks that were polled since the step
+    /// began. So the order stays the same if shrinking leaves out earlier steps, or moves this one a little.
     fn take_ready(&self, polls: u32) -> Option<usize> {
         let ready = self.0.ready.borrow();
         // Most of the time, a node has few tasks and at most one of them is ready.
@@ -353,7 +357,7 @@ impl Executor {
             0 => return None,
             1 => 0,
             _ => {
-                let drawn = self.0.order ^ self.now_ns().wrapping_add(u64::from(polls) << 48);
+                let drawn = self.0.order ^ (self.now_ns() / ORDER_PERIOD_NS).wrapping_add(u64::from(polls) << 48);
                 (self.0.random.borrow().turned(drawn) % u64::from(count)) as u32
             }
         };

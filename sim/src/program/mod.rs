@@ -573,6 +573,8 @@ pub struct Process<P: Program> {
     node: Node<P>,
     /// What the checkers see.
     view: P::View,
+    /// The time of the last step, as the simulator gave it.
+    stepped_ns: u64,
     /// An empty list, kept for its memory.
     spare: Vec<node::Ask<P>>,
 }

@@ -11,11 +11,25 @@ use crate::membership::Membership;
 use crate::node::{NodeId, NodeSet};
 use crate::subject::{Claim, Disk, Input, LeadershipMessage, LogEntry, Observation, Outputs, Setup, Silence, Subject};
 
+/// A timer that fires less than this late shows the program its due time. A tape moves steps by nanoseconds. A program that
+/// compares the time between two ticks with a round timeout would otherwise act differently on the tape of its run.
+const ON_TIME_NS: u64 = 10_000;
+
 impl<P: Program> Process<P> {
     /// What the node shows the checkers.
     #[must_use]
     pub fn view(&self) -> &P::View {
         &self.view
+    }
+
+    /// Sets the program's clock for a step at `now_ns`. `due_ns` is the due time of the timer that causes the step, if one does.
+    fn set_clock(&mut self, now_ns: u64, due_ns: Option<u64>) {
+        // A write that takes no time completes in a step of its own, which must see the same time.
+        if std::mem::replace(&mut self.stepped_ns, now_ns) == now_ns && due_ns.is_none() {
+            return;
+        }
+        let is_on_time = |due_ns: &u64| now_ns.checked_sub(*due_ns).is_some_and(|late_ns| late_ns < ON_TIME_NS);
+        self.node.executor().set_time(due_ns.filter(is_on_time).unwrap_or(now_ns));
     }
 
     /// Lets all tasks run until they wait, and carries out what they ask for.
@@ -108,7 +122,9 @@ impl<P: Program> Subject for Process<P> {
     // ---- Steps ----
 
     fn start(setup: Setup<'_, P::Settings>, disk: &P::Disk) -> Result<Self, String> {
-        let mut process = Self { node: Node::new(setup, disk), view: P::View::default(), spare: Vec::new() };
+        let stepped_ns = setup.now_ns;
+        let mut process =
+            Self { node: Node::new(setup, disk), view: P::View::default(), stepped_ns, spare: Vec::new() };
         process.node.start_program();
         process.node.executor().run();
         process.show_found_state()?;
@@ -120,7 +136,8 @@ impl<P: Program> Subject for Process<P> {
     }
 
     fn step(&mut self, now_ns: u64, input: Input<Self>, out: &mut impl Outputs<Self>) {
-        self.node.executor().set_time(now_ns);
+        let due_ns = if matches!(input, Input::DeadlineReached) { self.deadline_ns() } else { None };
+        self.set_clock(now_ns, due_ns);
         match input {
             Input::Receive { from, message } => self.node.receive(from, message),
             Input::Request { id, command } => self.node.receive_request(id, command),

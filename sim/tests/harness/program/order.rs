@@ -1,6 +1,7 @@
 //! What a program asks for reaches the simulator in that order, and the seed decides the order of its tasks.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use sim::choices::Choices;
 use sim::program::{Decided, Executor, Incoming, Node, OperatorRequest, Process, Program, Received, Request, View};
@@ -13,6 +14,8 @@ const SPAWNS: u64 = 1;
 
 /// The node answers with the time on its clock.
 const TELLS_TIME: u64 = 2;
+/// The node sleeps for a millisecond, writes, and answers with the time on its clock.
+const SLEEPS: u64 = 3;
 
 /// Does something with each input.
 struct Scribe;
@@ -59,6 +62,11 @@ impl Program for Scribe {
                     }
                 }
                 Incoming::Request(Request { command: TELLS_TIME, client }) => {
+                    client.answer(node.now().as_nanos() as u64);
+                }
+                Incoming::Request(Request { command: SLEEPS, client }) => {
+                    node.sleep(Duration::from_millis(1)).await;
+                    node.write(SLEEPS).await;
                     client.answer(node.now().as_nanos() as u64);
                 }
                 Incoming::Request(Request { command, client }) => {
@@ -194,6 +202,26 @@ fn the_seed_decides_the_order_of_tasks_that_are_ready() {
     let orders: BTreeSet<String> = (0..100).map(order).collect();
     assert_eq!(orders.len(), 6, "{orders:?}");
     assert!((0..100).all(|seed| order(seed) == order(seed)));
+}
+
+#[test]
+fn a_step_that_moves_by_nanoseconds_keeps_its_order_of_tasks() {
+    for seed in 0..20 {
+        let order = |now_ns| step_at(now_ns, &mut start::<Scribe>(seed).0, request(SPAWNS));
+        assert_eq!(order(5_000_000), order(5_000_017));
+    }
+}
+
+#[test]
+fn a_timer_that_is_late_by_nanoseconds_shows_its_due_time() {
+    for (fires_ns, shown_ns) in [(1_000_017, 1_000_000), (1_500_000, 1_500_000)] {
+        let (mut process, _) = start::<Scribe>(1);
+        step_at(0, &mut process, Input::Written);
+        step_at(0, &mut process, request(SLEEPS));
+        step_at(fires_ns, &mut process, Input::DeadlineReached);
+        let answer = step_at(fires_ns, &mut process, Input::Written);
+        assert_eq!(answer, [format!("Done {{ answer: {shown_ns}, index: None }}")]);
+    }
 }
 
 #[test]

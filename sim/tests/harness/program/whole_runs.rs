@@ -5,7 +5,7 @@ use std::process::Command;
 use sim::explain::explain_tape;
 use sim::program::Process;
 use sim::tape::Otherwise;
-use sim::{Campaign, Nemesis, Scenario, Shrinking, Tape, shrink_seed, write_folder};
+use sim::{Campaign, Nemesis, Plan, Scenario, Shrinking, Tape, record_tape, shrink_seed, spell_out, write_folder};
 
 use super::Sample;
 use super::register::{Habit, scenario};
@@ -34,6 +34,21 @@ fn five_hundred_seeds_have_one_hash_with_one_thread_with_two_and_in_another_proc
     let output = other.output().expect("this test runs again");
     let text = String::from_utf8_lossy(&output.stdout);
     assert!(text.contains(&expected), "{expected}, but the other process says {text}");
+}
+
+/// Shrinking starts from such a tape, in which most steps are some nanoseconds later than in the run.
+#[test]
+fn a_tape_that_spells_out_a_run_keeps_the_order_of_its_tasks() {
+    let scenario = scenario(Habit::Sound, Nemesis::crashes());
+    let sent = |tape: &Tape<_>| -> Vec<_> {
+        let (world, _) = record_tape::<Process<Sample>>(tape).expect("a plan");
+        world.records().iter().flat_map(|record| &record.sent).map(|sent| (sent.to, sent.says.clone())).collect()
+    };
+    for seed in 0..10 {
+        let plan = Plan { heal: None, ..scenario.plan(seed) };
+        let tape = Tape { scenario: String::new(), seed, expects: String::new(), plan, decisions: Default::default() };
+        assert!(sent(&tape) == sent(&spell_out::<Process<Sample>>(&tape).expect("a plan")), "seed {seed}");
+    }
 }
 
 /// One node, which answers before its write is durable.
