@@ -1,7 +1,7 @@
 //! Which checkers can judge a subject, and what it would have to show for the others.
 //!
-//! A checker that never sees what it needs finds nothing, and looks as if all were well. So reports name the checkers
-//! that judged, and the functions that the others wait for.
+//! A checker without its input finds nothing, which looks like success. So reports name the checkers that judged, and the
+//! functions that the others need.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
@@ -14,6 +14,7 @@ use crate::node::NodeId;
 use crate::plan_error::PlanError;
 use crate::run::finish;
 use crate::scenario::Scenario;
+use crate::second_run;
 use crate::subject::{Subject, has_own_invariant};
 use crate::trace::{WIDTH, wrapped};
 
@@ -142,11 +143,15 @@ pub(crate) struct Judges {
     pub(crate) tests_nothing: bool,
     /// [Mistakes of the subject](crate::adapter_hints) that mislead the checkers.
     pub(crate) hints: Vec<String>,
+    /// Set if [two runs of a seed](second_run) differ.
+    pub(crate) unrepeatable: Option<String>,
 }
 
-/// So many runs are made to find out what a subject shows.
+/// The number of runs that find out what a subject shows.
 const SAMPLE: u64 = 20;
-/// Of fewer requests, all may be lost by chance.
+/// How many of them are compared with a second run.
+const COMPARED: usize = 3;
+/// With fewer requests than this, all may be lost by chance.
 const FEW_REQUESTS: usize = 20;
 
 impl Judges {
@@ -156,9 +161,12 @@ impl Judges {
     /// Where the plan makes no sense, or the subject has an invariant that is never asked.
     pub(crate) fn of<S: Subject>(scenario: &Scenario<S>, seeds: impl Iterator<Item = u64>) -> Result<Self, PlanError> {
         let mut shown = BTreeSet::new();
-        let mut hints = Vec::new();
+        let (mut hints, mut unrepeatable) = (Vec::new(), None);
         let (mut asked, mut answered) = (0, 0);
-        for seed in seeds.take(SAMPLE as usize) {
+        for (place, seed) in seeds.take(SAMPLE as usize).enumerate() {
+            if place < COMPARED && unrepeatable.is_none() {
+                unrepeatable = second_run::warning(scenario, seed)?;
+            }
             let mut world = World::<S>::new(scenario.plan(seed), seed)?;
             finish(&mut world);
             look_at(&world, seed, &mut shown);
@@ -207,12 +215,17 @@ impl Judges {
             }
         }
         let idle = advice::<S>(idle);
-        Ok(Self { active, off, idle, unanswered, tests_nothing, hints })
+        Ok(Self { active, off, idle, unanswered, tests_nothing, hints, unrepeatable })
+    }
+
+    /// All warnings about the subject, each without its final full stop.
+    pub(crate) fn warnings(&self) -> impl Iterator<Item = &String> {
+        self.unanswered.iter().chain(&self.hints).chain(&self.unrepeatable)
     }
 
     /// The checkers in words: those that judged, and what the others would need.
     pub(crate) fn text(&self) -> String {
-        let Self { active, off, idle, unanswered, hints, .. } = self;
+        let Self { active, off, idle, .. } = self;
         let all = active.len() + off.len() + idle.iter().map(|(_, checkers)| checkers.len()).sum::<usize>();
         let mut text = match active.len() {
             some if some == all => format!("all {all} checkers judged these runs."),
@@ -239,7 +252,7 @@ impl Judges {
             }
             let _ = write!(text, "\n{line}");
         }
-        for hint in unanswered.iter().chain(hints) {
+        for hint in self.warnings() {
             let _ = write!(text, "\n{}", wrapped(&format!("Warning: {hint}."), 0));
         }
         text
@@ -381,6 +394,7 @@ mod tests {
             unanswered: None,
             tests_nothing: false,
             hints: Vec::new(),
+            unrepeatable: None,
         };
         let text = judges.text();
         assert!(text.starts_with("1 of 11 ") && text.contains("Switched off: applied."), "{text}");

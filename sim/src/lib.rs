@@ -177,6 +177,7 @@ mod plan_text;
 mod replayed;
 mod runner;
 mod scenario;
+mod second_run;
 mod synchronous;
 mod totals;
 mod view;

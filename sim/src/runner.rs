@@ -74,7 +74,11 @@ fn run<S: Subject>(scenario: &Scenario<S>, seeds: u64) -> Result<CampaignReport,
     if !unmet.is_empty() {
         return Err(format!("{} runs of scenario {} never met {}", report.runs, scenario.name, unmet.join(", ")));
     }
-    let judges = Judges::of(scenario, seeds.clone()).map_err(in_plan)?;
+    let mut judges = Judges::of(scenario, seeds.clone()).map_err(in_plan)?;
+    if let Some(warning) = judges.unrepeatable.take() {
+        // Unlike `eprintln`, this is shown for a test that passes.
+        let _ = writeln!(io::stderr(), "\n{}", wrapped(&format!("Warning: {}: {warning}.", S::NAME), 0));
+    }
     if let Some(problem) = judges.unanswered.as_ref().filter(|_| judges.tests_nothing && !is_replay) {
         return Err(format!("{} in the scenario {}: {problem}", S::NAME, scenario.name));
     }

@@ -138,7 +138,7 @@ fn conclusion<S: Subject>(text: &mut String, reporter: &Reporter<'_, S>, tally: 
     }
     if !others.is_empty() {
         failures(text, reporter, tally, &others);
-        for hint in judges.unanswered.iter().chain(&judges.hints) {
+        for hint in judges.warnings() {
             let _ = write!(text, "\n\n{}", wrapped(&format!("Warning: {hint}."), 0));
         }
         return;
