@@ -42,7 +42,11 @@ pub(super) fn of_tape<S: Subject>(session: &Session, args: &ReplayArgs, file: &T
     let tape = file.tape::<S>()?.without(&args.target.off());
     let report = run_tape::<S>(&tape).map_err(|problem| problem.to_string())?;
     let expects = format!("replayed from a tape, which expects this result: {}", tape.expects);
-    let expects = wrapped(&expects, 2) + "\n";
+    let mut expects = wrapped(&expects, 2) + "\n";
+    if !tape.decisions.values.is_empty() {
+        let decisions = counted(tape.decisions.values.len() as u64, "decision");
+        let _ = writeln!(expects, "the tape has {decisions}, such as delays, which override the settings below");
+    }
     let run = Run { scenario: &tape.scenario, about: &expects, argument: quoted(&file.path.to_string_lossy()) };
     show(session, args, &run, &report, || record_tape::<S>(&tape))
 }

@@ -6,10 +6,14 @@
 //! linearizable, the search also starts at the operations that the violation lists, and at the writes of their values.
 //!
 //! It does not follow a deadline to the event that set it. Otherwise every heartbeat would be in the slice.
+//!
+//! Nodes without the roles of a Raft show no state, so any earlier event on such a node may matter. Their slice takes all
+//! those events, with their causes, if the result fits on a page. That is usual for a shrunk run.
 
 use std::collections::BTreeSet;
 
-use super::{Change, Record, StateChange, What};
+use super::timeline::has_roles;
+use super::{Change, MOST_ON_A_PAGE, Record, StateChange, What};
 use crate::failure::{Failure, FailureKind};
 use crate::node::{MAX_NODES, NodeId};
 use crate::subject::{RequestId, Role};
@@ -66,6 +70,9 @@ impl Slice {
             search.add_found(records.iter().rev().find(|record| record.what == What::Heals));
         }
         search.run();
+        if !has_roles(records) {
+            search.add_whole_past();
+        }
         search.add_partitions();
         Self { events: search.found }
     }
@@ -145,6 +152,27 @@ impl<'a> Search<'a> {
                 self.add_counted_messages(node, record);
             }
         }
+    }
+
+    /// Adds every event that can have influenced those found so far. Adds none if the slice would not fit on a page.
+    fn add_whole_past(&mut self) {
+        let mut past = self.found.clone();
+        // The nodes with a later event in `past`.
+        let mut nodes = BTreeSet::new();
+        for record in self.records.iter().skip(1).rev() {
+            let reaches_node = !matches!(record.what, What::Drop { .. } | What::Held(_) | What::Waits { .. });
+            let changed = record.changes.iter().filter_map(Change::node);
+            let concerned: Vec<NodeId> = record.node.filter(|_| reaches_node).into_iter().chain(changed).collect();
+            if past.contains(&record.event) || concerned.iter().any(|node| nodes.contains(node)) {
+                past.insert(record.event);
+                past.extend(record.cause.filter(|cause| *cause > 0));
+                nodes.extend(concerned);
+            }
+            if past.len() > MOST_ON_A_PAGE {
+                return;
+            }
+        }
+        self.found = past;
     }
 
     /// If `event` is only the completion of a write, returns the event that started the write.
@@ -337,6 +365,36 @@ impl Named {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::trace::{Details, Message};
+
+    /// A run without roles, in which each event is the delivery of a message: its receiver, and the event that sent it.
+    fn slice_of_deliveries(deliveries: impl IntoIterator<Item = (u8, u64)>) -> Vec<u64> {
+        let record = |(event, (to, cause)): (u64, (u8, u64))| Record {
+            event,
+            at_ns: event,
+            node: Some(NodeId(to)),
+            what: What::Delivery(Message { from: NodeId(0), to: NodeId(to), message: "chat", says: String::new() }),
+            cause: Some(cause),
+            changes: Vec::new(),
+            sent: Vec::new(),
+            details: Details::default(),
+            hash: 0,
+        };
+        let records: Vec<Record> = (0..).zip([(0, 0)].into_iter().chain(deliveries)).map(record).collect();
+        let failure = Failure::new(FailureKind::Safety, "invariant", String::new(), records.len() as u64 - 1, 0);
+        Slice::of(&records, &failure).events().collect()
+    }
+
+    #[test]
+    fn without_roles_the_slice_has_the_events_that_brought_a_value_to_a_node() {
+        // Events 1 and 2 bring a value to node 1, which event 4 then asks. Events 3 and 5 reach nobody who matters.
+        assert_eq!(slice_of_deliveries([(0, 0), (1, 1), (3, 1), (1, 0), (0, 0), (2, 4)]), [1, 2, 4, 6]);
+    }
+
+    #[test]
+    fn a_past_that_does_not_fit_on_a_page_is_left_out() {
+        assert_eq!(slice_of_deliveries([(0, 0); 200]), [200]);
+    }
 
     #[test]
     fn nodes_terms_and_indexes_are_found_in_the_words_of_a_violation() {

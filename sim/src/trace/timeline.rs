@@ -41,7 +41,7 @@ event, and * an event that led to the failure)
 }
 
 /// True if the nodes show the roles of a Raft.
-fn has_roles(records: &[Record]) -> bool {
+pub(super) fn has_roles(records: &[Record]) -> bool {
     let has_role = |change: &Change| matches!(change, Change::State(state) if state.role.is_some());
     records.iter().any(|record| record.changes.iter().any(has_role))
 }
@@ -121,13 +121,21 @@ fn write_line(text: &mut String, record: &Record, lanes: &[Lane], has_roles: boo
     }
     let indent = HEAD + LANE * lanes.len() + 1;
     row += " ";
-    let (what, changes) = (record.happening(), record.changes_in_words());
+    let mut effects: Vec<String> = record.changes.iter().map(ToString::to_string).collect();
+    // The changes of a Raft's vote and log tell what it writes. Other nodes show nothing of that.
+    if !has_roles {
+        effects.extend(record.details.writes.chunk_by(|one, other| one == other).map(|writes| match writes.len() {
+            1 => format!("{} starts a write", writes[0]),
+            count => format!("{} starts {count} writes", writes[0]),
+        }));
+    }
+    let (what, changes) = (record.happening(), effects.join("; "));
     if !changes.is_empty() && indent + what.chars().count() + changes.chars().count() + 5 <= WIDTH {
         row += &format!("{what}  => {changes}");
     } else {
         row += &wrapped(&what, indent);
-        for change in &record.changes {
-            row += &format!("\n{:indent$}=> {}", "", wrapped(&change.to_string(), indent + 3));
+        for effect in &effects {
+            row += &format!("\n{:indent$}=> {}", "", wrapped(effect, indent + 3));
         }
     }
     *text += row.trim_end();

@@ -9,7 +9,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use sim::linearizability::{Outcome, Value};
 use sim::program::{Client, Node, Process, Received, Request};
-use sim::trace::Slice;
+use sim::trace::{Length, Slice, timeline};
 use sim::{Campaign, Nemesis, Scenario};
 
 use super::{Command, Message, Record, Sample, Settings, value};
@@ -154,5 +154,7 @@ fn the_slice_of_a_stale_read_has_the_operations_that_it_conflicts_with() {
             assert!(slice.contains(op.called.expect("it has arrived").event), "{op:?} of {}", failure.detail);
         }
     }
+    let lines = timeline(world.plan().nodes, world.records(), &slice, Length::Full);
+    assert!(lines.contains("=> n1 starts a write"), "{lines}");
     assert!(named > 1 && slice.events().last() == Some(failure.event), "{}", failure.detail);
 }
