@@ -9,12 +9,13 @@ use super::args::ExplainArgs;
 use super::exit;
 use super::numbers::counted;
 use super::output::{print, print_json};
+use super::progress::Progress;
 use super::protocol::{Found, Outcome};
 use super::session::Session;
 use super::tape_file::TapeFile;
 use crate::checked_world::World;
 use crate::checkers;
-use crate::explain::{Explanation, Necessity, Share, TurningPoint, Turns, explain_tape};
+use crate::explain::{Explanation, Necessity, Share, TurningPoint, Turns, explain_watched};
 use crate::failure::{Failure, FailureKind};
 use crate::plan_error::PlanError;
 use crate::run::{RunReport, record_seed, record_tape, run_seed, run_tape};
@@ -71,7 +72,10 @@ fn show<S: Subject>(
             args.seed_or_tape, run.replay
         ));
     }
-    let explained = explain_tape::<S>(&run.tape, failure);
+    let mut progress = Progress::new();
+    let mut watch = |run| progress.show(|| format!("finding what the failure needs: run {run} of a few hundred"));
+    let explained = explain_watched::<S>(&run.tape, failure, &mut watch);
+    progress.clear();
     let explanation = explained.map_err(|problem| problem.to_string())?;
     let (world, _) = record().map_err(|problem| problem.to_string())?;
     let slice = Slice::of(world.records(), failure);
@@ -232,7 +236,11 @@ fn turning_points(turns: &Turns, failure: &Failure, records: &[Record]) -> Strin
 /// The timeline of the shortest run that fails in the same way. `None` if shrinking finds none that can be shown by
 /// itself.
 fn shortest_run<S: Subject>(run: &Run<S::Settings>) -> Option<String> {
-    let shrunk = shrink_tape::<S>(run.tape.clone(), &Shrinking::usual()).ok()??;
+    let mut progress = Progress::new();
+    progress.show(|| "looking for the shortest run that fails in the same way".to_owned());
+    let shrunk = shrink_tape::<S>(run.tape.clone(), &Shrinking::usual());
+    progress.clear();
+    let shrunk = shrunk.ok()??;
     if shrunk.tape.decisions.otherwise != Otherwise::Nothing {
         return None;
     }

@@ -68,7 +68,7 @@ pub fn explain<S: Subject>(
     decisions: &Decisions,
     failure: &Failure,
 ) -> Result<Explanation, PlanError> {
-    explain_without::<S>(plan, seed, decisions, &[], failure)
+    explain_without::<S>(plan, seed, decisions, &[], failure, &mut |_| {})
 }
 
 /// Explains why `tape` ends in `failure`, like [`explain`], with the checkers switched off that the tape names.
@@ -76,7 +76,16 @@ pub fn explain<S: Subject>(
 /// # Errors
 /// Where the plan makes no sense.
 pub fn explain_tape<S: Subject>(tape: &Tape<S::Settings>, failure: &Failure) -> Result<Explanation, PlanError> {
-    explain_without::<S>(&tape.plan, tape.seed, &tape.decisions, &tape.off()?, failure)
+    explain_watched::<S>(tape, failure, &mut |_| {})
+}
+
+/// Like [`explain_tape`]. Calls `watch` before each run, with the number of that run.
+pub(crate) fn explain_watched<S: Subject>(
+    tape: &Tape<S::Settings>,
+    failure: &Failure,
+    watch: &mut dyn FnMut(u64),
+) -> Result<Explanation, PlanError> {
+    explain_without::<S>(&tape.plan, tape.seed, &tape.decisions, &tape.off()?, failure, watch)
 }
 
 fn explain_without<S: Subject>(
@@ -85,9 +94,10 @@ fn explain_without<S: Subject>(
     decisions: &Decisions,
     off: &[&'static str],
     failure: &Failure,
+    watch: &mut dyn FnMut(u64),
 ) -> Result<Explanation, PlanError> {
     let decisions = Arc::new(decisions.clone());
-    let mut runs = Runs { seed, off, decisions: decisions.clone(), signature: &failure.signature, made: 0 };
+    let mut runs = Runs { seed, off, decisions: decisions.clone(), signature: &failure.signature, made: 0, watch };
     let (minimal, necessary) = runs.minimise_plan::<S>(plan, failure)?;
     let needless = Part::all_of(plan).len() - necessary.len();
     let with_all = runs.share_of::<S>(&minimal)?;
@@ -98,7 +108,7 @@ fn explain_without<S: Subject>(
         necessities.push(Necessity { part, words, without });
     }
     let needed = runs.try_without_each_decision::<S>(plan)?;
-    let turns = turning_point::find::<S>(plan, seed, &decisions, off, failure, &mut runs.made)?;
+    let turns = turning_point::find::<S>(plan, seed, &decisions, off, failure, &mut || runs.count())?;
     Ok(Explanation { necessary: necessities, needless, with_all, decisions: needed, turns, reruns: runs.made })
 }
 
@@ -108,11 +118,17 @@ struct Runs<'a> {
     decisions: Arc<Decisions>,
     signature: &'a str,
     made: u64,
+    watch: &'a mut dyn FnMut(u64),
 }
 
 impl Runs<'_> {
-    fn fails<S: Subject>(&mut self, plan: &Plan<S::Settings>, seed: u64) -> Result<bool, PlanError> {
+    fn count(&mut self) {
         self.made += 1;
+        (self.watch)(self.made);
+    }
+
+    fn fails<S: Subject>(&mut self, plan: &Plan<S::Settings>, seed: u64) -> Result<bool, PlanError> {
+        self.count();
         let (_, report) = run_taped::<S>(plan, seed, &self.decisions, self.off)?;
         let failure = report.failure;
         Ok(failure.is_some_and(|failure| failure.signature == self.signature))

@@ -69,7 +69,7 @@ pub(super) fn find<S: Subject>(
     decisions: &Arc<Decisions>,
     off: &[&'static str],
     failure: &Failure,
-    reruns: &mut u64,
+    count_run: &mut dyn FnMut(),
 ) -> Result<Turns, PlanError> {
     let mut known = BTreeMap::new();
     let mut share_after = |event: u64| -> Result<Share, PlanError> {
@@ -78,7 +78,7 @@ pub(super) fn find<S: Subject>(
         }
         let mut share = Share { failing: 0, of: REROLLS };
         for salt in 1..=REROLLS {
-            *reruns += 1;
+            count_run();
             share.failing += u64::from(future_fails::<S>(plan, seed, decisions, off, (event, salt), failure)?);
         }
         known.insert(event, share);
