@@ -131,7 +131,7 @@ impl<S: Subject> World<S> {
     #[must_use]
     pub fn totals(&self) -> Totals {
         let (mut totals, checkers) = (self.0.totals(), &self.0.observer);
-        totals.operations = checkers.history().ops().len() as u64;
+        totals.operations = checkers.operations();
         totals.repeats = checkers.history().repeats();
         totals.keys_left_open = checkers.keys_left_open();
         totals.marks.add(checkers.marks());

@@ -27,6 +27,11 @@ impl ModelHistory {
         self.0.entry(id).or_insert_with(new).open_attempts += 1;
     }
 
+    /// The number of requests.
+    pub(crate) fn len(&self) -> usize {
+        self.0.len()
+    }
+
     #[inline]
     pub(crate) fn arrived(&mut self, id: RequestId, now: Stamp) {
         if let Some(request) = self.0.get_mut(&id) {

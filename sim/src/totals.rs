@@ -18,7 +18,7 @@ pub struct Totals {
     pub commits: u64,
     /// Runs with a [healed phase](crate::plan::Heal) in which the cluster recovered.
     pub recoveries: u64,
-    /// Operations of clients on keys. They are checked together at the end of each run.
+    /// Operations of clients, on keys or for the subject's own model. They are checked together at the end of each run.
     pub operations: u64,
     /// How often clients repeated a request because they had no answer.
     pub repeats: u64,

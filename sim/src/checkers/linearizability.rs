@@ -23,7 +23,7 @@ pub(super) const ABOUT: &[About] = &[
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Checker {
     pub(crate) history: History,
-    of_model: ModelHistory,
+    pub(crate) of_model: ModelHistory,
     /// The number of keys that were too costly to check.
     pub(crate) keys_left_open: u64,
 }

@@ -351,6 +351,11 @@ impl Checkers {
         &self.linearizability.history
     }
 
+    /// The number of client operations that are judged, on keys or by the subject's model.
+    pub(crate) fn operations(&self) -> u64 {
+        (self.linearizability.history.ops().len() + self.linearizability.of_model.len()) as u64
+    }
+
     /// The number of keys that were too costly to check for linearizability.
     pub(crate) fn keys_left_open(&self) -> u64 {
         self.linearizability.keys_left_open

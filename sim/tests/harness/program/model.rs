@@ -66,6 +66,7 @@ fn first_failure(is_durable: bool) -> Option<Failure> {
     let scenario =
         Scenario::<Process<Counter>>::from_nemesis("crashes", nemesis, is_durable, (100_000_000, 200_000_000));
     let mut report = Campaign { seeds: 0..10, jobs: 1, fail_fast: true }.run(&scenario, |_| true).expect("plans");
+    assert!(report.totals.operations > 0, "the requests for a model count as operations");
     report.failures.pop().map(|(_, failure)| failure)
 }
 
