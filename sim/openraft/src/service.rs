@@ -30,6 +30,9 @@ use crate::types::{Types, to_openraft};
 /// An openraft application. One value is one running node. The [front page](crate) has an example.
 ///
 /// A scenario takes it as [`Simulated<MyService>`](crate::Simulated).
+///
+/// A `Raft<Self>` must not be the last field of your struct. The compiler would report `overflow evaluating the requirement`,
+/// because the sizes of the two types then depend on each other. Put another field after it, or put it in a `Box`.
 pub trait Service: Sized + 'static {
     /// The types that `declare_raft_types!` makes.
     type Types: Types;
