@@ -29,9 +29,9 @@ fn each_tape_shows_its_fault() {
 #[test]
 fn the_adapter_raises_no_false_alarm() {
     for (seed, about) in [
-        ("0x191", "a voter campaigns before its removal is committed"),
+        ("0x14", "a voter campaigns before its removal is committed"),
         ("0x3bc", "a new node gets the founding entry"),
-        ("0x1cd7", "a crash comes between a snapshot and the purge of the log"),
+        ("0x73 --scenario openraft-snapshots", "a crash comes between a snapshot and the purge of the log"),
         ("0xadf", "a leader is deposed right after a commit, and leads again"),
         (
             "0xad --scenario openraft-promotions",
