@@ -27,12 +27,20 @@ fn each_tape_shows_its_fault() {
 }
 
 #[test]
+#[cfg_attr(not(debug_assertions), ignore = "the assertion is only in debug builds")]
+fn a_snapshot_of_a_prefix_of_the_log_fails_an_assertion() {
+    let (_, text) = raft_sim("replay --tape tests/tapes/snapshot-of-a-prefix.json");
+    assert!(text.contains("panic: expect submitted"), "{text}");
+}
+
+/// Each seed has the case that its text names. A change of the trace hashes may need other seeds.
+#[test]
 fn the_adapter_raises_no_false_alarm() {
     for (seed, about) in [
         ("0x14", "a voter campaigns before its removal is committed"),
         ("0x3bc", "a new node gets the founding entry"),
         ("0x73 --scenario openraft-snapshots", "a crash comes between a snapshot and the purge of the log"),
-        ("0xadf", "a leader is deposed right after a commit, and leads again"),
+        ("0x5cb", "a leader is deposed right after a commit, and leads again"),
         (
             "0xad --scenario openraft-promotions",
             "a leader learns of a commit from its predecessor, and changes the voters",
@@ -46,7 +54,7 @@ fn the_adapter_raises_no_false_alarm() {
 #[test]
 fn processes_with_one_job_and_with_two_have_one_hash() {
     let hash = |jobs: u8| {
-        let (_, text) = raft_sim(&format!("fuzz --subject openraft --count 50 --no-shrink --json --jobs {jobs}"));
+        let (_, text) = raft_sim(&format!("fuzz --subject openraft --count 500 --no-shrink --json --jobs {jobs}"));
         text.lines().find(|line| line.contains("trace_hash")).expect("a hash").to_owned()
     };
     assert_eq!(hash(1), hash(2));
