@@ -50,7 +50,7 @@ pub(super) struct ExploreArgs {
     depth: u32,
     /// Faults that may happen, and how often in a run: crash, lost_write (a crash that loses writes under way) and
     /// duplication, as in crash=2,duplication. Messages may always be lost, late or reordered, which includes
-    /// partitions and pauses
+    /// partitions and pauses. Without lost_write, every write is durable at once
     #[arg(long, value_name = "FAULTS", value_delimiter = ',', value_parser = parse_fault)]
     faults: Vec<AllowedFault>,
     /// Number of commands that clients may send in a run
@@ -192,12 +192,16 @@ pub(super) fn run<S: Explorable>(
             0 => "",
             _ => "  The search does not check `linearizability`, which needs a whole history: use `fuzz` for that.\n",
         };
+        let writes = match loses {
+            true => "",
+            false => "  Every write was durable at once. With --faults lost_write, writes take time and can be lost.\n",
+        };
         let compared = compared.map_or(String::new(), |Comparison { runs, abstract_states, reached }| {
             let (runs, share) = (counted(runs, "run"), average(100 * reached, abstract_states));
             format!("  Of its {abstract_states} abstract states, {runs} of `fuzz` on {nodes} reached {reached} ({share} %).\n")
         });
         print(&format!(
-            "{}: {} on {nodes}, every run of up to {depth}\nin which {asked}\n\n{}{unchecked}{compared}\n{moves} tried in {wall}",
+            "{}: {} on {nodes}, every run of up to {depth}\nin which {asked}\n\n{}{writes}{unchecked}{compared}\n{moves} tried in {wall}",
             session.title,
             S::NAME,
             result(&found)
