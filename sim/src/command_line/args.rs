@@ -173,7 +173,7 @@ pub(super) struct ShrinkArgs {
 
 #[derive(ValueEnum, Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum TraceFormat {
-    /// A timeline of faults, changes of leader, and the events that led to a failure
+    /// A timeline of faults, changes of leader, and the events that led to a failure. All events of a short run
     Short,
     /// A timeline of every event
     Full,

@@ -23,7 +23,9 @@ use crate::plan_error::PlanError;
 use crate::run::{RunReport, record_seed, record_tape, run_seed, run_tape};
 use crate::subject::Subject;
 use crate::text_file;
-use crate::trace::{Divergence, Length, Named, Record, Slice, mermaid, perfetto, shiviz, timeline, wrapped};
+use crate::trace::{
+    Divergence, Length, MOST_ON_A_PAGE, Named, Record, Slice, mermaid, perfetto, shiviz, timeline, wrapped,
+};
 
 pub(super) fn of_seed<S: Subject>(session: &Session, args: &ReplayArgs, found: Found<S>, seed: u64) -> Outcome {
     let scenario = found.scenario.under(args.engine.engine()?);
@@ -102,6 +104,7 @@ fn text<S: Subject>(
     let length = match args.trace {
         _ if args.slice => Length::Slice,
         TraceFormat::Full => Length::Full,
+        _ if records.len() <= MOST_ON_A_PAGE => Length::Full,
         _ => Length::Short,
     };
     Ok(match args.trace {

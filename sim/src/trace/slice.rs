@@ -354,6 +354,7 @@ impl Named {
                     Some("entry" | "entries" | "index" | "to" | "at" | "from" | "match") => {
                         named.indexes.insert(number)
                     }
+                    _ if words[place + 1..].starts_with(&["were", "committed"]) => named.indexes.insert(number),
                     _ => continue,
                 };
             }
@@ -403,6 +404,8 @@ mod tests {
         assert_eq!(named.terms, BTreeSet::from([1, 4]));
         assert_eq!(named.indexes, BTreeSet::from([3]));
         assert!(!named.is_about_hearing);
+        let named = Named::find_in("n2 answers a read with 2 entries applied, and 4 were committed when it came");
+        assert_eq!(named.indexes, BTreeSet::from([4]));
         let named = Named::find_in("n1 answers request 5 of client 2 twice; n9 and n0 are nobody");
         assert_eq!(named, Named { nodes: BTreeSet::from([NodeId(0)]), ..Named::default() });
     }
