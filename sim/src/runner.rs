@@ -115,8 +115,8 @@ fn first_failure<S: Subject>(scenario: &Scenario<S>, seeds: Range<u64>) -> Resul
 /// The longest time that a failing test spends on making its run short.
 const SHRINK_TIME: Duration = Duration::from_secs(20);
 
-/// Makes the run of a failing seed short. Says at once that the seed fails, since this takes a while. `None` where the run
-/// cannot be shrunk, because two runs of its seed differ.
+/// Makes the run of a failing seed short. Says at once that the seed fails, since this takes a while. Also returns
+/// whether the time ran out. `None` if the run cannot be shrunk, because two runs of its seed differ.
 // Wall time decides how short the run becomes, and nothing else.
 #[allow(clippy::disallowed_methods)]
 fn shrunk<S: Subject>(
@@ -124,7 +124,7 @@ fn shrunk<S: Subject>(
     seed: u64,
     failure: &Failure,
     replay: &str,
-) -> Option<Shrunk<S::Settings>> {
+) -> Option<(Shrunk<S::Settings>, bool)> {
     if failure.kind == FailureKind::Divergence {
         return None;
     }
@@ -139,7 +139,9 @@ fn shrunk<S: Subject>(
     );
     let started = Instant::now();
     let may_go_on = || started.elapsed() < SHRINK_TIME;
-    shrink_seed(scenario, seed, &Shrinking { may_go_on: &may_go_on, ..Shrinking::usual() }).ok()?
+    let shrunk = shrink_seed(scenario, seed, &Shrinking { may_go_on: &may_go_on, ..Shrinking::usual() }).ok()??;
+    let is_out_of_time = !shrunk.is_done && !may_go_on();
+    Some((shrunk, is_out_of_time))
 }
 
 /// Plays a tape in a test, and fails the test as the run of the tape fails. `json` is the content of its file.
@@ -185,10 +187,13 @@ fn failure_text<S: Subject>(scenario: &Scenario<S>, seed: u64, failure: &Failure
     }
     let replay = cargo_test::command("RAFT_SIM_SEED", &format!("{seed:#x}"), cargo_test::name().as_deref());
     let mut more = String::new();
-    if let Some(shrunk) = shrunk(scenario, seed, failure, &replay) {
+    if let Some((shrunk, is_out_of_time)) = shrunk(scenario, seed, failure, &replay) {
         if let Ok((world, _)) = record_tape::<S>(&shrunk.tape) {
             let detail = wrapped(shrunk.failure.detail.lines().next().unwrap_or_default(), 2);
-            let summary = wrapped(&shrink_summary(&shrunk), 2);
+            let mut summary = wrapped(&shrink_summary(&shrunk), 2);
+            if is_out_of_time {
+                summary += "\n  Shrinking stopped at its time limit. It gets further with `cargo test --release`.";
+            }
             text += &format!("A run that fails in the same way:\n\n  {detail}\n  {summary}\n\n");
             text += &warnings_of::<S>(&shrunk.tape, &shrunk.failure);
             text += &timeline_of(&world, &shrunk.failure);

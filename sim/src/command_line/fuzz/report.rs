@@ -17,7 +17,7 @@ use crate::command_line::args::Target;
 use crate::command_line::engine::EngineArgs;
 use crate::command_line::exit;
 use crate::command_line::interrupts::count_ctrl_c;
-use crate::command_line::output::{print, print_json};
+use crate::command_line::output::{print, print_json, warn};
 use crate::command_line::progress::Progress;
 use crate::command_line::protocol::{Found, Outcome};
 use crate::command_line::session::Session;
@@ -84,6 +84,10 @@ impl<'a, S: Subject> Reporter<'a, S> {
         let judges = Judges::of(&scenario, sample);
         progress.clear();
         let judges = judges.map_err(|problem| problem.to_string())?;
+        // The text of a summary has these warnings, but its JSON does not.
+        if args.json {
+            judges.warnings().for_each(|warning| warn(warning));
+        }
         let (options, interrupts) = (session.options(target, engine), count_ctrl_c()?);
         Ok(Self {
             session,
