@@ -52,6 +52,12 @@ fn the_adapter_raises_no_false_alarm() {
 }
 
 #[test]
+fn a_sole_voter_that_is_deposed_after_a_commit_and_wins_at_once_raises_no_false_alarm() {
+    let (is_clean, text) = raft_sim("replay --tape tests/tapes/sole-voter-leads-again.json");
+    assert!(is_clean && text.contains("LEADER in t3"), "{text}");
+}
+
+#[test]
 fn processes_with_one_job_and_with_two_have_one_hash() {
     let hash = |jobs: u8| {
         let (_, text) = raft_sim(&format!("fuzz --subject openraft --count 500 --no-shrink --json --jobs {jobs}"));

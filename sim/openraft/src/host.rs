@@ -29,6 +29,8 @@ pub(crate) struct Host<S: Service> {
     pub(crate) replications: RefCell<[Replication; sim::MAX_NODES]>,
     /// The term and the role that the checkers see.
     role: Cell<(u64, Role)>,
+    /// The last entry that openraft has reported as committed.
+    reported_commit: RefCell<Option<LogIdOf<S::Types>>>,
     /// By index, a digest of everything that the state machine has applied up to there. Snapshots contain it.
     applied: RefCell<Vec<(u64, AppliedDigest)>>,
     /// The snapshots that other nodes have sent.
@@ -42,6 +44,7 @@ impl<S: Service> Host<S> {
             saves_committed: S::saves_committed(node.settings()),
             durable_vote: RefCell::new(stored.vote.clone()),
             role: Cell::new((0, Role::Follower)),
+            reported_commit: RefCell::default(),
             applied: RefCell::default(),
             received: RefCell::default(),
             replications: RefCell::default(),
@@ -109,6 +112,8 @@ impl<S: Service> Host<S> {
         };
         self.role.set((term_and_vote.term, role));
         self.show(move |shown| (shown.raft.state.term_and_vote, shown.raft.state.role) = (term_and_vote, role));
+        // The only voter may win before openraft reports anything of its campaign.
+        self.show_commit_of_candidate();
         written
     }
 
@@ -174,10 +179,15 @@ impl<S: Service> Host<S> {
     }
 
     /// openraft reports that the entry with this id is committed.
-    ///
+    pub(crate) fn reported_committed(&self, id: &LogIdOf<S::Types>) {
+        self.reported_commit.replace(Some(id.clone()));
+        self.show_commit_of_candidate();
+    }
+
     /// A leader that is deposed right after a commit calls `save_committed` only when it follows or leads again. If it leads,
     /// the checkers would take that for a commit of the new term. So they learn of it while the node campaigns.
-    pub(crate) fn reported_committed(&self, id: &LogIdOf<S::Types>) {
+    fn show_commit_of_candidate(&self) {
+        let Some(id) = &*self.reported_commit.borrow() else { return };
         let is_logged = || self.stored.borrow().records(id.index..=id.index).any(|record| record.entry.log_id == *id);
         if self.role.get().1 == Role::Candidate && is_logged() {
             self.save_committed(id);
