@@ -8,15 +8,18 @@
 //! It does not follow a deadline to the event that set it. Otherwise every heartbeat would be in the slice.
 //!
 //! Nodes without the roles of a Raft show no state, so any earlier event on such a node may matter. Their slice takes all
-//! those events, with their causes, if the result fits on a page. That is usual for a shrunk run.
+//! those events, with their causes, if they are few. That is usual for a shrunk run.
 
 use std::collections::BTreeSet;
 
 use super::timeline::has_roles;
-use super::{Change, MOST_ON_A_PAGE, Record, StateChange, What};
+use super::{Change, Record, StateChange, What};
 use crate::failure::{Failure, FailureKind};
 use crate::node::{MAX_NODES, NodeId};
 use crate::subject::{RequestId, Role};
+
+/// The most events that a slice may get by taking the whole past of nodes without roles. More would hide the causes.
+const LONGEST_PAST: usize = 30;
 
 /// The events that led to a failure, by number.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -154,7 +157,7 @@ impl<'a> Search<'a> {
         }
     }
 
-    /// Adds every event that can have influenced those found so far. Adds none if the slice would not fit on a page.
+    /// Adds every event that can have influenced those found so far. Adds none if they are too many.
     fn add_whole_past(&mut self) {
         let mut past = self.found.clone();
         // The nodes with a later event in `past`.
@@ -168,7 +171,7 @@ impl<'a> Search<'a> {
                 past.extend(record.cause.filter(|cause| *cause > 0));
                 nodes.extend(concerned);
             }
-            if past.len() > MOST_ON_A_PAGE {
+            if past.len() > LONGEST_PAST {
                 return;
             }
         }
@@ -393,7 +396,7 @@ mod tests {
     }
 
     #[test]
-    fn a_past_that_does_not_fit_on_a_page_is_left_out() {
+    fn a_long_past_is_left_out() {
         assert_eq!(slice_of_deliveries([(0, 0); 200]), [200]);
     }
 
