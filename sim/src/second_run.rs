@@ -29,8 +29,8 @@ pub(crate) fn warning<S: Subject>(scenario: &Scenario<S>, seed: u64) -> Result<O
     Ok(Divergence::between(first.records(), second.records()).map(|divergence| {
         format!(
             "at event {} of seed {seed:#x}, {divergence}. A failing seed may then not fail again. The usual cause is a \
-             loop over a HashMap or HashSet. If only the text of a message differs, as that of a HashMap in it does, \
-             implement `describe` without that part",
+             loop over a HashMap or HashSet. A message that contains such a map may differ only in its text. Then \
+             implement `describe`, and leave the map out",
             divergence.event
         )
     }))

@@ -23,7 +23,7 @@ pub(super) struct Audit {
     duties: LeaderDuties,
     reads: ForwardedReads,
     costly: Option<Box<CostlyChecks>>,
-    /// `None` at a first start.
+    /// Only after a restart. Without the costly checks, it ends once its indexes have passed their limit.
     shadow: Option<Box<Shadow>>,
 }
 

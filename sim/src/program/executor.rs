@@ -20,8 +20,8 @@ use super::tokio;
 use crate::choices::Choice;
 use crate::node::NodeId;
 
-/// The order of ready tasks is drawn anew after this time, about 134 ms. A tape moves steps by nanoseconds, which must hardly
-/// ever take them into another period. It is no round number, because timers are often due at round times.
+/// The order of ready tasks changes once in this period, about 134 ms. The period is long, so that a step keeps its order when
+/// a tape moves it by nanoseconds. It is no round number, because timers are often due at round times.
 const ORDER_PERIOD_NS: u64 = 1 << 27;
 
 /// The largest number of times that tasks are polled in one step of a node. Correct programs stay far below it.

@@ -11,8 +11,9 @@ use crate::membership::Membership;
 use crate::node::{NodeId, NodeSet};
 use crate::subject::{Claim, Disk, Input, LeadershipMessage, LogEntry, Observation, Outputs, Setup, Silence, Subject};
 
-/// A timer that fires less than this late shows the program its due time. A tape moves steps by nanoseconds. A program that
-/// compares the time between two ticks with a round timeout would otherwise act differently on the tape of its run.
+/// If a timer is late by less than this, the program's clock shows the due time of the timer.
+///
+/// A tape delays steps by nanoseconds. That delay could decide whether the time between two ticks exceeds a round timeout.
 const ON_TIME_NS: u64 = 10_000;
 
 impl<P: Program> Process<P> {

@@ -18,7 +18,7 @@ use crate::failure::{Failure, FailureKind};
 use crate::node::{MAX_NODES, NodeId};
 use crate::subject::{RequestId, Role};
 
-/// The most events that a slice may get by taking the whole past of nodes without roles. More would hide the causes.
+/// A slice takes the whole past of nodes without roles only if it then has at most this many events.
 const LONGEST_PAST: usize = 30;
 
 /// The events that led to a failure, by number.
