@@ -9,6 +9,7 @@ use crate::node::NodeId;
 use crate::plan::Plan;
 use crate::plan_error::PlanError;
 use crate::shrink::recording::Recording;
+use crate::shrink::timetable::Timetable;
 use crate::states::State;
 use crate::subject::Subject;
 use crate::tape::Decisions;
@@ -48,7 +49,17 @@ impl<S: Subject> World<S> {
     /// # Errors
     /// Where the plan makes no sense.
     pub fn taped(plan: Plan<S::Settings>, seed: u64, decisions: Arc<Decisions>) -> Result<Self, PlanError> {
-        Simulator::taped(plan, seed, decisions, Checkers::default()).map(Self)
+        Self::by_timetable(plan, seed, decisions, None)
+    }
+
+    /// Like [`taped`](Self::taped). A `timetable` replaces what `decisions` say about messages and writes.
+    pub(crate) fn by_timetable(
+        plan: Plan<S::Settings>,
+        seed: u64,
+        decisions: Arc<Decisions>,
+        timetable: Option<Timetable>,
+    ) -> Result<Self, PlanError> {
+        Simulator::taped(plan, seed, decisions, timetable, Checkers::default()).map(Self)
     }
 
     /// The same run, in which these checkers are switched off. For a run that has not begun.

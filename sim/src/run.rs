@@ -10,6 +10,7 @@ use std::sync::{Arc, Once};
 use crate::plan::Plan;
 use crate::plan_error::PlanError;
 use crate::scenario::Scenario;
+use crate::shrink::timetable::Timetable;
 use crate::subject::Subject;
 use crate::tape::{Decisions, Tape, TapeError};
 use crate::totals::Totals;
@@ -62,6 +63,13 @@ pub(crate) fn finish_by<S: Subject>(world: &mut World<S>, until_ns: u64) {
     }
 }
 
+/// Like [`finish`], but stops after `most_events`.
+pub(crate) fn finish_within<S: Subject>(world: &mut World<S>, most_events: u64) {
+    if let Err(message) = catch_panic(|| while world.events() < most_events && world.step() {}) {
+        world.fail_with_panic(message);
+    }
+}
+
 /// Runs `plan` with `seed`.
 ///
 /// # Errors
@@ -88,7 +96,18 @@ pub(crate) fn run_taped<S: Subject>(
     decisions: &Arc<Decisions>,
     off: &[&'static str],
 ) -> Result<(World<S>, RunReport), PlanError> {
-    let mut world = World::<S>::taped(plan.clone(), seed, Arc::clone(decisions))?.without(off);
+    run_by_timetable(plan, seed, decisions, None, off)
+}
+
+/// Like [`run_taped`]. A `timetable` replaces what `decisions` say about messages and writes.
+pub(crate) fn run_by_timetable<S: Subject>(
+    plan: &Plan<S::Settings>,
+    seed: u64,
+    decisions: &Arc<Decisions>,
+    timetable: Option<Timetable>,
+    off: &[&'static str],
+) -> Result<(World<S>, RunReport), PlanError> {
+    let mut world = World::<S>::by_timetable(plan.clone(), seed, Arc::clone(decisions), timetable)?.without(off);
     finish(&mut world);
     let report = RunReport::of(&world, seed);
     Ok((world, report))

@@ -5,27 +5,26 @@
 //! tried first, then smaller and smaller parts, until every remaining step is needed. At last the plan is simplified,
 //! and the times are made shorter and rounder.
 
+mod passes;
 pub(crate) mod recording;
 mod starts;
 mod steps;
 mod times;
+pub(crate) mod timetable;
 mod tries;
 
 use std::sync::Arc;
 
-use self::recording::Recording;
 pub(crate) use self::tries::Sizes;
-use self::tries::{Candidate, FailingRun, Tries};
-use crate::checkers::durability;
+use self::tries::{FailingRun, Tries};
 use crate::choices::Choices;
 use crate::engine::Engine;
 use crate::failure::{Failure, FailureKind};
-use crate::plan::Plan;
 use crate::plan_error::PlanError;
 use crate::run;
 use crate::scenario::Scenario;
 use crate::subject::Subject;
-use crate::tape::{CLEAN, Decision, Decisions, Jitter, Otherwise, Tape};
+use crate::tape::{CLEAN, Decisions, Otherwise, Tape};
 
 #[doc(hidden)]
 #[expect(deprecated, reason = "the old name of `shrink_summary`")]
@@ -95,7 +94,7 @@ pub fn shrink_seed<S: Subject>(
     let plan = scenario.plan(seed);
     let rerolled =
         |number| Tape { seed: Choices::new(seed).rerolled(number).seed(), plan: plan.clone(), ..tape_of(seed) };
-    shrink_any::<S>(tape_of(seed), Sizes::of(scenario), how, |number| match number % 2 {
+    shrink_any::<S>(&tape_of(seed), Sizes::of(scenario), how, |number| match number % 2 {
         0 => rerolled(number),
         _ => tape_of(seed.wrapping_add(number.div_ceil(2))),
     })
@@ -121,82 +120,111 @@ pub(crate) fn shrink_tape_to<S: Subject>(
     sizes: Sizes,
     how: &Shrinking<'_>,
 ) -> Result<Option<Shrunk<S::Settings>>, PlanError> {
-    let others = tape.clone();
-    shrink_any::<S>(tape, sizes, how, |number| {
-        let seed = Choices::new(others.seed).rerolled(number).seed();
-        Tape { seed, ..others.clone() }
+    shrink_any::<S>(&tape.clone(), sizes, how, move |number| {
+        let seed = Choices::new(tape.seed).rerolled(number).seed();
+        Tape { seed, ..tape.clone() }
     })
 }
 
-/// Shrinks the run of `tape`. If the result is still long, other runs are tried: `others(n)` is the tape of the n-th one,
-/// from 1. Of those that fail in the same way, the shortest ones are shrunk too. Returns the shortest result, or `None` if
-/// the run of `tape` does not fail.
+/// Shrinks the run of `tape`, and other runs that fail in the same way: `others(n)` is the tape of the n-th candidate,
+/// from 1. Returns the shortest result, or `None` if the run of `tape` does not fail.
 fn shrink_any<S: Subject>(
-    tape: Tape<S::Settings>,
+    tape: &Tape<S::Settings>,
     sizes: Sizes,
     how: &Shrinking<'_>,
     others: impl Fn(u64) -> Tape<S::Settings>,
 ) -> Result<Option<Shrunk<S::Settings>>, PlanError> {
-    let has_random_decisions = tape.decisions.otherwise != Otherwise::Nothing;
-    let Some((mut best, mut events_left)) = shrink_one::<S>(tape, sizes, how)? else { return Ok(None) };
-    let is_long = best.steps.1 > starts::SHORT && best.failure.kind != FailureKind::Divergence;
-    if !has_random_decisions || !is_long || events_left == 0 || !(how.may_go_on)() {
-        return Ok(Some(best));
-    }
-    let mut search_runs = 0;
-    for start in starts::find::<S>(&best.failure, &mut events_left, how, &mut search_runs, others)? {
-        let Some((other, left)) = shrink_one::<S>(start, sizes, &Shrinking { most_events: events_left, ..*how })?
-        else {
-            continue;
-        };
-        events_left = left;
-        best.tries += other.tries;
-        // A run that was not shrunk for lack of time may be longer.
-        if other.failure.signature == best.failure.signature && other.steps.1 < best.steps.1 {
-            let (before, tries) = (best.steps.0, best.tries);
-            best = Shrunk { steps: (before, other.steps.1), tries, ..other };
+    let Some(original) = record::<S>(tape)? else { return Ok(None) };
+    let (failure, steps_before) = (original.failure.clone(), original.before_heal());
+    let has_others = tape.decisions.otherwise != Otherwise::Nothing && failure.kind != FailureKind::Divergence;
+    let mut work = Work { events_left: how.most_events, runs: 0 };
+    // Each try on a long run is slow, so an earlier failure is shrunk first.
+    let sooner = if has_others { starts::find_sooner::<S>(&failure, &mut work, how, &others)? } else { None };
+    let sooner = match &sooner {
+        Some(sooner) => shrink_other::<S>(sooner, &failure, sizes, how, &mut work)?,
+        None => None,
+    };
+    let goes_on = |best: &Shrunk<S::Settings>, work: &Work| {
+        best.steps.1 > starts::SHORT && work.events_left > 0 && (how.may_go_on)()
+    };
+    let mut best = match sooner {
+        Some(best) if !goes_on(&best, &work) => best,
+        Some(best) => shorter(shrink_one::<S>(tape, original, sizes, how, &mut work)?, best),
+        None => shrink_one::<S>(tape, original, sizes, how, &mut work)?,
+    };
+    if has_others && goes_on(&best, &work) {
+        for start in starts::find::<S>(&failure, &mut work, how, &others)? {
+            if let Some(other) = shrink_other::<S>(&start, &failure, sizes, how, &mut work)? {
+                best = shorter(best, other);
+            }
+            if !goes_on(&best, &work) {
+                break;
+            }
         }
-        if best.steps.1 <= starts::SHORT || events_left == 0 || !(how.may_go_on)() {
-            break;
-        }
     }
-    best.tries += search_runs;
-    Ok(Some(best))
+    Ok(Some(Shrunk { steps: (steps_before, best.steps.1), tries: work.runs, ..best }))
 }
 
-/// A shrunk run, and the number of events that may still be simulated.
-type AndEventsLeft<Settings> = (Shrunk<Settings>, u64);
+/// The one with fewer steps, or `first` if they have as many.
+fn shorter<Settings>(first: Shrunk<Settings>, second: Shrunk<Settings>) -> Shrunk<Settings> {
+    if second.steps.1 < first.steps.1 { second } else { first }
+}
 
-/// Shrinks the run of `tape`. Also returns the number of events that may still be simulated.
-fn shrink_one<S: Subject>(
-    tape: Tape<S::Settings>,
+/// The work on one failure.
+struct Work {
+    /// The number of events that may still be simulated.
+    events_left: u64,
+    /// The number of runs that were tried.
+    runs: u64,
+}
+
+/// Runs `tape` and records it. Returns `None` if the run does not fail.
+fn record<S: Subject>(tape: &Tape<S::Settings>) -> Result<Option<FailingRun<S::Settings>>, PlanError> {
+    let (plan, decisions) = (tape.plan.clone(), tape.decisions.clone());
+    let (mut world, report) = run::run_taped::<S>(&plan, tape.seed, &Arc::new(decisions.clone()), &tape.off()?)?;
+    Ok(report.failure.map(|failure| FailingRun { plan, decisions, recording: world.take_recording(), failure }))
+}
+
+/// Shrinks the run of `tape`. Returns `None` unless it fails like `failure`.
+fn shrink_other<S: Subject>(
+    tape: &Tape<S::Settings>,
+    failure: &Failure,
     sizes: Sizes,
     how: &Shrinking<'_>,
-) -> Result<Option<AndEventsLeft<S::Settings>>, PlanError> {
-    let off = tape.off()?;
-    let (mut world, report) = run::run_taped::<S>(&tape.plan, tape.seed, &Arc::new(tape.decisions.clone()), &off)?;
-    let Some(failure) = report.failure else { return Ok(None) };
-    let recording = world.take_recording();
-    let failing = FailingRun { plan: tape.plan, decisions: tape.decisions, recording, failure };
+    work: &mut Work,
+) -> Result<Option<Shrunk<S::Settings>>, PlanError> {
+    let failing = record::<S>(tape)?.filter(|failing| failing.failure.signature == failure.signature);
+    failing.map(|failing| shrink_one::<S>(tape, failing, sizes, how, work)).transpose()
+}
+
+/// Shrinks `failing`, which is the run of `tape`.
+fn shrink_one<S: Subject>(
+    tape: &Tape<S::Settings>,
+    failing: FailingRun<S::Settings>,
+    sizes: Sizes,
+    how: &Shrinking<'_>,
+    work: &mut Work,
+) -> Result<Shrunk<S::Settings>, PlanError> {
     // A run that is not the same each time cannot be shrunk.
     let can_shrink = failing.failure.kind != FailureKind::Divergence;
-    let mut tries = Tries::<S>::new(tape.seed, &off, &failing, sizes, *how);
+    let how = Shrinking { most_events: work.events_left, ..*how };
+    let mut tries = Tries::<S>::new(tape.seed, &tape.off()?, &failing, sizes, how);
     let before = failing.before_heal();
-    let failing = if can_shrink { shrink(&mut tries, failing) } else { failing };
-    let shrunk = Shrunk {
+    let failing = if can_shrink { passes::shrink(&mut tries, failing) } else { failing };
+    *work = Work { events_left: tries.events_left(), runs: work.runs + tries.made() };
+    Ok(Shrunk {
         steps: (before, failing.before_heal()),
         tries: tries.made(),
         is_done: !tries.are_over() && failing.decisions.otherwise == Otherwise::Nothing,
         tape: Tape {
-            scenario: tape.scenario,
+            scenario: tape.scenario.clone(),
             seed: tape.seed,
             expects: failing.failure.signature.clone(),
             plan: failing.plan,
             decisions: failing.decisions,
         },
         failure: failing.failure,
-    };
-    Ok(Some((shrunk, tries.events_left())))
+    })
 }
 
 /// Makes a tape of the same run that names everything that happens while the faults last. Only the random numbers of
@@ -220,134 +248,4 @@ pub fn spell_out<S: Subject>(tape: &Tape<S::Settings>) -> Result<Tape<S::Setting
         plan,
         ..tape.clone()
     })
-}
-
-fn shrink<S: Subject>(tries: &mut Tries<'_, S>, failing: FailingRun<S::Settings>) -> FailingRun<S::Settings> {
-    let mut failing = end_at_failure(tries, failing);
-    failing = starts::end_faults_earlier(tries, failing);
-    let Some(taped) = replay_recording_alone(tries, &failing) else {
-        // The recording alone does not repeat the failure, so the seed is still needed. Then only the plan can be made
-        // smaller.
-        return steps::remove_faults(tries, failing);
-    };
-    failing = taped;
-    loop {
-        let before = failing.recording.steps.len();
-        failing = steps::remove_steps(tries, failing);
-        failing = steps::remove_nodes(tries, failing);
-        failing = simplify_plan(tries, failing);
-        if failing.recording.steps.len() >= before || tries.are_over() {
-            break;
-        }
-    }
-    let failing = times::shorten(tries, failing);
-    default_write_times(tries, failing)
-}
-
-/// Removes the times of writes from the tape wherever the usual time will do.
-fn default_write_times<S: Subject>(
-    tries: &mut Tries<'_, S>,
-    mut failing: FailingRun<S::Settings>,
-) -> FailingRun<S::Settings> {
-    let is_write = |decision: &Decision| matches!(decision, Decision::Disk { .. });
-    let mut writes: Vec<Decision> = failing.decisions.values.keys().copied().filter(is_write).collect();
-    let mut size = writes.len();
-    while size > 0 && !tries.are_over() {
-        let mut from = 0;
-        while from < writes.len() {
-            let part = from..(from + size).min(writes.len());
-            let mut decisions = failing.decisions.clone();
-            decisions.values.retain(|decision, _| !writes[part.clone()].contains(decision));
-            let simpler = tries.first(vec![Candidate::new(failing.plan.clone(), decisions)]);
-            match simpler.filter(|simpler| simpler.before_heal() <= failing.before_heal()) {
-                Some(simpler) => {
-                    failing = simpler;
-                    writes.drain(part);
-                }
-                None => from += size,
-            }
-        }
-        size /= 2;
-    }
-    failing
-}
-
-/// Ends the run right after its failure.
-fn end_at_failure<S: Subject>(tries: &mut Tries<'_, S>, failing: FailingRun<S::Settings>) -> FailingRun<S::Settings> {
-    if failing.recording.until_healed.is_some() || failing.failure.kind == FailureKind::Liveness {
-        return failing;
-    }
-    let plan = Plan { duration_ns: failing.ends_ns(), heal: None, ..failing.plan.clone() };
-    tries.first(vec![Candidate::new(plan, failing.decisions.clone())]).unwrap_or(failing)
-}
-
-/// Replays the recording alone, without the seed. Returns `None` if that run does not fail in the same way.
-fn replay_recording_alone<S: Subject>(
-    tries: &mut Tries<'_, S>,
-    failing: &FailingRun<S::Settings>,
-) -> Option<FailingRun<S::Settings>> {
-    let mut candidates = Vec::new();
-    let whole = |plan: &Plan<S::Settings>, jitter: Jitter| {
-        let (plan, recording) = failing.recording.keep(plan, |_| true);
-        Candidate::of(&plan, &Recording { jitter, ..recording })
-    };
-    if failing.failure.kind != FailureKind::Liveness {
-        let plan = Plan { duration_ns: failing.ends_ns(), heal: None, ..failing.plan.clone() };
-        candidates.extend([Jitter::Least, failing.decisions.jitter].map(|jitter| whole(&plan, jitter)));
-    }
-    candidates.push(whole(&failing.plan, failing.decisions.jitter));
-    // If disks do not show their logs, durability is checked only in plans with crashes or lost writes. The recording
-    // lacks the crashes that were planned for after the failure, so lost writes must keep the check on.
-    if failing.failure.checker == durability::NAME && !failing.plan.disk.loses {
-        let mut plan = Plan { duration_ns: failing.ends_ns(), heal: None, ..failing.plan.clone() };
-        plan.disk.loses = true;
-        candidates.extend([Jitter::Least, failing.decisions.jitter].map(|jitter| whole(&plan, jitter)));
-    }
-    tries.first(candidates)
-}
-
-/// Removes from the plan what the failure does not need.
-fn simplify_plan<S: Subject>(
-    tries: &mut Tries<'_, S>,
-    mut failing: FailingRun<S::Settings>,
-) -> FailingRun<S::Settings> {
-    type Simplify<Settings> = fn(&mut Plan<Settings>);
-    let simplest: [Simplify<S::Settings>; 6] = [
-        |plan| plan.links.clear(),
-        |plan| plan.network = plan.network.calm(),
-        |plan| plan.clock_drift_ppm.fill(0),
-        |plan| plan.disk.tears = false,
-        |plan| (plan.disk.loses, plan.disk.tears) = (false, false),
-        |plan| plan.disk.write_ns = (0, 0),
-    ];
-    let changes = simplest.len() + S::simpler_settings(&failing.plan.settings).len();
-    for change in 0..changes {
-        let mut plan = failing.plan.clone();
-        match simplest.get(change) {
-            Some(simplify) => simplify(&mut plan),
-            None => match S::simpler_settings(&plan.settings).into_iter().nth(change - simplest.len()) {
-                Some(settings) => plan.settings = settings,
-                None => break,
-            },
-        }
-        let simpler = Candidate::of(&plan, &failing.recording_before_heal());
-        failing = tries.first(vec![simpler]).unwrap_or(failing);
-    }
-    make_writes_immediate(tries, failing)
-}
-
-/// Makes every write durable in the step that starts it. Then a reader need not think about disks.
-fn make_writes_immediate<S: Subject>(
-    tries: &mut Tries<'_, S>,
-    failing: FailingRun<S::Settings>,
-) -> FailingRun<S::Settings> {
-    let mut decisions = failing.decisions.clone();
-    decisions.values.retain(|decision, _| !matches!(decision, Decision::Disk { .. }));
-    if decisions.values.len() == failing.decisions.values.len() {
-        return failing;
-    }
-    let mut plan = failing.plan.clone();
-    plan.disk.write_ns = (0, 0);
-    let simpler = tries.first(vec![Candidate::new(plan, decisions)]);
-    simpler.filter(|simpler| simpler.before_heal() <= failing.before_heal()).unwrap_or(failing)
 }

@@ -300,7 +300,7 @@ impl Recording {
 
     /// For each write that completed, the time when it did. The key is the step that started it, and its index among
     /// the writes of that step.
-    fn done_writes(&self) -> BTreeMap<(usize, usize), u64> {
+    pub(super) fn done_writes(&self) -> BTreeMap<(usize, usize), u64> {
         let done = self.steps.iter().filter_map(|step| match step.cause {
             Cause::Written { step: parent, write } => Some(((parent, write), step.at_ns)),
             _ => None,

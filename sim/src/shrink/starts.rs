@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
-use super::Shrinking;
-use super::tries::{Candidate, FailingRun, Tries};
+use super::tries::{Candidate, EVENTS_FOR_A_START, FailingRun, Tries};
+use super::{Shrinking, Work};
+use crate::checked_world::World;
 use crate::failure::{Failure, FailureKind};
 use crate::plan::Plan;
 use crate::plan_error::PlanError;
-use crate::run::run_taped;
+use crate::run::finish_within;
 use crate::subject::Subject;
 use crate::tape::Tape;
 
@@ -21,33 +22,73 @@ const MOST_EVENTS: u64 = 1_000_000;
 const ENOUGH: usize = 8;
 const MOST_STARTS: usize = 3;
 
-/// Runs the tapes that `others` returns, and finds those that fail like `failure`, the shortest first. Adds the number
-/// of runs to `made`.
+/// A failure after more events than this is late. Each try on such a run is slow.
+const LATE: u64 = 3_000;
+
+/// The search for an earlier failure may cost as much as this many runs up to the late one.
+const RUNS_FOR_SOONER: u64 = 50;
+
+/// Runs the tapes that `others` returns, and finds those that fail like `failure`, the shortest first.
 pub(super) fn find<S: Subject>(
     failure: &Failure,
-    events_left: &mut u64,
+    work: &mut Work,
     how: &Shrinking<'_>,
-    made: &mut u64,
     others: impl Fn(u64) -> Tape<S::Settings>,
 ) -> Result<Vec<Tape<S::Settings>>, PlanError> {
     let mut found = Vec::new();
-    let mut to_spend = MOST_EVENTS.min(*events_left);
+    let reserve = work.events_left.saturating_sub(MOST_EVENTS);
     for number in 1..=MOST_RUNS {
-        if to_spend == 0 || found.len() >= ENOUGH || !(how.may_go_on)() {
+        if work.events_left <= reserve || found.len() >= ENOUGH || !(how.may_go_on)() {
             break;
         }
         let tape = others(number);
-        let (_, report) = run_taped::<S>(&tape.plan, tape.seed, &Arc::new(tape.decisions.clone()), &tape.off()?)?;
-        *made += 1;
-        let spent = (report.totals.events + 100).min(to_spend);
-        (to_spend, *events_left) = (to_spend - spent, events_left.saturating_sub(spent));
-        let is_same = |other: &Failure| other.kind == failure.kind && other.signature == failure.signature;
-        if let Some(other) = report.failure.filter(is_same) {
-            found.push((other.event, number, tape));
+        if let Some(event) = fails_like::<S>(failure, &tape, u64::MAX, work)? {
+            found.push((event, number, tape));
         }
     }
     found.sort_by_key(|(event, number, _)| (*event, *number));
     Ok(found.into_iter().take(MOST_STARTS).map(|(_, _, tape)| tape).collect())
+}
+
+/// If `failure` is late, looks for a tape of `others` that fails in the same way in less than half as many events.
+pub(super) fn find_sooner<S: Subject>(
+    failure: &Failure,
+    work: &mut Work,
+    how: &Shrinking<'_>,
+    others: impl Fn(u64) -> Tape<S::Settings>,
+) -> Result<Option<Tape<S::Settings>>, PlanError> {
+    // A failure of liveness comes at the end of its run. `end_faults_earlier` makes that run shorter.
+    if failure.event <= LATE || failure.kind == FailureKind::Liveness {
+        return Ok(None);
+    }
+    let reserve = work.events_left.saturating_sub(failure.event.saturating_mul(RUNS_FOR_SOONER));
+    let (mut sooner, mut most_events) = (None, failure.event / 2);
+    for number in 1..=MOST_RUNS {
+        if work.events_left <= reserve || !(how.may_go_on)() {
+            break;
+        }
+        let tape = others(number);
+        if let Some(event) = fails_like::<S>(failure, &tape, most_events, work)? {
+            (sooner, most_events) = (Some(tape), event / 2);
+        }
+    }
+    Ok(sooner)
+}
+
+/// Runs `tape` for at most `most_events`. If it fails like `failure`, returns the number of the event.
+fn fails_like<S: Subject>(
+    failure: &Failure,
+    tape: &Tape<S::Settings>,
+    most_events: u64,
+    work: &mut Work,
+) -> Result<Option<u64>, PlanError> {
+    let decisions = Arc::new(tape.decisions.clone());
+    let mut world = World::<S>::taped(tape.plan.clone(), tape.seed, decisions)?.without(&tape.off()?);
+    finish_within(&mut world, most_events);
+    work.runs += 1;
+    work.events_left = work.events_left.saturating_sub(world.events() + EVENTS_FOR_A_START);
+    let is_same = |other: &&Failure| other.kind == failure.kind && other.signature == failure.signature;
+    Ok(world.failure().filter(is_same).map(|other| other.event))
 }
 
 /// Some runs fail long after the cause, because the cluster does not recover or messages multiply. This tries the same

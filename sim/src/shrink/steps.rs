@@ -1,32 +1,50 @@
 //! Removes steps from a recording, from the largest parts to the smallest.
 
 use super::recording::{Cause, Recording, Step};
+use super::starts::SHORT;
+use super::timetable::Undelivered;
 use super::tries::{Candidate, FailingRun, Tries};
 use crate::node::{MAX_NODES, NodeId};
 use crate::plan::Plan;
 use crate::subject::Subject;
 
+/// What happens to the deliveries that follow from a removed step.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Effects {
+    /// They are removed too.
+    Removed,
+    /// They stay, and deliver what the nodes send instead: see [`Timetable`](super::timetable::Timetable).
+    Kept(Undelivered),
+}
+
 /// First tries to remove whole groups of steps, such as all steps of one node or one client. Then tries smaller and
-/// smaller parts, until every remaining step is needed.
+/// smaller parts, until every remaining step is needed. Parts of each size are tried in each of the ways in `order`.
 pub(super) fn remove_steps<S: Subject>(
     tries: &mut Tries<'_, S>,
     mut failing: FailingRun<S::Settings>,
+    order: &[Effects],
 ) -> FailingRun<S::Settings> {
     for group in groups(&failing.recording_before_heal()) {
         let recording = failing.recording_before_heal();
         if recording.steps.iter().any(&group) {
-            let candidate = candidate_without(&failing.plan, &recording, |number| group(&recording.steps[number]));
+            let is_gone = |number: usize| group(&recording.steps[number]);
+            let candidate = candidate_without(&failing.plan, &recording, Effects::Removed, is_gone);
             failing = tries.first(vec![candidate]).filter(|shorter| is_shorter(shorter, &failing)).unwrap_or(failing);
         }
     }
     let mut size = failing.recording.steps.len().div_ceil(2).max(1);
     loop {
-        let (shorter, has_less) = remove_parts(tries, failing, size);
-        failing = shorter;
+        let mut has_less = false;
+        for &effects in order {
+            if effects == Effects::Removed || failing.before_heal() > SHORT {
+                let (shorter, is_shorter) = remove_parts(tries, failing, size, effects);
+                (failing, has_less) = (shorter, has_less || is_shorter);
+            }
+        }
         if tries.are_over() || size == 1 && !has_less {
             return failing;
         }
-        size = (size / 2).max(1);
+        size = (size.min(failing.before_heal()) / 2).max(1);
     }
 }
 
@@ -35,18 +53,20 @@ fn remove_parts<S: Subject>(
     tries: &mut Tries<'_, S>,
     mut failing: FailingRun<S::Settings>,
     size: usize,
+    effects: Effects,
 ) -> (FailingRun<S::Settings>, bool) {
     let (mut from, mut has_less) = (0, false);
     loop {
         let recording = failing.recording_before_heal();
-        // Only these are chosen. Their consequences are removed with them.
+        // Other steps, such as the end of a write, go together with their cause.
         let counting: Vec<usize> =
             (0..recording.steps.len()).filter(|number| recording.steps[*number].counts()).collect();
         if from >= counting.len() || tries.are_over() {
             return (failing, has_less);
         }
         let parts: Vec<&[usize]> = counting[from..].chunks(size).take(tries.jobs()).collect();
-        let part = |part: &&[usize]| candidate_without(&failing.plan, &recording, |number| part.contains(&number));
+        let part =
+            |part: &&[usize]| candidate_without(&failing.plan, &recording, effects, |number| part.contains(&number));
         match tries.first_numbered(parts.iter().map(part).collect()) {
             Some((number, shorter)) if is_shorter(&shorter, &failing) => {
                 // The parts after the removed one have moved up to its place.
@@ -121,10 +141,16 @@ pub(super) fn remove_faults<S: Subject>(
 fn candidate_without<Settings: Clone>(
     plan: &Plan<Settings>,
     recording: &Recording,
+    effects: Effects,
     is_gone: impl Fn(usize) -> bool,
 ) -> Candidate<Settings> {
-    let (plan, recording) = recording.keep(plan, |number| !is_gone(number));
-    Candidate::of(&plan, &recording)
+    match effects {
+        Effects::Removed => {
+            let (plan, recording) = recording.keep(plan, |number| !is_gone(number));
+            Candidate::of(&plan, &recording)
+        }
+        Effects::Kept(undelivered) => Candidate::by_timetable(plan, recording, undelivered, |number| !is_gone(number)),
+    }
 }
 
 /// Compares the lengths of two runs. A run may do more than its recording says, and is then not shorter.

@@ -6,13 +6,17 @@ use std::sync::Arc;
 
 use super::Shrinking;
 use super::recording::Recording;
+use super::timetable::{Timetable, Undelivered};
 use crate::failure::{Failure, FailureKind};
 use crate::heal::Heal;
 use crate::plan::Plan;
-use crate::run::run_taped;
+use crate::run::run_by_timetable;
 use crate::scenario::Scenario;
 use crate::subject::Subject;
 use crate::tape::Decisions;
+
+/// Starting a run takes about as much time as this many events.
+pub(super) const EVENTS_FOR_A_START: u64 = 100;
 
 /// A run that fails in the way that is looked for, and the recording of it.
 #[derive(Clone, Debug)]
@@ -53,11 +57,13 @@ impl<Settings> FailingRun<Settings> {
 pub(super) struct Candidate<Settings> {
     plan: Plan<Settings>,
     decisions: Decisions,
+    /// Replaces what `decisions` say about messages and writes.
+    timetable: Option<Timetable>,
 }
 
 impl<Settings> Candidate<Settings> {
     pub(super) fn new(plan: Plan<Settings>, decisions: Decisions) -> Self {
-        Self { plan, decisions }
+        Self { plan, decisions, timetable: None }
     }
 
     pub(super) fn of(plan: &Plan<Settings>, recording: &Recording) -> Self
@@ -65,7 +71,24 @@ impl<Settings> Candidate<Settings> {
         Settings: Clone,
     {
         let (plan, recording) = recording.in_order(plan);
-        Self { decisions: recording.decisions(&plan), plan }
+        let decisions = recording.decisions(&plan);
+        Self::new(plan, decisions)
+    }
+
+    /// The steps of `recording` for which `is_kept` is true. A delivery stays even if its cause does not.
+    pub(super) fn by_timetable(
+        plan: &Plan<Settings>,
+        recording: &Recording,
+        undelivered: Undelivered,
+        is_kept: impl Fn(usize) -> bool,
+    ) -> Self
+    where
+        Settings: Clone,
+    {
+        let (plan, recording) = recording.in_order(plan);
+        let timetable = Some(Timetable::of(&recording, undelivered, &is_kept));
+        let (plan, recording) = recording.keep(&plan, is_kept);
+        Self { decisions: recording.decisions(&plan), plan, timetable }
     }
 }
 
@@ -219,19 +242,27 @@ fn attempt<S: Subject>(
     kind: FailureKind,
     signature: &str,
 ) -> Attempt<S::Settings> {
-    let Candidate { plan, decisions } = candidate;
+    let Candidate { plan, decisions, timetable } = candidate;
+    let has_timetable = timetable.is_some();
     let decisions = Arc::new(decisions);
     // A plan that makes no sense is not a shorter run.
-    let Ok((mut world, report)) = run_taped::<S>(&plan, seed, &decisions, off) else {
+    let Ok((mut world, report)) = run_by_timetable::<S>(&plan, seed, &decisions, timetable, off) else {
         return Attempt { number, events: 0, failing: None };
     };
-    // Starting a run costs time too, about as much as 100 events.
-    let events = report.totals.events + 100;
+    let events = report.totals.events + EVENTS_FOR_A_START;
     let is_same = |failure: &Failure| failure.kind == kind && failure.signature == signature;
     let failing = report.failure.filter(is_same).map(|failure| {
         let recording = world.take_recording();
         drop(world);
         FailingRun { plan, decisions: Arc::unwrap_or_clone(decisions), recording, failure }
     });
-    Attempt { number, events, failing }
+    match failing {
+        // A tape has no timetable. The run counts only if the tape of its recording fails too.
+        Some(failing) if has_timetable => {
+            let taped = Candidate::of(&failing.plan, &failing.recording_before_heal());
+            let second = attempt::<S>(number, taped, seed, off, kind, signature);
+            Attempt { events: events + second.events, ..second }
+        }
+        failing => Attempt { number, events, failing },
+    }
 }

@@ -18,6 +18,7 @@ use crate::node::NodeId;
 use crate::operation::Operation;
 use crate::plan::DiskPlan;
 use crate::shrink::recording::Cause;
+use crate::shrink::timetable::Timetable;
 use crate::subject::RequestId;
 use crate::tape::Decisions;
 
@@ -29,13 +30,15 @@ pub(super) const EARLY_NS: u64 = 16;
 pub(super) struct TapedRun {
     player: Player,
     recorder: Recorder,
+    /// Decides about messages and writes in place of the tape, until the faults end.
+    timetable: Option<Timetable>,
 }
 
 /// Each method is called where the simulator takes that decision, or executes that event. `drawn` is what the seed
 /// decides. It counts where the tape does not name the decision and leaves it to the seed.
 impl TapedRun {
-    fn new(decisions: Arc<Decisions>) -> Self {
-        Self { recorder: Recorder::new(decisions.jitter), player: Player::new(decisions) }
+    fn new(decisions: Arc<Decisions>, timetable: Option<Timetable>) -> Self {
+        Self { recorder: Recorder::new(decisions.jitter), player: Player::new(decisions), timetable }
     }
 
     /// True if the tape names decisions, and the run has come to none of them.
@@ -74,6 +77,9 @@ impl TapedRun {
     pub(super) fn sent(&mut self, message: (NodeId, NodeId, u8), drawn: Arrivals, median_ns: u64) -> Arrivals {
         if let Some(step) = self.recorder.step() {
             step.sent.push((message.1, message.2));
+            if let Some(timetable) = &mut self.timetable {
+                return timetable.arrivals(message, step.at_ns);
+            }
         }
         self.player.arrivals(message, drawn, median_ns)
     }
@@ -92,8 +98,11 @@ impl TapedRun {
 
     #[cold]
     pub(super) fn write_ns(&mut self, node: NodeId, drawn_ns: u64, disk: DiskPlan) -> u64 {
-        let write_ns = self.player.write_ns(node, drawn_ns, disk);
+        let mut write_ns = self.player.write_ns(node, drawn_ns, disk);
         if let Some(step) = self.recorder.step() {
+            if let Some(timetable) = &mut self.timetable {
+                write_ns = timetable.write_ns(node, step.at_ns);
+            }
             step.writes_ns.push(write_ns);
         }
         write_ns
@@ -204,6 +213,7 @@ impl TapedRun {
 
     /// The faults are over. From here on the seed decides, except for what is on its way already.
     pub(super) fn heals(&mut self) {
+        self.timetable = None;
         self.player.heals();
         self.recorder.heals();
     }

@@ -10,6 +10,7 @@ use crate::node::NodeId;
 use crate::plan::{Clients, Plan};
 use crate::plan_error::PlanError;
 use crate::shrink::recording::Recording;
+use crate::shrink::timetable::Timetable;
 use crate::subject::{Input, RequestId, Subject};
 use crate::tape::{Decisions, Jitter, Request};
 use crate::world::Simulator;
@@ -24,7 +25,7 @@ const MOST_POSTPONED: usize = 8;
 const MOMENT_NS: u64 = 1_000;
 
 impl<S: Subject, O: Observer<S>> Simulator<S, O> {
-    /// The run of `seed` with `plan`, except for what `decisions` say.
+    /// The run of `seed` with `plan`, except for what `decisions` and `timetable` say.
     ///
     /// # Errors
     /// Where the plan makes no sense.
@@ -32,13 +33,14 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
         plan: Plan<S::Settings>,
         seed: u64,
         decisions: Arc<Decisions>,
+        timetable: Option<Timetable>,
         observer: O,
     ) -> Result<Self, PlanError> {
         let mut choices = Choices::new(seed);
         if decisions.jitter == Jitter::Least {
             choices = choices.with_small_jitter();
         }
-        Self::with_choices(plan, choices, Some(Box::new(TapedRun::new(decisions))), observer)
+        Self::with_choices(plan, choices, Some(Box::new(TapedRun::new(decisions, timetable))), observer)
     }
 
     /// What the run did, if it was taped.

@@ -5,6 +5,7 @@
 
 mod baton;
 mod calls;
+mod chain;
 mod files;
 mod journal;
 mod misuse;
@@ -32,6 +33,7 @@ pub(crate) enum Settings {
     Journal(journal::Habit),
     Baton(baton::Habit),
     Caller(calls::Patience),
+    Chain,
     Writer(files::OnError),
     Mistaken(misuse::Mistake),
 }
@@ -112,6 +114,7 @@ impl Program for Sample {
             Settings::Journal(habit) => journal::run(node, habit).await,
             Settings::Baton(habit) => baton::run(node, habit).await,
             Settings::Caller(patience) => calls::run(node, patience).await,
+            Settings::Chain => chain::run(node).await,
             Settings::Writer(on_error) => files::run(node, on_error).await,
             Settings::Mistaken(mistake) => misuse::run(node, mistake).await,
         }

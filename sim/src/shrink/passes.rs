@@ -1,0 +1,186 @@
+//! Shrinks one recorded run: which changes are tried, and in which order.
+
+use super::recording::Recording;
+use super::starts::{self, SHORT};
+use super::steps::{self, Effects};
+use super::times;
+use super::timetable::Undelivered;
+use super::tries::{Candidate, FailingRun, Tries};
+use crate::checkers::durability;
+use crate::failure::FailureKind;
+use crate::plan::Plan;
+use crate::subject::Subject;
+use crate::tape::{Decision, Jitter};
+
+/// A run of more steps is hard to read. It is worth a second attempt.
+const READABLE: usize = 30;
+
+/// The ways to remove steps, in the order of each attempt.
+const FIRST_ORDER: &[Effects] =
+    &[Effects::Kept(Undelivered::Waits), Effects::Kept(Undelivered::IsLost), Effects::Removed];
+const SECOND_ORDER: &[Effects] =
+    &[Effects::Kept(Undelivered::IsLost), Effects::Removed, Effects::Kept(Undelivered::Waits)];
+
+/// Returns the shortest run that was found.
+pub(super) fn shrink<S: Subject>(
+    tries: &mut Tries<'_, S>,
+    failing: FailingRun<S::Settings>,
+) -> FailingRun<S::Settings> {
+    let failing = end_at_failure(tries, failing);
+    let failing = starts::end_faults_earlier(tries, failing);
+    let Some(taped) = replay_recording_alone(tries, &failing) else {
+        // The recording alone does not repeat the failure, so the seed is still needed. Then only the plan can be made
+        // smaller.
+        return steps::remove_faults(tries, failing);
+    };
+    let first = shrink_recording(tries, taped.clone(), FIRST_ORDER);
+    if first.before_heal() <= READABLE || tries.are_over() {
+        return first;
+    }
+    // The first removals decide which others are still possible, so another order often ends with another length.
+    let second = shrink_recording(tries, taped, SECOND_ORDER);
+    if second.before_heal() < first.before_heal() { second } else { first }
+}
+
+/// Removes what is not needed, and shortens the times. With other times, further steps may be needless. So this is
+/// repeated until the run is short, or becomes no shorter.
+fn shrink_recording<S: Subject>(
+    tries: &mut Tries<'_, S>,
+    mut failing: FailingRun<S::Settings>,
+    order: &[Effects],
+) -> FailingRun<S::Settings> {
+    loop {
+        let before = failing.before_heal();
+        failing = remove_needless(tries, failing, order);
+        failing = times::shorten(tries, failing);
+        failing = default_write_times(tries, failing);
+        if failing.before_heal() <= SHORT || failing.before_heal() >= before || tries.are_over() {
+            return failing;
+        }
+    }
+}
+
+/// Removes steps, nodes and parts of the plan, until all that remain are needed.
+fn remove_needless<S: Subject>(
+    tries: &mut Tries<'_, S>,
+    mut failing: FailingRun<S::Settings>,
+    order: &[Effects],
+) -> FailingRun<S::Settings> {
+    loop {
+        let before = failing.recording.steps.len();
+        failing = steps::remove_steps(tries, failing, order);
+        failing = steps::remove_nodes(tries, failing);
+        failing = simplify_plan(tries, failing);
+        if failing.recording.steps.len() >= before || tries.are_over() {
+            return failing;
+        }
+    }
+}
+
+/// Removes the times of writes from the tape wherever the usual time will do.
+fn default_write_times<S: Subject>(
+    tries: &mut Tries<'_, S>,
+    mut failing: FailingRun<S::Settings>,
+) -> FailingRun<S::Settings> {
+    let is_write = |decision: &Decision| matches!(decision, Decision::Disk { .. });
+    let mut writes: Vec<Decision> = failing.decisions.values.keys().copied().filter(is_write).collect();
+    let mut size = writes.len();
+    while size > 0 && !tries.are_over() {
+        let mut from = 0;
+        while from < writes.len() {
+            let part = from..(from + size).min(writes.len());
+            let mut decisions = failing.decisions.clone();
+            decisions.values.retain(|decision, _| !writes[part.clone()].contains(decision));
+            let simpler = tries.first(vec![Candidate::new(failing.plan.clone(), decisions)]);
+            match simpler.filter(|simpler| simpler.before_heal() <= failing.before_heal()) {
+                Some(simpler) => {
+                    failing = simpler;
+                    writes.drain(part);
+                }
+                None => from += size,
+            }
+        }
+        size /= 2;
+    }
+    failing
+}
+
+/// Ends the run right after its failure.
+fn end_at_failure<S: Subject>(tries: &mut Tries<'_, S>, failing: FailingRun<S::Settings>) -> FailingRun<S::Settings> {
+    if failing.recording.until_healed.is_some() || failing.failure.kind == FailureKind::Liveness {
+        return failing;
+    }
+    let plan = Plan { duration_ns: failing.ends_ns(), heal: None, ..failing.plan.clone() };
+    tries.first(vec![Candidate::new(plan, failing.decisions.clone())]).unwrap_or(failing)
+}
+
+/// Replays the recording alone, without the seed. Returns `None` if that run does not fail in the same way.
+fn replay_recording_alone<S: Subject>(
+    tries: &mut Tries<'_, S>,
+    failing: &FailingRun<S::Settings>,
+) -> Option<FailingRun<S::Settings>> {
+    let mut candidates = Vec::new();
+    let whole = |plan: &Plan<S::Settings>, jitter: Jitter| {
+        let (plan, recording) = failing.recording.keep(plan, |_| true);
+        Candidate::of(&plan, &Recording { jitter, ..recording })
+    };
+    if failing.failure.kind != FailureKind::Liveness {
+        let plan = Plan { duration_ns: failing.ends_ns(), heal: None, ..failing.plan.clone() };
+        candidates.extend([Jitter::Least, failing.decisions.jitter].map(|jitter| whole(&plan, jitter)));
+    }
+    candidates.push(whole(&failing.plan, failing.decisions.jitter));
+    // If disks do not show their logs, durability is checked only in plans with crashes or lost writes. The recording
+    // lacks the crashes that were planned for after the failure, so lost writes must keep the check on.
+    if failing.failure.checker == durability::NAME && !failing.plan.disk.loses {
+        let mut plan = Plan { duration_ns: failing.ends_ns(), heal: None, ..failing.plan.clone() };
+        plan.disk.loses = true;
+        candidates.extend([Jitter::Least, failing.decisions.jitter].map(|jitter| whole(&plan, jitter)));
+    }
+    tries.first(candidates)
+}
+
+/// Removes from the plan what the failure does not need.
+fn simplify_plan<S: Subject>(
+    tries: &mut Tries<'_, S>,
+    mut failing: FailingRun<S::Settings>,
+) -> FailingRun<S::Settings> {
+    type Simplify<Settings> = fn(&mut Plan<Settings>);
+    let simplest: [Simplify<S::Settings>; 6] = [
+        |plan| plan.links.clear(),
+        |plan| plan.network = plan.network.calm(),
+        |plan| plan.clock_drift_ppm.fill(0),
+        |plan| plan.disk.tears = false,
+        |plan| (plan.disk.loses, plan.disk.tears) = (false, false),
+        |plan| plan.disk.write_ns = (0, 0),
+    ];
+    let changes = simplest.len() + S::simpler_settings(&failing.plan.settings).len();
+    for change in 0..changes {
+        let mut plan = failing.plan.clone();
+        match simplest.get(change) {
+            Some(simplify) => simplify(&mut plan),
+            None => match S::simpler_settings(&plan.settings).into_iter().nth(change - simplest.len()) {
+                Some(settings) => plan.settings = settings,
+                None => break,
+            },
+        }
+        let simpler = Candidate::of(&plan, &failing.recording_before_heal());
+        failing = tries.first(vec![simpler]).unwrap_or(failing);
+    }
+    make_writes_immediate(tries, failing)
+}
+
+/// Makes every write durable in the step that starts it. Then a reader need not think about disks.
+fn make_writes_immediate<S: Subject>(
+    tries: &mut Tries<'_, S>,
+    failing: FailingRun<S::Settings>,
+) -> FailingRun<S::Settings> {
+    let mut decisions = failing.decisions.clone();
+    decisions.values.retain(|decision, _| !matches!(decision, Decision::Disk { .. }));
+    if decisions.values.len() == failing.decisions.values.len() {
+        return failing;
+    }
+    let mut plan = failing.plan.clone();
+    plan.disk.write_ns = (0, 0);
+    let simpler = tries.first(vec![Candidate::new(plan, decisions)]);
+    simpler.filter(|simpler| simpler.before_heal() <= failing.before_heal()).unwrap_or(failing)
+}
