@@ -90,7 +90,7 @@ fn score(args: &Args) -> Result<ExitCode, String> {
         options: args.engine.options().split_whitespace().map(str::to_owned).collect(),
     };
     let jobs = args.jobs.map_or_else(processors, usize::from);
-    show_progress("building the code without any bug");
+    show_progress("building the code without any bug, which takes minutes; estimates follow after the first bug");
     let builds = Builds::new(&source)?;
     let document = try_all(&builds, to_try, &trial, jobs, args.out.as_deref())?;
     if let Some(file) = &args.out {

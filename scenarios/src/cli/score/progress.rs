@@ -93,8 +93,9 @@ impl Progress {
         so_far.tried += 1;
         let (tried, all) = (so_far.tried, self.to_try);
         let left = self.begun.elapsed() / tried as u32 * (all - tried) as u32;
-        let minutes = left.as_secs().div_ceil(60);
-        show_progress(&format!("{} ({tried} of {all}, about {minutes} min left)", scored.in_a_line()));
+        let minutes = left.as_secs().div_ceil(60).max(1);
+        let estimate = if tried < all { format!(", about {minutes} min left") } else { String::new() };
+        show_progress(&format!("{} ({tried} of {all}{estimate})", scored.in_a_line()));
         self.store_or_warn(&so_far);
     }
 
