@@ -8,6 +8,7 @@ use alloc::collections::VecDeque;
 use core::hash::{Hash, Hasher};
 
 use crate::ids::{LogIndex, Sequence, TermAndVote};
+use crate::raft::Raft;
 use crate::time::Time;
 
 /// The writes that are under way, and what is durable without them.
@@ -99,5 +100,16 @@ impl Durability {
             self.index = self.index.max(write.index);
         }
         is_news
+    }
+}
+
+impl<P, R> Raft<P, R> {
+    /// Numbers the writes as if `count` more had completed. Call it before the first step.
+    ///
+    /// This is for tests of large numbers, and is not part of the stable interface.
+    #[doc(hidden)]
+    pub fn skip_write_numbers(&mut self, count: u64) {
+        self.durability.last_submitted.0 += count;
+        self.durability.last_completed.0 += count;
     }
 }

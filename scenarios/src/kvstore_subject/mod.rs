@@ -10,6 +10,7 @@ mod restore_test;
 mod script;
 mod script_model;
 mod session_audit;
+mod session_trials;
 mod short_reads;
 
 use std::collections::VecDeque;

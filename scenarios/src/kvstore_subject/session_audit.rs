@@ -12,8 +12,14 @@ use kvstore::transaction::Transaction;
 use kvstore::{Answer, Bytes, Command, Operation, Stamp, StateMachine};
 use raft_core::{Log, LogIndex, Payload};
 
+use super::session_trials::TrialSession;
+
 /// The audit tries a silence and retries after one in this many entries.
 const TRIAL_EVERY: u64 = 4;
+/// After one in this many of these entries, it also tries requests that overtake each other.
+const OVERTAKING_EVERY: u64 = 16;
+/// The same for a full session, which takes as long as a whole run.
+const CROWD_EVERY: u64 = 2_048;
 /// How many of the last commands of a session it retries.
 const RETRIED: usize = 3;
 
@@ -63,6 +69,14 @@ impl SessionAudit {
         if let Some((id, session)) = on_trial.and_then(|stamp| self.sessions.get_key_value(&stamp.session)) {
             session.try_silence(*id, machine)?;
             session.try_retries(machine)?;
+            // The time differs from run to run. The index would select the same few entries in each.
+            let choice = self.log_time_ms;
+            if choice.is_multiple_of(OVERTAKING_EVERY) {
+                TrialSession::open(machine, choice).try_overtaking()?;
+            }
+            if choice.is_multiple_of(CROWD_EVERY) {
+                TrialSession::open(machine, choice).try_crowd()?;
+            }
         }
         if std::mem::replace(&mut self.open, machine.open_sessions()) == self.open {
             return Ok(());
@@ -128,7 +142,9 @@ impl Session {
 
     fn in_words(&self, id: u64, what: &str, now_ms: u64) -> String {
         let (silent_ms, expires_after_ms) = (now_ms - self.heard_ms, self.expires_after_ms);
-        format!("session {id} {what} after {silent_ms} ms of silence, and expires after {expires_after_ms} ms")
+        format!(
+            "session {id} {what} after {silent_ms} ms of silence, but may be silent for up to {expires_after_ms} ms"
+        )
     }
 }
 

@@ -7,10 +7,12 @@ use sim::{Choice, Disk, Outputs, Setup};
 use super::expectations::Expectation;
 use super::forwarded_reads::ForwardedReads;
 use super::leader_duties::LeaderDuties;
+use super::leader_timers::LeaderTimers;
 use super::limits::Limits;
 use super::open_proposals::OpenProposals;
 use super::shadow::Shadow;
 use super::snapshot_rate::SnapshotRate;
+use super::trials::Trials;
 use super::{RaftCore, RaftDisk, Settings};
 use crate::kv::Command;
 
@@ -32,6 +34,8 @@ struct CostlyChecks {
     limits: Limits,
     rate: SnapshotRate,
     proposals: OpenProposals,
+    timers: LeaderTimers,
+    trials: Trials,
 }
 
 impl Audit {
@@ -95,6 +99,7 @@ impl Audit {
     ) -> Result<(), InputError> {
         if let Some(costly) = &mut self.costly {
             costly.limits.before_step(raft);
+            costly.timers.before_step(raft, &input);
         }
         raft.step(now, input.clone(), effects)?;
         let mut verdict = self.costly.as_mut().map_or(Ok(()), |costly| costly.after_step(raft, now, &input, effects));
@@ -102,6 +107,8 @@ impl Audit {
             verdict = shadow.follow(raft, now, input, effects, |feature| out.exercised(feature as u8));
         }
         if let Err(problem) = verdict {
+            // The shadow may have missed this step. Its next report would hide the cause.
+            self.shadow = None;
             out.stop(problem);
         }
         // A wrong comparison of indexes shows only while the limit lies between them, which is brief. So every restart
@@ -113,7 +120,13 @@ impl Audit {
 
 impl CostlyChecks {
     fn new(config: &Config, now: Time) -> Self {
-        Self { limits: Limits::new(config), rate: SnapshotRate::new(config, now), proposals: OpenProposals::default() }
+        Self {
+            limits: Limits::new(config),
+            rate: SnapshotRate::new(config, now),
+            proposals: OpenProposals::default(),
+            timers: LeaderTimers::new(config, now),
+            trials: Trials::default(),
+        }
     }
 
     fn after_step(
@@ -125,6 +138,8 @@ impl CostlyChecks {
     ) -> Result<(), String> {
         self.limits.after_step(raft, input, effects)?;
         self.rate.after_step(now, effects)?;
-        self.proposals.after_step(raft, input, effects)
+        self.proposals.after_step(raft, input, effects)?;
+        self.timers.after_step(raft, now, input, effects)?;
+        self.trials.after_step(raft, &self.limits, now, input, effects)
     }
 }

@@ -1,6 +1,6 @@
-//! Checks two duties of a leader. The simulator's checkers notice a breach only in the rare runs where it does harm.
+//! Checks some duties of a leader. The simulator's checkers notice a breach only in the rare runs where it does harm.
 
-use raft_core::{Effect, Message, NodeId, Raft, RoleName, Term, Time};
+use raft_core::{Effect, LogIndex, Message, NodeId, Raft, RoleName, Term, Time};
 use sim::Choice;
 
 use crate::kv::Command;
@@ -10,6 +10,8 @@ use crate::kv::Command;
 pub(super) struct LeaderDuties {
     /// The last term in which the server has asked another one to campaign.
     handed_over_in: Option<Term>,
+    /// The commit index after the last step as a leader.
+    committed: LogIndex,
 }
 
 impl LeaderDuties {
@@ -31,6 +33,10 @@ impl LeaderDuties {
         if effects.iter().any(|effect| matches!(effect, Effect::Send { message: Message::TimeoutNow(_), .. })) {
             self.handed_over_in = Some(raft.term());
         }
+        let commits = std::mem::replace(&mut self.committed, raft.commit_index()) < raft.commit_index();
+        if commits && raft.membership_index() <= raft.commit_index() && !effects.iter().any(is_write) {
+            check_committed_membership(raft.membership().is_joint(), raft.membership().is_voter(raft.id()))?;
+        }
         if !is_timer {
             return Ok(());
         }
@@ -48,6 +54,19 @@ impl LeaderDuties {
     }
 }
 
+fn is_write(effect: &Effect<Command>) -> bool {
+    matches!(effect, Effect::Persist(_))
+}
+
+/// A change of membership goes on as soon as it is committed. Under load, the rest of the log is never committed too.
+fn check_committed_membership(is_joint: bool, has_vote: bool) -> Result<(), String> {
+    match (is_joint, has_vote) {
+        (true, _) => Err("it leads, and does not leave a joint configuration that is committed".to_owned()),
+        (false, false) => Err("it leads on, although the loss of its vote is committed".to_owned()),
+        (false, true) => Ok(()),
+    }
+}
+
 fn check_followers(mut members: impl Iterator<Item = NodeId>, gets_log: impl Fn(NodeId) -> bool) -> Result<(), String> {
     let forgotten = members.find(|member| !gets_log(*member));
     forgotten.map_or(Ok(()), |member| Err(format!("it leads, and does not replicate to the member {member:?}")))
@@ -59,9 +78,15 @@ mod tests {
 
     #[test]
     fn a_handover_forbids_leases_for_the_rest_of_its_term() {
-        let duties = LeaderDuties { handed_over_in: Some(Term(3)) };
+        let duties = LeaderDuties { handed_over_in: Some(Term(3)), ..LeaderDuties::default() };
         assert!(duties.check_lease(Term(3), || true).is_err());
         assert_eq!((duties.check_lease(Term(3), || false), duties.check_lease(Term(4), || true)), (Ok(()), Ok(())));
+    }
+
+    #[test]
+    fn a_committed_membership_must_be_simple_and_give_the_leader_a_vote() {
+        assert_eq!(check_committed_membership(false, true), Ok(()));
+        assert!(check_committed_membership(true, true).is_err() && check_committed_membership(false, false).is_err());
     }
 
     #[test]

@@ -1,5 +1,5 @@
-//! Checks what a core's [`Config`] promises: the limits of flow control, and priorities. A core that breaks these promises
-//! is still a correct Raft, so no checker of the simulator notices.
+//! Checks what a core's [`Config`] promises: the limits of flow control, compaction and priorities. A core that breaks these
+//! promises is still a correct Raft, so no checker of the simulator notices.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -21,6 +21,8 @@ pub(super) struct Limits {
     windows: BTreeMap<NodeId, Window>,
     /// The server's term and vote before the step.
     vote: (Term, Option<NodeId>),
+    /// The last index that was compacted before the step.
+    base: LogIndex,
 }
 
 /// The appends that a follower has not acknowledged. They are counted here, because the core's own count may be wrong.
@@ -34,11 +36,12 @@ struct Window {
 
 impl Limits {
     pub(super) fn new(config: &Config) -> Self {
-        Self { config: config.clone(), windows: BTreeMap::new(), vote: (Term(0), None) }
+        Self { config: config.clone(), windows: BTreeMap::new(), vote: (Term(0), None), base: LogIndex(0) }
     }
 
     pub(super) fn before_step(&mut self, raft: &Core) {
         self.vote = (raft.term(), raft.voted_for());
+        self.base = raft.log().base().index;
     }
 
     /// Judges the step that `raft` has just made with `input`.
@@ -68,6 +71,7 @@ impl Limits {
         }
         match input {
             Input::Propose { .. } => self.check_uncommitted(raft, effects),
+            Input::SnapshotTaken { last_index, .. } => self.check_compaction(*last_index, raft.log().base().index),
             Input::ChangeMembership { .. } => check_change(effects),
             Input::Receive { from, message } => self.check_priority(raft, *from, message, effects),
             _ => Ok(()),
@@ -120,6 +124,17 @@ impl Limits {
         if uncommitted.len() > 1 && bytes > most {
             return Err(format!(
                 "it takes a proposal that makes {bytes} uncommitted bytes, and its settings allow {most}"
+            ));
+        }
+        Ok(())
+    }
+
+    /// A snapshot up to `last` has made `base` the last compacted index.
+    fn check_compaction(&self, last: LogIndex, base: LogIndex) -> Result<(), String> {
+        let (kept, expected) = (last.0 - base.0, self.config.trailing_entries.min(last.0 - self.base.0));
+        if kept != expected {
+            return Err(format!(
+                "it keeps {kept} entries that its snapshot covers, and its settings ask for {expected}"
             ));
         }
         Ok(())
@@ -234,6 +249,13 @@ mod tests {
     fn a_chunk_may_be_as_large_as_its_limit_but_not_larger() {
         assert_eq!(judged(|config| config.snapshot_chunk_bytes = 8), Ok(()));
         assert!(judged(|config| config.snapshot_chunk_bytes = 7).unwrap_err().contains("chunk of 8"));
+    }
+
+    #[test]
+    fn compaction_keeps_the_trailing_entries_and_no_more() {
+        let limits = Limits::new(&Config { trailing_entries: 3, ..Config::new(NodeId(1), Vec::new()) });
+        let is_right = |last, base| limits.check_compaction(LogIndex(last), LogIndex(base)).is_ok();
+        assert!(is_right(10, 7) && is_right(2, 0) && !is_right(10, 8) && !is_right(10, 6));
     }
 
     #[test]

@@ -8,6 +8,7 @@ mod features;
 mod forwarded_reads;
 mod ids;
 mod leader_duties;
+mod leader_timers;
 mod limits;
 mod members;
 mod messages;
@@ -17,6 +18,7 @@ mod settings;
 mod shadow;
 mod snapshot;
 mod snapshot_rate;
+mod trials;
 
 use std::collections::VecDeque;
 use std::sync::Arc;

@@ -1,6 +1,6 @@
 //! Checks that a removed server ends its proposals. No leader sends it the log, so it cannot wait for their outcome.
 
-use raft_core::{Effect, Input, Raft, RoleName};
+use raft_core::{Effect, Input, Message, Raft, RoleName};
 use sim::Choice;
 
 use crate::kv::Command;
@@ -13,7 +13,7 @@ impl OpenProposals {
     /// Judges the step that `raft` has just made with `input`.
     ///
     /// # Errors
-    /// If the server is no member, has no timer left, and still has open proposals.
+    /// If the server is no member and still has open proposals, although it has just left office or has no timer left.
     pub(super) fn after_step(
         &mut self,
         raft: &Raft<Command, Choice>,
@@ -34,6 +34,12 @@ impl OpenProposals {
                 "it is no member and has no timer left, but {} of its proposals have no outcome",
                 self.0
             ));
+        }
+        // A removed leader names its successor. A deposed one does not, and may still hear from the next leader.
+        let names_successor =
+            |effect: &Effect<Command>| matches!(effect, Effect::Send { message: Message::TimeoutNow(_), .. });
+        if self.0 > 0 && raft.role() != RoleName::Leader && effects.iter().any(names_successor) && is_removed() {
+            return Err(format!("it leaves office after its removal, but {} of its proposals have no outcome", self.0));
         }
         Ok(())
     }

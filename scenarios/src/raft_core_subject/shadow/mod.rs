@@ -1,5 +1,5 @@
 //! Finds numbers that wrap. A run is too short to count to 2^16, so some servers get a shadow: a second core whose term,
-//! log indexes, rounds and clock start just below such a limit.
+//! log indexes, rounds, writes and clock start just below such a limit.
 //!
 //! Raft depends only on the order of these numbers, and on their differences. So the shadow gets every input of its server
 //! with shifted numbers, and must have the same effects and the same deadline. Its effects are not carried out.
@@ -57,12 +57,15 @@ impl Shadow {
         let (round_limit, rounds) = below_limit(&LIMITS, 0, 30);
         let timeout_ns = config.election_timeout.end.as_nanos() as u64;
         let (clock_limit, clock_shift_ns) = below_limit(&CLOCK_LIMITS_NS, now.0, timeout_ns.saturating_mul(5));
+        let (_, writes) = below_limit(&LIMITS, 0, 30);
         // A log that was never compacted begins at index 1.
         let indexes = if restored.base.index.0 == 0 { 0 } else { indexes };
-        let shift = Shift { terms: terms as i64, indexes: indexes as i64, rounds: rounds as i64 };
+        let shift =
+            Shift { terms: terms as i64, indexes: indexes as i64, rounds: rounds as i64, writes: writes as i64 };
         shift.restored(&mut restored);
-        let raft = Raft::new(config, restored, Time(now.0 + clock_shift_ns), jitter)
+        let mut raft = Raft::new(config, restored, Time(now.0 + clock_shift_ns), jitter)
             .map_err(|error| format!("it does not start with large numbers: {error}"))?;
+        raft.skip_write_numbers(writes);
         let limits = [term_limit, index_limit, round_limit, clock_limit].map(Some);
         let index_limit = LogIndex(index_limit);
         Ok(Self { raft, shift, clock_shift_ns, limits, index_limit, is_exhausted: false, effects: Vec::new() })
@@ -104,8 +107,8 @@ impl Shadow {
         let (term, index, rounds) = (self.raft.term().0, self.raft.log().last_index().0, self.shift.rounds);
         Err(format!(
             "it acts differently with large numbers (term {term:#x}, last index {index:#x}, rounds from {rounds:#x}, \
-             clock {} ns): {difference}",
-            now.0
+             writes from {:#x}, clock {} ns): {difference}",
+            self.shift.writes, now.0
         ))
     }
 

@@ -16,12 +16,13 @@ pub(super) struct Shift {
     pub(super) indexes: i64,
     /// For the rounds of other leaders. A core counts its own rounds from 0, whatever it starts with.
     pub(super) rounds: i64,
+    pub(super) writes: i64,
 }
 
 impl Shift {
     /// The shift in the other direction.
     pub(super) fn back(self) -> Self {
-        Self { terms: -self.terms, indexes: -self.indexes, rounds: -self.rounds }
+        Self { terms: -self.terms, indexes: -self.indexes, rounds: -self.rounds, writes: -self.writes }
     }
 
     pub(super) fn restored(self, restored: &mut Restored<Command>) {
@@ -43,6 +44,7 @@ impl Shift {
                     _ => {}
                 }
             }
+            Input::Persisted { sequence } => add_unless_zero(&mut sequence.0, self.writes),
             Input::SnapshotTaken { last_index, .. } => self.index(last_index),
             Input::SnapshotChunkLoaded { snapshot, .. } => self.position(&mut snapshot.last),
             _ => {}
@@ -137,6 +139,7 @@ impl Shift {
     }
 
     fn write(self, write: &mut Persist<Command>) {
+        add_unless_zero(&mut write.sequence.0, self.writes);
         if let Some(term_and_vote) = &mut write.term_and_vote {
             self.term(&mut term_and_vote.term);
         }
