@@ -4,10 +4,11 @@
 use raft_core::{Config, Effect, Input, InputError, Raft, Time};
 use sim::{Choice, Disk, Outputs, Setup};
 
+use super::disk_handovers::DiskHandovers;
 use super::expectations::Expectation;
 use super::forwarded_reads::ForwardedReads;
+use super::heartbeats::Heartbeats;
 use super::leader_duties::LeaderDuties;
-use super::leader_timers::LeaderTimers;
 use super::limits::Limits;
 use super::open_proposals::OpenProposals;
 use super::shadow::Shadow;
@@ -23,6 +24,7 @@ const ONE_IN: u64 = 5;
 #[derive(Clone, Debug)]
 pub(super) struct Audit {
     duties: LeaderDuties,
+    handovers: DiskHandovers,
     reads: ForwardedReads,
     costly: Option<Box<CostlyChecks>>,
     /// Only after a restart. Without the costly checks, it ends once its indexes have passed their limit.
@@ -34,7 +36,7 @@ struct CostlyChecks {
     limits: Limits,
     rate: SnapshotRate,
     proposals: OpenProposals,
-    timers: LeaderTimers,
+    heartbeats: Heartbeats,
     trials: Trials,
 }
 
@@ -59,7 +61,8 @@ impl Audit {
         let has_shadow = is_restart && (costly.is_some() || disk.snapshot_index() > 0);
         let start = || Shadow::start(config, disk.restored(), now, setup.jitter.clone(), &mut choice).map(Box::new);
         let shadow = has_shadow.then(start).transpose()?;
-        Ok(Some(Box::new(Self { duties: LeaderDuties::default(), reads: ForwardedReads::default(), costly, shadow })))
+        let (duties, handovers) = (LeaderDuties::default(), DiskHandovers::new(config, now));
+        Ok(Some(Box::new(Self { duties, handovers, reads: ForwardedReads::default(), costly, shadow })))
     }
 
     /// Calls [`Raft::step`], and fails the run if a check does not hold. `effects` must be empty.
@@ -75,6 +78,7 @@ impl Audit {
         let is_timer = matches!(input, Input::DeadlineReached);
         let expectation = Expectation::of(raft, &input);
         self.reads.before_step(raft, &input);
+        self.handovers.before_step(raft, &input);
         if self.costly.is_none() && self.shadow.is_none() {
             raft.step(now, input, effects)?;
         } else {
@@ -82,6 +86,7 @@ impl Audit {
         }
         let verdict = expectation.map_or(Ok(()), |expectation| expectation.check(raft, now));
         let verdict = verdict.and_then(|()| self.reads.after_step(raft, effects));
+        let verdict = verdict.and_then(|()| self.handovers.after_step(raft, now, effects));
         if let Err(problem) = verdict.and_then(|()| self.duties.after_step(raft, now, is_timer, effects)) {
             out.stop(problem);
         }
@@ -99,7 +104,6 @@ impl Audit {
     ) -> Result<(), InputError> {
         if let Some(costly) = &mut self.costly {
             costly.limits.before_step(raft);
-            costly.timers.before_step(raft, &input);
         }
         raft.step(now, input.clone(), effects)?;
         let mut verdict = self.costly.as_mut().map_or(Ok(()), |costly| costly.after_step(raft, now, &input, effects));
@@ -124,7 +128,7 @@ impl CostlyChecks {
             limits: Limits::new(config),
             rate: SnapshotRate::new(config, now),
             proposals: OpenProposals::default(),
-            timers: LeaderTimers::new(config, now),
+            heartbeats: Heartbeats::new(config, now),
             trials: Trials::default(),
         }
     }
@@ -139,7 +143,7 @@ impl CostlyChecks {
         self.limits.after_step(raft, input, effects)?;
         self.rate.after_step(now, effects)?;
         self.proposals.after_step(raft, input, effects)?;
-        self.timers.after_step(raft, now, input, effects)?;
+        self.heartbeats.after_step(raft, now, effects)?;
         self.trials.after_step(raft, &self.limits, now, input, effects)
     }
 }

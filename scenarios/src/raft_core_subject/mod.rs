@@ -2,13 +2,14 @@
 
 mod audit;
 mod disk;
+mod disk_handovers;
 mod expectations;
 mod explored;
 mod features;
 mod forwarded_reads;
+mod heartbeats;
 mod ids;
 mod leader_duties;
-mod leader_timers;
 mod limits;
 mod members;
 mod messages;
