@@ -25,6 +25,7 @@ const ONE_IN: u64 = 5;
 pub(super) struct Audit {
     duties: LeaderDuties,
     handovers: DiskHandovers,
+    proposals: OpenProposals,
     reads: ForwardedReads,
     costly: Option<Box<CostlyChecks>>,
     /// Only after a restart. Without the costly checks, it ends once its indexes have passed their limit.
@@ -35,7 +36,6 @@ pub(super) struct Audit {
 struct CostlyChecks {
     limits: Limits,
     rate: SnapshotRate,
-    proposals: OpenProposals,
     heartbeats: Heartbeats,
     trials: Trials,
 }
@@ -62,7 +62,8 @@ impl Audit {
         let start = || Shadow::start(config, disk.restored(), now, setup.jitter.clone(), &mut choice).map(Box::new);
         let shadow = has_shadow.then(start).transpose()?;
         let (duties, handovers) = (LeaderDuties::default(), DiskHandovers::new(config, now));
-        Ok(Some(Box::new(Self { duties, handovers, reads: ForwardedReads::default(), costly, shadow })))
+        let (proposals, reads) = (OpenProposals::default(), ForwardedReads::default());
+        Ok(Some(Box::new(Self { duties, handovers, proposals, reads, costly, shadow })))
     }
 
     /// Calls [`Raft::step`], and fails the run if a check does not hold. `effects` must be empty.
@@ -79,6 +80,7 @@ impl Audit {
         let expectation = Expectation::of(raft, &input);
         self.reads.before_step(raft, &input);
         self.handovers.before_step(raft, &input);
+        self.proposals.before_step(&input);
         if self.costly.is_none() && self.shadow.is_none() {
             raft.step(now, input, effects)?;
         } else {
@@ -87,6 +89,7 @@ impl Audit {
         let verdict = expectation.map_or(Ok(()), |expectation| expectation.check(raft, now));
         let verdict = verdict.and_then(|()| self.reads.after_step(raft, effects));
         let verdict = verdict.and_then(|()| self.handovers.after_step(raft, now, effects));
+        let verdict = verdict.and_then(|()| self.proposals.after_step(raft, is_timer, effects));
         if let Err(problem) = verdict.and_then(|()| self.duties.after_step(raft, now, is_timer, effects)) {
             out.stop(problem);
         }
@@ -127,7 +130,6 @@ impl CostlyChecks {
         Self {
             limits: Limits::new(config),
             rate: SnapshotRate::new(config, now),
-            proposals: OpenProposals::default(),
             heartbeats: Heartbeats::new(config, now),
             trials: Trials::default(),
         }
@@ -142,7 +144,6 @@ impl CostlyChecks {
     ) -> Result<(), String> {
         self.limits.after_step(raft, input, effects)?;
         self.rate.after_step(now, effects)?;
-        self.proposals.after_step(raft, input, effects)?;
         self.heartbeats.after_step(raft, now, effects)?;
         self.trials.after_step(raft, &self.limits, now, input, effects)
     }

@@ -10,26 +10,35 @@ use crate::kv::Command;
 pub(super) struct OpenProposals(usize);
 
 impl OpenProposals {
-    /// Judges the step that `raft` has just made with `input`.
-    ///
-    /// # Errors
-    /// If the server is no member and still has open proposals, although it has just left office or has no timer left.
-    pub(super) fn after_step(
-        &mut self,
-        raft: &Raft<Command, Choice>,
-        input: &Input<Command>,
-        effects: &[Effect<Command>],
-    ) -> Result<(), String> {
+    /// Called before the core gets `input`.
+    #[inline]
+    pub(super) fn before_step(&mut self, input: &Input<Command>) {
         self.0 += match input {
             Input::Propose { .. } | Input::ChangeMembership { .. } => 1,
             Input::ProposeAll { proposals } => proposals.len(),
             _ => 0,
         };
+    }
+
+    /// Judges the step that `raft` has just made.
+    ///
+    /// # Errors
+    /// If the server is no member and still has open proposals, although it has just left office or has no timer left.
+    #[inline]
+    pub(super) fn after_step(
+        &mut self,
+        raft: &Raft<Command, Choice>,
+        is_timer: bool,
+        effects: &[Effect<Command>],
+    ) -> Result<(), String> {
+        if self.0 == 0 {
+            return Ok(());
+        }
         let ended = effects.iter().filter(|effect| matches!(effect, Effect::ProposalOutcome { .. })).count();
         self.0 = self.0.saturating_sub(ended);
         let is_idle = || raft.role() != RoleName::Leader && raft.next_deadline().is_none();
         let is_removed = || raft.membership().role_of(raft.id()).is_none();
-        if matches!(input, Input::DeadlineReached) && self.0 > 0 && is_idle() && is_removed() {
+        if is_timer && self.0 > 0 && is_idle() && is_removed() {
             return Err(format!(
                 "it is no member and has no timer left, but {} of its proposals have no outcome",
                 self.0
@@ -47,7 +56,7 @@ impl OpenProposals {
 
 #[cfg(test)]
 mod tests {
-    use raft_core::{Config, NodeId, Restored, Time};
+    use raft_core::{Config, NodeId, Restored, Term, Time, TimeoutNow};
     use sim::choices::Choices;
 
     use super::*;
@@ -58,7 +67,16 @@ mod tests {
         let mut raft = Raft::new(&config, Restored::default(), Time(0), Choices::new(0).plan()).unwrap();
         let mut effects = Vec::new();
         raft.step(raft.next_deadline().unwrap_or(Time(0)), Input::DeadlineReached, &mut effects).unwrap();
-        OpenProposals(open).after_step(&raft, &Input::DeadlineReached, &effects)
+        OpenProposals(open).after_step(&raft, true, &effects)
+    }
+
+    #[test]
+    fn a_removed_leader_must_end_its_proposals_when_it_names_a_successor() {
+        let config = Config::new(NodeId(1), Vec::new());
+        let raft = Raft::new(&config, Restored::default(), Time(0), Choices::new(0).plan()).unwrap();
+        let successor = [Effect::Send { to: NodeId(2), message: Message::TimeoutNow(TimeoutNow { term: Term(1) }) }];
+        assert_eq!(OpenProposals(1).after_step(&raft, false, &[]), Ok(()));
+        assert!(OpenProposals(1).after_step(&raft, false, &successor).unwrap_err().contains("leaves office"));
     }
 
     #[test]
