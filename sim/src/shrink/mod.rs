@@ -3,7 +3,8 @@
 //! The failing run is recorded: every delivery, deadline, fault and request, each with its cause. From this recording
 //! comes a tape in which nothing else happens, so that steps can be left out one by one. Whole nodes and clients are
 //! tried first, then smaller and smaller parts, until every remaining step is needed. At last the plan is simplified,
-//! and the times are made shorter and rounder.
+//! and the times are made shorter and rounder. Other seeds that fail in the same way are shrunk too, if the failure is
+//! late or the result is long.
 
 mod passes;
 pub(crate) mod recording;
