@@ -91,6 +91,10 @@ fn shrink_and_show<S: Subject>(
         return Err(format!("{}: this run does not fail, so there is nothing to shrink", args.seed_or_tape));
     };
     let seconds = started.elapsed().as_secs();
+    // Otherwise the summary says that time was short.
+    if shrunk.is_done && started.elapsed() >= args.shrink_time {
+        warn("the time ran out during further attempts: a longer --shrink-time may find a shorter run");
+    }
     let tape = &shrunk.tape;
     let (seed, page) = of_seed.map_or((tape.seed, None), |of_seed| (of_seed.seed, (of_seed.page)()));
     let scenario = of_seed.map_or(&tape.scenario, |of_seed| &of_seed.scenario);

@@ -93,7 +93,7 @@
 //!
 //! A run that fails in the same way:
 //!
-//!   shrunk from 392 steps to 3 in 68 tries, and no step of them can be left out
+//!   shrunk from 392 steps to 3 in 80 tries, and no step of them can be left out
 //!
 //!           ms  event   n1    n2    n3    what happened => what it changed
 //! *      0.000      1   up    up    up    FAULT writes of {n1 n2} fail with a full disk for 0.000 ms;
