@@ -16,9 +16,9 @@ use super::session_trials::TrialSession;
 
 /// The audit tries a silence and retries after one in this many entries.
 const TRIAL_EVERY: u64 = 4;
-/// After one in this many of these entries, it also tries requests that overtake each other.
+/// One in this many trials also has requests that overtake each other.
 const OVERTAKING_EVERY: u64 = 16;
-/// The same for a full session, which takes as long as a whole run.
+/// One in this many trials also fills a session. That takes about as long as a whole run.
 const CROWD_EVERY: u64 = 2_048;
 /// How many of the last commands of a session it retries.
 const RETRIED: usize = 3;
@@ -69,7 +69,7 @@ impl SessionAudit {
         if let Some((id, session)) = on_trial.and_then(|stamp| self.sessions.get_key_value(&stamp.session)) {
             session.try_silence(*id, machine)?;
             session.try_retries(machine)?;
-            // The time differs from run to run. The index would select the same few entries in each.
+            // The log's time serves as a random number. An index would select the same entries in every run.
             let choice = self.log_time_ms;
             if choice.is_multiple_of(OVERTAKING_EVERY) {
                 TrialSession::open(machine, choice).try_overtaking()?;

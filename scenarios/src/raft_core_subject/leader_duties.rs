@@ -58,7 +58,7 @@ fn is_write(effect: &Effect<Command>) -> bool {
     matches!(effect, Effect::Persist(_))
 }
 
-/// A change of membership goes on as soon as it is committed. Under load, the rest of the log is never committed too.
+/// A change of membership must go on as soon as it is committed. Under load, later entries are always uncommitted.
 fn check_committed_membership(is_joint: bool, has_vote: bool) -> Result<(), String> {
     match (is_joint, has_vote) {
         (true, _) => Err("it leads, and does not leave a joint configuration that is committed".to_owned()),

@@ -91,7 +91,7 @@ fn shrink_and_show<S: Subject>(
         return Err(format!("{}: this run does not fail, so there is nothing to shrink", args.seed_or_tape));
     };
     let seconds = started.elapsed().as_secs();
-    // Otherwise the summary says that time was short.
+    // The summary mentions the time limit only for a run that is not minimal.
     if shrunk.is_done && started.elapsed() >= args.shrink_time {
         warn("the time ran out during further attempts: a longer --shrink-time may find a shorter run");
     }

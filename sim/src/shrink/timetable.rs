@@ -74,7 +74,7 @@ impl Timetable {
         timetable
     }
 
-    /// Returns when the copies of a message arrive that is sent at `now_ns`.
+    /// Returns the latencies of a message that is sent at `now_ns`, one for each copy.
     ///
     /// If the recording has a message on this link at this time, the new one travels like that one. Otherwise it takes
     /// the first unused journey that ends after `now_ns`. If there is none, it is lost.
@@ -89,7 +89,7 @@ impl Timetable {
         Arrivals { first_ns: latencies_ns.next(), again_ns: latencies_ns.next(), stale_ns: latencies_ns.next() }
     }
 
-    /// Returns how long a write takes that `node` begins at `now_ns`.
+    /// Returns the duration of a write that `node` begins at `now_ns`.
     ///
     /// If the recording has a write of this node at this time, the new one takes as long. Otherwise it takes no time.
     pub(crate) fn write_ns(&mut self, node: NodeId, now_ns: u64) -> u64 {

@@ -37,6 +37,7 @@ pub(super) async fn run(node: Node<Sample>) -> Result<(), String> {
 
 /// Shrinks seed 0. Its client makes a request every `first_pause_ms`. Those of all other seeds do so every 5 ms.
 fn shrunk(first_pause_ms: u64, most_events: u64) -> Shrunk<Settings> {
+    // A plan does not know its seed. So seed 0 is recognised by its first random number, which this plan reveals.
     let first = Scenario::<Process<Sample>>::new("chain", "", &[], |choice| Plan {
         duration_ns: choice.below(u64::MAX),
         ..plan(Settings::Chain)
@@ -59,7 +60,7 @@ fn the_early_part_of_a_chain_of_calls_is_removed() {
     assert!(before > 100 && after <= 12 && is_done, "{before} steps became {after}");
 }
 
-/// The work would be over after a few tries on the run of seed 0.
+/// The budget of events allows only a few tries on the long run of seed 0.
 #[test]
 fn an_early_failure_of_another_seed_is_shrunk_before_a_late_one() {
     let Shrunk { steps: (before, after), tape, .. } = shrunk(500, 200_000);
