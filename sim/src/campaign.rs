@@ -2,10 +2,11 @@
 
 use std::ops::Range;
 
+use crate::any_scenario::AnyScenario;
 use crate::failure::Failure;
 use crate::parallel::Threads;
 use crate::plan_error::PlanError;
-use crate::run::{RunReport, run_seed};
+use crate::run::RunReport;
 use crate::scenario::Scenario;
 use crate::subject::Subject;
 
@@ -82,12 +83,20 @@ impl Campaign {
         scenario: &Scenario<S>,
         mut watch: impl FnMut(&CampaignReport) -> bool,
     ) -> Result<CampaignReport, PlanError> {
+        self.run_any(&scenario.erased(), &mut watch)
+    }
+
+    pub(crate) fn run_any(
+        &self,
+        scenario: &AnyScenario,
+        watch: &mut dyn FnMut(&CampaignReport) -> bool,
+    ) -> Result<CampaignReport, PlanError> {
         let mut report = CampaignReport::default();
         let take = |run: Result<RunReport, PlanError>| {
             report.add(run?);
             Ok(watch(&report) && (!self.fail_fast || report.failures.is_empty()))
         };
-        Threads::new(self.jobs).in_order(self.seeds.clone(), |seed| run_seed(scenario, seed), take)?;
+        Threads::new(self.jobs).in_order(self.seeds.clone(), |seed| scenario.run(seed), take)?;
         Ok(report)
     }
 }

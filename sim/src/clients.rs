@@ -4,15 +4,18 @@ use crate::choices::{Choice, Choices, Kind};
 use crate::node::NodeId;
 use crate::plan::{Clients, Network};
 use crate::subject::RequestId;
+use crate::subject::adapter::{AnyAdapter, Command};
 
 /// One client. It sends one request at a time, unless it is a [`Stream`](Clients::Stream).
 #[derive(Clone, Debug)]
-pub(crate) struct Client<Command> {
+pub(crate) struct Client {
     number: u16,
     requests: u32,
     waiting_for: Option<RequestId>,
-    /// The command of the current request, if the client may repeat it.
-    repeatable: Option<Command>,
+    /// The last command that the client was allowed to repeat.
+    kept: Option<Command>,
+    /// True if the client may repeat its current request.
+    is_repeatable: bool,
     /// How many times the current request was sent.
     pub(crate) attempts: u32,
     /// How many answers in a row were refusals that named no leader.
@@ -35,13 +38,14 @@ const RETRIES_PPM: u32 = 750_000;
 /// The waiting time of a client is doubled at most this many times.
 const MOST_DOUBLINGS: u32 = 3;
 
-impl<Command: Clone> Client<Command> {
+impl Client {
     pub(crate) fn new(choices: Choices, number: u16) -> Self {
         Self {
             number,
             requests: 0,
             waiting_for: None,
-            repeatable: None,
+            kept: None,
+            is_repeatable: false,
             attempts: 0,
             refusals: 0,
             leader: None,
@@ -85,37 +89,45 @@ impl<Command: Clone> Client<Command> {
     }
 
     /// Remembers the command of the current request, so that the client can repeat it.
-    pub(crate) fn keep(&mut self, command: &Command) {
-        self.repeatable = Some(command.clone());
+    pub(crate) fn keep(&mut self, adapter: &mut dyn AnyAdapter, command: &Command) {
+        self.is_repeatable = true;
+        if let Some(earlier) = self.kept.replace(adapter.copy_command(command)) {
+            adapter.drop_command(earlier);
+        }
     }
 
     /// Draws whether the client sends request `id` again. If it does, this counts the attempt and returns the command.
     /// `None` also if `id` is not the current request or may not be repeated.
-    pub(crate) fn maybe_retry(&mut self, id: RequestId) -> Option<Command> {
+    pub(crate) fn maybe_retry(&mut self, adapter: &mut dyn AnyAdapter, id: RequestId) -> Option<Command> {
         if self.waiting_for != Some(id) {
             return None;
         }
-        let command = self.repeatable.as_ref()?;
+        let command = self.kept.as_ref().filter(|_| self.is_repeatable)?;
         if !self.retry.chance_ppm(RETRIES_PPM) {
             return None;
         }
         self.attempts += 1;
-        Some(command.clone())
+        Some(adapter.copy_command(command))
     }
 
     /// Like [`maybe_retry`](Self::maybe_retry), but the client always sends the request again, because a tape says so.
     /// `attempt` is the number of this attempt, from 1.
-    pub(crate) fn retry_as_taped(&mut self, id: RequestId, attempt: u32) -> Option<Command> {
-        let command = self.repeatable.clone().filter(|_| self.waiting_for == Some(id))?;
+    pub(crate) fn retry_as_taped(
+        &mut self,
+        adapter: &mut dyn AnyAdapter,
+        id: RequestId,
+        attempt: u32,
+    ) -> Option<Command> {
+        let command = self.kept.as_ref().filter(|_| self.is_repeatable && self.waiting_for == Some(id))?;
         self.attempts = attempt;
-        Some(command)
+        Some(adapter.copy_command(command))
     }
 
     /// True if an earlier attempt of the current request may have taken effect: the request may be repeated, and was
     /// sent more than once. If a tape has the client send it again (`asks_again`), it counts as sent more than once.
     /// False if `id` is not the current request.
     pub(crate) fn is_in_doubt(&self, id: RequestId, asks_again: bool) -> bool {
-        self.waiting_for == Some(id) && (self.attempts > 1 || asks_again) && self.repeatable.is_some()
+        self.waiting_for == Some(id) && (self.attempts > 1 || asks_again) && self.is_repeatable
     }
 
     /// Chooses the node for a read: mostly the leader, now and then any node.
@@ -172,7 +184,7 @@ impl<Command: Clone> Client<Command> {
             return false;
         }
         self.waiting_for = None;
-        self.repeatable = None;
+        self.is_repeatable = false;
         self.leader = leader;
         true
     }
@@ -205,7 +217,7 @@ mod tests {
     #[test]
     fn requests_are_late_as_often_and_by_as_much_as_the_network_repeats_what_is_stale() {
         let late = |network: &Network| -> Vec<u64> {
-            let mut client = Client::<()>::new(Choices::new(1), 0);
+            let mut client = Client::new(Choices::new(1), 0);
             (0..1_000).filter_map(|_| client.late_by_ns(network)).collect()
         };
         let network = Network { stale_ppm: 500_000, stale_ns: 8_000, ..Network::default() };

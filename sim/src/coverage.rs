@@ -2,12 +2,13 @@
 //! finds no bugs with it, and looks as if all were well. So a campaign that is long enough must have met everything
 //! that its scenario names.
 
+use crate::any_scenario::AnyScenario;
 use crate::campaign::CampaignReport;
 use crate::fault::{Fault, Shape, WriteError};
 use crate::faults::{FaultClass, FaultCounts};
 use crate::judges::NOT_AVAILABLE;
 use crate::marks::Mark;
-use crate::plan::Plan;
+use crate::plan::{AnyPlan, Plan};
 use crate::scenario::Scenario;
 use crate::subject::Subject;
 
@@ -21,6 +22,10 @@ pub const RUNS_THAT_REACH_ALL: u64 = 20_000;
 /// The names of the classes of faults, features and marks of `scenario` that no run of `report` has met. Always empty
 /// for fewer than [`RUNS_THAT_MEET_ALL`] runs. Marks are only included from [`RUNS_THAT_REACH_ALL`] runs on.
 pub fn never_met<S: Subject>(scenario: &Scenario<S>, report: &CampaignReport) -> Vec<&'static str> {
+    never_met_by(&scenario.erased(), report)
+}
+
+pub(crate) fn never_met_by(scenario: &AnyScenario, report: &CampaignReport) -> Vec<&'static str> {
     if report.runs < RUNS_THAT_MEET_ALL {
         return Vec::new();
     }
@@ -28,7 +33,12 @@ pub fn never_met<S: Subject>(scenario: &Scenario<S>, report: &CampaignReport) ->
     let faults = scenario.faults.iter().filter(|class| totals.faults[**class] == 0).map(|class| class.name());
     // A feature that the subject does not know counts as never exercised.
     let exercised = |name: &str| {
-        S::FEATURES.iter().position(|known| *known == name).map_or(0, |feature| totals.features.of(feature))
+        scenario
+            .subject()
+            .features
+            .iter()
+            .position(|known| *known == name)
+            .map_or(0, |feature| totals.features.of(feature))
     };
     let reached = |name: &str| match Mark::ALL.iter().find(|mark| mark.name() == name) {
         Some(mark) => totals.marks[*mark],
@@ -44,13 +54,13 @@ const RUNS_THAT_SHOW_SUPPORT: u64 = 100;
 
 /// Says which faults of `scenario` never happened because the subject does not support them, and what each needs. Empty if
 /// there are none.
-pub(crate) fn unsupported_faults<S: Subject>(scenario: &Scenario<S>, report: &CampaignReport) -> String {
+pub(crate) fn unsupported_faults(scenario: &AnyScenario, report: &CampaignReport) -> String {
     if report.runs < RUNS_THAT_SHOW_SUPPORT {
         return String::new();
     }
     let unmet = scenario.faults.iter().filter(|class| !is_supported(**class, &report.totals.faults));
     let lines = unmet.filter_map(|class| {
-        let needed = S::name_in_hints(needed_for(*class)?);
+        let needed = (scenario.subject().name_in_hints)(needed_for(*class)?);
         Some(format!("\n  {:<30} {}", needed.as_deref().unwrap_or(NOT_AVAILABLE), class.name()))
     });
     let lines: String = lines.collect();
@@ -92,7 +102,7 @@ const DRAWN_PLANS: u64 = 2_000;
 ///
 /// # Errors
 /// Where none of 2,000 plans contains some class. The scenario does then not test what it says.
-pub(crate) fn check_faults<S: Subject>(scenario: &Scenario<S>) -> Result<(), String> {
+pub(crate) fn check_faults(scenario: &AnyScenario) -> Result<(), String> {
     scenario.off().map_err(|problem| format!("scenario {}: {problem}", scenario.name))?;
     let mut missing = scenario.faults.clone();
     for seed in 0..DRAWN_PLANS {
@@ -110,7 +120,7 @@ pub(crate) fn check_faults<S: Subject>(scenario: &Scenario<S>) -> Result<(), Str
 }
 
 /// True if faults of this class may happen in a run of `plan`.
-fn contains<Settings>(plan: &Plan<Settings>, class: FaultClass) -> bool {
+fn contains(plan: &AnyPlan, class: FaultClass) -> bool {
     let Plan { network, disk, .. } = plan;
     let has = |is_meant: fn(&Fault) -> bool| plan.faults.iter().any(|timed| is_meant(&timed.fault));
     let has_cut = |wanted| plan.faults.iter().any(|t| matches!(t.fault, Fault::Cut { shape, .. } if shape == wanted));

@@ -5,7 +5,8 @@ use crate::history::Stamp;
 use crate::linearizability::Access;
 use crate::membership::Membership;
 use crate::node::NodeId;
-use crate::subject::{Claim, LogEntry, Observation, RequestId, Response, Role, Subject, TermAndVote};
+use crate::subject::adapter::{AnyAdapter, AnyDisk, AnyNode, DiskState, Handle, Invariant};
+use crate::subject::{Claim, LogEntry, Observation, RequestId, Response, Role, TermAndVote};
 use crate::view::{Cluster, Link, VoteRequest};
 
 /// The judgement of an observer on a fact: an error if the fact violates a property.
@@ -31,29 +32,29 @@ pub(crate) type Verdict = Result<(), Box<Violation>>;
 /// | [`stepped`](Self::stepped), always | everything |
 ///
 /// A method returns an error where the fact violates a property. The run then ends, unless the checker is switched off.
-pub(crate) trait Observer<S: Subject> {
+pub(crate) trait Observer {
     // ---- Nodes ----
 
     /// A node has started, for the first time or again.
     #[inline(always)]
-    fn started(&mut self, _: &Cluster<S>, _: &Start, _: &S) -> Verdict {
+    fn started(&mut self, _: &Cluster, _: &Start) -> Verdict {
         Ok(())
     }
 
     /// A node says that it is broken and stops. The run ends after this step.
     #[inline(always)]
-    fn stopped(&mut self, _: &Cluster<S>, _: NodeId) {}
+    fn stopped(&mut self, _: &Cluster, _: NodeId) {}
 
     /// A node has crashed. `subject` is the node as it was before, and `None` if it was not running or did not [show its
-    /// state](Subject::shows_state). Its disk has what the crash has left.
+    /// state](crate::Subject::shows_state). Its disk has what the crash has left.
     #[inline(always)]
-    fn crashed(&mut self, _: &Cluster<S>, _: NodeId, _subject: Option<&S>) -> Verdict {
+    fn crashed(&mut self, _: &Cluster, _: NodeId, _subject: Option<&dyn AnyNode>) -> Verdict {
         Ok(())
     }
 
-    /// The run is over. Called for each node that is up and [shows its state](Subject::shows_state).
+    /// The run is over. Called for each node that is up and [shows its state](crate::Subject::shows_state).
     #[inline(always)]
-    fn ended(&mut self, _: &Cluster<S>, _: NodeId, _: &S) -> Verdict {
+    fn ended(&mut self, _: &Cluster, _: NodeId, _: &dyn AnyNode) -> Verdict {
         Ok(())
     }
 
@@ -61,33 +62,41 @@ pub(crate) trait Observer<S: Subject> {
 
     /// A copy of a message is sent. `event` is the number of the event in which this happens.
     #[inline(always)]
-    fn sent(&mut self, _: &Cluster<S>, _: &Envelope, _event: u64) {}
+    fn sent(&mut self, _: &Cluster, _: &Envelope, _event: u64) {}
 
     /// A message arrives at a node, which is about to be stepped with it.
     #[inline(always)]
-    fn delivered(&mut self, _: &Cluster<S>, _: &Envelope) {}
+    fn delivered(&mut self, _: &Cluster, _: &Envelope) {}
 
     /// A message arrives at `leader` that says that `follower` follows it in `term`.
     #[inline(always)]
-    fn followed(&mut self, _: &Cluster<S>, _leader: NodeId, _follower: NodeId, _term: u64) {}
+    fn followed(&mut self, _: &Cluster, _leader: NodeId, _follower: NodeId, _term: u64) {}
 
     /// A node has acknowledged to the leader of `term` that it holds the log up to `index`. Called before the node's
     /// next write completes.
     #[inline(always)]
-    fn acknowledged(&mut self, _: &Cluster<S>, _: NodeId, _term: u64, _index: u64, _: &S) -> Verdict {
+    fn acknowledged(
+        &mut self,
+        _: &Cluster,
+        _: NodeId,
+        _term: u64,
+        _index: u64,
+        _: &dyn AnyNode,
+        _: &dyn AnyDisk,
+    ) -> Verdict {
         Ok(())
     }
 
     /// A node has sent a message that binds it to `claim`, which is no acknowledgement. Called before the node's next
     /// write completes.
     #[inline(always)]
-    fn claimed(&mut self, _: &Cluster<S>, _: NodeId, _claim: Claim, _: &S) -> Verdict {
+    fn claimed(&mut self, _: &Cluster, _: NodeId, _claim: Claim, _: &dyn AnyAdapter) -> Verdict {
         Ok(())
     }
 
     /// A node has been stepped with a vote request.
     #[inline(always)]
-    fn vote_request_handled(&mut self, _: &Cluster<S>, _: &VoteRequest) -> Verdict {
+    fn vote_request_handled(&mut self, _: &Cluster, _: &VoteRequest) -> Verdict {
         Ok(())
     }
 
@@ -95,88 +104,90 @@ pub(crate) trait Observer<S: Subject> {
 
     /// A node that leads has been stepped. Called before all methods below, and also where the node shows nothing new.
     #[inline(always)]
-    fn leads(&mut self, _: &Cluster<S>, _: NodeId, _now: &Observation, _: &S) -> Verdict {
+    fn leads(&mut self, _: &Cluster, _: NodeId, _now: &Observation, _: &dyn AnyNode) -> Verdict {
         Ok(())
     }
 
     /// A node shows another role, term or vote than before.
     #[inline(always)]
-    fn role_changed(&mut self, _: &Cluster<S>, _: &Change) -> Verdict {
+    fn role_changed(&mut self, _: &Cluster, _: &Change) -> Verdict {
         Ok(())
     }
 
     /// A snapshot has taken the place of more of the node's log.
     #[inline(always)]
-    fn snapshot_changed(&mut self, _: &Cluster<S>, _: &Change, _: &SnapshotChange) -> Verdict {
+    fn snapshot_changed(&mut self, _: &Cluster, _: &Change, _: &SnapshotChange) -> Verdict {
         Ok(())
     }
 
     /// The node's log has changed.
     #[inline(always)]
-    fn log_changed(&mut self, _: &Cluster<S>, _: &Change, _: &LogChange) -> Verdict {
+    fn log_changed(&mut self, _: &Cluster, _: &Change, _: &LogChange) -> Verdict {
         Ok(())
     }
 
     /// The node's log has one more entry.
     #[inline(always)]
-    fn appended(&mut self, _: &Cluster<S>, _: &Change, _: &Appended) -> Verdict {
+    fn appended(&mut self, _: &Cluster, _: &Change, _: &Appended) -> Verdict {
         Ok(())
     }
 
     /// The node's log is recorded as it is now.
     #[inline(always)]
-    fn log_recorded(&mut self, _: &Cluster<S>, _: &Change) -> Verdict {
+    fn log_recorded(&mut self, _: &Cluster, _: &Change) -> Verdict {
         Ok(())
     }
 
     /// The node's commit index has moved.
     #[inline(always)]
-    fn commit_moved(&mut self, _: &Cluster<S>, _: &Change) -> Verdict {
+    fn commit_moved(&mut self, _: &Cluster, _: &Change) -> Verdict {
         Ok(())
     }
 
     /// The node is the first to commit the entry at `index`, or commits another entry there than the cluster has.
     #[inline(always)]
-    fn committed(&mut self, _: &Cluster<S>, _: &Change, _index: u64, _: LogEntry) -> Verdict {
+    fn committed(&mut self, _: &Cluster, _: &Change, _index: u64, _: LogEntry) -> Verdict {
         Ok(())
     }
 
     /// All that the step has changed is recorded.
     #[inline(always)]
-    fn stepped(&mut self, _: &Cluster<S>, _: &Change, _: &S) -> Verdict {
+    fn stepped(&mut self, _: &Cluster, _: &Change) -> Verdict {
         Ok(())
     }
 
     /// A node has applied entries up to `index`, or a snapshot up to there. Called last.
     #[inline(always)]
-    fn applied(&mut self, _: &Cluster<S>, _: NodeId, _index: u64, _: &S) -> Verdict {
+    fn applied(&mut self, _: &Cluster, _: NodeId, _index: u64, _: &dyn AnyNode) -> Verdict {
         Ok(())
     }
 
-    /// A node of a protocol that shows only what it has [decided](Subject::decided) has been stepped.
+    /// A node of a protocol that shows only what it has [decided](crate::Subject::decided) has been stepped.
     #[inline(always)]
-    fn decides(&mut self, _: &Cluster<S>, _: NodeId, _: &S) -> Verdict {
+    fn decides(&mut self, _: &Cluster, _: NodeId, _: &dyn AnyNode) -> Verdict {
         Ok(())
     }
 
-    /// A node shows its state [in the middle of a step](crate::Outputs::show).
-    fn shown_midway(&mut self, _: &Cluster<S>, _: NodeId, _: &S) -> Verdict {
+    /// A node has crashed, was stepped, or shows its state in the middle of a step. Called last, for subjects that have an
+    /// [invariant](crate::Subject::invariant).
+    #[inline(always)]
+    fn invariant_due(&mut self, _: Invariant<'_>) -> Verdict {
         Ok(())
     }
 
     /// A node has been stepped, and asks to be woken at `deadline_ns` on its own clock.
     #[inline(always)]
-    fn step_ended(&mut self, _: &Cluster<S>, _: NodeId, _: &S, _deadline_ns: Option<u64>) -> Verdict {
+    fn step_ended(&mut self, _: &Cluster, _: NodeId, _deadline_ns: Option<u64>) -> Verdict {
         Ok(())
     }
 
     /// A node is about to be stepped because its deadline has come.
     #[inline(always)]
-    fn woken(&mut self, _: &Cluster<S>, _: NodeId) {}
+    fn woken(&mut self, _: &Cluster, _: NodeId) {}
 
     /// A node has been stepped because its deadline had come.
     #[inline(always)]
-    fn deadline_handled(&mut self, _: &Cluster<S>, _: NodeId) -> Verdict {
+    fn deadline_handled(&mut self, _: &Cluster, _: NodeId) -> Verdict {
         Ok(())
     }
 
@@ -184,19 +195,19 @@ pub(crate) trait Observer<S: Subject> {
 
     /// The term or vote on the disk of a node has changed to `durable`.
     #[inline(always)]
-    fn vote_written(&mut self, _: &Cluster<S>, _: NodeId, _durable: TermAndVote) -> Verdict {
+    fn vote_written(&mut self, _: &Cluster, _: NodeId, _durable: TermAndVote) -> Verdict {
         Ok(())
     }
 
     /// The disk of a node has changed: a write has become durable, or a fault has removed log entries.
     #[inline(always)]
-    fn disk_changed(&mut self, _: &Cluster<S>, _: NodeId, _: &DiskChange) -> Verdict {
+    fn disk_changed(&mut self, _: &Cluster, _: NodeId, _: &DiskChange) -> Verdict {
         Ok(())
     }
 
     /// Nothing is left of a node's disk, and the node never starts again.
     #[inline(always)]
-    fn disk_lost(&mut self, _: &Cluster<S>, _: NodeId) -> Verdict {
+    fn disk_lost(&mut self, _: &Cluster, _: NodeId, _: &dyn AnyDisk) -> Verdict {
         Ok(())
     }
 
@@ -204,21 +215,21 @@ pub(crate) trait Observer<S: Subject> {
 
     /// A client asks for a command: for the first time, or again.
     #[inline(always)]
-    fn asked(&mut self, _: &Cluster<S>, _: &Question) {}
+    fn asked(&mut self, _: &Cluster, _: &Question) {}
 
     /// A request arrives at a node that is up.
     #[inline(always)]
-    fn arrived(&mut self, _: &Cluster<S>, _: &Arrival) {}
+    fn arrived(&mut self, _: &Cluster, _: &Arrival) {}
 
     /// A node answers a request. Whether and when the client hears of it makes no difference.
     #[inline(always)]
-    fn answered(&mut self, _: &Cluster<S>, _: &Answered<'_, S>) -> Verdict {
+    fn answered(&mut self, _: &Cluster, _: &Answered<'_>) -> Verdict {
         Ok(())
     }
 
     /// The run is over. Returns what is wrong with it as a whole, and the moment that shows it.
     #[inline(always)]
-    fn judge_run(&mut self) -> Option<(Box<Violation>, Stamp)> {
+    fn judge_run(&mut self, _: &Cluster) -> Option<(Box<Violation>, Stamp)> {
         None
     }
 
@@ -230,11 +241,11 @@ pub(crate) trait Observer<S: Subject> {
 }
 
 /// A node starts.
-#[derive(Debug)]
-pub(crate) struct Start {
+pub(crate) struct Start<'a> {
     pub(crate) node: NodeId,
     /// The state that it shows. `None` for a protocol that shows no state of a Raft.
     pub(crate) found: Option<Observation>,
+    pub(crate) disk: &'a dyn AnyDisk,
 }
 
 /// A copy of a message.
@@ -247,8 +258,9 @@ pub(crate) struct Envelope {
 }
 
 /// A node shows another state than before.
-#[derive(Debug)]
 pub(crate) struct Change<'a> {
+    /// The disks, and the other nodes.
+    pub(crate) adapter: &'a dyn AnyAdapter,
     pub(crate) node: NodeId,
     pub(crate) before: &'a Observation,
     pub(crate) now: &'a Observation,
@@ -266,10 +278,16 @@ pub(crate) struct Change<'a> {
 
 impl<'a> Change<'a> {
     #[inline]
-    pub(crate) fn new(node: NodeId, before: &'a Observation, now: &'a Observation) -> Self {
+    pub(crate) fn new(
+        adapter: &'a dyn AnyAdapter,
+        node: NodeId,
+        before: &'a Observation,
+        now: &'a Observation,
+    ) -> Self {
         let applied = |seen: &Observation| (seen.applied_index, seen.applied, seen.snapshot_index);
         let is_new_term = before.term_and_vote.term != now.term_and_vote.term;
         Self {
+            adapter,
             node,
             is_elected: now.role == Role::Leader && (before.role != Role::Leader || is_new_term),
             moves_commit: before.commit_index != now.commit_index,
@@ -331,8 +349,9 @@ pub(crate) struct Appended {
 }
 
 /// A disk has changed.
-#[derive(Debug)]
-pub(crate) struct DiskChange {
+pub(crate) struct DiskChange<'a> {
+    pub(crate) disk: &'a dyn AnyDisk,
+    pub(crate) state: DiskState,
     /// The first index of the log on the disk that has changed.
     pub(crate) log_from: Option<u64>,
 }
@@ -340,10 +359,10 @@ pub(crate) struct DiskChange {
 /// A client asks for a command.
 #[derive(Debug)]
 pub(crate) struct Question {
-    /// The command as the subject's [own model](Subject::model_input) reads it.
+    /// The command as the subject's [own model](crate::Subject::model_input) reads it.
     pub(crate) model_input: Option<String>,
     pub(crate) id: RequestId,
-    /// The [digest](Subject::command_digest) of the command.
+    /// The [digest](crate::Subject::command_digest) of the command.
     pub(crate) digest: u64,
     /// What the command does to a key.
     pub(crate) access: Option<Access>,
@@ -359,17 +378,18 @@ pub(crate) struct Arrival {
     pub(crate) at: Stamp,
     /// Whether it only reads.
     pub(crate) is_read: bool,
-    /// Whether a leader must [confirm](Subject::is_confirmed_read) that it leads before it answers.
+    /// Whether a leader must [confirm](crate::Subject::is_confirmed_read) that it leads before it answers.
     pub(crate) is_confirmed_read: bool,
 }
 
 /// A node answers a request.
-pub(crate) struct Answered<'a, S: Subject> {
+pub(crate) struct Answered<'a> {
     pub(crate) node: NodeId,
-    /// The node, which is not among the [cluster's](Cluster::subjects) while it is being stepped.
-    pub(crate) subject: &'a S,
+    pub(crate) subject: &'a dyn AnyNode,
+    /// Has the answer.
+    pub(crate) adapter: &'a dyn AnyAdapter,
     pub(crate) id: RequestId,
-    pub(crate) response: &'a Response<S::Answer>,
+    pub(crate) response: &'a Response<Handle>,
     pub(crate) at: Stamp,
     /// Whether the request only reads.
     pub(crate) is_read: bool,

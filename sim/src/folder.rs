@@ -8,16 +8,17 @@ use std::sync::Arc;
 use serde::Serialize;
 
 use crate::adapter_hints::hints_at;
-use crate::checked_world::World;
+use crate::any_scenario::AnyScenario;
+use crate::any_world::AnyWorld;
 use crate::failure::Failure;
 use crate::page::{SMALL_PAGE_BYTES, Title, excerpt_page, run_page};
-use crate::run::{RunReport, record_seed};
-use crate::scenario::Scenario;
+use crate::plan_error::PlanError;
+use crate::run::RunReport;
 use crate::shrink::Shrunk;
 use crate::subject::Subject;
-use crate::tape::{Otherwise, Tape};
+use crate::subject::adapter::{AnySettings, SubjectInfo};
+use crate::tape::{AnyTape, Otherwise, Tape};
 use crate::trace::{Length, Named, Slice, legend, timeline, wrapped};
-use crate::{PlanError, record_tape};
 
 /// The files in the folder of a failing run, each with a description.
 pub const FILES: &[(&str, &str)] = &[
@@ -72,7 +73,11 @@ struct Report<'a> {
 /// # Errors
 /// Where a file cannot be written. The message names the file.
 pub fn write_folder<S: Subject>(folder: &Path, shrunk: &Shrunk<S::Settings>, replay: &str) -> Result<(), String> {
-    write_run::<S>(folder, shrunk, &Original { seed: shrunk.tape.seed, is_changed: false, replay, page: None }, None)
+    write_any_folder(folder, &shrunk.with_tape(AnyTape::of::<S>(&shrunk.tape)), replay)
+}
+
+pub(crate) fn write_any_folder(folder: &Path, shrunk: &Shrunk<AnySettings>, replay: &str) -> Result<(), String> {
+    write_run(folder, shrunk, &Original { seed: shrunk.tape.seed, is_changed: false, replay, page: None }, None)
 }
 
 /// Of a run with more events, only the last ones are written as a trace, and only the turning points as a timeline.
@@ -91,39 +96,35 @@ pub(crate) struct Original<'a> {
 }
 
 /// The run of `seed` as a page. `None` if it has too many events. `replay` is the command that repeats it.
-pub(crate) fn page_of_seed<S: Subject>(scenario: &Scenario<S>, seed: u64, replay: &str) -> Option<String> {
-    original_page(record_seed(scenario, seed).ok()?, &scenario.label(), replay)
+pub(crate) fn page_of_seed(scenario: &AnyScenario, seed: u64, replay: &str) -> Option<String> {
+    original_page(scenario.record(seed).ok()?, &scenario.label(), replay)
 }
 
 /// Like [`page_of_seed`], for any recorded run.
-pub(crate) fn original_page<S: Subject>(
-    (world, report): (World<S>, RunReport),
-    scenario: &str,
-    replay: &str,
-) -> Option<String> {
-    let title = title_of::<S>(scenario, report.seed);
+pub(crate) fn original_page((world, report): (AnyWorld, RunReport), scenario: &str, replay: &str) -> Option<String> {
+    let title = title_of(world.subject(), scenario, report.seed);
     let title = Title { title: &title, replay, note: "before shrinking", ..Title::default() };
     (world.records().len() <= MOST_EVENTS_ON_A_PAGE).then(|| run_page(&world, report.failure.as_ref(), title))
 }
 
 /// The title of the page of a run.
-pub(crate) fn title_of<S: Subject>(scenario: &str, seed: u64) -> String {
-    format!("{} in the scenario {scenario}, seed {seed:#x}", S::NAME)
+pub(crate) fn title_of(subject: &SubjectInfo, scenario: &str, seed: u64) -> String {
+    format!("{} in the scenario {scenario}, seed {seed:#x}", subject.name)
 }
 
 /// Like [`write_folder`]. `replay_tape` is the command that repeats the shrunk run from its tape. `None` if the user has no
 /// such command, but only the test.
-pub(crate) fn write_run<S: Subject>(
+pub(crate) fn write_run(
     folder: &Path,
-    shrunk: &Shrunk<S::Settings>,
+    shrunk: &Shrunk<AnySettings>,
     original: &Original<'_>,
     replay_tape: Option<&str>,
 ) -> Result<(), String> {
     let problem = |error: PlanError| error.to_string();
-    let (world, report) = record_tape::<S>(&shrunk.tape).map_err(problem)?;
+    let (world, report) = shrunk.tape.record().map_err(problem)?;
     let is_long = world.records().len() > MOST_RECORDS;
     let title = Title {
-        title: &title_of::<S>(&shrunk.tape.scenario, original.seed),
+        title: &title_of(world.subject(), &shrunk.tape.scenario, original.seed),
         note: &shrink_summary(shrunk),
         replay: replay_tape.unwrap_or_default(),
         original: if original.page.is_some() { ORIGINAL_PAGE } else { "" },
@@ -131,13 +132,13 @@ pub(crate) fn write_run<S: Subject>(
     };
     let (page, whole_page) = pages_of(&world, &shrunk.failure, title);
     let contents = [
-        report_text::<S>(shrunk, &world, original, replay_tape),
-        report_json::<S>(shrunk, &report, original),
-        shrunk.tape.write::<S>(),
+        report_text(shrunk, &world, original, replay_tape),
+        report_json(shrunk, &report, original),
+        shrunk.tape.to_json(),
         timeline_in(&world, &shrunk.failure, if is_long { Length::Short } else { Length::Full }),
         json_lines(world.records()[world.records().len().saturating_sub(MOST_RECORDS)..].iter().map(Named::record)),
         json_lines(world.history().ops().iter().map(Named::operation)),
-        test_source::<S>(&shrunk.tape, original.seed),
+        test_source(&shrunk.tape, original.seed),
         page,
     ];
     let at = |path: &Path, error: &io::Error| format!("{}: {error}", path.display());
@@ -155,7 +156,7 @@ pub(crate) fn write_run<S: Subject>(
 }
 
 /// The contents of [`PAGE`] and [`WHOLE_PAGE`] for a shrunk run.
-fn pages_of<S: Subject>(world: &World<S>, failure: &Failure, title: Title<'_>) -> (String, Option<String>) {
+fn pages_of(world: &AnyWorld, failure: &Failure, title: Title<'_>) -> (String, Option<String>) {
     if world.records().len() > MOST_EVENTS_ON_A_PAGE {
         return (excerpt_page(world, failure, title), None);
     }
@@ -190,9 +191,9 @@ pub fn shrink_summary<Settings>(shrunk: &Shrunk<Settings>) -> String {
     format!("shrunk from {before} steps to {after} in {} tries, and {end}", shrunk.tries)
 }
 
-fn report_text<S: Subject>(
-    shrunk: &Shrunk<S::Settings>,
-    world: &World<S>,
+fn report_text(
+    shrunk: &Shrunk<AnySettings>,
+    world: &AnyWorld,
     original: &Original<'_>,
     replay_tape: Option<&str>,
 ) -> String {
@@ -206,25 +207,25 @@ fn report_text<S: Subject>(
         "{} in the scenario {scenario}, {run}, fails in {checker} ({kind})\n\n  {detail}\n  after event {event}, at \
          {virtual_ms} ms\n\nsignature  {signature}\nrun        {}\noriginal   {replay}\n{shrunk_again}\
          test       copy test.rs and tape.json to your crate's tests folder (without a lib.rs: see test.rs)\n\n",
-        S::NAME,
+        shrunk.tape.subject().name,
         wrapped(&format!("{} nodes, {}", plan.nodes, shrink_summary(shrunk)), 11),
     );
-    text += &warnings_of::<S>(&shrunk.tape, &shrunk.failure);
+    text += &warnings_of(&shrunk.tape, &shrunk.failure);
     text += &timeline_of(world, &shrunk.failure);
     text
 }
 
 /// One paragraph for each mistake of the subject that may have misled the checkers in the run of `tape`, which ends in
 /// `failure`.
-pub(crate) fn warnings_of<S: Subject>(tape: &Tape<S::Settings>, failure: &Failure) -> String {
-    let world = World::<S>::taped(tape.plan.clone(), tape.seed, Arc::new(tape.decisions.clone()));
+pub(crate) fn warnings_of(tape: &AnyTape, failure: &Failure) -> String {
+    let world = AnyWorld::taped(tape.plan.clone(), tape.seed, Arc::new(tape.decisions.clone()));
     let hints = world.map_or_else(|_| Vec::new(), |world| hints_at(world, failure));
     hints.iter().map(|hint| wrapped(&format!("Warning: {hint}."), 0) + "\n\n").collect()
 }
 
-fn report_json<S: Subject>(shrunk: &Shrunk<S::Settings>, report: &RunReport, original: &Original<'_>) -> String {
+fn report_json(shrunk: &Shrunk<AnySettings>, report: &RunReport, original: &Original<'_>) -> String {
     let document = Report {
-        subject: S::NAME,
+        subject: shrunk.tape.subject().name,
         scenario: shrunk.tape.scenario_name(),
         seed: format!("{:#x}", original.seed),
         failure: &shrunk.failure,
@@ -242,11 +243,11 @@ fn report_json<S: Subject>(shrunk: &Shrunk<S::Settings>, report: &RunReport, ori
 }
 
 /// The timeline of the run on a page: all of a short run, or the events that led to the failure.
-pub(crate) fn timeline_of<S: Subject>(world: &World<S>, failure: &Failure) -> String {
+pub(crate) fn timeline_of(world: &AnyWorld, failure: &Failure) -> String {
     timeline_in(world, failure, Length::Page)
 }
 
-fn timeline_in<S: Subject>(world: &World<S>, failure: &Failure, length: Length) -> String {
+fn timeline_in(world: &AnyWorld, failure: &Failure, length: Length) -> String {
     let records = world.records();
     legend(records).to_owned() + &timeline(world.plan().nodes, records, &Slice::of(records, failure), length)
 }
@@ -267,8 +268,8 @@ fn public_path(type_name: &str) -> String {
 }
 
 /// The source of a test that fails as long as the bug exists. `seed` is that of the original run.
-fn test_source<S: Subject>(tape: &Tape<S::Settings>, seed: u64) -> String {
-    let subject = public_path(std::any::type_name::<S>());
+fn test_source(tape: &AnyTape, seed: u64) -> String {
+    let subject = public_path((tape.subject().type_name)());
     let name: String = tape
         .scenario_name()
         .chars()

@@ -7,15 +7,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 
 use crate::adapter_hints::{hints_at, hints_in};
-use crate::checked_world::World;
+use crate::any_scenario::AnyScenario;
+use crate::any_world::AnyWorld;
 use crate::checkers::ALL;
 use crate::choices::Choices;
 use crate::node::NodeId;
 use crate::plan_error::PlanError;
-use crate::run::finish;
-use crate::scenario::Scenario;
+use crate::subject::adapter::{AnyAdapter, SubjectInfo};
+
 use crate::second_run;
-use crate::subject::{Subject, has_own_invariant};
+use crate::subject::{RequestId, has_own_invariant};
 use crate::trace::{WIDTH, wrapped};
 
 /// Something that a subject can show.
@@ -45,13 +46,13 @@ enum Part {
 }
 
 impl Part {
-    /// How the author of `S` shows it. `None` if the adapter of `S` offers no way.
-    fn how<S: Subject>(self) -> Option<String> {
-        let name = S::name_in_hints(self.item());
+    /// How the author of `subject` shows it. `None` if its adapter offers no way.
+    fn how(self, subject: &SubjectInfo) -> Option<String> {
+        let name = (subject.name_in_hints)(self.item());
         Some(match self {
             Self::State => name? + " and log_entry",
             Self::Access => name? + " and outcome",
-            Self::ReadsByState if S::name_in_hints(Self::State.item()).is_some() => name? + ", with observe",
+            Self::ReadsByState if (subject.name_in_hints)(Self::State.item()).is_some() => name? + ", with observe",
             Self::Heal => name.map_or("Plan::heal".to_owned(), |name| format!("Plan::heal, {name}")),
             _ => name?,
         })
@@ -159,40 +160,34 @@ impl Judges {
     ///
     /// # Errors
     /// Where the plan makes no sense, or the subject has an invariant that is never asked.
-    pub(crate) fn of<S: Subject>(scenario: &Scenario<S>, seeds: impl Iterator<Item = u64>) -> Result<Self, PlanError> {
-        let mut shown = BTreeSet::new();
+    pub(crate) fn of(scenario: &AnyScenario, seeds: impl Iterator<Item = u64>) -> Result<Self, PlanError> {
+        let (subject, mut shown) = (scenario.subject(), BTreeSet::new());
         let (mut hints, mut unrepeatable) = (Vec::new(), None);
         let (mut asked, mut answered) = (0, 0);
         for (place, seed) in seeds.take(SAMPLE as usize).enumerate() {
             if place < COMPARED && unrepeatable.is_none() {
                 unrepeatable = second_run::warning(scenario, seed)?;
             }
-            let mut world = World::<S>::new(scenario.plan(seed), seed)?;
-            finish(&mut world);
-            look_at(&world, seed, &mut shown);
+            let mut world = AnyWorld::new(scenario.plan(seed), seed)?;
+            world.with_nodes(|world, adapter| {
+                world.finish(adapter);
+                look_at(world, adapter, seed, &mut shown);
+                if hints.is_empty() && world.failure().is_none() {
+                    hints = hints_in(world, adapter);
+                }
+                check_constants(world, adapter, &shown)
+            })?;
             asked += world.history().ops().len();
             answered += world.history().ops().iter().filter(|op| op.returned.is_some()).count();
-            if hints.is_empty() {
-                hints = match world.failure() {
-                    None => hints_in(&world),
-                    Some(failure) => hints_at(World::<S>::new(scenario.plan(seed), seed)?, failure),
-                };
-            }
-            if !S::HAS_INVARIANT && world.has_own_invariant() {
-                let problem = format!("{} has an invariant that is never asked: set HAS_INVARIANT to true", S::NAME);
-                return Err(PlanError { field: "invariant", problem });
-            }
-            if !S::SHOWS_DECIDED && !shown.contains(&Part::State) && world.has_decided() {
-                let problem =
-                    format!("{} shows what it has decided, and is never asked: set SHOWS_DECIDED to true", S::NAME);
-                return Err(PlanError { field: "decided", problem });
+            if let Some(failure) = world.failure().filter(|_| hints.is_empty()) {
+                hints = hints_at(AnyWorld::new(scenario.plan(seed), seed)?, failure);
             }
             if shown.len() == NEEDS.len() {
                 break;
             }
         }
         let unanswered = (asked >= FEW_REQUESTS && answered == 0).then(|| {
-            let how = S::name_in_hints("Outputs::respond")
+            let how = (subject.name_in_hints)("Outputs::respond")
                 .map_or(String::new(), |name| format!(". A node answers with {name}"));
             format!("of {asked} requests of clients, none was carried out, so there were no answers to judge{how}")
         });
@@ -214,7 +209,7 @@ impl Judges {
                 Some(part) => idle.entry(*part).or_default().push(checker),
             }
         }
-        let idle = advice::<S>(idle);
+        let idle = advice(subject, idle);
         Ok(Self { active, off, idle, unanswered, tests_nothing, hints, unrepeatable })
     }
 
@@ -259,11 +254,11 @@ impl Judges {
     }
 }
 
-/// Says for each missing part how to show it. The checkers that the author of `S` cannot enable come last, together.
-fn advice<S: Subject>(idle: BTreeMap<Part, Vec<&'static str>>) -> Vec<(String, Vec<&'static str>)> {
+/// Says for each missing part how to show it. The checkers that the author of `subject` cannot enable come last, together.
+fn advice(subject: &SubjectInfo, idle: BTreeMap<Part, Vec<&'static str>>) -> Vec<(String, Vec<&'static str>)> {
     let (mut rows, mut unavailable) = (Vec::new(), Vec::new());
     for (part, checkers) in idle {
-        match part.how::<S>() {
+        match part.how(subject) {
             Some(how) => rows.push((how, checkers)),
             None => unavailable.extend(checkers),
         }
@@ -275,61 +270,62 @@ fn advice<S: Subject>(idle: BTreeMap<Part, Vec<&'static str>>) -> Vec<(String, V
 }
 
 /// Adds what the nodes of a run have shown.
-fn look_at<S: Subject>(world: &World<S>, seed: u64, shown: &mut BTreeSet<Part>) {
+fn look_at(world: &AnyWorld, adapter: &mut dyn AnyAdapter, seed: u64, shown: &mut BTreeSet<Part>) {
     let cluster = world.cluster();
-    let (plan, view) = (&cluster.plan, &cluster.view);
+    let (subject, plan, view) = (cluster.subject, &cluster.plan, &cluster.view);
     let mut add = |part, is_shown: bool| {
         if is_shown {
             shown.insert(part);
         }
     };
     add(Part::State, view.shows_roles);
-    add(Part::Decided, S::SHOWS_DECIDED);
+    add(Part::Decided, subject.shows_decided);
     add(Part::Membership, !view.configurations.is_empty());
-    add(Part::Invariant, S::HAS_INVARIANT && world.has_own_invariant());
+    add(Part::Invariant, subject.has_invariant && has_own_invariant(|| adapter.invariant(cluster.running)));
     add(Part::Claims, view.makes_promises);
     add(Part::Following, view.shows_followers);
-    add(Part::Limits, S::HAS_LIMITS);
+    add(Part::Limits, subject.has_limits);
     add(Part::Leadership, view.leader_contacts.has_any());
     add(Part::Heal, plan.heal.is_some() && view.shows_roles);
     for node in NodeId::all(plan.nodes) {
-        let settings = cluster.settings(node);
-        add(Part::Silence, S::silence(settings, node).is_some());
-        add(Part::PreVote, S::asks_first(settings, node));
-        add(Part::Patience, S::patience_ns(settings, node).is_some());
-        add(Part::Timeout, S::election_timeout_ns(settings, node).is_some());
+        let rules = cluster.rules[node];
+        add(Part::Silence, rules.stickiness.is_some());
+        add(Part::PreVote, rules.has_pre_vote);
+        add(Part::Patience, rules.check_quorum_ns.is_some());
+        add(Part::Timeout, rules.election_timeout_ns.is_some());
         add(Part::Snapshots, cluster.seen(node).snapshot_index > 0);
-        if let Some(subject) = cluster.subjects[node].as_deref() {
+        if let Some(subject) = cluster.node(adapter, node) {
+            let mut progress = Vec::new();
+            subject.observe_progress(&mut progress);
             add(Part::Digest, subject.state_digest().is_some());
-            add(Part::Progress, subject.observe_progress().next().is_some());
+            add(Part::Progress, !progress.is_empty());
             add(Part::Leases, !subject.lease_vouchers(cluster.local_ns(node)).is_empty());
         }
     }
     let mut choice = Choices::new(seed).plan();
     for number in 0..20 {
-        let command = S::draw_command(&plan.settings, 0, number, &mut choice);
-        add(Part::Access, S::access(&command).is_some() || S::model_input(&command).is_some());
-        add(Part::ReadsByState, S::access(&command).is_some() && (view.shows_roles || S::SHOWS_DECIDED));
-        add(Part::Once, S::takes_effect_once(&command));
-        add(Part::ConfirmedReads, S::is_confirmed_read(&command));
+        let command = adapter.draw_command(RequestId { client: 0, number }, &mut choice);
+        add(Part::Access, command.access.is_some() || adapter.model_input(&command).is_some());
+        add(Part::ReadsByState, command.access.is_some() && (view.shows_roles || subject.shows_decided));
+        add(Part::Once, command.takes_effect_once);
+        add(Part::ConfirmedReads, command.is_confirmed_read);
     }
 }
 
-impl<S: Subject> World<S> {
-    /// True if a node shows what it has [decided](Subject::decided).
-    fn has_decided(&self) -> bool {
-        let cluster = self.cluster();
-        let mut running = NodeId::all(cluster.plan.nodes).filter_map(|node| cluster.subjects[node].as_deref());
-        running.any(|subject| subject.decided(1).next().is_some())
+/// Refuses a subject that implements a function, but has not set the constant that lets the simulator call it.
+fn check_constants(world: &AnyWorld, adapter: &dyn AnyAdapter, shown: &BTreeSet<Part>) -> Result<(), PlanError> {
+    let (cluster, subject) = (world.cluster(), world.subject());
+    if !subject.has_invariant && has_own_invariant(|| adapter.invariant(cluster.running)) {
+        let problem = format!("{} has an invariant that is never asked: set HAS_INVARIANT to true", subject.name);
+        return Err(PlanError { field: "invariant", problem });
     }
-
-    /// True if the subject implements [`Subject::invariant`].
-    fn has_own_invariant(&self) -> bool {
-        let cluster = self.cluster();
-        let nodes: Vec<Option<&S>> =
-            NodeId::all(cluster.plan.nodes).map(|node| cluster.subjects[node].as_deref()).collect();
-        has_own_invariant(|| S::invariant(&nodes, cluster.disks()))
+    let has_decided = |node| cluster.node(adapter, node).is_some_and(|node| node.decided(1).next().is_some());
+    if !subject.shows_decided && !shown.contains(&Part::State) && NodeId::all(cluster.plan.nodes).any(has_decided) {
+        let problem =
+            format!("{} shows what it has decided, and is never asked: set SHOWS_DECIDED to true", subject.name);
+        return Err(PlanError { field: "decided", problem });
     }
+    Ok(())
 }
 
 #[cfg(test)]
@@ -351,6 +347,7 @@ mod tests {
 
     #[test]
     fn advice_for_a_program_names_functions_that_it_has() {
+        use crate::Subject;
         use crate::program::{Node, Process, Program};
 
         struct Idle;

@@ -148,6 +148,8 @@ pub mod text_file;
 pub mod trace;
 
 mod adapter_hints;
+mod any_scenario;
+mod any_world;
 mod atlas;
 mod blocks;
 mod cargo_test;

@@ -4,11 +4,14 @@
 //! together are the whole run. A plan can be printed, edited and shrunk.
 
 use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
 
 use crate::engine::{Engine, Pct};
 use crate::fault::{Fault, TimedFault};
 use crate::node::{MAX_NODES, NodeSet};
 use crate::plan_error::LONGEST_NS;
+use crate::subject::Subject;
+use crate::subject::adapter::{AnySettings, SubjectInfo};
 
 pub use crate::heal::{Heal, Outside};
 pub use crate::latency::{LatencyShape, LinkLatency};
@@ -161,12 +164,61 @@ pub enum Clients {
     },
 }
 
+/// A plan for any subject. Its settings say for which.
+pub(crate) type AnyPlan = Plan<AnySettings>;
+
+impl AnyPlan {
+    pub(crate) fn of<S: Subject>(plan: &Plan<S::Settings>) -> Self {
+        plan.with_settings(AnySettings::of::<S>(plan.settings.clone()))
+    }
+
+    pub(crate) fn subject(&self) -> &'static SubjectInfo {
+        self.settings.subject
+    }
+
+    /// The same plan with the subject's own type of settings.
+    pub(crate) fn typed<Settings: Clone + 'static>(&self) -> Plan<Settings> {
+        self.with_settings(self.settings.get::<Settings>().clone())
+    }
+
+    /// The plan as it is serialised, with `indent` before each further line of its settings.
+    pub(crate) fn with_json_settings(&self, indent: &str) -> serde_json::Result<Plan<Box<RawValue>>> {
+        let settings = RawValue::from_string(self.settings.to_json()?.replace('\n', &format!("\n{indent}")))?;
+        Ok(self.with_settings(settings))
+    }
+}
+
 impl<Settings> Plan<Settings> {
     /// Checks everything that the types do not guarantee.
     ///
     /// # Errors
     /// The first field with a value that makes no sense.
     pub fn validate(&self) -> Result<(), PlanError> {
+        self.with_settings(()).check()
+    }
+
+    /// A copy of the plan with other settings.
+    pub(crate) fn with_settings<T>(&self, settings: T) -> Plan<T> {
+        Plan {
+            settings,
+            nodes: self.nodes,
+            members: self.members,
+            duration_ns: self.duration_ns,
+            network: self.network,
+            links: self.links.clone(),
+            disk: self.disk,
+            clock_drift_ppm: self.clock_drift_ppm.clone(),
+            clients: self.clients,
+            faults: self.faults.clone(),
+            operations: self.operations.clone(),
+            heal: self.heal.clone(),
+            engine: self.engine,
+        }
+    }
+}
+
+impl Plan<()> {
+    fn check(&self) -> Result<(), PlanError> {
         let wrong = |field, problem: String| Err(PlanError { field, problem });
         if let Engine::Pct(pct) = self.engine
             && (pct.depth == 0 || pct.events == 0 || pct.depth > Pct::DEEPEST)

@@ -8,7 +8,7 @@ use crate::in_words::clocks_in_words;
 use crate::plan::Plan;
 use crate::trace::wrapped;
 
-impl<Settings: Debug> Plan<Settings> {
+impl Plan<&dyn Debug> {
     /// The settings, network, disks, clocks and clients, as rows of a table.
     pub(crate) fn surroundings_in_words(&self) -> String {
         [
@@ -44,6 +44,18 @@ impl<Settings: Debug> Plan<Settings> {
 
 impl<Settings: Debug> Debug for Plan<Settings> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.for_printing().print(f)
+    }
+}
+
+impl<Settings: Debug> Plan<Settings> {
+    pub(crate) fn for_printing(&self) -> Plan<&dyn Debug> {
+        self.with_settings(&self.settings)
+    }
+}
+
+impl Plan<&dyn Debug> {
+    fn print(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if f.alternate() {
             return f.write_str(self.in_words().trim_end());
         }

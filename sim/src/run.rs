@@ -7,12 +7,15 @@ use std::cell::{Cell, RefCell};
 use std::panic::{self, AssertUnwindSafe};
 use std::sync::{Arc, Once};
 
-use crate::plan::Plan;
+use crate::any_scenario::AnyScenario;
+use crate::any_world::AnyWorld;
+use crate::plan::{AnyPlan, Plan};
 use crate::plan_error::PlanError;
 use crate::scenario::Scenario;
 use crate::shrink::timetable::Timetable;
 use crate::subject::Subject;
-use crate::tape::{Decisions, Tape, TapeError};
+use crate::subject::adapter::SubjectInfo;
+use crate::tape::{AnyTape, Decisions, Tape, TapeError};
 use crate::totals::Totals;
 use crate::trace::Divergence;
 
@@ -37,7 +40,7 @@ pub struct RunReport {
 }
 
 impl RunReport {
-    pub(crate) fn of<S: Subject>(world: &World<S>, seed: u64) -> Self {
+    pub(crate) fn of(world: &AnyWorld, seed: u64) -> Self {
         Self {
             seed,
             nodes: world.plan().nodes,
@@ -51,23 +54,7 @@ impl RunReport {
 
 /// Runs `world` to its end. If a node panics, the run ends with [`FailureKind::Crash`].
 pub fn finish<S: Subject>(world: &mut World<S>) {
-    if let Err(message) = catch_panic(|| world.run()) {
-        world.fail_with_panic(message);
-    }
-}
-
-/// Like [`finish`], but stops after `until_ns`.
-pub(crate) fn finish_by<S: Subject>(world: &mut World<S>, until_ns: u64) {
-    if let Err(message) = catch_panic(|| while world.now_ns() <= until_ns && world.step() {}) {
-        world.fail_with_panic(message);
-    }
-}
-
-/// Like [`finish`], but stops after `most_events`.
-pub(crate) fn finish_within<S: Subject>(world: &mut World<S>, most_events: u64) {
-    if let Err(message) = catch_panic(|| while world.events() < most_events && world.step() {}) {
-        world.fail_with_panic(message);
-    }
+    world.any.finish(&mut world.adapter);
 }
 
 /// Runs `plan` with `seed`.
@@ -75,40 +62,33 @@ pub(crate) fn finish_within<S: Subject>(world: &mut World<S>, most_events: u64) 
 /// # Errors
 /// Where the plan makes no sense.
 pub fn run_plan<S: Subject>(plan: &Plan<S::Settings>, seed: u64) -> Result<RunReport, PlanError> {
-    run_plan_without::<S>(plan, seed, &[])
+    run_plan_without(AnyPlan::of::<S>(plan), seed, &[])
 }
 
 /// Runs `plan` with `seed`, with the checkers in `off` switched off.
-fn run_plan_without<S: Subject>(
-    plan: &Plan<S::Settings>,
-    seed: u64,
-    off: &[&'static str],
-) -> Result<RunReport, PlanError> {
-    let mut world = World::<S>::new(plan.clone(), seed)?.without(off);
-    finish(&mut world);
-    Ok(RunReport::of(&world, seed))
+fn run_plan_without(plan: AnyPlan, seed: u64, off: &[&'static str]) -> Result<RunReport, PlanError> {
+    Ok(RunReport::of(&AnyWorld::new(plan, seed)?.without(off).finished(), seed))
 }
 
 /// Runs `plan` with `seed`, except for what `decisions` says, with the checkers in `off` switched off.
-pub(crate) fn run_taped<S: Subject>(
-    plan: &Plan<S::Settings>,
+pub(crate) fn run_taped(
+    plan: &AnyPlan,
     seed: u64,
     decisions: &Arc<Decisions>,
     off: &[&'static str],
-) -> Result<(World<S>, RunReport), PlanError> {
+) -> Result<(AnyWorld, RunReport), PlanError> {
     run_by_timetable(plan, seed, decisions, None, off)
 }
 
 /// Like [`run_taped`]. A `timetable` replaces what `decisions` say about messages and writes.
-pub(crate) fn run_by_timetable<S: Subject>(
-    plan: &Plan<S::Settings>,
+pub(crate) fn run_by_timetable(
+    plan: &AnyPlan,
     seed: u64,
     decisions: &Arc<Decisions>,
     timetable: Option<Timetable>,
     off: &[&'static str],
-) -> Result<(World<S>, RunReport), PlanError> {
-    let mut world = World::<S>::by_timetable(plan.clone(), seed, Arc::clone(decisions), timetable)?.without(off);
-    finish(&mut world);
+) -> Result<(AnyWorld, RunReport), PlanError> {
+    let world = AnyWorld::by_timetable(plan.clone(), seed, Arc::clone(decisions), timetable)?.without(off).finished();
     let report = RunReport::of(&world, seed);
     Ok((world, report))
 }
@@ -119,19 +99,7 @@ pub(crate) fn run_by_timetable<S: Subject>(
 /// Where the plan of the tape makes no sense, or nothing that the tape decides happens: it then belongs to another
 /// version of the protocol.
 pub fn run_tape<S: Subject>(tape: &Tape<S::Settings>) -> Result<RunReport, PlanError> {
-    let decisions = Arc::new(tape.decisions.clone());
-    let run = || run_taped::<S>(&tape.plan, tape.seed, &decisions, &tape.off()?);
-    let (world, mut report) = run()?;
-    if report.failure.is_none() && world.ignores_tape() {
-        let problem = "nothing that the tape decides happens in its run, as if it were for another protocol".to_owned();
-        return Err(PlanError { field: "decisions", problem });
-    }
-    if report.failure.is_some() && run()?.1 != report {
-        let (failure, divergence) = divergence(|| Ok(record_tape::<S>(tape)?.0))?;
-        report.failure = Some(failure);
-        report.divergence = divergence.map(Box::new);
-    }
-    Ok(report)
+    AnyTape::of::<S>(tape).run()
 }
 
 /// Runs the tape in the text `json`. For tests: `replay_tape::<MyRaft>(include_str!("tape.json"))`.
@@ -139,9 +107,7 @@ pub fn run_tape<S: Subject>(tape: &Tape<S::Settings>) -> Result<RunReport, PlanE
 /// # Errors
 /// Where `json` is not a tape of the subject `S`.
 pub fn replay_tape<S: Subject>(json: &str) -> Result<RunReport, TapeError> {
-    // The plan of a tape that can be read always makes sense.
-    let tape = Tape::read::<S>(json)?;
-    run_tape::<S>(&tape).map_err(|problem| TapeError::of_plan(&problem))
+    AnyTape::replay(SubjectInfo::of::<S>(), json)
 }
 
 /// Runs `tape` and keeps a record of every event, which [`World::records`] returns.
@@ -149,16 +115,8 @@ pub fn replay_tape<S: Subject>(json: &str) -> Result<RunReport, TapeError> {
 /// # Errors
 /// Where the plan of the tape makes no sense.
 pub fn record_tape<S: Subject>(tape: &Tape<S::Settings>) -> Result<(World<S>, RunReport), PlanError> {
-    let mut world =
-        World::<S>::taped(tape.plan.clone(), tape.seed, Arc::new(tape.decisions.clone()))?.without(&tape.off()?);
-    world.record();
-    finish(&mut world);
-    let report = RunReport::of(&world, tape.seed);
-    Ok((world, report))
+    Ok(finish_with_report(AnyTape::of::<S>(tape).world()?.recorded(), tape.seed))
 }
-
-/// One in this many runs is repeated even if it did not fail, to check that the seed gives the same run again.
-const SAMPLE: u64 = 64;
 
 /// Runs `seed` with the plan that `scenario` makes from it. A run that fails is repeated, and must then do the same
 /// again. So is the run of every 64th seed.
@@ -166,23 +124,7 @@ const SAMPLE: u64 = 64;
 /// # Errors
 /// Where the plan of the scenario makes no sense.
 pub fn run_seed<S: Subject>(scenario: &Scenario<S>, seed: u64) -> Result<RunReport, PlanError> {
-    check_repeatable(scenario, run_plan_without::<S>(&scenario.plan(seed), seed, scenario.off()?)?)
-}
-
-/// Repeats the run of `report` if it failed or is one of the sample. The result is a failure if the two runs differ.
-pub(crate) fn check_repeatable<S: Subject>(
-    scenario: &Scenario<S>,
-    mut report: RunReport,
-) -> Result<RunReport, PlanError> {
-    let seed = report.seed;
-    let run = || run_plan_without::<S>(&scenario.plan(seed), seed, scenario.off()?);
-    let is_repeated = report.failure.is_some() || seed.is_multiple_of(SAMPLE);
-    if is_repeated && run()? != report {
-        let (failure, divergence) = divergence(|| Ok(record_seed(scenario, seed)?.0))?;
-        report.failure = Some(failure);
-        report.divergence = divergence.map(Box::new);
-    }
-    Ok(report)
+    scenario.erased().run(seed)
 }
 
 /// Runs `seed` like [`run_seed`], but only once, and keeps a record of every event, which [`World::records`] returns.
@@ -190,17 +132,92 @@ pub(crate) fn check_repeatable<S: Subject>(
 /// # Errors
 /// Where the plan of the scenario makes no sense.
 pub fn record_seed<S: Subject>(scenario: &Scenario<S>, seed: u64) -> Result<(World<S>, RunReport), PlanError> {
-    let mut world = World::new(scenario.plan(seed), seed)?.without(scenario.off()?);
-    world.record();
+    Ok(finish_with_report(scenario.erased().world(seed)?.recorded(), seed))
+}
+
+/// Makes a whole run, and keeps its nodes.
+fn finish_with_report<S: Subject>(any: AnyWorld, seed: u64) -> (World<S>, RunReport) {
+    let mut world = World::of(any);
     finish(&mut world);
+    let report = RunReport::of(&world.any, seed);
+    (world, report)
+}
+
+/// One in this many runs is repeated even if it did not fail, to check that the seed gives the same run again.
+const SAMPLE: u64 = 64;
+
+impl AnyScenario {
+    /// The run of `seed`, before its first event.
+    pub(crate) fn world(&self, seed: u64) -> Result<AnyWorld, PlanError> {
+        let off = self.off()?;
+        Ok(AnyWorld::new(self.plan(seed), seed)?.without(off))
+    }
+
+    /// See [`run_seed`].
+    pub(crate) fn run(&self, seed: u64) -> Result<RunReport, PlanError> {
+        self.check_repeatable(run_plan_without(self.plan(seed), seed, self.off()?)?)
+    }
+
+    /// See [`record_seed`].
+    pub(crate) fn record(&self, seed: u64) -> Result<(AnyWorld, RunReport), PlanError> {
+        Ok(record(self.world(seed)?, seed))
+    }
+
+    /// Repeats the run of `report` if it failed or is one of the sample. The result is a failure if the two runs differ.
+    pub(crate) fn check_repeatable(&self, mut report: RunReport) -> Result<RunReport, PlanError> {
+        let seed = report.seed;
+        let is_repeated = report.failure.is_some() || seed.is_multiple_of(SAMPLE);
+        if is_repeated && run_plan_without(self.plan(seed), seed, self.off()?)? != report {
+            let (failure, divergence) = divergence(&|| Ok(self.record(seed)?.0))?;
+            report.failure = Some(failure);
+            report.divergence = divergence.map(Box::new);
+        }
+        Ok(report)
+    }
+}
+
+impl AnyTape {
+    /// The run of the tape, before its first event.
+    pub(crate) fn world(&self) -> Result<AnyWorld, PlanError> {
+        Ok(AnyWorld::taped(self.plan.clone(), self.seed, Arc::new(self.decisions.clone()))?.without(&self.off()?))
+    }
+
+    /// See [`run_tape`].
+    pub(crate) fn run(&self) -> Result<RunReport, PlanError> {
+        let decisions = Arc::new(self.decisions.clone());
+        let run = || run_taped(&self.plan, self.seed, &decisions, &self.off()?);
+        let (world, mut report) = run()?;
+        if report.failure.is_none() && world.ignores_tape() {
+            let problem = "nothing that the tape decides happens in its run, as if it were for another protocol";
+            return Err(PlanError { field: "decisions", problem: problem.to_owned() });
+        }
+        if report.failure.is_some() && run()?.1 != report {
+            let (failure, divergence) = divergence(&|| Ok(self.record()?.0))?;
+            report.failure = Some(failure);
+            report.divergence = divergence.map(Box::new);
+        }
+        Ok(report)
+    }
+
+    /// See [`replay_tape`].
+    pub(crate) fn replay(subject: &'static SubjectInfo, json: &str) -> Result<RunReport, TapeError> {
+        Self::from_json(subject, json)?.run().map_err(|problem| TapeError::of_plan(&problem))
+    }
+
+    /// See [`record_tape`].
+    pub(crate) fn record(&self) -> Result<(AnyWorld, RunReport), PlanError> {
+        Ok(record(self.world()?, self.seed))
+    }
+}
+
+fn record(world: AnyWorld, seed: u64) -> (AnyWorld, RunReport) {
+    let world = world.recorded().finished();
     let report = RunReport::of(&world, seed);
-    Ok((world, report))
+    (world, report)
 }
 
 /// Records the same run twice, and returns the first event at which the two differ.
-fn divergence<S: Subject>(
-    record: impl Fn() -> Result<World<S>, PlanError>,
-) -> Result<(Failure, Option<Divergence>), PlanError> {
+fn divergence(record: &dyn Fn() -> Result<AnyWorld, PlanError>) -> Result<(Failure, Option<Divergence>), PlanError> {
     let (first, second) = (record()?, record()?);
     Ok(match Divergence::between(first.records(), second.records()) {
         Some(divergence) => (divergence.failure(first.now_ns()), Some(divergence)),

@@ -4,20 +4,22 @@ use std::io::{self, Write};
 use std::ops::Range;
 use std::time::{Duration, Instant};
 
+use crate::any_scenario::AnyScenario;
 use crate::campaign::{Campaign, CampaignReport};
 use crate::cargo_test;
-use crate::coverage::{check_faults, never_met, unsupported_faults};
+use crate::coverage::{check_faults, never_met_by, unsupported_faults};
 use crate::engine::{Engine, Pct};
 use crate::environment::Environment;
 use crate::failure::{Failure, FailureKind};
 use crate::folder::{Original, PAGE, page_of_seed, shrink_summary, timeline_of, warnings_of, write_run};
 use crate::judges::Judges;
 use crate::plan_error::PlanError;
-use crate::run::{record_seed, record_tape, run_seed, run_tape};
+use crate::subject::adapter::{AnySettings, SubjectInfo};
+
 use crate::scenario::Scenario;
-use crate::shrink::{Shrinking, Shrunk, shrink_seed};
+use crate::shrink::{Shrinking, Shrunk, shrink_any_seed};
 use crate::subject::Subject;
-use crate::tape::Tape;
+use crate::tape::AnyTape;
 use crate::trace::wrapped;
 
 /// Runs seeds of `scenario` in a test, and fails the test with all that is needed to find the cause.
@@ -43,17 +45,17 @@ use crate::trace::wrapped;
 /// - no client gets an answer, though the subject says what its commands do ([`Subject::access`]), and it shows nothing
 ///   else that could be judged;
 /// - the scenario names a class of faults that none of 2,000 of its plans contains;
-/// - a long campaign never meets something that the scenario is for ([`never_met`]);
+/// - a long campaign never meets something that the scenario is for ([`never_met`](crate::campaign::never_met));
 /// - the plan of the scenario, or an environment variable, has a value that makes no sense.
 #[track_caller]
 pub fn check<S: Subject>(scenario: &Scenario<S>, seeds: u64) -> CampaignReport {
-    match run(scenario, seeds) {
+    match run(&scenario.erased(), seeds) {
         Ok(report) => report,
         Err(problem) => panic!("{problem}"),
     }
 }
 
-fn run<S: Subject>(scenario: &Scenario<S>, seeds: u64) -> Result<CampaignReport, String> {
+fn run(scenario: &AnyScenario, seeds: u64) -> Result<CampaignReport, String> {
     let in_plan = |problem: PlanError| format!("{}: {problem}", scenario.name);
     let environment = Environment::read()?;
     let seeds = environment.seeds_or(0..seeds);
@@ -66,21 +68,22 @@ fn run<S: Subject>(scenario: &Scenario<S>, seeds: u64) -> Result<CampaignReport,
         check_faults(scenario)?;
     }
     let campaign = Campaign { seeds: seeds.clone(), jobs: 1, fail_fast: true };
-    let report = campaign.run(scenario, |_| true).map_err(in_plan)?;
+    let report = campaign.run_any(scenario, &mut |_| true).map_err(in_plan)?;
     if let Some((seed, failure)) = report.failures.first() {
         return Err(failure_text(scenario, *seed, failure, &environment));
     }
-    let unmet = never_met(scenario, &report);
+    let unmet = never_met_by(scenario, &report);
     if !unmet.is_empty() {
         return Err(format!("{} runs of scenario {} never met {}", report.runs, scenario.name, unmet.join(", ")));
     }
     let mut judges = Judges::of(scenario, seeds.clone()).map_err(in_plan)?;
     if let Some(warning) = judges.unrepeatable.take() {
         // Unlike `eprintln`, this is shown for a test that passes.
-        let _ = writeln!(io::stderr(), "\n{}", wrapped(&format!("Warning: {}: {warning}.", S::NAME), 0));
+        let _ =
+            writeln!(io::stderr(), "\n{}", wrapped(&format!("Warning: {}: {warning}.", scenario.subject().name), 0));
     }
     if let Some(problem) = judges.unanswered.as_ref().filter(|_| judges.tests_nothing && !is_replay) {
-        return Err(format!("{} in the scenario {}: {problem}", S::NAME, scenario.name));
+        return Err(format!("{} in the scenario {}: {problem}", scenario.subject().name, scenario.name));
     }
     if scenario.engine() == Engine::Time {
         let by_priority = scenario.clone().under(Engine::Pct(Pct::USUAL));
@@ -89,7 +92,7 @@ fn run<S: Subject>(scenario: &Scenario<S>, seeds: u64) -> Result<CampaignReport,
         }
     }
     let unsupported = unsupported_faults(scenario, &report);
-    println!("{} in the scenario {}: {}{unsupported}", S::NAME, scenario.name, judges.text());
+    println!("{} in the scenario {}: {}{unsupported}", scenario.subject().name, scenario.name, judges.text());
     Ok(report)
 }
 
@@ -99,13 +102,13 @@ fn first_half(seeds: Range<u64>) -> Range<u64> {
 }
 
 /// The first of `seeds` that fails, of those whose plans allow any order of events.
-fn first_failure<S: Subject>(scenario: &Scenario<S>, seeds: Range<u64>) -> Result<Option<(u64, Failure)>, PlanError> {
+fn first_failure(scenario: &AnyScenario, seeds: Range<u64>) -> Result<Option<(u64, Failure)>, PlanError> {
     for seed in seeds {
         let plan = scenario.plan(seed);
-        if plan.network.keeps_order || S::trusts_clocks(&plan.settings) {
+        if plan.network.keeps_order || plan.settings.trusts_clocks() {
             continue;
         }
-        if let Some(failure) = run_seed(scenario, seed)?.failure {
+        if let Some(failure) = scenario.run(seed)?.failure {
             return Ok(Some((seed, failure)));
         }
     }
@@ -119,12 +122,7 @@ const SHRINK_TIME: Duration = Duration::from_secs(20);
 /// whether the time ran out. `None` if the run cannot be shrunk, because two runs of its seed differ.
 // Wall time decides how short the run becomes, and nothing else.
 #[allow(clippy::disallowed_methods)]
-fn shrunk<S: Subject>(
-    scenario: &Scenario<S>,
-    seed: u64,
-    failure: &Failure,
-    replay: &str,
-) -> Option<(Shrunk<S::Settings>, bool)> {
+fn shrunk(scenario: &AnyScenario, seed: u64, failure: &Failure, replay: &str) -> Option<(Shrunk<AnySettings>, bool)> {
     if failure.kind == FailureKind::Divergence {
         return None;
     }
@@ -133,13 +131,13 @@ fn shrunk<S: Subject>(
         io::stderr(),
         "\n{} fails with seed {seed:#x} ({}).\nLooking for a short run that fails in the same way, for up to {} s.\n\
          replay: {replay}",
-        S::NAME,
+        scenario.subject().name,
         failure.checker,
         SHRINK_TIME.as_secs()
     );
     let started = Instant::now();
     let may_go_on = || started.elapsed() < SHRINK_TIME;
-    let shrunk = shrink_seed(scenario, seed, &Shrinking { may_go_on: &may_go_on, ..Shrinking::usual() }).ok()??;
+    let shrunk = shrink_any_seed(scenario, seed, &Shrinking { may_go_on: &may_go_on, ..Shrinking::usual() }).ok()??;
     let is_out_of_time = !shrunk.is_done && !may_go_on();
     Some((shrunk, is_out_of_time))
 }
@@ -152,31 +150,36 @@ fn shrunk<S: Subject>(
 /// If the run fails, or `json` is not a tape of the subject `S`.
 #[track_caller]
 pub fn check_tape<S: Subject>(json: &str) {
-    let tape = Tape::read::<S>(json).unwrap_or_else(|problem| panic!("{problem}"));
-    let report = run_tape::<S>(&tape).unwrap_or_else(|problem| panic!("{problem}"));
+    check_any_tape(SubjectInfo::of::<S>(), json);
+}
+
+#[track_caller]
+fn check_any_tape(subject: &'static SubjectInfo, json: &str) {
+    let tape = AnyTape::from_json(subject, json).unwrap_or_else(|problem| panic!("{problem}"));
+    let report = tape.run().unwrap_or_else(|problem| panic!("{problem}"));
     let Some(failure) = report.failure else { return };
     let mut text = format!(
         "\nthe tape of {} in the scenario {} fails\n\n  {}\n  after event {}, at {} ms of virtual time\n\n",
-        S::NAME,
+        subject.name,
         tape.scenario,
         failure.with_detail(2),
         failure.event,
         failure.virtual_ms
     );
-    text += &warnings_of::<S>(&tape, &failure);
-    if let Ok((world, _)) = record_tape::<S>(&tape) {
+    text += &warnings_of(&tape, &failure);
+    if let Ok((world, _)) = tape.record() {
         text += &timeline_of(&world, &failure);
     }
     panic!("{text}");
 }
 
 /// The text of a failing test: the failure, the shortest run that fails in the same way, and what to do next.
-fn failure_text<S: Subject>(scenario: &Scenario<S>, seed: u64, failure: &Failure, environment: &Environment) -> String {
+fn failure_text(scenario: &AnyScenario, seed: u64, failure: &Failure, environment: &Environment) -> String {
     let order = if scenario.engine() == Engine::Time { "" } else { " under random priorities" };
     let mut text = format!(
         "\nscenario {} of {} fails with seed {seed:#x}{order}\n\n  {}\n  after event {}, at {} ms of virtual time\n\n",
         scenario.name,
-        S::NAME,
+        scenario.subject().name,
         failure.with_detail(2),
         failure.event,
         failure.virtual_ms
@@ -188,24 +191,19 @@ fn failure_text<S: Subject>(scenario: &Scenario<S>, seed: u64, failure: &Failure
     let replay = cargo_test::command("RAFT_SIM_SEED", &format!("{seed:#x}"), cargo_test::name().as_deref());
     let mut more = String::new();
     if let Some((shrunk, is_out_of_time)) = shrunk(scenario, seed, failure, &replay) {
-        if let Ok((world, _)) = record_tape::<S>(&shrunk.tape) {
+        if let Ok((world, _)) = shrunk.tape.record() {
             let detail = wrapped(shrunk.failure.detail.lines().next().unwrap_or_default(), 2);
             let mut summary = wrapped(&shrink_summary(&shrunk), 2);
             if is_out_of_time {
                 summary += "\n  Shrinking stopped at its time limit. It gets further with `cargo test --release`.";
             }
             text += &format!("A run that fails in the same way:\n\n  {detail}\n  {summary}\n\n");
-            text += &warnings_of::<S>(&shrunk.tape, &shrunk.failure);
+            text += &warnings_of(&shrunk.tape, &shrunk.failure);
             text += &timeline_of(&world, &shrunk.failure);
         }
-        let folder = cargo_test::run_folder(environment, S::NAME, &scenario.folder_label(), seed);
+        let folder = cargo_test::run_folder(environment, scenario.subject().name, &scenario.folder_label(), seed);
         let page = page_of_seed(scenario, seed, &replay);
-        more = match write_run::<S>(
-            &folder,
-            &shrunk,
-            &Original { seed, is_changed: false, replay: &replay, page },
-            None,
-        ) {
+        more = match write_run(&folder, &shrunk, &Original { seed, is_changed: false, replay: &replay, page }, None) {
             Ok(()) => format!(
                 "\nlook:   open {} in a browser\nfiles:  {}\n        with a report, every event, and a test to paste",
                 cargo_test::shown(&folder.join(PAGE)),
@@ -213,7 +211,7 @@ fn failure_text<S: Subject>(scenario: &Scenario<S>, seed: u64, failure: &Failure
             ),
             Err(problem) => format!("\nwarning: there are no files of this run: {problem}"),
         };
-    } else if let Ok((world, _)) = record_seed(scenario, seed) {
+    } else if let Ok((world, _)) = scenario.record(seed) {
         text += &timeline_of(&world, failure);
     }
     text + &format!("\nreplay: {replay}{more}")

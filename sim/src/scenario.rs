@@ -1,18 +1,21 @@
 //! Scenarios: named ways to make a plan from a seed.
 
+use std::fmt::Debug;
+use std::marker::PhantomData;
 use std::sync::Arc;
 
+use serde::Serialize;
+
+use crate::any_scenario::{AnyScenario, RunSource};
 use crate::checked_world::World;
-use crate::checkers::to_switch_off;
-use crate::choices::{Choice, Choices};
+use crate::choices::Choice;
 use crate::engine::Engine;
-use crate::fault::{Moment, TimedFault};
+use crate::fault::Moment;
 use crate::faults::FaultClass;
-use crate::nemesis::{Nemesis, add_holds};
-use crate::plan::Plan;
-use crate::plan_error::PlanError;
+use crate::nemesis::Nemesis;
+use crate::plan::{AnyPlan, Plan};
 use crate::subject::Subject;
-use crate::tape::{CLEAN, Decisions, Tape, WITHOUT};
+use crate::subject::adapter::{AnySettings, SubjectInfo};
 
 /// A named kind of run. From each seed it makes one [`Plan`].
 pub struct Scenario<S: Subject> {
@@ -28,18 +31,21 @@ pub struct Scenario<S: Subject> {
     /// The rare states that its runs reach now and then: names of [`Mark`](crate::campaign::Mark)s and of the subject's
     /// [`MARKS`](Subject::MARKS). None by default.
     pub marks: Vec<&'static str>,
-    engine: Engine,
-    off: Result<Vec<&'static str>, PlanError>,
-    draw: Arc<DrawPlan<S>>,
-    /// `None` unless the user has said that runs [can be copied](Self::with_copies).
-    pub(crate) copy: Option<CopyRun<S>>,
+    source: RunSource,
+    subject: PhantomData<fn() -> S>,
 }
 
-type CopyRun<S> = fn(&World<S>) -> World<S>;
-
-type DrawPlan<S> = dyn Fn(&mut Choice) -> Plan<<S as Subject>::Settings> + Send + Sync;
-
 impl<S: Subject> Scenario<S> {
+    fn of(AnyScenario { name, about, faults, features, marks, source }: AnyScenario) -> Self {
+        Self { name, about, faults, features, marks, source, subject: PhantomData }
+    }
+
+    /// The same scenario without the type of its subject.
+    pub(crate) fn erased(&self) -> AnyScenario {
+        let (faults, features, marks) = (self.faults.clone(), self.features.clone(), self.marks.clone());
+        AnyScenario { name: self.name, about: self.about, faults, features, marks, source: self.source.clone() }
+    }
+
     /// A scenario whose plans are made by `draw`. It must use nothing but the choices it is given, so that a seed
     /// always gives the same plan.
     pub fn new(
@@ -48,17 +54,8 @@ impl<S: Subject> Scenario<S> {
         faults: &[FaultClass],
         draw: impl Fn(&mut Choice) -> Plan<S::Settings> + Send + Sync + 'static,
     ) -> Self {
-        Self {
-            name,
-            about,
-            faults: faults.to_vec(),
-            features: S::FEATURES.iter().copied().filter(|name| !S::MARKS.contains(name)).collect(),
-            marks: Vec::new(),
-            engine: Engine::Time,
-            off: Ok(Vec::new()),
-            draw: Arc::new(draw),
-            copy: None,
-        }
+        let subject = SubjectInfo::of::<S>();
+        Self::of(AnyScenario::new(subject, (name, about), faults, Arc::new(erasing(subject, draw))))
     }
 
     /// A scenario whose plans `nemesis` [draws](Nemesis::draw), with the same settings in each run.
@@ -76,32 +73,14 @@ impl<S: Subject> Scenario<S> {
         settings: S::Settings,
         election_timeout_ns: (u64, u64),
     ) -> Self {
-        let problem = nemesis.validate(election_timeout_ns).err();
-        let (nemesis, election_timeout_ns) = match problem {
-            None => (nemesis, election_timeout_ns),
-            // The runs end with the error, and until then their plans must make sense.
-            Some(_) => (Nemesis::plain(&[]), (150_000_000, 300_000_000)),
-        };
-        let mut nemesis = Nemesis { message_kinds: S::MESSAGE_KINDS.len() as u8, ..nemesis };
-        let most_nodes = nemesis.nodes.iter().map(|(nodes, _)| *nodes).max().unwrap_or(0);
-        let trusts_clocks = S::trusts_clocks(&settings);
-        nemesis.faults.retain(|class| class.least_nodes() <= most_nodes && !(trusts_clocks && class.breaks_clocks()));
-        let scenario = Self::new(name, "", &nemesis.faults.clone(), move |choice| {
-            let nodes = nemesis.draw_nodes(choice);
-            nemesis.draw(choice, nodes, settings.clone(), election_timeout_ns)
-        });
-        Self { off: problem.map_or(Ok(Vec::new()), Err), ..scenario }
+        Self::of(AnyScenario::from_nemesis(name, nemesis, AnySettings::of::<S>(settings), election_timeout_ns))
     }
 
     /// The same scenario, with the next event chosen by `engine`. Where that is not the order of time, its runs need
     /// not reach any marks.
     #[must_use]
-    pub fn under(mut self, engine: Engine) -> Self {
-        self.engine = engine;
-        if engine != Engine::Time {
-            self.marks.clear();
-        }
-        self
+    pub fn under(self, engine: Engine) -> Self {
+        Self::of(self.erased().under(engine))
     }
 
     /// The same scenario, with these [checkers](crate::checkers::ALL) switched off. Its runs are the same, except that they go on
@@ -115,10 +94,8 @@ impl<S: Subject> Scenario<S> {
     /// # }
     /// ```
     #[must_use]
-    pub fn without(mut self, checkers: &[&str]) -> Self {
-        let more = to_switch_off(checkers);
-        self.off = self.off.and_then(|off| Ok([off, more?].concat()));
-        self
+    pub fn without(self, checkers: &[&str]) -> Self {
+        Self::of(self.erased().without(checkers))
     }
 
     /// The same scenario, in which late messages often arrive at the moments when they are dangerous. Each pair is a
@@ -140,100 +117,58 @@ impl<S: Subject> Scenario<S> {
     where
         S: 'static,
     {
-        let kinds = S::MESSAGE_KINDS.len();
-        let sent = |moment: &Moment| if let Moment::Sent { kind } = moment { Some(*kind) } else { None };
-        let mut named = meetings.iter().flat_map(|(kind, moment)| [Some(*kind), sent(moment)]).flatten();
-        if let Some(kind) = named.find(|kind| usize::from(*kind) >= kinds) {
-            let problem = format!("there is no message type {kind}: MESSAGE_KINDS has {kinds}, counted from 0");
-            return Self { off: Err(PlanError { field: "with_late_messages", problem }), ..self };
-        }
-        let may_cut = [FaultClass::OneWayPartition, FaultClass::Ambush].iter().all(|class| self.faults.contains(class));
-        let (draw, meetings) = (self.draw, meetings.to_vec());
-        let draw = move |choice: &mut Choice| {
-            let mut plan = draw(choice);
-            add_holds(&mut plan, &meetings, may_cut, choice);
-            plan
-        };
-        Self { draw: Arc::new(draw), ..self }
+        Self::of(self.erased().with_late_messages(meetings))
     }
 
     /// Lets [guided campaigns](crate::guided) continue copies of a run. Otherwise they repeat its beginning each time, which
     /// takes longer. A clone of a node must share nothing that changes with the original.
     #[must_use]
-    pub fn with_copies(self) -> Self
+    pub fn with_copies(mut self) -> Self
     where
         World<S>: Clone,
     {
-        Self { copy: Some(World::clone), ..self }
-    }
-
-    /// The run of `seed` with `plan` as a tape that expects no failure.
-    pub(crate) fn tape(&self, seed: u64, plan: Plan<S::Settings>) -> Tape<S::Settings> {
-        Tape { scenario: self.label(), seed, expects: CLEAN.to_owned(), plan, decisions: Decisions::default() }
-    }
-
-    /// The checkers that are switched off.
-    pub(crate) fn off(&self) -> Result<&[&'static str], PlanError> {
-        self.off.as_deref().map_err(Clone::clone)
-    }
-
-    /// The name, and the checkers that are switched off, as on the command line: `swarm --without one_vote`.
-    pub(crate) fn label(&self) -> String {
-        let off = self.off.iter().flatten().map(|checker| format!("{WITHOUT}{checker}"));
-        self.name.to_owned() + &off.collect::<String>()
-    }
-
-    /// Like [`label`](Self::label), for the folder of a failing run. The same seed is another run under random priorities.
-    pub(crate) fn folder_label(&self) -> String {
-        self.label() + if self.engine == Engine::Time { "" } else { "-pct" }
+        self.source.with_copies = Some(|any, prepare, each| {
+            let mut original = World::<S>::of(any);
+            let mut goes_on = prepare(&mut original.any, &mut original.adapter);
+            while goes_on {
+                let mut copy = original.clone();
+                goes_on = each(&mut copy.any, &mut copy.adapter);
+            }
+        });
+        self
     }
 
     /// How its runs choose the next event.
     #[must_use]
     pub fn engine(&self) -> Engine {
-        self.engine
+        self.source.engine
     }
 
     /// The plan of the run with this seed.
     #[must_use]
     pub fn plan(&self, seed: u64) -> Plan<S::Settings> {
-        let mut choice = Choices::new(seed).plan();
-        let mut plan = Plan { engine: self.engine, ..(self.draw)(&mut choice) };
-        if let Engine::Pct(pct) = self.engine {
-            thin(&mut plan.faults, pct.events / EVENTS_A_FAULT, &mut choice);
-        }
-        plan
+        self.source.plan(seed).typed()
     }
 }
 
-/// Under random priorities there is at most one fault for this many events. Such a run has few events, and an election
-/// and a first commit take some dozens of them: with the faults of a run in order of time, hardly anything else would
-/// happen.
-const EVENTS_A_FAULT: u64 = 50;
-
-/// Keeps about `most` of the faults, chosen at random.
-fn thin(faults: &mut Vec<TimedFault>, most: u64, choice: &mut Choice) {
-    let count = faults.len() as u64;
-    faults.retain(|_| choice.below(count) < most);
+/// Lets `draw` make plans for any subject. It must not name the subject: that need not be `'static`.
+fn erasing<Settings: Clone + Debug + Serialize + Send + Sync + 'static>(
+    subject: &'static SubjectInfo,
+    draw: impl Fn(&mut Choice) -> Plan<Settings> + Send + Sync + 'static,
+) -> impl Fn(&mut Choice) -> AnyPlan + Send + Sync + 'static {
+    move |choice| {
+        let plan = draw(choice);
+        plan.with_settings(AnySettings::new(subject, plan.settings.clone()))
+    }
 }
 
 impl<S: Subject> Clone for Scenario<S> {
     fn clone(&self) -> Self {
-        Self {
-            name: self.name,
-            about: self.about,
-            faults: self.faults.clone(),
-            features: self.features.clone(),
-            marks: self.marks.clone(),
-            engine: self.engine,
-            off: self.off.clone(),
-            draw: Arc::clone(&self.draw),
-            copy: self.copy,
-        }
+        Self::of(self.erased())
     }
 }
 
-impl<S: Subject> std::fmt::Debug for Scenario<S> {
+impl<S: Subject> Debug for Scenario<S> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Scenario").field("name", &self.name).finish_non_exhaustive()
     }

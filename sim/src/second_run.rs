@@ -4,11 +4,10 @@
 //! comparison sees more, but it is slow, and it cannot tell a real difference from one in the `Debug` text of a hash map. So
 //! it is made for a few seeds, and its result is a warning.
 
-use crate::checked_world::World;
+use crate::any_scenario::AnyScenario;
+use crate::any_world::AnyWorld;
 use crate::plan_error::PlanError;
-use crate::run::catch_panic;
-use crate::scenario::Scenario;
-use crate::subject::Subject;
+
 use crate::trace::Divergence;
 
 /// The number of events that are compared.
@@ -18,11 +17,11 @@ const EVENTS: u64 = 2_000;
 ///
 /// # Errors
 /// If the plan of the scenario makes no sense.
-pub(crate) fn warning<S: Subject>(scenario: &Scenario<S>, seed: u64) -> Result<Option<String>, PlanError> {
-    let record = || -> Result<World<S>, PlanError> {
-        let mut world = World::<S>::recording(scenario.plan(seed), seed)?;
+pub(crate) fn warning(scenario: &AnyScenario, seed: u64) -> Result<Option<String>, PlanError> {
+    let record = || -> Result<AnyWorld, PlanError> {
+        let mut world = AnyWorld::new(scenario.plan(seed), seed)?.recorded();
         // The campaign reports a panic.
-        let _ = catch_panic(|| while world.events() < EVENTS && world.step() {});
+        world.with_nodes(|world, adapter| world.advance(adapter, EVENTS));
         Ok(world)
     };
     let (first, second) = (record()?, record()?);
@@ -42,7 +41,7 @@ mod tests {
 
     use crate::judges::Judges;
     use crate::program::{Node, Process, Program};
-    use crate::run::run_seed;
+
     use crate::{Choice, Nemesis, NodeId, Scenario};
 
     thread_local! {
@@ -78,9 +77,9 @@ mod tests {
         let scenario = |differs| {
             Scenario::<Process<Sender>>::from_nemesis("calm", Nemesis::plain(&[]), differs, (1_000_000, 2_000_000))
         };
-        assert_eq!(run_seed(&scenario(true), 0).unwrap().failure, None, "the trace hash shows no difference");
-        let warning = Judges::of(&scenario(true), 5..6).unwrap().unrepeatable.expect("a warning");
+        assert_eq!(scenario(true).erased().run(0).unwrap().failure, None, "the trace hash shows no difference");
+        let warning = Judges::of(&scenario(true).erased(), 5..6).unwrap().unrepeatable.expect("a warning");
         assert!(warning.contains("of seed 0x5, two runs of one seed differ, other messages sent"), "{warning}");
-        assert_eq!(Judges::of(&scenario(false), 5..9).unwrap().unrepeatable, None);
+        assert_eq!(Judges::of(&scenario(false).erased(), 5..9).unwrap().unrepeatable, None);
     }
 }

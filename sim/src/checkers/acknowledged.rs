@@ -8,7 +8,7 @@ use super::About;
 use crate::facts::{Answered, Change, Observer, Question, Verdict};
 use crate::failure::Violation;
 use crate::node::NodeId;
-use crate::subject::{LogEntry, RequestId, Response, Subject};
+use crate::subject::{LogEntry, RequestId, Response};
 use crate::view::Cluster;
 
 const NAME: &str = "acknowledged";
@@ -229,9 +229,9 @@ fn contradicted(id: RequestId) -> Box<Violation> {
 
 pub(crate) use Acknowledged as Checker;
 
-impl<S: Subject> Observer<S> for Acknowledged {
+impl Observer for Acknowledged {
     #[inline]
-    fn asked(&mut self, _: &Cluster<S>, question: &Question) {
+    fn asked(&mut self, _: &Cluster, question: &Question) {
         let &Question { id, digest, access, is_repeated, .. } = question;
         if is_repeated {
             self.asked_again(id, digest);
@@ -241,12 +241,12 @@ impl<S: Subject> Observer<S> for Acknowledged {
     }
 
     #[inline]
-    fn committed(&mut self, _: &Cluster<S>, _: &Change, _: u64, entry: LogEntry) -> Verdict {
+    fn committed(&mut self, _: &Cluster, _: &Change, _: u64, entry: LogEntry) -> Verdict {
         Self::committed(self, entry)
     }
 
     #[inline]
-    fn answered(&mut self, cluster: &Cluster<S>, answered: &Answered<'_, S>) -> Verdict {
+    fn answered(&mut self, cluster: &Cluster, answered: &Answered<'_>) -> Verdict {
         let (id, committed) = (answered.id, cluster.view.committed.log());
         match answered.response {
             // Where the subject shows no log, nothing is known of what is committed.
@@ -257,7 +257,7 @@ impl<S: Subject> Observer<S> for Acknowledged {
                 let Some(digest) = self.refused(id, committed)? else { return Ok(()) };
                 for node in NodeId::all(cluster.plan.nodes) {
                     let log = &cluster.view.nodes[node].log;
-                    let is_up = node == answered.node || cluster.subjects[node].is_some();
+                    let is_up = node == answered.node || cluster.running.contains(node);
                     // Most logs hold nothing beyond what is committed.
                     if log.len() > committed.len() && is_up {
                         Self::buried(id, digest, node, log, committed)?;

@@ -1,11 +1,11 @@
 //! Every state machine applies the committed log: each entry once, in order (§5.3). Where the subject
-//! [promises it](Subject::APPLIES_ONLY_DURABLE), a node applies only entries that are on its own disk.
+//! [promises it](crate::Subject::APPLIES_ONLY_DURABLE), a node applies only entries that are on its own disk.
 
 use super::About;
 use crate::facts::{Change, Observer, Verdict};
 use crate::failure::Violation;
 use crate::node::NodeId;
-use crate::subject::{AppliedDigest, Disk, LogEntry, Subject};
+use crate::subject::{AppliedDigest, LogEntry};
 use crate::view::Cluster;
 
 const NAME: &str = "applied";
@@ -66,9 +66,9 @@ impl Applied {
 
 pub(crate) use Applied as Checker;
 
-impl<S: Subject> Observer<S> for Applied {
+impl Observer for Applied {
     #[inline]
-    fn committed(&mut self, cluster: &Cluster<S>, _: &Change, index: u64, entry: LogEntry) -> Verdict {
+    fn committed(&mut self, cluster: &Cluster, _: &Change, index: u64, entry: LogEntry) -> Verdict {
         // This is also called for an entry that differs from the one already committed at `index`. Such an entry is
         // left out.
         if cluster.view.committed.at(index).is_none() {
@@ -78,16 +78,16 @@ impl<S: Subject> Observer<S> for Applied {
     }
 
     #[inline]
-    fn stepped(&mut self, cluster: &Cluster<S>, change: &Change, _: &S) -> Verdict {
+    fn stepped(&mut self, cluster: &Cluster, change: &Change) -> Verdict {
         let Change { node, now, .. } = change;
         if let Some(digest) = now.applied.filter(|_| change.applies) {
             self.given(*node, now.applied_index, digest)?;
         }
-        if !S::APPLIES_ONLY_DURABLE {
+        if !cluster.subject.applies_only_durable {
             return Ok(());
         }
         // The node may have started from a snapshot that is only in the page cache.
         let found = cluster.view.nodes[*node].found_snapshot;
-        durable(*node, now.applied_index, found.max(cluster.disks[*node].last_index()))
+        durable(*node, now.applied_index, found.max(change.adapter.disk(*node).state().last_index))
     }
 }

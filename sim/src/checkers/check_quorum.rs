@@ -13,7 +13,7 @@ use crate::failure::Violation;
 use crate::fault::Fault;
 use crate::membership::Membership;
 use crate::node::{MAX_NODES, NodeId, NodeSet};
-use crate::subject::{Role, Subject};
+use crate::subject::Role;
 use crate::view::Cluster;
 
 const NAME: &str = "check_quorum";
@@ -110,11 +110,11 @@ impl Hash for Checker {
     fn hash<H: Hasher>(&self, _: &mut H) {}
 }
 
-impl<S: Subject> Observer<S> for Checker {
-    fn started(&mut self, cluster: &Cluster<S>, _: &Start, _: &S) -> Verdict {
+impl Observer for Checker {
+    fn started(&mut self, cluster: &Cluster, _: &Start) -> Verdict {
         if !std::mem::replace(&mut self.is_prepared, true) && cluster.keeps_time {
             let plan = &cluster.plan;
-            let has_patience = |node| S::patience_ns(&plan.settings, node).is_some();
+            let has_patience = |node| cluster.rules[node].check_quorum_ns.is_some();
             let upgrades = plan.faults.iter().any(|timed| matches!(timed.fault, Fault::Upgrade { .. }));
             let may_give_up = upgrades || NodeId::all(plan.nodes).any(has_patience);
             self.contacts = may_give_up.then(Box::default);
@@ -123,19 +123,19 @@ impl<S: Subject> Observer<S> for Checker {
     }
 
     #[inline]
-    fn delivered(&mut self, cluster: &Cluster<S>, envelope: &Envelope) {
+    fn delivered(&mut self, cluster: &Cluster, envelope: &Envelope) {
         if let Some(contacts) = &mut self.contacts {
             contacts.heard(envelope.to, envelope.from, cluster.now_ns);
         }
     }
 
-    fn deadline_handled(&mut self, cluster: &Cluster<S>, node: NodeId) -> Verdict {
+    fn deadline_handled(&mut self, cluster: &Cluster, node: NodeId) -> Verdict {
         let Some(contacts) = &mut self.contacts else { return Ok(()) };
         let seen = cluster.seen(node);
-        if seen.role != Role::Leader || cluster.subjects[node].is_none() {
+        if seen.role != Role::Leader || !cluster.running.contains(node) {
             return Ok(());
         }
-        let Some(patience_ns) = S::patience_ns(cluster.settings(node), node) else { return Ok(()) };
+        let Some(patience_ns) = cluster.rules[node].check_quorum_ns else { return Ok(()) };
         let Some(silent_since_ns) = cluster.local_ns(node).checked_sub(patience_ns) else { return Ok(()) };
         let silent_since_ns = cluster.clocks[node].world_ns(silent_since_ns);
         let membership = (cluster.view.nodes[node].configuration, cluster.membership_of(node));

@@ -1,13 +1,13 @@
 //! A leader commits by counting replicas only entries of its own term (§5.4.2, Figure 8).
 //!
 //! Entries of earlier terms are committed together with the first entry of its own term. So the entry at a leader's new
-//! commit index is always one of its own term, unless the subject sets [`Subject::LEARNS_COMMITS_WHILE_LEADING`].
+//! commit index is always one of its own term, unless the subject sets [`Subject::LEARNS_COMMITS_WHILE_LEADING`](crate::Subject::LEARNS_COMMITS_WHILE_LEADING).
 
 use super::About;
 use crate::facts::{Change, Observer, Verdict};
 use crate::failure::Violation;
 use crate::node::NodeId;
-use crate::subject::{Role, Subject};
+use crate::subject::Role;
 use crate::view::Cluster;
 
 const NAME: &str = "commit_rule";
@@ -34,15 +34,17 @@ pub fn leader_committed(node: NodeId, term: u64, index: u64, entry_term: u64) ->
 #[derive(Clone, Hash, Debug, Default)]
 pub(crate) struct Checker;
 
-impl<S: Subject> Observer<S> for Checker {
+impl Observer for Checker {
     #[inline]
-    fn commit_moved(&mut self, cluster: &Cluster<S>, change: &Change) -> Verdict {
+    fn commit_moved(&mut self, cluster: &Cluster, change: &Change) -> Verdict {
         if change.now.role != Role::Leader {
             return Ok(());
         }
         let index = change.now.commit_index;
         match index.checked_sub(1).and_then(|place| cluster.view.nodes[change.node].log.get(place as usize)) {
-            Some(entry) if S::LEARNS_COMMITS_WHILE_LEADING && cluster.view.committed.at(index) == Some(*entry) => {
+            Some(entry)
+                if cluster.subject.learns_commits_while_leading && cluster.view.committed.at(index) == Some(*entry) =>
+            {
                 Ok(())
             }
             Some(entry) => leader_committed(change.node, change.term(), index, entry.term),

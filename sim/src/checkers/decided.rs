@@ -1,4 +1,4 @@
-//! For protocols that show only what they [decide](Subject::decided): one sequence of commands, which is the same on
+//! For protocols that show only what they [decide](crate::Subject::decided): one sequence of commands, which is the same on
 //! all nodes and never changes.
 //!
 //! - *Validity*: a client has asked for each command that is decided. A position may also hold no command.
@@ -14,7 +14,8 @@ use super::About;
 use crate::facts::{Observer, Question, Start, Verdict};
 use crate::failure::Violation;
 use crate::node::{MAX_NODES, NodeId};
-use crate::subject::{LogEntry, Subject};
+use crate::subject::LogEntry;
+use crate::subject::adapter::AnyNode;
 use crate::view::Cluster;
 
 const NAME: &str = "decided";
@@ -102,34 +103,34 @@ pub(crate) use Decided as Checker;
 impl Decided {
     /// Checks again everything that `node` has decided, from the first position on. Called when the node crashes, and
     /// at the end of the run.
-    fn audit<S: Subject>(&mut self, node: NodeId, subject: &S) -> Verdict {
-        if S::SHOWS_DECIDED { self.shows(node, 1, subject.decided(1)).map(|_| ()) } else { Ok(()) }
+    fn audit(&mut self, cluster: &Cluster, node: NodeId, subject: &dyn AnyNode) -> Verdict {
+        if cluster.subject.shows_decided { self.shows(node, 1, subject.decided(1)).map(|_| ()) } else { Ok(()) }
     }
 }
 
-impl<S: Subject> Observer<S> for Decided {
-    fn started(&mut self, _: &Cluster<S>, start: &Start, _: &S) -> Verdict {
+impl Observer for Decided {
+    fn started(&mut self, _: &Cluster, start: &Start) -> Verdict {
         Self::started(self, start.node);
         Ok(())
     }
 
-    fn crashed(&mut self, _: &Cluster<S>, node: NodeId, subject: Option<&S>) -> Verdict {
-        subject.map_or(Ok(()), |subject| self.audit(node, subject))
+    fn crashed(&mut self, cluster: &Cluster, node: NodeId, subject: Option<&dyn AnyNode>) -> Verdict {
+        subject.map_or(Ok(()), |subject| self.audit(cluster, node, subject))
     }
 
-    fn ended(&mut self, _: &Cluster<S>, node: NodeId, subject: &S) -> Verdict {
-        self.audit(node, subject)
+    fn ended(&mut self, cluster: &Cluster, node: NodeId, subject: &dyn AnyNode) -> Verdict {
+        self.audit(cluster, node, subject)
     }
 
-    fn decides(&mut self, _: &Cluster<S>, node: NodeId, subject: &S) -> Verdict {
+    fn decides(&mut self, _: &Cluster, node: NodeId, subject: &dyn AnyNode) -> Verdict {
         // The last position that the node has shown is checked again. So it is noticed at once if the node has lost it.
         let from = self.shown(node).max(1);
         self.shows(node, from, subject.decided(from)).map(|_| ())
     }
 
     #[inline]
-    fn asked(&mut self, _: &Cluster<S>, question: &Question) {
-        if S::SHOWS_DECIDED {
+    fn asked(&mut self, cluster: &Cluster, question: &Question) {
+        if cluster.subject.shows_decided {
             Self::asked(self, question.digest);
         }
     }

@@ -16,7 +16,8 @@ use crate::facts::{Change, DiskChange, Observer, Start, Verdict};
 use crate::failure::Violation;
 use crate::membership::Membership;
 use crate::node::{NodeId, NodeSet, PerNode};
-use crate::subject::{Disk, Role, Subject};
+use crate::subject::adapter::AnyDisk;
+use crate::subject::{Disk, Role};
 use crate::view::Cluster;
 
 pub(crate) const NAME: &str = "durability";
@@ -48,7 +49,6 @@ impl Durability {
     ///
     /// # Errors
     /// Where too few disks are left that have the last committed entry.
-    #[inline(always)]
     pub fn disk_changed(
         &mut self,
         node: NodeId,
@@ -56,6 +56,17 @@ impl Durability {
         disk: &impl Disk,
         committed: &StateMachineSafety,
     ) -> Result<(), Box<Violation>> {
+        self.check_changed(node, first, disk, committed)
+    }
+
+    #[inline(always)]
+    fn check_changed(
+        &mut self,
+        node: NodeId,
+        first: u64,
+        disk: &dyn AnyDisk,
+        committed: &StateMachineSafety,
+    ) -> Verdict {
         if self.loses_last(node, first, disk, committed) {
             self.check(self.last, self.last_under, self.holders(self.last))
         } else {
@@ -81,6 +92,16 @@ impl Durability {
         in_force: &[Membership],
         committed: &StateMachineSafety,
     ) -> Result<(), Box<Violation>> {
+        self.check_gone(node, disk, in_force, committed)
+    }
+
+    fn check_gone(
+        &mut self,
+        node: NodeId,
+        disk: &dyn AnyDisk,
+        in_force: &[Membership],
+        committed: &StateMachineSafety,
+    ) -> Verdict {
         if !self.loses_last(node, 1, disk, committed) {
             return Ok(());
         }
@@ -95,7 +116,7 @@ impl Durability {
     /// Updates `held` after the log on the disk of `node` has changed from the index `first` on. Returns true if the
     /// disk has lost the last committed entry. Otherwise the entry is still on a quorum.
     #[inline]
-    fn loses_last(&mut self, node: NodeId, first: u64, disk: &impl Disk, committed: &StateMachineSafety) -> bool {
+    fn loses_last(&mut self, node: NodeId, first: u64, disk: &dyn AnyDisk, committed: &StateMachineSafety) -> bool {
         let held = &mut self.held[node];
         let before = *held;
         *held = before.min(first - 1);
@@ -119,6 +140,11 @@ impl Durability {
         for (node, disk) in (0..).map(NodeId).zip(disks) {
             self.update_held(node, disk, committed);
         }
+        self.check_committed(index, under)
+    }
+
+    /// Like [`committed`](Self::committed), once `held` is up to date.
+    fn check_committed(&mut self, index: u64, under: &[Membership]) -> Verdict {
         let holders = self.holders(index);
         let under = under.iter().find(|under| under.is_quorum(holders)).or(under.first()).copied().unwrap_or_default();
         if index > self.last {
@@ -129,17 +155,9 @@ impl Durability {
 
     /// Looks for further committed entries on the disk of `node`, after those that it is known to have.
     #[inline]
-    fn update_held(&mut self, node: NodeId, disk: &impl Disk, committed: &StateMachineSafety) {
-        let held = &mut self.held[node];
-        let last = committed.log().len() as u64;
+    fn update_held(&mut self, node: NodeId, disk: &dyn AnyDisk, committed: &StateMachineSafety) {
         // The contents of a snapshot are checked elsewhere, when a state machine continues from them.
-        *held = disk.snapshot_index().min(last).max(*held);
-        while let Some(entry) = committed.log().get(*held as usize) {
-            if disk.log_entry(*held + 1) != Some(*entry) {
-                break;
-            }
-            *held += 1;
-        }
+        self.held[node] = disk.holds(committed.log(), self.held[node]);
     }
 
     /// The nodes whose disks have the committed log up to `index`.
@@ -172,34 +190,37 @@ impl Durability {
 
 pub(crate) use Durability as Checker;
 
-impl<S: Subject> Observer<S> for Durability {
-    fn started(&mut self, cluster: &Cluster<S>, _: &Start, _: &S) -> Verdict {
+impl Observer for Durability {
+    fn started(&mut self, cluster: &Cluster, _: &Start) -> Verdict {
         self.nodes = cluster.plan.nodes;
         Ok(())
     }
 
     #[inline(always)]
-    fn disk_changed(&mut self, cluster: &Cluster<S>, node: NodeId, disk: &DiskChange) -> Verdict {
-        match disk.log_from {
-            Some(first) => self.disk_changed(node, first, &cluster.disks[node], &cluster.view.committed),
+    fn disk_changed(&mut self, cluster: &Cluster, node: NodeId, change: &DiskChange) -> Verdict {
+        match change.log_from {
+            Some(first) => self.check_changed(node, first, change.disk, &cluster.view.committed),
             None => Ok(()),
         }
     }
 
-    fn disk_lost(&mut self, cluster: &Cluster<S>, node: NodeId) -> Verdict {
+    fn disk_lost(&mut self, cluster: &Cluster, node: NodeId, disk: &dyn AnyDisk) -> Verdict {
         let in_force = cluster.view.current_memberships(NodeSet::all(cluster.plan.nodes));
-        self.disk_gone(node, &cluster.disks[node], &in_force, &cluster.view.committed)
+        self.check_gone(node, disk, &in_force, &cluster.view.committed)
     }
 
     #[inline]
-    fn stepped(&mut self, cluster: &Cluster<S>, change: &Change, _: &S) -> Verdict {
+    fn stepped(&mut self, cluster: &Cluster, change: &Change) -> Verdict {
         let Change { before, now, .. } = change;
         let is_claimed = change.moves_commit && (change.commits_first || now.role == Role::Leader);
-        if !is_claimed || cluster.disks().iter().all(|disk| disk.term_and_vote().is_none()) {
+        if !is_claimed || !cluster.shows_disks(change.adapter) {
             return Ok(());
         }
         let latest = now.membership.unwrap_or(cluster.view.everyone);
         let under = [latest, before.membership.unwrap_or(latest)];
-        self.committed(now.commit_index, &under, cluster.disks(), &cluster.view.committed)
+        for node in NodeId::all(cluster.plan.nodes) {
+            self.update_held(node, change.adapter.disk(node), &cluster.view.committed);
+        }
+        self.check_committed(now.commit_index, &under)
     }
 }

@@ -10,7 +10,8 @@ use crate::facts::{Change, Observer, Verdict};
 use crate::failure::Violation;
 use crate::membership::Membership;
 use crate::node::{NodeId, NodeSet};
-use crate::subject::{Claim, Promise, Subject};
+use crate::subject::adapter::AnyAdapter;
+use crate::subject::{Claim, Promise};
 use crate::view::Cluster;
 
 const NAME: &str = "election_quorum";
@@ -42,15 +43,15 @@ pub(crate) struct Checker {
     sent: BTreeMap<(NodeId, u64), NodeId>,
 }
 
-impl<S: Subject> Observer<S> for Checker {
-    fn claimed(&mut self, _: &Cluster<S>, node: NodeId, claim: Claim, _: &S) -> Verdict {
+impl Observer for Checker {
+    fn claimed(&mut self, _: &Cluster, node: NodeId, claim: Claim, _: &dyn AnyAdapter) -> Verdict {
         if let Claim::Promises(Promise::Vote { term, candidate }) = claim {
             self.sent.entry((node, term)).or_insert(candidate);
         }
         Ok(())
     }
 
-    fn role_changed(&mut self, cluster: &Cluster<S>, change: &Change) -> Verdict {
+    fn role_changed(&mut self, cluster: &Cluster, change: &Change) -> Verdict {
         // Where no vote was ever seen, the subject does not say what its messages promise.
         if !change.is_elected || self.sent.is_empty() {
             return Ok(());

@@ -9,7 +9,8 @@ use super::About;
 use crate::facts::{Observer, Verdict};
 use crate::failure::Violation;
 use crate::node::NodeId;
-use crate::subject::{Candidacy, Claim, Subject};
+use crate::subject::adapter::AnyAdapter;
+use crate::subject::{Candidacy, Claim};
 use crate::view::{Cluster, VoteRequest};
 
 const NAME: &str = "election_restriction";
@@ -71,8 +72,8 @@ fn judge(
 #[derive(Clone, Hash, Debug, Default)]
 pub(crate) struct Checker;
 
-impl<S: Subject> Observer<S> for Checker {
-    fn claimed(&mut self, cluster: &Cluster<S>, node: NodeId, claim: Claim, _: &S) -> Verdict {
+impl Observer for Checker {
+    fn claimed(&mut self, cluster: &Cluster, node: NodeId, claim: Claim, _: &dyn AnyAdapter) -> Verdict {
         let Claim::WouldVote { term, candidate } = claim else { return Ok(()) };
         match cluster.view.vote_request.as_deref() {
             Some(request) if (request.voter, request.candidate, request.candidacy.term) == (node, candidate, term) => {
@@ -82,7 +83,7 @@ impl<S: Subject> Observer<S> for Checker {
         }
     }
 
-    fn vote_request_handled(&mut self, cluster: &Cluster<S>, request: &VoteRequest) -> Verdict {
+    fn vote_request_handled(&mut self, cluster: &Cluster, request: &VoteRequest) -> Verdict {
         // The vote counts as soon as it is in the voter's memory. The reply is perhaps sent only once the vote is
         // durable, and the voter's log may be longer by then.
         let now = cluster.seen(request.voter).term_and_vote;

@@ -18,7 +18,8 @@ use crate::facts::{Appended, Change, Observer, Start, Verdict};
 use crate::failure::Violation;
 use crate::membership::Membership;
 use crate::node::{NodeId, NodeSet};
-use crate::subject::{Claim, Disk, Promise, Role, Subject, TermAndVote};
+use crate::subject::adapter::AnyAdapter;
+use crate::subject::{Claim, Promise, Role, TermAndVote};
 use crate::view::Cluster;
 
 const NAME: &str = "election_safety";
@@ -161,52 +162,52 @@ impl ElectionSafety {
 
 pub(crate) use ElectionSafety as Checker;
 
-impl<S: Subject> Observer<S> for ElectionSafety {
-    fn started(&mut self, _: &Cluster<S>, start: &Start, _: &S) -> Verdict {
+impl Observer for ElectionSafety {
+    fn started(&mut self, _: &Cluster, start: &Start) -> Verdict {
         Self::started(self, start.node);
         Ok(())
     }
 
-    fn claimed(&mut self, cluster: &Cluster<S>, node: NodeId, claim: Claim, _: &S) -> Verdict {
+    fn claimed(&mut self, _: &Cluster, node: NodeId, claim: Claim, adapter: &dyn AnyAdapter) -> Verdict {
         // One write may take the disk from an earlier term to a later one, so that this vote is never on the disk. The
         // later term rules out any other vote in this term, so the vote counts as durable.
         if let Claim::Promises(Promise::Vote { term, candidate }) = claim
-            && cluster.disks[node].term_and_vote().is_some_and(|durable| durable.term > term)
+            && adapter.disk(node).state().term_and_vote.is_some_and(|durable| durable.term > term)
         {
             self.vote_durable(node, term, candidate);
         }
         Ok(())
     }
 
-    fn vote_written(&mut self, _: &Cluster<S>, node: NodeId, durable: TermAndVote) -> Verdict {
+    fn vote_written(&mut self, _: &Cluster, node: NodeId, durable: TermAndVote) -> Verdict {
         if let Some(candidate) = durable.voted_for {
             self.vote_durable(node, durable.term, candidate);
         }
         Ok(())
     }
 
-    fn role_changed(&mut self, cluster: &Cluster<S>, change: &Change) -> Verdict {
+    fn role_changed(&mut self, cluster: &Cluster, change: &Change) -> Verdict {
         if !change.is_elected {
             return Ok(());
         }
         let (node, term, membership) = (change.node, change.term(), cluster.view.won_by(change));
-        if cluster.disks[node].term_and_vote().is_none() {
+        if change.adapter.disk(node).state().term_and_vote.is_none() {
             return self.sole_leader(node, term);
         }
         let is_alone = membership.is_quorum(NodeSet::default().with(node));
-        if is_alone && !S::LEADS_ONLY_BY_DURABLE_VOTES {
+        if is_alone && !cluster.subject.leads_only_by_durable_votes {
             self.lone_leader(node, term)
         } else {
             self.leader(node, term, membership)
         }
     }
 
-    fn appended(&mut self, _: &Cluster<S>, change: &Change, appended: &Appended) -> Verdict {
+    fn appended(&mut self, _: &Cluster, change: &Change, appended: &Appended) -> Verdict {
         self.entry_received(change.node, appended.entry.term)
     }
 
     #[inline]
-    fn commit_moved(&mut self, _: &Cluster<S>, change: &Change) -> Verdict {
+    fn commit_moved(&mut self, _: &Cluster, change: &Change) -> Verdict {
         if change.now.role == Role::Leader { self.entry_committed(change.term()) } else { Ok(()) }
     }
 }

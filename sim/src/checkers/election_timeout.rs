@@ -13,7 +13,8 @@ use super::About;
 use crate::facts::{Change, Observer, Start, Verdict};
 use crate::failure::Violation;
 use crate::node::{NodeId, PerNode};
-use crate::subject::{Claim, Role, Subject};
+use crate::subject::adapter::AnyAdapter;
+use crate::subject::{Claim, Role};
 use crate::view::{Cluster, VoteRequest};
 
 const NAME: &str = "election_timeout";
@@ -244,7 +245,7 @@ impl Checker {
 
     /// Reads from the view of the cluster when `node` last heard from a leader. Called only before something is judged,
     /// since nodes hear from leaders all the time.
-    fn note_leader<S: Subject>(&mut self, cluster: &Cluster<S>, node: NodeId) {
+    fn note_leader(&mut self, cluster: &Cluster, node: NodeId) {
         if let Some(heard_ns) = cluster.view.leader_contacts.heard_ns(node) {
             self.timeouts.must_wait(node, Since::Heard, heard_ns);
         }
@@ -252,7 +253,7 @@ impl Checker {
 
     /// Checks that `node`, which shows another role or term than before, does not campaign too early.
     #[cold]
-    fn judge_role<S: Subject>(&mut self, cluster: &Cluster<S>, node: NodeId, role: Role, term: u64) -> Verdict {
+    fn judge_role(&mut self, cluster: &Cluster, node: NodeId, role: Role, term: u64) -> Verdict {
         self.note_leader(cluster, node);
         let is_asked_to = match role {
             Role::Follower => false,
@@ -265,7 +266,7 @@ impl Checker {
 
     /// Checks that `node`, which asks to be woken at `deadline_ns`, does not campaign too late.
     #[cold]
-    fn judge_sleep<S: Subject>(&mut self, cluster: &Cluster<S>, node: NodeId, deadline_ns: Option<u64>) -> Verdict {
+    fn judge_sleep(&mut self, cluster: &Cluster, node: NodeId, deadline_ns: Option<u64>) -> Verdict {
         self.note_leader(cluster, node);
         let now_ns = cluster.local_ns(node);
         // `vote_request_handled` is called only after this, so a vote that the node gives in this very step is not
@@ -282,31 +283,31 @@ impl Checker {
     }
 }
 
-impl<S: Subject> Observer<S> for Checker {
-    fn started(&mut self, cluster: &Cluster<S>, start: &Start, _: &S) -> Verdict {
+impl Observer for Checker {
+    fn started(&mut self, cluster: &Cluster, start: &Start) -> Verdict {
         let node = start.node;
         // In a run that plays a tape, a node may notice its deadline a little early.
         let widened = |(shortest_ns, longest_ns): (u64, u64)| {
             (shortest_ns.saturating_sub(cluster.early_ns), longest_ns.saturating_add(cluster.early_ns))
         };
-        let range_ns = S::election_timeout_ns(cluster.settings(node), node).filter(|_| cluster.keeps_time);
+        let range_ns = cluster.rules[node].election_timeout_ns.filter(|_| cluster.keeps_time);
         self.timeouts.started(node, range_ns.map(widened), cluster.local_ns(node));
         Ok(())
     }
 
-    fn stopped(&mut self, cluster: &Cluster<S>, node: NodeId) {
+    fn stopped(&mut self, cluster: &Cluster, node: NodeId) {
         // The node will never campaign again. That is no violation of its own, since the run fails because of the stop.
         self.timeouts.started(node, None, cluster.local_ns(node));
     }
 
-    fn claimed(&mut self, _: &Cluster<S>, _: NodeId, claim: Claim, _: &S) -> Verdict {
+    fn claimed(&mut self, _: &Cluster, _: NodeId, claim: Claim, _: &dyn AnyAdapter) -> Verdict {
         if let Claim::HandsOver { term, to } = claim {
             self.handed_over[to] = self.handed_over[to].max(Some(term));
         }
         Ok(())
     }
 
-    fn vote_request_handled(&mut self, cluster: &Cluster<S>, request: &VoteRequest) -> Verdict {
+    fn vote_request_handled(&mut self, cluster: &Cluster, request: &VoteRequest) -> Verdict {
         let (voter, now) = (request.voter, cluster.seen(request.voter).term_and_vote);
         if request.is_granted(now) {
             if request.before == now {
@@ -318,7 +319,7 @@ impl<S: Subject> Observer<S> for Checker {
         Ok(())
     }
 
-    fn role_changed(&mut self, cluster: &Cluster<S>, change: &Change) -> Verdict {
+    fn role_changed(&mut self, cluster: &Cluster, change: &Change) -> Verdict {
         let (node, role, term) = (change.node, change.now.role, change.term());
         if self.timeouts.is_new_role_or_term(node, role, term) {
             self.judge_role(cluster, node, role, term)
@@ -328,14 +329,14 @@ impl<S: Subject> Observer<S> for Checker {
     }
 
     #[inline]
-    fn step_ended(&mut self, cluster: &Cluster<S>, node: NodeId, _: &S, deadline_ns: Option<u64>) -> Verdict {
+    fn step_ended(&mut self, cluster: &Cluster, node: NodeId, deadline_ns: Option<u64>) -> Verdict {
         if self.timeouts.may_sleep(node, deadline_ns.unwrap_or(u64::MAX)) {
             return Ok(());
         }
         self.judge_sleep(cluster, node, deadline_ns)
     }
 
-    fn woken(&mut self, cluster: &Cluster<S>, node: NodeId) {
+    fn woken(&mut self, cluster: &Cluster, node: NodeId) {
         if cluster.seen(node).role == Role::PreCandidate {
             self.timeouts.may_ask_again(node, cluster.local_ns(node));
         }

@@ -11,7 +11,8 @@ use crate::facts::{Observer, Verdict};
 use crate::failure::Violation;
 use crate::membership::Membership;
 use crate::node::NodeId;
-use crate::subject::{Claim, Subject};
+use crate::subject::Claim;
+use crate::subject::adapter::AnyAdapter;
 use crate::view::Cluster;
 
 const NAME: &str = "handovers";
@@ -53,8 +54,8 @@ pub fn asked(leader: NodeId, to: NodeId, last_index: u64, acknowledged: u64) -> 
 #[derive(Clone, Hash, Debug, Default)]
 pub(crate) struct Checker;
 
-impl<S: Subject> Observer<S> for Checker {
-    fn claimed(&mut self, cluster: &Cluster<S>, node: NodeId, claim: Claim, _: &S) -> Verdict {
+impl Observer for Checker {
+    fn claimed(&mut self, cluster: &Cluster, node: NodeId, claim: Claim, _: &dyn AnyAdapter) -> Verdict {
         let Claim::HandsOver { term, to } = claim else { return Ok(()) };
         let membership = cluster.membership_of(node);
         // A leader that has lost its vote steps down at once.

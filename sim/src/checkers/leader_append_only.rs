@@ -4,7 +4,6 @@ use super::About;
 use crate::facts::{Change, LogChange, Observer, Verdict};
 use crate::failure::Violation;
 use crate::node::NodeId;
-use crate::subject::Subject;
 use crate::view::Cluster;
 
 const NAME: &str = "leader_append_only";
@@ -29,9 +28,9 @@ pub fn log_changed(node: NodeId, term: u64, last_before: u64, changed_from: u64)
 #[derive(Clone, Hash, Debug, Default)]
 pub(crate) struct Checker;
 
-impl<S: Subject> Observer<S> for Checker {
+impl Observer for Checker {
     #[inline]
-    fn log_changed(&mut self, _: &Cluster<S>, change: &Change, log: &LogChange) -> Verdict {
+    fn log_changed(&mut self, _: &Cluster, change: &Change, log: &LogChange) -> Verdict {
         if !change.stays_leader() {
             return Ok(());
         }

@@ -10,7 +10,7 @@ use super::log_matching::LogMatching;
 use crate::facts::{Change, Observer, Verdict};
 use crate::failure::Violation;
 use crate::node::NodeId;
-use crate::subject::{LogEntry, Subject};
+use crate::subject::LogEntry;
 use crate::view::Cluster;
 
 const NAME: &str = "leader_completeness";
@@ -97,9 +97,9 @@ impl LeaderCompleteness {
 
 pub(crate) use LeaderCompleteness as Checker;
 
-impl<S: Subject> Observer<S> for LeaderCompleteness {
+impl Observer for LeaderCompleteness {
     #[inline]
-    fn log_recorded(&mut self, cluster: &Cluster<S>, change: &Change) -> Verdict {
+    fn log_recorded(&mut self, cluster: &Cluster, change: &Change) -> Verdict {
         if !change.is_elected {
             return Ok(());
         }
@@ -108,7 +108,7 @@ impl<S: Subject> Observer<S> for LeaderCompleteness {
     }
 
     #[inline]
-    fn committed(&mut self, cluster: &Cluster<S>, change: &Change, index: u64, entry: LogEntry) -> Verdict {
+    fn committed(&mut self, cluster: &Cluster, change: &Change, index: u64, entry: LogEntry) -> Verdict {
         Self::committed(self, change.term(), index, entry, &cluster.view.links)
     }
 }

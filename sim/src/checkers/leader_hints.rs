@@ -5,7 +5,7 @@ use super::About;
 use crate::facts::{Answered, Observer, Verdict};
 use crate::failure::Violation;
 use crate::node::NodeId;
-use crate::subject::{Response, Role, Subject};
+use crate::subject::{Response, Role};
 use crate::view::Cluster;
 
 const NAME: &str = "leader_hints";
@@ -29,9 +29,9 @@ pub fn named(node: NodeId, role: Role, leader: NodeId) -> Result<(), Box<Violati
 #[derive(Clone, Hash, Debug, Default)]
 pub(crate) struct Checker;
 
-impl<S: Subject> Observer<S> for Checker {
+impl Observer for Checker {
     #[inline]
-    fn answered(&mut self, cluster: &Cluster<S>, answered: &Answered<'_, S>) -> Verdict {
+    fn answered(&mut self, cluster: &Cluster, answered: &Answered<'_>) -> Verdict {
         match answered.response {
             Response::NotLeader { leader: Some(leader) } if cluster.view.shows_roles => {
                 named(answered.node, cluster.seen(answered.node).role, *leader)

@@ -9,7 +9,8 @@ use super::About;
 use crate::facts::{Answered, Observer, Verdict};
 use crate::failure::Violation;
 use crate::node::{NodeId, NodeSet};
-use crate::subject::{Claim, Promise, Role, Subject};
+use crate::subject::adapter::AnyAdapter;
+use crate::subject::{Claim, Promise, Role};
 use crate::view::Cluster;
 
 const NAME: &str = "leases";
@@ -56,16 +57,16 @@ pub fn outlasts(leader: NodeId, voter: NodeId, vouchers: NodeSet) -> Result<(), 
 #[derive(Clone, Hash, Debug, Default)]
 pub(crate) struct Checker;
 
-impl<S: Subject> Observer<S> for Checker {
-    fn claimed(&mut self, cluster: &Cluster<S>, node: NodeId, claim: Claim, _: &S) -> Verdict {
+impl Observer for Checker {
+    fn claimed(&mut self, cluster: &Cluster, node: NodeId, claim: Claim, adapter: &dyn AnyAdapter) -> Verdict {
         let Claim::Promises(Promise::Vote { term, candidate }) = claim else { return Ok(()) };
         for leader in NodeId::all(cluster.plan.nodes) {
             // A vote in the leader's own term, or in an earlier one, takes nothing from the leader.
             if term <= cluster.seen(leader).term_and_vote.term {
                 continue;
             }
-            // The voter itself is being stepped, and so is not among the subjects.
-            let Some(subject) = &cluster.subjects[leader] else { continue };
+            // The voter itself is being stepped, and so does not count as running.
+            let Some(subject) = cluster.node(adapter, leader) else { continue };
             voted(node, candidate, term, leader, subject.lease_vouchers(cluster.local_ns(leader)))?;
         }
         Ok(())
@@ -74,7 +75,7 @@ impl<S: Subject> Observer<S> for Checker {
     /// If a leader answers a read by its lease, the lease must end before any node on whose promise it rests listens to
     /// candidates again. Each node measures this time by its own clock.
     #[inline]
-    fn answered(&mut self, cluster: &Cluster<S>, answered: &Answered<'_, S>) -> Verdict {
+    fn answered(&mut self, cluster: &Cluster, answered: &Answered<'_>) -> Verdict {
         let leader = answered.node;
         if !answered.is_read || !cluster.keeps_time || cluster.seen(leader).role != Role::Leader {
             return Ok(());

@@ -11,7 +11,7 @@ use crate::facts::{Answered, Arrival, Observer, Question, Verdict};
 use crate::failure::Violation;
 use crate::history::{History, Judgement, NAME, Stamp};
 use crate::model_history::ModelHistory;
-use crate::subject::{Response, Subject};
+use crate::subject::Response;
 use crate::view::Cluster;
 
 pub(super) const ABOUT: &[About] = &[
@@ -33,9 +33,9 @@ impl Hash for Checker {
     fn hash<H: Hasher>(&self, _: &mut H) {}
 }
 
-impl<S: Subject> Observer<S> for Checker {
+impl Observer for Checker {
     #[inline]
-    fn asked(&mut self, _: &Cluster<S>, question: &Question) {
+    fn asked(&mut self, _: &Cluster, question: &Question) {
         if let Some(input) = &question.model_input {
             self.of_model.asked(question.id, input);
         }
@@ -47,17 +47,17 @@ impl<S: Subject> Observer<S> for Checker {
     }
 
     #[inline]
-    fn arrived(&mut self, _: &Cluster<S>, arrival: &Arrival) {
+    fn arrived(&mut self, _: &Cluster, arrival: &Arrival) {
         self.history.arrived(arrival.id, arrival.at);
         self.of_model.arrived(arrival.id, arrival.at);
     }
 
     #[inline]
-    fn answered(&mut self, _: &Cluster<S>, answered: &Answered<'_, S>) -> Verdict {
+    fn answered(&mut self, _: &Cluster, answered: &Answered<'_>) -> Verdict {
         match answered.response {
             Response::Done { answer, .. } => {
-                self.of_model.done(answered.id, answered.at, || S::model_output(answer))?;
-                self.history.done(answered.id, answered.at, S::outcome(answer))
+                self.of_model.done(answered.id, answered.at, || answered.adapter.model_output(answer))?;
+                self.history.done(answered.id, answered.at, answered.adapter.outcome(answer))
             }
             Response::NotLeader { .. } | Response::NoEffect => {
                 self.history.refused(answered.id);
@@ -67,9 +67,9 @@ impl<S: Subject> Observer<S> for Checker {
         }
     }
 
-    fn judge_run(&mut self) -> Option<(Box<Violation>, Stamp)> {
+    fn judge_run(&mut self, cluster: &Cluster) -> Option<(Box<Violation>, Stamp)> {
         self.keys_left_open = 0;
-        for judgement in [self.history.judge(), self.of_model.judge(S::check_model)] {
+        for judgement in [self.history.judge(), self.of_model.judge(cluster.subject.check_model)] {
             match judgement {
                 Judgement::Linearizable => {}
                 Judgement::LeftOpen(keys) => self.keys_left_open += keys,

@@ -9,7 +9,7 @@ use super::About;
 use crate::facts::{Answered, Arrival, Observer, Verdict};
 use crate::failure::Violation;
 use crate::node::NodeId;
-use crate::subject::{RequestId, Response, Role, Subject};
+use crate::subject::{RequestId, Response, Role};
 use crate::view::Cluster;
 
 const NAME: &str = "linearizable_reads";
@@ -89,16 +89,16 @@ impl LinearizableReads {
 
 pub(crate) use LinearizableReads as Checker;
 
-impl<S: Subject> Observer<S> for LinearizableReads {
+impl Observer for LinearizableReads {
     #[inline]
-    fn arrived(&mut self, cluster: &Cluster<S>, arrival: &Arrival) {
+    fn arrived(&mut self, cluster: &Cluster, arrival: &Arrival) {
         if arrival.is_read {
             Self::arrived(self, arrival.id, cluster.view.committed.last_index(), cluster.view.latest_led);
         }
     }
 
     #[inline]
-    fn answered(&mut self, cluster: &Cluster<S>, answered: &Answered<'_, S>) -> Verdict {
+    fn answered(&mut self, cluster: &Cluster, answered: &Answered<'_>) -> Verdict {
         let &Answered { node, id, response, is_read, .. } = answered;
         if let Response::Done { index: None, .. } = response
             && cluster.view.shows_log

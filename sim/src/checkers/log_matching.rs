@@ -8,7 +8,8 @@ use super::About;
 use crate::facts::{Appended, Change, Observer, Verdict};
 use crate::failure::Violation;
 use crate::node::NodeId;
-use crate::subject::{LogEntry, Subject};
+use crate::subject::LogEntry;
+use crate::subject::adapter::AnyNode;
 pub use crate::view::LogLinks as LogMatching;
 use crate::view::{Cluster, Link};
 
@@ -95,9 +96,9 @@ pub fn present(node: NodeId, index: u64, last: u64, shown: Option<LogEntry>) -> 
 #[derive(Clone, Hash, Debug, Default)]
 pub(crate) struct Checker;
 
-impl<S: Subject> Observer<S> for Checker {
+impl Observer for Checker {
     #[inline]
-    fn appended(&mut self, _: &Cluster<S>, change: &Change, appended: &Appended) -> Verdict {
+    fn appended(&mut self, _: &Cluster, change: &Change, appended: &Appended) -> Verdict {
         let &Appended { index, entry, previous_term, known, .. } = appended;
         match known {
             None => Ok(()),
@@ -106,7 +107,7 @@ impl<S: Subject> Observer<S> for Checker {
     }
 
     #[inline]
-    fn log_recorded(&mut self, cluster: &Cluster<S>, change: &Change) -> Verdict {
+    fn log_recorded(&mut self, cluster: &Cluster, change: &Change) -> Verdict {
         // The view has the log up to the first entry that the node does not show.
         let recorded = cluster.view.nodes[change.node].log.len() as u64;
         if recorded >= change.now.last_index {
@@ -115,7 +116,7 @@ impl<S: Subject> Observer<S> for Checker {
         present(change.node, recorded + 1, change.now.last_index, None).map(|_| ())
     }
 
-    fn ended(&mut self, cluster: &Cluster<S>, node: NodeId, subject: &S) -> Verdict {
+    fn ended(&mut self, cluster: &Cluster, node: NodeId, subject: &dyn AnyNode) -> Verdict {
         let view = &cluster.view.nodes[node];
         let mut entries = (1..).zip(&view.log).skip(view.seen.snapshot_index as usize);
         entries.try_for_each(|(index, entry)| unchanged(node, index, *entry, subject.log_entry(index)))

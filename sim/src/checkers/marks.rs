@@ -5,7 +5,7 @@ use crate::facts::{Appended, Change, LogChange, Observer, SnapshotChange, Verdic
 use crate::marks::{Mark, MarkCounts};
 use crate::membership::Membership;
 use crate::node::NodeId;
-use crate::subject::{LogEntry, Role, Subject};
+use crate::subject::{LogEntry, Role};
 use crate::view::Cluster;
 
 pub(super) const ABOUT: &[About] = &[];
@@ -18,8 +18,8 @@ pub(crate) struct Checker {
     commits_older: bool,
 }
 
-impl<S: Subject> Observer<S> for Checker {
-    fn role_changed(&mut self, cluster: &Cluster<S>, change: &Change) -> Verdict {
+impl Observer for Checker {
+    fn role_changed(&mut self, cluster: &Cluster, change: &Change) -> Verdict {
         let Change { before, now, .. } = change;
         let is_deposed = before.role == Role::Leader && change.is_new_term();
         if is_deposed && before.last_index > cluster.view.committed.last_index() {
@@ -33,7 +33,7 @@ impl<S: Subject> Observer<S> for Checker {
         Ok(())
     }
 
-    fn snapshot_changed(&mut self, cluster: &Cluster<S>, change: &Change, snapshot: &SnapshotChange) -> Verdict {
+    fn snapshot_changed(&mut self, cluster: &Cluster, change: &Change, snapshot: &SnapshotChange) -> Verdict {
         let Change { node, before, now, .. } = change;
         if !snapshot.is_installed || now.snapshot_index <= cluster.view.nodes[*node].found_snapshot {
             return Ok(());
@@ -49,7 +49,7 @@ impl<S: Subject> Observer<S> for Checker {
     }
 
     #[inline]
-    fn log_changed(&mut self, cluster: &Cluster<S>, change: &Change, log: &LogChange) -> Verdict {
+    fn log_changed(&mut self, cluster: &Cluster, change: &Change, log: &LogChange) -> Verdict {
         let Change { before, now, .. } = change;
         let is_superseded = now.role == Role::Leader && change.term() < cluster.view.latest_led;
         if is_superseded && now.last_index > before.last_index {
@@ -62,7 +62,7 @@ impl<S: Subject> Observer<S> for Checker {
     }
 
     #[inline]
-    fn appended(&mut self, cluster: &Cluster<S>, change: &Change, appended: &Appended) -> Verdict {
+    fn appended(&mut self, cluster: &Cluster, change: &Change, appended: &Appended) -> Verdict {
         if appended.known.is_none()
             && let Some(membership) = appended.membership
             && change.now.role == Role::Leader
@@ -78,13 +78,13 @@ impl<S: Subject> Observer<S> for Checker {
     }
 
     #[inline]
-    fn committed(&mut self, _: &Cluster<S>, change: &Change, _: u64, entry: LogEntry) -> Verdict {
+    fn committed(&mut self, _: &Cluster, change: &Change, _: u64, entry: LogEntry) -> Verdict {
         self.commits_older |= entry.term < change.term();
         Ok(())
     }
 
     #[inline]
-    fn stepped(&mut self, cluster: &Cluster<S>, change: &Change, _: &S) -> Verdict {
+    fn stepped(&mut self, cluster: &Cluster, change: &Change) -> Verdict {
         if !change.commits_first {
             return Ok(());
         }

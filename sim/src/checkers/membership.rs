@@ -12,7 +12,8 @@ use crate::facts::{Appended, Change, Observer, Verdict};
 use crate::failure::Violation;
 use crate::membership::Membership;
 use crate::node::{NodeId, PerNode};
-use crate::subject::{LogEntry, Observation, Role, Subject};
+use crate::subject::adapter::AnyNode;
+use crate::subject::{LogEntry, Observation, Role};
 use crate::view::Cluster;
 pub use crate::view::Configurations as Memberships;
 
@@ -249,7 +250,7 @@ fn may_follow(before: Membership, after: Membership) -> bool {
 }
 
 /// True if `before` is a joint configuration, and `after` keeps one of its two sets of voters. All quorums of both then
-/// contain a majority of that set. A subject may [allow such changes](Subject::REDIRECTS_JOINT_CHANGES).
+/// contain a majority of that set. A subject may [allow such changes](crate::Subject::REDIRECTS_JOINT_CHANGES).
 #[must_use]
 pub fn keeps_one_half(before: Membership, after: Membership) -> bool {
     let is_kept = |half| after.voters == half || after.outgoing == half;
@@ -269,9 +270,9 @@ impl Hash for Checker {
     fn hash<H: Hasher>(&self, _: &mut H) {}
 }
 
-impl<S: Subject> Observer<S> for Checker {
+impl Observer for Checker {
     #[inline]
-    fn appended(&mut self, cluster: &Cluster<S>, change: &Change, appended: &Appended) -> Verdict {
+    fn appended(&mut self, cluster: &Cluster, change: &Change, appended: &Appended) -> Verdict {
         let &Appended { index, entry, known, membership, .. } = appended;
         let configurations = &cluster.view.configurations;
         if known.is_some() {
@@ -286,7 +287,7 @@ impl<S: Subject> Observer<S> for Checker {
             let committed = committed_position(change.now, &cluster.view.nodes[change.node].log, place);
             configurations.proposed(change.node, place, membership, committed)?;
         }
-        if S::REDIRECTS_JOINT_CHANGES
+        if cluster.subject.redirects_joint_changes
             && configurations.in_force(change.node).is_some_and(|before| keeps_one_half(before, membership))
         {
             return Ok(());
@@ -295,12 +296,12 @@ impl<S: Subject> Observer<S> for Checker {
     }
 
     #[inline]
-    fn log_recorded(&mut self, cluster: &Cluster<S>, change: &Change) -> Verdict {
+    fn log_recorded(&mut self, cluster: &Cluster, change: &Change) -> Verdict {
         let Some(membership) = change.now.membership else { return Ok(()) };
         let (node, configurations) = (change.node, &cluster.view.configurations);
         let stands = change.is_elected || matches!(change.now.role, Role::PreCandidate | Role::Candidate);
         if stands && !configurations.may_be_needed(node, change.now.commit_index) {
-            self::stands(node, membership, S::ONLY_MEMBERS_CAMPAIGN)?;
+            self::stands(node, membership, cluster.subject.only_members_campaign)?;
         }
         // Where no log holds a configuration, the subject keeps its configuration elsewhere.
         let is_unchecked = stands || change.reconfigures;
@@ -312,9 +313,9 @@ impl<S: Subject> Observer<S> for Checker {
     }
 
     #[inline]
-    fn committed(&mut self, cluster: &Cluster<S>, _: &Change, index: u64, entry: LogEntry) -> Verdict {
+    fn committed(&mut self, cluster: &Cluster, _: &Change, index: u64, entry: LogEntry) -> Verdict {
         let configurations = &cluster.view.configurations;
-        if S::REDIRECTS_JOINT_CHANGES
+        if cluster.subject.redirects_joint_changes
             && let Some(after) = configurations.known_at(index, entry.term)
             && configurations.latest_committed().is_some_and(|before| keeps_one_half(before, after))
         {
@@ -324,14 +325,17 @@ impl<S: Subject> Observer<S> for Checker {
     }
 
     #[inline]
-    fn stepped(&mut self, cluster: &Cluster<S>, change: &Change, _: &S) -> Verdict {
-        if S::LEADS_WITHOUT_VOTE || change.now.role != Role::Leader || !change.moves_commit && !change.is_elected {
+    fn stepped(&mut self, cluster: &Cluster, change: &Change) -> Verdict {
+        if cluster.subject.leads_without_vote
+            || change.now.role != Role::Leader
+            || !change.moves_commit && !change.is_elected
+        {
             return Ok(());
         }
         cluster.view.configurations.leads(change.node, change.now.commit_index)
     }
 
-    fn ended(&mut self, cluster: &Cluster<S>, node: NodeId, subject: &S) -> Verdict {
+    fn ended(&mut self, cluster: &Cluster, node: NodeId, subject: &dyn AnyNode) -> Verdict {
         let snapshot_index = cluster.seen(node).snapshot_index;
         cluster.view.configurations.audit(node, snapshot_index, |index| subject.log_membership(index))
     }

@@ -54,14 +54,15 @@ use crate::history::{History, Stamp};
 use crate::marks::MarkCounts;
 use crate::node::NodeId;
 use crate::plan_error::PlanError;
-use crate::subject::{Claim, LogEntry, Observation, Subject, TermAndVote};
+use crate::subject::adapter::{AnyAdapter, AnyDisk, AnyNode, Invariant};
+use crate::subject::{Claim, LogEntry, Observation, TermAndVote};
 use crate::view::{Cluster, VoteRequest};
 
 /// Tells one checker a fact. If the checker returns a violation and is not switched off, the method around this returns
 /// the violation.
 macro_rules! tell {
     ($checkers:ident.$checker:ident.$fact:ident($($argument:expr),*)) => {
-        if let Err(violation) = Observer::<S>::$fact(&mut $checkers.$checker, $($argument),*) {
+        if let Err(violation) = Observer::$fact(&mut $checkers.$checker, $($argument),*) {
             $checkers.judge(violation)?;
         }
     };
@@ -81,187 +82,182 @@ macro_rules! checkers {
 
         const PARTS: &[&[About]] = &[$($checker::ABOUT,)* about::OF_ENGINE];
 
-        impl<S: Subject> Observer<S> for Checkers {
-            fn started(&mut self, cluster: &Cluster<S>, start: &Start, subject: &S) -> Verdict {
-                $(tell!(self.$checker.started(cluster, start, subject));)*
+        impl Observer for Checkers {
+            fn started(&mut self, cluster: &Cluster, start: &Start) -> Verdict {
+                $(tell!(self.$checker.started(cluster, start));)*
                 Ok(())
             }
 
-            fn stopped(&mut self, cluster: &Cluster<S>, node: NodeId) {
-                $(Observer::<S>::stopped(&mut self.$checker, cluster, node);)*
+            fn stopped(&mut self, cluster: &Cluster, node: NodeId) {
+                $(Observer::stopped(&mut self.$checker, cluster, node);)*
             }
 
-            fn crashed(&mut self, cluster: &Cluster<S>, node: NodeId, subject: Option<&S>) -> Verdict {
+            fn crashed(&mut self, cluster: &Cluster, node: NodeId, subject: Option<&dyn AnyNode>) -> Verdict {
                 $(tell!(self.$checker.crashed(cluster, node, subject));)*
                 Ok(())
             }
 
-            fn ended(&mut self, cluster: &Cluster<S>, node: NodeId, subject: &S) -> Verdict {
+            fn ended(&mut self, cluster: &Cluster, node: NodeId, subject: &dyn AnyNode) -> Verdict {
                 $(tell!(self.$checker.ended(cluster, node, subject));)*
                 Ok(())
             }
 
             // Inlined, since almost no checker uses it and it is called for every message.
             #[inline(always)]
-            fn sent(&mut self, cluster: &Cluster<S>, envelope: &Envelope, event: u64) {
-                $(Observer::<S>::sent(&mut self.$checker, cluster, envelope, event);)*
+            fn sent(&mut self, cluster: &Cluster, envelope: &Envelope, event: u64) {
+                $(Observer::sent(&mut self.$checker, cluster, envelope, event);)*
             }
 
             #[inline]
-            fn delivered(&mut self, cluster: &Cluster<S>, envelope: &Envelope) {
-                $(Observer::<S>::delivered(&mut self.$checker, cluster, envelope);)*
+            fn delivered(&mut self, cluster: &Cluster, envelope: &Envelope) {
+                $(Observer::delivered(&mut self.$checker, cluster, envelope);)*
             }
 
             #[inline]
-            fn followed(&mut self, cluster: &Cluster<S>, leader: NodeId, follower: NodeId, term: u64) {
-                $(Observer::<S>::followed(&mut self.$checker, cluster, leader, follower, term);)*
+            fn followed(&mut self, cluster: &Cluster, leader: NodeId, follower: NodeId, term: u64) {
+                $(Observer::followed(&mut self.$checker, cluster, leader, follower, term);)*
             }
 
             #[inline]
             fn acknowledged(
                 &mut self,
-                cluster: &Cluster<S>,
+                cluster: &Cluster,
                 node: NodeId,
                 term: u64,
                 index: u64,
-                subject: &S,
+                subject: &dyn AnyNode,
+                disk: &dyn AnyDisk,
             ) -> Verdict {
-                $(tell!(self.$checker.acknowledged(cluster, node, term, index, subject));)*
+                $(tell!(self.$checker.acknowledged(cluster, node, term, index, subject, disk));)*
                 Ok(())
             }
 
-            fn claimed(&mut self, cluster: &Cluster<S>, node: NodeId, claim: Claim, subject: &S) -> Verdict {
-                $(tell!(self.$checker.claimed(cluster, node, claim, subject));)*
+            fn claimed(&mut self, cluster: &Cluster, node: NodeId, claim: Claim, adapter: &dyn AnyAdapter) -> Verdict {
+                $(tell!(self.$checker.claimed(cluster, node, claim, adapter));)*
                 Ok(())
             }
 
-            fn vote_request_handled(&mut self, cluster: &Cluster<S>, request: &VoteRequest) -> Verdict {
+            fn vote_request_handled(&mut self, cluster: &Cluster, request: &VoteRequest) -> Verdict {
                 $(tell!(self.$checker.vote_request_handled(cluster, request));)*
                 Ok(())
             }
 
             #[inline]
-            fn leads(&mut self, cluster: &Cluster<S>, node: NodeId, now: &Observation, subject: &S) -> Verdict {
+            fn leads(&mut self, cluster: &Cluster, node: NodeId, now: &Observation, subject: &dyn AnyNode) -> Verdict {
                 $(tell!(self.$checker.leads(cluster, node, now, subject));)*
                 Ok(())
             }
 
-            fn role_changed(&mut self, cluster: &Cluster<S>, change: &Change) -> Verdict {
+            fn role_changed(&mut self, cluster: &Cluster, change: &Change) -> Verdict {
                 $(tell!(self.$checker.role_changed(cluster, change));)*
                 Ok(())
             }
 
-            fn snapshot_changed(&mut self, cluster: &Cluster<S>, change: &Change, snapshot: &SnapshotChange) -> Verdict {
+            fn snapshot_changed(&mut self, cluster: &Cluster, change: &Change, snapshot: &SnapshotChange) -> Verdict {
                 $(tell!(self.$checker.snapshot_changed(cluster, change, snapshot));)*
                 Ok(())
             }
 
             #[inline]
-            fn log_changed(&mut self, cluster: &Cluster<S>, change: &Change, log: &LogChange) -> Verdict {
+            fn log_changed(&mut self, cluster: &Cluster, change: &Change, log: &LogChange) -> Verdict {
                 $(tell!(self.$checker.log_changed(cluster, change, log));)*
                 Ok(())
             }
 
             #[inline]
-            fn appended(&mut self, cluster: &Cluster<S>, change: &Change, appended: &Appended) -> Verdict {
+            fn appended(&mut self, cluster: &Cluster, change: &Change, appended: &Appended) -> Verdict {
                 $(tell!(self.$checker.appended(cluster, change, appended));)*
                 Ok(())
             }
 
             #[inline(always)]
-            fn log_recorded(&mut self, cluster: &Cluster<S>, change: &Change) -> Verdict {
+            fn log_recorded(&mut self, cluster: &Cluster, change: &Change) -> Verdict {
                 $(tell!(self.$checker.log_recorded(cluster, change));)*
                 Ok(())
             }
 
             #[inline]
-            fn commit_moved(&mut self, cluster: &Cluster<S>, change: &Change) -> Verdict {
+            fn commit_moved(&mut self, cluster: &Cluster, change: &Change) -> Verdict {
                 $(tell!(self.$checker.commit_moved(cluster, change));)*
                 Ok(())
             }
 
             #[inline]
-            fn committed(&mut self, cluster: &Cluster<S>, change: &Change, index: u64, entry: LogEntry) -> Verdict {
+            fn committed(&mut self, cluster: &Cluster, change: &Change, index: u64, entry: LogEntry) -> Verdict {
                 $(tell!(self.$checker.committed(cluster, change, index, entry));)*
                 Ok(())
             }
 
             #[inline(always)]
-            fn stepped(&mut self, cluster: &Cluster<S>, change: &Change, subject: &S) -> Verdict {
-                $(tell!(self.$checker.stepped(cluster, change, subject));)*
+            fn stepped(&mut self, cluster: &Cluster, change: &Change) -> Verdict {
+                $(tell!(self.$checker.stepped(cluster, change));)*
                 Ok(())
             }
 
             #[inline]
-            fn applied(&mut self, cluster: &Cluster<S>, node: NodeId, index: u64, subject: &S) -> Verdict {
+            fn applied(&mut self, cluster: &Cluster, node: NodeId, index: u64, subject: &dyn AnyNode) -> Verdict {
                 $(tell!(self.$checker.applied(cluster, node, index, subject));)*
                 Ok(())
             }
 
-            fn decides(&mut self, cluster: &Cluster<S>, node: NodeId, subject: &S) -> Verdict {
+            fn decides(&mut self, cluster: &Cluster, node: NodeId, subject: &dyn AnyNode) -> Verdict {
                 $(tell!(self.$checker.decides(cluster, node, subject));)*
                 Ok(())
             }
 
-            fn shown_midway(&mut self, cluster: &Cluster<S>, node: NodeId, subject: &S) -> Verdict {
-                $(tell!(self.$checker.shown_midway(cluster, node, subject));)*
+            fn invariant_due(&mut self, invariant: Invariant<'_>) -> Verdict {
+                $(tell!(self.$checker.invariant_due(invariant));)*
                 Ok(())
             }
 
             #[inline]
-            fn step_ended(
-                &mut self,
-                cluster: &Cluster<S>,
-                node: NodeId,
-                subject: &S,
-                deadline_ns: Option<u64>,
-            ) -> Verdict {
-                $(tell!(self.$checker.step_ended(cluster, node, subject, deadline_ns));)*
+            fn step_ended(&mut self, cluster: &Cluster, node: NodeId, deadline_ns: Option<u64>) -> Verdict {
+                $(tell!(self.$checker.step_ended(cluster, node, deadline_ns));)*
                 Ok(())
             }
 
             #[inline]
-            fn woken(&mut self, cluster: &Cluster<S>, node: NodeId) {
-                $(Observer::<S>::woken(&mut self.$checker, cluster, node);)*
+            fn woken(&mut self, cluster: &Cluster, node: NodeId) {
+                $(Observer::woken(&mut self.$checker, cluster, node);)*
             }
 
             #[inline]
-            fn deadline_handled(&mut self, cluster: &Cluster<S>, node: NodeId) -> Verdict {
+            fn deadline_handled(&mut self, cluster: &Cluster, node: NodeId) -> Verdict {
                 $(tell!(self.$checker.deadline_handled(cluster, node));)*
                 Ok(())
             }
 
-            fn vote_written(&mut self, cluster: &Cluster<S>, node: NodeId, durable: TermAndVote) -> Verdict {
+            fn vote_written(&mut self, cluster: &Cluster, node: NodeId, durable: TermAndVote) -> Verdict {
                 $(tell!(self.$checker.vote_written(cluster, node, durable));)*
                 Ok(())
             }
 
             #[inline(always)]
-            fn disk_changed(&mut self, cluster: &Cluster<S>, node: NodeId, disk: &DiskChange) -> Verdict {
+            fn disk_changed(&mut self, cluster: &Cluster, node: NodeId, disk: &DiskChange) -> Verdict {
                 $(tell!(self.$checker.disk_changed(cluster, node, disk));)*
                 Ok(())
             }
 
-            fn disk_lost(&mut self, cluster: &Cluster<S>, node: NodeId) -> Verdict {
-                $(tell!(self.$checker.disk_lost(cluster, node));)*
+            fn disk_lost(&mut self, cluster: &Cluster, node: NodeId, disk: &dyn AnyDisk) -> Verdict {
+                $(tell!(self.$checker.disk_lost(cluster, node, disk));)*
                 Ok(())
             }
 
-            fn asked(&mut self, cluster: &Cluster<S>, question: &Question) {
-                $(Observer::<S>::asked(&mut self.$checker, cluster, question);)*
+            fn asked(&mut self, cluster: &Cluster, question: &Question) {
+                $(Observer::asked(&mut self.$checker, cluster, question);)*
             }
 
-            fn arrived(&mut self, cluster: &Cluster<S>, arrival: &Arrival) {
-                $(Observer::<S>::arrived(&mut self.$checker, cluster, arrival);)*
+            fn arrived(&mut self, cluster: &Cluster, arrival: &Arrival) {
+                $(Observer::arrived(&mut self.$checker, cluster, arrival);)*
             }
 
-            fn answered(&mut self, cluster: &Cluster<S>, answered: &Answered<'_, S>) -> Verdict {
+            fn answered(&mut self, cluster: &Cluster, answered: &Answered<'_>) -> Verdict {
                 $(tell!(self.$checker.answered(cluster, answered));)*
                 Ok(())
             }
 
-            fn judge_run(&mut self) -> Option<(Box<Violation>, Stamp)> {
-                $(if let Some((violation, at)) = Observer::<S>::judge_run(&mut self.$checker)
+            fn judge_run(&mut self, cluster: &Cluster) -> Option<(Box<Violation>, Stamp)> {
+                $(if let Some((violation, at)) = Observer::judge_run(&mut self.$checker, cluster)
                     && let Err(violation) = self.judge(violation)
                 {
                     return Some((violation, at));

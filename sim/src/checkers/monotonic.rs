@@ -5,7 +5,7 @@ use super::About;
 use crate::facts::{Change, Observer, Start, Verdict};
 use crate::failure::Violation;
 use crate::node::NodeId;
-use crate::subject::{Disk, Subject, TermAndVote};
+use crate::subject::TermAndVote;
 use crate::view::Cluster;
 
 pub(super) const ABOUT: &[About] = &[
@@ -77,29 +77,29 @@ pub fn applied(node: NodeId, before: u64, now: u64) -> Result<(), Box<Violation>
 #[derive(Clone, Hash, Debug, Default)]
 pub(crate) struct Checker;
 
-impl<S: Subject> Observer<S> for Checker {
-    fn started(&mut self, cluster: &Cluster<S>, start: &Start, _: &S) -> Verdict {
-        match (cluster.disks[start.node].term_and_vote(), &start.found) {
+impl Observer for Checker {
+    fn started(&mut self, _: &Cluster, start: &Start) -> Verdict {
+        match (start.disk.state().term_and_vote, &start.found) {
             (Some(durable), Some(found)) => term_after_restart(start.node, durable.term, found.term_and_vote.term),
             _ => Ok(()),
         }
     }
 
-    fn role_changed(&mut self, _: &Cluster<S>, change: &Change) -> Verdict {
+    fn role_changed(&mut self, _: &Cluster, change: &Change) -> Verdict {
         term(change.node, change.before.term_and_vote.term, change.term())
     }
 
     #[inline]
-    fn commit_moved(&mut self, _: &Cluster<S>, change: &Change) -> Verdict {
+    fn commit_moved(&mut self, _: &Cluster, change: &Change) -> Verdict {
         commit(change.node, change.before.commit_index, change.now.commit_index)
     }
 
     #[inline]
-    fn stepped(&mut self, _: &Cluster<S>, change: &Change, _: &S) -> Verdict {
+    fn stepped(&mut self, _: &Cluster, change: &Change) -> Verdict {
         applied(change.node, change.before.applied_index, change.now.applied_index)
     }
 
-    fn vote_written(&mut self, cluster: &Cluster<S>, node: NodeId, durable: TermAndVote) -> Verdict {
+    fn vote_written(&mut self, cluster: &Cluster, node: NodeId, durable: TermAndVote) -> Verdict {
         term_on_disk(node, cluster.view.nodes[node].durable.term, durable.term)
     }
 }

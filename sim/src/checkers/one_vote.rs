@@ -6,7 +6,8 @@ use super::About;
 use crate::facts::{Change, Observer, Start, Verdict};
 use crate::failure::Violation;
 use crate::node::NodeId;
-use crate::subject::{Claim, Disk, Promise, Subject, TermAndVote};
+use crate::subject::adapter::AnyAdapter;
+use crate::subject::{Claim, Promise, TermAndVote};
 use crate::view::Cluster;
 
 const NAME: &str = "one_vote";
@@ -74,11 +75,10 @@ impl OneVote {
 
 pub(crate) use OneVote as Checker;
 
-impl<S: Subject> Observer<S> for OneVote {
-    fn started(&mut self, cluster: &Cluster<S>, start: &Start, _: &S) -> Verdict {
-        let disk = &cluster.disks[start.node];
-        let (Some(durable), Some(found)) = (disk.term_and_vote(), &start.found) else { return Ok(()) };
-        if disk.has_cached() {
+impl Observer for OneVote {
+    fn started(&mut self, _: &Cluster, start: &Start) -> Verdict {
+        let (Some(durable), Some(found)) = (start.disk.state().term_and_vote, &start.found) else { return Ok(()) };
+        if start.disk.has_cached_writes() {
             // The node may have found a vote in the page cache that is not durable. It must only keep one that is.
             self.remembered(start.node, durable, found.term_and_vote)
         } else {
@@ -86,18 +86,18 @@ impl<S: Subject> Observer<S> for OneVote {
         }
     }
 
-    fn claimed(&mut self, _: &Cluster<S>, node: NodeId, claim: Claim, _: &S) -> Verdict {
+    fn claimed(&mut self, _: &Cluster, node: NodeId, claim: Claim, _: &dyn AnyAdapter) -> Verdict {
         match claim {
             Claim::Promises(Promise::Vote { term, candidate }) => self.given(node, term, candidate),
             _ => Ok(()),
         }
     }
 
-    fn role_changed(&mut self, _: &Cluster<S>, change: &Change) -> Verdict {
+    fn role_changed(&mut self, _: &Cluster, change: &Change) -> Verdict {
         self.remembered(change.node, change.before.term_and_vote, change.now.term_and_vote)
     }
 
-    fn vote_written(&mut self, cluster: &Cluster<S>, node: NodeId, durable: TermAndVote) -> Verdict {
+    fn vote_written(&mut self, cluster: &Cluster, node: NodeId, durable: TermAndVote) -> Verdict {
         self.remembered(node, cluster.view.nodes[node].durable, durable)
     }
 }

@@ -10,7 +10,8 @@ use crate::facts::{Change, Observer, Start, Verdict};
 use crate::failure::Violation;
 use crate::membership::Membership;
 use crate::node::{MAX_NODES, NodeId, NodeSet};
-use crate::subject::{Claim, Role, Subject};
+use crate::subject::adapter::AnyAdapter;
+use crate::subject::{Claim, Role};
 use crate::view::Cluster;
 
 const NAME: &str = "pre_vote";
@@ -106,13 +107,13 @@ impl PreVotes {
 
 pub(crate) use PreVotes as Checker;
 
-impl<S: Subject> Observer<S> for PreVotes {
-    fn started(&mut self, cluster: &Cluster<S>, start: &Start, _: &S) -> Verdict {
-        Self::started(self, start.node, S::asks_first(cluster.settings(start.node), start.node));
+impl Observer for PreVotes {
+    fn started(&mut self, cluster: &Cluster, start: &Start) -> Verdict {
+        Self::started(self, start.node, cluster.rules[start.node].has_pre_vote);
         Ok(())
     }
 
-    fn claimed(&mut self, _: &Cluster<S>, node: NodeId, claim: Claim, _: &S) -> Verdict {
+    fn claimed(&mut self, _: &Cluster, node: NodeId, claim: Claim, _: &dyn AnyAdapter) -> Verdict {
         match claim {
             Claim::WouldVote { term, candidate } => self.would_vote(node, candidate, term),
             Claim::HandsOver { term, to } => self.handed_over(to, term),
@@ -121,7 +122,7 @@ impl<S: Subject> Observer<S> for PreVotes {
         Ok(())
     }
 
-    fn role_changed(&mut self, cluster: &Cluster<S>, change: &Change) -> Verdict {
+    fn role_changed(&mut self, cluster: &Cluster, change: &Change) -> Verdict {
         let begins =
             change.now.role == Role::Candidate && (change.before.role != Role::Candidate || change.is_new_term());
         if !begins {

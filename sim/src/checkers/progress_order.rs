@@ -7,7 +7,8 @@ use crate::facts::{Change, Observer, Start, Verdict};
 use crate::failure::Violation;
 use crate::membership::Membership;
 use crate::node::{MAX_NODES, NodeId, NodeSet, PerNode};
-use crate::subject::{Observation, Subject};
+use crate::subject::Observation;
+use crate::subject::adapter::AnyNode;
 pub use crate::view::Acknowledgements;
 use crate::view::Cluster;
 
@@ -97,25 +98,28 @@ impl ProgressOrder {
 #[derive(Clone, Hash, Debug, Default)]
 pub(crate) struct Checker {
     leaders: PerNode<ProgressOrder>,
+    /// The progress that a leader shows. Empty between two steps.
+    shown: Vec<(NodeId, u64, u64)>,
     /// By leader: the nodes whose progress it follows.
     followers: PerNode<NodeSet>,
 }
 
-impl<S: Subject> Observer<S> for Checker {
-    fn started(&mut self, _: &Cluster<S>, start: &Start, _: &S) -> Verdict {
+impl Observer for Checker {
+    fn started(&mut self, _: &Cluster, start: &Start) -> Verdict {
         self.leaders[start.node] = ProgressOrder::default();
         Ok(())
     }
 
     #[inline(never)]
-    fn leads(&mut self, cluster: &Cluster<S>, node: NodeId, now: &Observation, subject: &S) -> Verdict {
+    fn leads(&mut self, cluster: &Cluster, node: NodeId, now: &Observation, subject: &dyn AnyNode) -> Verdict {
         let term = now.term_and_vote.term;
         let order = &mut self.leaders[node];
         if order.term != term {
             *order = ProgressOrder { term, ..ProgressOrder::default() };
         }
         let mut followers = NodeSet::default();
-        for (follower, match_index, next_index) in subject.observe_progress() {
+        subject.observe_progress(&mut self.shown);
+        for (follower, match_index, next_index) in self.shown.drain(..) {
             followers = followers.with(follower);
             // In most steps, the leader learns something about one follower, or about none. A next index of 0 is always
             // judged. It is wrong, and it also stands for a follower that was not observed yet.
@@ -140,7 +144,7 @@ impl<S: Subject> Observer<S> for Checker {
     }
 
     #[inline]
-    fn log_recorded(&mut self, _: &Cluster<S>, change: &Change) -> Verdict {
+    fn log_recorded(&mut self, _: &Cluster, change: &Change) -> Verdict {
         if let Some(membership) = change.now.membership.filter(|_| change.reconfigures) {
             self.leaders[change.node].configured(membership);
         }

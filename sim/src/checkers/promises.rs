@@ -5,7 +5,8 @@ use super::About;
 use crate::facts::{Observer, Verdict};
 use crate::failure::Violation;
 use crate::node::NodeId;
-use crate::subject::{Claim, Disk, LogEntry, Promise, Subject, TermAndVote};
+use crate::subject::adapter::{AnyAdapter, AnyDisk, AnyNode, DiskState};
+use crate::subject::{Claim, Disk, LogEntry, Promise, TermAndVote};
 use crate::view::Cluster;
 
 const NAME: &str = "promises";
@@ -21,7 +22,6 @@ pub(super) const ABOUT: &[About] = &[About {
 ///
 /// # Errors
 /// Where the disk does not hold what the node has promised.
-#[inline(always)]
 pub fn made(
     node: NodeId,
     promise: Promise,
@@ -29,7 +29,13 @@ pub fn made(
     term_now: u64,
     disk: &impl Disk,
 ) -> Result<(), Box<Violation>> {
-    let Some(durable) = disk.term_and_vote() else { return Ok(()) };
+    check(node, promise, entry, term_now, disk)
+}
+
+#[inline(always)]
+fn check(node: NodeId, promise: Promise, entry: Option<LogEntry>, term_now: u64, disk: &dyn AnyDisk) -> Verdict {
+    let DiskState { term_and_vote, last_index, snapshot_index } = disk.state();
+    let Some(durable) = term_and_vote else { return Ok(()) };
     match promise {
         Promise::Vote { term, candidate } => {
             if durable == (TermAndVote { term, voted_for: Some(candidate) }) || durable.term > term {
@@ -49,16 +55,15 @@ pub fn made(
             // would have it.
             let is_superseded = entry.map_or(term_now, |entry| entry.term) > term;
             let is_acknowledged = |held: LogEntry| is_superseded || Some(held) == entry;
-            let is_held = index <= disk.snapshot_index() || disk.log_entry(index).is_some_and(is_acknowledged);
+            let is_held = index <= snapshot_index || disk.entry(index).is_some_and(is_acknowledged);
             if durable.term >= term && is_held || durable.term > term && is_superseded {
                 return Ok(());
             }
             Err(Violation::found(NAME, move || {
                 format!(
                     "{node} acknowledges entry {index} in term {term}, which its disk does not hold: it is in term {} \
-                     and ends at {}",
-                    durable.term,
-                    disk.last_index()
+                     and ends at {last_index}",
+                    durable.term
                 )
             }))
         }
@@ -69,20 +74,28 @@ pub fn made(
 #[derive(Clone, Hash, Debug, Default)]
 pub(crate) struct Checker;
 
-impl<S: Subject> Observer<S> for Checker {
+impl Observer for Checker {
     #[inline]
-    fn acknowledged(&mut self, cluster: &Cluster<S>, node: NodeId, term: u64, index: u64, subject: &S) -> Verdict {
+    fn acknowledged(
+        &mut self,
+        cluster: &Cluster,
+        node: NodeId,
+        term: u64,
+        index: u64,
+        subject: &dyn AnyNode,
+        disk: &dyn AnyDisk,
+    ) -> Verdict {
         // Where a snapshot has replaced the entry in memory, the disk may still hold it. It is the committed one.
         let entry = match index {
             0 => None,
             _ => subject.log_entry(index).or_else(|| cluster.view.committed.at(index)),
         };
         let promise = Promise::Log { term, index };
-        made(node, promise, entry, cluster.seen(node).term_and_vote.term, &cluster.disks[node])
+        check(node, promise, entry, cluster.seen(node).term_and_vote.term, disk)
     }
 
-    fn claimed(&mut self, cluster: &Cluster<S>, node: NodeId, claim: Claim, _: &S) -> Verdict {
+    fn claimed(&mut self, cluster: &Cluster, node: NodeId, claim: Claim, adapter: &dyn AnyAdapter) -> Verdict {
         let Claim::Promises(promise) = claim else { return Ok(()) };
-        made(node, promise, None, cluster.seen(node).term_and_vote.term, &cluster.disks[node])
+        check(node, promise, None, cluster.seen(node).term_and_vote.term, adapter.disk(node))
     }
 }

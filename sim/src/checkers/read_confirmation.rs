@@ -13,7 +13,7 @@ use crate::facts::{Answered, Arrival, Envelope, Observer, Verdict};
 use crate::failure::Violation;
 use crate::membership::Membership;
 use crate::node::{MAX_NODES, NodeId, NodeSet};
-use crate::subject::{Observation, RequestId, Response, Role, Subject};
+use crate::subject::{Observation, RequestId, Response, Role};
 use crate::view::Cluster;
 
 const NAME: &str = "read_confirmation";
@@ -144,23 +144,23 @@ fn led_term(seen: &Observation) -> Option<u64> {
     (seen.role == Role::Leader).then_some(seen.term_and_vote.term)
 }
 
-impl<S: Subject> Observer<S> for Checker {
+impl Observer for Checker {
     #[inline]
-    fn sent(&mut self, _: &Cluster<S>, envelope: &Envelope, event: u64) {
+    fn sent(&mut self, _: &Cluster, envelope: &Envelope, event: u64) {
         if let Some(confirmations) = &mut self.confirmations {
             confirmations.sent(envelope.place, envelope.from, envelope.to, event);
         }
     }
 
     #[inline]
-    fn delivered(&mut self, _: &Cluster<S>, envelope: &Envelope) {
+    fn delivered(&mut self, _: &Cluster, envelope: &Envelope) {
         if let Some(confirmations) = &mut self.confirmations {
             confirmations.arrived(envelope.place, envelope.from, envelope.to);
         }
     }
 
     #[inline]
-    fn arrived(&mut self, cluster: &Cluster<S>, arrival: &Arrival) {
+    fn arrived(&mut self, cluster: &Cluster, arrival: &Arrival) {
         if !arrival.is_confirmed_read || cluster.is_searched {
             return;
         }
@@ -172,7 +172,7 @@ impl<S: Subject> Observer<S> for Checker {
     }
 
     #[inline]
-    fn answered(&mut self, cluster: &Cluster<S>, answered: &Answered<'_, S>) -> Verdict {
+    fn answered(&mut self, cluster: &Cluster, answered: &Answered<'_>) -> Verdict {
         let &Answered { node, id, response, is_read, .. } = answered;
         let Some(confirmations) = self.confirmations.as_mut().filter(|_| is_read) else { return Ok(()) };
         if let Response::Done { index: None, .. } = response

@@ -1,5 +1,5 @@
 //! Every committed entry stays with a quorum, whatever crashes: [durability](super::durability) for subjects whose disk
-//! does not show its log ([`Disk::log_entry`]).
+//! does not show its log ([`Disk::log_entry`](crate::Disk::log_entry)).
 //!
 //! Only the protocol itself can read such a disk. So the checker starts a copy of each node from its disk, as after a
 //! crash at this moment, and reads the log of the copy.
@@ -11,7 +11,8 @@ use crate::facts::{Change, Observer, Verdict};
 use crate::failure::Violation;
 use crate::fault::Fault;
 use crate::node::{NodeId, NodeSet, PerNode};
-use crate::subject::{Disk, Role, Setup, Subject};
+use crate::subject::Role;
+use crate::subject::adapter::AnyAdapter;
 use crate::view::Cluster;
 
 /// The property has the name `durability`, and is listed there.
@@ -25,14 +26,14 @@ pub(crate) struct Checker {
     held: PerNode<u64>,
 }
 
-impl<S: Subject> Observer<S> for Checker {
+impl Observer for Checker {
     #[inline]
-    fn stepped(&mut self, cluster: &Cluster<S>, change: &Change, _: &S) -> Verdict {
+    fn stepped(&mut self, cluster: &Cluster, change: &Change) -> Verdict {
         let Change { before, now, .. } = change;
         let is_claimed = change.moves_commit && (change.commits_first || now.role == Role::Leader);
         let is_judged = is_claimed
             && !cluster.is_searched
-            && cluster.disks().iter().all(|disk| disk.term_and_vote().is_none())
+            && !cluster.shows_disks(change.adapter)
             && (cluster.plan.disk.loses || cluster.plan.faults.iter().any(|timed| loses_memory(&timed.fault)));
         if !is_judged {
             return Ok(());
@@ -46,7 +47,7 @@ impl<S: Subject> Observer<S> for Checker {
         let (mut holders, mut has_any_log) = (NodeSet::default(), false);
         for node in NodeId::all(cluster.plan.nodes) {
             if self.held[node] < now.commit_index
-                && let Some(copy) = Copy::of(cluster, node)
+                && let Some(copy) = Copy::of(cluster, change.adapter, node)
             {
                 has_any_log |= copy.last_index > 0;
                 self.held[node] = self.held[node].max(copy.held);
@@ -85,17 +86,9 @@ struct Copy {
 
 impl Copy {
     /// `None` if the node would not start, or shows no log.
-    fn of<S: Subject>(cluster: &Cluster<S>, node: NodeId) -> Option<Self> {
-        let setup = Setup {
-            node,
-            nodes: cluster.plan.nodes,
-            members: cluster.plan.members,
-            now_ns: cluster.local_ns(node),
-            settings: cluster.settings(node),
-            // The run goes on without the copy, so these numbers decide nothing.
-            jitter: Choices::new(0).plan(),
-        };
-        let mut copy = S::start(setup, &cluster.disks[node]).ok()?;
+    fn of(cluster: &Cluster, adapter: &dyn AnyAdapter, node: NodeId) -> Option<Self> {
+        // The run goes on without the copy, so its random numbers decide nothing.
+        let mut copy = adapter.start_copy(cluster.setup(node, Choices::new(0).plan())).ok()?;
         let shown = copy.observe()?;
         let committed = cluster.view.committed.log();
         let mut held = shown.snapshot_index.min(committed.len() as u64);

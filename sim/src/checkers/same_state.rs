@@ -11,7 +11,7 @@ use super::About;
 use crate::facts::{Observer, Verdict};
 use crate::failure::Violation;
 use crate::node::NodeId;
-use crate::subject::Subject;
+use crate::subject::adapter::AnyNode;
 use crate::view::Cluster;
 
 const NAME: &str = "same_state";
@@ -46,8 +46,8 @@ impl SameState {
 
 pub(crate) use SameState as Checker;
 
-impl<S: Subject> Observer<S> for SameState {
-    fn applied(&mut self, _: &Cluster<S>, node: NodeId, index: u64, subject: &S) -> Verdict {
+impl Observer for SameState {
+    fn applied(&mut self, _: &Cluster, node: NodeId, index: u64, subject: &dyn AnyNode) -> Verdict {
         match subject.state_digest() {
             Some(digest) => self.shown(node, index, digest),
             None => Ok(()),

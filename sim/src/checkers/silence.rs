@@ -9,7 +9,8 @@ use super::About;
 use crate::facts::{Observer, Verdict};
 use crate::failure::Violation;
 use crate::node::NodeId;
-use crate::subject::{Claim, Promise, Subject};
+use crate::subject::adapter::AnyAdapter;
+use crate::subject::{Claim, Promise};
 pub use crate::view::LeaderContacts as Silences;
 use crate::view::{Cluster, VoteRequest};
 
@@ -73,8 +74,8 @@ pub fn breach(voter: NodeId, candidate: NodeId, term: u64, how: Listens, led: u6
 #[derive(Clone, Hash, Debug, Default)]
 pub(crate) struct Checker;
 
-impl<S: Subject> Observer<S> for Checker {
-    fn claimed(&mut self, cluster: &Cluster<S>, node: NodeId, claim: Claim, _: &S) -> Verdict {
+impl Observer for Checker {
+    fn claimed(&mut self, cluster: &Cluster, node: NodeId, claim: Claim, _: &dyn AnyAdapter) -> Verdict {
         let (term, candidate, how) = match claim {
             Claim::Promises(Promise::Vote { term, candidate }) => (term, candidate, Listens::Votes),
             Claim::WouldVote { term, candidate } => (term, candidate, Listens::WouldVote),
@@ -85,7 +86,7 @@ impl<S: Subject> Observer<S> for Checker {
         contacts.listens(node, candidate, term, how, cluster.local_ns(node), silent_for_ns)
     }
 
-    fn vote_request_handled(&mut self, cluster: &Cluster<S>, request: &VoteRequest) -> Verdict {
+    fn vote_request_handled(&mut self, cluster: &Cluster, request: &VoteRequest) -> Verdict {
         let &VoteRequest { voter, candidate, candidacy, owes_silence_to, .. } = request;
         match owes_silence_to {
             Some(led) if cluster.seen(voter).term_and_vote.term == candidacy.term => {

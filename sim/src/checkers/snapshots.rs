@@ -6,7 +6,7 @@ use super::About;
 use crate::facts::{Change, DiskChange, Observer, SnapshotChange, Start, Verdict};
 use crate::failure::Violation;
 use crate::node::{NodeId, PerNode};
-use crate::subject::{Disk, LogEntry, Subject};
+use crate::subject::LogEntry;
 use crate::view::Cluster;
 
 const NAME: &str = "snapshots";
@@ -125,13 +125,13 @@ pub(crate) struct Checker {
     is_installing: PerNode<bool>,
 }
 
-impl<S: Subject> Observer<S> for Checker {
-    fn started(&mut self, cluster: &Cluster<S>, start: &Start, _: &S) -> Verdict {
+impl Observer for Checker {
+    fn started(&mut self, _: &Cluster, start: &Start) -> Verdict {
         let Some(found) = &start.found else { return Ok(()) };
-        restarted(start.node, cluster.disks[start.node].snapshot_index(), found.snapshot_index)
+        restarted(start.node, start.disk.state().snapshot_index, found.snapshot_index)
     }
 
-    fn snapshot_changed(&mut self, cluster: &Cluster<S>, change: &Change, snapshot: &SnapshotChange) -> Verdict {
+    fn snapshot_changed(&mut self, cluster: &Cluster, change: &Change, snapshot: &SnapshotChange) -> Verdict {
         let Change { node, before, now, .. } = change;
         let index = now.snapshot_index;
         replaced(*node, before.snapshot_index, index)?;
@@ -145,28 +145,28 @@ impl<S: Subject> Observer<S> for Checker {
     }
 
     #[inline]
-    fn stepped(&mut self, cluster: &Cluster<S>, change: &Change, _: &S) -> Verdict {
+    fn stepped(&mut self, _: &Cluster, change: &Change) -> Verdict {
         let Change { node, now, .. } = change;
         if !change.applies {
             return Ok(());
         }
         // A snapshot from a leader is in the log at once. The state machine continues from it only when it is durable.
         let is_installing = &mut self.is_installing[*node];
-        *is_installing &= cluster.disks[*node].snapshot_index() < now.snapshot_index;
+        *is_installing = *is_installing && change.adapter.disk(*node).state().snapshot_index < now.snapshot_index;
         if *is_installing { Ok(()) } else { applied(*node, now.snapshot_index, now.applied_index) }
     }
 
     #[inline]
-    fn disk_changed(&mut self, cluster: &Cluster<S>, node: NodeId, _: &DiskChange) -> Verdict {
-        let (disk, view) = (&cluster.disks[node], &cluster.view.nodes[node]);
-        let snapshot = disk.snapshot_index();
+    fn disk_changed(&mut self, cluster: &Cluster, node: NodeId, change: &DiskChange) -> Verdict {
+        let (disk, view) = (change.state, &cluster.view.nodes[node]);
+        let snapshot = disk.snapshot_index;
         if snapshot == view.durable_snapshot {
             return Ok(());
         }
-        let term = disk.term_and_vote().unwrap_or_default().term;
+        let term = disk.term_and_vote.unwrap_or_default().term;
         let is_excused = view.lost_log_in == Some(term);
         let acknowledged = if is_excused { 0 } else { view.acknowledged.in_term(term) };
-        on_disk(node, view.durable_snapshot, snapshot, disk.last_index(), acknowledged)
+        on_disk(node, view.durable_snapshot, snapshot, disk.last_index, acknowledged)
     }
 }
 

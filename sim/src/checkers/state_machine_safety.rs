@@ -8,7 +8,7 @@ use super::About;
 use crate::facts::{Appended, Change, Observer, Verdict};
 use crate::failure::Violation;
 use crate::node::NodeId;
-use crate::subject::{LogEntry, Subject};
+use crate::subject::LogEntry;
 use crate::view::Cluster;
 pub use crate::view::CommittedLog as StateMachineSafety;
 
@@ -85,9 +85,9 @@ fn agrees(node: NodeId, index: u64, entry: LogEntry, known: LogEntry) -> Result<
 #[derive(Clone, Hash, Debug, Default)]
 pub(crate) struct Checker;
 
-impl<S: Subject> Observer<S> for Checker {
+impl Observer for Checker {
     #[inline]
-    fn appended(&mut self, cluster: &Cluster<S>, change: &Change, appended: &Appended) -> Verdict {
+    fn appended(&mut self, cluster: &Cluster, change: &Change, appended: &Appended) -> Verdict {
         let &Appended { index, entry, .. } = appended;
         if index > change.before.commit_index {
             return Ok(());
@@ -97,18 +97,18 @@ impl<S: Subject> Observer<S> for Checker {
     }
 
     #[inline]
-    fn log_recorded(&mut self, _: &Cluster<S>, change: &Change) -> Verdict {
+    fn log_recorded(&mut self, _: &Cluster, change: &Change) -> Verdict {
         let Change { node, before, now, .. } = change;
         StateMachineSafety::kept(*node, before.commit_index, now.last_index)
     }
 
     #[inline]
-    fn committed(&mut self, cluster: &Cluster<S>, change: &Change, index: u64, entry: LogEntry) -> Verdict {
+    fn committed(&mut self, cluster: &Cluster, change: &Change, index: u64, entry: LogEntry) -> Verdict {
         cluster.view.committed.at(index).map_or(Ok(()), |known| agrees(change.node, index, entry, known))
     }
 
     #[inline]
-    fn stepped(&mut self, _: &Cluster<S>, change: &Change, _: &S) -> Verdict {
+    fn stepped(&mut self, _: &Cluster, change: &Change) -> Verdict {
         let Change { node, now, .. } = change;
         StateMachineSafety::indexes(*node, now.applied_index, now.commit_index, now.last_index)
     }

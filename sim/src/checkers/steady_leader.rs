@@ -13,7 +13,8 @@ use crate::fault::{Fault, TimedFault};
 use crate::heal::{Heal, Outside};
 use crate::membership::Membership;
 use crate::node::{MAX_NODES, NodeId, NodeSet, PerNode};
-use crate::subject::{Claim, Observation, Role, Subject};
+use crate::subject::adapter::{AnyAdapter, AnyNode};
+use crate::subject::{Claim, Observation, Role};
 use crate::view::Cluster;
 
 const NAME: &str = "steady_leader";
@@ -121,8 +122,8 @@ fn weakened_by(timed: &TimedFault) -> NodeSet {
     }
 }
 
-impl<S: Subject> Observer<S> for Checker {
-    fn started(&mut self, cluster: &Cluster<S>, _: &Start, _: &S) -> Verdict {
+impl Observer for Checker {
+    fn started(&mut self, cluster: &Cluster, _: &Start) -> Verdict {
         if !std::mem::replace(&mut self.is_prepared, true) && cluster.keeps_time {
             let weakened = cluster.plan.faults.iter().map(weakened_by);
             self.excused = weakened.fold(NodeSet::default(), NodeSet::union);
@@ -132,37 +133,37 @@ impl<S: Subject> Observer<S> for Checker {
     }
 
     #[inline]
-    fn followed(&mut self, cluster: &Cluster<S>, leader: NodeId, follower: NodeId, term: u64) {
+    fn followed(&mut self, cluster: &Cluster, leader: NodeId, follower: NodeId, term: u64) {
         if let Some(answers) = &mut self.answers {
             answers.followed(leader, follower, term, cluster.now_ns);
         }
     }
 
-    fn claimed(&mut self, cluster: &Cluster<S>, node: NodeId, claim: Claim, _: &S) -> Verdict {
+    fn claimed(&mut self, cluster: &Cluster, node: NodeId, claim: Claim, _: &dyn AnyAdapter) -> Verdict {
         if let Claim::WouldVote { candidate, .. } = claim {
             let is_asked = cluster.seen(node).role == Role::Leader && candidate != node;
-            let refuses = S::silence(cluster.settings(node), node).is_some();
+            let refuses = cluster.rules[node].stickiness.is_some();
             self.would_vote_for[node] = (is_asked && refuses).then_some(candidate);
         }
         Ok(())
     }
 
     #[inline]
-    fn leads(&mut self, _: &Cluster<S>, node: NodeId, _: &Observation, _: &S) -> Verdict {
+    fn leads(&mut self, _: &Cluster, node: NodeId, _: &Observation, _: &dyn AnyNode) -> Verdict {
         match self.would_vote_for[node].take() {
             None => Ok(()),
             Some(candidate) => would_vote(node, candidate),
         }
     }
 
-    fn role_changed(&mut self, cluster: &Cluster<S>, change: &Change) -> Verdict {
+    fn role_changed(&mut self, cluster: &Cluster, change: &Change) -> Verdict {
         let (node, before, now) = (change.node, change.before, change.now);
         self.would_vote_for[node] = None;
         let steps_down = before.role == Role::Leader && now.role != Role::Leader && !change.is_new_term();
         let Some(answers) = self.answers.as_deref().filter(|_| steps_down && !self.excused.contains(node)) else {
             return Ok(());
         };
-        let Some(patience_ns) = S::patience_ns(cluster.settings(node), node) else { return Ok(()) };
+        let Some(patience_ns) = cluster.rules[node].check_quorum_ns else { return Ok(()) };
         // In the healed phase, the disk of a leader outside the core may hang.
         let hangs = |heal: &Heal| heal.outside.contains(&Outside::HungDisk);
         if cluster.now_ns >= cluster.plan.duration_ns && cluster.plan.heal.as_ref().is_some_and(hangs) {

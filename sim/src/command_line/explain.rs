@@ -13,20 +13,20 @@ use super::progress::Progress;
 use super::protocol::{Found, Outcome};
 use super::session::Session;
 use super::tape_file::TapeFile;
-use crate::checked_world::World;
+use crate::any_world::AnyWorld;
 use crate::checkers;
 use crate::explain::{Explanation, Necessity, Share, TurningPoint, Turns, explain_watched};
 use crate::failure::{Failure, FailureKind};
 use crate::plan_error::PlanError;
-use crate::run::{RunReport, record_seed, record_tape, run_seed, run_tape};
-use crate::shrink::{Shrinking, shrink_tape};
-use crate::subject::Subject;
-use crate::tape::{Decision, Decisions, Otherwise, Tape};
+use crate::run::RunReport;
+use crate::shrink::{Shrinking, Sizes, shrink_tape_to};
+use crate::subject::adapter::SubjectInfo;
+use crate::tape::{AnyTape, Decision, Decisions, Otherwise, Tape};
 use crate::trace::{Length, Record, Slice, legend, timeline, wrapped};
 
-pub(super) fn of_seed<S: Subject>(session: &Session, args: &ExplainArgs, found: Found<S>, seed: u64) -> Outcome {
+pub(super) fn of_seed(session: &Session, args: &ExplainArgs, found: Found, seed: u64) -> Outcome {
     let scenario = found.scenario.under(args.engine.engine()?);
-    let report = run_seed(&scenario, seed).map_err(|problem| problem.to_string())?;
+    let report = scenario.run(seed).map_err(|problem| problem.to_string())?;
     let tape = Tape {
         scenario: scenario.name.to_owned(),
         seed,
@@ -36,32 +36,37 @@ pub(super) fn of_seed<S: Subject>(session: &Session, args: &ExplainArgs, found: 
     };
     let replay = session.replay(seed, &session.options(&args.target, &args.engine));
     let run = Run { tape: tape.without(&args.target.off()), replay };
-    show(session, args, &run, &report, || record_seed(&scenario, seed))
+    show(session, args, &run, &report, || scenario.record(seed))
 }
 
-pub(super) fn of_tape<S: Subject>(session: &Session, args: &ExplainArgs, file: &TapeFile<'_>) -> Outcome {
-    let tape = file.tape::<S>()?.without(&args.target.off());
-    let report = run_tape::<S>(&tape).map_err(|problem| problem.to_string())?;
+pub(super) fn of_tape(
+    session: &Session,
+    subject: &'static SubjectInfo,
+    args: &ExplainArgs,
+    file: &TapeFile<'_>,
+) -> Outcome {
+    let tape = file.tape(subject)?.without(&args.target.off());
+    let report = tape.run().map_err(|problem| problem.to_string())?;
     let run = Run { tape, replay: session.replay_tape(&args.seed_or_tape) };
-    show(session, args, &run, &report, || record_tape::<S>(&run.tape))
+    show(session, args, &run, &report, || run.tape.record())
 }
 
 /// The run to explain.
-struct Run<Settings> {
+struct Run {
     /// The run as a tape. If it comes from a seed, the tape leaves all decisions to the seed.
-    tape: Tape<Settings>,
+    tape: AnyTape,
     /// The command that shows the run.
     replay: String,
 }
 
 /// Explains the failure in `report`, and prints the explanation. `record` makes the run once more, with a record of
 /// every event.
-fn show<S: Subject>(
+fn show(
     session: &Session,
     args: &ExplainArgs,
-    run: &Run<S::Settings>,
+    run: &Run,
     report: &RunReport,
-    record: impl FnOnce() -> Result<(World<S>, RunReport), PlanError>,
+    record: impl FnOnce() -> Result<(AnyWorld, RunReport), PlanError>,
 ) -> Outcome {
     let Some(failure) = &report.failure else {
         return show_clean(session, args);
@@ -74,7 +79,7 @@ fn show<S: Subject>(
     }
     let mut progress = Progress::new();
     let mut watch = |run| progress.show(|| format!("finding what the failure needs: run {run} of a few hundred"));
-    let explained = explain_watched::<S>(&run.tape, failure, &mut watch);
+    let explained = explain_watched(&run.tape, failure, &mut watch);
     progress.clear();
     let explanation = explained.map_err(|problem| problem.to_string())?;
     let (world, _) = record().map_err(|problem| problem.to_string())?;
@@ -82,7 +87,7 @@ fn show<S: Subject>(
     let printed = if args.json {
         print_json(&Document::new(session, run.tape.seed, failure, &explanation, &slice, world.records()))
     } else {
-        print(&page::<S>(session, run, failure, &explanation, world.records(), &slice))
+        print(&page(session, run, failure, &explanation, world.records(), &slice))
     };
     exit::conclude(exit::code([failure].into_iter()), printed.err().as_slice())
 }
@@ -98,22 +103,23 @@ fn show_clean(session: &Session, args: &ExplainArgs) -> Outcome {
 }
 
 /// The whole explanation as text.
-fn page<S: Subject>(
+fn page(
     session: &Session,
-    run: &Run<S::Settings>,
+    run: &Run,
     failure: &Failure,
     explanation: &Explanation,
     records: &[Record],
     slice: &Slice,
 ) -> String {
     let Tape { scenario, seed, plan, decisions, .. } = &run.tape;
-    let mut text = format!("{}: {} in the scenario {scenario}, seed {seed:#x}\n\n", session.title, S::NAME);
+    let mut text =
+        format!("{}: {} in the scenario {scenario}, seed {seed:#x}\n\n", session.title, run.tape.subject().name);
     text += &violation(failure);
     text.push('\n');
     // A tape may name everything that happens. Then there is nothing to randomise, and the run is short already.
     let is_scripted = decisions.otherwise == Otherwise::Nothing;
     text += &match is_scripted {
-        true => needed_decisions(&explanation.decisions, S::MESSAGE_KINDS),
+        true => needed_decisions(&explanation.decisions, run.tape.subject().message_kinds),
         false => {
             let reruns = counted(explanation.reruns, "run");
             let turning_points = turning_points(&explanation.turns, failure, records);
@@ -121,7 +127,7 @@ fn page<S: Subject>(
         }
     };
     let events = counted(slice.len() as u64, "event");
-    if !is_scripted && let Some(story) = shortest_run::<S>(run) {
+    if !is_scripted && let Some(story) = shortest_run(run) {
         text += &format!("\n{story}\nIn the run of this seed, {events} led to the failure:\n  {} --slice", run.replay);
     } else {
         let lines = timeline(plan.nodes, records, slice, Length::Slice);
@@ -235,16 +241,16 @@ fn turning_points(turns: &Turns, failure: &Failure, records: &[Record]) -> Strin
 
 /// The timeline of the shortest run that fails in the same way. `None` if shrinking finds none that can be shown by
 /// itself.
-fn shortest_run<S: Subject>(run: &Run<S::Settings>) -> Option<String> {
+fn shortest_run(run: &Run) -> Option<String> {
     let mut progress = Progress::new();
     progress.show(|| "looking for the shortest run that fails in the same way".to_owned());
-    let shrunk = shrink_tape::<S>(run.tape.clone(), &Shrinking::usual());
+    let shrunk = shrink_tape_to(run.tape.clone(), Sizes::default(), &Shrinking::usual());
     progress.clear();
     let shrunk = shrunk.ok()??;
     if shrunk.tape.decisions.otherwise != Otherwise::Nothing {
         return None;
     }
-    let (world, _) = record_tape::<S>(&shrunk.tape).ok()?;
+    let (world, _) = shrunk.tape.record().ok()?;
     let slice = Slice::of(world.records(), &shrunk.failure);
     let lines = timeline(shrunk.tape.plan.nodes, world.records(), &slice, Length::Page);
     let end = if shrunk.is_done { ", and fails only if all of them happen" } else { "" };

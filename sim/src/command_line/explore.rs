@@ -13,14 +13,14 @@ use super::output::{print, print_json, warn};
 use super::progress::Progress;
 use super::protocol::Outcome;
 use super::session::{Session, processors};
+use crate::any_scenario::AnyScenario;
 use crate::engine::explore::explore_watched;
-use crate::engine::{Bounds, Explorable, Exploration, Verdict, search_plan};
+use crate::engine::{Bounds, Exploration, Verdict, search_plan};
 use crate::failure::Failure;
 use crate::node::MAX_NODES;
 use crate::parallel::Threads;
-use crate::scenario::Scenario;
 use crate::states::{self, Coverage};
-use crate::subject::Subject;
+use crate::subject::adapter::{AnySettings, SearchedSubject};
 use crate::trace::Record;
 
 /// A fault that the user allows, with the most times that it may happen in a run.
@@ -117,10 +117,10 @@ impl ExploreArgs {
     }
 
     /// Runs the seeds of `--compare-seeds`. `None` without that option.
-    pub(super) fn fuzz<S: Subject>(&self, scenario: &Scenario<S>) -> Result<Option<Fuzzed>, String> {
+    pub(super) fn fuzz(&self, scenario: &AnyScenario) -> Result<Option<Fuzzed>, String> {
         let Some(count) = self.compare_seeds else { return Ok(None) };
         let mut fuzzed = Fuzzed { runs: 0, coverage: Coverage::default() };
-        let run = |seed| (scenario.plan(seed).nodes == self.nodes).then(|| states::of_seed(scenario, seed));
+        let run = |seed| (scenario.plan(seed).nodes == self.nodes).then(|| states::of_any_seed(scenario, seed));
         Threads::new(self.jobs()).in_order(0..count, run, |run| {
             if let Some((report, states)) = run.transpose().map_err(|problem| problem.to_string())? {
                 fuzzed.runs += 1;
@@ -133,10 +133,11 @@ impl ExploreArgs {
 }
 
 /// Searches all short runs of a cluster with these settings.
-pub(super) fn run<S: Explorable>(
+pub(super) fn run(
+    subject: &dyn SearchedSubject,
     args: &ExploreArgs,
     session: &Session,
-    settings: S::Settings,
+    settings: AnySettings,
     fuzzed: Option<Fuzzed>,
 ) -> Outcome {
     let mut bounds = Bounds {
@@ -171,7 +172,7 @@ pub(super) fn run<S: Explorable>(
         progress.show(|| format!("runs of {depth}, {states} so far"));
     };
     let (found, states) =
-        explore_watched::<S>(&plan, &bounds, args.jobs(), &mut watch).map_err(|problem| problem.to_string())?;
+        explore_watched(subject, &plan, &bounds, args.jobs(), &mut watch).map_err(|problem| problem.to_string())?;
     progress.clear();
     let wall = started.elapsed();
     let compared = fuzzed.map(|Fuzzed { runs, coverage }| {
@@ -179,7 +180,8 @@ pub(super) fn run<S: Explorable>(
         Comparison { runs, abstract_states: states.len() as u64, reached }
     });
     if args.json {
-        let document = Document::new(session, S::NAME, args.nodes, &bounds, &found, wall.as_millis() as u64);
+        let document =
+            Document::new(session, plan.subject().name, args.nodes, &bounds, &found, wall.as_millis() as u64);
         print_json(&Document { compared, ..document })?;
     } else {
         let (nodes, depth) = (counted(args.nodes.into(), "node"), counted(args.depth.into(), "event"));
@@ -203,7 +205,7 @@ pub(super) fn run<S: Explorable>(
         print(&format!(
             "{}: {} on {nodes}, every run of up to {depth}\nin which {asked}\n\n{}{writes}{unchecked}{compared}\n{moves} tried in {wall}",
             session.title,
-            S::NAME,
+            plan.subject().name,
             result(&found)
         ))?;
     }

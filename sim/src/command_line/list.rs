@@ -7,7 +7,8 @@ use serde::Serialize;
 
 use super::args::ListArgs;
 use super::output::{print, print_json};
-use super::protocol::{AnyProtocol, Listed, Outcome};
+use super::protocol::{AnyProtocol, Outcome};
+use crate::any_scenario::AnyScenario;
 use crate::checkers;
 use crate::engine;
 use crate::faults::FaultClass;
@@ -31,17 +32,17 @@ struct Named {
     about: String,
 }
 
-pub(super) fn run(args: &ListArgs, protocols: &[Box<dyn AnyProtocol>]) -> Outcome {
+pub(super) fn run(args: &ListArgs, protocols: &[AnyProtocol]) -> Outcome {
     let named = |name, about: &str| Named { name, about: about.to_owned() };
     let scenarios = all_scenarios(protocols);
-    let subject = |protocol: &dyn AnyProtocol| {
-        named(protocol.name(), &(protocol.about().to_owned() + &missed_by(protocol, &scenarios)))
+    let subject = |protocol: &AnyProtocol| {
+        named(protocol.name(), &(protocol.about.to_owned() + &missed_by(protocol, &scenarios)))
     };
     let document = Document {
         scenarios: scenarios.iter().map(|scenario| named(scenario.name, scenario.about)).collect(),
-        subjects: protocols.iter().map(|protocol| subject(protocol.as_ref())).collect(),
+        subjects: protocols.iter().map(|protocol| subject(protocol)).collect(),
         faults: FaultClass::ALL.iter().map(|class| named(class.name(), class.about())).collect(),
-        features: protocols.iter().flat_map(|protocol| features(protocol.as_ref())).collect(),
+        features: protocols.iter().flat_map(|protocol| features(protocol)).collect(),
         marks: marks(protocols),
         checkers: checkers::ALL.iter().map(|checker| named(checker.name, checker.property)).collect(),
         engines: engine::ALL.iter().map(|(name, about)| named(name, about)).collect(),
@@ -77,8 +78,8 @@ pub(super) fn run(args: &ListArgs, protocols: &[Box<dyn AnyProtocol>]) -> Outcom
 }
 
 /// The scenarios of all protocols. One that several have is named once.
-fn all_scenarios(protocols: &[Box<dyn AnyProtocol>]) -> Vec<Listed> {
-    let mut all: Vec<Listed> = Vec::new();
+fn all_scenarios(protocols: &[AnyProtocol]) -> Vec<AnyScenario> {
+    let mut all: Vec<AnyScenario> = Vec::new();
     for scenario in protocols.iter().flat_map(|protocol| protocol.scenarios()) {
         if all.iter().all(|known| known.name != scenario.name) {
             all.push(scenario);
@@ -88,7 +89,7 @@ fn all_scenarios(protocols: &[Box<dyn AnyProtocol>]) -> Vec<Listed> {
 }
 
 /// Which scenarios this protocol does not have, in brackets. Empty if it has all.
-fn missed_by(protocol: &dyn AnyProtocol, all: &[Listed]) -> String {
+fn missed_by(protocol: &AnyProtocol, all: &[AnyScenario]) -> String {
     let own = protocol.scenarios();
     let missed = all.iter().map(|scenario| scenario.name).filter(|name| own.iter().all(|own| own.name != *name));
     let missed = missed.collect::<Vec<_>>().join(", ");
@@ -96,21 +97,28 @@ fn missed_by(protocol: &dyn AnyProtocol, all: &[Listed]) -> String {
 }
 
 /// The features of a protocol, each with the scenarios that must exercise it: 2,000 runs that never do are a failure.
-fn features(protocol: &dyn AnyProtocol) -> Vec<Named> {
+fn features(protocol: &AnyProtocol) -> Vec<Named> {
     let scenarios = protocol.scenarios();
     let expected_by = |feature: &'static str| {
         let expecting = scenarios.iter().filter(|scenario| scenario.features.contains(&feature));
         let names = expecting.map(|scenario| scenario.name).collect::<Vec<_>>().join(", ");
         Named { name: feature, about: format!("{} in {names}", protocol.name()) }
     };
-    protocol.features().iter().copied().filter(|name| !protocol.marks().contains(name)).map(expected_by).collect()
+    protocol
+        .subject
+        .features
+        .iter()
+        .copied()
+        .filter(|name| !protocol.subject.marks.contains(name))
+        .map(expected_by)
+        .collect()
 }
 
 /// The rare states that runs should reach: those of any Raft, and those of each protocol.
-fn marks(protocols: &[Box<dyn AnyProtocol>]) -> Vec<Named> {
+fn marks(protocols: &[AnyProtocol]) -> Vec<Named> {
     let generic = Mark::ALL.iter().map(|mark| Named { name: mark.name(), about: mark.about().to_owned() });
     let own = protocols.iter().flat_map(|protocol| {
-        protocol.marks().iter().map(|name| Named { name, about: format!("{} only", protocol.name()) })
+        protocol.subject.marks.iter().map(|name| Named { name, about: format!("{} only", protocol.name()) })
     });
     generic.chain(own).collect()
 }

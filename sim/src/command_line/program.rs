@@ -10,12 +10,12 @@ use clap::error::ErrorKind;
 use clap::{Arg, ArgMatches, Command, CommandFactory, FromArgMatches, value_parser};
 
 use super::again::command_of_this_process;
-use super::args::{self, Args, Verb};
+use super::args::{self, Args, Target, Verb};
 use super::fuzz::Shards;
-use super::protocol::{AnyProtocol, Files, Outcome, Protocol};
+use super::protocol::{AnyProtocol, Files, Found, Outcome, Protocol};
 use super::session::Session;
 use super::tape_file::{SeedOrTape, TapeFile};
-use super::{list, output};
+use super::{explain, fuzz, list, output, replay, shrink};
 use crate::environment::Environment;
 use crate::subject::Subject;
 
@@ -31,7 +31,7 @@ pub struct Program {
     about: String,
     /// What `cargo run` needs to start this program, instead of `--bin NAME`.
     cargo_options: Option<&'static str>,
-    protocols: Vec<Box<dyn AnyProtocol>>,
+    protocols: Vec<AnyProtocol>,
     files: Vec<FileOption>,
     commands: Vec<OwnCommand>,
 }
@@ -90,7 +90,7 @@ impl Program {
     /// Adds a protocol.
     #[must_use]
     pub fn with<S: Subject + 'static>(mut self, protocol: Protocol<S>) -> Self {
-        self.protocols.push(Box::new(protocol));
+        self.protocols.push(protocol.any);
         self
     }
 
@@ -152,40 +152,47 @@ impl Program {
         let environment = Environment::read()?;
         let on =
             |subject: &Option<String>| self.find(subject.as_deref()).map_err(|problem| format!("--subject: {problem}"));
-        let session = |protocol: &dyn AnyProtocol| self.session(protocol, environment.clone(), files.clone());
+        let session = |protocol: &AnyProtocol| self.session(protocol, environment.clone(), files.clone());
+        // Finds the scenario that the user has named, and lets a command use it.
+        let with_scenario = |target: &Target, command: &dyn Fn(&Session, Found) -> Outcome| {
+            let one = on(&target.subject)?;
+            let session = session(one);
+            command(&session, one.find(&session, target)?)
+        };
         match verb {
-            Verb::Fuzz(args) => on(&args.target.subject).and_then(|one| one.fuzz(&session(one), args)),
+            Verb::Fuzz(args) => with_scenario(&args.target, &|session, found| fuzz::run(session, args, found)),
             Verb::Merge(args) => {
                 let shards = Shards::find(args)?;
                 let one = self.find(shards.target().subject.as_deref())?;
                 let files = self.files.iter().filter_map(|option| Some((option.name, shards.file(option.name)?)));
-                one.merge(&self.session(one, environment.clone(), Files(files.collect())), args, shards)
+                let session = self.session(one, environment.clone(), Files(files.collect()));
+                let found = one.find(&session, &shards.target())?;
+                shards.merge(&session, args, found)
             }
-            Verb::Replay(args) => match (&args.tape, args.seed) {
+            Verb::Replay(args) => match (&args.tape, args.seed.unwrap_or_default()) {
                 (Some(path), _) => {
                     let file = TapeFile::read(path)?;
-                    let one = self.find_for(&file)?;
-                    one.replay_tape(&session(one), args, &file)
+                    self.find_for(&file).and_then(|one| replay::of_tape(&session(one), one.subject, args, &file))
                 }
                 (None, seed) => {
-                    let one = on(&args.target.subject)?;
-                    one.replay_seed(&session(one), args, seed.unwrap_or_default())
+                    with_scenario(&args.target, &|session, found| replay::of_seed(session, args, found, seed))
                 }
             },
             Verb::Shrink(args) => match SeedOrTape::parse(&args.seed_or_tape)? {
                 SeedOrTape::Seed(seed) => {
-                    on(&args.target.subject).and_then(|one| one.shrink_seed(&session(one), args, seed))
+                    with_scenario(&args.target, &|session, found| shrink::of_seed(session, args, found, seed))
                 }
                 SeedOrTape::Tape(file) => {
-                    self.find_for(&file).and_then(|one| one.shrink_tape(&session(one), args, &file))
+                    let one = self.find_for(&file)?;
+                    shrink::of_tape(&session(one), one.subject, args, &file, &one.scenarios_with(files)?)
                 }
             },
             Verb::Explain(args) => match SeedOrTape::parse(&args.seed_or_tape)? {
                 SeedOrTape::Seed(seed) => {
-                    on(&args.target.subject).and_then(|one| one.explain_seed(&session(one), args, seed))
+                    with_scenario(&args.target, &|session, found| explain::of_seed(session, args, found, seed))
                 }
                 SeedOrTape::Tape(file) => {
-                    self.find_for(&file).and_then(|one| one.explain_tape(&session(one), args, &file))
+                    self.find_for(&file).and_then(|one| explain::of_tape(&session(one), one.subject, args, &file))
                 }
             },
             Verb::Explore(args) => on(&args.subject).and_then(|one| one.explore(&session(one), args)),
@@ -194,12 +201,12 @@ impl Program {
     }
 
     /// The protocol with this name, or the default one.
-    fn find(&self, name: Option<&str>) -> Result<&dyn AnyProtocol, String> {
+    fn find(&self, name: Option<&str>) -> Result<&AnyProtocol, String> {
         let found = match name {
             None => self.protocols.first(),
             Some(name) => self.protocols.iter().find(|protocol| protocol.name() == name),
         };
-        found.map(AsRef::as_ref).ok_or_else(|| {
+        found.ok_or_else(|| {
             let known: Vec<&str> = self.protocols.iter().map(|protocol| protocol.name()).collect();
             let name = name.unwrap_or_default();
             format!("unknown subject '{name}'; known subjects are {}", known.join(", "))
@@ -207,12 +214,12 @@ impl Program {
     }
 
     /// The protocol that a tape is for.
-    fn find_for(&self, file: &TapeFile<'_>) -> Result<&dyn AnyProtocol, String> {
+    fn find_for(&self, file: &TapeFile<'_>) -> Result<&AnyProtocol, String> {
         let found = self.find(Some(&file.subject));
         found.map_err(|problem| format!("{}: tape: subject: {problem}", file.path.display()))
     }
 
-    fn session(&self, protocol: &dyn AnyProtocol, environment: Environment, files: Files) -> Session {
+    fn session(&self, protocol: &AnyProtocol, environment: Environment, files: Files) -> Session {
         let is_first = self.protocols.first().is_some_and(|first| first.name() == protocol.name());
         let scenarios = self.protocols.iter().flat_map(|protocol| protocol.scenarios());
         Session {

@@ -1,15 +1,17 @@
 //! The protocols of a program: what each command does is the same for all of them.
 
 use std::collections::BTreeMap;
+use std::marker::PhantomData;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use super::args::{ExplainArgs, ReplayArgs, ShrinkArgs, Target};
-use super::explore::{self, ExploreArgs, Fuzzed};
-use super::fuzz::{FuzzArgs, MergeArgs, Shards};
+use super::args::Target;
+use super::explore::{self, ExploreArgs};
+use crate::any_scenario::AnyScenario;
+use crate::subject::adapter::{AnySettings, Searched, SearchedSubject, SubjectInfo};
+
 use super::session::Session;
-use super::tape_file::TapeFile;
-use super::{explain, fuzz, replay, shrink};
+
 use crate::engine::Explorable;
 use crate::replayed::Replayed;
 use crate::scenario::Scenario;
@@ -32,7 +34,13 @@ impl Files {
 
 /// The scenarios of a protocol.
 pub struct Scenarios<S: Subject> {
-    all: Vec<Scenario<S>>,
+    any: AnyScenarios,
+    subject: PhantomData<fn() -> S>,
+}
+
+#[derive(Clone)]
+struct AnyScenarios {
+    all: Vec<AnyScenario>,
     note: String,
 }
 
@@ -41,38 +49,56 @@ impl<S: Subject> Scenarios<S> {
     /// below their title.
     #[must_use]
     pub fn with_note(mut self, note: String) -> Self {
-        self.note = note;
+        self.any.note = note;
         self
     }
 }
 
 impl<S: Subject> Clone for Scenarios<S> {
     fn clone(&self) -> Self {
-        Self { all: self.all.clone(), note: self.note.clone() }
+        Self { any: self.any.clone(), subject: PhantomData }
     }
 }
 
 impl<S: Subject> std::fmt::Debug for Scenarios<S> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_list().entries(&self.all).finish()
+        f.debug_list().entries(&self.any.all).finish()
     }
 }
 
 impl<S: Subject> FromIterator<Scenario<S>> for Scenarios<S> {
     fn from_iter<I: IntoIterator<Item = Scenario<S>>>(scenarios: I) -> Self {
-        Self { all: scenarios.into_iter().collect(), note: String::new() }
+        let mut all = Vec::new();
+        for scenario in scenarios {
+            all.push(scenario.erased());
+        }
+        Self { any: AnyScenarios { all, note: String::new() }, subject: PhantomData }
     }
 }
 
 /// A protocol that a [`Program`](super::Program) can test, with its scenarios.
 pub struct Protocol<S: Subject> {
-    about: &'static str,
-    scenarios: Box<DrawFrom<S>>,
-    explore: Option<Box<Explore>>,
+    pub(super) any: AnyProtocol,
+    subject: PhantomData<fn() -> S>,
 }
 
-type DrawFrom<S> = dyn Fn(&Files) -> Result<Scenarios<S>, String>;
-type Explore = dyn Fn(&ExploreArgs, &Session, Option<Fuzzed>) -> Outcome;
+/// A [`Protocol`] without the type of its subject. Commands with a seed look for the scenario that the user has named, and
+/// commands with a tape take everything from the tape.
+pub(super) struct AnyProtocol {
+    pub(super) subject: &'static SubjectInfo,
+    pub(super) about: &'static str,
+    scenarios: Box<DrawFrom>,
+    /// What `explore` searches.
+    searched: (&'static SubjectInfo, &'static dyn SearchedSubject),
+    /// Returns the settings of `explore`. Without this, they come from a scenario.
+    explored_settings: Option<Box<dyn Fn(bool) -> AnySettings>>,
+}
+
+type DrawFrom = dyn Fn(&Files) -> Result<AnyScenarios, String>;
+
+fn searched<E: Explorable + 'static>() -> (&'static SubjectInfo, &'static dyn SearchedSubject) {
+    (SubjectInfo::of::<E>(), &Searched::<E>(PhantomData))
+}
 
 impl<S: Subject + 'static> Protocol<S> {
     /// A protocol with these scenarios, of which the first is the default one. `about` describes the protocol in the
@@ -82,10 +108,7 @@ impl<S: Subject + 'static> Protocol<S> {
     /// If there is no scenario, or two have the same name.
     #[must_use]
     pub fn new(about: &'static str, scenarios: Scenarios<S>) -> Self {
-        assert!(!scenarios.all.is_empty(), "{}: a command line needs at least one scenario", S::NAME);
-        for (place, Scenario { name, .. }) in scenarios.all.iter().enumerate() {
-            assert!(scenarios.all[..place].iter().all(|other| other.name != *name), "two scenarios are called {name}");
-        }
+        scenarios.any.assert_usable(S::NAME);
         Self::from_files(about, move |_| Ok(scenarios.clone()))
     }
 
@@ -96,7 +119,14 @@ impl<S: Subject + 'static> Protocol<S> {
         about: &'static str,
         scenarios: impl Fn(&Files) -> Result<Scenarios<S>, String> + 'static,
     ) -> Self {
-        Self { about, scenarios: Box::new(scenarios), explore: None }
+        let any = AnyProtocol {
+            subject: SubjectInfo::of::<S>(),
+            about,
+            scenarios: Box::new(move |files| Ok(scenarios(files)?.any)),
+            searched: searched::<Replayed<S>>(),
+            explored_settings: None,
+        };
+        Self { any, subject: PhantomData }
     }
 
     /// Lets `explore` search with `E`, which is faster than the usual way if `E` is a protocol that can be cloned and
@@ -107,144 +137,88 @@ impl<S: Subject + 'static> Protocol<S> {
     /// again to copy them ([`Replayed`]).
     #[must_use]
     pub fn explored_as<E: Explorable + 'static>(mut self, settings: fn(bool) -> E::Settings) -> Self {
-        self.explore = Some(Box::new(move |args, session, fuzzed| {
-            explore::run::<E>(args, session, settings(args.pre_vote), fuzzed)
-        }));
+        self.any.searched = searched::<E>();
+        self.any.explored_settings = Some(Box::new(move |pre_vote| AnySettings::of::<E>(settings(pre_vote))));
         self
     }
+}
 
+impl AnyScenarios {
+    fn assert_usable(&self, subject: &str) {
+        assert!(!self.all.is_empty(), "{subject}: a command line needs at least one scenario");
+        for (place, AnyScenario { name, .. }) in self.all.iter().enumerate() {
+            assert!(self.all[..place].iter().all(|other| other.name != *name), "two scenarios are called {name}");
+        }
+    }
+}
+
+impl AnyProtocol {
     /// Finds the scenario that the user has named, and switches off the checkers of `--without`.
-    fn find(&self, session: &Session, target: &Target) -> Result<Found<S>, String> {
-        let Scenarios { all, note } = (self.scenarios)(&session.files)?;
+    pub(super) fn find(&self, session: &Session, target: &Target) -> Result<Found, String> {
+        let AnyScenarios { all, note } = (self.scenarios)(&session.files)?;
         let known = || all.iter().map(|scenario| scenario.name).collect::<Vec<_>>().join(", ");
         let scenario = match &target.scenario {
-            None => all.first().cloned().ok_or_else(|| format!("{} has no scenario", S::NAME))?,
+            None => all.first().cloned().ok_or_else(|| format!("{} has no scenario", self.name()))?,
             Some(name) => {
                 let found = all.iter().find(|scenario| scenario.name == name).cloned();
                 found.ok_or_else(|| match session.has_scenario(name) {
-                    true => format!("--scenario: {} takes no part in '{name}'; it takes part in {}", S::NAME, known()),
-                    false => format!("--scenario: unknown scenario '{name}'; {} takes part in {}", S::NAME, known()),
+                    true => {
+                        format!("--scenario: {} takes no part in '{name}'; it takes part in {}", self.name(), known())
+                    }
+                    false => {
+                        format!("--scenario: unknown scenario '{name}'; {} takes part in {}", self.name(), known())
+                    }
                 })?
             }
         };
         Ok(Found { scenario: scenario.without(&target.off()), note })
     }
-}
 
-/// The scenario that the user has named.
-pub(super) struct Found<S: Subject> {
-    pub(super) scenario: Scenario<S>,
-    /// A line about it, or nothing.
-    pub(super) note: String,
-}
+    pub(super) fn name(&self) -> &'static str {
+        self.subject.name
+    }
 
-/// A scenario in the output of `list`.
-#[derive(Clone, Debug)]
-pub(super) struct Listed {
-    pub(super) name: &'static str,
-    pub(super) about: &'static str,
-    /// The features that its runs must exercise.
-    pub(super) features: Vec<&'static str>,
-}
+    /// All scenarios, as they are with these files.
+    pub(super) fn scenarios_with(&self, files: &Files) -> Result<Vec<AnyScenario>, String> {
+        Ok((self.scenarios)(files)?.all)
+    }
 
-/// The commands for a protocol whose type is not known. Commands with a seed look for the scenario that the user has
-/// named, and commands with a tape take everything from the tape.
-pub(super) trait AnyProtocol {
-    fn name(&self) -> &'static str;
-    fn about(&self) -> &'static str;
-    fn features(&self) -> &'static [&'static str];
-    fn marks(&self) -> &'static [&'static str];
     /// All scenarios, as they are without files.
-    fn scenarios(&self) -> Vec<Listed>;
-    fn fuzz(&self, session: &Session, args: &FuzzArgs) -> Outcome;
-    fn merge(&self, session: &Session, args: &MergeArgs, shards: Shards) -> Outcome;
-    fn replay_seed(&self, session: &Session, args: &ReplayArgs, seed: u64) -> Outcome;
-    fn replay_tape(&self, session: &Session, args: &ReplayArgs, file: &TapeFile<'_>) -> Outcome;
-    fn shrink_seed(&self, session: &Session, args: &ShrinkArgs, seed: u64) -> Outcome;
-    fn shrink_tape(&self, session: &Session, args: &ShrinkArgs, file: &TapeFile<'_>) -> Outcome;
-    fn explain_seed(&self, session: &Session, args: &ExplainArgs, seed: u64) -> Outcome;
-    fn explain_tape(&self, session: &Session, args: &ExplainArgs, file: &TapeFile<'_>) -> Outcome;
-    fn explore(&self, session: &Session, args: &ExploreArgs) -> Outcome;
+    pub(super) fn scenarios(&self) -> Vec<AnyScenario> {
+        self.scenarios_with(&Files::default()).unwrap_or_default()
+    }
+
     /// Whether `explore` has settings of its own for this protocol, and with them the option `--pre-vote`.
-    fn has_settings_to_explore(&self) -> bool;
-}
-
-impl<S: Subject + 'static> AnyProtocol for Protocol<S> {
-    fn name(&self) -> &'static str {
-        S::NAME
+    pub(super) fn has_settings_to_explore(&self) -> bool {
+        self.explored_settings.is_some()
     }
 
-    fn about(&self) -> &'static str {
-        self.about
-    }
-
-    fn features(&self) -> &'static [&'static str] {
-        S::FEATURES
-    }
-
-    fn marks(&self) -> &'static [&'static str] {
-        S::MARKS
-    }
-
-    fn scenarios(&self) -> Vec<Listed> {
-        let all = (self.scenarios)(&Files::default()).map(|scenarios| scenarios.all).unwrap_or_default();
-        let listed = |Scenario { name, about, features, .. }| Listed { name, about, features };
-        all.into_iter().map(listed).collect()
-    }
-
-    fn fuzz(&self, session: &Session, args: &FuzzArgs) -> Outcome {
-        fuzz::run(session, args, self.find(session, &args.target)?)
-    }
-
-    fn merge(&self, session: &Session, args: &MergeArgs, shards: Shards) -> Outcome {
-        let found = self.find(session, &shards.target())?;
-        shards.merge(session, args, found)
-    }
-
-    fn replay_seed(&self, session: &Session, args: &ReplayArgs, seed: u64) -> Outcome {
-        replay::of_seed(session, args, self.find(session, &args.target)?, seed)
-    }
-
-    fn replay_tape(&self, session: &Session, args: &ReplayArgs, file: &TapeFile<'_>) -> Outcome {
-        replay::of_tape::<S>(session, args, file)
-    }
-
-    fn shrink_seed(&self, session: &Session, args: &ShrinkArgs, seed: u64) -> Outcome {
-        shrink::of_seed(session, args, self.find(session, &args.target)?, seed)
-    }
-
-    fn shrink_tape(&self, session: &Session, args: &ShrinkArgs, file: &TapeFile<'_>) -> Outcome {
-        shrink::of_tape::<S>(session, args, file, &(self.scenarios)(&session.files)?.all)
-    }
-
-    fn explain_seed(&self, session: &Session, args: &ExplainArgs, seed: u64) -> Outcome {
-        explain::of_seed(session, args, self.find(session, &args.target)?, seed)
-    }
-
-    fn explain_tape(&self, session: &Session, args: &ExplainArgs, file: &TapeFile<'_>) -> Outcome {
-        explain::of_tape::<S>(session, args, file)
-    }
-
-    fn has_settings_to_explore(&self) -> bool {
-        self.explore.is_some()
-    }
-
-    fn explore(&self, session: &Session, args: &ExploreArgs) -> Outcome {
-        if let Some(explore) = &self.explore {
-            return match &args.scenario {
-                None => explore(args, session, args.fuzz(&self.find(session, &Target::default())?.scenario)?),
-                Some(name) => {
-                    Err(format!("--scenario: `explore` has settings of its own for {}, not those of '{name}'", S::NAME))
-                }
-            };
-        }
-        if args.pre_vote {
-            return Err(format!("--pre-vote: {} has no settings for it", S::NAME));
+    pub(super) fn explore(&self, session: &Session, args: &ExploreArgs) -> Outcome {
+        let (name, (info, searched)) = (self.name(), self.searched);
+        match (&self.explored_settings, &args.scenario) {
+            (Some(_), Some(scenario)) => {
+                return Err(format!(
+                    "--scenario: `explore` has settings of its own for {name}, not those of '{scenario}'"
+                ));
+            }
+            (None, _) if args.pre_vote => return Err(format!("--pre-vote: {name} has no settings for it")),
+            _ => {}
         }
         let Found { scenario, .. } =
             self.find(session, &Target { scenario: args.scenario.clone(), ..Target::default() })?;
-        explore::run::<Replayed<S>>(args, session, scenario.plan(0).settings, args.fuzz(&scenario)?)
+        let settings = match &self.explored_settings {
+            Some(settings) => settings(args.pre_vote),
+            None => scenario.plan(0).settings.for_wrapper(info),
+        };
+        explore::run(searched, args, session, settings, args.fuzz(&scenario)?)
     }
+}
+
+/// The scenario that the user has named.
+pub(super) struct Found {
+    pub(super) scenario: AnyScenario,
+    /// A line about it, or nothing.
+    pub(super) note: String,
 }
 
 impl<S: Subject> std::fmt::Debug for Protocol<S> {

@@ -15,34 +15,39 @@ use super::output::{hex, print, print_json};
 use super::protocol::{Found, Outcome};
 use super::session::Session;
 use super::tape_file::TapeFile;
-use crate::checked_world::World;
+use crate::any_world::AnyWorld;
 use crate::failure::Failure;
 use crate::folder::title_of;
 use crate::page::{Title, data_of, run_page};
 use crate::plan_error::PlanError;
-use crate::run::{RunReport, record_seed, record_tape, run_seed, run_tape};
-use crate::subject::Subject;
+use crate::run::RunReport;
+use crate::subject::adapter::SubjectInfo;
 use crate::text_file;
 use crate::trace::{
     Divergence, Length, MOST_ON_A_PAGE, Named, Record, Slice, mermaid, perfetto, shiviz, timeline, wrapped,
 };
 
-pub(super) fn of_seed<S: Subject>(session: &Session, args: &ReplayArgs, found: Found<S>, seed: u64) -> Outcome {
+pub(super) fn of_seed(session: &Session, args: &ReplayArgs, found: Found, seed: u64) -> Outcome {
     let scenario = found.scenario.under(args.engine.engine()?);
     // As in a campaign: a run that fails is made twice, and reported if it does not repeat itself.
-    let report = run_seed(&scenario, seed).map_err(|problem| problem.to_string())?;
+    let report = scenario.run(seed).map_err(|problem| problem.to_string())?;
     let note = if found.note.is_empty() { String::new() } else { found.note + "\n" };
     let run = Run {
         scenario: &scenario.label(),
         about: &note,
         argument: format!("{seed:#x}{}", session.options(&args.target, &args.engine)),
     };
-    show(session, args, &run, &report, || record_seed(&scenario, seed))
+    show(session, args, &run, &report, || scenario.record(seed))
 }
 
-pub(super) fn of_tape<S: Subject>(session: &Session, args: &ReplayArgs, file: &TapeFile<'_>) -> Outcome {
-    let tape = file.tape::<S>()?.without(&args.target.off());
-    let report = run_tape::<S>(&tape).map_err(|problem| problem.to_string())?;
+pub(super) fn of_tape(
+    session: &Session,
+    subject: &'static SubjectInfo,
+    args: &ReplayArgs,
+    file: &TapeFile<'_>,
+) -> Outcome {
+    let tape = file.tape(subject)?.without(&args.target.off());
+    let report = tape.run().map_err(|problem| problem.to_string())?;
     let expects = format!("replayed from a tape, which expects this result: {}", tape.expects);
     let mut expects = wrapped(&expects, 2) + "\n";
     if !tape.decisions.values.is_empty() {
@@ -50,7 +55,7 @@ pub(super) fn of_tape<S: Subject>(session: &Session, args: &ReplayArgs, file: &T
         let _ = writeln!(expects, "the tape has {decisions}, such as delays, which override the settings below");
     }
     let run = Run { scenario: &tape.scenario, about: &expects, argument: quoted(&file.path.to_string_lossy()) };
-    show(session, args, &run, &report, || record_tape::<S>(&tape))
+    show(session, args, &run, &report, || tape.record())
 }
 
 /// What the text says of a run beside its report.
@@ -63,12 +68,12 @@ struct Run<'a> {
 }
 
 /// Prints the run, and writes its page if the user has asked for one. `record` makes the run once more, with a record of every event.
-fn show<S: Subject>(
+fn show(
     session: &Session,
     args: &ReplayArgs,
     run: &Run<'_>,
     report: &RunReport,
-    record: impl Fn() -> Result<(World<S>, RunReport), PlanError>,
+    record: impl Fn() -> Result<(AnyWorld, RunReport), PlanError>,
 ) -> Outcome {
     let beside = args.beside.as_deref().map(run_in_page).transpose()?;
     let record = || record().map(|(world, _)| world).map_err(|problem| problem.to_string());
@@ -92,11 +97,11 @@ fn show<S: Subject>(
 }
 
 /// The run in the format that the user chose.
-fn text<S: Subject>(
+fn text(
     session: &Session,
     args: &ReplayArgs,
     run: &Run<'_>,
-    world: &World<S>,
+    world: &AnyWorld,
     report: &RunReport,
 ) -> Result<String, String> {
     let slice = report.failure.as_ref().map_or(Slice::default(), |failure| Slice::of(world.records(), failure));
@@ -121,15 +126,15 @@ fn text<S: Subject>(
 
 /// The run as a page, with the run `beside` it. If two runs of a seed differ, and no other run is asked for, the page
 /// shows both. `record` makes the second one.
-fn page<S: Subject>(
+fn page(
     session: &Session,
     run: &Run<'_>,
-    world: &World<S>,
+    world: &AnyWorld,
     report: &RunReport,
     mut beside: Option<Value>,
-    record: impl Fn() -> Result<World<S>, String>,
+    record: impl Fn() -> Result<AnyWorld, String>,
 ) -> Result<String, String> {
-    let title = title_of::<S>(run.scenario, report.seed);
+    let title = title_of(world.subject(), run.scenario, report.seed);
     let replay = format!("{} replay {}", session.command, run.argument);
     let title = Title { title: &title, replay: &replay, ..Title::default() };
     let failure = report.failure.as_ref();
@@ -148,7 +153,7 @@ fn run_in_page(file: &Path) -> Result<Value, String> {
 }
 
 /// The text before the timeline: the cluster and its plan.
-fn head<S: Subject>(session: &Session, run: &Run<'_>, world: &World<S>, report: &RunReport) -> String {
+fn head(session: &Session, run: &Run<'_>, world: &AnyWorld, report: &RunReport) -> String {
     let (plan, Run { scenario, about, .. }) = (world.plan(), run);
     // Other protocols have no such phase.
     let shows_roles = world.cluster().view.shows_roles;
@@ -158,23 +163,17 @@ fn head<S: Subject>(session: &Session, run: &Run<'_>, world: &World<S>, report: 
         "{}: {} in the scenario {scenario}, seed {:#x}\n{about}\
          {} for {} ms, {}{heal}\n{}",
         session.title,
-        S::NAME,
+        world.subject().name,
         report.seed,
         counted(plan.nodes.into(), "node"),
         plan.duration_ns / 1_000_000,
         counted(plan.faults.len() as u64, "planned fault"),
-        plan.surroundings_in_words()
+        plan.for_printing().surroundings_in_words()
     )
 }
 
 /// The text after the timeline: whether the run failed, and what the user can do next.
-fn verdict<S: Subject>(
-    session: &Session,
-    run: &Run<'_>,
-    world: &World<S>,
-    report: &RunReport,
-    slice: &Slice,
-) -> String {
+fn verdict(session: &Session, run: &Run<'_>, world: &AnyWorld, report: &RunReport, slice: &Slice) -> String {
     let mut text = format!(
         "{}, {}, {}, trace hash {}\n",
         counted(report.totals.events, "event"),

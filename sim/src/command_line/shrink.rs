@@ -12,12 +12,11 @@ use super::output::{print, print_json, warn};
 use super::protocol::{Found, Outcome};
 use super::session::{Session, processors};
 use super::tape_file::TapeFile;
+use crate::any_scenario::AnyScenario;
 use crate::failure::Failure;
 use crate::folder::{Original, page_of_seed, shrink_summary, write_run};
-use crate::run::{record_tape, run_tape};
-use crate::scenario::Scenario;
-use crate::shrink::{Shrinking, Shrunk, Sizes, shrink_seed, shrink_tape_to};
-use crate::subject::Subject;
+use crate::shrink::{Shrinking, Shrunk, Sizes, shrink_any_seed, shrink_tape_to};
+use crate::subject::adapter::{AnySettings, SubjectInfo};
 use crate::trace::{Length, Slice, timeline, wrapped};
 
 /// What `shrink --json` prints.
@@ -37,31 +36,32 @@ struct Document<'a> {
     version: &'a str,
 }
 
-pub(super) fn of_seed<S: Subject>(session: &Session, args: &ShrinkArgs, found: Found<S>, seed: u64) -> Outcome {
+pub(super) fn of_seed(session: &Session, args: &ShrinkArgs, found: Found, seed: u64) -> Outcome {
     let scenario = found.scenario.under(args.engine.engine()?);
     let replay = session.replay(seed, &session.options(&args.target, &args.engine));
     let page = || page_of_seed(&scenario, seed, &replay);
     let of_seed = OfSeed { seed, scenario: scenario.folder_label(), page: &page };
-    shrink_and_show::<S>(session, args, &replay, Some(&of_seed), |how| {
-        shrink_seed(&scenario, seed, how).map_err(|error| error.to_string())
+    shrink_and_show(session, args, &replay, Some(&of_seed), |how| {
+        shrink_any_seed(&scenario, seed, how).map_err(|error| error.to_string())
     })
 }
 
 /// `scenarios` are all scenarios of the protocol.
-pub(super) fn of_tape<S: Subject>(
+pub(super) fn of_tape(
     session: &Session,
+    subject: &'static SubjectInfo,
     args: &ShrinkArgs,
     file: &TapeFile<'_>,
-    scenarios: &[Scenario<S>],
+    scenarios: &[AnyScenario],
 ) -> Outcome {
-    let tape = file.tape::<S>()?.without(&args.target.off());
+    let tape = file.tape(subject)?.without(&args.target.off());
     // This refuses a tape of which nothing happens.
-    run_tape::<S>(&tape).map_err(|problem| problem.to_string())?;
+    tape.run().map_err(|problem| problem.to_string())?;
     let scenario = scenarios.iter().find(|scenario| scenario.name == tape.scenario_name());
     let sizes = scenario.map_or(Sizes::default(), Sizes::of);
     let replay = session.replay_tape(&args.seed_or_tape);
-    shrink_and_show::<S>(session, args, &replay, None, |how| {
-        shrink_tape_to::<S>(tape, sizes, how).map_err(|error| error.to_string())
+    shrink_and_show(session, args, &replay, None, |how| {
+        shrink_tape_to(tape, sizes, how).map_err(|error| error.to_string())
     })
 }
 
@@ -75,12 +75,12 @@ struct OfSeed<'a> {
 }
 
 /// Calls `shrink`, writes the folder, and prints the shrunk run. `replay` is the command that shows the original run.
-fn shrink_and_show<S: Subject>(
+fn shrink_and_show(
     session: &Session,
     args: &ShrinkArgs,
     replay: &str,
     of_seed: Option<&OfSeed<'_>>,
-    shrink: impl FnOnce(&Shrinking<'_>) -> Result<Option<Shrunk<S::Settings>>, String>,
+    shrink: impl FnOnce(&Shrinking<'_>) -> Result<Option<Shrunk<AnySettings>>, String>,
 ) -> Outcome {
     let started = Instant::now();
     let interrupts = count_ctrl_c()?;
@@ -98,7 +98,7 @@ fn shrink_and_show<S: Subject>(
     let tape = &shrunk.tape;
     let (seed, page) = of_seed.map_or((tape.seed, None), |of_seed| (of_seed.seed, (of_seed.page)()));
     let scenario = of_seed.map_or(&tape.scenario, |of_seed| &of_seed.scenario);
-    let usual = session.environment.run_folder(S::NAME, scenario, seed);
+    let usual = session.environment.run_folder(shrunk.tape.subject().name, scenario, seed);
     let folder = match &args.out {
         Some(folder) => folder.clone(),
         // The report there has the seed of the original run, which a tape does not know.
@@ -111,15 +111,14 @@ fn shrink_and_show<S: Subject>(
     };
     let replay_tape = session.replay_tape(&folder.join("tape.json").to_string_lossy());
     // The shrunk run is shown even if it cannot be saved.
-    let written =
-        write_run::<S>(&folder, &shrunk, &Original { seed, is_changed: false, replay, page }, Some(&replay_tape));
+    let written = write_run(&folder, &shrunk, &Original { seed, is_changed: false, replay, page }, Some(&replay_tape));
     if let Err(problem) = &written {
         warn(&format!("this run was not saved: {problem}"));
     }
     let printed = if args.json {
         print_json(&Document {
             scenario: tape.scenario_name(),
-            subject: S::NAME,
+            subject: shrunk.tape.subject().name,
             seed,
             steps_before: shrunk.steps.0,
             steps: shrunk.steps.1,
@@ -132,7 +131,7 @@ fn shrink_and_show<S: Subject>(
             version: session.version,
         })
     } else {
-        let (world, _) = record_tape::<S>(tape).map_err(|problem| problem.to_string())?;
+        let (world, _) = tape.record().map_err(|problem| problem.to_string())?;
         let records = world.records();
         let slice = Slice::of(records, &shrunk.failure);
         let lines = timeline(tape.plan.nodes, records, &slice, Length::Page);

@@ -3,8 +3,8 @@
 use std::path::Path;
 
 use crate::environment::parse_seed;
-use crate::subject::Subject;
-use crate::tape::{Tape, label};
+use crate::subject::adapter::SubjectInfo;
+use crate::tape::{AnyTape, label};
 use crate::text_file;
 
 /// What the argument `SEED|TAPE` names.
@@ -49,11 +49,11 @@ impl<'a> TapeFile<'a> {
         Ok(Self { path, text, subject: label.subject })
     }
 
-    /// The tape. `S` must be the protocol that [`subject`](Self::subject) names.
+    /// The tape. `subject` must be the protocol that [`subject`](Self::subject) names.
     ///
     /// # Errors
     /// If the text is not a valid tape. The message is one line, with the file and the field.
-    pub(super) fn tape<S: Subject>(&self) -> Result<Tape<S::Settings>, String> {
-        Tape::read::<S>(&self.text).map_err(|problem| format!("{}: {problem}", self.path.display()))
+    pub(super) fn tape(&self, subject: &'static SubjectInfo) -> Result<AnyTape, String> {
+        AnyTape::from_json(subject, &self.text).map_err(|problem| format!("{}: {problem}", self.path.display()))
     }
 }

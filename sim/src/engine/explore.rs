@@ -16,16 +16,18 @@
 //! is `u` left out there as well. Then the same argument applies again, and it ends with the highest node.
 
 use std::collections::BTreeSet;
+use std::marker::PhantomData;
 
 use super::fingerprint::Fingerprint;
 use super::search::search;
 use crate::engine::Engine;
 use crate::failure::Failure;
 use crate::node::{NodeId, NodeSet};
-use crate::plan::{Clients, DiskPlan, Network, Plan};
+use crate::plan::{AnyPlan, Clients, DiskPlan, Network, Plan};
 use crate::plan_error::PlanError;
 use crate::states::State;
 use crate::subject::Subject;
+use crate::subject::adapter::{Searched, SearchedSubject};
 use crate::trace::Record;
 
 /// A subject whose states an exhaustive search can compare.
@@ -145,13 +147,15 @@ pub(crate) enum Move {
 /// # Errors
 /// Where the plan makes no sense, or has drifting clocks.
 pub fn explore<S: Explorable>(plan: &Plan<S::Settings>, bounds: &Bounds) -> Result<Exploration, PlanError> {
-    explore_watched::<S>(plan, bounds, 1, &mut |_, _| {}).map(|(found, _)| found)
+    explore_watched(&Searched::<S>(PhantomData), &AnyPlan::of::<S>(plan), bounds, 1, &mut |_, _| {})
+        .map(|(found, _)| found)
 }
 
 /// Like [`explore`], on `jobs` threads. Also returns the abstract states of the search. Calls `watch` again and again with
 /// the length of the runs that are being searched, and the number of states so far.
-pub(crate) fn explore_watched<S: Explorable>(
-    plan: &Plan<S::Settings>,
+pub(crate) fn explore_watched(
+    subject: &dyn SearchedSubject,
+    plan: &AnyPlan,
     bounds: &Bounds,
     jobs: usize,
     watch: &mut dyn FnMut(u32, u64),
@@ -161,5 +165,5 @@ pub(crate) fn explore_watched<S: Explorable>(
         return Err(PlanError { field: "clock_drift_ppm", problem });
     }
     let plan = Plan { faults: Vec::new(), clients: Clients::Open { every_ns: 1 }, heal: None, ..plan.clone() };
-    search::<S>(&plan, bounds, jobs, watch)
+    search(subject, &plan, bounds, jobs, watch)
 }

@@ -8,18 +8,19 @@ use std::ops::Range;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use super::explore::{Bounds, Explorable, Exploration, Move, Verdict};
+use super::explore::{Bounds, Exploration, Move, Verdict};
 use super::fingerprint::Seen;
 use crate::checkers::Checkers;
 use crate::failure::Failure;
 use crate::node::{MAX_NODES, NodeId};
-use crate::plan::Plan;
+use crate::plan::AnyPlan;
 use crate::plan_error::PlanError;
 use crate::states::State;
+use crate::subject::adapter::SearchedSubject;
 use crate::world;
 
 /// A state of a search, judged by all checkers.
-type Position<S> = world::Position<S, Checkers>;
+type Position<'a> = world::Position<'a, Checkers>;
 
 /// The number of states in a part.
 const PART: usize = 128;
@@ -46,8 +47,9 @@ struct NewState {
     abstracted: State,
 }
 
-struct Search<'a, Settings> {
-    plan: &'a Plan<Settings>,
+struct Search<'a> {
+    subject: &'a dyn SearchedSubject,
+    plan: &'a AnyPlan,
     bounds: &'a Bounds,
     /// All states, level by level. The first one is the start.
     branches: Vec<Branch>,
@@ -59,13 +61,15 @@ struct Search<'a, Settings> {
     depth: u32,
 }
 
-pub(super) fn search<S: Explorable>(
-    plan: &Plan<S::Settings>,
+pub(super) fn search(
+    subject: &dyn SearchedSubject,
+    plan: &AnyPlan,
     bounds: &Bounds,
     jobs: usize,
     watch: &mut dyn FnMut(u32, u64),
 ) -> Result<(Exploration, BTreeSet<State>), PlanError> {
     let mut search = Search {
+        subject,
         plan,
         bounds,
         branches: Vec::new(),
@@ -75,24 +79,20 @@ pub(super) fn search<S: Explorable>(
         moves: 0,
         depth: 0,
     };
-    let verdict = search.run::<S>(jobs, watch)?;
+    let verdict = search.run(jobs, watch)?;
     let Search { branches, abstract_states, by_elections, moves, depth, .. } = search;
     Ok((Exploration { depth, states: branches.len() as u64, moves, by_elections, verdict }, abstract_states))
 }
 
 impl NewState {
-    fn of<S: Explorable>(position: &Position<S>, fingerprint: u64) -> Self {
+    fn of(position: &Position<'_>, fingerprint: u64) -> Self {
         Self { fingerprint, elections: position.elections(), abstracted: position.abstract_state() }
     }
 }
 
-impl<Settings: Sync> Search<'_, Settings> {
-    fn run<S: Explorable<Settings = Settings>>(
-        &mut self,
-        jobs: usize,
-        watch: &mut dyn FnMut(u32, u64),
-    ) -> Result<Verdict, PlanError> {
-        let start = Position::<S>::start(self.plan, false)?;
+impl Search<'_> {
+    fn run(&mut self, jobs: usize, watch: &mut dyn FnMut(u32, u64)) -> Result<Verdict, PlanError> {
+        let start = Position::start(self.plan, self.subject, false)?;
         if let Some(failure) = start.failure() {
             return Ok(Verdict::Violated(failure.clone(), Vec::new()));
         }
@@ -104,10 +104,10 @@ impl<Settings: Sync> Search<'_, Settings> {
         while self.depth < self.bounds.depth {
             for states in divided(level.clone(), PART * PARTS_AT_A_TIME * jobs) {
                 watch(self.depth + 1, self.branches.len() as u64);
-                for Tried { branch, result } in self.expand_all::<S>(states, jobs)?.into_iter().flatten() {
+                for Tried { branch, result } in self.expand_all(states, jobs)?.into_iter().flatten() {
                     self.moves += 1;
                     match result {
-                        Err(failure) => return self.retrace::<S>(branch, *failure),
+                        Err(failure) => return self.retrace(branch, *failure),
                         Ok(Some(state)) if !self.remember(branch, &state) => return Ok(Verdict::Unknown),
                         Ok(_) => {}
                     }
@@ -139,16 +139,12 @@ impl<Settings: Sync> Search<'_, Settings> {
     }
 
     /// Tries all moves from `states`, on `jobs` threads. Returns a list for each part.
-    fn expand_all<S: Explorable<Settings = Settings>>(
-        &self,
-        states: Range<usize>,
-        jobs: usize,
-    ) -> Result<Vec<Vec<Tried>>, PlanError> {
+    fn expand_all(&self, states: Range<usize>, jobs: usize) -> Result<Vec<Vec<Tried>>, PlanError> {
         let parts: Vec<_> = divided(states, PART).map(|part| (part, OnceLock::new())).collect();
         let next = AtomicUsize::new(0);
         let work = || {
             while let Some((part, result)) = parts.get(next.fetch_add(1, Ordering::Relaxed)) {
-                result.get_or_init(|| self.expand_part::<S>(part.clone()));
+                result.get_or_init(|| self.expand_part(part.clone()));
             }
         };
         std::thread::scope(|threads| {
@@ -160,10 +156,10 @@ impl<Settings: Sync> Search<'_, Settings> {
         parts.into_iter().filter_map(|(_, result)| result.into_inner()).collect()
     }
 
-    fn expand_part<S: Explorable<Settings = Settings>>(&self, part: Range<usize>) -> Result<Vec<Tried>, PlanError> {
-        let start = Box::new(Position::<S>::start(self.plan, false)?);
+    fn expand_part(&self, part: Range<usize>) -> Result<Vec<Tried>, PlanError> {
+        let start = Box::new(Position::start(self.plan, self.subject, false)?);
         // The positions on the way to the current state, each with its place. Neighbours share most of them.
-        let mut trail: Vec<(usize, Box<Position<S>>)> = Vec::new();
+        let mut trail: Vec<(usize, Box<Position<'_>>)> = Vec::new();
         let mut tried = Vec::new();
         for place in part {
             let path = self.path_to(place);
@@ -182,13 +178,7 @@ impl<Settings: Sync> Search<'_, Settings> {
     }
 
     /// Tries all moves from `position`, which this uses up. `on` is the node of the move to it, if it had a single one.
-    fn expand<S: Explorable>(
-        &self,
-        parent: u32,
-        position: &mut Position<S>,
-        on: Option<NodeId>,
-        tried: &mut Vec<Tried>,
-    ) {
+    fn expand(&self, parent: u32, position: &mut Position<'_>, on: Option<NodeId>, tried: &mut Vec<Tried>) {
         let mut moves = Vec::new();
         position.moves(self.bounds, &mut moves);
         if let Some(last) = on.filter(|_| self.bounds.reduction) {
@@ -196,7 +186,7 @@ impl<Settings: Sync> Search<'_, Settings> {
         }
         let Some((last, others)) = moves.split_last() else { return };
         let nodes = position.node_fingerprints();
-        let mut try_move = |next: &mut Position<S>, chosen| {
+        let mut try_move = |next: &mut Position<'_>, chosen| {
             let on = next.node_of(chosen).map(|(node, _)| node);
             next.make(chosen);
             let result = match next.failure() {
@@ -221,12 +211,8 @@ impl<Settings: Sync> Search<'_, Settings> {
     }
 
     /// Repeats the moves up to `last`, which fails, and records their events.
-    fn retrace<S: Explorable<Settings = Settings>>(
-        &self,
-        last: Branch,
-        failure: Failure,
-    ) -> Result<Verdict, PlanError> {
-        let mut position = Position::<S>::start(self.plan, true)?;
+    fn retrace(&self, last: Branch, failure: Failure) -> Result<Verdict, PlanError> {
+        let mut position = Position::start(self.plan, self.subject, true)?;
         for place in self.path_to(last.parent as usize) {
             position.make(self.branches[place].chosen);
         }

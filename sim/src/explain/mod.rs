@@ -14,11 +14,11 @@ pub use turning_point::{Share, TurningPoint, Turns};
 
 use crate::choices::Choices;
 use crate::failure::Failure;
-use crate::plan::Plan;
+use crate::plan::{AnyPlan, Plan};
 use crate::plan_error::PlanError;
 use crate::run::run_taped;
 use crate::subject::Subject;
-use crate::tape::{Decision, Decisions, Otherwise, Tape};
+use crate::tape::{AnyTape, Decision, Decisions, Otherwise, Tape};
 
 /// The number of repeated runs from which the share of failing ones is computed.
 pub const REROLLS: u64 = 16;
@@ -68,7 +68,7 @@ pub fn explain<S: Subject>(
     decisions: &Decisions,
     failure: &Failure,
 ) -> Result<Explanation, PlanError> {
-    explain_without::<S>(plan, seed, decisions, &[], failure, &mut |_| {})
+    explain_without(&AnyPlan::of::<S>(plan), seed, decisions, &[], failure, &mut |_| {})
 }
 
 /// Explains why `tape` ends in `failure`, like [`explain`], with the checkers switched off that the tape names.
@@ -76,20 +76,20 @@ pub fn explain<S: Subject>(
 /// # Errors
 /// Where the plan makes no sense.
 pub fn explain_tape<S: Subject>(tape: &Tape<S::Settings>, failure: &Failure) -> Result<Explanation, PlanError> {
-    explain_watched::<S>(tape, failure, &mut |_| {})
+    explain_watched(&AnyTape::of::<S>(tape), failure, &mut |_| {})
 }
 
 /// Like [`explain_tape`]. Calls `watch` before each run, with the number of that run.
-pub(crate) fn explain_watched<S: Subject>(
-    tape: &Tape<S::Settings>,
+pub(crate) fn explain_watched(
+    tape: &AnyTape,
     failure: &Failure,
     watch: &mut dyn FnMut(u64),
 ) -> Result<Explanation, PlanError> {
-    explain_without::<S>(&tape.plan, tape.seed, &tape.decisions, &tape.off()?, failure, watch)
+    explain_without(&tape.plan, tape.seed, &tape.decisions, &tape.off()?, failure, watch)
 }
 
-fn explain_without<S: Subject>(
-    plan: &Plan<S::Settings>,
+fn explain_without(
+    plan: &AnyPlan,
     seed: u64,
     decisions: &Decisions,
     off: &[&'static str],
@@ -98,17 +98,17 @@ fn explain_without<S: Subject>(
 ) -> Result<Explanation, PlanError> {
     let decisions = Arc::new(decisions.clone());
     let mut runs = Runs { seed, off, decisions: decisions.clone(), signature: &failure.signature, made: 0, watch };
-    let (minimal, necessary) = runs.minimise_plan::<S>(plan, failure)?;
+    let (minimal, necessary) = runs.minimise_plan(plan, failure)?;
     let needless = Part::all_of(plan).len() - necessary.len();
-    let with_all = runs.share_of::<S>(&minimal)?;
+    let with_all = runs.share_of(&minimal)?;
     let mut necessities = Vec::new();
     for part in necessary {
-        let words = part.words(&minimal, S::MESSAGE_KINDS);
-        let without = runs.share_of::<S>(&part.removed_from(&minimal))?;
+        let words = part.words(&minimal, plan.subject().message_kinds);
+        let without = runs.share_of(&part.removed_from(&minimal))?;
         necessities.push(Necessity { part, words, without });
     }
-    let needed = runs.try_without_each_decision::<S>(plan)?;
-    let turns = turning_point::find::<S>(plan, seed, &decisions, off, failure, &mut || runs.count())?;
+    let needed = runs.try_without_each_decision(plan)?;
+    let turns = turning_point::find(plan, seed, &decisions, off, failure, &mut || runs.count())?;
     Ok(Explanation { necessary: necessities, needless, with_all, decisions: needed, turns, reruns: runs.made })
 }
 
@@ -127,20 +127,16 @@ impl Runs<'_> {
         (self.watch)(self.made);
     }
 
-    fn fails<S: Subject>(&mut self, plan: &Plan<S::Settings>, seed: u64) -> Result<bool, PlanError> {
+    fn fails(&mut self, plan: &AnyPlan, seed: u64) -> Result<bool, PlanError> {
         self.count();
-        let (_, report) = run_taped::<S>(plan, seed, &self.decisions, self.off)?;
+        let (_, report) = run_taped(plan, seed, &self.decisions, self.off)?;
         let failure = report.failure;
         Ok(failure.is_some_and(|failure| failure.signature == self.signature))
     }
 
     /// Removes everything from the plan that the failure does not need. Returns the smaller plan, and the parts that
     /// are left.
-    fn minimise_plan<S: Subject>(
-        &mut self,
-        plan: &Plan<S::Settings>,
-        failure: &Failure,
-    ) -> Result<(Plan<S::Settings>, Vec<Part>), PlanError> {
+    fn minimise_plan(&mut self, plan: &AnyPlan, failure: &Failure) -> Result<(AnyPlan, Vec<Part>), PlanError> {
         let mut minimal = plan.clone();
         let mut parts = Part::all_of(plan);
         // Late parts are removed first, since they are needed least. The second round removes parts that only mattered
@@ -150,7 +146,7 @@ impl Runs<'_> {
             for place in (0..parts.len()).rev() {
                 let shorter = parts[place].removed_from(&minimal);
                 let is_too_late = parts[place].starts_ms().is_some_and(|ms| ms > failure.virtual_ms);
-                if is_too_late || self.fails::<S>(&shorter, self.seed)? {
+                if is_too_late || self.fails(&shorter, self.seed)? {
                     minimal = shorter;
                     parts.remove(place);
                 }
@@ -163,10 +159,7 @@ impl Runs<'_> {
     }
 
     /// Removes each decision of a tape that leaves nothing to chance, and returns whether the failure needs it.
-    fn try_without_each_decision<S: Subject>(
-        &mut self,
-        plan: &Plan<S::Settings>,
-    ) -> Result<Vec<(Decision, bool)>, PlanError> {
+    fn try_without_each_decision(&mut self, plan: &AnyPlan) -> Result<Vec<(Decision, bool)>, PlanError> {
         let whole = Arc::clone(&self.decisions);
         let mut needed = Vec::new();
         if whole.otherwise != Otherwise::Nothing || whole.values.len() > MOST_DECISIONS {
@@ -176,17 +169,17 @@ impl Runs<'_> {
             let mut without = Decisions::clone(&whole);
             without.values.remove(decision);
             self.decisions = Arc::new(without);
-            needed.push((*decision, !self.fails::<S>(plan, self.seed)?));
+            needed.push((*decision, !self.fails(plan, self.seed)?));
         }
         self.decisions = whole;
         Ok(needed)
     }
 
-    fn share_of<S: Subject>(&mut self, plan: &Plan<S::Settings>) -> Result<Share, PlanError> {
+    fn share_of(&mut self, plan: &AnyPlan) -> Result<Share, PlanError> {
         let mut share = Share { failing: 0, of: REROLLS };
         for salt in 1..=REROLLS {
             let seed = Choices::new(self.seed).rerolled(salt).seed();
-            share.failing += u64::from(self.fails::<S>(plan, seed)?);
+            share.failing += u64::from(self.fails(plan, seed)?);
         }
         Ok(share)
     }

@@ -2,7 +2,7 @@
 
 use crate::fault::TimedFault;
 use crate::operation::TimedOperation;
-use crate::plan::Plan;
+use crate::plan::{AnyPlan, Plan};
 
 /// A part of a plan that can be removed.
 #[derive(Clone, PartialEq, Debug)]
@@ -32,7 +32,7 @@ pub enum Part {
 }
 
 impl Part {
-    pub(super) fn all_of<Settings: Clone>(plan: &Plan<Settings>) -> Vec<Self> {
+    pub(super) fn all_of(plan: &AnyPlan) -> Vec<Self> {
         let properties = [
             (plan.network.loss_ppm > 0, Self::Loss),
             (plan.network.duplication_ppm > 0, Self::Duplication),
@@ -51,7 +51,7 @@ impl Part {
     }
 
     /// `plan` without this part.
-    pub(super) fn removed_from<Settings: Clone>(&self, plan: &Plan<Settings>) -> Plan<Settings> {
+    pub(super) fn removed_from(&self, plan: &AnyPlan) -> AnyPlan {
         let mut plan = plan.clone();
         match self {
             Self::Loss => plan.network.loss_ppm = 0,

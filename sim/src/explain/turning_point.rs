@@ -10,12 +10,11 @@ use std::fmt;
 use std::sync::Arc;
 
 use super::REROLLS;
-use crate::checked_world::World;
+use crate::any_world::AnyWorld;
 use crate::failure::{Failure, FailureKind};
-use crate::plan::Plan;
+use crate::plan::AnyPlan;
 use crate::plan_error::PlanError;
-use crate::run::finish_by;
-use crate::subject::Subject;
+
 use crate::tape::Decisions;
 
 /// How many of several runs fail in the same way.
@@ -63,8 +62,8 @@ pub struct Turns {
     pub certain: TurningPoint,
 }
 
-pub(super) fn find<S: Subject>(
-    plan: &Plan<S::Settings>,
+pub(super) fn find(
+    plan: &AnyPlan,
     seed: u64,
     decisions: &Arc<Decisions>,
     off: &[&'static str],
@@ -79,7 +78,7 @@ pub(super) fn find<S: Subject>(
         let mut share = Share { failing: 0, of: REROLLS };
         for salt in 1..=REROLLS {
             count_run();
-            share.failing += u64::from(future_fails::<S>(plan, seed, decisions, off, (event, salt), failure)?);
+            share.failing += u64::from(future_fails(plan, seed, decisions, off, (event, salt), failure)?);
         }
         known.insert(event, share);
         Ok(share)
@@ -127,21 +126,24 @@ fn latest_failure_ns(failure: &Failure) -> u64 {
     }
 }
 
-fn future_fails<S: Subject>(
-    plan: &Plan<S::Settings>,
+fn future_fails(
+    plan: &AnyPlan,
     seed: u64,
     decisions: &Arc<Decisions>,
     off: &[&'static str],
     (event, salt): (u64, u64),
     failure: &Failure,
 ) -> Result<bool, PlanError> {
-    let mut world = World::<S>::taped(plan.clone(), seed, Arc::clone(decisions))?.without(off);
+    let mut world = AnyWorld::taped(plan.clone(), seed, Arc::clone(decisions))?.without(off);
     world.prepare_reroll();
-    // The events before the failing one did not panic in the original run, so they need no protection.
-    while world.events() < event.min(failure.event.saturating_sub(1)) && world.step() {}
-    if event < failure.event {
-        world.reroll(salt);
-    }
-    finish_by(&mut world, latest_failure_ns(failure));
+    world.with_nodes(|world, adapter| {
+        // The events before the failing one did not panic in the original run, so they need no protection.
+        while world.events() < event.min(failure.event.saturating_sub(1)) && world.step(adapter) {}
+        if event < failure.event {
+            world.reroll(salt);
+        }
+        let until_ns = latest_failure_ns(failure);
+        world.catching_panics(&mut |world| while world.now_ns() <= until_ns && world.step(adapter) {});
+    });
     Ok(world.failure().is_some_and(|other| other.signature == failure.signature))
 }

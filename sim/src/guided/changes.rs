@@ -3,7 +3,7 @@
 use crate::choices::Choice;
 use crate::fault::{Fault, TimedFault};
 use crate::node::{NodeId, NodeSet};
-use crate::plan::{Plan, TimedOperation};
+use crate::plan::{AnyPlan, Plan, TimedOperation};
 
 /// The share of changed runs that have a healed phase. It takes many events, and reaches few new states.
 const HEALED_PPM: u32 = 250_000;
@@ -15,12 +15,7 @@ const MOST_AT_ONCE: u64 = 2;
 ///
 /// All new faults and operations come from `origin`, the plan of the seed. A scenario fits its settings and its healed
 /// phase to the kinds that a plan has, so other kinds could make a correct protocol fail.
-pub(super) fn after<Settings: Clone>(
-    now_ns: u64,
-    parent: &Plan<Settings>,
-    origin: &Plan<Settings>,
-    choice: &mut Choice,
-) -> Plan<Settings> {
+pub(super) fn after(now_ns: u64, parent: &AnyPlan, origin: &AnyPlan, choice: &mut Choice) -> AnyPlan {
     let start_ns = now_ns + 1;
     let length_ns = parent.duration_ns - start_ns;
     let heal = origin.heal.clone().filter(|_| choice.chance_ppm(HEALED_PPM));
@@ -39,12 +34,7 @@ fn keep_past<T>(items: &mut Vec<T>, is_past: impl Fn(&T) -> bool) {
 }
 
 /// Adds a few faults and operations that come together, while the rare state is likely to last.
-fn add_at_once<Settings>(
-    plan: &mut Plan<Settings>,
-    origin: &Plan<Settings>,
-    (start_ns, length_ns): (u64, u64),
-    choice: &mut Choice,
-) {
+fn add_at_once(plan: &mut AnyPlan, origin: &AnyPlan, (start_ns, length_ns): (u64, u64), choice: &mut Choice) {
     let round_trip_ns = 2 * origin.network.latency_ns.1 + origin.disk.write_ns.1;
     for _ in 0..choice.within((0, MOST_AT_ONCE)) {
         let at_ns = start_ns + choice.below(round_trip_ns.min(length_ns));
@@ -60,12 +50,7 @@ fn add_at_once<Settings>(
 
 /// Fills the future with a stretch of the faults of `origin`, and with another stretch of its operations. A stretch that
 /// reaches the end goes on at the beginning.
-fn move_here<Settings>(
-    plan: &mut Plan<Settings>,
-    origin: &Plan<Settings>,
-    (start_ns, length_ns): (u64, u64),
-    choice: &mut Choice,
-) {
+fn move_here(plan: &mut AnyPlan, origin: &AnyPlan, (start_ns, length_ns): (u64, u64), choice: &mut Choice) {
     let mut draw_move = || {
         let shift_ns = choice.below(origin.duration_ns);
         move |at_ns: u64| {

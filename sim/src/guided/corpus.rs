@@ -3,10 +3,10 @@
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-use super::GuidedRun;
+use super::AnyRun;
 use crate::choices::Choice;
 use crate::states::{Coverage, Visit};
-use crate::tape::Tape;
+use crate::tape::AnyTape;
 
 /// The most runs in a corpus.
 pub const MOST_TAPES: usize = 500;
@@ -21,24 +21,24 @@ const RUNS_DRAWN: u32 = 8;
 const STATES_DRAWN: u32 = 4;
 
 #[derive(Debug)]
-pub(super) struct Corpus<Settings> {
+pub(super) struct Corpus {
     /// Each run has only the visits at which it can be continued, and at least one.
-    runs: Vec<GuidedRun<Settings>>,
+    runs: Vec<AnyRun>,
     /// The states of all runs, also of those that were not kept.
     pub(super) coverage: Coverage,
 }
 
-impl<Settings: Clone> Corpus<Settings> {
+impl Corpus {
     pub(super) fn new() -> Self {
         Self { runs: Vec::new(), coverage: Coverage::default() }
     }
 
-    pub(super) fn tapes(&self) -> impl Iterator<Item = &Tape<Settings>> {
+    pub(super) fn tapes(&self) -> impl Iterator<Item = &AnyTape> {
         self.runs.iter().take(MOST_TAPES).map(|run| &run.tape)
     }
 
     /// Keeps a run of an earlier campaign, even if its states are known.
-    pub(super) fn import(&mut self, run: &GuidedRun<Settings>) {
+    pub(super) fn import(&mut self, run: &AnyRun) {
         self.coverage.add(run.tape.seed, run.states());
         self.keep(run.clone());
         if self.runs.len() > 2 * MOST_TAPES {
@@ -47,7 +47,7 @@ impl<Settings: Clone> Corpus<Settings> {
     }
 
     /// Counts the states of these runs, and keeps the runs that reached a new one.
-    pub(super) fn add(&mut self, runs: Vec<GuidedRun<Settings>>) {
+    pub(super) fn add(&mut self, runs: Vec<AnyRun>) {
         for run in runs {
             if self.coverage.add(run.tape.seed, run.states()) > 0 {
                 self.keep(run);
@@ -56,7 +56,7 @@ impl<Settings: Clone> Corpus<Settings> {
         self.trim();
     }
 
-    fn keep(&mut self, mut run: GuidedRun<Settings>) {
+    fn keep(&mut self, mut run: AnyRun) {
         // Faults cannot be added in the healed phase.
         run.visits.retain(|visit| visit.at_ns + 1 < run.tape.plan.duration_ns);
         let is_small = run.tape.plan.faults.len() <= 2 * run.origin.faults.len() + MORE_FAULTS;
@@ -80,7 +80,7 @@ impl<Settings: Clone> Corpus<Settings> {
     }
 
     /// Draws a run, and the state from which to continue it. `None` if the corpus is empty.
-    pub(super) fn pick(&self, choice: &mut Choice) -> Option<(&GuidedRun<Settings>, Visit)> {
+    pub(super) fn pick(&self, choice: &mut Choice) -> Option<(&AnyRun, Visit)> {
         let rank = (0..RUNS_DRAWN).map(|_| choice.below(self.runs.len() as u64)).min()?;
         let run = self.runs.get(rank as usize)?;
         let visits = (0..STATES_DRAWN).map(|_| *choice.pick(&run.visits));

@@ -150,6 +150,10 @@ impl Nemesis {
         settings: Settings,
         election_timeout_ns: (u64, u64),
     ) -> Plan<Settings> {
+        self.draw_plan(choice, nodes, election_timeout_ns).with_settings(settings)
+    }
+
+    fn draw_plan(&self, choice: &mut Choice, nodes: u8, election_timeout_ns: (u64, u64)) -> Plan<()> {
         let tempo_ns = election_timeout_ns.1;
         let on = self.draw_classes(choice, nodes);
         let is_on = |class| on.contains(&class);
@@ -200,7 +204,7 @@ impl Nemesis {
             nodes,
             members,
             duration_ns,
-            settings,
+            settings: (),
             network,
             links,
             disk,

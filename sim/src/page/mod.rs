@@ -15,12 +15,11 @@ use serde_json::{Map, Value};
 
 use self::events::{Event, excerpt};
 use self::packing::Packed;
-use crate::checked_world::World;
+use crate::any_world::AnyWorld;
 use crate::checkers;
 use crate::failure::Failure;
 use crate::history::Puzzle;
 use crate::node::NodeId;
-use crate::subject::Subject;
 use crate::trace::{Record, Slice};
 
 /// The page, with [`PLACE`] where the data belongs.
@@ -81,12 +80,12 @@ struct Violated<'a> {
 }
 
 /// The page of a recorded run.
-pub(crate) fn run_page<S: Subject>(world: &World<S>, failure: Option<&Failure>, title: Title<'_>) -> String {
+pub(crate) fn run_page(world: &AnyWorld, failure: Option<&Failure>, title: Title<'_>) -> String {
     page_of(world, failure, title, None)
 }
 
 /// The page of an [`excerpt`] of a recorded run, shortened until it fits into [`SMALL_PAGE_BYTES`].
-pub(crate) fn excerpt_page<S: Subject>(world: &World<S>, failure: &Failure, title: Title<'_>) -> String {
+pub(crate) fn excerpt_page(world: &AnyWorld, failure: &Failure, title: Title<'_>) -> String {
     let mut count = MOST_EXCERPT_EVENTS;
     loop {
         let kept = excerpt::choose(world.records(), failure.event as usize, count);
@@ -99,7 +98,7 @@ pub(crate) fn excerpt_page<S: Subject>(world: &World<S>, failure: &Failure, titl
 }
 
 /// `kept` says for each event whether the page has it. `None` keeps all.
-fn page_of<S: Subject>(world: &World<S>, failure: Option<&Failure>, title: Title<'_>, kept: Option<&[bool]>) -> String {
+fn page_of(world: &AnyWorld, failure: Option<&Failure>, title: Title<'_>, kept: Option<&[bool]>) -> String {
     let (records, history) = (world.records(), world.history());
     let keys: BTreeMap<(u16, u32), u64> =
         history.ops().iter().map(|op| ((op.client, op.number), op.access.key)).collect();

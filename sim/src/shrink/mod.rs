@@ -17,7 +17,9 @@ mod tries;
 use std::sync::Arc;
 
 pub(crate) use self::tries::Sizes;
+
 use self::tries::{FailingRun, Tries};
+use crate::any_scenario::AnyScenario;
 use crate::choices::Choices;
 use crate::engine::Engine;
 use crate::failure::{Failure, FailureKind};
@@ -25,7 +27,8 @@ use crate::plan_error::PlanError;
 use crate::run;
 use crate::scenario::Scenario;
 use crate::subject::Subject;
-use crate::tape::{CLEAN, Decisions, Otherwise, Tape};
+use crate::subject::adapter::AnySettings;
+use crate::tape::{AnyTape, CLEAN, Decisions, Otherwise, Tape};
 
 #[doc(hidden)]
 #[expect(deprecated, reason = "the old name of `shrink_summary`")]
@@ -76,6 +79,13 @@ pub struct Shrunk<Settings> {
     pub is_done: bool,
 }
 
+impl<Settings> Shrunk<Settings> {
+    /// The same result, with the same tape for another type of settings.
+    pub(crate) fn with_tape<T>(&self, tape: Tape<T>) -> Shrunk<T> {
+        Shrunk { tape, failure: self.failure.clone(), steps: self.steps, tries: self.tries, is_done: self.is_done }
+    }
+}
+
 /// Shrinks the run of `seed`. If another seed of the scenario fails in the same way and becomes shorter, that run is
 /// the result. Returns `None` if the run does not fail.
 ///
@@ -86,6 +96,14 @@ pub fn shrink_seed<S: Subject>(
     seed: u64,
     how: &Shrinking<'_>,
 ) -> Result<Option<Shrunk<S::Settings>>, PlanError> {
+    Ok(shrink_any_seed(&scenario.erased(), seed, how)?.map(|shrunk| shrunk.with_tape(shrunk.tape.typed::<S>())))
+}
+
+pub(crate) fn shrink_any_seed(
+    scenario: &AnyScenario,
+    seed: u64,
+    how: &Shrinking<'_>,
+) -> Result<Option<Shrunk<AnySettings>>, PlanError> {
     let off = scenario.off()?;
     let tape_of = |seed: u64| {
         let (name, plan, decisions) = (scenario.name.to_owned(), scenario.plan(seed), Decisions::default());
@@ -95,7 +113,7 @@ pub fn shrink_seed<S: Subject>(
     let plan = scenario.plan(seed);
     let rerolled =
         |number| Tape { seed: Choices::new(seed).rerolled(number).seed(), plan: plan.clone(), ..tape_of(seed) };
-    shrink_any::<S>(&tape_of(seed), Sizes::of(scenario), how, |number| match number % 2 {
+    shrink_any(&tape_of(seed), Sizes::of(scenario), how, |number| match number % 2 {
         0 => rerolled(number),
         _ => tape_of(seed.wrapping_add(number.div_ceil(2))),
     })
@@ -108,20 +126,22 @@ pub fn shrink_seed<S: Subject>(
 ///
 /// # Errors
 /// Where the plan of the tape makes no sense.
+#[allow(clippy::needless_pass_by_value, reason = "the signature is public")]
 pub fn shrink_tape<S: Subject>(
     tape: Tape<S::Settings>,
     how: &Shrinking<'_>,
 ) -> Result<Option<Shrunk<S::Settings>>, PlanError> {
-    shrink_tape_to::<S>(tape, Sizes::default(), how)
+    let shrunk = shrink_tape_to(AnyTape::of::<S>(&tape), Sizes::default(), how)?;
+    Ok(shrunk.map(|shrunk| shrunk.with_tape(shrunk.tape.typed::<S>())))
 }
 
 /// Like [`shrink_tape`], but the cluster may get any of these `sizes`.
-pub(crate) fn shrink_tape_to<S: Subject>(
-    tape: Tape<S::Settings>,
+pub(crate) fn shrink_tape_to(
+    tape: AnyTape,
     sizes: Sizes,
     how: &Shrinking<'_>,
-) -> Result<Option<Shrunk<S::Settings>>, PlanError> {
-    shrink_any::<S>(&tape.clone(), sizes, how, move |number| {
+) -> Result<Option<Shrunk<AnySettings>>, PlanError> {
+    shrink_any(&tape.clone(), sizes, how, move |number| {
         let seed = Choices::new(tape.seed).rerolled(number).seed();
         Tape { seed, ..tape.clone() }
     })
@@ -129,33 +149,33 @@ pub(crate) fn shrink_tape_to<S: Subject>(
 
 /// Shrinks the run of `tape`, and other runs that fail in the same way: `others(n)` is the tape of the n-th candidate,
 /// from 1. Returns the shortest result, or `None` if the run of `tape` does not fail.
-fn shrink_any<S: Subject>(
-    tape: &Tape<S::Settings>,
+fn shrink_any(
+    tape: &AnyTape,
     sizes: Sizes,
     how: &Shrinking<'_>,
-    others: impl Fn(u64) -> Tape<S::Settings>,
-) -> Result<Option<Shrunk<S::Settings>>, PlanError> {
-    let Some(original) = record::<S>(tape)? else { return Ok(None) };
+    others: impl Fn(u64) -> AnyTape,
+) -> Result<Option<Shrunk<AnySettings>>, PlanError> {
+    let Some(original) = record(tape)? else { return Ok(None) };
     let (failure, steps_before) = (original.failure.clone(), original.before_heal());
     let has_others = tape.decisions.otherwise != Otherwise::Nothing && failure.kind != FailureKind::Divergence;
     let mut work = Work { events_left: how.most_events, runs: 0 };
     // Each try on a long run is slow, so an earlier failure is shrunk first.
-    let sooner = if has_others { starts::find_sooner::<S>(&failure, &mut work, how, &others)? } else { None };
+    let sooner = if has_others { starts::find_sooner(&failure, &mut work, how, &others)? } else { None };
     let sooner = match &sooner {
-        Some(sooner) => shrink_other::<S>(sooner, &failure, sizes, how, &mut work)?,
+        Some(sooner) => shrink_other(sooner, &failure, sizes, how, &mut work)?,
         None => None,
     };
-    let goes_on = |best: &Shrunk<S::Settings>, work: &Work| {
+    let goes_on = |best: &Shrunk<AnySettings>, work: &Work| {
         best.steps.1 > starts::SHORT && work.events_left > 0 && (how.may_go_on)()
     };
     let mut best = match sooner {
         Some(best) if !goes_on(&best, &work) => best,
-        Some(best) => shorter(shrink_one::<S>(tape, original, sizes, how, &mut work)?, best),
-        None => shrink_one::<S>(tape, original, sizes, how, &mut work)?,
+        Some(best) => shorter(shrink_one(tape, original, sizes, how, &mut work)?, best),
+        None => shrink_one(tape, original, sizes, how, &mut work)?,
     };
     if has_others && goes_on(&best, &work) {
-        for start in starts::find::<S>(&failure, &mut work, how, &others)? {
-            if let Some(other) = shrink_other::<S>(&start, &failure, sizes, how, &mut work)? {
+        for start in starts::find(&failure, &mut work, how, &others)? {
+            if let Some(other) = shrink_other(&start, &failure, sizes, how, &mut work)? {
                 best = shorter(best, other);
             }
             if !goes_on(&best, &work) {
@@ -167,7 +187,7 @@ fn shrink_any<S: Subject>(
 }
 
 /// The one with fewer steps, or `first` if they have as many.
-fn shorter<Settings>(first: Shrunk<Settings>, second: Shrunk<Settings>) -> Shrunk<Settings> {
+fn shorter(first: Shrunk<AnySettings>, second: Shrunk<AnySettings>) -> Shrunk<AnySettings> {
     if second.steps.1 < first.steps.1 { second } else { first }
 }
 
@@ -180,36 +200,36 @@ struct Work {
 }
 
 /// Runs `tape` and records it. Returns `None` if the run does not fail.
-fn record<S: Subject>(tape: &Tape<S::Settings>) -> Result<Option<FailingRun<S::Settings>>, PlanError> {
+fn record(tape: &AnyTape) -> Result<Option<FailingRun>, PlanError> {
     let (plan, decisions) = (tape.plan.clone(), tape.decisions.clone());
-    let (mut world, report) = run::run_taped::<S>(&plan, tape.seed, &Arc::new(decisions.clone()), &tape.off()?)?;
+    let (mut world, report) = run::run_taped(&plan, tape.seed, &Arc::new(decisions.clone()), &tape.off()?)?;
     Ok(report.failure.map(|failure| FailingRun { plan, decisions, recording: world.take_recording(), failure }))
 }
 
 /// Shrinks the run of `tape`. Returns `None` unless it fails like `failure`.
-fn shrink_other<S: Subject>(
-    tape: &Tape<S::Settings>,
+fn shrink_other(
+    tape: &AnyTape,
     failure: &Failure,
     sizes: Sizes,
     how: &Shrinking<'_>,
     work: &mut Work,
-) -> Result<Option<Shrunk<S::Settings>>, PlanError> {
-    let failing = record::<S>(tape)?.filter(|failing| failing.failure.signature == failure.signature);
-    failing.map(|failing| shrink_one::<S>(tape, failing, sizes, how, work)).transpose()
+) -> Result<Option<Shrunk<AnySettings>>, PlanError> {
+    let failing = record(tape)?.filter(|failing| failing.failure.signature == failure.signature);
+    failing.map(|failing| shrink_one(tape, failing, sizes, how, work)).transpose()
 }
 
 /// Shrinks `failing`, which is the run of `tape`.
-fn shrink_one<S: Subject>(
-    tape: &Tape<S::Settings>,
-    failing: FailingRun<S::Settings>,
+fn shrink_one(
+    tape: &AnyTape,
+    failing: FailingRun,
     sizes: Sizes,
     how: &Shrinking<'_>,
     work: &mut Work,
-) -> Result<Shrunk<S::Settings>, PlanError> {
+) -> Result<Shrunk<AnySettings>, PlanError> {
     // A run that is not the same each time cannot be shrunk.
     let can_shrink = failing.failure.kind != FailureKind::Divergence;
     let how = Shrinking { most_events: work.events_left, ..*how };
-    let mut tries = Tries::<S>::new(tape.seed, &tape.off()?, &failing, sizes, how);
+    let mut tries = Tries::new(tape.seed, &tape.off()?, &failing, sizes, how);
     let before = failing.before_heal();
     let failing = if can_shrink { passes::shrink(&mut tries, failing) } else { failing };
     *work = Work { events_left: tries.events_left(), runs: work.runs + tries.made() };
@@ -234,8 +254,12 @@ fn shrink_one<S: Subject>(
 /// # Errors
 /// Where the plan of the tape makes no sense.
 pub fn spell_out<S: Subject>(tape: &Tape<S::Settings>) -> Result<Tape<S::Settings>, PlanError> {
+    Ok(spell_out_any(&AnyTape::of::<S>(tape))?.typed::<S>())
+}
+
+fn spell_out_any(tape: &AnyTape) -> Result<AnyTape, PlanError> {
     let decisions = Arc::new(tape.decisions.clone());
-    let (mut world, report) = run::run_taped::<S>(&tape.plan, tape.seed, &decisions, &tape.off()?)?;
+    let (mut world, report) = run::run_taped(&tape.plan, tape.seed, &decisions, &tape.off()?)?;
     let mut plan = tape.plan.clone();
     // Under random priorities, a run ends after a number of events instead of a time, and has no healed phase.
     if plan.engine != Engine::Time {

@@ -8,8 +8,7 @@ use super::timetable::Undelivered;
 use super::tries::{Candidate, FailingRun, Tries};
 use crate::checkers::durability;
 use crate::failure::FailureKind;
-use crate::plan::Plan;
-use crate::subject::Subject;
+use crate::plan::{AnyPlan, Plan};
 use crate::tape::{Decision, Jitter};
 
 /// A run of more steps is hard to read. It is worth a second attempt.
@@ -22,10 +21,7 @@ const SECOND_ORDER: &[Effects] =
     &[Effects::Kept(Undelivered::IsLost), Effects::Removed, Effects::Kept(Undelivered::Waits)];
 
 /// Returns the shortest run that was found.
-pub(super) fn shrink<S: Subject>(
-    tries: &mut Tries<'_, S>,
-    failing: FailingRun<S::Settings>,
-) -> FailingRun<S::Settings> {
+pub(super) fn shrink(tries: &mut Tries<'_>, failing: FailingRun) -> FailingRun {
     let failing = end_at_failure(tries, failing);
     let failing = starts::end_faults_earlier(tries, failing);
     let Some(taped) = replay_recording_alone(tries, &failing) else {
@@ -44,11 +40,7 @@ pub(super) fn shrink<S: Subject>(
 
 /// Removes what is not needed, and shortens the times. With other times, further steps may be needless. So this is
 /// repeated until the run is short, or becomes no shorter.
-fn shrink_recording<S: Subject>(
-    tries: &mut Tries<'_, S>,
-    mut failing: FailingRun<S::Settings>,
-    order: &[Effects],
-) -> FailingRun<S::Settings> {
+fn shrink_recording(tries: &mut Tries<'_>, mut failing: FailingRun, order: &[Effects]) -> FailingRun {
     loop {
         let before = failing.before_heal();
         failing = remove_needless(tries, failing, order);
@@ -61,11 +53,7 @@ fn shrink_recording<S: Subject>(
 }
 
 /// Removes steps, nodes and parts of the plan, until all that remain are needed.
-fn remove_needless<S: Subject>(
-    tries: &mut Tries<'_, S>,
-    mut failing: FailingRun<S::Settings>,
-    order: &[Effects],
-) -> FailingRun<S::Settings> {
+fn remove_needless(tries: &mut Tries<'_>, mut failing: FailingRun, order: &[Effects]) -> FailingRun {
     loop {
         let before = failing.recording.steps.len();
         failing = steps::remove_steps(tries, failing, order);
@@ -78,10 +66,7 @@ fn remove_needless<S: Subject>(
 }
 
 /// Removes the times of writes from the tape wherever the usual time will do.
-fn default_write_times<S: Subject>(
-    tries: &mut Tries<'_, S>,
-    mut failing: FailingRun<S::Settings>,
-) -> FailingRun<S::Settings> {
+fn default_write_times(tries: &mut Tries<'_>, mut failing: FailingRun) -> FailingRun {
     let is_write = |decision: &Decision| matches!(decision, Decision::Disk { .. });
     let mut writes: Vec<Decision> = failing.decisions.values.keys().copied().filter(is_write).collect();
     let mut size = writes.len();
@@ -106,7 +91,7 @@ fn default_write_times<S: Subject>(
 }
 
 /// Ends the run right after its failure.
-fn end_at_failure<S: Subject>(tries: &mut Tries<'_, S>, failing: FailingRun<S::Settings>) -> FailingRun<S::Settings> {
+fn end_at_failure(tries: &mut Tries<'_>, failing: FailingRun) -> FailingRun {
     if failing.recording.until_healed.is_some() || failing.failure.kind == FailureKind::Liveness {
         return failing;
     }
@@ -115,12 +100,9 @@ fn end_at_failure<S: Subject>(tries: &mut Tries<'_, S>, failing: FailingRun<S::S
 }
 
 /// Replays the recording alone, without the seed. Returns `None` if that run does not fail in the same way.
-fn replay_recording_alone<S: Subject>(
-    tries: &mut Tries<'_, S>,
-    failing: &FailingRun<S::Settings>,
-) -> Option<FailingRun<S::Settings>> {
+fn replay_recording_alone(tries: &mut Tries<'_>, failing: &FailingRun) -> Option<FailingRun> {
     let mut candidates = Vec::new();
-    let whole = |plan: &Plan<S::Settings>, jitter: Jitter| {
+    let whole = |plan: &AnyPlan, jitter: Jitter| {
         let (plan, recording) = failing.recording.keep(plan, |_| true);
         Candidate::of(&plan, &Recording { jitter, ..recording })
     };
@@ -140,12 +122,8 @@ fn replay_recording_alone<S: Subject>(
 }
 
 /// Removes from the plan what the failure does not need.
-fn simplify_plan<S: Subject>(
-    tries: &mut Tries<'_, S>,
-    mut failing: FailingRun<S::Settings>,
-) -> FailingRun<S::Settings> {
-    type Simplify<Settings> = fn(&mut Plan<Settings>);
-    let simplest: [Simplify<S::Settings>; 6] = [
+fn simplify_plan(tries: &mut Tries<'_>, mut failing: FailingRun) -> FailingRun {
+    let simplest: [fn(&mut AnyPlan); 6] = [
         |plan| plan.links.clear(),
         |plan| plan.network = plan.network.calm(),
         |plan| plan.clock_drift_ppm.fill(0),
@@ -153,12 +131,12 @@ fn simplify_plan<S: Subject>(
         |plan| (plan.disk.loses, plan.disk.tears) = (false, false),
         |plan| plan.disk.write_ns = (0, 0),
     ];
-    let changes = simplest.len() + S::simpler_settings(&failing.plan.settings).len();
+    let changes = simplest.len() + failing.plan.settings.simpler().len();
     for change in 0..changes {
         let mut plan = failing.plan.clone();
         match simplest.get(change) {
             Some(simplify) => simplify(&mut plan),
-            None => match S::simpler_settings(&plan.settings).into_iter().nth(change - simplest.len()) {
+            None => match plan.settings.simpler().into_iter().nth(change - simplest.len()) {
                 Some(settings) => plan.settings = settings,
                 None => break,
             },
@@ -170,10 +148,7 @@ fn simplify_plan<S: Subject>(
 }
 
 /// Makes every write durable in the step that starts it. Then a reader need not think about disks.
-fn make_writes_immediate<S: Subject>(
-    tries: &mut Tries<'_, S>,
-    failing: FailingRun<S::Settings>,
-) -> FailingRun<S::Settings> {
+fn make_writes_immediate(tries: &mut Tries<'_>, failing: FailingRun) -> FailingRun {
     let mut decisions = failing.decisions.clone();
     decisions.values.retain(|decision, _| !matches!(decision, Decision::Disk { .. }));
     if decisions.values.len() == failing.decisions.values.len() {

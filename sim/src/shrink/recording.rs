@@ -6,7 +6,7 @@ use crate::engine::Engine;
 use crate::fault::{Fault, TimedFault};
 use crate::node::{MAX_NODES, NodeId, NodeSet};
 use crate::operation::{Operation, TimedOperation};
-use crate::plan::Plan;
+use crate::plan::{AnyPlan, Plan};
 use crate::plan_error::LONGEST_NS;
 use crate::subject::RequestId;
 use crate::tape::{Decision, Decisions, Jitter, Message, Otherwise, Request};
@@ -98,11 +98,7 @@ impl Step {
 impl Recording {
     /// Keeps only the steps for which `is_kept` is true, and removes all steps that were caused by the others. Returns
     /// the plan with the faults and operations that are left, and the new recording.
-    pub(crate) fn keep<Settings: Clone>(
-        &self,
-        plan: &Plan<Settings>,
-        is_kept: impl Fn(usize) -> bool,
-    ) -> (Plan<Settings>, Self) {
+    pub(crate) fn keep(&self, plan: &AnyPlan, is_kept: impl Fn(usize) -> bool) -> (AnyPlan, Self) {
         let mut place = vec![None; self.steps.len()];
         let mut steps: Vec<Step> = Vec::new();
         let healed_from = self.until_healed.filter(|_| plan.heal.is_some()).unwrap_or(self.steps.len());
@@ -140,7 +136,7 @@ impl Recording {
 
     /// `plan` with the faults and operations of this recording, at the times when they happened. Events are then
     /// executed in the order of time, whatever the engine was, because the recording says when everything happens.
-    fn planned<Settings: Clone>(&self, plan: &Plan<Settings>) -> Plan<Settings> {
+    fn planned(&self, plan: &AnyPlan) -> AnyPlan {
         let faults = self.steps.iter().filter_map(|step| match step.cause {
             // After a wipe, the requests of the operator are operations of the recording.
             Cause::Fault(Fault::Wipe { node, .. }) => {
@@ -164,11 +160,7 @@ impl Recording {
     }
 
     /// Removes the node `gone`, and renumbers those after it. Returns `None` if no node would be left.
-    pub(crate) fn without_node<Settings: Clone>(
-        &self,
-        plan: &Plan<Settings>,
-        gone: NodeId,
-    ) -> Option<(Plan<Settings>, Self)> {
+    pub(crate) fn without_node(&self, plan: &AnyPlan, gone: NodeId) -> Option<(AnyPlan, Self)> {
         let place = |node: NodeId| NodeId(node.0 - u8::from(node > gone));
         let before = |node: NodeId| NodeId(node.0 + u8::from(node >= gone));
         let others = |set: NodeSet| {
@@ -234,11 +226,7 @@ impl Recording {
     }
 
     /// The same steps at other times. `moved` returns the new time for an old one, and must not change the order.
-    pub(crate) fn retimed<Settings: Clone>(
-        &self,
-        plan: &Plan<Settings>,
-        moved: impl Fn(u64) -> u64,
-    ) -> (Plan<Settings>, Self) {
+    pub(crate) fn retimed(&self, plan: &AnyPlan, moved: impl Fn(u64) -> u64) -> (AnyPlan, Self) {
         let mut recording = self.clone();
         for step in &mut recording.steps {
             // A write takes as long as the time between its moved start and its moved end.
@@ -261,7 +249,7 @@ impl Recording {
 
     /// Gives each step a time of its own. Steps at the same time keep their order, and each comes a nanosecond after
     /// the one before it. All later steps are delayed by as much.
-    pub(crate) fn in_order<Settings: Clone>(&self, plan: &Plan<Settings>) -> (Plan<Settings>, Self) {
+    pub(crate) fn in_order(&self, plan: &AnyPlan) -> (AnyPlan, Self) {
         let mut recording = self.clone();
         let (mut put_off_ns, mut now_ns) = (0, None);
         let mut moved: Vec<(u64, u64)> = Vec::with_capacity(recording.steps.len());
@@ -309,7 +297,7 @@ impl Recording {
     }
 
     /// The decisions that repeat this recording.
-    pub(crate) fn decisions<Settings>(&self, plan: &Plan<Settings>) -> Decisions {
+    pub(crate) fn decisions(&self, plan: &AnyPlan) -> Decisions {
         let mut values = BTreeMap::new();
         let (mut timers, mut crashes, mut damages) = ([0; MAX_NODES], [0; MAX_NODES], [0; MAX_NODES]);
         let (mut writes, mut written_ns) = ([0; MAX_NODES], [0; MAX_NODES]);

@@ -1,16 +1,11 @@
 //! Finds a better run to start shrinking from: one that fails in the same way, but sooner.
 
-use std::sync::Arc;
-
 use super::tries::{Candidate, EVENTS_FOR_A_START, FailingRun, Tries};
 use super::{Shrinking, Work};
-use crate::checked_world::World;
 use crate::failure::{Failure, FailureKind};
 use crate::plan::Plan;
 use crate::plan_error::PlanError;
-use crate::run::finish_within;
-use crate::subject::Subject;
-use crate::tape::Tape;
+use crate::tape::AnyTape;
 
 /// A run of at most this many steps is short enough. Nothing shorter is looked for.
 pub(super) const SHORT: usize = 12;
@@ -29,12 +24,12 @@ const LATE: u64 = 3_000;
 const RUNS_FOR_SOONER: u64 = 50;
 
 /// Runs the tapes that `others` returns, and finds those that fail like `failure`, the shortest first.
-pub(super) fn find<S: Subject>(
+pub(super) fn find(
     failure: &Failure,
     work: &mut Work,
     how: &Shrinking<'_>,
-    others: impl Fn(u64) -> Tape<S::Settings>,
-) -> Result<Vec<Tape<S::Settings>>, PlanError> {
+    others: impl Fn(u64) -> AnyTape,
+) -> Result<Vec<AnyTape>, PlanError> {
     let mut found = Vec::new();
     let reserve = work.events_left.saturating_sub(MOST_EVENTS);
     for number in 1..=MOST_RUNS {
@@ -42,7 +37,7 @@ pub(super) fn find<S: Subject>(
             break;
         }
         let tape = others(number);
-        if let Some(event) = fails_like::<S>(failure, &tape, u64::MAX, work)? {
+        if let Some(event) = fails_like(failure, &tape, u64::MAX, work)? {
             found.push((event, number, tape));
         }
     }
@@ -51,12 +46,12 @@ pub(super) fn find<S: Subject>(
 }
 
 /// If `failure` is late, looks for a tape of `others` that fails in the same way in less than half as many events.
-pub(super) fn find_sooner<S: Subject>(
+pub(super) fn find_sooner(
     failure: &Failure,
     work: &mut Work,
     how: &Shrinking<'_>,
-    others: impl Fn(u64) -> Tape<S::Settings>,
-) -> Result<Option<Tape<S::Settings>>, PlanError> {
+    others: impl Fn(u64) -> AnyTape,
+) -> Result<Option<AnyTape>, PlanError> {
     // A failure of liveness comes at the end of its run. `end_faults_earlier` makes that run shorter.
     if failure.event <= LATE || failure.kind == FailureKind::Liveness {
         return Ok(None);
@@ -68,7 +63,7 @@ pub(super) fn find_sooner<S: Subject>(
             break;
         }
         let tape = others(number);
-        if let Some(event) = fails_like::<S>(failure, &tape, most_events, work)? {
+        if let Some(event) = fails_like(failure, &tape, most_events, work)? {
             (sooner, most_events) = (Some(tape), event / 2);
         }
     }
@@ -76,15 +71,9 @@ pub(super) fn find_sooner<S: Subject>(
 }
 
 /// Runs `tape` for at most `most_events`. If it fails like `failure`, returns the number of the event.
-fn fails_like<S: Subject>(
-    failure: &Failure,
-    tape: &Tape<S::Settings>,
-    most_events: u64,
-    work: &mut Work,
-) -> Result<Option<u64>, PlanError> {
-    let decisions = Arc::new(tape.decisions.clone());
-    let mut world = World::<S>::taped(tape.plan.clone(), tape.seed, decisions)?.without(&tape.off()?);
-    finish_within(&mut world, most_events);
+fn fails_like(failure: &Failure, tape: &AnyTape, most_events: u64, work: &mut Work) -> Result<Option<u64>, PlanError> {
+    let mut world = tape.world()?;
+    world.with_nodes(|world, adapter| world.advance(adapter, most_events));
     work.runs += 1;
     work.events_left = work.events_left.saturating_sub(world.events() + EVENTS_FOR_A_START);
     let is_same = |other: &&Failure| other.kind == failure.kind && other.signature == failure.signature;
@@ -93,10 +82,7 @@ fn fails_like<S: Subject>(
 
 /// Some runs fail long after the cause, because the cluster does not recover or messages multiply. This tries the same
 /// run with an earlier end of the faults. Only steps before that end count, and can be removed.
-pub(super) fn end_faults_earlier<S: Subject>(
-    tries: &mut Tries<'_, S>,
-    failing: FailingRun<S::Settings>,
-) -> FailingRun<S::Settings> {
+pub(super) fn end_faults_earlier(tries: &mut Tries<'_>, failing: FailingRun) -> FailingRun {
     let is_slow = failing.failure.kind == FailureKind::Liveness;
     let Some(heal) = tries.heal().cloned().filter(|_| is_slow) else { return failing };
     let ends_ns = failing.ends_ns().min(failing.plan.duration_ns);

@@ -5,8 +5,7 @@ use super::starts::SHORT;
 use super::timetable::Undelivered;
 use super::tries::{Candidate, FailingRun, Tries};
 use crate::node::{MAX_NODES, NodeId};
-use crate::plan::Plan;
-use crate::subject::Subject;
+use crate::plan::AnyPlan;
 
 /// What happens to the deliveries that follow from a removed step.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -19,11 +18,7 @@ pub(super) enum Effects {
 
 /// First tries to remove whole groups of steps, such as all steps of one node or one client. Then tries smaller and
 /// smaller parts, until every remaining step is needed. Parts of each size are tried in each of the ways in `order`.
-pub(super) fn remove_steps<S: Subject>(
-    tries: &mut Tries<'_, S>,
-    mut failing: FailingRun<S::Settings>,
-    order: &[Effects],
-) -> FailingRun<S::Settings> {
+pub(super) fn remove_steps(tries: &mut Tries<'_>, mut failing: FailingRun, order: &[Effects]) -> FailingRun {
     for group in groups(&failing.recording_before_heal()) {
         let recording = failing.recording_before_heal();
         if recording.steps.iter().any(&group) {
@@ -49,12 +44,7 @@ pub(super) fn remove_steps<S: Subject>(
 }
 
 /// Tries to remove each part of `size` steps. Returns true if at least one could be removed.
-fn remove_parts<S: Subject>(
-    tries: &mut Tries<'_, S>,
-    mut failing: FailingRun<S::Settings>,
-    size: usize,
-    effects: Effects,
-) -> (FailingRun<S::Settings>, bool) {
+fn remove_parts(tries: &mut Tries<'_>, mut failing: FailingRun, size: usize, effects: Effects) -> (FailingRun, bool) {
     let (mut from, mut has_less) = (0, false);
     loop {
         let recording = failing.recording_before_heal();
@@ -81,10 +71,7 @@ fn remove_parts<S: Subject>(
 
 /// Tries to remove each node of the cluster, or as many at once as the next smaller cluster lacks. The nodes after a
 /// removed one get the next lower number.
-pub(super) fn remove_nodes<S: Subject>(
-    tries: &mut Tries<'_, S>,
-    mut failing: FailingRun<S::Settings>,
-) -> FailingRun<S::Settings> {
+pub(super) fn remove_nodes(tries: &mut Tries<'_>, mut failing: FailingRun) -> FailingRun {
     let mut last = failing.plan.nodes;
     while last > 0 {
         last -= 1;
@@ -103,10 +90,7 @@ pub(super) fn remove_nodes<S: Subject>(
 }
 
 /// The run without these nodes. `None` if nothing would be left.
-fn without_nodes<Settings: Clone>(
-    failing: &FailingRun<Settings>,
-    gone: std::ops::RangeInclusive<u8>,
-) -> Option<Candidate<Settings>> {
+fn without_nodes(failing: &FailingRun, gone: std::ops::RangeInclusive<u8>) -> Option<Candidate> {
     let (mut plan, mut recording) = (failing.plan.clone(), failing.recording_before_heal());
     for node in gone.rev() {
         (plan, recording) = recording.without_node(&plan, NodeId(node))?;
@@ -115,10 +99,7 @@ fn without_nodes<Settings: Clone>(
 }
 
 /// Removes faults and operations from the plan, where the run can only be repeated with its seed.
-pub(super) fn remove_faults<S: Subject>(
-    tries: &mut Tries<'_, S>,
-    mut failing: FailingRun<S::Settings>,
-) -> FailingRun<S::Settings> {
+pub(super) fn remove_faults(tries: &mut Tries<'_>, mut failing: FailingRun) -> FailingRun {
     let mut size = (failing.plan.faults.len() + failing.plan.operations.len()).max(1);
     while size > 0 && !tries.are_over() {
         let mut from = 0;
@@ -138,12 +119,12 @@ pub(super) fn remove_faults<S: Subject>(
     failing
 }
 
-fn candidate_without<Settings: Clone>(
-    plan: &Plan<Settings>,
+fn candidate_without(
+    plan: &AnyPlan,
     recording: &Recording,
     effects: Effects,
     is_gone: impl Fn(usize) -> bool,
-) -> Candidate<Settings> {
+) -> Candidate {
     match effects {
         Effects::Removed => {
             let (plan, recording) = recording.keep(plan, |number| !is_gone(number));
@@ -154,8 +135,8 @@ fn candidate_without<Settings: Clone>(
 }
 
 /// Compares the lengths of two runs. A run may do more than its recording says, and is then not shorter.
-fn is_shorter<Settings>(new: &FailingRun<Settings>, old: &FailingRun<Settings>) -> bool {
-    let written = |failing: &FailingRun<Settings>| failing.recording.steps.len();
+fn is_shorter(new: &FailingRun, old: &FailingRun) -> bool {
+    let written = |failing: &FailingRun| failing.recording.steps.len();
     (new.before_heal(), written(new)) < (old.before_heal(), written(old))
 }
 

@@ -2,15 +2,11 @@
 
 use super::tries::{Candidate, FailingRun, Tries};
 use crate::plan::Plan;
-use crate::subject::Subject;
 
 const MS: u64 = 1_000_000;
 
 /// Moves events as close together as the protocol's own deadlines allow, to full milliseconds.
-pub(super) fn shorten<S: Subject>(
-    tries: &mut Tries<'_, S>,
-    mut failing: FailingRun<S::Settings>,
-) -> FailingRun<S::Settings> {
+pub(super) fn shorten(tries: &mut Tries<'_>, mut failing: FailingRun) -> FailingRun {
     // First try to shorten all gaps at once. Then shorten one gap after the other.
     let instants = failing.recording_before_heal().instants();
     let all = |gap_ns: u64| {
@@ -33,10 +29,7 @@ pub(super) fn shorten<S: Subject>(
     shorten_each_gap(tries, failing)
 }
 
-fn shorten_each_gap<S: Subject>(
-    tries: &mut Tries<'_, S>,
-    mut failing: FailingRun<S::Settings>,
-) -> FailingRun<S::Settings> {
+fn shorten_each_gap(tries: &mut Tries<'_>, mut failing: FailingRun) -> FailingRun {
     let count = failing.recording_before_heal().instants().len();
     for place in 0..count {
         for gap_ns in [0, MS, 10 * MS, 100 * MS] {
@@ -63,12 +56,7 @@ fn shorten_each_gap<S: Subject>(
     failing
 }
 
-fn try_times<S: Subject>(
-    tries: &mut Tries<'_, S>,
-    failing: &FailingRun<S::Settings>,
-    from: &[u64],
-    to: &[u64],
-) -> Option<FailingRun<S::Settings>> {
+fn try_times(tries: &mut Tries<'_>, failing: &FailingRun, from: &[u64], to: &[u64]) -> Option<FailingRun> {
     let moved = |at_ns: u64| {
         let place = from.partition_point(|instant| *instant <= at_ns);
         let Some(before) = place.checked_sub(1) else { return at_ns.min(to.first().copied().unwrap_or(at_ns)) };

@@ -1,18 +1,16 @@
 //! Runs candidates, on several threads, and finds the first that still fails in the same way. The result does not
 //! depend on the number of threads.
 
-use std::marker::PhantomData;
 use std::sync::Arc;
 
 use super::Shrinking;
 use super::recording::Recording;
 use super::timetable::{Timetable, Undelivered};
+use crate::any_scenario::AnyScenario;
 use crate::failure::{Failure, FailureKind};
 use crate::heal::Heal;
-use crate::plan::Plan;
+use crate::plan::AnyPlan;
 use crate::run::run_by_timetable;
-use crate::scenario::Scenario;
-use crate::subject::Subject;
 use crate::tape::Decisions;
 
 /// Starting a run takes about as much time as this many events.
@@ -20,24 +18,21 @@ pub(super) const EVENTS_FOR_A_START: u64 = 100;
 
 /// A run that fails in the way that is looked for, and the recording of it.
 #[derive(Clone, Debug)]
-pub(super) struct FailingRun<Settings> {
-    pub(super) plan: Plan<Settings>,
+pub(super) struct FailingRun {
+    pub(super) plan: AnyPlan,
     pub(super) decisions: Decisions,
     pub(super) recording: Recording,
     pub(super) failure: Failure,
 }
 
-impl<Settings> FailingRun<Settings> {
+impl FailingRun {
     /// The time after which the run may end without changing anything up to its failure.
     pub(super) fn ends_ns(&self) -> u64 {
         self.recording.steps.last().map_or(0, |step| step.at_ns) + 1
     }
 
     /// The recording up to the end of the faults.
-    pub(super) fn recording_before_heal(&self) -> Recording
-    where
-        Settings: Clone,
-    {
+    pub(super) fn recording_before_heal(&self) -> Recording {
         match self.recording.until_healed {
             Some(_) if self.plan.heal.is_some() => self.recording.keep(&self.plan, |_| true).1,
             _ => self.recording.clone(),
@@ -54,22 +49,19 @@ impl<Settings> FailingRun<Settings> {
 
 /// A run that may still fail in the same way.
 #[derive(Clone, Debug)]
-pub(super) struct Candidate<Settings> {
-    plan: Plan<Settings>,
+pub(super) struct Candidate {
+    plan: AnyPlan,
     decisions: Decisions,
     /// Replaces what `decisions` say about messages and writes.
     timetable: Option<Timetable>,
 }
 
-impl<Settings> Candidate<Settings> {
-    pub(super) fn new(plan: Plan<Settings>, decisions: Decisions) -> Self {
+impl Candidate {
+    pub(super) fn new(plan: AnyPlan, decisions: Decisions) -> Self {
         Self { plan, decisions, timetable: None }
     }
 
-    pub(super) fn of(plan: &Plan<Settings>, recording: &Recording) -> Self
-    where
-        Settings: Clone,
-    {
+    pub(super) fn of(plan: &AnyPlan, recording: &Recording) -> Self {
         let (plan, recording) = recording.in_order(plan);
         let decisions = recording.decisions(&plan);
         Self::new(plan, decisions)
@@ -77,14 +69,11 @@ impl<Settings> Candidate<Settings> {
 
     /// The steps of `recording` for which `is_kept` is true. A delivery stays even if its cause does not.
     pub(super) fn by_timetable(
-        plan: &Plan<Settings>,
+        plan: &AnyPlan,
         recording: &Recording,
         undelivered: Undelivered,
         is_kept: impl Fn(usize) -> bool,
-    ) -> Self
-    where
-        Settings: Clone,
-    {
+    ) -> Self {
         let (plan, recording) = recording.in_order(plan);
         let timetable = Some(Timetable::of(&recording, undelivered, &is_kept));
         let (plan, recording) = recording.keep(&plan, is_kept);
@@ -98,7 +87,7 @@ pub(crate) struct Sizes(u8);
 
 impl Sizes {
     /// The sizes of the clusters that a scenario draws, as many plans show.
-    pub(crate) fn of<S: Subject>(scenario: &Scenario<S>) -> Self {
+    pub(crate) fn of(scenario: &AnyScenario) -> Self {
         (0..200).map(|seed| scenario.plan(seed).nodes).fold(Self::default(), Self::with)
     }
 
@@ -112,7 +101,7 @@ impl Sizes {
 }
 
 /// Runs candidates for one failure, and counts the work.
-pub(super) struct Tries<'a, S: Subject> {
+pub(super) struct Tries<'a> {
     seed: u64,
     /// The checkers that are switched off.
     off: Vec<&'static str>,
@@ -125,33 +114,14 @@ pub(super) struct Tries<'a, S: Subject> {
     made: u64,
     events_left: u64,
     is_over: bool,
-    subject: PhantomData<S>,
 }
 
-impl<'a, S: Subject> Tries<'a, S> {
-    pub(super) fn new(
-        seed: u64,
-        off: &[&'static str],
-        failing: &FailingRun<S::Settings>,
-        sizes: Sizes,
-        how: Shrinking<'a>,
-    ) -> Self {
+impl<'a> Tries<'a> {
+    pub(super) fn new(seed: u64, off: &[&'static str], failing: &FailingRun, sizes: Sizes, how: Shrinking<'a>) -> Self {
         let Failure { kind, signature, .. } = failing.failure.clone();
         let (made, events_left) = (0, how.most_events);
         let heal = failing.plan.heal.clone();
-        Self {
-            seed,
-            off: off.to_vec(),
-            kind,
-            signature,
-            heal,
-            sizes,
-            how,
-            made,
-            events_left,
-            is_over: false,
-            subject: PhantomData,
-        }
+        Self { seed, off: off.to_vec(), kind, signature, heal, sizes, how, made, events_left, is_over: false }
     }
 
     pub(super) fn jobs(&self) -> usize {
@@ -183,15 +153,12 @@ impl<'a, S: Subject> Tries<'a, S> {
     }
 
     /// Returns the first of `candidates` that fails in the same way.
-    pub(super) fn first(&mut self, candidates: Vec<Candidate<S::Settings>>) -> Option<FailingRun<S::Settings>> {
+    pub(super) fn first(&mut self, candidates: Vec<Candidate>) -> Option<FailingRun> {
         self.first_numbered(candidates).map(|(_, failing)| failing)
     }
 
     /// Like `first`, but also returns the index of the candidate.
-    pub(super) fn first_numbered(
-        &mut self,
-        candidates: Vec<Candidate<S::Settings>>,
-    ) -> Option<(usize, FailingRun<S::Settings>)> {
+    pub(super) fn first_numbered(&mut self, candidates: Vec<Candidate>) -> Option<(usize, FailingRun)> {
         let jobs = self.jobs();
         let mut candidates = candidates.into_iter().enumerate();
         loop {
@@ -212,9 +179,9 @@ impl<'a, S: Subject> Tries<'a, S> {
         }
     }
 
-    fn run(&self, batch: Vec<(usize, Candidate<S::Settings>)>) -> Vec<Attempt<S::Settings>> {
+    fn run(&self, batch: Vec<(usize, Candidate)>) -> Vec<Attempt> {
         let (seed, off, kind, signature) = (self.seed, &self.off[..], self.kind, self.signature.as_str());
-        let run = |(number, candidate)| attempt::<S>(number, candidate, seed, off, kind, signature);
+        let run = |(number, candidate)| attempt(number, candidate, seed, off, kind, signature);
         if batch.len() == 1 {
             return batch.into_iter().map(run).collect();
         }
@@ -227,26 +194,26 @@ impl<'a, S: Subject> Tries<'a, S> {
 }
 
 /// The result of running one candidate.
-struct Attempt<Settings> {
+struct Attempt {
     number: usize,
     /// The number of events that it cost.
     events: u64,
-    failing: Option<FailingRun<Settings>>,
+    failing: Option<FailingRun>,
 }
 
-fn attempt<S: Subject>(
+fn attempt(
     number: usize,
-    candidate: Candidate<S::Settings>,
+    candidate: Candidate,
     seed: u64,
     off: &[&'static str],
     kind: FailureKind,
     signature: &str,
-) -> Attempt<S::Settings> {
+) -> Attempt {
     let Candidate { plan, decisions, timetable } = candidate;
     let has_timetable = timetable.is_some();
     let decisions = Arc::new(decisions);
     // A plan that makes no sense is not a shorter run.
-    let Ok((mut world, report)) = run_by_timetable::<S>(&plan, seed, &decisions, timetable, off) else {
+    let Ok((mut world, report)) = run_by_timetable(&plan, seed, &decisions, timetable, off) else {
         return Attempt { number, events: 0, failing: None };
     };
     let events = report.totals.events + EVENTS_FOR_A_START;
@@ -260,7 +227,7 @@ fn attempt<S: Subject>(
         // A tape has no timetable. The run counts only if the tape of its recording fails too.
         Some(failing) if has_timetable => {
             let taped = Candidate::of(&failing.plan, &failing.recording_before_heal());
-            let second = attempt::<S>(number, taped, seed, off, kind, signature);
+            let second = attempt(number, taped, seed, off, kind, signature);
             Attempt { events: events + second.events, ..second }
         }
         failing => Attempt { number, events, failing },

@@ -5,10 +5,10 @@
 //! equal. [`Coverage`] counts the states of many runs, and estimates how often another run would reach a new one.
 //!
 //! ```
-//! # fn of<S: sim::Subject>(scenario: sim::Scenario<S>) -> Result<(), sim::PlanError> {
+//! # fn of<S: sim::Subject>(scenario: sim::AnyScenario) -> Result<(), sim::PlanError> {
 //! let mut coverage = sim::states::Coverage::default();
 //! for seed in 0..1_000 {
-//!     let (_, states) = sim::states::of_seed(&scenario, seed)?;
+//!     let (_, states) = sim::states::of_any_seed(&scenario, seed)?;
 //!     coverage.add(seed, states);
 //! }
 //! println!("{} states; {} runs had one of their own", coverage.distinct(), coverage.seeds_with_own_states().len());
@@ -20,11 +20,13 @@ mod coverage;
 
 pub use coverage::Coverage;
 
-use crate::checked_world::World;
+use crate::any_scenario::AnyScenario;
+use crate::any_world::AnyWorld;
 use crate::plan_error::PlanError;
-use crate::run::{RunReport, catch_panic, check_repeatable};
+use crate::run::RunReport;
 use crate::scenario::Scenario;
 use crate::subject::Subject;
+use crate::subject::adapter::AnyAdapter;
 
 /// An abstract state of a cluster. A subject has at most 2^20 of them.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
@@ -44,26 +46,27 @@ pub(crate) struct Visit {
 /// # Errors
 /// If the plan of the scenario makes no sense.
 pub fn of_seed<S: Subject>(scenario: &Scenario<S>, seed: u64) -> Result<(RunReport, Vec<State>), PlanError> {
+    of_any_seed(&scenario.erased(), seed)
+}
+
+pub(crate) fn of_any_seed(scenario: &AnyScenario, seed: u64) -> Result<(RunReport, Vec<State>), PlanError> {
     let (report, visits) = visits_of_seed(scenario, seed)?;
     Ok((report, visits.iter().map(|visit| visit.state).collect()))
 }
 
 /// Like [`of_seed`], with the moment at which each state was reached.
-pub(crate) fn visits_of_seed<S: Subject>(
-    scenario: &Scenario<S>,
-    seed: u64,
-) -> Result<(RunReport, Vec<Visit>), PlanError> {
-    let (report, visits) = finish(World::<S>::new(scenario.plan(seed), seed)?.without(scenario.off()?), seed);
-    Ok((check_repeatable(scenario, report)?, visits))
+pub(crate) fn visits_of_seed(scenario: &AnyScenario, seed: u64) -> Result<(RunReport, Vec<Visit>), PlanError> {
+    let (report, visits) = scenario.world(seed)?.with_nodes(|world, adapter| finish(world, adapter, seed));
+    Ok((scenario.check_repeatable(report)?, visits))
 }
 
 /// Runs `world` to its end. Returns its report, and the distinct states from here on.
-pub(crate) fn finish<S: Subject>(mut world: World<S>, seed: u64) -> (RunReport, Vec<Visit>) {
+pub(crate) fn finish(world: &mut AnyWorld, adapter: &mut dyn AnyAdapter, seed: u64) -> (RunReport, Vec<Visit>) {
     let mut visits: Vec<Visit> = Vec::new();
     // A bit for each hash of a visited state. It spares most searches in `visits`.
     let mut hashes = [0_u64; 64];
-    let run = || {
-        while let Some(state) = world.run_to_next_state() {
+    world.catching_panics(&mut |world| {
+        while let Some(state) = world.run_to_next_state(adapter) {
             let hash = state.0.wrapping_mul(0x9E37_79B1) as usize >> 20;
             let (word, bit) = (&mut hashes[hash / 64], 1 << (hash % 64));
             if *word & bit == 0 || visits.iter().rev().all(|visit| visit.state != state) {
@@ -71,9 +74,6 @@ pub(crate) fn finish<S: Subject>(mut world: World<S>, seed: u64) -> (RunReport, 
                 visits.push(Visit { state, event: world.events(), at_ns: world.now_ns() });
             }
         }
-    };
-    if let Err(message) = catch_panic(run) {
-        world.fail_with_panic(message);
-    }
-    (RunReport::of(&world, seed), visits)
+    });
+    (RunReport::of(world, seed), visits)
 }

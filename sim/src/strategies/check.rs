@@ -11,12 +11,12 @@ use proptest::test_runner::TestCaseError;
 use crate::cargo_test;
 use crate::environment::{Environment, TAPE};
 use crate::failure::Failure;
-use crate::folder::{FILES, shrink_summary, warnings_of, write_folder};
-use crate::plan::Plan;
-use crate::run::{record_tape, run_tape};
-use crate::shrink::{Shrinking, shrink_tape};
+use crate::folder::{FILES, shrink_summary, warnings_of, write_any_folder};
+use crate::plan::{AnyPlan, Plan};
+use crate::shrink::{Shrinking, Sizes, shrink_tape_to};
 use crate::subject::Subject;
-use crate::tape::{Decisions, Tape};
+use crate::subject::adapter::SubjectInfo;
+use crate::tape::{AnyTape, Decisions, Tape};
 use crate::trace::{Length, Slice, timeline, wrapped};
 
 /// The file with the failing case.
@@ -44,21 +44,20 @@ const MOST_LINES: usize = 40;
 /// Where the run fails, where the plan makes no sense, and where the tape in `RAFT_SIM_TAPE` cannot be read.
 #[track_caller]
 pub fn check_plan<S: Subject>(plan: &Plan<S::Settings>, seed: u64) -> Result<(), TestCaseError> {
-    let test = Test::of_caller(Location::caller());
+    check_any_plan(AnyPlan::of::<S>(plan), seed, Location::caller())
+}
+
+fn check_any_plan(plan: AnyPlan, seed: u64, caller: &Location<'_>) -> Result<(), TestCaseError> {
+    let test = Test::of_caller(caller);
     if let Some(file) = std::env::var_os(TAPE) {
-        return replay::<S>(Path::new(&file), &test).map_err(TestCaseError::fail);
+        return replay(plan.subject(), Path::new(&file), &test).map_err(TestCaseError::fail);
     }
-    let mut tape = Tape {
-        scenario: test.name.clone(),
-        seed,
-        expects: String::new(),
-        plan: plan.clone(),
-        decisions: Decisions::default(),
-    };
-    let Some(failure) = run_tape::<S>(&tape)?.failure else { return Ok(()) };
+    let mut tape =
+        Tape { scenario: test.name.clone(), seed, expects: String::new(), plan, decisions: Decisions::default() };
+    let Some(failure) = tape.run()?.failure else { return Ok(()) };
     tape.expects.clone_from(&failure.signature);
-    let mut text = failure_text::<S>(&tape, &failure);
-    text += &match save::<S>(&tape, &test) {
+    let mut text = failure_text(&tape, &failure);
+    text += &match save(&tape, &test) {
         Ok(file) => format!(
             "\nreplay: {}\nThe replay also shrinks the run to the steps that it needs, and writes a report beside that file",
             test.replay_line(&file)
@@ -87,11 +86,11 @@ impl Test {
     }
 
     /// The folder for the failing case.
-    fn folder<S: Subject>(&self) -> Result<PathBuf, String> {
+    fn folder(&self, subject: &SubjectInfo) -> Result<PathBuf, String> {
         let environment = Environment::read()?;
         let all = cargo_test::artifacts(&environment);
         let is_plain = |c: char| c.is_alphanumeric() || matches!(c, '-' | '_' | '.');
-        let name = format!("{}-{}-{}", S::NAME, self.file, self.name.replace("::", "-"));
+        let name = format!("{}-{}-{}", subject.name, self.file, self.name.replace("::", "-"));
         Ok(all.join(name.replace(|c| !is_plain(c), "-")))
     }
 
@@ -102,8 +101,8 @@ impl Test {
 }
 
 /// Saves a failing case, and removes the files of earlier ones.
-fn save<S: Subject>(tape: &Tape<S::Settings>, test: &Test) -> Result<PathBuf, String> {
-    let folder = test.folder::<S>()?;
+fn save(tape: &AnyTape, test: &Test) -> Result<PathBuf, String> {
+    let folder = test.folder(tape.subject())?;
     let at = |path: &Path, error: &std::io::Error| format!("{}: {error}", path.display());
     fs::create_dir_all(&folder).map_err(|error| at(&folder, &error))?;
     for (name, _) in FILES {
@@ -111,21 +110,21 @@ fn save<S: Subject>(tape: &Tape<S::Settings>, test: &Test) -> Result<PathBuf, St
         let _ = fs::remove_file(folder.join(name));
     }
     let file = folder.join(CASE);
-    fs::write(&file, tape.write::<S>()).map_err(|error| at(&file, &error))?;
+    fs::write(&file, tape.to_json()).map_err(|error| at(&file, &error))?;
     Ok(file)
 }
 
 /// The failure of the run, and the events that led to it.
-fn failure_text<S: Subject>(tape: &Tape<S::Settings>, failure: &Failure) -> String {
+fn failure_text(tape: &AnyTape, failure: &Failure) -> String {
     let mut text = format!(
         "{} breaks a rule\n\n  {}\n  after event {}, at {} ms of virtual time\n\n",
-        S::NAME,
+        tape.subject().name,
         failure.with_detail(2),
         failure.event,
         failure.virtual_ms
     );
-    text += &warnings_of::<S>(tape, failure);
-    if let Ok((world, _)) = record_tape::<S>(tape) {
+    text += &warnings_of(tape, failure);
+    if let Ok((world, _)) = tape.record() {
         let records = world.records();
         let events = timeline(tape.plan.nodes, records, &Slice::of(records, failure), Length::Slice);
         let lines: Vec<&str> = events.lines().collect();
@@ -147,30 +146,30 @@ thread_local! {
 
 /// Runs the tape in `file`. Proptest asks for many cases, and for simpler ones after a failure. All of them get the
 /// result of the first.
-fn replay<S: Subject>(file: &Path, test: &Test) -> Result<(), String> {
-    let subject = std::any::type_name::<S>();
-    let known = REPLAYED.with_borrow(|replayed| replayed.clone().filter(|(name, _)| *name == subject));
+fn replay(subject: &'static SubjectInfo, file: &Path, test: &Test) -> Result<(), String> {
+    let type_name = (subject.type_name)();
+    let known = REPLAYED.with_borrow(|replayed| replayed.clone().filter(|(name, _)| *name == type_name));
     if let Some((_, result)) = known {
         return result;
     }
-    let result = replay_once::<S>(file, test).map_err(|problem| format!("{TAPE}={}: {problem}", file.display()));
-    REPLAYED.set(Some((subject, result.clone())));
+    let result = replay_once(subject, file, test).map_err(|problem| format!("{TAPE}={}: {problem}", file.display()));
+    REPLAYED.set(Some((type_name, result.clone())));
     result
 }
 
-fn replay_once<S: Subject>(file: &Path, test: &Test) -> Result<(), String> {
+fn replay_once(subject: &'static SubjectInfo, file: &Path, test: &Test) -> Result<(), String> {
     let json = fs::read_to_string(file).map_err(|error| error.to_string())?;
-    let tape = Tape::read::<S>(&json).map_err(|error| error.to_string())?;
-    let shrunk = shrink_tape::<S>(tape, &Shrinking::usual()).map_err(|error| error.to_string())?;
+    let tape = AnyTape::from_json(subject, &json).map_err(|error| error.to_string())?;
+    let shrunk = shrink_tape_to(tape, Sizes::default(), &Shrinking::usual()).map_err(|error| error.to_string())?;
     let Some(shrunk) = shrunk else { return Ok(()) };
     let folder = file.parent().unwrap_or(Path::new("."));
-    let place = match write_folder::<S>(folder, &shrunk, &test.replay_line(file)) {
+    let place = match write_any_folder(folder, &shrunk, &test.replay_line(file)) {
         Ok(()) => format!("a report, and a test to paste, are in {}", folder.display()),
         Err(problem) => format!("warning: there is no report: {problem}"),
     };
     Err(format!(
         "{}\n{}\n{place}\nProptest does not know that a tape was run, so the input below means nothing",
-        failure_text::<S>(&shrunk.tape, &shrunk.failure),
+        failure_text(&shrunk.tape, &shrunk.failure),
         wrapped(&shrink_summary(&shrunk), 0),
     ))
 }

@@ -1,5 +1,6 @@
 //! What you write to test a protocol: the trait [`Subject`], and the types that its functions take and return.
 
+pub(crate) mod adapter;
 mod claim;
 mod default_invariant;
 mod disk;

@@ -66,6 +66,17 @@ pub enum Response<Answer> {
     NoEffect,
 }
 
+impl<Answer> Response<Answer> {
+    /// The same response with another answer.
+    pub(crate) fn map<T>(self, change: impl FnOnce(Answer) -> T) -> Response<T> {
+        match self {
+            Self::Done { answer, index } => Response::Done { answer: change(answer), index },
+            Self::NotLeader { leader } => Response::NotLeader { leader },
+            Self::NoEffect => Response::NoEffect,
+        }
+    }
+}
+
 /// The answer as traces show it.
 impl<Answer: fmt::Debug> fmt::Display for Response<Answer> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -11,14 +11,16 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
 
 pub use self::decision::{Decision, Message, Request};
 use crate::checkers::to_switch_off;
 use crate::choices::Choices;
 use crate::environment::parse_seed;
 use crate::node::NodeId;
-use crate::plan::Plan;
+use crate::plan::{AnyPlan, Plan};
 use crate::plan_error::{LONGEST_NS, PlanError};
+use crate::subject::adapter::{AnySettings, JsonError, SubjectInfo};
 use crate::subject::{Setup, Subject};
 use crate::text_file::without_mark;
 
@@ -86,6 +88,9 @@ pub struct Tape<Settings> {
     /// The decisions of the run.
     pub decisions: Decisions,
 }
+
+/// A tape for any subject. Its settings say for which.
+pub(crate) type AnyTape = Tape<AnySettings>;
 
 /// The JSON form of a tape.
 #[derive(Serialize, Deserialize)]
@@ -198,11 +203,6 @@ impl<Settings> Tape<Settings> {
         self.scenario.split_once(WITHOUT).map_or(&self.scenario, |(name, _)| name)
     }
 
-    /// The checkers that are switched off.
-    pub(crate) fn off(&self) -> Result<Vec<&'static str>, PlanError> {
-        to_switch_off(&self.scenario.split(WITHOUT).skip(1).collect::<Vec<_>>())
-    }
-
     /// Reads a tape for the subject `S`.
     ///
     /// # Errors
@@ -211,12 +211,53 @@ impl<Settings> Tape<Settings> {
     where
         Settings: for<'a> Deserialize<'a>,
     {
+        AnyTape::from_json(SubjectInfo::of::<S>(), json).map(|tape| tape.typed::<S>())
+    }
+
+    /// The tape as text, for [`read`](Self::read) and for people.
+    #[must_use]
+    pub fn write<S: Subject<Settings = Settings>>(&self) -> String
+    where
+        Settings: Clone + Serialize,
+    {
+        AnyTape::of::<S>(self).to_json()
+    }
+
+    /// A copy of the tape with another plan.
+    fn with_plan<T>(&self, plan: Plan<T>) -> Tape<T> {
+        let (scenario, expects) = (self.scenario.clone(), self.expects.clone());
+        Tape { scenario, seed: self.seed, expects, plan, decisions: self.decisions.clone() }
+    }
+}
+
+impl AnyTape {
+    pub(crate) fn of<S: Subject>(tape: &Tape<S::Settings>) -> Self {
+        tape.with_plan(AnyPlan::of::<S>(&tape.plan))
+    }
+
+    /// The same tape with the subject's own type of settings.
+    pub(crate) fn typed<S: Subject>(&self) -> Tape<S::Settings> {
+        self.with_plan(self.plan.typed())
+    }
+
+    pub(crate) fn subject(&self) -> &'static SubjectInfo {
+        self.plan.subject()
+    }
+
+    /// The checkers that are switched off.
+    pub(crate) fn off(&self) -> Result<Vec<&'static str>, PlanError> {
+        to_switch_off(&self.scenario.split(WITHOUT).skip(1).collect::<Vec<_>>())
+    }
+
+    /// See [`Tape::read`].
+    pub(crate) fn from_json(subject: &'static SubjectInfo, json: &str) -> Result<Self, TapeError> {
         let wrong = |text| Err(TapeError(text));
         let label = label(json)?;
-        if label.subject != S::NAME {
-            return wrong(format!("subject: it is for '{}', and not for '{}'", label.subject, S::NAME));
+        if label.subject != subject.name {
+            return wrong(format!("subject: it is for '{}', and not for '{}'", label.subject, subject.name));
         }
-        let written: Written<Settings> = parse(json)?;
+        let written: Written<Option<&RawValue>> = parse(json)?;
+        let settings = read_settings(subject, without_mark(json), written.plan.settings)?;
         let seed = parse_seed(&written.seed).map_err(|problem| TapeError(format!("seed: {problem}")))?;
         written.plan.validate().map_err(|problem| TapeError::of_plan(&problem))?;
         let setup = Setup {
@@ -224,11 +265,11 @@ impl<Settings> Tape<Settings> {
             nodes: written.plan.nodes,
             members: written.plan.members,
             now_ns: 0,
-            settings: &written.plan.settings,
+            settings: &(),
             jitter: Choices::new(seed).jitter(NodeId(0), 0, None),
         };
         // Otherwise a node that cannot start would be reported as a crash of the protocol, although the tape is wrong.
-        if let Err(problem) = S::start(setup, &S::Disk::default()) {
+        if let Err(problem) = settings.with_adapter(1, |adapter| adapter.start(setup)) {
             return wrong(format!("plan.settings: no node starts with them: {}", problem.replace('\n', " ")));
         }
         let is_scripted = written.otherwise == Otherwise::Nothing && written.plan.heal.is_none();
@@ -241,7 +282,7 @@ impl<Settings> Tape<Settings> {
         }
         let mut values = BTreeMap::new();
         for (text, value) in written.decisions.0 {
-            let decision = Decision::parse(&text, S::MESSAGE_KINDS).and_then(|decision| {
+            let decision = Decision::parse(&text, subject.message_kinds).and_then(|decision| {
                 decision.check(value, written.plan.nodes, LONGEST_NS)?;
                 Ok(decision)
             });
@@ -259,23 +300,24 @@ impl<Settings> Tape<Settings> {
             scenario: written.scenario,
             seed,
             expects: written.expects,
-            plan: written.plan,
+            plan: written.plan.with_settings(settings),
             decisions: Decisions { otherwise: written.otherwise, jitter, values },
         };
         Ok(tape.without(&off))
     }
 
-    /// The tape as text, for [`read`](Self::read) and for people.
-    #[must_use]
-    pub fn write<S: Subject<Settings = Settings>>(&self) -> String
-    where
-        Settings: Clone + Serialize,
-    {
-        let decisions = self.decisions.values.iter();
+    /// See [`Tape::write`].
+    pub(crate) fn to_json(&self) -> String {
+        // This cannot fail: a plan is plain data, and its maps have text as keys.
+        self.written().and_then(|written| serde_json::to_string_pretty(&written)).unwrap_or_default() + "\n"
+    }
+
+    fn written(&self) -> serde_json::Result<Written<Box<RawValue>>> {
+        let (subject, decisions) = (self.subject(), self.decisions.values.iter());
         let (scenario, off) = self.scenario.split_once(WITHOUT).unwrap_or((&self.scenario, ""));
-        let written = Written {
+        Ok(Written {
             version: VERSION,
-            subject: S::NAME.to_owned(),
+            subject: subject.name.to_owned(),
             scenario: scenario.to_owned(),
             without: off.split(WITHOUT).filter(|checker| !checker.is_empty()).map(str::to_owned).collect(),
             seed: format!("{:#x}", self.seed),
@@ -283,23 +325,44 @@ impl<Settings> Tape<Settings> {
             otherwise: self.decisions.otherwise,
             jitter: Some(self.decisions.jitter),
             decisions: InOrder(
-                decisions.map(|(decision, value)| (decision.in_words(S::MESSAGE_KINDS), *value)).collect(),
+                decisions.map(|(decision, value)| (decision.in_words(subject.message_kinds), *value)).collect(),
             ),
-            plan: self.plan.clone(),
-        };
-        // This cannot fail: a plan is plain data, and its maps have text as keys.
-        serde_json::to_string_pretty(&written).unwrap_or_default() + "\n"
+            plan: self.plan.with_json_settings("    ")?,
+        })
     }
 }
 
-fn parse<T: for<'a> Deserialize<'a>>(json: &str) -> Result<T, TapeError> {
+fn parse<'a, T: Deserialize<'a>>(json: &'a str) -> Result<T, TapeError> {
     let mut input = serde_json::Deserializer::from_str(without_mark(json));
-    let value = serde_path_to_error::deserialize(&mut input).map_err(|error| {
-        let path = error.path().to_string();
-        // `?` stands for a key that could not be read.
-        let field = if path == "." || path == "?" { String::new() } else { format!("{path}: ") };
-        TapeError(format!("{field}{}", error.inner()))
-    })?;
+    let value = serde_path_to_error::deserialize(&mut input).map_err(|error| json_error("", &error))?;
     input.end().map_err(|error| TapeError(error.to_string()))?;
     Ok(value)
+}
+
+/// Reads `settings`, which is a part of `json`. `None` stands for `null`.
+fn read_settings(
+    subject: &'static SubjectInfo,
+    json: &str,
+    settings: Option<&RawValue>,
+) -> Result<AnySettings, TapeError> {
+    let Some(settings) = settings.map(RawValue::get) else {
+        return subject.read_settings("null").map_err(|_| TapeError("plan.settings: they are missing".to_owned()));
+    };
+    // Blanks take the place of the text before the settings, so that an error names its line and column in the whole tape.
+    let before = json.bytes().take(settings.as_ptr().addr() - json.as_ptr().addr());
+    let blanks: String = before.map(|byte| if byte == b'\n' { '\n' } else { ' ' }).collect();
+    subject.read_settings(&(blanks + settings)).map_err(|error| json_error("plan.settings", &error))
+}
+
+/// The error of reading the field `parent`. An empty `parent` is the whole tape.
+fn json_error(parent: &str, error: &JsonError) -> TapeError {
+    let path = error.path().to_string();
+    let field = match path.as_str() {
+        // `?` stands for a key that could not be read.
+        "." | "?" => parent.to_owned(),
+        _ if parent.is_empty() || path.starts_with('[') => format!("{parent}{path}"),
+        _ => format!("{parent}.{path}"),
+    };
+    let colon = if field.is_empty() { "" } else { ": " };
+    TapeError(format!("{field}{colon}{}", error.inner()))
 }

@@ -1,4 +1,4 @@
-//! The state of the cluster that the engine and the checkers share: nodes, disks and clocks, and what nodes have shown.
+//! The state of the cluster that the engine and the checkers share: its clocks, and what nodes have shown.
 //!
 //! Only the engine changes it. It tells the checkers a fact first and records the fact here afterwards, so that a
 //! checker can compare the fact with the state before. Nothing here judges. A fact that contradicts earlier ones is
@@ -24,25 +24,27 @@ pub use links::LogLinks;
 pub(crate) use links::Link;
 pub(crate) use vote_request::VoteRequest;
 
+use crate::choices::Choice;
 use crate::clock::Clock;
 use crate::facts::Change;
 use crate::membership::Membership;
 use crate::node::{NodeId, NodeSet, PerNode};
-use crate::plan::Plan;
-use crate::subject::{LogEntry, Observation, Subject, TermAndVote};
+use crate::plan::AnyPlan;
+use crate::subject::adapter::{AnyAdapter, AnyNode, ElectionRules, SubjectInfo};
+use crate::subject::{LogEntry, Observation, Setup, TermAndVote};
 
-/// The nodes of a run with everything that belongs to them, and the [view](View) of what they have shown.
+/// The plan and the clocks of a run, and the [view](View) of what its nodes have shown.
 #[derive(Clone, Debug)]
-pub(crate) struct Cluster<S: Subject> {
-    pub(crate) plan: Plan<S::Settings>,
+pub(crate) struct Cluster {
+    pub(crate) plan: AnyPlan,
+    pub(crate) subject: &'static SubjectInfo,
     /// The time of the event that is being executed, in nanoseconds since the start of the run.
     pub(crate) now_ns: u64,
-    /// The running nodes. `None` for a node that is down, and for the node that is being stepped.
-    pub(crate) subjects: PerNode<Option<Box<S>>>,
-    pub(crate) disks: PerNode<S::Disk>,
+    /// The nodes that are up, without the node that is being stepped.
+    pub(crate) running: NodeSet,
     pub(crate) clocks: PerNode<Clock>,
-    /// The settings of nodes that were upgraded. All others have those of the plan.
-    pub(crate) upgraded: PerNode<Option<Box<S::Settings>>>,
+    /// By the settings that each node runs with, or will start with.
+    pub(crate) rules: PerNode<ElectionRules>,
     pub(crate) view: View,
     /// True if checkers may judge by time: no fault sets or stops a clock, and no search changes the order of events.
     pub(crate) keeps_time: bool,
@@ -52,7 +54,7 @@ pub(crate) struct Cluster<S: Subject> {
     pub(crate) early_ns: u64,
 }
 
-impl<S: Subject> Cluster<S> {
+impl Cluster {
     /// What `node` showed last.
     #[inline]
     pub(crate) fn seen(&self, node: NodeId) -> &Observation {
@@ -65,19 +67,24 @@ impl<S: Subject> Cluster<S> {
         self.clocks[node].local_ns(self.now_ns)
     }
 
-    /// The settings that `node` runs with, or will start with.
-    #[inline]
-    pub(crate) fn settings(&self, node: NodeId) -> &S::Settings {
-        self.upgraded[node].as_deref().unwrap_or(&self.plan.settings)
+    /// `None` unless the node is [running](Self::running).
+    pub(crate) fn node<'a>(&self, adapter: &'a dyn AnyAdapter, node: NodeId) -> Option<&'a dyn AnyNode> {
+        if self.running.contains(node) { adapter.node(node) } else { None }
     }
 
-    /// The disks of all nodes, by node.
-    pub(crate) fn disks(&self) -> &[S::Disk] {
-        self.disks.first(self.plan.nodes)
+    /// What `node` gets if it starts now. The adapter adds the settings.
+    pub(crate) fn setup(&self, node: NodeId, jitter: Choice) -> Setup<'static, ()> {
+        let (nodes, members) = (self.plan.nodes, self.plan.members);
+        Setup { node, nodes, members, now_ns: self.local_ns(node), settings: &(), jitter }
+    }
+
+    /// True if some disk shows the state of a Raft.
+    pub(crate) fn shows_disks(&self, adapter: &dyn AnyAdapter) -> bool {
+        NodeId::all(self.plan.nodes).any(|node| adapter.disk(node).state().term_and_vote.is_some())
     }
 
     /// Those of `nodes` that the cluster has, in ascending order.
-    pub(crate) fn members(&self, nodes: NodeSet) -> impl Iterator<Item = NodeId> + use<S> {
+    pub(crate) fn members(&self, nodes: NodeSet) -> impl Iterator<Item = NodeId> + use<> {
         NodeId::all(self.plan.nodes).filter(move |node| nodes.contains(*node))
     }
 
@@ -88,7 +95,7 @@ impl<S: Subject> Cluster<S> {
 
     /// How long `node` ignores candidates after it has heard from a leader; `None` if it never does.
     pub(crate) fn silent_for_ns(&self, node: NodeId) -> Option<u64> {
-        S::silence(self.settings(node), node).map(|silence| silence.for_ns)
+        self.rules[node].stickiness.map(|silence| silence.for_ns)
     }
 
     /// Called when a candidate asks `node` for its vote in `term`. If the node must ignore the candidate, this returns
@@ -120,9 +127,9 @@ pub(crate) struct View {
     pub(crate) leaders: BTreeMap<u64, NodeId>,
     /// The latest term that has had a leader.
     pub(crate) latest_led: u64,
-    /// Whether the subject says what its messages promise ([`Subject::claim`]).
+    /// Whether the subject says what its messages promise ([`Subject::claim`](crate::Subject::claim)).
     pub(crate) makes_promises: bool,
-    /// True if a message has said which leader its sender [follows](Subject::follows_leader_of).
+    /// True if a message has said which leader its sender [follows](crate::Subject::follows_leader_of).
     pub(crate) shows_followers: bool,
     /// Whether the subject shows the role of its nodes.
     pub(crate) shows_roles: bool,

@@ -4,29 +4,29 @@
 use super::{Cluster, View};
 use crate::membership::Membership;
 use crate::node::{NodeId, NodeSet};
-use crate::subject::{Disk, Subject};
+use crate::subject::adapter::AnyAdapter;
 
-impl<S: Subject> Cluster<S> {
+impl Cluster {
     /// True if the cluster can lose the disk of `node`, after those of `gone`: everything on this disk is committed,
     /// and a quorum of the other nodes has it, in every configuration that counts.
-    pub(crate) fn can_do_without(&self, gone: NodeSet, node: NodeId) -> bool {
+    pub(crate) fn can_do_without(&self, adapter: &dyn AnyAdapter, gone: NodeSet, node: NodeId) -> bool {
         // An entry that is not committed may soon be, because this node has acknowledged it.
-        if self.disks[node].last_index() > self.view.committed.last_index() {
+        if adapter.disk(node).state().last_index > self.view.committed.last_index() {
             return false;
         }
-        let holders = self.holders().difference(gone).without(node);
+        let holders = self.holders(adapter).difference(gone).without(node);
         let memberships = self.view.current_memberships(NodeSet::all(self.plan.nodes));
         memberships.iter().all(|membership| membership.is_quorum(holders))
     }
 
     /// The nodes whose disks hold the whole committed log.
-    pub(crate) fn holders(&self) -> NodeSet {
+    pub(crate) fn holders(&self, adapter: &dyn AnyAdapter) -> NodeSet {
         let last = self.view.committed.last_index();
         let last_entry = self.view.committed.at(last);
         // Since logs match, the last entry answers for all entries before it.
         let holds_all = |node: &NodeId| {
-            let disk = &self.disks[*node];
-            disk.snapshot_index() >= last || disk.log_entry(last) == last_entry
+            let disk = adapter.disk(*node);
+            disk.state().snapshot_index >= last || disk.entry(last) == last_entry
         };
         NodeId::all(self.plan.nodes).filter(holds_all).fold(NodeSet::default(), NodeSet::with)
     }

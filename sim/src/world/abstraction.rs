@@ -11,7 +11,8 @@ use crate::engine::fingerprint::{Fingerprint, unordered};
 use crate::facts::Observer;
 use crate::node::{NodeId, NodeSet};
 use crate::states::State;
-use crate::subject::{Role, Subject};
+use crate::subject::Role;
+use crate::subject::adapter::AnyAdapter;
 
 /// The most events between two states.
 const LONGEST_GAP: u64 = 128;
@@ -64,28 +65,28 @@ impl Fact {
     }
 }
 
-impl<S: Subject, O: Observer<S>> Simulator<S, O> {
+impl<O: Observer> Simulator<O> {
     /// Asks for the state after the current event.
     pub(super) fn note_large_change(&mut self) {
         self.state_due = 0;
     }
 
     /// Executes events until a state is due, and returns it. `None` if the run has ended.
-    pub(crate) fn run_to_next_state(&mut self) -> Option<State> {
+    pub(crate) fn run_to_next_state(&mut self, adapter: &mut dyn AnyAdapter) -> Option<State> {
         self.state_due = self.trace.events + LONGEST_GAP;
-        while self.step() {
+        while self.step(adapter) {
             if self.trace.events >= self.state_due {
-                return Some(self.abstract_state());
+                return Some(self.abstract_state(adapter));
             }
         }
         None
     }
 
     /// The state between two events.
-    pub(super) fn abstract_state(&self) -> State {
+    pub(super) fn abstract_state(&self, adapter: &dyn AnyAdapter) -> State {
         let (mut facts, mut up, now_ns) = (0, NodeSet::default(), self.cluster.now_ns);
         let nodes = self.cluster.plan.nodes;
-        for node in NodeId::all(nodes).filter(|node| self.cluster.subjects[*node].is_some()) {
+        for node in NodeId::all(nodes).filter(|node| self.cluster.running.contains(*node)) {
             let host = &self.hosts[node];
             let is_slow = host.stalled_until_ns > now_ns || host.slow.is_some_and(|(_, until_ns)| until_ns > now_ns);
             facts |= Fact::WriteUnderWay.when(!host.writes.is_empty())
@@ -95,7 +96,14 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
             up = up.with(node);
         }
         facts |= Fact::Stopped.when(up.difference(self.paused) != NodeSet::all(nodes));
-        State(facts | if self.cluster.view.shows_roles { self.facts_of_raft(up) } else { self.facts_without_roles(up) })
+        State(
+            facts
+                | if self.cluster.view.shows_roles {
+                    self.facts_of_raft(up)
+                } else {
+                    self.facts_without_roles(adapter, up)
+                },
+        )
     }
 
     fn facts_of_raft(&self, up: NodeSet) -> u32 {
@@ -150,13 +158,14 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
     }
 
     /// For a protocol that is no Raft, a hash takes the bits of roles, logs and configurations. It covers the kinds of
-    /// messages under way, open requests, and the distinct [statuses](Subject::status) of the nodes without their digits.
-    fn facts_without_roles(&self, up: NodeSet) -> u32 {
+    /// messages under way, open requests, and the distinct [statuses](crate::Subject::status) of the nodes without their digits.
+    fn facts_without_roles(&self, adapter: &dyn AnyAdapter, up: NodeSet) -> u32 {
         let cluster = &self.cluster;
-        let kinds = self.mail.under_way().fold(0_u64, |kinds, message| kinds | 1 << (S::message_kind(message) % 64));
+        let mut kinds = 0_u64;
+        adapter.for_each_message(&mut |kind| kinds |= 1 << (kind % 64));
         let status_of = |node| {
             let mut hash = Fingerprint::default();
-            let status = cluster.subjects[node].as_deref()?.status()?;
+            let status = cluster.node(adapter, node)?.status()?;
             status.chars().filter(|c| c.is_alphabetic()).for_each(|c| hash.write_u32(c.into()));
             Some(hash.finish())
         };

@@ -4,13 +4,12 @@ use super::Simulator;
 use crate::facts::Observer;
 use crate::failure::Failure;
 use crate::marks::{Mark, MarkCounts};
-use crate::subject::Subject;
 use crate::totals::Totals;
 use crate::trace::Record;
 use crate::view::Cluster;
 
-impl<S: Subject, O: Observer<S>> Simulator<S, O> {
-    pub(crate) fn cluster(&self) -> &Cluster<S> {
+impl<O: Observer> Simulator<O> {
+    pub(crate) fn cluster(&self) -> &Cluster {
         &self.cluster
     }
 

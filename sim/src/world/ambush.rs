@@ -6,7 +6,7 @@ use super::event::Event;
 use crate::facts::Observer;
 use crate::fault::{Aim, Moment, Trigger};
 use crate::node::{NodeId, NodeSet};
-use crate::subject::{Role, Subject};
+use crate::subject::Role;
 use crate::trace::Source;
 
 /// All faults that wait for their moment.
@@ -79,7 +79,7 @@ impl Ambushes {
     }
 }
 
-impl<S: Subject, O: Observer<S>> Simulator<S, O> {
+impl<O: Observer> Simulator<O> {
     /// Lets the faults strike that wait for `moment`, which has come at `node`. `peer` is the other node that the
     /// moment is about, such as the receiver of a message. Where there is none, it is `node` too.
     #[inline]

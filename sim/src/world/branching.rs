@@ -5,15 +5,14 @@ use super::event::Event;
 use crate::choices::{Kind, LazyChoice};
 use crate::facts::Observer;
 use crate::node::NodeId;
-use crate::plan::Plan;
-use crate::subject::Subject;
+use crate::plan::AnyPlan;
 
-impl<S: Subject, O: Observer<S>> Simulator<S, O> {
+impl<O: Observer> Simulator<O> {
     /// Continues with `plan`, as if the run had had it from the start. The faults must not be over.
     ///
     /// The plan may have another healed phase, and other faults and operations after the current time. Those
     /// up to the current time must keep their numbers.
-    pub(crate) fn branch(&mut self, plan: Plan<S::Settings>) {
+    pub(crate) fn branch(&mut self, plan: AnyPlan) {
         let now_ns = self.cluster.now_ns;
         let mut under_way = Vec::new();
         self.queue.drain(|at_ns, event| {

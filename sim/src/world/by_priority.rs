@@ -7,21 +7,21 @@ use crate::choices::{Choices, Kind};
 use crate::engine::priorities::{Priorities, Turn};
 use crate::engine::{Engine, Pct};
 use crate::facts::Observer;
+use crate::subject::adapter::AnyAdapter;
 
 use crate::node::NodeId;
-use crate::subject::Subject;
 
 /// All events that wait. They take the place of the queue.
 #[derive(Clone, Debug)]
-pub(super) struct ByPriority<S: Subject> {
+pub(super) struct ByPriority {
     pct: Pct,
     /// Messages, writes and the events of clients, each with the time that the simulator has scheduled it for.
-    priorities: Priorities<(u64, Event<S>)>,
+    priorities: Priorities<(u64, Event)>,
     /// Faults and operations. Each happens after this number of events.
-    planned: Vec<(u64, Event<S>)>,
+    planned: Vec<(u64, Event)>,
 }
 
-impl<S: Subject> ByPriority<S> {
+impl ByPriority {
     /// `None` for every other engine.
     pub(super) fn new(engine: Engine, nodes: u8, choices: Choices) -> Option<Box<Self>> {
         let Engine::Pct(pct) = engine else { return None };
@@ -38,7 +38,7 @@ impl<S: Subject> ByPriority<S> {
     ///
     /// Faults and operations get no priority: all of them would happen before the first election. Instead their time in
     /// the run becomes a place among its events. A fault in the middle of the run happens after half of the events.
-    fn add(&mut self, at_ns: u64, event: Event<S>, now_ns: u64, duration_ns: u64) {
+    fn add(&mut self, at_ns: u64, event: Event, now_ns: u64, duration_ns: u64) {
         match event {
             Event::FaultStarts { .. }
             | Event::FaultStrikes { .. }
@@ -54,16 +54,16 @@ impl<S: Subject> ByPriority<S> {
     }
 
     /// Removes and returns the next fault or operation, if enough events have happened before it.
-    fn take_planned(&mut self) -> Option<Event<S>> {
+    fn take_planned(&mut self) -> Option<Event> {
         let (place, (after, _)) = self.planned.iter().enumerate().min_by_key(|(_, (after, _))| *after)?;
         (*after <= self.priorities.chosen()).then(|| self.planned.remove(place).1)
     }
 }
 
-impl<S: Subject, O: Observer<S>> Simulator<S, O> {
+impl<O: Observer> Simulator<O> {
     /// Executes the event whose turn it is. Returns false if the run is over: it has failed, nothing is left to happen,
     /// or it has had its number of events.
-    pub(super) fn step_by_priority(&mut self) -> bool {
+    pub(super) fn step_by_priority(&mut self, adapter: &mut dyn AnyAdapter) -> bool {
         // Taken out of the simulator, so that the closures below can borrow the rest of it.
         let Some(mut order) = self.by_priority.take() else { return false };
         let (now_ns, duration_ns) = (self.cluster.now_ns, self.cluster.plan.duration_ns);
@@ -78,7 +78,7 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
         };
         self.by_priority = Some(order);
         let Some(turn) = turn else {
-            self.end_run();
+            self.end_run(adapter);
             return false;
         };
         self.trace.events += 1;
@@ -86,9 +86,9 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
             Turn::Event((at_ns, event)) => {
                 self.cluster.now_ns = now_ns.max(at_ns);
                 self.trace.fold(self.cluster.now_ns);
-                self.execute(event)
+                self.execute(adapter, event)
             }
-            Turn::Timer(node) => self.wake_up(now_ns.max(self.alarms.at_ns[node.index()]), node),
+            Turn::Timer(node) => self.wake_up(adapter, now_ns.max(self.alarms.at_ns[node.index()]), node),
         };
         self.end_event(result);
         self.failure.is_none()

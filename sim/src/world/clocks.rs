@@ -4,41 +4,41 @@ use super::Simulator;
 use crate::facts::Observer;
 use crate::faults::FaultClass;
 use crate::node::{NodeId, NodeSet};
-use crate::subject::Subject;
+use crate::subject::adapter::AnyAdapter;
 use crate::trace::Source;
 
-impl<S: Subject, O: Observer<S>> Simulator<S, O> {
+impl<O: Observer> Simulator<O> {
     /// Sets the clocks of `nodes` forward by `by_ns`, or back if that is negative.
-    pub(super) fn set_clocks(&mut self, nodes: NodeSet, by_ns: i64) {
+    pub(super) fn set_clocks(&mut self, adapter: &dyn AnyAdapter, nodes: NodeSet, by_ns: i64) {
         let class = if by_ns < 0 { FaultClass::ClockBackward } else { FaultClass::ClockForward };
         for node in self.cluster.members(nodes) {
             self.cluster.clocks[node].step(self.cluster.now_ns, by_ns);
-            self.reset_alarm(node);
+            self.reset_alarm(adapter, node);
             self.counts[class] += 1;
         }
     }
 
     /// Stops the clocks of `nodes`.
-    pub(super) fn stop_clocks(&mut self, nodes: NodeSet) {
+    pub(super) fn stop_clocks(&mut self, adapter: &dyn AnyAdapter, nodes: NodeSet) {
         for node in self.cluster.members(nodes) {
             self.cluster.clocks[node].freeze(self.cluster.now_ns);
-            self.reset_alarm(node);
+            self.reset_alarm(adapter, node);
             self.counts[FaultClass::ClockFreeze] += 1;
         }
     }
 
     /// Starts the clock of `node` again, if it is stopped.
-    pub(super) fn restart_clock(&mut self, node: NodeId) {
+    pub(super) fn restart_clock(&mut self, adapter: &dyn AnyAdapter, node: NodeId) {
         self.cluster.clocks[node].thaw(self.cluster.now_ns);
-        self.reset_alarm(node);
+        self.reset_alarm(adapter, node);
     }
 
     /// Recomputes when `node` is woken. Called when its clock has changed, and when it goes on after a pause.
-    pub(super) fn reset_alarm(&mut self, node: NodeId) {
+    pub(super) fn reset_alarm(&mut self, adapter: &dyn AnyAdapter, node: NodeId) {
         if self.paused.contains(node) {
             return;
         }
-        if let Some(deadline_ns) = self.cluster.subjects[node].as_deref().and_then(S::deadline_ns) {
+        if let Some(deadline_ns) = self.deadline_ns(adapter, node) {
             let mut alarm_ns = self.cluster.clocks[node].world_ns(deadline_ns).max(self.cluster.now_ns);
             if let Some(taped) = &self.taped {
                 alarm_ns = taped.alarm_ns(node, self.cluster.now_ns, alarm_ns);

@@ -3,12 +3,13 @@
 use super::Simulator;
 use super::event::Event;
 use super::mail::Letter;
-use super::messages::in_words;
+use super::messages::describe;
+use crate::subject::adapter::AnyAdapter;
+
 use crate::facts::Observer;
 use crate::faults::FaultClass;
 use crate::network::Passage;
 use crate::node::NodeId;
-use crate::subject::Subject;
 use crate::trace::What;
 
 /// A message that a clog or a hold keeps back.
@@ -20,29 +21,34 @@ pub(super) struct HeldMessage {
     pub(super) letter: Letter,
 }
 
-impl<S: Subject, O: Observer<S>> Simulator<S, O> {
+impl<O: Observer> Simulator<O> {
     /// Called when a message arrives on a link that is not open. A clogged link holds the message if it has room for
     /// it. Otherwise the message is lost.
     #[cold]
-    pub(super) fn stop_message(&mut self, from: NodeId, to: NodeId, kind: u8, letter: Letter) {
+    pub(super) fn stop_message(
+        &mut self,
+        adapter: &mut dyn AnyAdapter,
+        from: NodeId,
+        to: NodeId,
+        kind: u8,
+        letter: Letter,
+    ) {
         let Passage::Clogged { room, is_swizzled } = self.links.passage(from, to) else {
-            return self.hold_or_drop(HeldMessage { from, to, kind, letter }, "cut off");
+            return self.hold_or_drop(adapter, HeldMessage { from, to, kind, letter }, "cut off");
         };
         let on_this_link = self.held_messages.iter().filter(|held| (held.from, held.to) == (from, to)).count();
         if on_this_link >= usize::from(room) {
-            return self.drop_message(from, to, letter, "clogged, and no room");
+            return self.drop_message(adapter, HeldMessage { from, to, kind, letter }, "clogged, and no room");
         }
         self.counts[if is_swizzled { FaultClass::SwizzleClog } else { FaultClass::Clog }] += 1;
         let held = HeldMessage { from, to, kind, letter };
-        self.note_held(&held);
+        self.note_held(adapter, &held);
         self.held_messages.push(held);
     }
 
-    pub(super) fn note_held(&mut self, HeldMessage { from, to, letter, .. }: &HeldMessage) {
-        if let Some(message) = self.mail.read(letter) {
-            let held = || What::Held(in_words::<S>(*from, *to, message));
-            self.trace.note(self.cluster.now_ns, Some(*to), letter.source(), held);
-        }
+    pub(super) fn note_held(&mut self, adapter: &dyn AnyAdapter, HeldMessage { from, to, kind, letter }: &HeldMessage) {
+        let held = || What::Held(describe(adapter, self.cluster.subject, (*from, *to, *kind), &letter.message));
+        self.trace.note(self.cluster.now_ns, Some(*to), letter.source(), held);
     }
 
     /// Lets all messages arrive whose links are no longer clogged. They arrive now, in the order in which they were

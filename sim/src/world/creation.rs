@@ -6,7 +6,7 @@ use super::by_priority::ByPriority;
 use super::event::Event;
 use super::growth::Growth;
 use super::host::{Alarms, Host};
-use super::mail::Mail;
+
 use super::outputs::Unfinished;
 use super::tape::{EARLY_NS, TapedRun};
 use crate::atlas::Atlas;
@@ -17,32 +17,31 @@ use crate::facts::Observer;
 use crate::faults::{FaultClass, FaultCounts};
 use crate::network::Links;
 use crate::node::{NodeId, NodeSet, PerNode};
-use crate::plan::{Clients, Plan};
+use crate::plan::{AnyPlan, Clients};
 use crate::plan_error::PlanError;
 use crate::queue::Queue;
-use crate::subject::Subject;
 use crate::totals::FeatureCounts;
 use crate::trace::Trace;
 use crate::view::{Cluster, View};
 
-impl<S: Subject, O: Observer<S>> Simulator<S, O> {
+impl<O: Observer> Simulator<O> {
     /// The run of `seed` with `plan`, at time 0. Its nodes start with the first [`step`](Self::step).
     ///
     /// # Errors
     /// Where the plan makes no sense.
-    pub(crate) fn new(plan: Plan<S::Settings>, seed: u64, observer: O) -> Result<Self, PlanError> {
+    pub(crate) fn new(plan: AnyPlan, seed: u64, observer: O) -> Result<Self, PlanError> {
         Self::with_choices(plan, Choices::new(seed), None, observer)
     }
 
     /// Like [`new`](Self::new), but with these random numbers, and with a tape if `taped` is given.
     pub(super) fn with_choices(
-        plan: Plan<S::Settings>,
+        plan: AnyPlan,
         choices: Choices,
         taped: Option<Box<TapedRun>>,
         observer: O,
     ) -> Result<Self, PlanError> {
         plan.validate()?;
-        check_against_subject::<S>(&plan)?;
+        check_against_subject(&plan)?;
         let nodes = plan.nodes;
         let mut simulator = Self {
             choices,
@@ -50,13 +49,13 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
             alarms: Alarms::new(),
             hosts: PerNode::from_fn(|node| Host::new(choices, node)),
             paused: NodeSet::default(),
-            mail: Mail::new(),
-            links: Links::new(plan.network, &plan.links, choices, nodes, S::MESSAGE_KINDS.len()),
+
+            links: Links::new(plan.network, &plan.links, choices, nodes, plan.subject().message_kinds.len()),
             connections: plan.network.keeps_order.then(Box::default),
             held_messages: Vec::new(),
             holds: Vec::new(),
             clients: Client::all(choices, plan.clients),
-            unfinished: Unfinished::new(),
+            unfinished: Unfinished::default(),
             faults: plan.faults.iter().map(|timed| timed.fault).collect(),
             ambushes: Ambushes::default(),
             atlas: Atlas::default(),
@@ -136,33 +135,33 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
 }
 
 /// Refuses a plan in which something may happen that the subject does not allow.
-fn check_against_subject<S: Subject>(plan: &Plan<S::Settings>) -> Result<(), PlanError> {
-    if S::trusts_clocks(&plan.settings) && breaks_clocks(plan) {
+fn check_against_subject(plan: &AnyPlan) -> Result<(), PlanError> {
+    if plan.settings.trusts_clocks() && breaks_clocks(plan) {
         let problem = "clocks that are set or stopped, under settings that trust clocks".to_owned();
         return Err(PlanError { field: "faults", problem });
     }
-    if plan.disk.overtakes && !S::WRITES_MAY_OVERTAKE {
-        let problem = format!("writes that overtake each other, which {} does not allow", S::NAME);
+    if plan.disk.overtakes && !plan.subject().writes_may_overtake {
+        let problem = format!("writes that overtake each other, which {} does not allow", plan.subject().name);
         return Err(PlanError { field: "disk.overtakes", problem });
     }
     Ok(())
 }
 
 /// True if a fault of the plan sets or stops a clock.
-fn breaks_clocks<Settings>(plan: &Plan<Settings>) -> bool {
+fn breaks_clocks(plan: &AnyPlan) -> bool {
     plan.faults.iter().any(|timed| timed.fault.breaks_clocks())
 }
 
-/// The cluster at the start of a run: no node is started, and all disks are empty. `early_ns` is how much earlier than
+/// The cluster at the start of a run: no node is started. `early_ns` is how much earlier than
 /// its deadline a node may be woken.
-fn new_cluster<S: Subject>(plan: Plan<S::Settings>, early_ns: u64) -> Cluster<S> {
+fn new_cluster(plan: AnyPlan, early_ns: u64) -> Cluster {
     let drift_ppm = |node: NodeId| plan.clock_drift_ppm.get(node.index()).copied().unwrap_or_default();
     Cluster {
         now_ns: 0,
-        subjects: PerNode::default(),
-        disks: PerNode::default(),
+        subject: plan.subject(),
+        running: NodeSet::default(),
         clocks: PerNode::from_fn(|node| Clock::new(drift_ppm(node))),
-        upgraded: PerNode::default(),
+        rules: PerNode::default(),
         view: View::new(plan.nodes),
         keeps_time: !breaks_clocks(&plan),
         is_searched: false,

@@ -12,9 +12,9 @@ use crate::failure::Violation;
 use crate::faults::FaultClass;
 use crate::node::{NodeId, NodeSet};
 use crate::operation::Operation;
-use crate::subject::{Disk, Subject};
+use crate::subject::adapter::{AnyAdapter, DiskState};
 
-impl<S: Subject, O: Observer<S>> Simulator<S, O> {
+impl<O: Observer> Simulator<O> {
     // ---- Slow disks ----
 
     /// Adds up to `extra_ns` to each write of `nodes` that starts in the next `for_ns`.
@@ -37,13 +37,13 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
 
     /// Destroys the disk of `node`, and takes the node down. Returns false if that cannot be now: the node is down, no
     /// other node could replace it, or the cluster would not survive it.
-    pub(super) fn wipe(&mut self, node: NodeId) -> Result<bool, Box<Violation>> {
-        if self.hosts[node].downed_by.is_some() || self.find_spare_node().is_none() || !self.can_lose(node) {
+    pub(super) fn wipe(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Result<bool, Box<Violation>> {
+        if self.hosts[node].downed_by.is_some() || self.find_spare_node().is_none() || !self.can_lose(adapter, node) {
             return Ok(false);
         }
         self.counts[FaultClass::Wipe] += 1;
-        self.crash(node, FOR_GOOD)?;
-        self.lose_for_good(node)?;
+        self.crash(adapter, node, FOR_GOOD)?;
+        self.lose_for_good(adapter, node)?;
         Ok(true)
     }
 
@@ -59,7 +59,13 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
 
     /// An operator asks the leader to replace `gone` by a spare node. Called again every `ask_every_ns`, until `gone`
     /// is no member any more. `fault` is the number of the fault that destroyed its disk.
-    pub(super) fn replace(&mut self, gone: NodeId, fault: usize, ask_every_ns: u64) -> Verdict {
+    pub(super) fn replace(
+        &mut self,
+        adapter: &mut dyn AnyAdapter,
+        gone: NodeId,
+        fault: usize,
+        ask_every_ns: u64,
+    ) -> Verdict {
         let leader = self.current_leader();
         let membership = leader.and_then(|leader| self.cluster.seen(leader).membership);
         if membership.is_some_and(|membership| !membership.is_joint() && !membership.members().contains(gone)) {
@@ -79,43 +85,48 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
         if let Some(taped) = &mut self.taped {
             taped.operation(self.cluster.now_ns, leader, operation);
         }
-        self.step_with_operation(leader, operation)
+        self.step_with_operation(adapter, leader, operation)
     }
 
     // ---- Disks that lose or damage a part of what was durable ----
 
     /// Crashes `node`, and removes the end of its durable log. Does nothing if the node is down or writing, or if the
     /// other nodes need its log: a quorum of them must have everything that is committed.
-    pub(super) fn lose_log(&mut self, node: NodeId, fault: usize) -> Verdict {
+    pub(super) fn lose_log(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, fault: usize) -> Verdict {
         let host = &self.hosts[node];
         let is_busy = host.downed_by.is_some() || !host.writes.is_empty();
-        if is_busy || !self.cluster.can_do_without(self.atlas.gone(), node) {
+        if is_busy || !self.cluster.can_do_without(adapter, self.atlas.gone(), node) {
             return Ok(());
         }
-        self.crash(node, fault)?;
-        let disk = &mut self.cluster.disks[node];
-        let mut kept = self.hosts[node].crash_choice.stream().within((disk.snapshot_index(), disk.last_index()));
+        self.crash(adapter, node, fault)?;
+        let DiskState { snapshot_index, last_index, .. } = adapter.disk(node).state();
+        let mut kept = self.hosts[node].crash_choice.stream().within((snapshot_index, last_index));
         if let Some(taped) = &mut self.taped {
-            kept = taped.left(node, kept, disk.last_index()).max(disk.snapshot_index());
+            kept = taped.left(node, kept, last_index).max(snapshot_index);
         }
-        if disk.lose_log_after(kept) {
+        if adapter.disk_mut(node).lose_entries_after(kept) {
             self.counts[FaultClass::LostLog] += 1;
             self.trace.remark(|| format!("{node} keeps its log up to {kept}"));
-            self.observe_lost_log(node, kept)?;
+            self.observe_lost_log(adapter, node, kept)?;
         }
         Ok(())
     }
 
     /// Crashes `node`, and damages a record on its disk. Returns false if the node is down, or if the cluster would not
     /// survive its loss.
-    pub(super) fn rot(&mut self, node: NodeId, fault: usize) -> Result<bool, Box<Violation>> {
-        if self.hosts[node].downed_by.is_some() || !self.can_lose(node) {
+    pub(super) fn rot(
+        &mut self,
+        adapter: &mut dyn AnyAdapter,
+        node: NodeId,
+        fault: usize,
+    ) -> Result<bool, Box<Violation>> {
+        if self.hosts[node].downed_by.is_some() || !self.can_lose(adapter, node) {
             return Ok(false);
         }
-        self.crash(node, fault)?;
+        self.crash(adapter, node, fault)?;
         // If the disk has lied, the crash may have destroyed it (`reveal_lie`). Then nothing is left to damage.
         if self.hosts[node].downed_by == Some(fault)
-            && self.draw_damage(node, |simulator, choice| simulator.cluster.disks[node].rot(choice))
+            && self.draw_damage(node, |choice| adapter.disk_mut(node).damage_record(choice))
         {
             self.hosts[node].is_rotten = true;
             self.counts[FaultClass::BitRot] += 1;
@@ -125,12 +136,12 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
 
     /// Calls `draw` with the random numbers that decide how the disk of `node` is damaged, or with those that a tape
     /// names.
-    pub(super) fn draw_damage<T>(&mut self, node: NodeId, draw: impl FnOnce(&mut Self, &mut Choice) -> T) -> T {
+    pub(super) fn draw_damage<T>(&mut self, node: NodeId, draw: impl FnOnce(&mut Choice) -> T) -> T {
         let mut choice = self.hosts[node].crash_choice.stream().clone();
         if let Some(taped) = &mut self.taped {
             choice = taped.damage(node, &choice);
         }
-        let drawn = draw(self, &mut choice);
+        let drawn = draw(&mut choice);
         *self.hosts[node].crash_choice.stream() = choice;
         drawn
     }
@@ -139,35 +150,35 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
 
     /// From now on the disk of `node` may report writes as durable that are not. Returns false if the node is down, or
     /// its disk lies already.
-    pub(super) fn begin_lie(&mut self, node: NodeId) -> bool {
+    pub(super) fn begin_lie(&mut self, adapter: &dyn AnyAdapter, node: NodeId) -> bool {
         let host = &mut self.hosts[node];
         if host.downed_by.is_some() || host.disk_before_lie.is_some() {
             return false;
         }
-        host.disk_before_lie = Some(Box::new(self.cluster.disks[node].clone()));
+        host.disk_before_lie = Some(adapter.disk(node).state());
         true
     }
 
     /// Crashes `node`, whose disk has lied long enough. Does nothing if an earlier crash has revealed the lie.
-    pub(super) fn end_lie(&mut self, node: NodeId) -> Verdict {
-        if self.hosts[node].disk_before_lie.is_some() { self.crash(node, FOR_GOOD) } else { Ok(()) }
+    pub(super) fn end_lie(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Verdict {
+        if self.hosts[node].disk_before_lie.is_some() { self.crash(adapter, node, FOR_GOOD) } else { Ok(()) }
     }
 
     /// Called when `node` has crashed. If its disk has lied about a term, a vote or log entries, the disk is destroyed,
     /// provided that the cluster survives that. If not, the disk turns out to have written everything.
-    pub(super) fn reveal_lie(&mut self, node: NodeId) -> Verdict {
+    pub(super) fn reveal_lie(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Verdict {
         let Some(before) = self.hosts[node].disk_before_lie.take() else { return Ok(()) };
-        let has_lied = before.last_index() != self.cluster.disks[node].last_index()
-            || before.term_and_vote() != self.cluster.disks[node].term_and_vote();
-        if has_lied && self.can_lose(node) {
+        let now = adapter.disk(node).state();
+        let has_lied = before.last_index != now.last_index || before.term_and_vote != now.term_and_vote;
+        if has_lied && self.can_lose(adapter, node) {
             self.counts[FaultClass::LyingSync] += 1;
             self.trace.remark(|| format!("{node}'s disk lied, and it is gone"));
             self.hosts[node].downed_by = Some(FOR_GOOD);
-            return self.lose_for_good(node);
+            return self.lose_for_good(adapter, node);
         }
         // `end_lie` has taken the node down, so no other fault would restart it.
         if self.hosts[node].downed_by == Some(FOR_GOOD) && !self.is_healed() {
-            return self.restart(node, FOR_GOOD);
+            return self.restart(adapter, node, FOR_GOOD);
         }
         Ok(())
     }
@@ -176,7 +187,7 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
 
     /// True if the cluster survives that `node` never comes back: without it, the other nodes are a quorum of every
     /// configuration that counts, and a quorum of them has everything that is committed.
-    fn can_lose(&self, node: NodeId) -> bool {
+    fn can_lose(&self, adapter: &dyn AnyAdapter, node: NodeId) -> bool {
         let all = NodeSet::all(self.cluster.plan.nodes);
         let rotten = self.cluster.members(all).filter(|node| self.hosts[*node].is_rotten);
         let damaged = rotten.fold(NodeSet::default().with(node), NodeSet::with);
@@ -184,27 +195,27 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
         let lies = |other: NodeId| self.hosts[other].disk_before_lie.is_some();
         let is_another_lying = self.cluster.members(all).any(|other| other != node && lies(other));
         !is_another_lying
-            && self.atlas.spares(damaged, all, &self.memberships_to_satisfy(all))
-            && self.cluster.can_do_without(damaged.union(self.atlas.gone()), node)
+            && self.atlas.spares(damaged, all, &self.memberships_to_satisfy(adapter, all))
+            && self.cluster.can_do_without(adapter, damaged.union(self.atlas.gone()), node)
     }
 
     /// Destroys the disk of `node`, which is down and never starts again.
-    pub(super) fn lose_for_good(&mut self, node: NodeId) -> Verdict {
+    pub(super) fn lose_for_good(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Verdict {
         self.atlas.lose(NodeSet::default().with(node));
         let host = &mut self.hosts[node];
         (host.downed_by, host.disk_before_lie, host.is_rotten) = (Some(FOR_GOOD), None, false);
-        self.cluster.disks[node] = S::Disk::default();
-        self.observer.disk_lost(&self.cluster, node)
+        adapter.disk_mut(node).erase();
+        self.observer.disk_lost(&self.cluster, node, adapter.disk(node))
     }
 
     // ---- The end of the faults ----
 
     /// Called when the faults end. Nodes with a damaged record on their disks never start again. Disks that lie turn
     /// out to have written everything.
-    pub(super) fn settle_damage(&mut self) -> Verdict {
+    pub(super) fn settle_damage(&mut self, adapter: &mut dyn AnyAdapter) -> Verdict {
         for node in NodeId::all(self.cluster.plan.nodes) {
             if self.hosts[node].is_rotten {
-                self.lose_for_good(node)?;
+                self.lose_for_good(adapter, node)?;
             }
             self.hosts[node].disk_before_lie = None;
         }
@@ -212,7 +223,7 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
     }
 
     /// Lets the disk and the clock of `node` work normally from now on.
-    pub(super) fn repair(&mut self, node: NodeId) {
+    pub(super) fn repair(&mut self, adapter: &dyn AnyAdapter, node: NodeId) {
         let host = &mut self.hosts[node];
         (host.slow, host.failing) = (None, None);
         let now_ns = self.cluster.now_ns;
@@ -224,6 +235,6 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
                 self.queue.push(now_ns, host.written(node));
             }
         }
-        self.restart_clock(node);
+        self.restart_clock(adapter, node);
     }
 }

@@ -8,15 +8,16 @@ use crate::facts::{Observer, Verdict};
 use crate::fault::{Moment, WriteError};
 use crate::faults::FaultClass;
 use crate::node::NodeId;
-use crate::subject::{Disk, Input, Subject};
+use crate::subject::adapter::{AnyAdapter, AnyInput, Handle};
+
 use crate::trace::{STALLED_WRITE, Source, What};
 
-impl<S: Subject, O: Observer<S>> Simulator<S, O> {
+impl<O: Observer> Simulator<O> {
     // ---- Writes that start and complete ----
 
     /// Starts a write that `node` asks for in the current step.
     #[inline(always)]
-    pub(super) fn write(&mut self, node: NodeId, write: <S::Disk as Disk>::Write) {
+    pub(super) fn start_write(&mut self, adapter: &dyn AnyAdapter, node: NodeId, write: Handle) {
         self.notice(Moment::WriteStarts, node, node);
         let mut delay_ns = self.draw_write_ns(node);
         let host = &mut self.hosts[node];
@@ -33,7 +34,7 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
         }
         let own_end_ns = self.cluster.now_ns.saturating_add(delay_ns);
         let ends_ns = if self.cluster.plan.disk.overtakes {
-            let ends_ns = own_end_ns.max(host.last_due_ns(S::file(&write)));
+            let ends_ns = own_end_ns.max(host.last_due_ns(adapter, adapter.file(&write)));
             host.writes_due_ns.push_back(ends_ns);
             ends_ns
         } else {
@@ -69,7 +70,13 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
     /// A write of `node` is due. It completes, waits for a stalled disk, or fails. `incarnation` and `schedule` are those
     /// of the [event](super::event::Event::Written).
     #[inline(never)]
-    pub(super) fn complete_write(&mut self, node: NodeId, incarnation: u32, schedule: u32) -> Verdict {
+    pub(super) fn complete_write(
+        &mut self,
+        adapter: &mut dyn AnyAdapter,
+        node: NodeId,
+        incarnation: u32,
+        schedule: u32,
+    ) -> Verdict {
         let host = &mut self.hosts[node];
         if host.incarnation != incarnation {
             self.trace.note(self.cluster.now_ns, Some(node), Source::Plan, || What::StaleWrite);
@@ -86,31 +93,34 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
             return Ok(());
         }
         if let Some((fault, error)) = host.failing {
-            return self.fail_writes(node, fault, error);
+            return self.fail_writes(adapter, node, fault, error);
         }
         let Some((place, write)) = host.take_completed_write() else { return Ok(()) };
         self.trace.note(self.cluster.now_ns, Some(node), Source::Write(node, place), || What::Written);
         if let Some(taped) = &mut self.taped {
             taped.written(self.cluster.now_ns, node, place);
         }
-        self.store(node, &write)?;
-        if place == 0 { self.step_node(node, Input::Written) } else { self.step_with_early_write(node, place) }
+        self.store(adapter, node, write)?;
+        if place == 0 {
+            self.step_node(adapter, node, AnyInput::Written)
+        } else {
+            self.step_with_early_write(adapter, node, place)
+        }
     }
 
     /// Applies a write to the disk of `node`, where it is durable, and reports what has changed.
     #[inline(never)]
-    pub(super) fn store(&mut self, node: NodeId, write: &<S::Disk as Disk>::Write) -> Verdict {
-        self.cluster.disks[node].write(write);
-        self.observe_disk(node, S::Disk::changes_log_from(write))
+    pub(super) fn store(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, write: Handle) -> Verdict {
+        let log_from = adapter.store(node, write);
+        self.observe_disk(adapter, node, log_from)
     }
 
     /// Tells `node` that a write is durable before the `place` writes that were started earlier and are unfinished.
     #[cold]
-    fn step_with_early_write(&mut self, node: NodeId, place: usize) -> Verdict {
+    fn step_with_early_write(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, place: usize) -> Verdict {
         self.counts[FaultClass::ReorderedWrites] += 1;
         self.trace.remark(|| format!("{place} writes of {node} that were started before it are not"));
-        let local_ns = self.cluster.local_ns(node);
-        self.with_subject(node, local_ns, |subject, outputs| subject.overtaken(local_ns, place, outputs))
+        self.step_node(adapter, node, AnyInput::Overtaken { place })
     }
 
     // ---- Writes that fail ----
@@ -119,9 +129,10 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
     /// oldest one, or have all of it in its page cache. Nothing is left of the others. A node that cannot go on is down
     /// until the fault with the number `fault` is over.
     #[cold]
-    fn fail_writes(&mut self, node: NodeId, fault: usize, error: WriteError) -> Verdict {
+    fn fail_writes(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, fault: usize, error: WriteError) -> Verdict {
         let host = &mut self.hosts[node];
-        let Some(oldest) = std::mem::take(&mut host.writes).pop_front() else { return Ok(()) };
+        let Some(oldest) = host.writes.pop_front() else { return Ok(()) };
+        host.writes.drain(..).for_each(|write| adapter.drop_write(write));
         host.writes_due_ns.clear();
         host.write_schedule += 1;
         host.writes_end_ns = self.cluster.now_ns;
@@ -130,37 +141,38 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
             taped.crashed(node);
         }
         let may_be_torn = error == WriteError::Io && self.cluster.plan.disk.tears;
-        let torn = may_be_torn.then(|| self.draw_damage(node, |_, choice| S::Disk::torn(&oldest, choice))).flatten();
+        let torn = may_be_torn.then(|| self.draw_damage(node, |choice| adapter.tear(&oldest, choice))).flatten();
         self.counts[if error == WriteError::Io { FaultClass::IoError } else { FaultClass::DiskFull }] += 1;
         self.trace.note(self.cluster.now_ns, Some(node), Source::Write(node, 0), || What::WriteFails {
             error: format!("{error:?}"),
         });
         self.trace.writes_are_over(node);
-        let (local_ns, mut goes_on) = (self.cluster.local_ns(node), true);
-        self.with_subject(node, local_ns, |subject, outputs| {
-            goes_on = subject.write_failed(local_ns, error, outputs);
-        })?;
-        if goes_on {
+        let local_ns = self.cluster.local_ns(node);
+        if self.step_at(adapter, node, (local_ns, local_ns), AnyInput::WriteFailed(error))? {
+            torn.into_iter().chain([oldest]).for_each(|write| adapter.drop_write(write));
             return Ok(());
+        }
+        if torn.is_none() && error == WriteError::Io && self.cluster.subject.has_cache {
+            // The write reached the page cache, and only its sync failed.
+            self.counts[FaultClass::ProcessCrash] += 1;
+            adapter.cache(node, oldest);
+        } else {
+            adapter.drop_write(oldest);
         }
         if let Some(torn) = torn {
             self.hosts[node].has_torn_write = true;
-            self.store(node, &torn)?;
-        } else if error == WriteError::Io && S::Disk::HAS_CACHE {
-            // The write reached the page cache, and only its sync failed.
-            self.counts[FaultClass::ProcessCrash] += 1;
-            self.cluster.disks[node].cache(&oldest);
+            self.store(adapter, node, torn)?;
         }
-        self.kill(node, fault)
+        self.kill(adapter, node, fault)
     }
 
     // ---- What a crash leaves ----
 
     /// Called when the power of `node` fails. [Some](Self::take_surviving_writes) of its unfinished writes are durable.
     /// The others are lost.
-    pub(super) fn store_surviving_writes(&mut self, node: NodeId) -> Verdict {
-        for write in self.take_surviving_writes(node) {
-            self.store(node, &write)?;
+    pub(super) fn store_surviving_writes(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Verdict {
+        for write in self.take_surviving_writes(adapter, node) {
+            self.store(adapter, node, write)?;
         }
         Ok(())
     }
@@ -168,20 +180,20 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
     /// Called when the process of `node` is killed. [Some](Self::take_surviving_writes) of its unfinished writes are in
     /// the page cache, where the next start finds them. The others are lost.
     #[cold]
-    pub(super) fn cache_surviving_writes(&mut self, node: NodeId) {
-        let writes = self.take_surviving_writes(node);
+    pub(super) fn cache_surviving_writes(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) {
+        let writes = self.take_surviving_writes(adapter, node);
         if !writes.is_empty() {
             self.counts[FaultClass::ProcessCrash] += 1;
             self.trace.remark(|| format!("they are in {node}'s page cache only"));
         }
-        writes.iter().for_each(|write| self.cluster.disks[node].cache(write));
+        writes.into_iter().for_each(|write| adapter.cache(node, write));
     }
 
     /// Called when the power of `node` fails. Writes that an earlier process left in the page cache are lost, unless
     /// the node has written them again since.
-    pub(super) fn lose_cache(&mut self, node: NodeId) {
-        if S::Disk::HAS_CACHE && self.cluster.disks[node].has_cached() {
-            self.cluster.disks[node].lose_cache();
+    pub(super) fn lose_cache(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) {
+        if self.cluster.subject.has_cache && adapter.disk(node).has_cached_writes() {
+            adapter.disk_mut(node).lose_cached_writes();
             self.counts[FaultClass::LostWrite] += 1;
             self.trace.remark(|| format!("{node} loses what was in its page cache only"));
         }
@@ -189,7 +201,7 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
 
     /// Draws how many unfinished writes survive a crash, and returns them: the oldest ones, and perhaps a part of the
     /// next one. The node has no unfinished writes afterwards.
-    fn take_surviving_writes(&mut self, node: NodeId) -> VecDeque<<S::Disk as Disk>::Write> {
+    fn take_surviving_writes(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> VecDeque<Handle> {
         let host = &mut self.hosts[node];
         let mut writes = std::mem::take(&mut host.writes);
         host.writes_due_ns.clear();
@@ -208,14 +220,14 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
             self.counts[FaultClass::LostWrite] += 1;
         }
         let next = writes.get(surviving).filter(|_| self.cluster.plan.disk.tears);
-        let torn = next.and_then(|write| self.draw_damage(node, |_, choice| S::Disk::torn(write, choice)));
+        let torn = next.and_then(|write| self.draw_damage(node, |choice| adapter.tear(write, choice)));
         if torn.is_some() {
             self.hosts[node].has_torn_write = true;
             self.counts[FaultClass::TornWrite] += 1;
         }
         let torn_words = if torn.is_some() { ", and a part of the next" } else { "" };
         self.trace.remark(|| format!("{node} keeps {surviving} of {} writes under way{torn_words}", writes.len()));
-        writes.truncate(surviving);
+        writes.drain(surviving..).for_each(|write| adapter.drop_write(write));
         writes.extend(torn);
         writes
     }

@@ -1,14 +1,17 @@
 //! The events of a run. A node's deadline is an event too, but it is not listed here: the simulator keeps deadlines
 //! apart.
 
+use std::fmt;
+
 use super::mail::Letter;
 use crate::node::NodeId;
-use crate::subject::{RequestId, Response, Subject};
+use crate::subject::adapter::Command;
+use crate::subject::{RequestId, Response};
 
 /// Something that happens in a run, apart from a node's deadline.
 #[derive(Clone, Debug)]
-pub(super) enum Event<S: Subject> {
-    /// A message arrives. `kind` is its type, an index into [`Subject::MESSAGE_KINDS`].
+pub(super) enum Event {
+    /// A message arrives. `kind` is its type, an index into [`Subject::MESSAGE_KINDS`](crate::Subject::MESSAGE_KINDS).
     Deliver { from: NodeId, to: NodeId, kind: u8, letter: Letter },
     /// A stale copy of a message arrives, long after the message itself.
     DeliverStaleCopy { from: NodeId, to: NodeId, kind: u8, letter: Letter },
@@ -22,10 +25,10 @@ pub(super) enum Event<S: Subject> {
         to: NodeId,
         /// How often the client has sent this request before.
         attempt: u16,
-        request: Box<ClientRequest<S::Command>>,
+        request: Box<ClientRequest>,
     },
     /// The answer to a request arrives at the client.
-    Response { id: RequestId, response: Box<Response<S::Answer>> },
+    Response { id: RequestId, response: Box<Response<AnswerText>> },
     /// It is time for a client to send its next request.
     ClientWakes { client: u16 },
     /// A client has waited long enough for the answer to this attempt. The first attempt has the number 1.
@@ -44,14 +47,22 @@ pub(super) enum Event<S: Subject> {
 
 /// A client's request on its way to a node.
 #[derive(Clone, Debug)]
-pub(super) struct ClientRequest<Command> {
+pub(super) struct ClientRequest {
     pub(super) id: RequestId,
     pub(super) command: Command,
-    /// True if the command only reads.
-    pub(super) is_read: bool,
 }
 
-impl<S: Subject> Event<S> {
+/// The `Debug` text of an answer. Empty unless the run is recorded.
+#[derive(Clone)]
+pub(super) struct AnswerText(pub(super) String);
+
+impl fmt::Debug for AnswerText {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0)
+    }
+}
+
+impl Event {
     /// The node that must handle the event. While this node is paused, the event waits.
     pub(super) fn receiver(&self) -> Option<NodeId> {
         match self {

@@ -10,28 +10,30 @@ use std::hash::{Hash, Hasher};
 use super::Simulator;
 use super::event::Event;
 use super::host::NEVER;
-use crate::engine::explore::{Bounds, Explorable, Move};
+use super::mail::Letter;
+use crate::engine::explore::{Bounds, Move};
 use crate::engine::fingerprint::{Fingerprint, unordered};
 use crate::facts::{Observer, Verdict};
 use crate::failure::{Failure, FailureKind};
 use crate::faults::FaultClass;
 use crate::node::{MAX_NODES, NodeId};
-use crate::plan::Plan;
+use crate::plan::AnyPlan;
 use crate::plan_error::PlanError;
 use crate::run::catch_panic;
 use crate::states::State;
-use crate::subject::{Role, Subject};
+use crate::subject::Role;
+use crate::subject::adapter::{SearchedAdapter, SearchedSubject};
 use crate::trace::{Record, Source, What};
 
 /// Takes the place of a fault's number for crashes that the search makes. No fault of a plan has this number.
 const CRASH: usize = usize::MAX - 1;
 
 /// A state of the cluster, with everything that is under way.
-#[derive(Clone, Debug)]
-pub(crate) struct Position<S: Subject, O> {
-    simulator: Simulator<S, O>,
+pub(crate) struct Position<'a, O> {
+    simulator: Simulator<O>,
+    adapter: Box<dyn SearchedAdapter + 'a>,
     /// The messages and writes under way, in the order in which they were started.
-    pending: Vec<Pending<S>>,
+    pending: Vec<Pending>,
     /// Those from this index on were started by the last move.
     new_from: usize,
     /// The time in ns at which each node was last. The simulator's clock is set to it before anything happens to the
@@ -53,18 +55,29 @@ struct Used {
 
 /// A message or a write that is under way.
 #[derive(Clone, Debug)]
-struct Pending<S: Subject> {
+struct Pending {
     /// The node that receives the message, or that has started the write.
     node: NodeId,
     /// A hash of the message and its sender and receiver. 0 for a write.
     digest: u64,
-    event: Event<S>,
+    event: Event,
 }
 
-impl<S: Explorable, O: Observer<S> + Clone + Default + Hash> Position<S, O> {
+impl<O: Clone> Clone for Position<'_, O> {
+    fn clone(&self) -> Self {
+        Self { simulator: self.simulator.clone(), adapter: self.adapter.copy(), pending: self.pending.clone(), ..*self }
+    }
+}
+
+impl<'a, O: Observer + Clone + Default + Hash> Position<'a, O> {
     /// The state after the start of all nodes. `is_recorded` is true if a record of every event is kept.
-    pub(crate) fn start(plan: &Plan<S::Settings>, is_recorded: bool) -> Result<Self, PlanError> {
+    pub(crate) fn start(
+        plan: &AnyPlan,
+        subject: &'a dyn SearchedSubject,
+        is_recorded: bool,
+    ) -> Result<Self, PlanError> {
         let mut simulator = Simulator::new(plan.clone(), 0, O::default())?;
+        let mut adapter = subject.adapter(&plan.settings, plan.nodes);
         if is_recorded {
             simulator.record();
         }
@@ -72,17 +85,18 @@ impl<S: Explorable, O: Observer<S> + Clone + Default + Hash> Position<S, O> {
         // The search chooses requests, operations and faults by itself.
         simulator.queue.drain(|_, _| {});
         simulator.links.stop_drawing();
-        if let Err(message) = catch_panic(|| simulator.start_all()) {
+        if let Err(message) = catch_panic(|| simulator.start_all(&mut *adapter)) {
             simulator.fail_with_panic(message);
         }
-        let first = simulator.cluster.subjects[NodeId(0)].clone();
+        let shows_roles = adapter.copy().node_mut(NodeId(0)).is_some_and(|first| first.observe().is_some());
         let mut position = Self {
             simulator,
+            adapter,
             pending: Vec::new(),
             new_from: 0,
             times_ns: [0; MAX_NODES],
             used: Used::default(),
-            shows_roles: first.is_some_and(|mut first| first.observe().is_some()),
+            shows_roles,
         };
         position.collect_pending();
         Ok(position)
@@ -103,7 +117,7 @@ impl<S: Explorable, O: Observer<S> + Clone + Default + Hash> Position<S, O> {
     }
 
     pub(crate) fn abstract_state(&self) -> State {
-        self.simulator.abstract_state()
+        self.simulator.abstract_state(&*self.adapter)
     }
 
     // ---- Possible moves ----
@@ -159,7 +173,7 @@ impl<S: Explorable, O: Observer<S> + Clone + Default + Hash> Position<S, O> {
     }
 
     fn is_up(&self, node: NodeId) -> bool {
-        self.simulator.cluster.subjects[node].is_some()
+        self.simulator.cluster.running.contains(node)
     }
 
     /// The node that a move happens on, and whether the move was possible before the last one too. `None` for a move
@@ -201,13 +215,13 @@ impl<S: Explorable, O: Observer<S> + Clone + Default + Hash> Position<S, O> {
                 let Pending { node, event, .. } = self.pending.remove(usize::from(place));
                 self.new_from -= 1;
                 self.set_time_of(node);
-                self.simulator.execute(event)
+                self.simulator.execute(&mut *self.adapter, event)
             }
             Move::HappenTwice(place) => self.deliver_copy(place.into()),
             Move::Timer(node) => {
                 let time_ns = &mut self.times_ns[node.index()];
                 *time_ns = self.simulator.alarms.at_ns[node.index()].max(*time_ns);
-                self.simulator.wake_up(*time_ns, node)
+                self.simulator.wake_up(&mut *self.adapter, *time_ns, node)
             }
             Move::Crash(node, surviving) => self.crash(node, surviving.into()),
             Move::Restart(node) => {
@@ -215,14 +229,14 @@ impl<S: Explorable, O: Observer<S> + Clone + Default + Hash> Position<S, O> {
                 let (number, now_ns) = (self.used.crashes as usize, self.simulator.cluster.now_ns);
                 let ends = || What::FaultEnds { number, says: format!("{node} starts again") };
                 self.simulator.trace.note(now_ns, None, Source::Fault(CRASH), ends);
-                self.simulator.restart(node, CRASH)
+                self.simulator.restart(&mut *self.adapter, node, CRASH)
             }
             Move::Ask(node) => {
                 self.used.commands += 1;
                 self.set_time_of(node);
-                let request = self.simulator.new_request(0);
-                self.simulator.trace_request(node, &request, false);
-                self.simulator.step_with_request(node, 0, request)
+                let request = self.simulator.new_request(&mut *self.adapter, 0);
+                self.simulator.trace_request(&*self.adapter, node, &request, false);
+                self.simulator.step_with_request(&mut *self.adapter, node, 0, request)
             }
             Move::Operate => {
                 let number = self.used.operations;
@@ -230,7 +244,7 @@ impl<S: Explorable, O: Observer<S> + Clone + Default + Hash> Position<S, O> {
                 if let Some(leader) = self.simulator.current_leader() {
                     self.set_time_of(leader);
                 }
-                self.simulator.operator_asks(number)
+                self.simulator.operator_asks(&mut *self.adapter, number)
             }
         }
     }
@@ -241,10 +255,10 @@ impl<S: Explorable, O: Observer<S> + Clone + Default + Hash> Position<S, O> {
         self.simulator.counts[FaultClass::Duplication] += 1;
         self.set_time_of(self.pending[place].node);
         let Event::Deliver { from, to, kind, letter } = &self.pending[place].event else { return Ok(()) };
-        let Some(message) = self.simulator.mail.read(letter).cloned() else { return Ok(()) };
+
         let (from, to, kind) = (*from, *to, *kind);
-        let letter = self.simulator.mail.post(message, letter.generation());
-        self.simulator.execute(Event::Deliver { from, to, kind, letter })
+        let letter = Letter { message: self.adapter.copy_message(&letter.message), ..*letter };
+        self.simulator.execute(&mut *self.adapter, Event::Deliver { from, to, kind, letter })
     }
 
     /// Crashes `node`. The oldest `surviving` of its unfinished writes are durable, and the others are lost.
@@ -252,7 +266,7 @@ impl<S: Explorable, O: Observer<S> + Clone + Default + Hash> Position<S, O> {
         self.used.crashes += 1;
         self.set_time_of(node);
         let simulator = &mut self.simulator;
-        let writes = std::mem::take(&mut simulator.hosts[node].writes);
+        let mut writes = std::mem::take(&mut simulator.hosts[node].writes);
         let lost = writes.len() - surviving;
         let number = self.used.crashes as usize - 1;
         let crashes = || match lost {
@@ -261,12 +275,13 @@ impl<S: Explorable, O: Observer<S> + Clone + Default + Hash> Position<S, O> {
         };
         simulator.trace.note(simulator.cluster.now_ns, None, Source::Fault(CRASH), crashes);
         simulator.counts[FaultClass::LostWrite] += u64::from(lost > 0);
-        for write in writes.iter().take(surviving) {
-            simulator.store(node, write)?;
+        writes.drain(surviving..).for_each(|write| self.adapter.drop_write(write));
+        for write in writes {
+            simulator.store(&mut *self.adapter, node, write)?;
         }
         self.pending.retain(|pending| pending.node != node || !pending.is_write());
         self.new_from = self.pending.len();
-        self.simulator.crash(node, CRASH)
+        self.simulator.crash(&mut *self.adapter, node, CRASH)
     }
 
     /// Sets the simulator's time to that of `node`, to which something happens next.
@@ -277,14 +292,13 @@ impl<S: Explorable, O: Observer<S> + Clone + Default + Hash> Position<S, O> {
     /// Empties the simulator's queue after a move. Messages between nodes and unfinished writes go to `pending`. All other
     /// events are dropped.
     fn collect_pending(&mut self) {
-        let Self { simulator, pending, .. } = self;
-        let (queue, mail) = (&mut simulator.queue, &simulator.mail);
-        queue.drain(|_, event| {
+        let Self { simulator, adapter, pending, .. } = self;
+        simulator.queue.drain(|_, event| {
             let (node, digest) = match &event {
                 Event::Deliver { from, to, letter, .. } => {
                     let mut digest = Fingerprint::default();
                     (from, to).hash(&mut digest);
-                    digest.words(&mail.read(letter));
+                    adapter.fingerprint_message(&letter.message, &mut digest);
                     (*to, digest.finish())
                 }
                 Event::Written { node, .. } => (*node, 0),
@@ -308,13 +322,14 @@ impl<S: Explorable, O: Observer<S> + Clone + Default + Hash> Position<S, O> {
     fn node_fingerprint(&self, node: NodeId) -> u64 {
         let mut fingerprint = Fingerprint::default();
         let place = node.index();
-        if let Some(subject) = self.simulator.cluster.subjects[node].as_deref() {
-            subject.fingerprint(&mut fingerprint);
+        self.adapter.fingerprint_node(node, &mut fingerprint);
+        if self.is_up(node) {
             (self.simulator.alarms.at_ns[place] != NEVER).hash(&mut fingerprint);
         }
-        fingerprint.words(&self.simulator.cluster.disks[node]);
+
         let host = &self.simulator.hosts[node];
-        fingerprint.words(&host.writes);
+        host.writes.len().hash(&mut fingerprint);
+        host.writes.iter().for_each(|write| self.adapter.fingerprint_write(write, &mut fingerprint));
         (&host.requests, host.operations).hash(&mut fingerprint);
         fingerprint.finish()
     }
@@ -340,7 +355,7 @@ impl<S: Explorable, O: Observer<S> + Clone + Default + Hash> Position<S, O> {
     }
 }
 
-impl<S: Subject> Pending<S> {
+impl Pending {
     fn is_write(&self) -> bool {
         matches!(self.event, Event::Written { .. })
     }

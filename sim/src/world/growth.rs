@@ -7,7 +7,7 @@ use super::Simulator;
 use crate::facts::Observer;
 use crate::failure::{FailureKind, Violation};
 use crate::node::NodeId;
-use crate::subject::Subject;
+use crate::subject::adapter::AnyAdapter;
 
 /// A run may have this many events, and [`MOST_EVENTS_PER_MS`] more for each millisecond since its start. Both are ten
 /// times what the busiest correct runs have.
@@ -45,7 +45,7 @@ impl Growth {
     }
 }
 
-impl<S: Subject, O: Observer<S>> Simulator<S, O> {
+impl<O: Observer> Simulator<O> {
     /// True if the run may be a runaway, so that [`check_growth`](Self::check_growth) must decide. Called after each
     /// event.
     #[inline]
@@ -55,27 +55,25 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
 
     /// Makes the run fail if it has had too many events for its time, or if too many wait.
     #[cold]
-    pub(super) fn check_growth(&mut self) {
+    pub(super) fn check_growth(&mut self, adapter: &dyn AnyAdapter) {
         let ms = self.cluster.now_ns / 1_000_000;
         self.growth.event_limit = MOST_EVENTS_AT_ONCE + MOST_EVENTS_PER_MS * ms;
         let waiting = self.queue.len().saturating_sub(self.growth.stale_to_come);
         if self.trace.events > self.growth.event_limit || waiting > MOST_WAITING {
             let mut detail = format!("{} events in {ms} ms, with {waiting} more to come", self.trace.events);
-            detail += &self.messages_under_way();
+            detail += &self.messages_under_way(adapter);
             self.fail(FailureKind::Liveness, &Violation::new("runaway", detail));
         }
     }
 
     /// How many messages of each kind are under way, the most frequent first, on a line of its own. It stands behind the
     /// first line, so that the signature of the failure has none of it.
-    fn messages_under_way(&self) -> String {
+    fn messages_under_way(&self, adapter: &dyn AnyAdapter) -> String {
         let mut counts = BTreeMap::new();
-        for message in self.mail.under_way() {
-            *counts.entry(S::message_kind(message)).or_insert(0_u64) += 1;
-        }
+        adapter.for_each_message(&mut |kind| *counts.entry(kind).or_insert(0_u64) += 1);
         let mut counts: Vec<(u8, u64)> = counts.into_iter().collect();
         counts.sort_by_key(|(_, count)| Reverse(*count));
-        let name = |kind: u8| S::MESSAGE_KINDS.get(usize::from(kind)).copied().unwrap_or("message");
+        let name = |kind: u8| self.cluster.subject.message_name(kind);
         let shown: Vec<String> =
             counts.iter().take(MOST_KINDS).map(|(kind, count)| format!("{count} {}", name(*kind))).collect();
         if shown.is_empty() { String::new() } else { format!("\nmessages under way: {}", shown.join(", ")) }

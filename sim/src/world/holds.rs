@@ -8,7 +8,7 @@ use crate::fault::Moment;
 use crate::faults::FaultClass;
 use crate::network::Passage;
 use crate::node::NodeId;
-use crate::subject::Subject;
+use crate::subject::adapter::AnyAdapter;
 
 /// A hold that is in force.
 #[derive(Clone, Debug)]
@@ -33,14 +33,14 @@ impl Hold {
     }
 }
 
-impl<S: Subject, O: Observer<S>> Simulator<S, O> {
+impl<O: Observer> Simulator<O> {
     /// Called for a message that cannot be delivered. It is lost for the reason `why`, unless a hold takes it.
     #[cold]
-    pub(super) fn hold_or_drop(&mut self, message: HeldMessage, why: &'static str) {
+    pub(super) fn hold_or_drop(&mut self, adapter: &mut dyn AnyAdapter, message: HeldMessage, why: &'static str) {
         let Some(place) = self.holds.iter().position(|hold| hold.takes(&message)) else {
-            return self.drop_message(message.from, message.to, message.letter, why);
+            return self.drop_message(adapter, message, why);
         };
-        self.note_held(&message);
+        self.note_held(adapter, &message);
         self.holds[place].messages.push(message);
         self.await_releases();
     }
@@ -63,10 +63,10 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
     }
 
     /// Ends the holds whose number in the plan passes `is_over`. Their messages are lost.
-    pub(super) fn end_holds(&mut self, is_over: impl Fn(usize) -> bool) {
+    pub(super) fn end_holds(&mut self, adapter: &mut dyn AnyAdapter, is_over: impl Fn(usize) -> bool) {
         for hold in self.holds.extract_if(.., |hold| is_over(hold.fault)) {
             for held in hold.messages {
-                self.mail.take(held.letter);
+                adapter.drop_message(held.letter.message);
             }
         }
         self.await_releases();

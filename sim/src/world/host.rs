@@ -7,7 +7,8 @@ use crate::choices::{Choices, Kind, LazyChoice};
 use crate::failure::Violation;
 use crate::fault::WriteError;
 use crate::node::{MAX_NODES, NodeId};
-use crate::subject::{Disk, RequestId, Subject};
+use crate::subject::RequestId;
+use crate::subject::adapter::{AnyAdapter, DiskState, Handle};
 
 /// Takes the place of a fault's number in [`Host::downed_by`] and [`Host::paused_by`], for a node that no fault brings
 /// back.
@@ -18,7 +19,7 @@ pub(super) const NEVER: u64 = u64::MAX;
 
 /// The machine of one node.
 #[derive(Clone, Debug)]
-pub(super) struct Host<S: Subject> {
+pub(super) struct Host {
     /// How often the node has gone down. A write that completes in a later incarnation than it was started in is
     /// ignored.
     pub(super) incarnation: u32,
@@ -31,13 +32,13 @@ pub(super) struct Host<S: Subject> {
     /// The number of the fault that paused the node, and whose end resumes it. `None` for a node that is not paused.
     pub(super) paused_by: Option<usize>,
     /// The events that have waited since the node was paused.
-    pub(super) backlog: Vec<Event<S>>,
+    pub(super) backlog: Vec<Event>,
     /// The requests that the node has got since it started and has not answered, each with whether it only reads.
     pub(super) requests: Vec<(RequestId, bool)>,
     /// The number of operations that the node was asked for since it started and has not ended.
     pub(super) operations: u32,
     /// The unfinished writes, the oldest first.
-    pub(super) writes: VecDeque<<S::Disk as Disk>::Write>,
+    pub(super) writes: VecDeque<Handle>,
     /// Grows when the events of all unfinished writes become void although the node stays up: the writes have failed,
     /// or a repaired disk completes them earlier.
     pub(super) write_schedule: u32,
@@ -57,7 +58,7 @@ pub(super) struct Host<S: Subject> {
     pub(super) failing: Option<(usize, WriteError)>,
     /// What the disk held when it began to lie. It has reported all later writes as durable, and they may not be.
     /// `None` for an honest disk.
-    pub(super) disk_before_lie: Option<Box<S::Disk>>,
+    pub(super) disk_before_lie: Option<DiskState>,
     /// True if a fault has damaged a record on the disk, and the node has not started since.
     pub(super) is_rotten: bool,
     /// True if a crash has left a part of a write on the disk, and the node has not started since.
@@ -77,7 +78,7 @@ pub(super) struct Alarms {
     earliest: usize,
 }
 
-impl<S: Subject> Host<S> {
+impl Host {
     /// The machine of `node` at the start of a run: the disk is empty, and the node is not started.
     pub(super) fn new(choices: Choices, node: NodeId) -> Self {
         Self {
@@ -113,7 +114,7 @@ impl<S: Subject> Host<S> {
 
     /// The node goes down at `now_ns`, because of the fault with the number `fault`. Returns the events that have
     /// waited for it.
-    pub(super) fn go_down(&mut self, fault: usize, now_ns: u64) -> Vec<Event<S>> {
+    pub(super) fn go_down(&mut self, fault: usize, now_ns: u64) -> Vec<Event> {
         self.downed_by = Some(fault);
         self.paused_by = None;
         self.incarnation += 1;
@@ -125,20 +126,20 @@ impl<S: Subject> Host<S> {
     }
 
     /// When the last unfinished write to `file` completes, in ns. 0 where there is none, or where the writes have no file.
-    pub(super) fn last_due_ns(&self, file: Option<u8>) -> u64 {
+    pub(super) fn last_due_ns(&self, adapter: &dyn AnyAdapter, file: Option<u8>) -> u64 {
         let unfinished = self.writes.iter().zip(&self.writes_due_ns);
-        let in_file = unfinished.filter(|(write, _)| file.is_some() && S::file(write) == file);
+        let in_file = unfinished.filter(|(write, _)| file.is_some() && adapter.file(write) == file);
         in_file.map(|(_, due_ns)| *due_ns).max().unwrap_or(0)
     }
 
     /// The event that completes a write of this host, which is that of `node`.
-    pub(super) fn written(&self, node: NodeId) -> Event<S> {
+    pub(super) fn written(&self, node: NodeId) -> Event {
         Event::Written { node, incarnation: self.incarnation, schedule: self.write_schedule }
     }
 
     /// Removes and returns the write that completes now, and its place among the unfinished writes. That is the oldest
     /// one, or the one that was due first if writes may overtake each other.
-    pub(super) fn take_completed_write(&mut self) -> Option<(usize, <S::Disk as Disk>::Write)> {
+    pub(super) fn take_completed_write(&mut self) -> Option<(usize, Handle)> {
         let due = self.writes_due_ns.iter().enumerate().min_by_key(|(_, due_ns)| **due_ns);
         let place = due.map_or(0, |(place, _)| place);
         self.writes_due_ns.remove(place);

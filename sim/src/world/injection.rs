@@ -8,18 +8,18 @@ use crate::failure::Violation;
 use crate::fault::Fault;
 use crate::faults::FaultClass;
 use crate::network::class_of;
-use crate::subject::Subject;
+use crate::subject::adapter::AnyAdapter;
 use crate::trace::{Source, What};
 
-impl<S: Subject, O: Observer<S>> Simulator<S, O> {
+impl<O: Observer> Simulator<O> {
     /// The time of a fault in the plan has come. The fault strikes, or begins to wait for its trigger.
     #[inline(never)]
-    pub(super) fn fault_starts(&mut self, number: usize) -> Verdict {
+    pub(super) fn fault_starts(&mut self, adapter: &mut dyn AnyAdapter, number: usize) -> Verdict {
         if self.is_healed() {
             return Ok(());
         }
-        let Some(trigger) = self.cluster.plan.faults[number].trigger else { return self.strike(number) };
-        let waits = || What::FaultWaits { number, says: trigger.in_words(S::MESSAGE_KINDS) };
+        let Some(trigger) = self.cluster.plan.faults[number].trigger else { return self.strike(adapter, number) };
+        let waits = || What::FaultWaits { number, says: trigger.in_words(self.cluster.subject.message_kinds) };
         self.trace.note(self.cluster.now_ns, None, Source::Plan, waits);
         self.ambushes.add(number, trigger);
         Ok(())
@@ -27,18 +27,18 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
 
     /// A fault strikes whose trigger has fired.
     #[inline(never)]
-    pub(super) fn fault_strikes(&mut self, number: usize) -> Verdict {
+    pub(super) fn fault_strikes(&mut self, adapter: &mut dyn AnyAdapter, number: usize) -> Verdict {
         if self.is_healed() {
             return Ok(());
         }
         self.counts[FaultClass::Ambush] += 1;
-        self.strike(number)
+        self.strike(adapter, number)
     }
 
     /// Lets a fault take effect, and schedules its end.
-    fn strike(&mut self, number: usize) -> Verdict {
+    fn strike(&mut self, adapter: &mut dyn AnyAdapter, number: usize) -> Verdict {
         let fault = self.faults[number];
-        let strikes = || What::Fault { number, says: fault.in_words(S::MESSAGE_KINDS) };
+        let strikes = || What::Fault { number, says: fault.in_words(self.cluster.subject.message_kinds) };
         self.trace.note(self.cluster.now_ns, None, Source::Fault(number), strikes);
         self.note_large_change();
         self.trace.leads_to(Source::Fault(number));
@@ -48,7 +48,7 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
         {
             taped.fault(self.cluster.now_ns, number, fault);
         }
-        if let Some(ends_in_ns) = self.take_effect(number, fault)? {
+        if let Some(ends_in_ns) = self.take_effect(adapter, number, fault)? {
             self.queue.push(self.cluster.now_ns.saturating_add(ends_in_ns), Event::FaultEnds { fault: number });
         }
         Ok(())
@@ -56,7 +56,12 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
 
     /// Does what the fault says. Returns after what time [`fault_ends`](Self::fault_ends) must undo it, in ns. `None`
     /// where nothing is to undo, because the fault ends by itself or cannot strike now.
-    fn take_effect(&mut self, number: usize, fault: Fault) -> Result<Option<u64>, Box<Violation>> {
+    fn take_effect(
+        &mut self,
+        adapter: &mut dyn AnyAdapter,
+        number: usize,
+        fault: Fault,
+    ) -> Result<Option<u64>, Box<Violation>> {
         match fault {
             Fault::Partition { for_ns, .. }
             | Fault::OneWayPartition { for_ns, .. }
@@ -72,23 +77,23 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
             }
             Fault::Crash { nodes, down_ns } => {
                 for node in self.cluster.members(nodes) {
-                    self.crash(node, number)?;
+                    self.crash(adapter, node, number)?;
                 }
                 Ok(Some(down_ns))
             }
             Fault::ProcessCrash { nodes, down_ns } => {
                 for node in self.cluster.members(nodes) {
-                    self.kill(node, number)?;
+                    self.kill(adapter, node, number)?;
                 }
                 Ok(Some(down_ns))
             }
             Fault::CrashTogether { nodes, down_ns, apart_ns, order } => {
                 let down_ns = |place: u8| apart_ns.saturating_mul(place.into()).saturating_add(down_ns);
-                self.crash_together(number, nodes, order.map(down_ns)).map(|()| None)
+                self.crash_together(adapter, number, nodes, order.map(down_ns)).map(|()| None)
             }
             Fault::Upgrade { nodes, down_ns } => {
                 for node in self.cluster.members(nodes) {
-                    self.upgrade(node, number)?;
+                    self.upgrade(adapter, node, number)?;
                 }
                 Ok(Some(down_ns))
             }
@@ -99,11 +104,11 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
                 Ok(Some(for_ns))
             }
             Fault::StepClock { nodes, by_ns } => {
-                self.set_clocks(nodes, by_ns);
+                self.set_clocks(adapter, nodes, by_ns);
                 Ok(None)
             }
             Fault::FreezeClock { nodes, for_ns } => {
-                self.stop_clocks(nodes);
+                self.stop_clocks(adapter, nodes);
                 Ok(Some(for_ns))
             }
             Fault::SlowDisk { nodes, extra_ns, for_ns } => {
@@ -120,14 +125,14 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
                 }
                 Ok(Some(for_ns.saturating_add(down_ns)))
             }
-            Fault::LoseLog { node, down_ns } => self.lose_log(node, number).map(|()| Some(down_ns)),
-            Fault::Wipe { node, ask_every_ns } => Ok(self.wipe(node)?.then_some(ask_every_ns)),
-            Fault::BitRot { node, down_ns } => Ok(self.rot(node, number)?.then_some(down_ns)),
+            Fault::LoseLog { node, down_ns } => self.lose_log(adapter, node, number).map(|()| Some(down_ns)),
+            Fault::Wipe { node, ask_every_ns } => Ok(self.wipe(adapter, node)?.then_some(ask_every_ns)),
+            Fault::BitRot { node, down_ns } => Ok(self.rot(adapter, node, number)?.then_some(down_ns)),
             Fault::Redraw { salt } => {
                 self.redraw(salt);
                 Ok(None)
             }
-            Fault::LyingSync { node, for_ns } => Ok(self.begin_lie(node).then_some(for_ns)),
+            Fault::LyingSync { node, for_ns } => Ok(self.begin_lie(adapter, node).then_some(for_ns)),
         }
     }
 
@@ -149,14 +154,14 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
 
     /// Undoes what a fault has done. After a [`Wipe`](Fault::Wipe), the operator asks for a replacement instead.
     #[inline(never)]
-    pub(super) fn fault_ends(&mut self, number: usize) -> Verdict {
+    pub(super) fn fault_ends(&mut self, adapter: &mut dyn AnyAdapter, number: usize) -> Verdict {
         // From here on, nodes outside the healed core stay broken until the run ends.
         if self.is_healed() {
             return Ok(());
         }
         let fault = self.faults[number];
         self.note_large_change();
-        let ends = || What::FaultEnds { number, says: fault.in_words(S::MESSAGE_KINDS) };
+        let ends = || What::FaultEnds { number, says: fault.in_words(self.cluster.subject.message_kinds) };
         self.trace.note(self.cluster.now_ns, None, Source::Fault(number), ends);
         if let Some(taped) = &mut self.taped
             && !matches!(fault, Fault::Wipe { .. })
@@ -172,31 +177,31 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
                 self.links.heal(fault);
                 self.release_held_messages();
             }
-            Fault::Hold { .. } => self.end_holds(|fault| fault == number),
+            Fault::Hold { .. } => self.end_holds(adapter, |fault| fault == number),
             Fault::Crash { nodes, .. } | Fault::ProcessCrash { nodes, .. } | Fault::Upgrade { nodes, .. } => {
                 for node in self.cluster.members(nodes) {
-                    self.restart(node, number)?;
+                    self.restart(adapter, node, number)?;
                 }
             }
             Fault::Pause { nodes, .. } => {
                 for node in self.cluster.members(nodes) {
-                    self.resume(node, number);
+                    self.resume(adapter, node, number);
                 }
             }
             Fault::FreezeClock { nodes, .. } => {
                 for node in self.cluster.members(nodes) {
-                    self.restart_clock(node);
+                    self.restart_clock(adapter, node);
                 }
             }
             Fault::FailWrites { nodes, .. } => {
                 for node in self.cluster.members(nodes) {
                     self.hosts[node].failing.take_if(|(fault, _)| *fault == number);
-                    self.restart(node, number)?;
+                    self.restart(adapter, node, number)?;
                 }
             }
-            Fault::LoseLog { node, .. } | Fault::BitRot { node, .. } => self.restart(node, number)?,
-            Fault::LyingSync { node, .. } => self.end_lie(node)?,
-            Fault::Wipe { node, ask_every_ns } => self.replace(node, number, ask_every_ns)?,
+            Fault::LoseLog { node, .. } | Fault::BitRot { node, .. } => self.restart(adapter, node, number)?,
+            Fault::LyingSync { node, .. } => self.end_lie(adapter, node)?,
+            Fault::Wipe { node, ask_every_ns } => self.replace(adapter, node, number, ask_every_ns)?,
             Fault::SlowDisk { .. }
             | Fault::StallDisk { .. }
             | Fault::StepClock { .. }

@@ -5,28 +5,26 @@ use super::Simulator;
 use super::mail::Letter;
 use crate::facts::{Observer, Verdict};
 use crate::node::NodeId;
-use crate::subject::{Candidacy, LeadershipMessage, Subject};
+use crate::subject::adapter::{AnyAdapter, Handle, Leadership};
+use crate::subject::{Candidacy, LeadershipMessage};
 use crate::view::VoteRequest;
 
-impl<S: Subject, O: Observer<S>> Simulator<S, O> {
+impl<O: Observer> Simulator<O> {
     /// Records what the message of `letter` says. Called before `node` is stepped with it.
     #[inline]
-    pub(super) fn note_leadership(&mut self, from: NodeId, node: NodeId, letter: &Letter) {
-        let Some(message) = self.mail.read(letter) else { return };
-        match S::says_of_leader(message) {
-            Some(LeadershipMessage::Leads(term)) if term >= self.cluster.seen(node).term_and_vote.term => {
+    pub(super) fn note_leadership(&mut self, adapter: &dyn AnyAdapter, from: NodeId, node: NodeId, letter: &Letter) {
+        match adapter.leadership(&letter.message) {
+            Leadership::Says(LeadershipMessage::Leads(term)) if term >= self.cluster.seen(node).term_and_vote.term => {
                 let local_ns = self.cluster.local_ns(node);
                 self.cluster.view.leader_contacts.heard(node, term, local_ns);
             }
             // A leader of an earlier term does not lead any more.
-            Some(LeadershipMessage::Leads(_)) => {}
-            None => {
-                if let Some(term) = S::follows_leader_of(message) {
-                    self.cluster.view.shows_followers = true;
-                    self.observer.followed(&self.cluster, node, from, term);
-                }
+            Leadership::Says(LeadershipMessage::Leads(_)) | Leadership::Nothing => {}
+            Leadership::Follows(term) => {
+                self.cluster.view.shows_followers = true;
+                self.observer.followed(&self.cluster, node, from, term);
             }
-            Some(said) => self.note_vote_request(from, node, said),
+            Leadership::Says(said) => self.note_vote_request(from, node, said),
         }
     }
 
@@ -60,9 +58,9 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
     /// leader and must ignore candidates. Called when the message is sent, if a fault waits for
     /// [`Moment::Disturbed`](crate::fault::Moment::Disturbed).
     #[cold]
-    pub(super) fn disturbs(&self, voter: NodeId, message: &S::Message) -> bool {
-        match S::says_of_leader(message) {
-            Some(
+    pub(super) fn disturbs(&self, adapter: &dyn AnyAdapter, voter: NodeId, message: &Handle) -> bool {
+        match adapter.leadership(message) {
+            Leadership::Says(
                 LeadershipMessage::Campaigns(Candidacy { term, .. })
                 | LeadershipMessage::WouldCampaign(Candidacy { term, .. }),
             ) => self.cluster.owes_silence_to(voter, term).is_some(),

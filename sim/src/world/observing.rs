@@ -4,39 +4,47 @@ use super::Simulator;
 use crate::facts::{Appended, Change, DiskChange, LogChange, Observer, SnapshotChange, Start, Verdict};
 use crate::failure::Violation;
 use crate::node::NodeId;
-use crate::subject::{Disk, LogEntry, Observation, Role, Subject};
+use crate::subject::adapter::{AnyAdapter, AnyNode, DiskState, Shown};
+use crate::subject::{LogEntry, Observation, Role};
 use crate::view::Link;
 
-impl<S: Subject, O: Observer<S>> Simulator<S, O> {
+impl<O: Observer> Simulator<O> {
     // ---- Nodes ----
 
     /// Reports and records that a node has started. The state that it shows is recorded afterwards.
-    pub(super) fn observe_start(&mut self, node: NodeId, subject: &mut S) -> Verdict {
-        let disk = &self.cluster.disks[node];
-        let durable_term = disk.term_and_vote().map(|durable| durable.term);
-        let found = subject.observe();
+    pub(super) fn observe_start(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Verdict {
+        let durable_term = adapter.disk(node).state().term_and_vote.map(|durable| durable.term);
+        let found = adapter.node_mut(node).and_then(|subject| subject.observe());
+        let shows_decided = self.cluster.subject.shows_decided;
         let view = &mut self.cluster.view;
         view.restarts(node, durable_term);
         view.shows_roles |= found.is_some();
-        view.shows_log |= S::SHOWS_DECIDED || found.is_some();
+        view.shows_log |= shows_decided || found.is_some();
         if let Some(found) = &found {
             view.nodes[node].found_snapshot = found.snapshot_index;
             view.configurations.started(node, found.membership);
         }
         let outlives_restart =
-            S::silence(self.cluster.settings(node), node).is_some_and(|silence| silence.outlives_restart);
+            self.cluster.rules[node].stickiness.is_some_and(|stickiness| stickiness.outlives_restart);
         let found_term = found.map_or(0, |found| found.term_and_vote.term);
         self.cluster.view.leader_contacts.restarted(node, outlives_restart.then_some(found_term));
-        self.observer.started(&self.cluster, &Start { node, found }, subject)
+        self.observer.started(&self.cluster, &Start { node, found, disk: adapter.disk(node) })
     }
 
     /// A node has been stepped, or shows its state in the middle of a step.
     #[inline(always)]
-    pub(super) fn observe(&mut self, node: NodeId, subject: &mut S, is_new_alarm: bool) -> Verdict {
+    pub(super) fn observe(
+        &mut self,
+        adapter: &dyn AnyAdapter,
+        node: NodeId,
+        subject: &dyn AnyNode,
+        shown: &Shown,
+        is_new_alarm: bool,
+    ) -> Verdict {
         let is_watched = self.trace.is_recording() || self.ambushes.watch_leaders();
         let result = match is_watched {
-            true => self.observe_watched(node, subject, is_new_alarm),
-            false => self.observe_subject(node, subject),
+            true => self.observe_watched(adapter, node, subject, shown, is_new_alarm),
+            false => self.observe_subject(adapter, node, subject, shown),
         };
         if result? {
             let seen = self.cluster.seen(node);
@@ -51,12 +59,19 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
     /// Like [`observe_subject`](Self::observe_subject), in a run that is recorded or in which a fault waits for a
     /// leader.
     #[cold]
-    fn observe_watched(&mut self, node: NodeId, subject: &mut S, is_new_alarm: bool) -> Result<bool, Box<Violation>> {
+    fn observe_watched(
+        &mut self,
+        adapter: &dyn AnyAdapter,
+        node: NodeId,
+        subject: &dyn AnyNode,
+        shown: &Shown,
+        is_new_alarm: bool,
+    ) -> Result<bool, Box<Violation>> {
         let before = self.remember(node, is_new_alarm);
-        let result = self.observe_subject(node, subject);
+        let result = self.observe_subject(adapter, node, subject, shown);
         match result {
-            Ok(_) => self.tell_changes(node, &before),
-            Err(_) => self.tell_failed_step(node, &before, subject),
+            Ok(_) => self.tell_changes(adapter, node, &before),
+            Err(_) => self.tell_failed_step(adapter, node, &before, subject, shown),
         }
         self.notice_leader(node, &before);
         self.tell_status(node, subject);
@@ -65,30 +80,42 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
 
     /// Returns whether the node shows something else than before.
     #[inline(always)]
-    fn observe_subject(&mut self, node: NodeId, subject: &mut S) -> Result<bool, Box<Violation>> {
-        if !subject.shows_state() {
+    fn observe_subject(
+        &mut self,
+        adapter: &dyn AnyAdapter,
+        node: NodeId,
+        subject: &dyn AnyNode,
+        shown: &Shown,
+    ) -> Result<bool, Box<Violation>> {
+        if !shown.is_visible {
             return Ok(false);
         }
-        if S::SHOWS_DECIDED {
-            return self.observe_decided(node, subject);
+        if self.cluster.subject.shows_decided {
+            return self.observe_decided(adapter, node, subject);
         }
-        let Some(now) = subject.observe() else { return Ok(false) };
+        let Some(now) = &shown.state else { return Ok(false) };
         if now.role == Role::Leader {
-            self.observer.leads(&self.cluster, node, &now, subject)?;
+            self.observer.leads(&self.cluster, node, now, subject)?;
         }
-        if now == *self.cluster.seen(node) {
+        if now == self.cluster.seen(node) {
             return Ok(false);
         }
-        self.observe_change(node, &now, subject).map(|()| true)
+        self.observe_change(adapter, node, now, subject).map(|()| true)
     }
 
     /// A node shows another state than before: reports and records it stage by stage, as [`Observer`] describes.
     // Not inlined, because most steps show nothing new.
     #[inline(never)]
-    fn observe_change(&mut self, node: NodeId, now: &Observation, subject: &S) -> Verdict {
+    fn observe_change(
+        &mut self,
+        adapter: &dyn AnyAdapter,
+        node: NodeId,
+        now: &Observation,
+        subject: &dyn AnyNode,
+    ) -> Verdict {
         let seen = &mut self.cluster.view.nodes[node].seen;
         let before = std::mem::replace(seen, Observation { log_changed_from: None, ..*now });
-        let mut change = Change::new(node, &before, now);
+        let mut change = Change::new(adapter, node, &before, now);
         if (before.role, before.term_and_vote) != (now.role, now.term_and_vote) {
             self.observe_role(&change)?;
         }
@@ -106,7 +133,7 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
             self.observer.commit_moved(&self.cluster, &change)?;
             change.commits_first = self.observe_commit(&change)?;
         }
-        self.observer.stepped(&self.cluster, &change, subject)?;
+        self.observer.stepped(&self.cluster, &change)?;
         if change.applies {
             self.observer.applied(&self.cluster, node, now.applied_index, subject)?;
         }
@@ -128,7 +155,7 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
 
     /// Records what the node's log holds now.
     #[inline(always)]
-    fn observe_log(&mut self, change: &Change, subject: &S) -> Verdict {
+    fn observe_log(&mut self, change: &Change, subject: &dyn AnyNode) -> Verdict {
         let Change { node, before, now, .. } = change;
         let installed = match now.snapshot_index == before.snapshot_index {
             true => None,
@@ -166,7 +193,7 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
     }
 
     #[inline(always)]
-    fn observe_entry(&mut self, change: &Change, index: u64, entry: LogEntry, subject: &S) -> Verdict {
+    fn observe_entry(&mut self, change: &Change, index: u64, entry: LogEntry, subject: &dyn AnyNode) -> Verdict {
         let (node, view) = (change.node, &self.cluster.view);
         let previous_term = view.nodes[node].log.last().map_or(0, |previous| previous.term);
         let known = view.links.find(index, entry.term);
@@ -189,7 +216,7 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
     /// A snapshot has taken the place of more of the node's log. Returns the snapshot's last index if the snapshot has
     /// entries that the log did not have.
     #[cold]
-    fn observe_snapshot(&mut self, change: &Change, subject: &S) -> Result<Option<u64>, Box<Violation>> {
+    fn observe_snapshot(&mut self, change: &Change, subject: &dyn AnyNode) -> Result<Option<u64>, Box<Violation>> {
         let Change { node, before, now, .. } = change;
         let (index, view) = (now.snapshot_index, &self.cluster.view);
         let (log, committed) = (&view.nodes[*node].log, &view.committed);
@@ -239,14 +266,19 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
 
     /// A node shows what it has decided, and nothing else. Returns whether that is more than before.
     #[cold]
-    fn observe_decided(&mut self, node: NodeId, subject: &S) -> Result<bool, Box<Violation>> {
+    fn observe_decided(
+        &mut self,
+        adapter: &dyn AnyAdapter,
+        node: NodeId,
+        subject: &dyn AnyNode,
+    ) -> Result<bool, Box<Violation>> {
         self.observer.decides(&self.cluster, node, subject)?;
         let before = *self.cluster.seen(node);
         let mut shown = before.commit_index.max(1) - 1;
         for digest in subject.decided(shown + 1) {
             shown += 1;
             if self.cluster.view.committed.at(shown).is_none() {
-                let change = Change::new(node, &before, &before);
+                let change = Change::new(adapter, node, &before, &before);
                 let entry = LogEntry { term: 0, digest };
                 self.observer.committed(&self.cluster, &change, shown, entry)?;
                 self.cluster.view.committed.push(entry);
@@ -265,26 +297,26 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
 
     /// The disk of a node has changed, its log from `log_from` on.
     #[inline(always)]
-    pub(super) fn observe_disk(&mut self, node: NodeId, log_from: Option<u64>) -> Verdict {
-        let disk = &self.cluster.disks[node];
-        let Some(durable) = disk.term_and_vote() else { return Ok(()) };
-        let snapshot = disk.snapshot_index();
+    pub(super) fn observe_disk(&mut self, adapter: &dyn AnyAdapter, node: NodeId, log_from: Option<u64>) -> Verdict {
+        let disk = adapter.disk(node);
+        let state = disk.state();
+        let DiskState { term_and_vote: Some(durable), snapshot_index: snapshot, .. } = state else { return Ok(()) };
         // If a leader has sent the snapshot, the entries after it may be gone too.
         let is_replaced = snapshot != self.cluster.view.nodes[node].durable_snapshot;
         if durable != self.cluster.view.nodes[node].durable {
             self.observer.vote_written(&self.cluster, node, durable)?;
         }
         let log_from = if is_replaced { Some(log_from.unwrap_or(u64::MAX).min(snapshot + 1)) } else { log_from };
-        self.observer.disk_changed(&self.cluster, node, &DiskChange { log_from })?;
+        self.observer.disk_changed(&self.cluster, node, &DiskChange { disk, state, log_from })?;
         let view = &mut self.cluster.view.nodes[node];
         (view.durable, view.durable_snapshot) = (durable, snapshot);
         Ok(())
     }
 
     /// A fault has made the disk of a node lose all durable log entries after the index `kept`.
-    pub(super) fn observe_lost_log(&mut self, node: NodeId, kept: u64) -> Verdict {
+    pub(super) fn observe_lost_log(&mut self, adapter: &dyn AnyAdapter, node: NodeId, kept: u64) -> Verdict {
         let view = &mut self.cluster.view.nodes[node];
         view.lost_log_in = Some(view.durable.term);
-        self.observe_disk(node, Some(kept + 1))
+        self.observe_disk(adapter, node, Some(kept + 1))
     }
 }

@@ -4,14 +4,14 @@ use super::Simulator;
 use crate::facts::{Observer, Verdict};
 use crate::node::NodeSet;
 use crate::operation::Operation;
-use crate::subject::Subject;
+use crate::subject::adapter::AnyAdapter;
 use crate::trace::{Source, What};
 
-impl<S: Subject, O: Observer<S>> Simulator<S, O> {
+impl<O: Observer> Simulator<O> {
     /// An operator asks the leader for the operation with this number in the plan. The operation is dropped if no node
     /// leads, or if the disks of the new leader or of all new voters are destroyed.
     #[inline(never)]
-    pub(super) fn operator_asks(&mut self, number: usize) -> Verdict {
+    pub(super) fn operator_asks(&mut self, adapter: &mut dyn AnyAdapter, number: usize) -> Verdict {
         if self.is_healed() {
             return Ok(());
         }
@@ -31,7 +31,7 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
         if let Some(taped) = &mut self.taped {
             taped.operation(self.cluster.now_ns, leader, operation);
         }
-        self.step_with_operation(leader, operation)
+        self.step_with_operation(adapter, leader, operation)
     }
 }
 

@@ -7,27 +7,28 @@ use crate::facts::{Observer, Verdict};
 use crate::fault::Moment;
 use crate::faults::FaultClass;
 use crate::node::{MAX_NODES, NodeId, NodeSet};
-use crate::subject::{Disk, Subject};
+use crate::subject::adapter::AnyAdapter;
+
 use crate::trace::{Change, Source, What};
 
 /// `fault` is the number of a fault in the plan, or [`FOR_GOOD`](super::host::FOR_GOOD). A node that it takes down or
 /// pauses comes back when the same fault ends.
-impl<S: Subject, O: Observer<S>> Simulator<S, O> {
+impl<O: Observer> Simulator<O> {
     // ---- Crashes ----
 
     /// The power of the node's machine fails. Only durable writes are left.
-    pub(super) fn crash(&mut self, node: NodeId, fault: usize) -> Verdict {
-        self.take_down(node, fault, false)
+    pub(super) fn crash(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, fault: usize) -> Verdict {
+        self.take_down(adapter, node, fault, false)
     }
 
     /// The node's process is killed. Its machine keeps running, and with it the page cache.
-    pub(super) fn kill(&mut self, node: NodeId, fault: usize) -> Verdict {
-        self.take_down(node, fault, S::Disk::HAS_CACHE)
+    pub(super) fn kill(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, fault: usize) -> Verdict {
+        self.take_down(adapter, node, fault, self.cluster.subject.has_cache)
     }
 
     /// Takes a node down, unless it is down already. `keeps_cache` is true if its unfinished writes stay in the page
     /// cache.
-    fn take_down(&mut self, node: NodeId, fault: usize, keeps_cache: bool) -> Verdict {
+    fn take_down(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, fault: usize, keeps_cache: bool) -> Verdict {
         let host = &mut self.hosts[node];
         if host.downed_by.is_some() {
             return Ok(());
@@ -38,7 +39,9 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
         if let Some(connections) = &mut self.connections {
             connections.break_all_to(node);
         }
-        let subject = self.cluster.subjects[node].take();
+        let was_running = self.cluster.running.contains(node);
+        self.cluster.running = self.cluster.running.without(node);
+        adapter.crash(node);
         self.alarms.set(node, NEVER);
         if let Some(taped) = &mut self.taped {
             taped.crashed(node);
@@ -46,49 +49,63 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
         self.counts[FaultClass::Crash] += 1;
         self.counts[FaultClass::CrashInWrite] += u64::from(is_writing);
         self.trace.note_change(|| Change::Crashes { node });
-        self.discard_backlog(backlog);
+        self.discard_backlog(adapter, backlog);
         if keeps_cache {
-            self.cache_surviving_writes(node);
+            self.cache_surviving_writes(adapter, node);
         } else {
-            self.lose_cache(node);
-            self.store_surviving_writes(node)?;
+            self.lose_cache(adapter, node);
+            self.store_surviving_writes(adapter, node)?;
         }
-        self.reveal_lie(node)?;
-        self.observer.crashed(&self.cluster, node, subject.as_deref().filter(|subject| subject.shows_state()))
+        self.reveal_lie(adapter, node)?;
+        let subject = adapter.crashed().filter(|subject| was_running && subject.shows_state());
+        self.observer.crashed(&self.cluster, node, subject)?;
+        self.check_invariant(adapter, self.cluster.running)?;
+        adapter.drop_crashed();
+        Ok(())
     }
 
     /// Drops the events that have waited for a paused node, which has crashed.
-    fn discard_backlog(&mut self, backlog: Vec<Event<S>>) {
+    fn discard_backlog(&mut self, adapter: &mut dyn AnyAdapter, backlog: Vec<Event>) {
         for event in backlog {
             self.growth.stale_to_come -= usize::from(matches!(event, Event::DeliverStaleCopy { .. }));
-            if let Event::Deliver { letter, .. } | Event::DeliverStaleCopy { letter, .. } = event {
-                self.mail.take(letter);
+            match event {
+                Event::Deliver { letter, .. } | Event::DeliverStaleCopy { letter, .. } => {
+                    adapter.drop_message(letter.message)
+                }
+                Event::Request { request, .. } => adapter.drop_command(request.command),
+                _ => {}
             }
         }
     }
 
     /// Restarts `node` if `fault` took it down.
-    pub(super) fn restart(&mut self, node: NodeId, fault: usize) -> Verdict {
+    pub(super) fn restart(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, fault: usize) -> Verdict {
         let host = &mut self.hosts[node];
         if host.downed_by != Some(fault) {
             return Ok(());
         }
         host.downed_by = None;
         self.trace.note_change(|| Change::Starts { node });
-        self.start(node)?;
+        self.start(adapter, node)?;
         self.notice(Moment::Restarted, node, node);
         Ok(())
     }
 
     /// Crashes `nodes` at the same time, and schedules the restart of each after its own time in `down_ns`.
-    pub(super) fn crash_together(&mut self, fault: usize, nodes: NodeSet, down_ns: [u64; MAX_NODES]) -> Verdict {
+    pub(super) fn crash_together(
+        &mut self,
+        adapter: &mut dyn AnyAdapter,
+        fault: usize,
+        nodes: NodeSet,
+        down_ns: [u64; MAX_NODES],
+    ) -> Verdict {
         let before = self.counts[FaultClass::Crash];
         for node in self.cluster.members(nodes) {
             let down_ns = down_ns[node.index()];
             if let Some(taped) = &mut self.taped {
                 taped.crashes_with_others(self.cluster.now_ns, fault, node, down_ns);
             }
-            self.crash(node, fault)?;
+            self.crash(adapter, node, fault)?;
             self.queue.push(self.cluster.now_ns.saturating_add(down_ns), Event::NodeRestarts { fault, node });
         }
         self.counts[FaultClass::ShuffledRestart] += u64::from(self.counts[FaultClass::Crash] > before + 1);
@@ -96,7 +113,7 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
     }
 
     /// Restarts one of the nodes that [`crash_together`](Self::crash_together) took down.
-    pub(super) fn node_restarts(&mut self, node: NodeId, fault: usize) -> Verdict {
+    pub(super) fn node_restarts(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, fault: usize) -> Verdict {
         if self.is_healed() {
             return Ok(());
         }
@@ -105,22 +122,22 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
         if let Some(taped) = &mut self.taped {
             taped.fault_ends(self.cluster.now_ns, fault, Some(node));
         }
-        self.restart(node, fault)
+        self.restart(adapter, node, fault)
     }
 
     /// Crashes `node` for a rolling upgrade. It restarts when the fault with the number `fault` ends, with other settings
     /// if the protocol allows that. Does nothing if the node is down already.
-    pub(super) fn upgrade(&mut self, node: NodeId, fault: usize) -> Verdict {
+    pub(super) fn upgrade(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, fault: usize) -> Verdict {
         let host = &mut self.hosts[node];
         if host.downed_by.is_some() {
             return Ok(());
         }
         let mut choice = self.choices.upgrade(node, host.incarnation);
-        if let Some(settings) = S::upgraded(&self.cluster.plan.settings, node, &mut choice) {
-            self.cluster.upgraded[node] = Some(Box::new(settings));
+        if adapter.upgrade(node, &mut choice) {
+            self.cluster.rules[node] = adapter.election_rules(node);
             self.counts[FaultClass::RollingUpgrade] += 1;
         }
-        self.crash(node, fault)
+        self.crash(adapter, node, fault)
     }
 
     // ---- Pauses ----
@@ -138,7 +155,7 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
     }
 
     /// Lets `node` go on if `fault` paused it.
-    pub(super) fn resume(&mut self, node: NodeId, fault: usize) {
+    pub(super) fn resume(&mut self, adapter: &dyn AnyAdapter, node: NodeId, fault: usize) {
         let host = &mut self.hosts[node];
         if host.paused_by != Some(fault) {
             return;
@@ -150,6 +167,6 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
         for event in host.backlog.drain(..) {
             self.queue.push(self.cluster.now_ns, event);
         }
-        self.reset_alarm(node);
+        self.reset_alarm(adapter, node);
     }
 }

@@ -1,26 +1,29 @@
 //! Answers to clients, and what a client does when an answer arrives or does not arrive in time.
 
 use super::Simulator;
-use super::event::Event;
+use super::event::{AnswerText, Event};
 use crate::facts::{Answered, Observer, Verdict};
 use crate::node::NodeId;
 use crate::plan::Clients;
-use crate::subject::{RequestId, Response, Subject};
+use crate::subject::adapter::AnyAdapter;
+use crate::subject::{RequestId, Response};
 use crate::trace::{Source, What};
 
-impl<S: Subject, O: Observer<S>> Simulator<S, O> {
+impl<O: Observer> Simulator<O> {
     // ---- From the node to the client ----
 
     /// Reports the answers that `node` gave in the step that has just ended, and sends them to the clients.
     #[inline(never)]
-    pub(super) fn send_responses(&mut self, node: NodeId, subject: &S) -> Verdict {
+    pub(super) fn send_responses(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Verdict {
         let mut responses = std::mem::take(&mut self.unfinished.responses);
         for (id, response, is_read) in responses.drain(..) {
-            let answered = Answered { node, subject, id, response: &response, at: self.stamp(), is_read };
+            let Some(subject) = adapter.node(node) else { break };
+            let answered = Answered { node, subject, adapter, id, response: &response, at: self.stamp(), is_read };
             self.observer.answered(&self.cluster, &answered)?;
             if self.is_healed() {
-                self.note_answer_of_core(id, matches!(response, Response::Done { .. }));
+                self.note_answer_of_core(adapter, id, matches!(response, Response::Done { .. }));
             }
+            let response = response.map(|answer| AnswerText(adapter.take_answer(answer, self.trace.is_recording())));
             self.send_response(node, id, response);
         }
         self.unfinished.responses = responses;
@@ -28,7 +31,7 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
     }
 
     /// Sends an answer over the network, unless it is lost. A client that is not on the network gets no answers.
-    fn send_response(&mut self, node: NodeId, id: RequestId, response: Response<S::Answer>) {
+    fn send_response(&mut self, node: NodeId, id: RequestId, response: Response<AnswerText>) {
         let is_remote = !matches!(self.cluster.plan.clients, Clients::Open { .. }) || self.is_probe(id.client);
         if !is_remote || !self.links.is_in_reach(node) {
             return;
@@ -46,7 +49,7 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
 
     /// The answer to request `id` arrives at the client.
     #[inline(never)]
-    pub(super) fn receive_response(&mut self, id: RequestId, response: &Response<S::Answer>) {
+    pub(super) fn receive_response(&mut self, id: RequestId, response: &Response<AnswerText>) {
         let RequestId { client, number } = id;
         let answer = || What::Answer { client, number, says: response.to_string() };
         self.trace.note(self.cluster.now_ns, None, Source::Answered(id), answer);
@@ -106,7 +109,7 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
     /// A client has waited long enough for the answer to this attempt. It repeats the request or gives it up. Nothing
     /// happens if it has repeated the request since, or has an answer.
     #[inline(never)]
-    pub(super) fn request_times_out(&mut self, id: RequestId, attempt: u32) {
+    pub(super) fn request_times_out(&mut self, adapter: &mut dyn AnyAdapter, id: RequestId, attempt: u32) {
         let RequestId { client, number } = id;
         let place = usize::from(client);
         if self.is_stream(client) {
@@ -120,10 +123,10 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
         }
         if !self.is_healed()
             && let Clients::Closed { timeout_ns, .. } = self.cluster.plan.clients
-            && let Some(command) = self.clients[place].maybe_retry(id)
+            && let Some(command) = self.clients[place].maybe_retry(adapter, id)
         {
             let attempt = self.clients[place].attempts;
-            self.repeat_request(id, command);
+            self.repeat_request(adapter, id, command);
             self.queue.push(self.cluster.now_ns + timeout_ns, Event::RequestTimesOut { id, attempt });
             return;
         }

@@ -6,7 +6,8 @@ use super::Simulator;
 use crate::facts::Observer;
 use crate::fault::Moment;
 use crate::node::NodeId;
-use crate::subject::{Disk, LogEntry, Observation, Role, Subject};
+use crate::subject::adapter::{AnyAdapter, AnyNode, Shown};
+use crate::subject::{LogEntry, Observation, Role};
 use crate::trace::{Change, LogDetails, Source, StateChange};
 
 /// Everything that a node shows, and its log.
@@ -20,7 +21,7 @@ pub(super) struct Before {
     state: Option<Box<State>>,
 }
 
-impl<S: Subject, O: Observer<S>> Simulator<S, O> {
+impl<O: Observer> Simulator<O> {
     /// Called before a step of `node` is recorded. `is_new_alarm` is true if the step has changed the node's deadline.
     #[inline(never)]
     pub(super) fn remember(&mut self, node: NodeId, is_new_alarm: bool) -> Before {
@@ -33,7 +34,7 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
     }
 
     /// Records what the node is doing, if it says so and has not said the same before.
-    pub(super) fn tell_status(&mut self, node: NodeId, subject: &S) {
+    pub(super) fn tell_status(&mut self, node: NodeId, subject: &dyn AnyNode) {
         if self.trace.is_recording()
             && let Some(status) = subject.status()
             && self.hosts[node].status != status
@@ -46,30 +47,42 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
     /// Called when the view has the step. Adds what it changed to the trace. `before` is what
     /// [`remember`](Self::remember) returned.
     #[inline(never)]
-    pub(super) fn tell_changes(&mut self, node: NodeId, before: &Before) {
+    pub(super) fn tell_changes(&mut self, adapter: &dyn AnyAdapter, node: NodeId, before: &Before) {
         if let Some(before) = &before.state {
-            self.note_changes(node, before, None);
+            self.note_changes(adapter, node, before, None);
         }
     }
 
     /// Like [`tell_changes`](Self::tell_changes), for a step that broke a rule. The view has only the part of the step
     /// before the violation, so this reads the state and the log from the node.
     #[cold]
-    pub(super) fn tell_failed_step(&mut self, node: NodeId, before: &Before, subject: &mut S) {
+    pub(super) fn tell_failed_step(
+        &mut self,
+        adapter: &dyn AnyAdapter,
+        node: NodeId,
+        before: &Before,
+        subject: &dyn AnyNode,
+        shown: &Shown,
+    ) {
         let Some(before) = &before.state else { return };
-        let now = if subject.shows_state() && !S::SHOWS_DECIDED { subject.observe() } else { None };
-        let now = now.map(|now| {
+        let now = shown.state.map(|now| {
             let entry = |index| match index <= now.snapshot_index {
                 true => self.cluster.view.committed.at(index).or_else(|| before.1.get(index as usize - 1).copied()),
                 false => subject.log_entry(index),
             };
             (now, (1..=now.last_index).map_while(entry).collect())
         });
-        self.note_changes(node, before, now.as_ref());
+        self.note_changes(adapter, node, before, now.as_ref());
     }
 
     /// Adds the difference between two states to the trace. Without `now`, the later state is that of the view.
-    fn note_changes(&mut self, node: NodeId, (seen_before, log_before): &State, now: Option<&State>) {
+    fn note_changes(
+        &mut self,
+        adapter: &dyn AnyAdapter,
+        node: NodeId,
+        (seen_before, log_before): &State,
+        now: Option<&State>,
+    ) {
         let view = &self.cluster.view.nodes[node];
         let (seen, log) = now.map_or((&view.seen, &view.log), |(seen, log)| (seen, log));
         let change = StateChange::between(node, (seen_before, log_before), (seen, log));
@@ -79,7 +92,7 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
         if let Some(change) = change {
             self.trace.note_change(|| Change::State(change));
         }
-        let reached = (seen.applied_index, self.cluster.disks[node].last_index());
+        let reached = (seen.applied_index, adapter.disk(node).state().last_index);
         if changed.is_some() || self.hosts[node].shown_reached != reached {
             self.hosts[node].shown_reached = reached;
             self.trace.note_log(LogDetails { node, changed, applied: reached.0, durable: reached.1 });

@@ -3,82 +3,101 @@
 use super::Simulator;
 use super::event::ClientRequest;
 use super::host::NEVER;
-use super::outputs::StepOutputs;
+use crate::subject::adapter::{AnyAdapter, AnyInput};
+
 use crate::facts::{Arrival, Observer, Verdict};
 use crate::failure::{FailureKind, Violation};
-use crate::node::NodeId;
+use crate::node::{NodeId, NodeSet};
 use crate::operation::Operation;
-use crate::subject::{Input, Setup, Subject};
 
-impl<S: Subject, O: Observer<S>> Simulator<S, O> {
+impl<O: Observer> Simulator<O> {
     /// Steps a node with one input, carries out what it asks for, and records what it shows.
-    // Inlined, so that the compiler knows the kind of input.
     #[inline(always)]
-    pub(super) fn step_node(&mut self, node: NodeId, input: Input<S>) -> Verdict {
+    pub(super) fn step_node(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, input: AnyInput) -> Verdict {
         let local_ns = self.cluster.local_ns(node);
-        // The same as `with_subject`, whose closure would copy each message twice more.
-        let Some(mut subject) = self.cluster.subjects[node].take() else { return Ok(()) };
-        let mut outputs = StepOutputs::new(self, node);
-        subject.step(local_ns, input, &mut outputs);
-        let result = outputs.end_step(&mut subject, local_ns);
-        self.cluster.subjects[node] = Some(subject);
-        result
+        self.step_at(adapter, node, (local_ns, local_ns), input).map(drop)
     }
 
-    /// Lets `step` change a node that is up, and ends the step. `local_ns` is the time on the node's clock.
-    ///
-    /// The node is taken out of the cluster meanwhile, so that it can ask for anything that the simulator does.
+    /// Like [`step_node`](Self::step_node). The node is told the time `told_ns`, and its clock shows `local_ns`. Returns false
+    /// if the node stops after a failed write.
     #[inline(always)]
-    pub(super) fn with_subject(
+    pub(super) fn step_at(
         &mut self,
+        adapter: &mut dyn AnyAdapter,
         node: NodeId,
-        local_ns: u64,
-        step: impl FnOnce(&mut S, &mut StepOutputs<'_, S, O>),
-    ) -> Verdict {
-        let Some(mut subject) = self.cluster.subjects[node].take() else { return Ok(()) };
-        let mut outputs = StepOutputs::new(self, node);
-        step(&mut subject, &mut outputs);
-        let result = outputs.end_step(&mut subject, local_ns);
-        self.cluster.subjects[node] = Some(subject);
-        result
+        (told_ns, local_ns): (u64, u64),
+        input: AnyInput,
+    ) -> Result<bool, Box<Violation>> {
+        if !self.cluster.running.contains(node) {
+            return Ok(true);
+        }
+        self.cluster.running = self.cluster.running.without(node);
+        let goes_on = adapter.step(self, node, told_ns, input);
+        let result = self.end_step(adapter, node, local_ns);
+        self.cluster.running = self.cluster.running.with(node);
+        result.map(|()| goes_on)
+    }
+
+    /// The deadline of `node` on its own clock. `None` also if the node is down.
+    pub(super) fn deadline_ns(&self, adapter: &dyn AnyAdapter, node: NodeId) -> Option<u64> {
+        self.cluster.node(adapter, node)?.deadline_ns()
+    }
+
+    /// Checks the subject's own invariant with the `visible` nodes, if it has one.
+    #[inline]
+    pub(super) fn check_invariant(&mut self, adapter: &dyn AnyAdapter, visible: NodeSet) -> Verdict {
+        if self.cluster.subject.has_invariant {
+            self.observer.invariant_due(&|| adapter.invariant(visible))
+        } else {
+            Ok(())
+        }
     }
 
     /// Steps a node with a client's request that has arrived.
     pub(super) fn step_with_request(
         &mut self,
+        adapter: &mut dyn AnyAdapter,
         node: NodeId,
         attempt: u16,
-        request: ClientRequest<S::Command>,
+        request: ClientRequest,
     ) -> Verdict {
-        let ClientRequest { id, command, is_read } = request;
-        let is_confirmed_read = S::is_confirmed_read(&command);
+        let ClientRequest { id, command } = request;
+        let (is_read, is_confirmed_read) = (command.is_read(), command.is_confirmed_read);
         let arrival = Arrival { node, id, at: self.stamp(), is_read, is_confirmed_read };
         self.observer.arrived(&self.cluster, &arrival);
         if let Some(taped) = &mut self.taped {
             taped.arrived(self.cluster.now_ns, node, id, attempt);
         }
-        if self.cluster.subjects[node].is_some() {
+        if self.cluster.running.contains(node) {
             self.hosts[node].requests.push((id, is_read));
         }
-        self.step_node(node, Input::Request { id, command })
+        self.step_node(adapter, node, AnyInput::Request { id, command: command.handle })
     }
 
     /// Steps a node with what an operator asks for.
-    pub(super) fn step_with_operation(&mut self, node: NodeId, operation: Operation) -> Verdict {
-        if self.cluster.subjects[node].is_some() {
+    pub(super) fn step_with_operation(
+        &mut self,
+        adapter: &mut dyn AnyAdapter,
+        node: NodeId,
+        operation: Operation,
+    ) -> Verdict {
+        if self.cluster.running.contains(node) {
             self.hosts[node].operations += 1;
             self.note_large_change();
         }
-        self.step_node(node, Input::Operate { operation })
+        self.step_node(adapter, node, AnyInput::Operate(operation))
     }
 
     /// Called at the end of each step. Records what the node shows now, and when it wants to be woken.
     #[inline(always)]
-    pub(super) fn record_step(&mut self, node: NodeId, subject: &mut S) -> Verdict {
-        let deadline_ns = subject.deadline_ns();
+    pub(super) fn record_step(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Verdict {
+        let Some(subject) = adapter.node_mut(node) else { return Ok(()) };
+        let shown = subject.show();
+        let (Some(subject), deadline_ns) = (adapter.node(node), shown.deadline_ns) else { return Ok(()) };
         let is_new_alarm = self.set_alarm_of(node, deadline_ns);
-        self.observe(node, subject, is_new_alarm)?;
-        self.observer.step_ended(&self.cluster, node, subject, deadline_ns)
+        self.observe(adapter, node, subject, &shown, is_new_alarm)?;
+        self.observer.step_ended(&self.cluster, node, deadline_ns)?;
+        self.check_invariant(adapter, self.cluster.running.with(node))
     }
 
     /// Sets when the node is woken next. Returns whether that is another time than before.
@@ -94,28 +113,18 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
     }
 
     /// Starts a node from what its disk holds.
-    pub(super) fn start(&mut self, node: NodeId) -> Verdict {
+    pub(super) fn start(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Verdict {
         let host = &mut self.hosts[node];
         self.torn_writes_found += u64::from(std::mem::take(&mut host.has_torn_write));
-        let local_ns = self.cluster.local_ns(node);
-        let setup = Setup {
-            node,
-            nodes: self.cluster.plan.nodes,
-            members: self.cluster.plan.members,
-            now_ns: local_ns,
-            settings: self.cluster.settings(node),
-            jitter: self.choices.jitter(node, host.incarnation, self.turn.clone()),
-        };
-        match S::start(setup, &self.cluster.disks[node]) {
-            Ok(subject) => {
-                let mut subject = Box::new(subject);
-                self.observe_start(node, &mut subject)?;
-                self.cluster.subjects[node] = Some(subject);
+        let jitter = self.choices.jitter(node, host.incarnation, self.turn.clone());
+        match adapter.start(self.cluster.setup(node, jitter)) {
+            Ok(()) => {
+                self.observe_start(adapter, node)?;
+                self.cluster.running = self.cluster.running.with(node);
                 if let Some(taped) = &mut self.taped {
                     taped.starts(self.cluster.now_ns, node);
                 }
-                let result =
-                    self.with_subject(node, local_ns, |subject, outputs| subject.after_start(local_ns, outputs));
+                let result = self.step_node(adapter, node, AnyInput::Started);
                 if let Some(taped) = &mut self.taped {
                     taped.has_started();
                 }
@@ -123,7 +132,7 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
             }
             Err(reason) if self.hosts[node].is_rotten => {
                 self.trace.remark(|| format!("{node} does not start: {reason}"));
-                self.lose_for_good(node)
+                self.lose_for_good(adapter, node)
             }
             Err(reason) => {
                 self.fail(FailureKind::Crash, &Violation::new("crash", format!("{node} cannot start: {reason}")));

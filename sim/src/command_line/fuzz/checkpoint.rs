@@ -16,10 +16,9 @@ use serde::{Deserialize, Serialize};
 use super::files::{at, replace};
 use super::shard_number::Shard;
 use super::tally::{Details, Keep, Tally};
+use crate::any_scenario::AnyScenario;
 use crate::campaign::CampaignReport;
 use crate::engine::{Engine, Fingerprint};
-use crate::scenario::Scenario;
-use crate::subject::Subject;
 use crate::text_file;
 
 pub(super) const PROGRESS: &str = "progress.json";
@@ -74,9 +73,9 @@ impl Identity {
 }
 
 /// A hash of a few plans. It changes with the code of the scenario, and with the files that it is drawn from.
-pub(super) fn hash_of_plans<S: Subject>(scenario: &Scenario<S>) -> u64 {
-    let plans: Vec<_> = (0..16).map(|seed| scenario.plan(seed)).collect();
-    Fingerprint::of(serde_json::to_value(plans).unwrap_or_default().to_string())
+pub(super) fn hash_of_plans(scenario: &AnyScenario) -> u64 {
+    let plans: Result<Vec<_>, _> = (0..16).map(|seed| scenario.plan(seed).with_json_settings("")).collect();
+    Fingerprint::of(plans.and_then(serde_json::to_value).unwrap_or_default().to_string())
 }
 
 /// A hash of the file that this process runs. 0 if it cannot be read.

@@ -5,47 +5,49 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use super::files::{at, replace};
+use crate::any_scenario::AnyScenario;
 use crate::command_line::tape_file::TapeFile;
 use crate::engine::Fingerprint;
 use crate::environment::file_name;
 use crate::guided::MOST_TAPES;
-use crate::scenario::Scenario;
 use crate::states::Coverage;
-use crate::subject::Subject;
-use crate::tape::Tape;
+use crate::tape::AnyTape;
 
 const FOLDER: &str = "corpus";
 
 /// Tapes, each with its file.
-pub(super) type Tapes<S> = Vec<(PathBuf, Tape<<S as Subject>::Settings>)>;
+pub(super) type Tapes = Vec<(PathBuf, AnyTape)>;
 
 /// The tapes of `scenario` in the corpus of the campaign in `out`, in the order of their names. Empty if it has no corpus.
-pub(super) fn read<S: Subject>(out: &Path, scenario: &Scenario<S>) -> Result<Tapes<S>, String> {
+pub(super) fn read(out: &Path, scenario: &AnyScenario) -> Result<Tapes, String> {
     let folder = out.join(FOLDER);
     if folder.exists() { read_folder(&folder, scenario) } else { Ok(Vec::new()) }
 }
 
 /// Reads what `--corpus` names: the folder of a campaign, or a folder of tapes.
-pub(super) fn read_named<S: Subject>(folder: &Path, scenario: &Scenario<S>) -> Result<Tapes<S>, String> {
+pub(super) fn read_named(folder: &Path, scenario: &AnyScenario) -> Result<Tapes, String> {
     let is_campaign = [FOLDER, super::triage::FILE].iter().any(|name| folder.join(name).exists());
     let tapes = if is_campaign { read(folder, scenario) } else { read_folder(folder, scenario) };
     match tapes.map_err(|problem| format!("--corpus: {problem}"))? {
         tapes if tapes.is_empty() => Err(format!(
             "--corpus: {} has no tapes of {} in the scenario {}; --guided, --forever and `merge` write them to --out",
             folder.display(),
-            S::NAME,
+            scenario.subject().name,
             scenario.name
         )),
         tapes => Ok(tapes),
     }
 }
 
-fn read_folder<S: Subject>(folder: &Path, scenario: &Scenario<S>) -> Result<Tapes<S>, String> {
+fn read_folder(folder: &Path, scenario: &AnyScenario) -> Result<Tapes, String> {
     let mut tapes = Vec::new();
     let advise = |problem| format!("{problem}; delete this file to go on without it");
     for path in json_files(folder)? {
         let file = TapeFile::read(&path).map_err(advise)?;
-        let tape = (file.subject == S::NAME).then(|| file.tape::<S>()).transpose().map_err(advise)?;
+        let tape = (file.subject == scenario.subject().name)
+            .then(|| file.tape(scenario.subject()))
+            .transpose()
+            .map_err(advise)?;
         tapes.extend(tape.filter(|tape| tape.scenario_name() == scenario.name).map(|tape| (path, tape)));
     }
     Ok(tapes)
@@ -65,30 +67,25 @@ fn json_files(folder: &Path) -> Result<BTreeSet<PathBuf>, String> {
 }
 
 /// The corpus of an unguided campaign: the seeds with the rarest states.
-pub(super) fn of_seeds<S: Subject>(scenario: &Scenario<S>, coverage: &Coverage) -> Vec<Tape<S::Settings>> {
+pub(super) fn of_seeds(scenario: &AnyScenario, coverage: &Coverage) -> Vec<AnyTape> {
     let seeds = coverage.first_seeds(u64::MAX).into_iter().take(MOST_TAPES);
     seeds.map(|seed| scenario.tape(seed, scenario.plan(seed))).collect()
 }
 
 /// Adds `tapes` to the corpus of `scenario` in `out`. Earlier tapes stay as far as there is room.
-pub(super) fn add<S: Subject>(out: &Path, scenario: &Scenario<S>, tapes: &[Tape<S::Settings>]) -> Result<(), String> {
+pub(super) fn add(out: &Path, scenario: &AnyScenario, tapes: &[AnyTape]) -> Result<(), String> {
     write(out, scenario, tapes, MOST_TAPES.saturating_sub(tapes.len()))
 }
 
 /// Makes `tapes`, and at most `room` earlier ones, the corpus of `scenario` in `out`. Files that this function did not write
 /// for that scenario stay.
-pub(super) fn write<S: Subject>(
-    out: &Path,
-    scenario: &Scenario<S>,
-    tapes: &[Tape<S::Settings>],
-    room: usize,
-) -> Result<(), String> {
+pub(super) fn write(out: &Path, scenario: &AnyScenario, tapes: &[AnyTape], room: usize) -> Result<(), String> {
     let folder = out.join(FOLDER);
     fs::create_dir_all(&folder).map_err(at(&folder))?;
-    let prefix = file_name(&format!("{}-{}", S::NAME, scenario.folder_label())) + "-";
+    let prefix = file_name(&format!("{}-{}", scenario.subject().name, scenario.folder_label())) + "-";
     let mut old = json_files(&folder)?;
     for tape in tapes {
-        let text = tape.write::<S>();
+        let text = tape.to_json();
         let path = folder.join(format!("{prefix}{:016x}.json", Fingerprint::of(&text)));
         if !old.remove(&path) {
             replace(&path, &text)?;

@@ -9,10 +9,9 @@ use super::report::{Missing, Reporter};
 use super::summary;
 use super::tally::{FailingRun, Group, Tally};
 use super::triage::{DistinctFailure, Triage};
-use crate::campaign::never_met;
 use crate::command_line::output::hex;
+use crate::coverage::never_met_by;
 use crate::failure::Failure;
-use crate::subject::Subject;
 
 /// What `fuzz --json` and `merge --json` print.
 #[derive(Serialize)]
@@ -81,13 +80,14 @@ struct States {
 }
 
 impl<'a> Document<'a> {
-    pub(super) fn new<S: Subject>(reporter: &'a Reporter<'_, S>, tally: &'a Tally, triage: &'a Triage) -> Self {
+    pub(super) fn new(reporter: &'a Reporter<'_>, tally: &'a Tally, triage: &'a Triage) -> Self {
+        let subject = reporter.scenario.subject();
         let (Reporter { session, scenario, .. }, report) = (reporter, &tally.report);
         let (least, most) = report.nodes.unwrap_or_default();
         Self {
             scenario: scenario.name,
             without: scenario.off().unwrap_or_default(),
-            subject: S::NAME,
+            subject: subject.name,
             first_seed: tally.first_seed(),
             seeds: tally.seed_count(),
             guided: reporter.is_guided,
@@ -111,12 +111,14 @@ impl<'a> Document<'a> {
                 .map(|class| (class.name().to_owned(), report.totals.faults[*class].into()))
                 .collect(),
             features: (0..)
-                .zip(S::FEATURES)
-                .filter(|(_, name)| !S::MARKS.contains(name))
+                .zip(subject.features)
+                .filter(|(_, name)| !subject.marks.contains(name))
                 .map(|(feature, name)| ((*name).to_owned(), report.totals.features.of(feature).into()))
                 .collect(),
-            marks: summary::marks::<S>(&report.totals).map(|(name, count)| (name.to_owned(), count.into())).collect(),
-            never_met: never_met(scenario, report),
+            marks: summary::marks(subject, &report.totals)
+                .map(|(name, count)| (name.to_owned(), count.into()))
+                .collect(),
+            never_met: never_met_by(scenario, report),
             states: States {
                 distinct: tally.coverage.distinct(),
                 new_in_last_tenth: tally.new_in_last_tenth(),
@@ -133,7 +135,7 @@ impl<'a> Document<'a> {
     }
 }
 
-fn failure_rows<'a, S: Subject>(reporter: &Reporter<'_, S>, tally: &'a Tally) -> Vec<FailureRow<'a>> {
+fn failure_rows<'a>(reporter: &Reporter<'_>, tally: &'a Tally) -> Vec<FailureRow<'a>> {
     let (_, groups) = reporter.known_and_others(tally);
     if tally.is_endless() {
         let row = |group: &'a Group| FailureRow {

@@ -9,15 +9,14 @@ use super::tally::{Keep, Tally};
 use super::triage::Triage;
 use crate::command_line::output::{tell, warn};
 use crate::command_line::protocol::Outcome;
-use crate::subject::Subject;
 
 /// The most distinct failures that are kept, besides those of `--known`.
 const MOST_FAILURES: usize = 100;
 
-pub(super) fn run<S: Subject>(fuzzer: &Fuzzer<'_, S>, identity: Identity, out: &Path) -> Outcome {
+pub(super) fn run(fuzzer: &Fuzzer<'_>, identity: Identity, out: &Path) -> Outcome {
     let (reporter, seeds) = (&fuzzer.reporter, identity.own_seeds());
-    let (mut checkpoints, earlier) = Checkpoints::open(out, identity, S::FEATURES)?;
-    let mut triage = Triage::read_if_there(out, S::NAME, reporter.scenario.name)?;
+    let (mut checkpoints, earlier) = Checkpoints::open(out, identity, reporter.scenario.subject().features)?;
+    let mut triage = Triage::read_if_there(out, reporter.scenario.subject().name, reporter.scenario.name)?;
     let tapes = fuzzer.first_tapes(Some(out))?;
     let mut tally = match earlier {
         Earlier::Nothing => Tally::new(seeds.start),

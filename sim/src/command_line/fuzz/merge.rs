@@ -16,14 +16,13 @@ use super::report::{Missing, Reporter};
 use super::shard_number::Shard;
 use super::tally::Tally;
 use super::triage::Triage;
+use crate::any_scenario::AnyScenario;
 use crate::command_line::args::Target;
 use crate::command_line::engine::EngineArgs;
 use crate::command_line::output::warn;
 use crate::command_line::protocol::{Found, Outcome};
 use crate::command_line::session::Session;
-use crate::guided::Guide;
-use crate::scenario::Scenario;
-use crate::subject::Subject;
+use crate::guided::AnyGuide;
 
 /// Shards are found up to this many levels below a folder. CI systems put each job's files into folders of their own.
 const MOST_LEVELS: u32 = 3;
@@ -90,12 +89,7 @@ impl Shards {
         self.identity.files.get(option).cloned()
     }
 
-    pub(in crate::command_line) fn merge<S: Subject>(
-        self,
-        session: &Session,
-        args: &MergeArgs,
-        found: Found<S>,
-    ) -> Outcome {
+    pub(in crate::command_line) fn merge(self, session: &Session, args: &MergeArgs, found: Found) -> Outcome {
         let Identity { engine, ref seeds, is_guided, plans, shard, .. } = self.identity;
         let chosen = (&self.target(), &EngineArgs::of(engine));
         let mut reporter = Reporter::new(session, &args.report, chosen, found, seeds.clone(), None)?;
@@ -110,12 +104,12 @@ impl Shards {
         let foreign =
             self.copies.iter().filter(|(_, copies)| copies.iter().any(|copy| copy.1.campaign.program != program));
         reporter.other_builds = foreign.map(|(index, _)| *index).collect();
-        let earlier = Triage::earlier::<S>(&args.report, reporter.scenario.name)?;
+        let earlier = Triage::earlier(&args.report, &reporter.scenario)?;
         let (mut tally, mut folders) = (Tally::default(), Vec::new());
         let count = shard.map_or(0, |shard| shard.count);
         for index in 0..count {
             let mut left = Shard { index, count }.seeds(seeds);
-            if let Some((folder, results)) = self.read(index, S::FEATURES) {
+            if let Some((folder, results)) = self.read(index, reporter.scenario.subject().features) {
                 left.start = results.next_seed();
                 tally.append(results);
                 folders.push(folder);
@@ -180,13 +174,8 @@ fn search(folder: &Path, levels: u32, found: &mut Vec<PathBuf>) -> Result<(), St
 }
 
 /// Writes the tapes of guided shards to `out` that have the rarest states of the whole campaign.
-fn merge_corpora<S: Subject>(
-    scenario: &Scenario<S>,
-    tally: &Tally,
-    folders: &[&Path],
-    out: &Path,
-) -> Result<(), String> {
-    let mut guide = Guide::new(scenario).map_err(|problem| problem.to_string())?;
+fn merge_corpora(scenario: &AnyScenario, tally: &Tally, folders: &[&Path], out: &Path) -> Result<(), String> {
+    let mut guide = AnyGuide::new(scenario.clone()).map_err(|problem| problem.to_string())?;
     guide.remember(&tally.coverage);
     for folder in folders {
         for (path, tape) in corpus_folder::read(folder, scenario)? {

@@ -38,12 +38,11 @@ use self::tally::Tally;
 use self::triage::Triage;
 use super::protocol::{Found, Outcome};
 use super::session::Session;
-use crate::subject::Subject;
 
 /// Number of seeds, unless the command line or the environment says otherwise.
 const DEFAULT_COUNT: u64 = 20_000;
 
-pub(super) fn run<S: Subject>(session: &Session, args: &FuzzArgs, found: Found<S>) -> Outcome {
+pub(super) fn run(session: &Session, args: &FuzzArgs, found: Found) -> Outcome {
     let (started, seeds) = (Instant::now(), seeds_of(session, args)?);
     let mut reporter = Reporter::new(session, &args.report, (&args.target, &args.engine), found, seeds, args.time)?;
     reporter.is_guided = args.guided;
@@ -56,10 +55,10 @@ pub(super) fn run<S: Subject>(session: &Session, args: &FuzzArgs, found: Found<S
 }
 
 /// Runs a campaign that begins and ends with this process.
-fn run_whole<S: Subject>(fuzzer: &Fuzzer<'_, S>) -> Outcome {
+fn run_whole(fuzzer: &Fuzzer<'_>) -> Outcome {
     let Fuzzer { args, reporter, .. } = fuzzer;
     let tapes = fuzzer.first_tapes(None)?;
-    let earlier = Triage::earlier::<S>(&args.report, reporter.scenario.name)?;
+    let earlier = Triage::earlier(&args.report, &reporter.scenario)?;
     let (mut tally, mut problems) = (Tally::new(reporter.seeds.start), Vec::new());
     fuzzer.run(&mut tally, reporter.seeds.end, tapes, &mut |tally, write_corpus, is_over| {
         if let Some(out) = args.report.out.as_ref().filter(|_| is_over && args.guided) {
@@ -70,9 +69,9 @@ fn run_whole<S: Subject>(fuzzer: &Fuzzer<'_, S>) -> Outcome {
     reporter.conclude(&tally, earlier, problems)
 }
 
-fn identity_of<S: Subject>(Fuzzer { args, reporter, .. }: &Fuzzer<'_, S>) -> Identity {
+fn identity_of(Fuzzer { args, reporter, .. }: &Fuzzer<'_>) -> Identity {
     Identity {
-        subject: S::NAME.to_owned(),
+        subject: reporter.scenario.subject().name.to_owned(),
         scenario: reporter.scenario.name.to_owned(),
         without: args.target.without.clone(),
         engine: reporter.scenario.engine(),

@@ -10,7 +10,6 @@ use super::tally::Tally;
 use super::triage::{DistinctFailure, State, Triage};
 use crate::command_line::numbers::{counted, grouped, readable};
 use crate::folder::PAGE;
-use crate::subject::Subject;
 
 const STYLE: &str = "\
 :root{color-scheme:light dark;--faint:#57606a;--line:#d8dee4;--bad:#b3261e;--panel:#f6f8fa}
@@ -24,9 +23,9 @@ article.fixed{border-color:var(--line)}pre{overflow-wrap:anywhere}
 .never{color:var(--bad);font-weight:600}code,pre{font:12px ui-monospace,monospace;white-space:pre-wrap}";
 
 /// The page as HTML.
-pub(super) fn campaign_page<S: Subject>(reporter: &Reporter<'_, S>, tally: &Tally, triage: &Triage) -> String {
+pub(super) fn campaign_page(reporter: &Reporter<'_>, tally: &Tally, triage: &Triage) -> String {
     let (Reporter { session, scenario, judges, missing, .. }, report) = (reporter, &tally.report);
-    let title = escaped(&format!("{} in the scenario {}", S::NAME, scenario.label()));
+    let title = escaped(&format!("{} in the scenario {}", scenario.subject().name, scenario.label()));
     let mut page = format!(
         "<!doctype html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n\
          <meta name=\"viewport\" content=\"width=device-width\">\n<title>{title}</title>\n<style>{STYLE}</style>\n</head>\n\

@@ -12,7 +12,7 @@ use super::page::{campaign_page, write_page};
 use super::summary;
 use super::tally::{Group, Tally};
 use super::triage::Triage;
-use crate::campaign::never_met;
+use crate::any_scenario::AnyScenario;
 use crate::command_line::args::Target;
 use crate::command_line::engine::EngineArgs;
 use crate::command_line::exit;
@@ -22,20 +22,19 @@ use crate::command_line::progress::Progress;
 use crate::command_line::protocol::{Found, Outcome};
 use crate::command_line::session::Session;
 use crate::coverage::check_faults;
+use crate::coverage::never_met_by;
 use crate::engine::Fingerprint;
 use crate::environment::run_name;
 use crate::judges::Judges;
-use crate::scenario::Scenario;
-use crate::subject::Subject;
 
 /// The file with the tape of a changed run before it is shrunk.
 pub(super) const ORIGINAL_TAPE: &str = "original.json";
 
 /// Everything that a report needs besides the results.
-pub(super) struct Reporter<'a, S: Subject> {
+pub(super) struct Reporter<'a> {
     pub(super) session: &'a Session,
     pub(super) args: &'a ReportArgs,
-    pub(super) scenario: Scenario<S>,
+    pub(super) scenario: AnyScenario,
     /// A line about the scenario, or nothing.
     pub(super) note: String,
     /// The options that choose the same runs again.
@@ -59,14 +58,14 @@ pub(super) struct Missing {
     pub(super) seeds: Range<u64>,
 }
 
-impl<'a, S: Subject> Reporter<'a, S> {
+impl<'a> Reporter<'a> {
     /// Checks the arguments and the scenario, so that a mistake is reported at once and not after hours. This takes a few
     /// runs, which get a tenth of `time`.
     pub(super) fn new(
         session: &'a Session,
         args: &'a ReportArgs,
         (target, engine): (&Target, &EngineArgs),
-        Found { scenario, note }: Found<S>,
+        Found { scenario, note }: Found,
         seeds: Range<u64>,
         time: Option<Duration>,
     ) -> Result<Self, String> {
@@ -125,8 +124,8 @@ impl<'a, S: Subject> Reporter<'a, S> {
         let changed = group.tape.as_ref().map(|tape| format!("-guided-{:08x}", Fingerprint::of(tape) as u32));
         let label = self.scenario.folder_label() + &changed.unwrap_or_default();
         match &self.args.out {
-            Some(out) => out.join(run_name(S::NAME, &label, group.seed)),
-            None => self.session.environment.run_folder(S::NAME, &label, group.seed),
+            Some(out) => out.join(run_name(self.scenario.subject().name, &label, group.seed)),
+            None => self.session.environment.run_folder(self.scenario.subject().name, &label, group.seed),
         }
     }
 
@@ -167,7 +166,7 @@ impl<'a, S: Subject> Reporter<'a, S> {
             problems.extend(print(&format!("\n{}", triage.text(self.session))).err());
         }
         problems.extend(triage.problems);
-        let is_incomplete = !never_met(&self.scenario, &tally.report).is_empty()
+        let is_incomplete = !never_met_by(&self.scenario, &tally.report).is_empty()
             || self.judges.tests_nothing && self.seeds.end - self.seeds.start > 1
             || !self.missing.is_empty();
         let failures = self.known_and_others(tally).1.into_iter().map(|group| &group.failure);

@@ -10,11 +10,10 @@ use super::report::Reporter;
 use super::tally::{Keep, Tally};
 use crate::command_line::numbers::{counted, grouped, per_second};
 use crate::command_line::progress::Progress;
-use crate::guided::{Guide, GuidedRun};
+use crate::guided::{AnyGuide, AnyRun};
 use crate::parallel::Threads;
 use crate::plan_error::PlanError;
 use crate::states;
-use crate::subject::Subject;
 
 /// Writes the corpus of the campaign so far to a folder.
 pub(super) type WriteCorpus<'a> = &'a dyn Fn(&Tally, &Path) -> Result<(), String>;
@@ -23,16 +22,16 @@ pub(super) type WriteCorpus<'a> = &'a dyn Fn(&Tally, &Path) -> Result<(), String
 pub(super) type Watch<'a> = &'a mut dyn FnMut(&mut Tally, WriteCorpus<'_>, bool) -> Result<(), String>;
 
 /// A call of `fuzz`.
-pub(super) struct Fuzzer<'a, S: Subject> {
+pub(super) struct Fuzzer<'a> {
     pub(super) args: &'a FuzzArgs,
-    pub(super) reporter: Reporter<'a, S>,
+    pub(super) reporter: Reporter<'a>,
     /// `--time` counts from here.
     pub(super) started: Instant,
 }
 
-impl<S: Subject> Fuzzer<'_, S> {
+impl Fuzzer<'_> {
     /// The tapes that guidance starts from: those of a stopped campaign in the folder `resumed`, or else those of `--corpus`.
-    pub(super) fn first_tapes(&self, resumed: Option<&Path>) -> Result<Tapes<S>, String> {
+    pub(super) fn first_tapes(&self, resumed: Option<&Path>) -> Result<Tapes, String> {
         let scenario = &self.reporter.scenario;
         let own = resumed.filter(|_| self.args.guided).map(|folder| corpus_folder::read(folder, scenario));
         match (own.transpose()?.unwrap_or_default(), &self.args.corpus) {
@@ -42,7 +41,7 @@ impl<S: Subject> Fuzzer<'_, S> {
     }
 
     /// Runs the seeds from the next one of `tally` up to `end`, or until a limit is reached.
-    pub(super) fn run(&self, tally: &mut Tally, end: u64, tapes: Tapes<S>, watch: Watch<'_>) -> Result<(), String> {
+    pub(super) fn run(&self, tally: &mut Tally, end: u64, tapes: Tapes, watch: Watch<'_>) -> Result<(), String> {
         let (wall_before, started, mut progress) = (tally.wall, Instant::now(), Progress::new());
         let total = (end < u64::MAX).then(|| end - tally.first_seed());
         let mut watch = |tally: &mut Tally, write_corpus: WriteCorpus<'_>, is_over| {
@@ -73,22 +72,22 @@ impl<S: Subject> Fuzzer<'_, S> {
             tally.end_seed();
             watch(tally, &write_corpus, false).map(|()| self.may_go_on(tally))
         };
-        threads.in_order(seeds, |seed| states::of_seed(scenario, seed), take)?;
+        threads.in_order(seeds, |seed| states::of_any_seed(scenario, seed), take)?;
         watch(tally, &write_corpus, true)
     }
 
-    fn run_guided(&self, tally: &mut Tally, end: u64, tapes: Tapes<S>, watch: Watch<'_>) -> Result<(), String> {
+    fn run_guided(&self, tally: &mut Tally, end: u64, tapes: Tapes, watch: Watch<'_>) -> Result<(), String> {
         let scenario = &self.reporter.scenario;
-        let mut guide = Guide::new(scenario).map_err(|error| format!("--guided: {}", error.problem))?;
+        let mut guide = AnyGuide::new(scenario.clone()).map_err(|error| format!("--guided: {}", error.problem))?;
         guide.remember(&tally.coverage);
         for (path, tape) in tapes {
-            add_guided::<S>(tally, &guide.import(tape).map_err(at(&path))?);
+            add_guided(tally, &guide.import(tape).map_err(at(&path))?);
             if !self.may_go_on(tally) {
                 // The guide has only a part of the corpus, which must not replace the one on disk.
                 return watch(tally, &|_, _| Ok(()), true);
             }
         }
-        let write_corpus = |guide: &Guide<'_, S>, out: &Path| {
+        let write_corpus = |guide: &AnyGuide, out: &Path| {
             let tapes: Vec<_> = guide.tapes().cloned().collect();
             match self.args.shard {
                 // The corpus of a shard must not depend on the times of its checkpoints.
@@ -97,8 +96,8 @@ impl<S: Subject> Fuzzer<'_, S> {
             }
         };
         let mut watched = Ok(());
-        let ran = guide.run_watched(tally.next_seed()..end, self.args.report.jobs(), &mut |guide, _, runs| {
-            runs.iter().for_each(|run| add_guided::<S>(tally, run));
+        let ran = guide.run(tally.next_seed()..end, self.args.report.jobs(), &mut |guide, _, runs| {
+            runs.iter().for_each(|run| add_guided(tally, run));
             tally.end_seed();
             watched = watch(tally, &|_, out| write_corpus(guide, out), false);
             watched.is_ok() && self.may_go_on(tally)
@@ -118,8 +117,8 @@ impl<S: Subject> Fuzzer<'_, S> {
     }
 }
 
-fn add_guided<S: Subject>(tally: &mut Tally, run: &GuidedRun<S::Settings>) {
-    let tape = (run.is_changed && run.report.failure.is_some()).then(|| run.tape.write::<S>());
+fn add_guided(tally: &mut Tally, run: &AnyRun) {
+    let tape = (run.is_changed && run.report.failure.is_some()).then(|| run.tape.to_json());
     tally.add(run.report.clone(), run.states(), tape);
 }
 

@@ -12,11 +12,10 @@ use crate::command_line::exit;
 use crate::command_line::numbers::{counted, grouped, readable};
 use crate::command_line::output::{print, print_json};
 use crate::command_line::protocol::Outcome;
-use crate::subject::Subject;
 
-pub(super) fn run<S: Subject>(fuzzer: &Fuzzer<'_, S>, identity: Identity, shard: Shard, out: &Path) -> Outcome {
+pub(super) fn run(fuzzer: &Fuzzer<'_>, identity: Identity, shard: Shard, out: &Path) -> Outcome {
     let (seeds, folder) = (identity.own_seeds(), out.join(format!("shard-{}-of-{}", shard.index, shard.count)));
-    let (mut checkpoints, earlier) = Checkpoints::open(&folder, identity, S::FEATURES)?;
+    let (mut checkpoints, earlier) = Checkpoints::open(&folder, identity, fuzzer.reporter.scenario.subject().features)?;
     let (mut tally, resumed) = match earlier {
         Earlier::Nothing => (Tally::new(seeds.start), None),
         Earlier::Same(tally) => (*tally, Some(folder.as_path())),

@@ -10,18 +10,16 @@ use super::tally::Group;
 use super::triage::DistinctFailure;
 use crate::failure::FailureKind;
 use crate::folder::{Original, file_names, original_page, page_of_seed, shrink_summary, write_run};
-use crate::run::record_tape;
-use crate::shrink::{Shrinking, Sizes, shrink_seed, shrink_tape_to};
-use crate::subject::Subject;
-use crate::tape::Tape;
+use crate::shrink::{Shrinking, Sizes, shrink_any_seed, shrink_tape_to};
+use crate::tape::AnyTape;
 
 /// The total time for shrinking, unless `--shrink-time` says otherwise.
 const DEFAULT_SHRINK_TIME: Duration = Duration::from_secs(10);
 
 /// Shrinks as many `failures` as there is time for, from the first on. Those that have a folder are left as they are.
 /// Returns what went wrong.
-pub(super) fn write_folders<S: Subject>(
-    reporter: &Reporter<'_, S>,
+pub(super) fn write_folders(
+    reporter: &Reporter<'_>,
     mut failures: Vec<(&Group, &mut DistinctFailure)>,
     may_shrink: &dyn Fn() -> bool,
 ) -> Vec<String> {
@@ -53,8 +51,8 @@ pub(super) fn write_folders<S: Subject>(
 }
 
 /// Shrinks the example of `group`, and writes its folder.
-fn shrink<S: Subject>(
-    reporter: &Reporter<'_, S>,
+fn shrink(
+    reporter: &Reporter<'_>,
     group: &Group,
     way: &mut DistinctFailure,
     may_go_on: &dyn Fn() -> bool,
@@ -62,11 +60,11 @@ fn shrink<S: Subject>(
     let Reporter { session, args, scenario, .. } = reporter;
     let how = Shrinking { jobs: args.jobs(), most_events: u64::MAX, may_go_on };
     let (shrunk, page) = match &group.tape {
-        None => (shrink_seed(scenario, group.seed, &how), page_of_seed(scenario, group.seed, &way.replay)),
+        None => (shrink_any_seed(scenario, group.seed, &how), page_of_seed(scenario, group.seed, &way.replay)),
         Some(text) => {
-            let tape = Tape::read::<S>(text).map_err(|problem| problem.to_string())?;
-            let page = record_tape::<S>(&tape).ok().and_then(|run| original_page(run, &tape.scenario, &way.replay));
-            (shrink_tape_to::<S>(tape, Sizes::of(scenario), &how), page)
+            let tape = AnyTape::from_json(scenario.subject(), text).map_err(|problem| problem.to_string())?;
+            let page = tape.record().ok().and_then(|run| original_page(run, &tape.scenario, &way.replay));
+            (shrink_tape_to(tape, Sizes::of(scenario), &how), page)
         }
     };
     let Some(shrunk) = shrunk.map_err(|problem| problem.to_string())? else {
@@ -78,7 +76,7 @@ fn shrink<S: Subject>(
     let folder = reporter.folder_of(group);
     let replay_tape = session.replay_tape(&folder.join("tape.json").to_string_lossy());
     let original = Original { seed: group.seed, is_changed: group.tape.is_some(), replay: &way.replay, page };
-    write_run::<S>(&folder, &shrunk, &original, Some(&replay_tape))?;
+    write_run(&folder, &shrunk, &original, Some(&replay_tape))?;
     way.folder = Some(folder);
     Ok(())
 }

@@ -4,24 +4,24 @@ use std::fmt::Write;
 
 use super::report::{Missing, Reporter};
 use super::tally::{Group, Tally};
-use crate::campaign::{CampaignReport, Mark, Totals, never_met};
+use crate::any_scenario::AnyScenario;
+use crate::campaign::{CampaignReport, Mark, Totals};
 use crate::command_line::engine;
 use crate::command_line::numbers::{average, counted, grouped, per_second, readable};
 use crate::command_line::output::hex;
-use crate::coverage::unsupported_faults;
+use crate::coverage::{never_met_by, unsupported_faults};
 use crate::failure::Failure;
-use crate::scenario::Scenario;
-use crate::subject::Subject;
+use crate::subject::adapter::SubjectInfo;
 use crate::trace::wrapped;
 
 /// The most distinct failures that are shown with an example.
 const MOST_EXAMPLES: usize = 10;
 
 /// The whole summary: what was run, what was counted, and what failed.
-pub(super) fn text<S: Subject>(reporter: &Reporter<'_, S>, tally: &Tally) -> String {
+pub(super) fn text(reporter: &Reporter<'_>, tally: &Tally) -> String {
     let (Reporter { session, scenario, note, .. }, report) = (reporter, &tally.report);
     let about = if scenario.about.is_empty() { String::new() } else { format!(" ({})", scenario.about) };
-    let title = format!("{}: {} in the scenario {}{about}", session.title, S::NAME, scenario.name);
+    let title = format!("{}: {} in the scenario {}{about}", session.title, scenario.subject().name, scenario.name);
     let mut text = wrapped(&title, 2) + "\n";
     if !note.is_empty() {
         let _ = writeln!(text, "{note}");
@@ -75,7 +75,7 @@ fn total_rows(text: &mut String, tally: &Tally) {
 }
 
 /// The rows that say how often each fault, feature and rare state occurred: two to a line.
-fn count_rows<S: Subject>(text: &mut String, scenario: &Scenario<S>, totals: &Totals) {
+fn count_rows(text: &mut String, scenario: &AnyScenario, totals: &Totals) {
     for (label, counts) in counts(scenario, totals) {
         let column = |(name, count): &(&str, u64)| format!("{:<23} {:>12}", name.replace('_', " "), grouped(*count));
         let columns: Vec<String> = counts.iter().map(column).collect();
@@ -86,30 +86,29 @@ fn count_rows<S: Subject>(text: &mut String, scenario: &Scenario<S>, totals: &To
 }
 
 /// How often each fault, feature and rare state occurred that the scenario names. Others are included if they occurred.
-pub(super) fn counts<S: Subject>(
-    scenario: &Scenario<S>,
-    totals: &Totals,
-) -> [(&'static str, Vec<(&'static str, u64)>); 3] {
+pub(super) fn counts(scenario: &AnyScenario, totals: &Totals) -> [(&'static str, Vec<(&'static str, u64)>); 3] {
     let faults = scenario.faults.iter().map(|class| (class.name(), totals.faults[*class]));
-    let features = S::FEATURES
+    let features = scenario
+        .subject()
+        .features
         .iter()
         .enumerate()
-        .filter(|(_, name)| !S::MARKS.contains(name))
+        .filter(|(_, name)| !scenario.subject().marks.contains(name))
         .map(|(feature, name)| (*name, totals.features.of(feature)))
         .filter(|(name, count)| scenario.features.contains(name) || *count > 0);
-    let marks = marks::<S>(totals).filter(|(name, count)| scenario.marks.contains(name) || *count > 0);
+    let marks = marks(scenario.subject(), totals).filter(|(name, count)| scenario.marks.contains(name) || *count > 0);
     [("faults", faults.collect()), ("features", features.collect()), ("marks", marks.collect())]
 }
 
 /// How often each rare state was reached: those that any Raft has, and those of this subject.
-pub(super) fn marks<S: Subject>(totals: &Totals) -> impl Iterator<Item = (&'static str, u64)> {
+pub(super) fn marks(subject: &'static SubjectInfo, totals: &Totals) -> impl Iterator<Item = (&'static str, u64)> {
     let of_any_raft = Mark::ALL.iter().map(|mark| (mark.name(), totals.marks[*mark]));
-    let own = S::FEATURES.iter().copied().enumerate().filter(|(_, name)| S::MARKS.contains(name));
+    let own = subject.features.iter().copied().enumerate().filter(|(_, name)| subject.marks.contains(name));
     of_any_raft.chain(own.map(|(feature, name)| (name, totals.features.of(feature))))
 }
 
 /// Whether the campaign failed, and what the user can do next.
-fn conclusion<S: Subject>(text: &mut String, reporter: &Reporter<'_, S>, tally: &Tally) {
+fn conclusion(text: &mut String, reporter: &Reporter<'_>, tally: &Tally) {
     let (Reporter { session, scenario, judges, options, missing, .. }, report) = (reporter, &tally.report);
     let (known, others) = reporter.known_and_others(tally);
     if !missing.is_empty() {
@@ -123,7 +122,7 @@ fn conclusion<S: Subject>(text: &mut String, reporter: &Reporter<'_, S>, tally: 
             counted(reporter.other_builds.len() as u64, "shard")
         );
     }
-    let never_met = never_met(scenario, report);
+    let never_met = never_met_by(scenario, report);
     if !never_met.is_empty() {
         let _ = writeln!(
             text,
@@ -224,7 +223,7 @@ pub(super) fn states(tally: &Tally, is_guided: bool) -> String {
 }
 
 /// The distinct failures, the most frequent first, each with its shortest run as an example.
-fn failures<S: Subject>(text: &mut String, reporter: &Reporter<'_, S>, tally: &Tally, groups: &[&Group]) {
+fn failures(text: &mut String, reporter: &Reporter<'_>, tally: &Tally, groups: &[&Group]) {
     let _ = writeln!(
         text,
         "{} of {} FAILED, with {}:\n",

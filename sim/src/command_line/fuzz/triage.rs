@@ -14,12 +14,13 @@ use super::files::replace;
 use super::report::Reporter;
 use super::shrinking::{remove_example, write_folders};
 use super::tally::{Group, Tally};
+use crate::any_scenario::AnyScenario;
 use crate::command_line::output::warn;
 use crate::command_line::session::Session;
 use crate::environment::file_name;
 use crate::failure::Failure;
-use crate::run::{replay_tape, run_seed};
-use crate::subject::Subject;
+use crate::subject::adapter::SubjectInfo;
+use crate::tape::AnyTape;
 use crate::text_file;
 use crate::trace::wrapped;
 
@@ -143,8 +144,8 @@ impl Triage {
     ///
     /// `earlier` is the campaign to compare with: its failures that did not occur this time are checked again. A file
     /// that cannot be written is one of the [`problems`](Self::problems).
-    pub(super) fn of<S: Subject>(
-        reporter: &Reporter<'_, S>,
+    pub(super) fn of(
+        reporter: &Reporter<'_>,
         tally: &Tally,
         earlier: Option<Self>,
         may_shrink: &dyn Fn() -> bool,
@@ -186,8 +187,8 @@ impl Triage {
                 continue;
             }
             let failure = match &way.folder {
-                Some(folder) => failure_of_tape::<S>(folder),
-                None => run_seed(scenario, way.seed).ok().and_then(|report| report.failure),
+                Some(folder) => failure_of_tape(scenario.subject(), folder),
+                None => scenario.run(way.seed).ok().and_then(|report| report.failure),
             };
             let failure = failure.filter(|failure| failure.signature == way.signature);
             ways.push(DistinctFailure { state: state_after(Some(&way), failure.is_some()), ..way });
@@ -195,7 +196,7 @@ impl Triage {
         }
         replaced.retain(|old| ways.iter().chain(&known).all(|way| way.folder.as_ref() != Some(old)));
         replaced.iter().for_each(|old| remove_example(old));
-        let (subject, scenario) = (S::NAME.to_owned(), scenario.name.to_owned());
+        let (subject, scenario) = (scenario.subject().name.to_owned(), scenario.name.to_owned());
         let mut triage = Self {
             version: session.version.to_owned(),
             subject,
@@ -227,13 +228,13 @@ impl Triage {
     ///
     /// # Errors
     /// If the folder of `--against` holds no campaign of this subject and scenario. The message is one line.
-    pub(super) fn earlier<S: Subject>(args: &ReportArgs, scenario: &str) -> Result<Option<Self>, String> {
+    pub(super) fn earlier(args: &ReportArgs, scenario: &AnyScenario) -> Result<Option<Self>, String> {
         if let Some(folder) = &args.out
             && let Err(error) = fs::create_dir_all(folder)
         {
             warn(&format!("--out: cannot create the folder {}: {error}", folder.display()));
         }
-        let earlier = args.against.as_deref().map(|folder| Self::read(folder, S::NAME, scenario));
+        let earlier = args.against.as_deref().map(|folder| Self::read(folder, scenario.subject().name, scenario.name));
         earlier.transpose().map_err(|problem| format!("--against: {problem}"))
     }
 
@@ -358,8 +359,8 @@ pub(super) fn signatures(folder: &Path) -> Result<Vec<String>, String> {
 }
 
 /// How the tape in the folder of an earlier failure fails now. A failure without a readable tape counts as fixed.
-fn failure_of_tape<S: Subject>(folder: &Path) -> Option<Failure> {
-    replay_tape::<S>(&text_file::read(&folder.join("tape.json")).ok()?).ok()?.failure
+fn failure_of_tape(subject: &'static SubjectInfo, folder: &Path) -> Option<Failure> {
+    AnyTape::replay(subject, &text_file::read(&folder.join("tape.json")).ok()?).ok()?.failure
 }
 
 #[cfg(test)]

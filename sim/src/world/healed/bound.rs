@@ -3,7 +3,6 @@
 use crate::facts::Observer;
 use crate::heal::Heal;
 use crate::node::NodeSet;
-use crate::subject::Subject;
 use crate::world::Simulator;
 
 /// The core must settle within this many longest election timeouts, plus the time for what is under way when the faults
@@ -22,7 +21,7 @@ pub(super) const STABLE_FOR: u64 = 10;
 /// the logs differ, and one to send the entry.
 const ROUND_TRIPS_PER_ENTRY: u64 = 2;
 
-impl<S: Subject, O: Observer<S>> Simulator<S, O> {
+impl<O: Observer> Simulator<O> {
     /// The time in ns from the end of the faults in which a core must settle. `nodes` are the core and the learners
     /// that must keep up with it.
     pub(super) fn settles_within_ns(&self, heal: &Heal, nodes: NodeSet) -> u64 {

@@ -4,38 +4,41 @@ use super::HealedPhase;
 use super::phase::{Demand, FinalRequest};
 use crate::facts::Observer;
 use crate::node::NodeId;
-use crate::subject::{RequestId, Subject};
+use crate::subject::RequestId;
+use crate::subject::adapter::{AnyAdapter, Command};
 use crate::world::Simulator;
 use crate::world::event::Event;
 use crate::world::requests::MOST_DRAWS;
 
-impl<S: Subject, O: Observer<S>> Simulator<S, O> {
+impl<O: Observer> Simulator<O> {
     /// Sends a request to each voter of the settled core. The leader also gets a write after one election timeout, and
     /// a read after two. Nothing happens any more that could keep the nodes from answering.
-    pub(super) fn send_final_requests(&mut self, leader: NodeId) {
+    pub(super) fn send_final_requests(&mut self, adapter: &mut dyn AnyAdapter, leader: NodeId) {
         let Some(HealedPhase { core, election_timeout_ns, .. }) = self.healed_phase else { return };
         // Only voters are asked. The leader may send nothing to other nodes of the core, and they would wait for it in
         // vain.
         for node in self.voters_of(leader, core).collect::<Vec<_>>() {
-            self.send_final_request(node, 0, Demand::Answer);
+            self.send_final_request(adapter, node, 0, Demand::Answer);
         }
-        self.send_final_request(leader, election_timeout_ns, Demand::Write);
-        self.send_final_request(leader, 2 * election_timeout_ns, Demand::Read);
+        self.send_final_request(adapter, leader, election_timeout_ns, Demand::Write);
+        self.send_final_request(adapter, leader, 2 * election_timeout_ns, Demand::Read);
     }
 
     /// Sends a request to `node`, which leaves the client after `after_ns`. Does nothing if the subject has no such
     /// command.
-    fn send_final_request(&mut self, node: NodeId, after_ns: u64, demand: Demand) {
+    fn send_final_request(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, after_ns: u64, demand: Demand) {
         let Some(HealedPhase { probe, .. }) = self.healed_phase else { return };
         let network = self.client_network();
         let id = self.clients[usize::from(probe)].begin();
-        let Some(command) = self.draw_command_for(id, demand) else { return };
-        let request = self.make_request(id, command, false);
+        let Some(command) = self.draw_command_for(adapter, id, demand) else { return };
+        let request = self.make_request(adapter, id, command, false);
         let delay_ns = self.clients[usize::from(probe)].delay_ns(&network);
-        self.trace_request(node, &request, delay_ns.is_none());
+        self.trace_request(adapter, node, &request, delay_ns.is_none());
         if let Some(delay_ns) = delay_ns {
             let request = Event::Request { to: node, attempt: 0, request: Box::new(request) };
             self.queue.push(self.cluster.now_ns + after_ns + delay_ns, request);
+        } else {
+            adapter.drop_command(request.command);
         }
         if let Some(phase) = &mut self.healed_phase {
             phase.final_requests.push(FinalRequest { node, id, demand, is_done: false });
@@ -44,13 +47,14 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
 
     /// Draws commands until one is a read or a write, as `demand` says. `None` if the subject seems to have no such
     /// command.
-    fn draw_command_for(&mut self, id: RequestId, demand: Demand) -> Option<S::Command> {
+    fn draw_command_for(&mut self, adapter: &mut dyn AnyAdapter, id: RequestId, demand: Demand) -> Option<Command> {
         for _ in 0..MOST_DRAWS {
-            let command = self.draw_command(id);
-            let is_read = S::access(&command).is_some_and(|access| access.is_read());
-            if demand == Demand::Answer || is_read == (demand == Demand::Read) {
+            let command = self.draw_command(adapter, id);
+
+            if demand == Demand::Answer || command.is_read() == (demand == Demand::Read) {
                 return Some(command);
             }
+            adapter.drop_command(command);
         }
         None
     }
@@ -59,7 +63,7 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
     ///
     /// A leader may refuse a write or a read because it is busy, for example with a change of members that has begun
     /// since. Then it gets another request, as long as there is time for an answer.
-    pub(in crate::world) fn note_answer_of_core(&mut self, id: RequestId, is_done: bool) {
+    pub(in crate::world) fn note_answer_of_core(&mut self, adapter: &mut dyn AnyAdapter, id: RequestId, is_done: bool) {
         let Some(phase) = &mut self.healed_phase else { return };
         let (election_timeout_ns, requests) = (phase.election_timeout_ns, &mut phase.final_requests);
         let Some(place) = requests.iter().position(|request| request.id == id) else { return };
@@ -69,7 +73,7 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
             && self.cluster.now_ns + 3 * election_timeout_ns < self.ends_ns
         {
             let FinalRequest { node, demand, .. } = requests.swap_remove(place);
-            self.send_final_request(node, election_timeout_ns, demand);
+            self.send_final_request(adapter, node, election_timeout_ns, demand);
         }
     }
 
@@ -92,7 +96,7 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
     }
 
     /// Names a request or an operation that a node got at any time since it started, and has neither answered nor given
-    /// up. `None` if there is none, or if the subject does not [promise](Subject::ENDS_REQUESTS) to end them.
+    /// up. `None` if there is none, or if the subject does not [promise](crate::Subject::ENDS_REQUESTS) to end them.
     ///
     /// This is about voters of the core, which keep up with a leader that commits, and so must know the outcome. It is also
     /// about connected nodes that know that they were removed: nobody will tell them.
@@ -101,7 +105,7 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
         else {
             return None;
         };
-        if !S::ENDS_REQUESTS {
+        if !self.cluster.subject.ends_requests {
             return None;
         }
         let is_removed = |node: &NodeId| !self.cluster.membership_of(*node).members().contains(*node);

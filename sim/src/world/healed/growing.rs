@@ -10,7 +10,7 @@ use crate::clients::Client;
 use crate::facts::Observer;
 use crate::node::NodeId;
 use crate::operation::Operation;
-use crate::subject::Subject;
+use crate::subject::adapter::AnyAdapter;
 use crate::world::Simulator;
 use crate::world::event::Event;
 
@@ -37,7 +37,7 @@ pub(in crate::world) struct Newcomer {
     last_round_ns: u64,
 }
 
-impl<S: Subject, O: Observer<S>> Simulator<S, O> {
+impl<O: Observer> Simulator<O> {
     /// The change of members that gives a vote to a bystander which is no member. `None` if there is no such node, or if the core
     /// is not to grow.
     pub(super) fn draw_growth(&self, leader: NodeId) -> Option<(NodeId, Operation)> {
@@ -54,7 +54,7 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
 
     /// Called after an operator has asked the leader for a vote for `node`. From now on, a client writes all the time,
     /// or none does.
-    pub(super) fn begin_growing(&mut self, node: NodeId) {
+    pub(super) fn begin_growing(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) {
         let (client, is_idle) = (self.clients.len() as u16, self.draw_other_load(Part::Promotion));
         self.clients.push(Client::new(self.choices, client));
         if let Some(phase) = &mut self.healed_phase {
@@ -62,8 +62,8 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
                 Some(Newcomer { node, client, is_idle, target: 0, began_ns: self.cluster.now_ns, last_round_ns: 0 });
         }
         if !is_idle {
-            self.send_busy_write();
-            self.send_probe();
+            self.send_busy_write(adapter);
+            self.send_probe(adapter);
         }
     }
 
@@ -82,14 +82,14 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
     }
 
     /// Sends the next write of the busy client to the leader, before the last one can have reached the newcomer.
-    pub(in crate::world) fn send_busy_write(&mut self) {
+    pub(in crate::world) fn send_busy_write(&mut self, adapter: &mut dyn AnyAdapter) {
         let (Some(Newcomer { client, .. }), Some(leader)) = (self.newcomer(), self.current_leader()) else { return };
         let Some(HealedPhase { election_timeout_ns, .. }) = self.healed_phase else { return };
         let network = self.client_network();
         let pause_ns = network.latency_ns.0.max(election_timeout_ns / MOST_WRITES).max(1);
         self.queue.push(self.cluster.now_ns + pause_ns, Event::ClientWakes { client });
         if self.most_lacking(leader) <= MOST_LACKING {
-            self.send_write(client, leader);
+            self.send_write(adapter, client, leader);
         }
     }
 
@@ -135,7 +135,7 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
 
     /// Called when the time for the core is up. If the newcomer cannot follow so many writes, the busy client stops, and the core gets
     /// its time again. Some settings let a node get only one entry in each round trip. Returns true if the core goes on.
-    pub(super) fn relieve_newcomer(&mut self) -> bool {
+    pub(super) fn relieve_newcomer(&mut self, adapter: &mut dyn AnyAdapter) -> bool {
         let Some(Newcomer { began_ns, last_round_ns, .. }) = self.newcomer() else { return false };
         let now_ns = self.cluster.now_ns;
         let shortest_ns = self.cluster.plan.heal.as_ref().map_or(0, |heal| heal.election_timeout_ns.0);
@@ -145,7 +145,7 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
         if let Some(phase) = &mut self.healed_phase {
             phase.newcomer = None;
         }
-        self.begin_to_settle_anew();
+        self.begin_to_settle_anew(adapter);
         true
     }
 }

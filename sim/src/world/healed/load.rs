@@ -1,12 +1,12 @@
 //! Steady writes while the core must get something done. Some protocols catch up or hand over only in a pause between
-//! writes. This is for subjects that set [`Subject::PROGRESSES_UNDER_LOAD`]. `growing.rs` has the load during a promotion.
+//! writes. This is for subjects that set [`Subject::PROGRESSES_UNDER_LOAD`](crate::Subject::PROGRESSES_UNDER_LOAD). `growing.rs` has the load during a promotion.
 
 use super::HealedPhase;
 use crate::choices::Kind;
 use crate::clients::Client;
 use crate::facts::{Observer, Verdict};
 use crate::node::NodeId;
-use crate::subject::Subject;
+use crate::subject::adapter::AnyAdapter;
 use crate::world::Simulator;
 use crate::world::event::Event;
 
@@ -43,16 +43,18 @@ pub(super) enum Part {
     Promotion,
 }
 
-impl<S: Subject, O: Observer<S>> Simulator<S, O> {
+impl<O: Observer> Simulator<O> {
     /// Draws whether a part of the healed phase has load that it usually lacks, or lacks its usual load.
     pub(super) fn draw_other_load(&self, part: Part) -> bool {
-        S::PROGRESSES_UNDER_LOAD && self.choices.of_node(Kind::HealIdle, NodeId(part as u8)).chance_ppm(OTHER_LOAD_PPM)
+        self.cluster.subject.progresses_under_load
+            && self.choices.of_node(Kind::HealIdle, NodeId(part as u8)).chance_ppm(OTHER_LOAD_PPM)
     }
 
     /// Called at the start of the healed phase. The writes are so far apart that any settings can keep up with them.
     pub(super) fn load_recovery(&mut self) {
         let Some(HealedPhase { is_idle: false, hung, election_timeout_ns, .. }) = self.healed_phase else { return };
-        let is_usual = S::PROGRESSES_UNDER_LOAD && self.current_leader().is_some_and(|leader| hung.contains(leader));
+        let is_usual = self.cluster.subject.progresses_under_load
+            && self.current_leader().is_some_and(|leader| hung.contains(leader));
         if is_usual != self.draw_other_load(Part::Recovery) {
             let pause_ns = self.round_trip_ns().max(election_timeout_ns / MOST_WRITES.0);
             self.begin_load(Goal::Recovery { index: self.cluster.view.committed.last_index() }, pause_ns);
@@ -63,7 +65,7 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
 
     /// Called right before an operator asks `leader` for a transfer. Unless the leader refuses writes, the target always
     /// lacks an entry from now on.
-    pub(super) fn load_transfer(&mut self, leader: NodeId) -> Verdict {
+    pub(super) fn load_transfer(&mut self, adapter: &mut dyn AnyAdapter, leader: NodeId) -> Verdict {
         let Some(HealedPhase { transfer_to: Some(_), election_timeout_ns, .. }) = self.healed_phase else {
             return Ok(());
         };
@@ -73,9 +75,9 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
         }
         let pause_ns = self.client_network().latency_ns.0.max(election_timeout_ns / MOST_WRITES.1);
         let client = self.begin_load(Goal::Transfer { until_ns: self.cluster.now_ns + election_timeout_ns }, pause_ns);
-        let request = self.new_request(client);
-        self.trace_request(leader, &request, false);
-        self.step_with_request(leader, 0, request)
+        let request = self.new_request(adapter, client);
+        self.trace_request(adapter, leader, &request, false);
+        self.step_with_request(adapter, leader, 0, request)
     }
 
     /// The longest time from an append to its acknowledgement.
@@ -107,7 +109,7 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
     }
 
     /// Sends the next write. If the goal is reached, ends the load instead, and gives the core time for what is left.
-    pub(in crate::world) fn continue_load(&mut self) {
+    pub(in crate::world) fn continue_load(&mut self, adapter: &mut dyn AnyAdapter) {
         let Some(HealedPhase { load: Some(Load { client, pause_ns, .. }), hung, .. }) = self.healed_phase else {
             return;
         };
@@ -121,15 +123,15 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
             seen.last_index < seen.commit_index + MOST_UNCOMMITTED || hung.contains(*leader)
         };
         if let Some(leader) = self.current_leader().filter(has_room) {
-            self.send_write(client, leader);
+            self.send_write(adapter, client, leader);
         }
     }
 
     /// Sends a write whose answer nobody waits for.
-    pub(super) fn send_write(&mut self, client: u16, to: NodeId) {
-        let (request, network) = (self.new_request(client), self.client_network());
+    pub(super) fn send_write(&mut self, adapter: &mut dyn AnyAdapter, client: u16, to: NodeId) {
+        let (request, network) = (self.new_request(adapter, client), self.client_network());
         let delay_ns = self.clients[usize::from(client)].delay_ns(&network);
-        self.trace_request(to, &request, delay_ns.is_none());
+        self.trace_request(adapter, to, &request, delay_ns.is_none());
         if let Some(delay_ns) = delay_ns {
             let request = Event::Request { to, attempt: 0, request: Box::new(request) };
             self.queue.push(self.cluster.now_ns + delay_ns, request);

@@ -4,13 +4,13 @@ use super::HealedPhase;
 use crate::facts::{Observer, Verdict};
 use crate::heal::Outside;
 use crate::node::{NodeId, NodeSet};
-use crate::subject::Subject;
+use crate::subject::adapter::AnyAdapter;
 use crate::world::Simulator;
 
-impl<S: Subject, O: Observer<S>> Simulator<S, O> {
+impl<O: Observer> Simulator<O> {
     /// Lets a node that gets a vote join the core if it works normally, and lets a node that loses its vote leave the
     /// core. Called after each event of the healed phase.
-    pub(super) fn update_core(&mut self) -> Verdict {
+    pub(super) fn update_core(&mut self, adapter: &mut dyn AnyAdapter) -> Verdict {
         let changes = self.cluster.view.membership_changes();
         let Some(HealedPhase { core: before, bystanders, may_have_bystanders, membership_changes, hung, .. }) =
             self.healed_phase
@@ -20,7 +20,7 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
         if membership_changes == changes {
             return Ok(());
         }
-        let core = self.core_after_change(before, bystanders);
+        let core = self.core_after_change(adapter, before, bystanders);
         let left = before.difference(core);
         let stay = if may_have_bystanders { left } else { NodeSet::default() };
         let bystanders = bystanders.union(stay).difference(core);
@@ -34,21 +34,21 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
         self.links.calm(core.union(left).union(bystanders).union(hung));
         // Where nodes without a vote can disturb the protocol, a node that has left the core is cut off.
         for node in self.cluster.members(left).filter(|_| !may_have_bystanders) {
-            self.break_for_good(node, Outside::CutOff)?;
+            self.break_for_good(adapter, node, Outside::CutOff)?;
         }
         Ok(())
     }
 
     /// The nodes that are the core now. It was `before` until the configuration changed.
-    fn core_after_change(&self, before: NodeSet, bystanders: NodeSet) -> NodeSet {
+    fn core_after_change(&self, adapter: &dyn AnyAdapter, before: NodeSet, bystanders: NodeSet) -> NodeSet {
         let working = before.union(bystanders);
         // A configuration that only broken nodes have gives nobody a vote.
-        let memberships = self.memberships_that_give_votes(working);
+        let memberships = self.memberships_that_give_votes(adapter, working);
         let has_vote = |node: &NodeId| memberships.iter().any(|membership| membership.is_voter(*node));
         let voters = self.cluster.members(working).filter(has_vote).fold(NodeSet::default(), NodeSet::with);
         // Nodes that have not heard of the change yet still count the votes of those who leave. Nobody leaves until the
         // others can decide and elect a leader alone.
-        let can_go_on = self.can_decide(voters) && self.can_elect(voters);
+        let can_go_on = self.can_decide(adapter, voters) && self.can_elect(voters);
         if can_go_on { voters } else { before.union(voters) }
     }
 }

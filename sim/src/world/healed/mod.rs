@@ -30,7 +30,7 @@ use crate::fault::Fault;
 use crate::faults::FaultClass;
 use crate::heal::{Heal, Outside};
 use crate::node::{NodeId, NodeSet};
-use crate::subject::Subject;
+use crate::subject::adapter::AnyAdapter;
 use crate::trace::{Source, What};
 use crate::world::Simulator;
 use crate::world::host::FOR_GOOD;
@@ -51,22 +51,22 @@ struct Others {
     hung: NodeSet,
 }
 
-impl<S: Subject, O: Observer<S>> Simulator<S, O> {
+impl<O: Observer> Simulator<O> {
     /// True once the faults are over.
     pub(in crate::world) fn is_healed(&self) -> bool {
         self.healed_phase.is_some()
     }
 
     /// Ends the faults, chooses the core, and lets it begin to recover.
-    pub(in crate::world) fn begin_healed_phase(&mut self, heal: &Heal) -> Verdict {
+    pub(in crate::world) fn begin_healed_phase(&mut self, adapter: &mut dyn AnyAdapter, heal: &Heal) -> Verdict {
         self.trace.note(self.cluster.now_ns, None, Source::Plan, || What::Heals);
-        self.end_faults()?;
-        let core = self.recover_core(heal)?;
-        let Others { words, bystanders, hung } = self.break_others(heal, core)?;
+        self.end_faults(adapter)?;
+        let core = self.recover_core(adapter, heal)?;
+        let Others { words, bystanders, hung } = self.break_others(adapter, heal, core)?;
         self.links.calm(core.union(bystanders).union(hung));
         self.trace.remark(|| format!("HEALED core {core:?}{words}"));
         self.trace.fold(u64::from(core.0));
-        let bound_ns = self.settles_within_ns(heal, core.union(self.learners_among(bystanders, core)));
+        let bound_ns = self.settles_within_ns(heal, core.union(self.learners_among(adapter, bystanders, core)));
         let deadline_ns = self.cluster.now_ns.saturating_add(bound_ns);
         let probe = self.clients.len() as u16;
         self.clients.push(Client::new(self.choices, probe));
@@ -87,7 +87,8 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
             probe,
             last_asked: NodeId(0),
             hints_followed: 0,
-            is_idle: S::READS_WHEN_IDLE && self.choices.of_node(Kind::HealIdle, NodeId(0)).chance_ppm(IDLE_PPM),
+            is_idle: self.cluster.subject.reads_when_idle
+                && self.choices.of_node(Kind::HealIdle, NodeId(0)).chance_ppm(IDLE_PPM),
             write_index: None,
             has_asked_again: false,
             settled_under: None,
@@ -95,46 +96,46 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
         });
         self.ends_ns = deadline_ns;
         if self.taped.is_some() {
-            self.reset_all_alarms();
+            self.reset_all_alarms(adapter);
         }
-        self.send_probe();
+        self.send_probe(adapter);
         self.load_recovery();
         Ok(())
     }
 
     /// Ends all faults of links and disks. Nodes that are down or paused stay so for now.
-    fn end_faults(&mut self) -> Verdict {
+    fn end_faults(&mut self, adapter: &mut dyn AnyAdapter) -> Verdict {
         if let Some(taped) = &mut self.taped {
             taped.heals();
             self.pull_in_delayed_events();
         }
         self.links.heal_all();
         self.release_held_messages();
-        self.end_holds(|_| true);
+        self.end_holds(adapter, |_| true);
         self.ambushes.clear();
-        self.settle_damage()
+        self.settle_damage(adapter)
     }
 
     /// Those of `bystanders` that the core sends its log, so that they must keep up with it.
-    fn learners_among(&self, bystanders: NodeSet, core: NodeSet) -> NodeSet {
-        let memberships = self.memberships_used_by(core);
+    fn learners_among(&self, adapter: &dyn AnyAdapter, bystanders: NodeSet, core: NodeSet) -> NodeSet {
+        let memberships = self.memberships_used_by(adapter, core);
         let is_learner = |node: &NodeId| memberships.iter().any(|membership| membership.is_learner(*node));
         self.cluster.members(bystanders).filter(is_learner).fold(NodeSet::default(), NodeSet::with)
     }
 
     /// Lets `node` work normally from now on. Restarts it if it is down, and resumes it if it is paused. Does nothing
     /// if its disk is destroyed.
-    fn recover(&mut self, node: NodeId) -> Verdict {
+    fn recover(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Verdict {
         if self.atlas.gone().contains(node) {
             return Ok(());
         }
-        self.repair(node);
+        self.repair(adapter, node);
         let host = &self.hosts[node];
         if let Some(fault) = host.downed_by {
-            return self.restart(node, fault);
+            return self.restart(adapter, node, fault);
         }
         if let Some(fault) = host.paused_by {
-            self.resume(node, fault);
+            self.resume(adapter, node, fault);
         }
         Ok(())
     }
@@ -142,12 +143,17 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
     // ---- Nodes outside the core ----
 
     /// Draws the state of each node outside the core, and puts the node into that state.
-    fn break_others(&mut self, heal: &Heal, core: NodeSet) -> Result<Others, Box<Violation>> {
+    fn break_others(
+        &mut self,
+        adapter: &mut dyn AnyAdapter,
+        heal: &Heal,
+        core: NodeSet,
+    ) -> Result<Others, Box<Violation>> {
         let mut others = Others::default();
         for node in NodeId::all(self.cluster.plan.nodes).filter(|node| !core.contains(*node)) {
-            let state = self.draw_state(heal, core, node);
+            let state = self.draw_state(adapter, heal, core, node);
             self.lose_messages_from(node);
-            self.break_for_good(node, state)?;
+            self.break_for_good(adapter, node, state)?;
             others.words += &format!("; {node} {state:?}");
             match state {
                 Outside::Connected => others.bystanders = others.bystanders.with(node),
@@ -159,12 +165,12 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
     }
 
     /// Draws one of the states that the plan allows, and in which `node` cannot keep the core from recovering.
-    fn draw_state(&self, heal: &Heal, core: NodeSet, node: NodeId) -> Outside {
-        let memberships = self.memberships_that_give_votes(NodeSet::all(self.cluster.plan.nodes));
+    fn draw_state(&self, adapter: &dyn AnyAdapter, heal: &Heal, core: NodeSet, node: NodeId) -> Outside {
+        let memberships = self.memberships_that_give_votes(adapter, NodeSet::all(self.cluster.plan.nodes));
         let has_vote = memberships.iter().any(|membership| membership.is_voter(node));
         let is_learner = memberships.iter().any(|membership| membership.is_learner(node));
         // The node uses a configuration in which the core is no quorum. Its messages could make the core use it too.
-        let own_memberships = self.memberships_used_by(NodeSet::default().with(node));
+        let own_memberships = self.memberships_used_by(adapter, NodeSet::default().with(node));
         let is_foreign = own_memberships.iter().any(|membership| !membership.is_quorum(core));
         let is_harmless = |state: &Outside| match state {
             // The core must do without the votes of all other nodes, so a voter outside must not work normally.
@@ -182,8 +188,9 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
         }
         let mut choice = self.choices.of_node(Kind::HealOutside, node);
         // A hung disk matters most on a leader, and must be tried there with and without load.
-        let may_hang =
-            S::PROGRESSES_UNDER_LOAD && self.current_leader() == Some(node) && states.contains(&Outside::HungDisk);
+        let may_hang = self.cluster.subject.progresses_under_load
+            && self.current_leader() == Some(node)
+            && states.contains(&Outside::HungDisk);
         if may_hang && choice.chance_ppm(HUNG_LEADER_PPM) { Outside::HungDisk } else { *choice.pick(&states) }
     }
 
@@ -198,7 +205,7 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
     }
 
     /// Puts `node` into `state` until the run ends.
-    fn break_for_good(&mut self, node: NodeId, state: Outside) -> Verdict {
+    fn break_for_good(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, state: Outside) -> Verdict {
         let (one, all) = (NodeSet::default().with(node), NodeSet::all(self.cluster.plan.nodes));
         let for_ns = u64::MAX;
         let cut_off = Fault::Partition { side: one, for_ns };
@@ -207,16 +214,16 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
             // the leader turn the node into a voter.
             Outside::Down => {
                 self.links.cut(cut_off);
-                return self.crash(node, FOR_GOOD);
+                return self.crash(adapter, node, FOR_GOOD);
             }
             Outside::Paused => {
                 self.links.cut(cut_off);
                 self.pause(node, FOR_GOOD);
                 return Ok(());
             }
-            Outside::Connected => return self.recover(node),
+            Outside::Connected => return self.recover(adapter, node),
             Outside::HungDisk => {
-                self.recover(node)?;
+                self.recover(adapter, node)?;
                 self.counts[FaultClass::DiskStall] += 1;
                 self.hosts[node].stalled_until_ns = u64::MAX;
                 return Ok(());
@@ -228,6 +235,6 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
         let class = if state == Outside::CutOff { FaultClass::Partition } else { FaultClass::OneWayPartition };
         self.counts[class] += 1;
         self.links.cut(cut);
-        self.recover(node)
+        self.recover(adapter, node)
     }
 }

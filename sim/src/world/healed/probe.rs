@@ -5,10 +5,11 @@ use super::HealedPhase;
 use crate::facts::Observer;
 use crate::node::{MAX_NODES, NodeId, NodeSet};
 use crate::plan::Network;
-use crate::subject::{RequestId, Response, Subject};
+use crate::subject::adapter::{AnyAdapter, Command};
+use crate::subject::{RequestId, Response};
 use crate::trace::Source;
 use crate::world::Simulator;
-use crate::world::event::Event;
+use crate::world::event::{AnswerText, Event};
 use crate::world::requests::MOST_DRAWS;
 
 /// The client gives up a request after this many longest election timeouts.
@@ -16,7 +17,7 @@ const PROBE_PATIENCE: u64 = 2;
 /// The client sends the next request after one longest election timeout divided by this number.
 const PROBE_PAUSE: u64 = 8;
 
-impl<S: Subject, O: Observer<S>> Simulator<S, O> {
+impl<O: Observer> Simulator<O> {
     /// The network between clients and nodes. Nothing goes wrong in it once the faults are over.
     pub(in crate::world) fn client_network(&self) -> Network {
         if self.is_healed() { self.cluster.plan.network.calm() } else { self.cluster.plan.network }
@@ -30,7 +31,7 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
     /// Sends the next write of the probing client: to the leader if the client was told of one, or else to the next
     /// node of the core. Does nothing once a write is answered. The core then gets other requests in the session of
     /// this client, and nodes forget the earlier requests of a session when a later one comes.
-    pub(in crate::world) fn send_probe(&mut self) {
+    pub(in crate::world) fn send_probe(&mut self, adapter: &mut dyn AnyAdapter) {
         let Some(HealedPhase {
             core,
             hung,
@@ -44,7 +45,7 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
         else {
             return;
         };
-        let request = self.new_request(probe);
+        let request = self.new_request(adapter, probe);
         let id = request.id;
         let network = self.client_network();
         let client = &mut self.clients[usize::from(probe)];
@@ -55,7 +56,7 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
         let next = next_of(core, last_asked);
         let to = hint.unwrap_or(next);
         let delay_ns = client.delay_ns(&network);
-        self.trace_request(to, &request, delay_ns.is_none());
+        self.trace_request(adapter, to, &request, delay_ns.is_none());
         if let Some(delay_ns) = delay_ns {
             let request = Event::Request { to, attempt: 0, request: Box::new(request) };
             self.queue.push(self.cluster.now_ns + delay_ns, request);
@@ -72,15 +73,16 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
 
     /// Draws a confirmed read for the probing client, as long as it only reads. `None` if it writes. If the subject seems to
     /// have no such read, the client writes from now on.
-    pub(in crate::world) fn draw_idle_read(&mut self, id: RequestId) -> Option<S::Command> {
+    pub(in crate::world) fn draw_idle_read(&mut self, adapter: &mut dyn AnyAdapter, id: RequestId) -> Option<Command> {
         if !self.healed_phase.as_ref()?.is_idle {
             return None;
         }
         for _ in 0..MOST_DRAWS {
-            let command = self.draw_command(id);
-            if S::is_confirmed_read(&command) {
+            let command = self.draw_command(adapter, id);
+            if command.is_confirmed_read {
                 return Some(command);
             }
+            adapter.drop_command(command);
         }
         self.healed_phase.as_mut()?.is_idle = false;
         None
@@ -99,7 +101,7 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
     /// Called when an answer arrives at a client. If the probing client only reads, it may write from now on. If it learns
     /// that its write took effect, its log index is remembered. Where the answer names no index, the highest
     /// commit index of the core takes its place.
-    pub(in crate::world) fn note_probe_answer(&mut self, id: RequestId, response: &Response<S::Answer>) {
+    pub(in crate::world) fn note_probe_answer(&mut self, id: RequestId, response: &Response<AnswerText>) {
         let Response::Done { index, .. } = response else { return };
         let Some(phase) = &mut self.healed_phase else { return };
         if phase.is_idle && phase.probe == id.client {

@@ -7,7 +7,7 @@ use crate::failure::Violation;
 use crate::heal::Heal;
 use crate::membership::Membership;
 use crate::node::{NodeId, NodeSet};
-use crate::subject::Subject;
+use crate::subject::adapter::AnyAdapter;
 use crate::world::Simulator;
 
 /// Besides voters that the core needs, this share of the other voters joins it, in parts per million.
@@ -25,26 +25,30 @@ struct Candidate {
     node: NodeId,
 }
 
-impl<S: Subject, O: Observer<S>> Simulator<S, O> {
+impl<O: Observer> Simulator<O> {
     /// Draws the nodes of the core, and lets them work normally from now on. Voters join in a random order until they
     /// can make progress together, and a few more of them after that.
-    pub(super) fn recover_core(&mut self, heal: &Heal) -> Result<NodeSet, Box<Violation>> {
-        let candidates = self.draw_candidates();
+    pub(super) fn recover_core(
+        &mut self,
+        adapter: &mut dyn AnyAdapter,
+        heal: &Heal,
+    ) -> Result<NodeSet, Box<Violation>> {
+        let candidates = self.draw_candidates(adapter);
         let mut core = NodeSet::default();
         // A node that restarts may use another configuration than before. So each one recovers before the next one is
         // judged.
         for Candidate { has_no_vote, joins_if_not_needed, node, .. } in &candidates {
             let is_extra = !has_no_vote && (*joins_if_not_needed || heal.outside.is_empty());
-            if !self.can_progress(core) || is_extra {
+            if !self.can_progress(adapter, core) || is_extra {
                 core = core.with(*node);
-                self.recover(*node)?;
+                self.recover(adapter, *node)?;
             }
         }
         // The last nodes to join may use configurations for which the others are not enough. Then more nodes join.
         for Candidate { node, .. } in candidates {
-            if !core.contains(node) && !self.can_progress(core) {
+            if !core.contains(node) && !self.can_progress(adapter, core) {
                 core = core.with(node);
-                self.recover(node)?;
+                self.recover(adapter, node)?;
             }
         }
         Ok(core)
@@ -52,9 +56,9 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
 
     /// All nodes that may join the core, in the order in which they join. Nodes without a vote come last. A removed
     /// node may not know that it was removed. It would then campaign, and plain Raft has no protection against that.
-    fn draw_candidates(&self) -> Vec<Candidate> {
+    fn draw_candidates(&self, adapter: &dyn AnyAdapter) -> Vec<Candidate> {
         let all = NodeSet::all(self.cluster.plan.nodes);
-        let memberships = self.memberships_that_give_votes(all);
+        let memberships = self.memberships_that_give_votes(adapter, all);
         let mut candidates: Vec<Candidate> = self
             .cluster
             .members(all.difference(self.atlas.gone()))
@@ -75,15 +79,15 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
     // ---- What a set of nodes can do ----
 
     /// True if `core` can commit and elect a leader without any other node, in every Raft.
-    fn can_progress(&self, core: NodeSet) -> bool {
+    fn can_progress(&self, adapter: &dyn AnyAdapter, core: NodeSet) -> bool {
         let is_quorum = |membership: &Membership| membership.is_quorum(core);
-        !core.is_empty() && self.memberships_to_satisfy(core).iter().all(is_quorum) && self.can_elect(core)
+        !core.is_empty() && self.memberships_to_satisfy(adapter, core).iter().all(is_quorum) && self.can_elect(core)
     }
 
     /// True if `core` is a quorum of every configuration that its own nodes use, now or once they have applied their
     /// logs.
-    pub(super) fn can_decide(&self, core: NodeSet) -> bool {
-        self.memberships_used_by(core).iter().all(|membership| membership.is_quorum(core))
+    pub(super) fn can_decide(&self, adapter: &dyn AnyAdapter, core: NodeSet) -> bool {
+        self.memberships_used_by(adapter, core).iter().all(|membership| membership.is_quorum(core))
     }
 
     /// True if some node of `core` can win an election with the votes of the others (§5.4.1). In its own configuration,
@@ -117,33 +121,34 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
     // ---- Configurations that count ----
 
     /// The configurations by which `nodes` decide, now or once they have applied their logs.
-    pub(super) fn memberships_used_by(&self, nodes: NodeSet) -> Vec<Membership> {
+    pub(super) fn memberships_used_by(&self, adapter: &dyn AnyAdapter, nodes: NodeSet) -> Vec<Membership> {
         let mut memberships = self.cluster.view.current_memberships(nodes);
-        memberships.extend(self.coming_memberships(nodes));
+        memberships.extend(self.coming_memberships(adapter, nodes));
         memberships
     }
 
     /// The configurations of which `nodes` must be a quorum to make progress in any case: those by which they decide, and
     /// those by which any node will decide once it has applied its log.
-    pub(in crate::world) fn memberships_to_satisfy(&self, nodes: NodeSet) -> Vec<Membership> {
+    pub(in crate::world) fn memberships_to_satisfy(&self, adapter: &dyn AnyAdapter, nodes: NodeSet) -> Vec<Membership> {
         let mut memberships = self.cluster.view.current_memberships(nodes);
-        memberships.extend(self.coming_memberships(NodeSet::all(self.cluster.plan.nodes)));
+        memberships.extend(self.coming_memberships(adapter, NodeSet::all(self.cluster.plan.nodes)));
         memberships
     }
 
     /// The configurations that say who has a vote, now or once `nodes` have applied their logs. A configuration that
     /// only other nodes have does not count.
-    pub(super) fn memberships_that_give_votes(&self, nodes: NodeSet) -> Vec<Membership> {
+    pub(super) fn memberships_that_give_votes(&self, adapter: &dyn AnyAdapter, nodes: NodeSet) -> Vec<Membership> {
         let mut memberships = self.cluster.view.latest_memberships(nodes);
-        memberships.extend(self.coming_memberships(nodes));
+        memberships.extend(self.coming_memberships(adapter, nodes));
         memberships
     }
 
     /// The configurations that `nodes` will use once they have applied their logs, where changes take effect only then.
-    fn coming_memberships(&self, nodes: NodeSet) -> impl Iterator<Item = Membership> {
-        self.cluster
-            .members(nodes)
-            .filter_map(|node| self.cluster.subjects[node].as_deref())
-            .flat_map(S::coming_memberships)
+    fn coming_memberships(&self, adapter: &dyn AnyAdapter, nodes: NodeSet) -> Vec<Membership> {
+        let mut coming = Vec::new();
+        for subject in self.cluster.members(nodes).filter_map(|node| self.cluster.node(adapter, node)) {
+            subject.coming_memberships(&mut |membership| coming.push(membership));
+        }
+        coming
     }
 }

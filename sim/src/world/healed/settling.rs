@@ -11,26 +11,27 @@ use crate::facts::{Observer, Verdict};
 use crate::failure::{FailureKind, Violation};
 use crate::node::{NodeId, NodeSet};
 use crate::operation::{Operation, OperationClass};
-use crate::subject::{Role, Subject};
+use crate::subject::Role;
+use crate::subject::adapter::AnyAdapter;
 use crate::trace::{Source, What};
 use crate::world::Simulator;
 
 const NAME: &str = "liveness";
 
-impl<S: Subject, O: Observer<S>> Simulator<S, O> {
+impl<O: Observer> Simulator<O> {
     // ---- After each event ----
 
     /// Called after each event of the healed phase. Updates the members of the core, and notes when the core has settled.
     /// If the settled core changes its leader or term, it must settle again. After the deadline, such a change makes the
     /// run fail.
     #[inline(never)]
-    pub(in crate::world) fn check_core(&mut self) -> Verdict {
-        self.update_core()?;
+    pub(in crate::world) fn check_core(&mut self, adapter: &mut dyn AnyAdapter) -> Verdict {
+        self.update_core(adapter)?;
         self.check_transfer();
         self.check_newcomer();
         let Some(HealedPhase { core, settled_under, write_index, load, .. }) = self.healed_phase else { return Ok(()) };
         match settled_under {
-            None if write_index.is_some() && load.is_none() && self.find_unsettled().is_none() => self.settle(),
+            None if write_index.is_some() && load.is_none() && self.find_unsettled().is_none() => self.settle(adapter),
             Some(before) if !self.is_led_by(core, before) => self.leader_changed(core, before),
             _ => {}
         }
@@ -48,7 +49,7 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
     }
 
     /// The core has settled. From now on nothing may change, and its nodes get a few last requests.
-    fn settle(&mut self) {
+    fn settle(&mut self, adapter: &mut dyn AnyAdapter) {
         let Some(HealedPhase { core, election_timeout_ns, .. }) = self.healed_phase else { return };
         let Ok((leader, term)) = self.leader_of(core) else { return };
         self.trace.remark(|| format!("SETTLED {leader} leads t{term}"));
@@ -56,7 +57,7 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
         if let Some(phase) = &mut self.healed_phase {
             phase.settled_under = Some((leader, term));
         }
-        self.send_final_requests(leader);
+        self.send_final_requests(adapter, leader);
     }
 
     /// The core had settled under the leader and term `before`, and its nodes show something else now. Up to the
@@ -84,27 +85,27 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
     /// Called when time is up for the core: first the time to settle, and then the time in which it must stay settled.
     /// Makes the run fail if the core has not done so. Returns true if the phase goes on, because an operator asks the
     /// core for something.
-    pub(in crate::world) fn end_healed_phase(&mut self) -> bool {
+    pub(in crate::world) fn end_healed_phase(&mut self, adapter: &mut dyn AnyAdapter) -> bool {
         let problem = if self.has_recovered() {
             self.find_unanswered().or_else(|| self.find_unended()).or_else(|| self.find_failed_transfer())
         } else {
             self.find_unsettled()
         };
-        if problem.is_some() && (self.relieve_newcomer() || self.ask_once_more()) {
+        if problem.is_some() && (self.relieve_newcomer(adapter) || self.ask_once_more(adapter)) {
             return true;
         }
         if let Some(problem) = problem {
-            let verdict = self.verdict_on_core();
+            let verdict = self.verdict_on_core(adapter);
             self.fail(FailureKind::Liveness, &Violation::new(NAME, format!("{problem}; {verdict}")));
             return false;
         }
-        self.operate_on_core()
+        self.operate_on_core(adapter)
     }
 
     /// Sends another write if the core has a new leader that has not committed the answered one. A Raft need not begin its
     /// terms with an entry of its own. Without one, a leader commits earlier entries only with its next write (§5.4.2).
     /// Returns true if the core gets more time.
-    fn ask_once_more(&mut self) -> bool {
+    fn ask_once_more(&mut self, adapter: &mut dyn AnyAdapter) -> bool {
         let Some(HealedPhase {
             core, write_index: Some(write_index), has_asked_again: false, settled_under: None, ..
         }) = self.healed_phase
@@ -118,12 +119,12 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
         if let Some(phase) = &mut self.healed_phase {
             phase.has_asked_again = true;
         }
-        self.begin_to_settle_anew();
+        self.begin_to_settle_anew(adapter);
         true
     }
 
     /// Gives a core that has not settled its whole time again, in which it must answer another write.
-    pub(super) fn begin_to_settle_anew(&mut self) {
+    pub(super) fn begin_to_settle_anew(&mut self, adapter: &mut dyn AnyAdapter) {
         let now_ns = self.cluster.now_ns;
         if let Some(phase) = &mut self.healed_phase {
             phase.write_index = None;
@@ -132,7 +133,7 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
         }
         self.trace.events += 1;
         self.trace.fold(now_ns);
-        self.send_probe();
+        self.send_probe(adapter);
         self.trace.end_event(now_ns);
     }
 
@@ -158,17 +159,17 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
     }
 
     /// Says whether a core that has failed could have succeeded.
-    fn verdict_on_core(&self) -> String {
+    fn verdict_on_core(&self, adapter: &dyn AnyAdapter) -> String {
         let core = self.healed_phase.as_ref().map(|phase| phase.core).unwrap_or_default();
         let memberships = self.cluster.view.current_memberships(core);
-        self.atlas.verdict(core, &memberships, self.cluster.holders(), self.can_elect(core))
+        self.atlas.verdict(core, &memberships, self.cluster.holders(adapter), self.can_elect(core))
     }
 
     // ---- An operation on the settled core ----
 
     /// Lets an operator ask the leader of the settled core for the operation of the plan. Whether the leader carries it
     /// out or not, the core must then settle once more. Returns false if there is nothing to ask for.
-    fn operate_on_core(&mut self) -> bool {
+    fn operate_on_core(&mut self, adapter: &mut dyn AnyAdapter) -> bool {
         let Some(phase) = &mut self.healed_phase else { return false };
         let (Some((leader, _)), Some(class)) = (phase.settled_under, phase.planned_operation.take()) else {
             return false;
@@ -202,12 +203,14 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
         let number = self.cluster.plan.operations.len();
         let asks = || What::Operation { number, says: format!("──▶ {leader}  {operation}"), is_dropped: false };
         self.trace.note(self.cluster.now_ns, Some(leader), Source::Plan, asks);
-        if let Err(violation) = self.load_transfer(leader).and_then(|()| self.step_with_operation(leader, operation)) {
+        if let Err(violation) =
+            self.load_transfer(adapter, leader).and_then(|()| self.step_with_operation(adapter, leader, operation))
+        {
             self.fail(FailureKind::Safety, &violation);
         }
         match newcomer {
-            Some(node) => self.begin_growing(node),
-            None => self.send_probe(),
+            Some(node) => self.begin_growing(adapter, node),
+            None => self.send_probe(adapter),
         }
         self.trace.end_event(self.cluster.now_ns);
         true
@@ -270,13 +273,13 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
     }
 
     /// The nodes of the core that vote in the configuration of `leader`. They must keep up with it.
-    pub(super) fn voters_of(&self, leader: NodeId, core: NodeSet) -> impl Iterator<Item = NodeId> + use<S, O> {
+    pub(super) fn voters_of(&self, leader: NodeId, core: NodeSet) -> impl Iterator<Item = NodeId> + use<O> {
         let membership = self.cluster.membership_of(leader);
         self.cluster.members(core).filter(move |node| membership.is_voter(*node))
     }
 
     /// The learners in the configuration of `leader` that work normally. They must keep up with it too.
-    fn learners_of(&self, leader: NodeId) -> impl Iterator<Item = NodeId> + use<S, O> {
+    fn learners_of(&self, leader: NodeId) -> impl Iterator<Item = NodeId> + use<O> {
         let membership = self.cluster.membership_of(leader);
         let working = self.healed_phase.as_ref().map(|phase| phase.core.union(phase.bystanders)).unwrap_or_default();
         self.cluster.members(working).filter(move |node| membership.is_learner(*node))

@@ -7,11 +7,12 @@ use super::player::ROUNDING_NS;
 use crate::choices::Choices;
 use crate::facts::{Observer, Verdict};
 use crate::node::NodeId;
-use crate::plan::{Clients, Plan};
+use crate::plan::{AnyPlan, Clients};
 use crate::plan_error::PlanError;
 use crate::shrink::recording::Recording;
 use crate::shrink::timetable::Timetable;
-use crate::subject::{Input, RequestId, Subject};
+use crate::subject::RequestId;
+use crate::subject::adapter::{AnyAdapter, AnyInput};
 use crate::tape::{Decisions, Jitter, Request};
 use crate::world::Simulator;
 use crate::world::event::Event;
@@ -24,13 +25,13 @@ const MOST_POSTPONED: usize = 8;
 /// end. A tape keeps the order of events at one instant by moving them apart.
 const MOMENT_NS: u64 = 1_000;
 
-impl<S: Subject, O: Observer<S>> Simulator<S, O> {
+impl<O: Observer> Simulator<O> {
     /// The run of `seed` with `plan`, except for what `decisions` and `timetable` say.
     ///
     /// # Errors
     /// Where the plan makes no sense.
     pub(crate) fn taped(
-        plan: Plan<S::Settings>,
+        plan: AnyPlan,
         seed: u64,
         decisions: Arc<Decisions>,
         timetable: Option<Timetable>,
@@ -67,21 +68,22 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
     /// the number of earlier attempts, which the tape leaves out because they reached no node.
     ///
     /// Requests that the seed has before this one are drawn and not sent.
-    pub(in crate::world) fn taped_client_wakes(&mut self, client: u16) -> Option<u16> {
+    pub(in crate::world) fn taped_client_wakes(&mut self, adapter: &mut dyn AnyAdapter, client: u16) -> Option<u16> {
         let place = usize::from(client);
         let Request { number, attempt, .. } = self.taped.as_mut()?.player.take_request(client)?;
         self.schedule_taped_request(client);
         let asked = self.clients[place].requests();
         if number < asked {
             let id = RequestId { client, number };
-            if let Some(command) = self.clients[place].retry_as_taped(id, u32::from(attempt) + 1) {
-                self.repeat_request(id, command);
+            if let Some(command) = self.clients[place].retry_as_taped(adapter, id, u32::from(attempt) + 1) {
+                self.repeat_request(adapter, id, command);
             }
             return None;
         }
         for _ in asked..number {
             let id = self.clients[place].begin();
-            let _ = self.draw_command(id);
+            let unsent = self.draw_command(adapter, id);
+            adapter.drop_command(unsent);
             self.draw_thought(client);
         }
         Some(attempt)
@@ -98,21 +100,21 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
     /// Steps a node because it notices its deadline. In the recorded run the node may have noticed several deadlines at
     /// once, and since then rounding may have postponed some of them by a few nanoseconds. The node is stepped for
     /// these too.
-    pub(in crate::world) fn taped_wake_up(&mut self, node: NodeId) -> Verdict {
-        self.notice_deadline(node)?;
+    pub(in crate::world) fn taped_wake_up(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Verdict {
+        self.notice_deadline(adapter, node)?;
         for _ in 0..MOST_POSTPONED {
-            if !self.is_next_postponed(node) {
+            if !self.is_next_postponed(adapter, node) {
                 break;
             }
-            self.notice_deadline(node)?;
+            self.notice_deadline(adapter, node)?;
         }
         Ok(())
     }
 
     /// True if the node's next deadline is due now, apart from rounding, and the tape has no time for it of its own:
     /// the next time that the tape names for this node is later, or there is none.
-    fn is_next_postponed(&self, node: NodeId) -> bool {
-        let Some(deadline_ns) = self.cluster.subjects[node].as_deref().and_then(S::deadline_ns) else { return false };
+    fn is_next_postponed(&self, adapter: &dyn AnyAdapter, node: NodeId) -> bool {
+        let Some(deadline_ns) = self.deadline_ns(adapter, node) else { return false };
         let soon_ns = self.cluster.now_ns.saturating_add(ROUNDING_NS);
         let is_soon = self.cluster.clocks[node].world_ns(deadline_ns) <= soon_ns;
         is_soon && self.taped.as_ref().is_some_and(|taped| taped.player.notices_later(node, soon_ns))
@@ -120,12 +122,10 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
 
     /// Steps a node because it notices its deadline. Because of rounding, its clock may be a little before the
     /// deadline. The node is then told the time of the deadline.
-    fn notice_deadline(&mut self, node: NodeId) -> Verdict {
+    fn notice_deadline(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Verdict {
         let local_ns = self.cluster.local_ns(node);
-        self.with_subject(node, local_ns, |subject, outputs| {
-            let due_ns = subject.deadline_ns().unwrap_or(local_ns).min(local_ns + 2 * ROUNDING_NS);
-            subject.step(local_ns.max(due_ns), Input::DeadlineReached, outputs);
-        })
+        let due_ns = self.deadline_ns(adapter, node).unwrap_or(local_ns).min(local_ns + 2 * ROUNDING_NS);
+        self.step_at(adapter, node, (local_ns.max(due_ns), local_ns), AnyInput::DeadlineReached).map(drop)
     }
 
     /// Called when the faults end. In the recorded run, events that the faults had held up happened at this very
@@ -151,12 +151,12 @@ impl<S: Subject, O: Observer<S>> Simulator<S, O> {
 
     /// Called when the healed phase has begun. From then on, nodes notice their deadlines when they are due, whatever
     /// the tape says.
-    pub(in crate::world) fn reset_all_alarms(&mut self) {
+    pub(in crate::world) fn reset_all_alarms(&mut self, adapter: &dyn AnyAdapter) {
         for node in NodeId::all(self.cluster.plan.nodes) {
             if self.paused.contains(node) {
                 continue;
             }
-            if let Some(deadline_ns) = self.cluster.subjects[node].as_deref().and_then(S::deadline_ns) {
+            if let Some(deadline_ns) = self.deadline_ns(adapter, node) {
                 self.alarms.set(node, self.cluster.clocks[node].world_ns(deadline_ns).max(self.cluster.now_ns));
             }
         }

@@ -1,0 +1,182 @@
+//! A subject and its settings as values, without their types.
+
+use std::any::{Any, type_name};
+use std::fmt::{self, Debug};
+use std::panic::AssertUnwindSafe;
+use std::sync::Arc;
+
+use serde::Serialize;
+
+use super::{Adapter, AnyAdapter};
+use crate::linearizability::{Op, Verdict};
+use crate::subject::{Disk, Subject};
+
+/// The constants of a subject, and its functions that need no run. Most fields are named after an item of [`Subject`].
+#[derive(Debug)]
+pub(crate) struct SubjectInfo {
+    pub(crate) name: &'static str,
+    pub(crate) message_kinds: &'static [&'static str],
+    pub(crate) features: &'static [&'static str],
+    pub(crate) marks: &'static [&'static str],
+    pub(crate) only_members_campaign: bool,
+    pub(crate) leads_without_vote: bool,
+    pub(crate) redirects_joint_changes: bool,
+    pub(crate) learns_commits_while_leading: bool,
+    pub(crate) has_invariant: bool,
+    pub(crate) shows_decided: bool,
+    pub(crate) has_limits: bool,
+    pub(crate) ends_requests: bool,
+    pub(crate) reads_when_idle: bool,
+    pub(crate) progresses_under_load: bool,
+    pub(crate) writes_may_overtake: bool,
+    pub(crate) applies_only_durable: bool,
+    pub(crate) leads_only_by_durable_votes: bool,
+    /// [`Disk::HAS_CACHE`].
+    pub(crate) has_cache: bool,
+    /// False for a subject without clients, which has `()` for its commands.
+    pub(crate) has_commands: bool,
+    pub(crate) type_name: fn() -> &'static str,
+    pub(crate) name_in_hints: fn(&str) -> Option<String>,
+    pub(crate) check_model: fn(&[Op<String, String>]) -> Verdict,
+    read_settings: fn(&'static Self, &mut JsonReader<'_>) -> Result<AnySettings, JsonError>,
+    trusts_clocks: fn(&AnySettings) -> bool,
+    simpler_settings: fn(&AnySettings, &mut dyn FnMut(AnySettings)),
+    with_adapter: fn(&AnySettings, u8, UseAdapter<'_>),
+}
+
+type JsonReader<'a> = serde_json::Deserializer<serde_json::de::StrRead<'a>>;
+pub(crate) type JsonError = serde_path_to_error::Error<serde_json::Error>;
+type UseAdapter<'a> = &'a mut dyn FnMut(&mut dyn AnyAdapter);
+
+impl SubjectInfo {
+    pub(crate) fn of<S: Subject>() -> &'static Self {
+        const {
+            &Self {
+                name: S::NAME,
+                message_kinds: S::MESSAGE_KINDS,
+                features: S::FEATURES,
+                marks: S::MARKS,
+                only_members_campaign: S::ONLY_MEMBERS_CAMPAIGN,
+                leads_without_vote: S::LEADS_WITHOUT_VOTE,
+                redirects_joint_changes: S::REDIRECTS_JOINT_CHANGES,
+                learns_commits_while_leading: S::LEARNS_COMMITS_WHILE_LEADING,
+                has_invariant: S::HAS_INVARIANT,
+                shows_decided: S::SHOWS_DECIDED,
+                has_limits: S::HAS_LIMITS,
+                ends_requests: S::ENDS_REQUESTS,
+                reads_when_idle: S::READS_WHEN_IDLE,
+                progresses_under_load: S::PROGRESSES_UNDER_LOAD,
+                writes_may_overtake: S::WRITES_MAY_OVERTAKE,
+                applies_only_durable: S::APPLIES_ONLY_DURABLE,
+                leads_only_by_durable_votes: S::LEADS_ONLY_BY_DURABLE_VOTES,
+                has_cache: S::Disk::HAS_CACHE,
+                has_commands: size_of::<S::Command>() > 0,
+                type_name: type_name::<S>,
+                name_in_hints: S::name_in_hints,
+                check_model: S::check_model,
+                read_settings: |subject, json| {
+                    Ok(AnySettings::new(subject, serde_path_to_error::deserialize::<_, S::Settings>(json)?))
+                },
+                trusts_clocks: |settings| S::trusts_clocks(settings.get()),
+                simpler_settings: |settings, each| {
+                    for simpler in S::simpler_settings(settings.get()) {
+                        each(AnySettings::new(settings.subject, simpler));
+                    }
+                },
+                with_adapter: |settings, nodes, action| action(&mut Adapter::<S>::new(settings, nodes)),
+            }
+        }
+    }
+
+    /// Reads settings of this subject from JSON.
+    pub(crate) fn read_settings(&'static self, json: &str) -> Result<AnySettings, JsonError> {
+        (self.read_settings)(self, &mut serde_json::Deserializer::from_str(json))
+    }
+
+    /// The name of a message type.
+    pub(crate) fn message_name(&self, kind: u8) -> &'static str {
+        self.message_kinds.get(usize::from(kind)).copied().unwrap_or("message")
+    }
+}
+
+/// The settings of some subject, together with that subject. So a plan with such settings is all that a run needs.
+pub(crate) struct AnySettings {
+    pub(crate) subject: &'static SubjectInfo,
+    // A `World` also has its settings with their own type, which decides whether it is unwind safe.
+    value: AssertUnwindSafe<Arc<dyn Value>>,
+}
+
+trait Value: Any + Debug + Send + Sync {
+    fn to_json(&self) -> serde_json::Result<String>;
+}
+
+impl<Settings: Any + Debug + Send + Sync + Serialize> Value for Settings {
+    fn to_json(&self) -> serde_json::Result<String> {
+        serde_json::to_string_pretty(self)
+    }
+}
+
+impl AnySettings {
+    pub(crate) fn of<S: Subject>(settings: S::Settings) -> Self {
+        Self::new(SubjectInfo::of::<S>(), settings)
+    }
+
+    /// Like [`of`](Self::of), for closures that must not name the subject, because it may have a lifetime.
+    pub(crate) fn new(subject: &'static SubjectInfo, settings: impl Any + Debug + Send + Sync + Serialize) -> Self {
+        Self { subject, value: AssertUnwindSafe(Arc::new(settings)) }
+    }
+
+    /// The settings with their own type.
+    ///
+    /// # Panics
+    /// If they have another type.
+    pub(crate) fn get<Settings: Any>(&self) -> &Settings {
+        self.as_any().downcast_ref().expect("these are the settings of another subject")
+    }
+
+    fn as_any(&self) -> &dyn Any {
+        &*self.value.0
+    }
+
+    /// The same settings for a subject that wraps this one.
+    #[cfg(feature = "command-line")]
+    pub(crate) fn for_wrapper(&self, subject: &'static SubjectInfo) -> Self {
+        Self { subject, ..self.clone() }
+    }
+
+    /// The settings as indented JSON.
+    pub(crate) fn to_json(&self) -> serde_json::Result<String> {
+        self.value.0.as_ref().to_json()
+    }
+
+    pub(crate) fn trusts_clocks(&self) -> bool {
+        (self.subject.trusts_clocks)(self)
+    }
+
+    /// The settings that shrinking tries instead of these.
+    pub(crate) fn simpler(&self) -> Vec<Self> {
+        let mut all = Vec::new();
+        (self.subject.simpler_settings)(self, &mut |simpler| all.push(simpler));
+        all
+    }
+
+    /// Calls `action` with a new adapter for a cluster of `nodes`. The adapter is only lent, because the subject may have
+    /// a lifetime.
+    pub(crate) fn with_adapter<T>(&self, nodes: u8, action: impl FnOnce(&mut dyn AnyAdapter) -> T) -> T {
+        let (mut action, mut result) = (Some(action), None);
+        (self.subject.with_adapter)(self, nodes, &mut |adapter| result = action.take().map(|action| action(adapter)));
+        result.expect("`with_adapter` calls its argument once")
+    }
+}
+
+impl Clone for AnySettings {
+    fn clone(&self) -> Self {
+        Self { subject: self.subject, value: AssertUnwindSafe(Arc::clone(&self.value)) }
+    }
+}
+
+impl Debug for AnySettings {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.value.0.fmt(f)
+    }
+}

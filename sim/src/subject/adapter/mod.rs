@@ -1,0 +1,167 @@
+//! Hides the types of a subject from the simulator, so that the simulator is compiled once, in this crate.
+//!
+//! | Part of a subject | How the simulator gets it |
+//! |---|---|
+//! | Constants, and functions that need no run | [`SubjectInfo`], which is plain data |
+//! | Settings | [`AnySettings`], which also names the subject |
+//! | Nodes, disks, messages, writes, commands and answers | [`Adapter`] owns them. The simulator borrows it as [`AnyAdapter`], and holds handles |
+//!
+//! The generic code here is compiled again for each subject. Keep it thin: a decision belongs into the simulator.
+
+mod info;
+mod outputs;
+mod searched;
+mod slots;
+mod typed;
+mod views;
+
+pub(crate) use info::{AnySettings, JsonError, SubjectInfo};
+pub(crate) use searched::{Searched, SearchedAdapter, SearchedSubject};
+pub(crate) use slots::Handle;
+pub(crate) use typed::Adapter;
+pub(crate) use views::{AnyDisk, AnyNode, DiskState, Shown};
+
+use super::{Claim, LeadershipMessage, RequestId, Response, Setup, Silence};
+use crate::choices::Choice;
+use crate::fault::WriteError;
+use crate::linearizability::{Access, Outcome};
+use crate::node::{NodeId, NodeSet};
+use crate::operation::Operation;
+
+/// The values of one run whose types only the subject knows. A function that takes a handle by value removes its value.
+pub(crate) trait AnyAdapter {
+    // ---- Nodes ----
+
+    /// Starts the node of `setup` from its disk, with its own settings.
+    fn start(&mut self, setup: Setup<'_, ()>) -> Result<(), String>;
+    /// Like [`start`](Self::start), but the new node takes no part in the run.
+    fn start_copy(&self, setup: Setup<'_, ()>) -> Result<Box<dyn AnyNode + '_>, String>;
+    /// Steps a running node. Its outputs go to `driver`. Returns false if the node stops after a failed write.
+    fn step(&mut self, driver: &mut dyn Driver, node: NodeId, now_ns: u64, input: AnyInput) -> bool;
+    /// `None` if the node is down or in [`step`](Self::step).
+    fn node(&self, node: NodeId) -> Option<&dyn AnyNode>;
+    fn node_mut(&mut self, node: NodeId) -> Option<&mut dyn AnyNode>;
+    /// Takes `node` down. It stays readable as [`crashed`](Self::crashed) until [`drop_crashed`](Self::drop_crashed).
+    fn crash(&mut self, node: NodeId);
+    fn crashed(&self) -> Option<&dyn AnyNode>;
+    fn drop_crashed(&mut self);
+    /// Calls [`Subject::invariant`](super::Subject::invariant) with the `visible` nodes.
+    fn invariant(&self, visible: NodeSet) -> Result<(), String>;
+
+    // ---- Settings ----
+
+    /// Gives `node` other settings for its next start. Returns false if the subject has none.
+    fn upgrade(&mut self, node: NodeId, choice: &mut Choice) -> bool;
+    fn election_rules(&self, node: NodeId) -> ElectionRules;
+
+    // ---- Messages ----
+
+    fn copy_message(&mut self, message: &Handle) -> Handle;
+    fn drop_message(&mut self, message: Handle);
+    fn describe_message(&self, message: &Handle) -> String;
+    fn leadership(&self, message: &Handle) -> Leadership;
+    /// Calls `each` with the kind of every message that is under way.
+    fn for_each_message(&self, each: &mut dyn FnMut(u8));
+
+    // ---- Disks ----
+
+    fn disk(&self, node: NodeId) -> &dyn AnyDisk;
+    fn disk_mut(&mut self, node: NodeId) -> &mut dyn AnyDisk;
+    /// Makes a write durable. Returns the first log index that it changes.
+    fn store(&mut self, node: NodeId, write: Handle) -> Option<u64>;
+    /// Puts a write into the page cache.
+    fn cache(&mut self, node: NodeId, write: Handle);
+    /// The part of `write` that a crash leaves, as a new write.
+    fn tear(&mut self, write: &Handle, choice: &mut Choice) -> Option<Handle>;
+    fn drop_write(&mut self, write: Handle);
+    fn file(&self, write: &Handle) -> Option<u8>;
+
+    // ---- Commands and answers ----
+
+    fn draw_command(&mut self, id: RequestId, choice: &mut Choice) -> Command;
+    fn copy_command(&mut self, command: &Command) -> Command;
+    fn drop_command(&mut self, command: Command);
+    fn describe_command(&self, command: &Command) -> String;
+    fn command_digest(&self, command: &Command) -> u64;
+    fn model_input(&self, command: &Command) -> Option<String>;
+    fn outcome(&self, answer: &Handle) -> Option<Outcome>;
+    fn model_output(&self, answer: &Handle) -> Option<String>;
+    /// Removes an answer. Returns its `Debug` text if `is_described`, and an empty text otherwise.
+    fn take_answer(&mut self, answer: Handle, is_described: bool) -> String;
+}
+
+/// The simulator, as the adapter calls it during a step of `node`. Most functions are those of
+/// [`Outputs`](super::Outputs).
+pub(crate) trait Driver {
+    fn send(&mut self, adapter: &mut dyn AnyAdapter, from: NodeId, to: NodeId, kind: u8, message: Handle);
+    /// The next message binds its sender to `claim`.
+    fn claim(&mut self, claim: Claim);
+    /// The next message has more of something than the settings allow.
+    fn exceed_limit(&mut self, from: NodeId, to: NodeId, excess: String);
+    fn write(&mut self, adapter: &dyn AnyAdapter, node: NodeId, write: Handle);
+    /// `invariant` checks the subject's own invariant, with `subject` among the nodes.
+    fn show(
+        &mut self,
+        adapter: &dyn AnyAdapter,
+        node: NodeId,
+        subject: &dyn AnyNode,
+        shown: &Shown,
+        invariant: Invariant<'_>,
+    );
+    fn respond(&mut self, node: NodeId, id: RequestId, response: Response<Handle>);
+    fn give_up(&mut self, node: NodeId, id: RequestId);
+    fn end_operation(&mut self, node: NodeId);
+    fn exercised(&mut self, feature: u8);
+    fn refuse(&mut self, node: NodeId, reason: String);
+    fn stop(&mut self, node: NodeId, reason: String);
+}
+
+/// Checks the subject's own invariant.
+pub(crate) type Invariant<'a> = &'a dyn Fn() -> Result<(), String>;
+
+/// What a node is stepped with: an [`Input`](super::Input), or a call of another function that has outputs.
+#[derive(Debug)]
+pub(crate) enum AnyInput {
+    Receive { from: NodeId, message: Handle },
+    Request { id: RequestId, command: Handle },
+    Operate(Operation),
+    Written,
+    DeadlineReached,
+    Started,
+    WriteFailed(WriteError),
+    Overtaken { place: usize },
+}
+
+/// A client's command, and what the subject says about it.
+#[derive(Clone, Debug)]
+pub(crate) struct Command {
+    pub(crate) handle: Handle,
+    pub(crate) access: Option<Access>,
+    pub(crate) takes_effect_once: bool,
+    pub(crate) is_confirmed_read: bool,
+}
+
+impl Command {
+    /// True if the command only reads.
+    pub(crate) fn is_read(&self) -> bool {
+        self.access.is_some_and(|access| access.is_read())
+    }
+}
+
+/// What a message says about leadership.
+pub(crate) enum Leadership {
+    /// The result of [`Subject::says_of_leader`](super::Subject::says_of_leader).
+    Says(LeadershipMessage),
+    /// Its sender follows the leader of this term.
+    Follows(u64),
+    Nothing,
+}
+
+/// What the settings of a node say about elections. Each field is the result of a function of [`Subject`](super::Subject).
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct ElectionRules {
+    pub(crate) stickiness: Option<Silence>,
+    pub(crate) has_pre_vote: bool,
+    pub(crate) check_quorum_ns: Option<u64>,
+    pub(crate) election_timeout_ns: Option<(u64, u64)>,
+}

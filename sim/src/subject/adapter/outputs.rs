@@ -1,0 +1,69 @@
+//! The outputs of a step: they put each value into the adapter, and pass its handle on to the simulator.
+
+use super::{Adapter, AnyNode, Driver};
+use crate::node::{NodeId, NodeSet};
+use crate::subject::{Disk, Outputs, RequestId, Response, Subject};
+
+/// The simulator as `node` sees it in a step.
+pub(super) struct StepOutputs<'a, S: Subject> {
+    pub(super) adapter: &'a mut Adapter<S>,
+    pub(super) driver: &'a mut dyn Driver,
+    pub(super) node: NodeId,
+}
+
+impl<S: Subject> Outputs<S> for StepOutputs<'_, S> {
+    #[inline]
+    fn send(&mut self, to: NodeId, message: S::Message) {
+        let (from, kind) = (self.node, S::message_kind(&message));
+        // The simulator rejects all other messages.
+        if to.index() < self.adapter.disks.len() && usize::from(kind) < S::MESSAGE_KINDS.len() {
+            if S::HAS_LIMITS
+                && let Some(excess) = S::over_limit(self.adapter.settings(from), &message)
+            {
+                self.driver.exceed_limit(from, to, excess);
+            }
+            if let Some(claim) = S::claim(from, to, &message) {
+                self.driver.claim(claim);
+            }
+        }
+        let message = self.adapter.messages.insert(message);
+        self.driver.send(self.adapter, from, to, kind, message);
+    }
+
+    #[inline]
+    fn write(&mut self, write: <S::Disk as Disk>::Write) {
+        let write = self.adapter.writes.insert(write);
+        self.driver.write(self.adapter, self.node, write);
+    }
+
+    fn show(&mut self, subject: &mut S) {
+        let shown = AnyNode::show(subject);
+        let invariant = || self.adapter.invariant_with(NodeSet(u8::MAX), Some((self.node, subject)));
+        self.driver.show(self.adapter, self.node, subject, &shown, &invariant);
+    }
+
+    fn respond(&mut self, id: RequestId, response: Response<S::Answer>) {
+        let response = response.map(|answer| self.adapter.answers.insert(answer));
+        self.driver.respond(self.node, id, response);
+    }
+
+    fn give_up(&mut self, id: RequestId) {
+        self.driver.give_up(self.node, id);
+    }
+
+    fn end_operation(&mut self) {
+        self.driver.end_operation(self.node);
+    }
+
+    fn exercised(&mut self, feature: u8) {
+        self.driver.exercised(feature);
+    }
+
+    fn refuse(&mut self, reason: String) {
+        self.driver.refuse(self.node, reason);
+    }
+
+    fn stop(&mut self, reason: String) {
+        self.driver.stop(self.node, reason);
+    }
+}

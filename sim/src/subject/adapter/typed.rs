@@ -1,0 +1,249 @@
+//! The adapter of one subject.
+
+use super::outputs::StepOutputs;
+use super::slots::Slots;
+use super::{AnyAdapter, AnyDisk, AnyInput, AnyNode, AnySettings, Command, Driver, ElectionRules, Handle, Leadership};
+use crate::choices::Choice;
+use crate::linearizability::Outcome;
+use crate::node::{MAX_NODES, NodeId, NodeSet};
+use crate::subject::{Disk, Input, RequestId, Setup, Subject};
+
+/// Everything of a run that has a type of the subject `S`.
+#[derive(Clone, Debug)]
+pub(crate) struct Adapter<S: Subject> {
+    settings: S::Settings,
+    /// The settings of nodes that were upgraded.
+    upgraded: [Option<Box<S::Settings>>; MAX_NODES],
+    /// `None` for a node that is down, and for the node that is being stepped.
+    pub(crate) nodes: [Option<Box<S>>; MAX_NODES],
+    crashed: Option<Box<S>>,
+    pub(super) disks: Vec<S::Disk>,
+    pub(super) messages: Slots<S::Message>,
+    pub(super) writes: Slots<<S::Disk as Disk>::Write>,
+    commands: Slots<S::Command>,
+    pub(super) answers: Slots<S::Answer>,
+}
+
+impl<S: Subject> Adapter<S> {
+    /// A cluster of `nodes` in which no node has started, and all disks are empty.
+    pub(crate) fn new(settings: &AnySettings, nodes: u8) -> Self {
+        // Not cloned: the clones of a disk may share their contents.
+        let mut disks = Vec::with_capacity(nodes.into());
+        for _ in 0..nodes {
+            disks.push(S::Disk::default());
+        }
+        Self {
+            settings: settings.get::<S::Settings>().clone(),
+            upgraded: [const { None }; MAX_NODES],
+            nodes: [const { None }; MAX_NODES],
+            crashed: None,
+            disks,
+            messages: Slots::new(),
+            writes: Slots::new(),
+            commands: Slots::new(),
+            answers: Slots::new(),
+        }
+    }
+
+    /// The settings that `node` runs with, or will start with.
+    pub(super) fn settings(&self, node: NodeId) -> &S::Settings {
+        self.upgraded[node.index()].as_deref().unwrap_or(&self.settings)
+    }
+
+    fn new_node(&self, Setup { node, nodes, members, now_ns, jitter, .. }: Setup<'_, ()>) -> Result<Box<S>, String> {
+        let setup = Setup { node, nodes, members, now_ns, settings: self.settings(node), jitter };
+        S::start(setup, &self.disks[node.index()]).map(Box::new)
+    }
+
+    /// Checks the subject's invariant. `stepped` is the node of the current step.
+    pub(super) fn invariant_with(&self, visible: NodeSet, stepped: Option<(NodeId, &S)>) -> Result<(), String> {
+        let mut nodes = [None; MAX_NODES];
+        for node in NodeId::all(self.disks.len() as u8) {
+            let subject = match stepped {
+                Some((stepped, subject)) if stepped == node => Some(subject),
+                _ => self.nodes[node.index()].as_deref(),
+            };
+            nodes[node.index()] = subject.filter(|subject| visible.contains(node) && S::shows_state(subject));
+        }
+        S::invariant(&nodes[..self.disks.len()], &self.disks)
+    }
+}
+
+impl<S: Subject> AnyAdapter for Adapter<S> {
+    fn start(&mut self, setup: Setup<'_, ()>) -> Result<(), String> {
+        let node = setup.node;
+        self.nodes[node.index()] = Some(self.new_node(setup)?);
+        Ok(())
+    }
+
+    fn start_copy(&self, setup: Setup<'_, ()>) -> Result<Box<dyn AnyNode + '_>, String> {
+        Ok(self.new_node(setup)?)
+    }
+
+    fn step(&mut self, driver: &mut dyn Driver, node: NodeId, now_ns: u64, input: AnyInput) -> bool {
+        // The node is taken out meanwhile, so that its outputs can use the adapter.
+        let Some(mut subject) = self.nodes[node.index()].take() else { return true };
+        let out = &mut StepOutputs { adapter: self, driver, node };
+        let mut goes_on = true;
+        'stepped: {
+            let input = match input {
+                AnyInput::Receive { from, message } => {
+                    Input::Receive { from, message: out.adapter.messages.remove(message) }
+                }
+                AnyInput::Request { id, command } => {
+                    Input::Request { id, command: out.adapter.commands.remove(command) }
+                }
+                AnyInput::Operate(operation) => Input::Operate { operation },
+                AnyInput::Written => Input::Written,
+                AnyInput::DeadlineReached => Input::DeadlineReached,
+                AnyInput::Started => break 'stepped subject.after_start(now_ns, out),
+                AnyInput::WriteFailed(error) => break 'stepped goes_on = subject.write_failed(now_ns, error, out),
+                AnyInput::Overtaken { place } => break 'stepped subject.overtaken(now_ns, place, out),
+            };
+            subject.step(now_ns, input, out);
+        }
+        self.nodes[node.index()] = Some(subject);
+        goes_on
+    }
+
+    fn node(&self, node: NodeId) -> Option<&dyn AnyNode> {
+        Some(self.nodes[node.index()].as_deref()?)
+    }
+
+    fn node_mut(&mut self, node: NodeId) -> Option<&mut dyn AnyNode> {
+        Some(self.nodes[node.index()].as_deref_mut()?)
+    }
+
+    fn crash(&mut self, node: NodeId) {
+        self.crashed = self.nodes[node.index()].take();
+    }
+
+    fn crashed(&self) -> Option<&dyn AnyNode> {
+        Some(self.crashed.as_deref()?)
+    }
+
+    fn drop_crashed(&mut self) {
+        self.crashed = None;
+    }
+
+    fn invariant(&self, visible: NodeSet) -> Result<(), String> {
+        self.invariant_with(visible, None)
+    }
+
+    fn upgrade(&mut self, node: NodeId, choice: &mut Choice) -> bool {
+        let Some(settings) = S::upgraded(&self.settings, node, choice) else { return false };
+        self.upgraded[node.index()] = Some(Box::new(settings));
+        true
+    }
+
+    fn election_rules(&self, node: NodeId) -> ElectionRules {
+        let settings = self.settings(node);
+        ElectionRules {
+            stickiness: S::silence(settings, node),
+            has_pre_vote: S::asks_first(settings, node),
+            check_quorum_ns: S::patience_ns(settings, node),
+            election_timeout_ns: S::election_timeout_ns(settings, node),
+        }
+    }
+
+    fn copy_message(&mut self, message: &Handle) -> Handle {
+        self.messages.insert(self.messages.get(message).clone())
+    }
+
+    fn drop_message(&mut self, message: Handle) {
+        self.messages.remove(message);
+    }
+
+    fn describe_message(&self, message: &Handle) -> String {
+        S::describe(self.messages.get(message))
+    }
+
+    fn leadership(&self, message: &Handle) -> Leadership {
+        let message = self.messages.get(message);
+        match S::says_of_leader(message) {
+            Some(said) => Leadership::Says(said),
+            None => S::follows_leader_of(message).map_or(Leadership::Nothing, Leadership::Follows),
+        }
+    }
+
+    fn for_each_message(&self, each: &mut dyn FnMut(u8)) {
+        for place in self.messages.places() {
+            let Some(message) = place else { continue };
+            each(S::message_kind(message));
+        }
+    }
+
+    fn disk(&self, node: NodeId) -> &dyn AnyDisk {
+        &self.disks[node.index()]
+    }
+
+    fn disk_mut(&mut self, node: NodeId) -> &mut dyn AnyDisk {
+        &mut self.disks[node.index()]
+    }
+
+    fn store(&mut self, node: NodeId, write: Handle) -> Option<u64> {
+        let write = self.writes.remove(write);
+        self.disks[node.index()].write(&write);
+        S::Disk::changes_log_from(&write)
+    }
+
+    fn cache(&mut self, node: NodeId, write: Handle) {
+        self.disks[node.index()].cache(&self.writes.remove(write));
+    }
+
+    fn tear(&mut self, write: &Handle, choice: &mut Choice) -> Option<Handle> {
+        let torn = S::Disk::torn(self.writes.get(write), choice)?;
+        Some(self.writes.insert(torn))
+    }
+
+    fn drop_write(&mut self, write: Handle) {
+        self.writes.remove(write);
+    }
+
+    fn file(&self, write: &Handle) -> Option<u8> {
+        S::file(self.writes.get(write))
+    }
+
+    fn draw_command(&mut self, id: RequestId, choice: &mut Choice) -> Command {
+        let command = S::draw_command(&self.settings, id.client, id.number, choice);
+        Command {
+            access: S::access(&command),
+            takes_effect_once: S::takes_effect_once(&command),
+            is_confirmed_read: S::is_confirmed_read(&command),
+            handle: self.commands.insert(command),
+        }
+    }
+
+    fn copy_command(&mut self, command: &Command) -> Command {
+        Command { handle: self.commands.insert(self.commands.get(&command.handle).clone()), ..*command }
+    }
+
+    fn drop_command(&mut self, command: Command) {
+        self.commands.remove(command.handle);
+    }
+
+    fn describe_command(&self, command: &Command) -> String {
+        format!("{:?}", self.commands.get(&command.handle))
+    }
+
+    fn command_digest(&self, command: &Command) -> u64 {
+        S::command_digest(self.commands.get(&command.handle))
+    }
+
+    fn model_input(&self, command: &Command) -> Option<String> {
+        S::model_input(self.commands.get(&command.handle))
+    }
+
+    fn outcome(&self, answer: &Handle) -> Option<Outcome> {
+        S::outcome(self.answers.get(answer))
+    }
+
+    fn model_output(&self, answer: &Handle) -> Option<String> {
+        S::model_output(self.answers.get(answer))
+    }
+
+    fn take_answer(&mut self, answer: Handle, is_described: bool) -> String {
+        let answer = self.answers.remove(answer);
+        if is_described { format!("{answer:?}") } else { String::new() }
+    }
+}
