@@ -3,14 +3,16 @@
 use std::path::Path;
 
 /// How the user has started this process, for the commands that reports suggest: `cargo run --release --`, or the
-/// program as it was typed. `options` are those of [`Program::started_by`](super::Program::started_by).
-pub(super) fn command_of_this_process(options: Option<&str>) -> String {
+/// program as it was typed. `options` are those of [`Program::started_by`](super::Program::started_by). An `alias`
+/// replaces `cargo run`.
+pub(super) fn command_of_this_process(options: Option<&str>, alias: Option<&str>) -> String {
     let typed = std::env::args_os().next().unwrap_or_default();
     let typed = typed.to_string_lossy();
     let manifest = std::env::var_os("CARGO_MANIFEST_DIR");
     let built = std::env::current_exe().ok();
-    match (manifest, built) {
-        (Some(manifest), Some(built)) => {
+    match (manifest, built, alias) {
+        (Some(_), _, Some(alias)) => alias.to_owned(),
+        (Some(manifest), Some(built), None) => {
             let here = std::env::current_dir().unwrap_or_default();
             // Cargo uses the nearest manifest: that of this package, that of its workspace, or that of another package.
             let nearest = here.ancestors().find(|folder| folder.join("Cargo.toml").exists());

@@ -9,7 +9,7 @@ use clap::builder::StyledStr;
 use clap::error::ErrorKind;
 use clap::{Arg, ArgMatches, Command, CommandFactory, FromArgMatches, value_parser};
 
-use super::again::command_of_this_process;
+use super::again::{command_of_this_process, quoted};
 use super::args::{self, Args, Verb};
 use super::fuzz::Shards;
 use super::protocol::{AnyProtocol, Files, Outcome, Protocol};
@@ -31,6 +31,10 @@ pub struct Program {
     about: String,
     /// What `cargo run` needs to start this program, instead of `--bin NAME`.
     cargo_options: Option<&'static str>,
+    /// The cargo alias that starts this program, such as `cargo sim`.
+    alias: Option<&'static str>,
+    default_count: u64,
+    other_builds: Vec<OtherBuild>,
     protocols: Vec<Box<dyn AnyProtocol>>,
     files: Vec<FileOption>,
     commands: Vec<OwnCommand>,
@@ -40,6 +44,21 @@ pub struct Program {
 struct FileOption {
     name: &'static str,
     about: &'static str,
+}
+
+/// A build of the program with subjects and commands that this build lacks.
+struct OtherBuild {
+    started_by: &'static str,
+    subjects: &'static [&'static str],
+    commands: &'static [&'static str],
+}
+
+impl OtherBuild {
+    /// The error for a user who has asked for `name`. It ends with the command that has it, and the user's arguments.
+    fn referral(&self, name: &str, arguments: &[OsString]) -> String {
+        let arguments: Vec<String> = arguments[1..].iter().map(|one| quoted(&one.to_string_lossy())).collect();
+        format!("'{name}' is not in this build; run: {} {}", self.started_by, arguments.join(" "))
+    }
 }
 
 /// A command that only this program has.
@@ -58,6 +77,9 @@ impl Program {
             version,
             about: "Tests a protocol in simulated clusters.".to_owned(),
             cargo_options: None,
+            alias: None,
+            default_count: 20_000,
+            other_builds: Vec::new(),
             protocols: Vec::new(),
             files: Vec::new(),
             commands: Vec::new(),
@@ -84,6 +106,38 @@ impl Program {
     #[must_use]
     pub fn started_by(mut self, cargo_options: &'static str) -> Self {
         self.cargo_options = Some(cargo_options);
+        self
+    }
+
+    /// Says that users start this program with a cargo alias, such as `cargo sim`. `--help` and reports then suggest
+    /// commands with the alias instead of `cargo run`.
+    #[must_use]
+    pub fn alias(mut self, command: &'static str) -> Self {
+        self.alias = Some(command);
+        self
+    }
+
+    /// Sets the number of seeds that `fuzz` runs if neither its options nor the environment name any. The default is 20,000.
+    ///
+    /// # Panics
+    /// If `count` is 0.
+    #[must_use]
+    pub fn default_count(mut self, count: u64) -> Self {
+        assert!(count > 0, "{}: 0 runs would test nothing", self.name);
+        self.default_count = count;
+        self
+    }
+
+    /// Names subjects and commands that only another build of the program has. A user who asks for one gets an error with
+    /// the command to run instead: `started_by`, followed by the user's arguments.
+    #[must_use]
+    pub fn other_build(
+        mut self,
+        started_by: &'static str,
+        subjects: &'static [&'static str],
+        commands: &'static [&'static str],
+    ) -> Self {
+        self.other_builds.push(OtherBuild { started_by, subjects, commands });
         self
     }
 
@@ -129,7 +183,11 @@ impl Program {
         if arguments.len() <= 1 {
             arguments = vec![self.name.into(), "fuzz".into()];
         }
-        let matches = match self.parser().try_get_matches_from(arguments) {
+        let first = arguments[1].to_string_lossy();
+        if let Some(other) = self.other_builds.iter().find(|other| other.commands.contains(&&*first)) {
+            return Err(other.referral(&first, &arguments));
+        }
+        let matches = match self.parser().try_get_matches_from(&arguments) {
             Ok(matches) => matches,
             // clap reports `--help` and `--version` as errors too.
             Err(help) if matches!(help.kind(), ErrorKind::DisplayHelp | ErrorKind::DisplayVersion) => {
@@ -145,26 +203,27 @@ impl Program {
             return (command.run)([title].into_iter().chain(own).collect());
         }
         let verb = Args::from_arg_matches(&matches).map_err(|error| output::usage_error(&error))?.verb;
-        self.run_verb(&verb, &self.named_files(&matches))
+        self.run_verb(&verb, &self.named_files(&matches), &arguments)
     }
 
-    fn run_verb(&self, verb: &Verb, files: &Files) -> Outcome {
+    fn run_verb(&self, verb: &Verb, files: &Files, arguments: &[OsString]) -> Outcome {
         let environment = Environment::read()?;
-        let on =
-            |subject: &Option<String>| self.find(subject.as_deref()).map_err(|problem| format!("--subject: {problem}"));
+        let on = |subject: &Option<String>| {
+            self.find(subject.as_deref(), arguments).map_err(|problem| format!("--subject: {problem}"))
+        };
         let session = |protocol: &dyn AnyProtocol| self.session(protocol, environment.clone(), files.clone());
         match verb {
             Verb::Fuzz(args) => on(&args.target.subject).and_then(|one| one.fuzz(&session(one), args)),
             Verb::Merge(args) => {
                 let shards = Shards::find(args)?;
-                let one = self.find(shards.target().subject.as_deref())?;
+                let one = self.find(shards.target().subject.as_deref(), arguments)?;
                 let files = self.files.iter().filter_map(|option| Some((option.name, shards.file(option.name)?)));
                 one.merge(&self.session(one, environment.clone(), Files(files.collect())), args, shards)
             }
             Verb::Replay(args) => match (&args.tape, args.seed) {
                 (Some(path), _) => {
                     let file = TapeFile::read(path)?;
-                    let one = self.find_for(&file)?;
+                    let one = self.find_for(&file, arguments)?;
                     one.replay_tape(&session(one), args, &file)
                 }
                 (None, seed) => {
@@ -177,7 +236,7 @@ impl Program {
                     on(&args.target.subject).and_then(|one| one.shrink_seed(&session(one), args, seed))
                 }
                 SeedOrTape::Tape(file) => {
-                    self.find_for(&file).and_then(|one| one.shrink_tape(&session(one), args, &file))
+                    self.find_for(&file, arguments).and_then(|one| one.shrink_tape(&session(one), args, &file))
                 }
             },
             Verb::Explain(args) => match SeedOrTape::parse(&args.seed_or_tape)? {
@@ -185,7 +244,7 @@ impl Program {
                     on(&args.target.subject).and_then(|one| one.explain_seed(&session(one), args, seed))
                 }
                 SeedOrTape::Tape(file) => {
-                    self.find_for(&file).and_then(|one| one.explain_tape(&session(one), args, &file))
+                    self.find_for(&file, arguments).and_then(|one| one.explain_tape(&session(one), args, &file))
                 }
             },
             Verb::Explore(args) => on(&args.subject).and_then(|one| one.explore(&session(one), args)),
@@ -193,22 +252,25 @@ impl Program {
         }
     }
 
-    /// The protocol with this name, or the default one.
-    fn find(&self, name: Option<&str>) -> Result<&dyn AnyProtocol, String> {
+    /// The protocol with this name, or the default one. `arguments` are the whole command line.
+    fn find(&self, name: Option<&str>, arguments: &[OsString]) -> Result<&dyn AnyProtocol, String> {
         let found = match name {
             None => self.protocols.first(),
             Some(name) => self.protocols.iter().find(|protocol| protocol.name() == name),
         };
         found.map(AsRef::as_ref).ok_or_else(|| {
-            let known: Vec<&str> = self.protocols.iter().map(|protocol| protocol.name()).collect();
             let name = name.unwrap_or_default();
+            if let Some(other) = self.other_builds.iter().find(|other| other.subjects.contains(&name)) {
+                return other.referral(name, arguments);
+            }
+            let known: Vec<&str> = self.protocols.iter().map(|protocol| protocol.name()).collect();
             format!("unknown subject '{name}'; known subjects are {}", known.join(", "))
         })
     }
 
     /// The protocol that a tape is for.
-    fn find_for(&self, file: &TapeFile<'_>) -> Result<&dyn AnyProtocol, String> {
-        let found = self.find(Some(&file.subject));
+    fn find_for(&self, file: &TapeFile<'_>, arguments: &[OsString]) -> Result<&dyn AnyProtocol, String> {
+        let found = self.find(Some(&file.subject), arguments);
         found.map_err(|problem| format!("{}: tape: subject: {problem}", file.path.display()))
     }
 
@@ -218,11 +280,12 @@ impl Program {
         Session {
             title: format!("{} {}", self.name, self.version),
             version: self.version,
-            command: command_of_this_process(self.cargo_options),
+            command: command_of_this_process(self.cargo_options, self.alias),
             environment,
             files,
             named_subject: (!is_first).then(|| protocol.name()),
             default_scenario: protocol.scenarios().first().map_or("", |scenario| scenario.name),
+            default_count: self.default_count,
             scenarios: scenarios.map(|scenario| scenario.name).collect(),
         }
     }
@@ -234,8 +297,13 @@ impl Program {
         let mut parser = Args::command().name(self.name).version(self.version);
         parser = parser.about(self.about.lines().next().unwrap_or_default().trim_end_matches('.').to_owned());
         parser = parser.long_about(args::long_about(&self.about));
-        parser = parser.after_help(args::next_steps(self.name));
-        parser = parser.after_long_help(args::next_steps(self.name) + args::CODES_AND_VARIABLES);
+        if let Some(alias) = self.alias {
+            parser = parser.bin_name(alias);
+        }
+        let next_steps = args::next_steps(self.alias.unwrap_or(self.name));
+        parser = parser.after_help(&next_steps).after_long_help(next_steps + args::CODES_AND_VARIABLES);
+        let count = format!("{}, or what RAFT_SIM_SEED or RAFT_SIM_SEEDS says", self.default_count);
+        parser = parser.mut_subcommand("fuzz", |verb| verb.mut_arg("count", |arg| with_default(arg, &count)));
         for verb in WITH_SCENARIO {
             parser = parser.mut_subcommand(verb, |verb| self.with_target(verb));
         }

@@ -22,6 +22,8 @@ pub(super) struct Session {
     pub(super) named_subject: Option<&'static str>,
     /// The scenario that is taken if the user names none.
     pub(super) default_scenario: &'static str,
+    /// The number of seeds that `fuzz` runs if the user names none.
+    pub(super) default_count: u64,
     /// The names of all scenarios of all protocols.
     pub(super) scenarios: Vec<&'static str>,
 }

@@ -19,7 +19,7 @@ pub(in crate::command_line) struct FuzzArgs {
     pub(in crate::command_line) target: Target,
     #[command(flatten)]
     pub(super) engine: EngineArgs,
-    /// Number of seeds to run, from 0 on [default: 20000, or what RAFT_SIM_SEED or RAFT_SIM_SEEDS says]
+    /// Number of seeds to run, from 0 on
     #[arg(long, value_name = "N", conflicts_with = "seeds")]
     pub(super) count: Option<u64>,
     /// Range of seeds to run; B is not included

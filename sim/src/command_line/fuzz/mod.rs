@@ -40,9 +40,6 @@ use super::protocol::{Found, Outcome};
 use super::session::Session;
 use crate::subject::Subject;
 
-/// Number of seeds, unless the command line or the environment says otherwise.
-const DEFAULT_COUNT: u64 = 20_000;
-
 pub(super) fn run<S: Subject>(session: &Session, args: &FuzzArgs, found: Found<S>) -> Outcome {
     let (started, seeds) = (Instant::now(), seeds_of(session, args)?);
     let mut reporter = Reporter::new(session, &args.report, (&args.target, &args.engine), found, seeds, args.time)?;
@@ -92,7 +89,7 @@ fn seeds_of(session: &Session, args: &FuzzArgs) -> Result<Range<u64>, String> {
         (None, Some(0)) => return Err("--count: 0 runs would test nothing; it must be at least 1".to_owned()),
         (None, Some(count)) => 0..count,
         (None, None) if args.forever => 0..u64::MAX,
-        (None, None) => session.environment.seeds_or(0..DEFAULT_COUNT),
+        (None, None) => session.environment.seeds_or(0..session.default_count),
     };
     if seeds.is_empty() {
         return Err("RAFT_SIM_SEEDS: 0 runs would test nothing; it must be at least 1".to_owned());
