@@ -24,7 +24,6 @@
 
 #[cfg(feature = "server")]
 pub mod client;
-pub mod cluster_files;
 #[cfg(feature = "server")]
 pub mod go_api;
 pub mod registry;
@@ -55,5 +54,7 @@ pub use answer::Answer;
 pub use bytes::Bytes;
 pub use codec::{Malformed, checksum};
 pub use command::{Command, Condition, LONGEST_KEY, LONGEST_VALUE, Operation, Stamp};
+#[doc(inline)]
+pub use kvstore_cluster_files as cluster_files;
 pub use machine::StateMachine;
 pub use raft_codec::{decode_message, encode_message};

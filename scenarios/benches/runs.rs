@@ -2,7 +2,7 @@
 
 use divan::Bencher;
 use scenarios::catalogue;
-use scenarios::raft_core_subject::RaftCore;
+use scenarios::subjects::raft_core_subject::RaftCore;
 use sim::choices::Choices;
 
 #[global_allocator]

@@ -1,12 +1,13 @@
 //! The small clusters that `raft-sim explore` searches exhaustively.
 
 use sim::engine::search_plan;
-use sim::{Explorable, NodeSet, Plan, Replayed, Subject};
+use sim::{Explorable, Plan, Replayed, Subject};
 
-use crate::kvstore_subject::Kvstore;
-use crate::raft_core_subject::{RaftCore, Settings};
+use crate::subjects::kvstore_go::{self, KvstoreGo};
+use crate::subjects::kvstore_subject::Kvstore;
+use crate::subjects::raft_core_subject::{self, RaftCore, Settings};
 #[cfg(feature = "tikv-raft")]
-use crate::tikv_raft::{Settings as TikvSettings, TikvRaft};
+use crate::subjects::tikv_raft::{Settings as TikvSettings, TikvRaft};
 #[cfg(feature = "tikv-raft")]
 use crate::{cluster_files::Timeouts, subjects::CatalogueSubject};
 
@@ -19,8 +20,13 @@ pub trait ExploredSubject: Explorable {
 
 impl ExploredSubject for RaftCore {
     fn explored_settings(has_pre_vote_and_check_quorum: bool) -> Settings {
-        let nodes = if has_pre_vote_and_check_quorum { NodeSet::all(sim::MAX_NODES as u8) } else { NodeSet::default() };
-        Settings { pre_vote: nodes, check_quorum: nodes, keys: 1, ..Settings::default() }
+        raft_core_subject::explored_settings(has_pre_vote_and_check_quorum)
+    }
+}
+
+impl ExploredSubject for KvstoreGo {
+    fn explored_settings(has_pre_vote_and_check_quorum: bool) -> kvstore_go::Settings {
+        kvstore_go::explored_settings(has_pre_vote_and_check_quorum)
     }
 }
 

@@ -2,16 +2,13 @@
 
 #![forbid(unsafe_code)]
 
-pub mod catalogue;
-// Not in `main.rs`: so the simulators of all protocols are compiled once, and the tests of other packages use them too.
+// Not in `main.rs`: the package `raft-sim` builds its program from this module too.
 #[doc(hidden)]
 pub mod cli;
-pub mod cluster_files;
 pub mod explored;
-pub mod kv;
-pub mod kvstore_go;
-pub mod kvstore_subject;
-pub mod raft_core_subject;
+mod old_paths;
 pub mod subjects;
-#[cfg(feature = "tikv-raft")]
-pub mod tikv_raft;
+
+pub use old_paths::*;
+#[doc(inline)]
+pub use scenarios_light::{catalogue, cluster_files, kv};

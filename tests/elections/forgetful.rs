@@ -1,6 +1,6 @@
 //! `raft-core` on a disk that forgets votes: a mutant that the election property must catch.
 
-use scenarios::raft_core_subject::{RaftCore, RaftDisk, Write};
+use scenarios::subjects::raft_core_subject::{RaftCore, RaftDisk, Write};
 use sim::{Choice, Disk, Input, LogEntry, Outputs, PassedOn, Setup, Subject, TermAndVote};
 use tests::seen_as_within;
 

@@ -9,7 +9,7 @@ use plans::any_plan;
 use property::property;
 use proptest::prelude::*;
 use proptest::test_runner::TestRunner;
-use scenarios::raft_core_subject::RaftCore;
+use scenarios::subjects::raft_core_subject::RaftCore;
 use sim::run_plan;
 use sim::strategies::check_plan;
 

@@ -3,7 +3,7 @@
 use proptest::option;
 use proptest::prelude::*;
 use proptest::sample::select;
-use scenarios::raft_core_subject::{RaftCore, Settings};
+use scenarios::subjects::raft_core_subject::{RaftCore, Settings};
 use sim::strategies::any_plan_of;
 use sim::{FaultClass, Nemesis, NodeSet, OperationClass, Plan, Subject};
 

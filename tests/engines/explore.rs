@@ -1,8 +1,8 @@
 //! Exhaustive search of small clusters.
 
 use scenarios::explored;
-use scenarios::kvstore_go::KvstoreGo;
-use scenarios::raft_core_subject::RaftCore;
+use scenarios::subjects::kvstore_go::KvstoreGo;
+use scenarios::subjects::raft_core_subject::RaftCore;
 use sim::engine::{Bounds, Exploration, Verdict};
 use sim::{Replayed, explore};
 

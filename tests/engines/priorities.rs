@@ -1,7 +1,7 @@
 //! Runs of a Raft in the order of random priorities.
 
 use scenarios::catalogue;
-use scenarios::raft_core_subject::RaftCore;
+use scenarios::subjects::raft_core_subject::RaftCore;
 use sim::{Campaign, Engine, Pct};
 
 fn swarm(seeds: std::ops::Range<u64>, pct: Pct) -> sim::CampaignReport {

@@ -4,11 +4,11 @@
 //! changes with a reason is accepted with `cargo insta review`, and the commit says why.
 
 use scenarios::catalogue;
-use scenarios::kvstore_go::KvstoreGo;
-use scenarios::kvstore_subject::Kvstore;
-use scenarios::raft_core_subject::{RaftCore, Settings};
 use scenarios::subjects::CatalogueSubject;
-use scenarios::tikv_raft::TikvRaft;
+use scenarios::subjects::kvstore_go::KvstoreGo;
+use scenarios::subjects::kvstore_subject::Kvstore;
+use scenarios::subjects::raft_core_subject::{RaftCore, Settings};
+use scenarios::subjects::tikv_raft::TikvRaft;
 use sim::trace::{Length, Slice, timeline};
 use sim::{Campaign, Clients, DiskPlan, Fault, Network, NodeId, NodeSet, Plan, TimedFault, World};
 

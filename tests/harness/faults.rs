@@ -1,8 +1,8 @@
 //! Each class of faults does what it says, and is counted where it does.
 
 use scenarios::catalogue;
-use scenarios::kvstore_subject::Kvstore;
-use scenarios::raft_core_subject::{RaftCore, Settings};
+use scenarios::subjects::kvstore_subject::Kvstore;
+use scenarios::subjects::raft_core_subject::{RaftCore, Settings};
 use sim::{
     Aim, Clients, DiskPlan, Fault, FaultClass, LatencyShape, LinkLatency, Moment, Network, NodeId, NodeSet, Plan,
     Shape, Subject, TimedFault, Trigger, World, WriteError, run_plan,

@@ -1,7 +1,7 @@
 //! A feature of `raft-core` is counted only in runs in which it can take effect.
 
 use scenarios::catalogue;
-use scenarios::raft_core_subject::{RaftCore, Settings};
+use scenarios::subjects::raft_core_subject::{RaftCore, Settings};
 use sim::{Fault, NodeSet, Plan, Subject, Totals, run_plan};
 
 /// How often each of `features` is counted in 150 runs of a scenario, whose plans `change` alters.

@@ -1,6 +1,6 @@
 //! A Raft with a flaw that breaks no safety property.
 
-use scenarios::raft_core_subject::{RaftCore, Settings};
+use scenarios::subjects::raft_core_subject::{RaftCore, Settings};
 use sim::{Choice, Input, NodeId, Outputs, PassedOn, Response, Setup, Subject};
 use tests::seen_as_within;
 

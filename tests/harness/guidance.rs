@@ -1,7 +1,7 @@
 //! Guided campaigns.
 
 use scenarios::catalogue;
-use scenarios::raft_core_subject::{RaftCore, Settings};
+use scenarios::subjects::raft_core_subject::{RaftCore, Settings};
 use sim::guided::{Guide, GuidedRun};
 use sim::{Scenario, replay_tape, run_plan};
 

@@ -2,7 +2,7 @@
 //! must catch.
 
 use scenarios::kv::{Command, Verb};
-use scenarios::raft_core_subject::RaftCore;
+use scenarios::subjects::raft_core_subject::RaftCore;
 use sim::{Choice, Input, Outputs, PassedOn, Response, Setup, Subject};
 use tests::seen_as_within;
 

@@ -1,7 +1,7 @@
 //! Holds: messages that would be lost arrive at the moment that the plan names.
 
 use scenarios::catalogue;
-use scenarios::raft_core_subject::{RaftCore, Settings};
+use scenarios::subjects::raft_core_subject::{RaftCore, Settings};
 use sim::trace::{Record, What};
 use sim::{
     Fault, FaultClass, Moment, Nemesis, NodeId, NodeSet, Plan, Scenario, Subject, TimedFault, run_plan, run_seed,

@@ -1,7 +1,7 @@
 //! Leases that trust clocks too much: they still hold when the servers that they rest on vote.
 
 use scenarios::catalogue;
-use scenarios::raft_core_subject::RaftCore;
+use scenarios::subjects::raft_core_subject::RaftCore;
 use sim::{FailureKind, run_plan};
 
 const SEEDS: u64 = 600;

@@ -1,6 +1,6 @@
 //! The healed phase: which nodes are in the core, what happens to the others, and what the core must achieve.
 
-use scenarios::raft_core_subject::{RaftCore, Settings};
+use scenarios::subjects::raft_core_subject::{RaftCore, Settings};
 use sim::trace::{Record, Request, What};
 use sim::{
     Failure, FailureKind, Fault, Heal, NodeSet, OperationClass, Outside, Plan, RunReport, TimedFault, World, run_plan,

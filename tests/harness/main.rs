@@ -19,7 +19,7 @@ mod tapes;
 
 use hasty_reader::HastyReader;
 use scenarios::catalogue;
-use scenarios::raft_core_subject::{RaftCore, Settings};
+use scenarios::subjects::raft_core_subject::{RaftCore, Settings};
 use sim::{Subject, run_plan};
 
 const MS: u64 = 1_000_000;

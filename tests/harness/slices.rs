@@ -1,7 +1,7 @@
 //! Traces of a Raft: which event sent a message, and what a slice shows.
 
 use scenarios::catalogue;
-use scenarios::raft_core_subject::RaftCore;
+use scenarios::subjects::raft_core_subject::RaftCore;
 use sim::trace::{Change, Message, Record, Sent, Slice, What};
 use sim::{Failure, FailureKind, Role, record_seed, run_plan};
 

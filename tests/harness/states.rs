@@ -1,7 +1,7 @@
 //! Abstract states, and the estimate of how often another run reaches a new one.
 
 use scenarios::catalogue;
-use scenarios::raft_core_subject::RaftCore;
+use scenarios::subjects::raft_core_subject::RaftCore;
 use sim::environment::Environment;
 use sim::states::{self, Coverage};
 use sim::{Scenario, run_seed};

@@ -12,10 +12,10 @@ fn each_subject_is_named_as_another_crate_must_name_it() {
         ($($subject:path),*) => { [$((stringify!($subject), type_name::<$subject>())),*] };
     }
     let named = named![
-        scenarios::raft_core_subject::RaftCore,
-        scenarios::kvstore_subject::Kvstore,
-        scenarios::kvstore_go::KvstoreGo,
-        scenarios::tikv_raft::TikvRaft
+        scenarios_light::subjects::raft_core_subject::RaftCore,
+        scenarios::subjects::kvstore_subject::Kvstore,
+        scenarios_light::subjects::kvstore_go::KvstoreGo,
+        scenarios::subjects::tikv_raft::TikvRaft
     ];
     for (path, name) in named {
         assert_eq!(path, name);

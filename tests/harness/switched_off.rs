@@ -1,7 +1,7 @@
 //! A clean run is the same whatever checkers are on.
 
 use scenarios::catalogue;
-use scenarios::raft_core_subject::RaftCore;
+use scenarios::subjects::raft_core_subject::RaftCore;
 use sim::{checkers, run_seed};
 
 /// Seeds of the swarm that differ in size, settings and faults.

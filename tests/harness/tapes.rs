@@ -4,8 +4,8 @@ use std::fs;
 use std::path::Path;
 
 use scenarios::catalogue;
-use scenarios::kvstore_subject::Kvstore;
-use scenarios::raft_core_subject::{RaftCore, Settings};
+use scenarios::subjects::kvstore_subject::Kvstore;
+use scenarios::subjects::raft_core_subject::{RaftCore, Settings};
 use scenarios::subjects::{CatalogueSubject, SubjectName};
 use scenarios::with_subject;
 use sim::tape::{CLEAN, Decision, Decisions, Otherwise, label};

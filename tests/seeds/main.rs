@@ -1,7 +1,7 @@
 //! Seeds of every scenario: a few hundred each, or those that `RAFT_SIM_SEED` and `RAFT_SIM_SEEDS` ask for.
 
 use scenarios::catalogue;
-use scenarios::raft_core_subject::RaftCore;
+use scenarios::subjects::raft_core_subject::RaftCore;
 use sim::environment::Environment;
 use sim::{CampaignReport, FaultClass, Scenario};
 

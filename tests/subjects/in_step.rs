@@ -1,7 +1,7 @@
 //! `raft-core` as a server that calls `fsync` inside its steps, under [`Synchronous`].
 
 use scenarios::catalogue;
-use scenarios::raft_core_subject::RaftCore;
+use scenarios::subjects::raft_core_subject::RaftCore;
 use sim::linearizability::{Access, Outcome};
 use sim::subject::PassedOn;
 use sim::{

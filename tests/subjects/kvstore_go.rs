@@ -1,7 +1,7 @@
 //! The faults of `kvstore-go`, which nobody planted.
 
 use scenarios::catalogue;
-use scenarios::kvstore_go::KvstoreGo;
+use scenarios::subjects::kvstore_go::KvstoreGo;
 use sim::{Campaign, CampaignReport, Scenario};
 
 fn swarm() -> Scenario<KvstoreGo> {

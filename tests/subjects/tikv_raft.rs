@@ -1,7 +1,7 @@
 //! The `raft` crate 0.7: it does its work, and a seed is a whole run of it although it draws and hashes for itself.
 
 use scenarios::catalogue;
-use scenarios::tikv_raft::TikvRaft;
+use scenarios::subjects::tikv_raft::TikvRaft;
 use sim::Campaign;
 
 #[test]

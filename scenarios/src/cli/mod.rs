@@ -6,19 +6,16 @@ mod score;
 
 use std::ffi::OsString;
 
-use crate::catalogue;
-use crate::cluster_files;
-use crate::explored::ExploredSubject;
-use crate::kvstore_go::KvstoreGo;
-use crate::kvstore_subject::Kvstore;
-use crate::raft_core_subject::RaftCore;
-use crate::subjects::CatalogueSubject;
-#[cfg(feature = "tikv-raft")]
-use crate::tikv_raft::TikvRaft;
 use clap::Parser;
 use clap::error::ErrorKind;
-use sim::command_line::{Files, Program, Protocol, Scenarios, usage_error};
-use sim::{Replayed, Scenario, Subject};
+use scenarios_light::cli::{protocol, with_kvstore_go, with_raft_core};
+use sim::command_line::{Program, usage_error};
+use sim::{Replayed, Scenario};
+
+use crate::explored::ExploredSubject;
+use crate::subjects::kvstore_subject::Kvstore;
+#[cfg(feature = "tikv-raft")]
+use crate::subjects::tikv_raft::TikvRaft;
 
 /// The version in reports.
 const VERSION: &str = env!("CARGO_PKG_VERSION");
@@ -26,29 +23,14 @@ const VERSION: &str = env!("CARGO_PKG_VERSION");
 /// Describes the command line.
 #[must_use]
 pub fn program() -> Program {
-    let program = Program::new("raft-sim", VERSION)
-        .about("Tests Raft in simulated clusters.")
+    let program = with_raft_core()
         // Without `-p`, cargo also builds the server of kvstore. The commands in reports must not start another build.
         .started_by(if kvstore::HAS_SERVER { "" } else { "-p scenarios" })
-        .file_option(
-            "conf",
-            "Take the timeouts from this file (like raft_conf.json: EToutStart, EToutEnd and HTout in ms). Without \
-             --peers, all clusters then have 5 nodes",
-        )
-        .file_option(
-            "peers",
-            "Simulate a cluster with as many nodes as this file lists (like peers.json: Peers, each with P_id and \
-             Host). Nothing connects to the hosts",
-        )
-        .with(protocol::<RaftCore, RaftCore>(Scenario::with_copies));
-    // `score` sets this variable. It builds the program once for each bug, and the rest takes long to compile.
-    if const { option_env!("SCORE_RAFT_CORE_ONLY").is_some() } {
-        return program;
-    }
-    let program = program.with(protocol::<Kvstore, Replayed<Kvstore>>(Scenario::with_copies));
-    let program = program.with(protocol::<KvstoreGo, KvstoreGo>(Scenario::with_copies));
+        .with(protocol::<Kvstore, Replayed<Kvstore>>(Scenario::with_copies, Replayed::<Kvstore>::explored_settings));
+    let program = with_kvstore_go(program);
     #[cfg(feature = "tikv-raft")]
-    let program = program.with(protocol::<TikvRaft, Replayed<TikvRaft>>(|scenario| scenario));
+    let program = program
+        .with(protocol::<TikvRaft, Replayed<TikvRaft>>(|scenario| scenario, Replayed::<TikvRaft>::explored_settings));
     program
         .command(
             "bench",
@@ -60,24 +42,6 @@ pub fn program() -> Program {
             "Put known bugs into the code, one at a time, and measure how soon fuzzing finds each",
             score::run,
         )
-}
-
-/// A change to each scenario of a protocol.
-type Adapt<S> = fn(Scenario<S>) -> Scenario<S>;
-
-/// A protocol with all scenarios of the catalogue. `E` is what `explore` searches.
-fn protocol<S: CatalogueSubject, E: ExploredSubject + 'static>(adapt: Adapt<S>) -> Protocol<S> {
-    Protocol::from_files(S::ABOUT, move |files| scenarios(files, adapt)).explored_as::<E>(E::explored_settings)
-}
-
-fn scenarios<S: Subject + CatalogueSubject>(files: &Files, adapt: Adapt<S>) -> Result<Scenarios<S>, String> {
-    let (conf, peers) = (files.get("conf"), files.get("peers"));
-    if conf.is_none() && peers.is_none() {
-        return Ok(catalogue::all::<S>(None).into_iter().map(adapt).collect());
-    }
-    let files = cluster_files::read(conf, peers)?;
-    let scenarios: Scenarios<S> = catalogue::all::<S>(Some(&files)).into_iter().map(adapt).collect();
-    Ok(scenarios.with_note(files.describe()))
 }
 
 /// Reads the arguments of a command. `None` if the user only wanted its `--help`, which is then printed.

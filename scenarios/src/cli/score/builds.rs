@@ -82,14 +82,15 @@ impl Builds {
     fn build(&self, name: &str, trials: &[Trial]) -> Result<PathBuf, String> {
         let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
         cargo.current_dir(&self.copy).arg("build").arg("--target-dir").arg(&self.target);
-        cargo.args(["--quiet", "--profile", "quick", "--package", "scenarios", "--bin", "raft-sim"]);
+        // The program of `cargo sim` builds much faster.
+        let is_light = trials.iter().all(|trial| trial.subject == SubjectName::RaftCore.name());
+        let (package, binary) =
+            if is_light { ("scenarios-light", "raft-sim-light") } else { ("scenarios", "raft-sim") };
+        cargo.args(["--quiet", "--profile", "quick", "--package", package, "--bin", binary]);
         // A patch changes a few lines: incremental compilation pays off here, even where CI has it switched off.
         cargo.env("CARGO_INCREMENTAL", "1");
         // None of the bugs is in the subjects behind features, and these take time to build.
         cargo.arg("--no-default-features");
-        if trials.iter().all(|trial| trial.subject == SubjectName::RaftCore.name()) {
-            cargo.env("SCORE_RAFT_CORE_ONLY", "1");
-        }
         // A bug may leave unused code behind. That must not fail the build.
         let flags = std::env::var("RUSTFLAGS").unwrap_or_default() + " --cap-lints warn";
         cargo.env("RUSTFLAGS", flags.trim_start());
@@ -98,7 +99,7 @@ impl Builds {
             return Err(String::from_utf8_lossy(&output.stderr).into_owned());
         }
         let program = self.programs.join(name);
-        fs::copy(self.target.join("quick").join("raft-sim"), &program).map_err(|error| error.to_string())?;
+        fs::copy(self.target.join("quick").join(binary), &program).map_err(|error| error.to_string())?;
         Ok(program)
     }
 }

@@ -1,0 +1,56 @@
+//! The parts of the command line that `cargo sim` and `raft-sim` share.
+//!
+//! The functions that add a subject are not generic, so each subject's commands are compiled once for both programs.
+
+use sim::command_line::{Files, Program, Protocol, Scenarios};
+use sim::{Explorable, Scenario};
+
+use crate::subjects::CatalogueSubject;
+use crate::subjects::kvstore_go::{self, KvstoreGo};
+use crate::subjects::raft_core_subject::{self, RaftCore};
+use crate::{catalogue, cluster_files};
+
+/// The command line with its default subject.
+#[must_use]
+pub fn with_raft_core() -> Program {
+    Program::new("raft-sim", env!("CARGO_PKG_VERSION"))
+        .about("Tests Raft in simulated clusters.")
+        .file_option(
+            "conf",
+            "Take the timeouts from this file (like raft_conf.json: EToutStart, EToutEnd and HTout in ms). Without \
+             --peers, all clusters then have 5 nodes",
+        )
+        .file_option(
+            "peers",
+            "Simulate a cluster with as many nodes as this file lists (like peers.json: Peers, each with P_id and \
+             Host). Nothing connects to the hosts",
+        )
+        .with(protocol::<RaftCore, RaftCore>(Scenario::with_copies, raft_core_subject::explored_settings))
+}
+
+/// Adds the subject `kvstore-go`.
+#[must_use]
+pub fn with_kvstore_go(program: Program) -> Program {
+    program.with(protocol::<KvstoreGo, KvstoreGo>(Scenario::with_copies, kvstore_go::explored_settings))
+}
+
+/// A change to each scenario of a protocol.
+type Adapt<S> = fn(Scenario<S>) -> Scenario<S>;
+
+/// A protocol with all scenarios of the catalogue. `explore` searches `E` with `settings`.
+pub fn protocol<S: CatalogueSubject, E: Explorable + 'static>(
+    adapt: Adapt<S>,
+    settings: fn(bool) -> E::Settings,
+) -> Protocol<S> {
+    Protocol::from_files(S::ABOUT, move |files| scenarios(files, adapt)).explored_as::<E>(settings)
+}
+
+fn scenarios<S: CatalogueSubject>(files: &Files, adapt: Adapt<S>) -> Result<Scenarios<S>, String> {
+    let (conf, peers) = (files.get("conf"), files.get("peers"));
+    if conf.is_none() && peers.is_none() {
+        return Ok(catalogue::all::<S>(None).into_iter().map(adapt).collect());
+    }
+    let files = cluster_files::read(conf, peers)?;
+    let scenarios: Scenarios<S> = catalogue::all::<S>(Some(&files)).into_iter().map(adapt).collect();
+    Ok(scenarios.with_note(files.describe()))
+}

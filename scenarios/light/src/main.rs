@@ -1,0 +1,26 @@
+//! The command `cargo sim`: `raft-sim` with only the subjects that build quickly.
+
+#![forbid(unsafe_code)]
+
+use std::process::ExitCode;
+
+use scenarios_light::cli;
+
+/// Keeps the memory that a run has freed for the next run, which needs as much again.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
+/// About 10 s on two cores of a 2 GHz Xeon.
+const SEEDS: u64 = 3_000;
+
+const WITH_ALL: &str = "cargo run --release -p scenarios --";
+const WITH_OPENRAFT: &str = "cargo run --release --manifest-path scenarios/raft-sim/Cargo.toml --features openraft --";
+
+fn main() -> ExitCode {
+    cli::with_kvstore_go(cli::with_raft_core())
+        .alias("cargo sim")
+        .default_count(SEEDS)
+        .other_build(WITH_ALL, &["kvstore", "tikv-raft"], &["bench", "score"])
+        .other_build(WITH_OPENRAFT, &["openraft"], &[])
+        .run(std::env::args_os())
+}

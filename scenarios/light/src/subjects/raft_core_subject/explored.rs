@@ -1,0 +1,52 @@
+//! The subject `raft-core` under exhaustive search.
+
+use std::hash::Hash;
+
+use sim::engine::Fingerprint;
+use sim::{Explorable, NodeSet};
+
+use super::{RaftCore, Settings};
+
+/// The settings of the cluster that `explore` searches.
+pub fn explored_settings(has_pre_vote_and_check_quorum: bool) -> Settings {
+    let nodes = if has_pre_vote_and_check_quorum { NodeSet::all(sim::MAX_NODES as u8) } else { NodeSet::default() };
+    Settings { pre_vote: nodes, check_quorum: nodes, keys: 1, ..Settings::default() }
+}
+
+impl Explorable for RaftCore {
+    fn fingerprint(&self, into: &mut Fingerprint) {
+        let Self {
+            raft,
+            // `applied` identifies its content.
+            map: _,
+            applied,
+            // Used only within the step that fills it.
+            answers: _,
+            answers_from: _,
+            reads,
+            snapshots,
+            staged,
+            snapshot_every: _,
+            new_snapshot,
+            write_before_snapshot,
+            last_asked,
+            last_durable,
+            promotes: _,
+            has_lost_entries,
+            has_stopped,
+            log_changed_from: _,
+            // The same as in the core.
+            membership: _,
+            // These only count and check what happened.
+            features: _,
+            audit: _,
+            effects: _,
+            inputs: _,
+        } = self;
+        raft.fingerprint(into);
+        (applied, reads, staged, has_lost_entries, has_stopped).hash(into);
+        // Only the distance between the write numbers matters, and not how many writes there were before.
+        (last_asked.0 - last_durable.0, write_before_snapshot.map(|before| before.0 - last_durable.0)).hash(into);
+        into.words(&(snapshots, new_snapshot));
+    }
+}

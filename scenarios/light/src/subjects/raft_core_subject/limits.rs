@@ -1,0 +1,265 @@
+//! Checks what a core's [`Config`] promises: the limits of flow control, compaction and priorities. A core that breaks these
+//! promises is still a correct Raft, so no checker of the simulator notices.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use raft_core::{
+    AppendEntries, Config, Effect, Entry, Flow, Input, LogIndex, Message, NodeId, ProposalOutcome, Raft, RejectReason,
+    SnapshotId, Term,
+};
+use sim::Choice;
+
+use super::expectations::progress_of;
+use crate::kv::Command;
+
+type Core = Raft<Command, Choice>;
+
+/// The checker of one server.
+#[derive(Clone, Debug)]
+pub(super) struct Limits {
+    config: Config,
+    windows: BTreeMap<NodeId, Window>,
+    /// The server's term and vote before the step.
+    vote: (Term, Option<NodeId>),
+    /// The last index that was compacted before the step.
+    base: LogIndex,
+}
+
+/// The appends that a follower has not acknowledged. They are counted here, because the core's own count may be wrong.
+#[derive(Clone, Debug, Default)]
+struct Window {
+    /// Their term and attempt. A leader takes the appends of earlier attempts for lost.
+    attempt: (Term, u64),
+    /// The last index of each, and its bytes.
+    appends: VecDeque<(LogIndex, u64)>,
+}
+
+impl Limits {
+    pub(super) fn new(config: &Config) -> Self {
+        Self { config: config.clone(), windows: BTreeMap::new(), vote: (Term(0), None), base: LogIndex(0) }
+    }
+
+    pub(super) fn before_step(&mut self, raft: &Core) {
+        self.vote = (raft.term(), raft.voted_for());
+        self.base = raft.log().base().index;
+    }
+
+    /// Judges the step that `raft` has just made with `input`.
+    ///
+    /// # Errors
+    /// The promise that the step breaks.
+    pub(super) fn after_step(
+        &mut self,
+        raft: &Core,
+        input: &Input<Command>,
+        effects: &[Effect<Command>],
+    ) -> Result<(), String> {
+        for effect in effects {
+            match effect {
+                Effect::Send { to, message: Message::AppendEntries(append) } if !append.entries.is_empty() => {
+                    self.check_window(raft, *to, append)?;
+                }
+                Effect::LoadSnapshotChunk { to, snapshot, offset, length } => {
+                    self.check_chunk(
+                        *to,
+                        *length,
+                        unacknowledged(raft, *to, *snapshot, offset + length).unwrap_or(*length),
+                    )?;
+                }
+                _ => {}
+            }
+        }
+        match input {
+            Input::Propose { .. } => self.check_uncommitted(raft, effects),
+            Input::SnapshotTaken { last_index, .. } => self.check_compaction(*last_index, raft.log().base().index),
+            Input::ChangeMembership { .. } => check_change(effects),
+            Input::Receive { from, message } => self.check_priority(raft, *from, message, effects),
+            _ => Ok(()),
+        }
+    }
+
+    fn check_window(&mut self, raft: &Core, to: NodeId, append: &AppendEntries<Command>) -> Result<(), String> {
+        let Some(progress) = progress_of(raft, to).filter(|progress| matches!(progress.flow(), Flow::Replicate(_)))
+        else {
+            return Ok(());
+        };
+        let window = self.windows.entry(to).or_default();
+        let attempt = (append.term, append.attempt);
+        let continues = window.appends.back().is_some_and(|(last, _)| *last == append.prev.index);
+        if std::mem::replace(&mut window.attempt, attempt) != attempt || !continues {
+            window.appends.clear();
+        }
+        window.appends.retain(|(last, _)| *last > progress.match_index());
+        let (count, bytes) = (window.appends.len(), window.appends.iter().map(|(_, bytes)| bytes).sum::<u64>());
+        let (most, most_bytes) = (self.config.max_appends_in_flight, self.config.max_bytes_in_flight);
+        if count >= most || bytes >= most_bytes {
+            return Err(format!(
+                "it sends {to:?} an append while {count} of {bytes} bytes are in flight, and its settings allow {most} \
+                 and {most_bytes}"
+            ));
+        }
+        let last = LogIndex(append.prev.index.0 + append.entries.len() as u64);
+        window.appends.push_back((last, size_bytes(&append.entries)));
+        Ok(())
+    }
+
+    fn check_chunk(&self, to: NodeId, length: u64, in_flight: u64) -> Result<(), String> {
+        let (most, most_in_flight) = (self.config.snapshot_chunk_bytes, self.config.snapshot_bytes_in_flight);
+        if length > most || in_flight > most_in_flight {
+            return Err(format!(
+                "it sends {to:?} a snapshot chunk of {length} bytes, which makes {in_flight} in flight, and its settings \
+                 allow {most} and {most_in_flight}"
+            ));
+        }
+        Ok(())
+    }
+
+    fn check_uncommitted(&self, raft: &Core, effects: &[Effect<Command>]) -> Result<(), String> {
+        if matches!(effects, [Effect::ProposalOutcome { outcome: ProposalOutcome::Rejected(_), .. }]) {
+            return Ok(());
+        }
+        let uncommitted = raft.log().slice(raft.commit_index().next()..=raft.log().last_index());
+        let (bytes, most) = (size_bytes(uncommitted), self.config.max_uncommitted_bytes);
+        // An entry that is larger than the limit is taken alone.
+        if uncommitted.len() > 1 && bytes > most {
+            return Err(format!(
+                "it takes a proposal that makes {bytes} uncommitted bytes, and its settings allow {most}"
+            ));
+        }
+        Ok(())
+    }
+
+    /// A snapshot up to `last` has made `base` the last compacted index.
+    fn check_compaction(&self, last: LogIndex, base: LogIndex) -> Result<(), String> {
+        let (kept, expected) = (last.0 - base.0, self.config.trailing_entries.min(last.0 - self.base.0));
+        if kept != expected {
+            return Err(format!(
+                "it keeps {kept} entries that its snapshot covers, and its settings ask for {expected}"
+            ));
+        }
+        Ok(())
+    }
+
+    fn check_priority(
+        &self,
+        raft: &Core,
+        from: NodeId,
+        message: &Message<Command>,
+        effects: &[Effect<Command>],
+    ) -> Result<(), String> {
+        let grants = |effect: &Effect<Command>| match effect {
+            Effect::Send { message: Message::PreVoteReply(reply), .. } => reply.granted,
+            _ => false,
+        };
+        // The reply to a request for a vote waits for the disk, so look at the vote itself.
+        let has_voted = || raft.voted_for() == Some(from) && self.vote != (raft.term(), Some(from));
+        let (last, priority) = match message {
+            Message::PreVote(request) if effects.iter().any(grants) => (request.last, request.priority),
+            Message::RequestVote(request) if !request.is_transfer && has_voted() => (request.last, request.priority),
+            _ => return Ok(()),
+        };
+        let own = self.config.priority;
+        if priority < own && last == raft.log().last_position() && raft.membership().is_voter(raft.id()) {
+            return Err(format!(
+                "it has priority {own}, and supports {from:?} with an equal log and priority {priority}"
+            ));
+        }
+        Ok(())
+    }
+}
+
+/// The limit for uncommitted bytes is for commands. Under steady load, it would hold up a change of membership for ever.
+fn check_change(effects: &[Effect<Command>]) -> Result<(), String> {
+    match effects {
+        [
+            Effect::ProposalOutcome {
+                outcome: ProposalOutcome::Rejected(RejectReason::TooMuchUncommitted { .. }), ..
+            },
+        ] => Err("it refuses a change of membership because too much is uncommitted".to_owned()),
+        _ => Ok(()),
+    }
+}
+
+/// The bytes of `snapshot` up to `end` that `to` has not acknowledged. `None` if the same step has ended this transfer.
+fn unacknowledged(raft: &Core, to: NodeId, snapshot: SnapshotId, end: u64) -> Option<u64> {
+    let Flow::Snapshot(transfer) = progress_of(raft, to)?.flow() else { return None };
+    (transfer.snapshot().id() == snapshot).then(|| end.saturating_sub(transfer.acknowledged_bytes()))
+}
+
+fn size_bytes(entries: &[Entry<Command>]) -> u64 {
+    entries.iter().map(Entry::size_bytes).sum()
+}
+
+#[cfg(test)]
+mod tests {
+    use raft_core::{ProposalId, Restored, Time};
+    use sim::Subject;
+    use sim::choices::Choices;
+
+    use super::*;
+    use crate::subjects::raft_core_subject::{RaftCore, Settings};
+
+    /// Two servers with default settings elect a leader, which then takes three proposals at once. They are judged by the
+    /// settings that `promise` makes.
+    fn judged(promise: impl Fn(&mut Config)) -> Result<(), String> {
+        let mut choice = Choices::new(0).plan();
+        let ids = [NodeId(1), NodeId(2)];
+        let mut servers = ids.map(|id| {
+            let mut config = Config::new(id, ids.to_vec());
+            let raft = Core::new(&config, Restored::default(), Time(0), choice.clone()).unwrap();
+            promise(&mut config);
+            (raft, Limits::new(&config))
+        });
+        let now = servers[0].0.next_deadline().unwrap();
+        let command = RaftCore::draw_command(&Settings::default(), 0, 0, &mut choice);
+        let proposals = (0..3).map(|id| (ids[0], Input::Propose { id: ProposalId(id), command }));
+        for mut inputs in [VecDeque::from([(ids[0], Input::DeadlineReached)]), proposals.collect()] {
+            while let Some((id, input)) = inputs.pop_front() {
+                let ((raft, limits), mut effects) = (&mut servers[id.0 as usize - 1], Vec::new());
+                limits.before_step(raft);
+                raft.step(now, input.clone(), &mut effects).unwrap();
+                limits.after_step(raft, &input, &effects)?;
+                inputs.extend(effects.into_iter().filter_map(|effect| match effect {
+                    Effect::Send { to, message } => Some((to, Input::Receive { from: id, message })),
+                    Effect::Persist(write) => Some((id, Input::Persisted { sequence: write.sequence })),
+                    _ => None,
+                }));
+            }
+        }
+        servers[0].1.check_chunk(ids[1], 8, 8)
+    }
+
+    #[test]
+    fn a_window_may_be_full_but_not_overfull() {
+        assert_eq!(judged(|config| config.max_appends_in_flight = 3), Ok(()));
+        assert!(judged(|config| config.max_appends_in_flight = 2).unwrap_err().contains("while 2 of"));
+    }
+
+    #[test]
+    fn no_append_follows_one_that_uses_all_bytes_in_flight() {
+        assert!(judged(|config| config.max_bytes_in_flight = 1).unwrap_err().contains("while 1 of"));
+    }
+
+    #[test]
+    fn a_proposal_beyond_the_uncommitted_bytes_is_reported() {
+        assert!(judged(|config| config.max_uncommitted_bytes = 1).unwrap_err().contains("uncommitted"));
+    }
+
+    #[test]
+    fn a_chunk_may_be_as_large_as_its_limit_but_not_larger() {
+        assert_eq!(judged(|config| config.snapshot_chunk_bytes = 8), Ok(()));
+        assert!(judged(|config| config.snapshot_chunk_bytes = 7).unwrap_err().contains("chunk of 8"));
+    }
+
+    #[test]
+    fn compaction_keeps_the_trailing_entries_and_no_more() {
+        let limits = Limits::new(&Config { trailing_entries: 3, ..Config::new(NodeId(1), Vec::new()) });
+        let is_right = |last, base| limits.check_compaction(LogIndex(last), LogIndex(base)).is_ok();
+        assert!(is_right(10, 7) && is_right(2, 0) && !is_right(10, 8) && !is_right(10, 6));
+    }
+
+    #[test]
+    fn support_for_a_lower_priority_is_reported() {
+        assert!(judged(|config| config.priority = 1).unwrap_err().contains("priority 0"));
+    }
+}

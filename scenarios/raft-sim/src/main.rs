@@ -1,0 +1,21 @@
+//! The `raft-sim` command as `cargo install` builds it: that of `scenarios`, and on request the subject `openraft`.
+
+#![forbid(unsafe_code)]
+
+#[cfg(feature = "openraft")]
+mod subjects {
+    pub(crate) mod openraft_subject;
+}
+
+use std::process::ExitCode;
+
+/// Keeps the memory that a run has freed for the next run, which needs as much again.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
+fn main() -> ExitCode {
+    let program = scenarios::cli::program();
+    #[cfg(feature = "openraft")]
+    let program = program.with(subjects::openraft_subject::protocol());
+    program.run(std::env::args_os())
+}

@@ -1,0 +1,250 @@
+//! Drives the replica: passes on the inputs of the simulator, and carries out the outputs of the replica.
+
+use std::sync::Arc;
+
+use kvstore::replica::{Clock, Input as ReplicaInput, Notice, Outcome, Output, Query, QueryAnswer, Request, Task};
+use kvstore::storage::{Batch, FileName, FileOperation};
+use kvstore::{Answer, Operation as Verb, Stamp, checksum, decode_message, encode_message};
+use sim::{Input, Operation, Outputs, RequestId, Response};
+
+use super::command::{self, Asked, Place, Wish};
+use super::disk::Write;
+use super::script::{self, Next};
+use super::session_audit::SessionAudit;
+use super::{FORWARDED, Feature, Kvstore, OPERATION, Writing, is_snapshot};
+use crate::subjects::raft_core_subject::{changes_between, core_id, membership, read_mode, sim_id};
+
+/// The number of answers that a client confirms together.
+const CONFIRMED_TOGETHER: u64 = 2;
+
+/// The replica's id for a client's request.
+fn number(id: RequestId) -> u64 {
+    u64::from(id.client) << 32 | u64::from(id.number)
+}
+
+/// The reverse of [`number`].
+fn request_id(number: u64) -> RequestId {
+    RequestId { client: (number >> 32) as u16, number: number as u32 }
+}
+
+impl Kvstore {
+    /// Translates an input of the simulator to one of the replica. `None` if the replica need not know of it, or has got it in
+    /// another way.
+    pub(super) fn replica_input(
+        &mut self,
+        clock: Clock,
+        input: Input<Self>,
+        out: &mut impl Outputs<Self>,
+    ) -> Option<ReplicaInput> {
+        Some(match input {
+            Input::Receive { from, message } if message.first() == Some(&FORWARDED) => {
+                self.replica.receive_forwarded(clock, core_id(from), &message[1..], &mut self.outputs);
+                return None;
+            }
+            Input::Receive { from, message } => match decode_message(&message) {
+                Ok(message) => ReplicaInput::Receive { from: core_id(from), message },
+                Err(problem) => {
+                    out.refuse(format!("a frame of {from}: {problem}"));
+                    return None;
+                }
+            },
+            Input::Request { id, command } => return self.take_request(clock, number(id), command, out),
+            Input::Operate { operation: Operation::TransferLeadership { to } } => {
+                ReplicaInput::TransferLeadership { to: core_id(to) }
+            }
+            Input::Operate { operation: Operation::ChangeMembership { voters, learners } } => {
+                let changes = changes_between(self.replica.raft().membership(), voters, learners, self.promotes);
+                ReplicaInput::Request { id: OPERATION, request: Request::ChangeMembership(changes) }
+            }
+            Input::Written => match self.writing.pop_front()? {
+                Writing::Batch => ReplicaInput::Written,
+                Writing::Snapshot { last, size, checksum } => ReplicaInput::SnapshotStored { last, size, checksum },
+            },
+            Input::DeadlineReached => ReplicaInput::DeadlineReached,
+        })
+    }
+
+    /// Submits a client's request as a task, or returns it as an input.
+    fn take_request(
+        &mut self,
+        clock: Clock,
+        id: u64,
+        asked: Asked,
+        out: &mut impl Outputs<Self>,
+    ) -> Option<ReplicaInput> {
+        if let Some(script) = script::of(&asked.wish) {
+            let next = self.scripts.begin(id, asked.digest(), script);
+            self.pursue_script(clock, id, next, out);
+            return None;
+        }
+        let needs_session = asked.takes_effect_once();
+        match self.request(asked, out) {
+            // A follower that does not know the session yet only redirects.
+            Some(Request::Command { stamp, trace, operation })
+                if self.is_upgraded && (stamp.is_some() || !needs_session) =>
+            {
+                self.replica.submit(clock, id, trace, Task::Command(stamp, operation), &mut self.outputs);
+            }
+            Some(request) => return Some(ReplicaInput::Request { id, request }),
+            None => out.respond(request_id(id), Response::NoEffect),
+        }
+        None
+    }
+
+    fn pursue_script(&mut self, clock: Clock, id: u64, next: Next, out: &mut impl Outputs<Self>) {
+        match next {
+            Next::Submit(trace, task) => self.replica.submit(clock, id, trace, task, &mut self.outputs),
+            Next::Answer(text) => {
+                out.exercised(
+                    if text == script::CONFLICT { Feature::WatchConflict } else { Feature::Transaction } as u8
+                );
+                out.respond(
+                    request_id(id),
+                    Response::Done { answer: Answer::Value(text.as_str().into()), index: None },
+                );
+            }
+        }
+    }
+
+    /// Flushes the replica and carries out what it asks for, until no script goes on any more.
+    pub(super) fn flush(&mut self, clock: Clock, out: &mut impl Outputs<Self>) {
+        loop {
+            let mut outputs = std::mem::take(&mut self.outputs);
+            self.replica.flush(clock, &mut outputs);
+            outputs.drain(..).for_each(|output| self.carry_out(output, out));
+            self.outputs = outputs;
+            let notices = self.replica.take_notices();
+            if notices.is_empty() {
+                return;
+            }
+            for notice in notices {
+                match notice {
+                    Notice::Send { to, message } => {
+                        out.exercised(Feature::Forwarded as u8);
+                        out.send(sim_id(to), [&[FORWARDED], &*message].concat().into());
+                    }
+                    Notice::Replied { id, replies } => {
+                        let next = self.scripts.go_on(id, replies);
+                        self.pursue_script(clock, id, next, out);
+                    }
+                    unknown => out.stop(format!("the subject does not carry out {unknown:?}")),
+                }
+            }
+        }
+    }
+
+    /// The request to the replica. `None` if the command needs a session, the client has none, and this server leads.
+    /// (Another server gets the request all the same, since it only replies that it does not lead.)
+    fn request(&self, asked: Asked, out: &mut impl Outputs<Self>) -> Option<Request> {
+        let trace = asked.digest();
+        let (client, sequence) = (asked.request.client, u64::from(asked.request.number) + 1);
+        Some(match asked.wish {
+            Wish::Read { key, path } => Request::Read { query: Query::Get(command::name(key)), mode: read_mode(path) },
+            Wish::Operate { operation, place } => {
+                let is_followed = matches!(operation, Verb::Insert { .. });
+                let is_lasting = is_followed || place == Place::Inside;
+                let name = if is_lasting { command::lasting(client) } else { client.into() };
+                let session = (place != Place::Outside).then(|| self.replica.machine().session_of(name)).flatten();
+                match session {
+                    Some(_) => out.exercised(Feature::SessionUsed as u8),
+                    None if place == Place::Inside && self.replica.raft().role() == raft_core::RoleName::Leader => {
+                        return None;
+                    }
+                    None => {}
+                }
+                // A client sends one command at a time, so it has the answers to all earlier ones or has given up on
+                // them. But if it says so, the server skips an earlier command that arrives late. The checkers do not
+                // expect that of a command that they follow, unless they know that the client may retry it.
+                let unanswered_from = match is_followed && place == Place::IfOpen {
+                    true => 1,
+                    // Like a client with several requests under way, it confirms several answers at a time.
+                    false => ((sequence - 1) / CONFIRMED_TOGETHER * CONFIRMED_TOGETHER).max(1),
+                };
+                let stamp = session.map(|session| Stamp { session, sequence, unanswered_from });
+                Request::Command { stamp, trace, operation }
+            }
+        })
+    }
+
+    /// Carries out an output of the replica.
+    fn carry_out(&mut self, output: Output, out: &mut impl Outputs<Self>) {
+        match output {
+            Output::Send { to, message } => out.send(sim_id(to), encode_message(&message).into()),
+            Output::Write(batch) => self.write(batch, out),
+            Output::StoreSnapshot { last, machine } => self.storing = Some((last, machine)),
+            Output::Answer { id: OPERATION, outcome } => {
+                if outcome == Outcome::Changed {
+                    out.exercised(Feature::MembershipChange as u8);
+                }
+                out.end_operation();
+            }
+            Output::Answer { id, outcome } => {
+                self.scripts.forget(id);
+                if matches!(&outcome, Outcome::Done { answer: Answer::SessionExpired, .. }) {
+                    out.exercised(Feature::SessionExpired as u8);
+                }
+                match response(outcome) {
+                    Some(response) => out.respond(request_id(id), response),
+                    None => out.give_up(request_id(id)),
+                }
+            }
+            Output::MembershipChanged { membership: members, .. } => self.membership = membership(&members),
+            Output::Restored { last } => {
+                self.addresses.restored(last.index.0, self.replica.machine());
+                self.session_audit = SessionAudit::default();
+                out.exercised(Feature::SnapshotInstalled as u8);
+            }
+            Output::Refused { reason, .. } => out.refuse(reason),
+            Output::Stop(_) if self.has_lost_entries => {
+                out.exercised(Feature::LostLog as u8);
+                self.has_stopped = true;
+            }
+            Output::Stop(reason) => out.stop(reason),
+            Output::TransferEnded { .. } => out.end_operation(),
+            Output::RoleChanged { .. } | Output::FollowerLostLog { .. } => {}
+        }
+    }
+
+    fn write(&mut self, batch: Batch, out: &mut impl Outputs<Self>) {
+        // The server can read a snapshot at once, before it is durable.
+        for operation in batch.files.iter().chain(&batch.cleanup) {
+            match operation {
+                FileOperation::Create { file, .. }
+                | FileOperation::Write { file, .. }
+                | FileOperation::Remove { file }
+                    if is_snapshot(*file) =>
+                {
+                    self.replica.files_mut().files_mut().carry_out(operation);
+                }
+                _ => {}
+            }
+        }
+        self.writing.push_back(Writing::Batch);
+        out.write(Write::of_batch(self.replica.raft().id().0, batch));
+    }
+
+    /// Writes the snapshot that the replica wants stored, if there is one.
+    pub(super) fn store_snapshot(&mut self, out: &mut impl Outputs<Self>) {
+        let Some((last, machine)) = self.storing.take() else { return };
+        let bytes: Arc<[u8]> = machine.snapshot().into();
+        let (size, checksum) = (bytes.len() as u64, checksum(&bytes));
+        let file = FileName::Snapshot { index: last.index.0, term: last.term.0, size, checksum };
+        out.exercised(Feature::SnapshotTaken as u8);
+        self.replica.files_mut().files_mut().carry_out(&FileOperation::Write { file, offset: 0, data: bytes.clone() });
+        self.writing.push_back(Writing::Snapshot { last, size, checksum });
+        out.write(Write::Snapshot { file, bytes });
+    }
+}
+
+/// The reply to a client. `None` if the server does not know what became of the request.
+fn response(outcome: Outcome) -> Option<Response<Answer>> {
+    Some(match outcome {
+        Outcome::Done { answer, index } => Response::Done { answer, index: Some(index.0) },
+        Outcome::Found(QueryAnswer::Value(value)) => {
+            Response::Done { answer: value.map_or(Answer::NotFound, Answer::Value), index: None }
+        }
+        Outcome::NotLeader { leader } => Response::NotLeader { leader: leader.map(sim_id) },
+        Outcome::Found(_) | Outcome::Changed | Outcome::Again(_) | Outcome::Refused(_) => Response::NoEffect,
+        Outcome::Unknown => return None,
+    })
+}

@@ -1,0 +1,397 @@
+//! The subject `kvstore`: the whole replica of the server, as it runs in a real process. Messages are encoded, and
+//! files lie on a simulated disk of sectors.
+
+mod addresses;
+mod command;
+mod disk;
+mod driver;
+mod plans;
+mod restore_test;
+mod script;
+mod script_model;
+mod session_audit;
+mod session_trials;
+mod short_reads;
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::time::Duration;
+
+use kvstore::registry::ClusterId;
+use kvstore::replica::{Clock, Output, Replica, SnapshotPolicy};
+use kvstore::storage::{FileName, FileOperation, MemoryFiles, recover};
+use kvstore::{Answer, Bytes, Operation as Verb, StateMachine, decode_message};
+use raft_core::{LogIndex, LogPosition, Message, Payload, RoleName, Time};
+use sim::linearizability::{self, Access, Op, Verdict};
+use sim::{
+    AppliedDigest, Choice, Claim, Input, LogEntry, Membership, NodeId, NodeSet, Observation, Outputs, RequestId, Setup,
+    Subject,
+};
+
+use self::addresses::KnownAddresses;
+pub use self::command::{Asked, Place, Wish};
+use self::disk::identify;
+pub use self::disk::{ByteDisk, Write};
+use self::script::Scripts;
+use self::session_audit::SessionAudit;
+use self::short_reads::ShortReads;
+use crate::subjects::raft_core_subject::{
+    Settings, claim_in, describe_message, membership, sim_id, sim_role, term_and_vote,
+};
+
+/// The size of a log segment. It holds a few dozen batches, so runs often begin and drop segments.
+const SEGMENT_BYTES: u64 = 16 << 10;
+/// The wall-clock time at which every run begins, in ms since 1970.
+const BEGINNING_MS: u64 = 1_700_000_000_000;
+/// In how many of a million starts a server's wall clock is ahead.
+const AHEAD_PPM: u32 = 200_000;
+/// The most that it is ahead. Short sessions and short-lived keys expire in less time.
+const MOST_AHEAD_MS: u64 = 3_000;
+/// The id of requests that come from an operator. No client waits for their answer.
+const OPERATION: u64 = 1 << 62;
+/// The first byte of a forwarded task or its result. Smaller ones are the kinds of Raft's messages.
+const FORWARDED: u8 = Message::<Bytes>::KINDS.len() as u8;
+/// Plans aim faults at kinds of messages. So another kind changes the trace hash of almost every run.
+const MESSAGE_KINDS: [&str; FORWARDED as usize + 1] = {
+    let mut kinds = ["Forwarded"; FORWARDED as usize + 1];
+    kinds.split_at_mut(FORWARDED as usize).0.copy_from_slice(Message::<Bytes>::KINDS);
+    kinds
+};
+
+macro_rules! features {
+    ($($feature:ident $name:literal,)*) => {
+        #[derive(Clone, Copy)]
+        enum Feature {
+            $($feature,)*
+        }
+
+        impl Feature {
+            const NAMES: &'static [&'static str] = &[$($name),*];
+        }
+    };
+}
+
+features! {
+    SnapshotTaken "snapshots_taken",
+    SnapshotInstalled "snapshots_installed",
+    TornTail "torn_tails",
+    ManySegments "segments_of_the_past",
+    SessionUsed "commands_in_sessions",
+    SessionExpired "sessions_expired",
+    MembershipChange "membership_changes",
+    LostLog "lost_logs",
+    ClusterNamed "clusters_named",
+    AddressChanged "addresses_changed",
+    Restore "restores",
+    Forwarded "forwarded_messages",
+    Transaction "transactions",
+    WatchConflict "watch_conflicts",
+    KeyExpired "keys_expired",
+}
+
+/// A simulated server.
+#[derive(Clone, Debug)]
+pub struct Kvstore {
+    replica: Replica<ShortReads<MemoryFiles>, Choice>,
+    /// The writes that the disk has not completed, oldest first.
+    writing: VecDeque<Writing>,
+    /// A snapshot that the replica wants stored. It is written in the next step.
+    storing: Option<(LogPosition, StateMachine)>,
+    /// New voters join as learners, and are promoted once they have caught up.
+    promotes: bool,
+    /// The disk has lost durable entries. Then the server is right to stop when the leader notices.
+    has_lost_entries: bool,
+    /// The server has stopped for that reason, and this node does nothing any more.
+    has_stopped: bool,
+    /// When it started, the server found a batch at the end of its log that was written in part.
+    torn_tail: bool,
+    /// The number of log segments that the server found when it started.
+    segments: usize,
+    membership: Membership,
+    addresses: KnownAddresses,
+    /// When it started, the server's disk was backed up and restored to a new cluster, as a test.
+    has_restored: bool,
+    /// The cluster has an identity in the part of the log that this node has applied.
+    is_named: bool,
+    /// The last index that this node had applied when it last proposed an identity.
+    named_at: Option<LogIndex>,
+    /// See [`script::is_upgraded`].
+    is_upgraded: bool,
+    scripts: Scripts,
+    /// What the server's wall clock showed when the run began, in ms since 1970.
+    beginning_ms: u64,
+    session_audit: SessionAudit,
+    /// Empty between steps. Kept so that its memory is used again.
+    outputs: Vec<Output>,
+}
+
+/// A write that the disk has not completed.
+#[derive(Clone, Copy, Debug)]
+enum Writing {
+    Batch,
+    Snapshot { last: LogPosition, size: u64, checksum: u64 },
+}
+
+impl Subject for Kvstore {
+    type Settings = Settings;
+    type Message = Arc<[u8]>;
+    type Command = Asked;
+    type Answer = Answer;
+    type Disk = ByteDisk;
+
+    const NAME: &'static str = "kvstore";
+    const MESSAGE_KINDS: &'static [&'static str] = &MESSAGE_KINDS;
+    const FEATURES: &'static [&'static str] = Feature::NAMES;
+    const ENDS_REQUESTS: bool = true;
+    const APPLIES_ONLY_DURABLE: bool = true;
+    const ONLY_MEMBERS_CAMPAIGN: bool = true;
+
+    fn start(mut setup: Setup<'_, Settings>, disk: &ByteDisk) -> Result<Self, String> {
+        let config = setup.settings.config(&setup);
+        let recovered =
+            recover(&ShortReads::of(disk.found()), config.id.0, SEGMENT_BYTES).map_err(|error| error.to_string())?;
+        let (torn_tail, segments) = (recovered.report.torn.is_some(), recovered.report.segments);
+        // Backups are tested only in some starts, because that takes longer than the start itself.
+        let has_restored = recovered.report.batches % 8 == 1;
+        if has_restored {
+            let recovered = recover(disk.found(), config.id.0, SEGMENT_BYTES).map_err(|error| error.to_string())?;
+            restore_test::test_restore(recovered)?;
+        }
+        let snapshots = setup.settings.snapshots;
+        let policy = SnapshotPolicy { entries: snapshots.map(|(every, _)| every), growth_percent: 0 };
+        // What the running server can read. It reads snapshots again, but not the log.
+        let mut cache = MemoryFiles::default();
+        for (file, bytes) in disk.found().iter().filter(|(file, _)| is_snapshot(*file)) {
+            cache.carry_out(&FileOperation::Write { file, offset: 0, data: bytes.into() });
+        }
+        let run = script::is_upgraded(setup.settings).then(|| setup.jitter.below(1 << 62));
+        let ahead_ms = if setup.jitter.chance_ppm(AHEAD_PPM) { setup.jitter.below(MOST_AHEAD_MS) } else { 0 };
+        let mut replica =
+            Replica::new(&config, policy, recovered, ShortReads::of(cache), Time(setup.now_ns), setup.jitter)
+                .map_err(|error| error.to_string())?;
+        if let Some(run) = run {
+            replica.forward_tasks(
+                run,
+                config.heartbeat_interval,
+                Duration::from_millis(2 * setup.settings.election_timeout_ms.1),
+            );
+        }
+        Ok(Self {
+            is_upgraded: run.is_some(),
+            scripts: Scripts::default(),
+            beginning_ms: BEGINNING_MS + ahead_ms,
+            session_audit: SessionAudit::default(),
+            membership: membership(replica.raft().membership()),
+            addresses: KnownAddresses::of(config.id.0, replica.raft().last_applied().0, replica.machine()),
+            has_restored,
+            is_named: false,
+            named_at: None,
+            replica,
+            writing: VecDeque::new(),
+            storing: None,
+            promotes: setup.settings.promotes,
+            has_lost_entries: disk.has_lost_entries(),
+            has_stopped: false,
+            torn_tail,
+            segments,
+            outputs: Vec::new(),
+        })
+    }
+
+    fn upgraded(settings: &Settings, node: NodeId, choice: &mut Choice) -> Option<Settings> {
+        let mut upgraded = settings.upgraded(node, choice);
+        upgraded.snapshot_bytes = settings.snapshot_bytes;
+        Some(upgraded)
+    }
+
+    fn patience_ns(settings: &Settings, node: NodeId) -> Option<u64> {
+        settings.check_quorum_timeout_ns(node)
+    }
+
+    fn trusts_clocks(settings: &Settings) -> bool {
+        settings.lease_clock_drift_ppm.is_some()
+    }
+
+    fn step(&mut self, now_ns: u64, input: Input<Self>, out: &mut impl Outputs<Self>) {
+        if self.has_stopped {
+            return;
+        }
+        if std::mem::take(&mut self.torn_tail) {
+            out.exercised(Feature::TornTail as u8);
+        }
+        if std::mem::take(&mut self.segments) > 1 {
+            out.exercised(Feature::ManySegments as u8);
+        }
+        if std::mem::take(&mut self.has_restored) {
+            out.exercised(Feature::Restore as u8);
+        }
+        // Not in the step that applied the last entry: the checkers must see an entry before compaction removes it.
+        if !matches!(input, Input::Written) {
+            self.store_snapshot(out);
+        }
+        let clock = Clock { now: Time(now_ns), wall_ms: self.beginning_ms + now_ns / 1_000_000 };
+        let next_expiry_ms = self.machine().next_expiry_ms();
+        if let Some(input) = self.replica_input(clock, input, out) {
+            self.replica.step(clock, input, &mut self.outputs);
+            self.name_cluster();
+        }
+        if self.is_upgraded {
+            self.replica.allow_transactions(clock);
+        }
+        self.flush(clock, out);
+        if next_expiry_ms.is_some_and(|deadline| deadline <= self.machine().now_ms()) {
+            out.exercised(Feature::KeyExpired as u8);
+        }
+        self.follow_cluster(out);
+        let raft = self.replica.raft();
+        if let Err(problem) = self.session_audit.follow(raft.log(), raft.last_applied().0, self.replica.machine()) {
+            out.stop(problem);
+        }
+    }
+
+    fn deadline_ns(&self) -> Option<u64> {
+        self.replica.next_deadline().map(|deadline| deadline.0)
+    }
+
+    fn message_kind(message: &Self::Message) -> u8 {
+        message.first().copied().unwrap_or_default()
+    }
+
+    fn draw_command(settings: &Settings, client: u16, number: u32, choice: &mut Choice) -> Asked {
+        Asked::draw(settings, RequestId { client, number }, choice)
+    }
+
+    fn command_digest(command: &Asked) -> u64 {
+        command.digest()
+    }
+
+    fn access(command: &Asked) -> Option<Access> {
+        command.access()
+    }
+
+    fn outcome(answer: &Answer) -> Option<linearizability::Outcome> {
+        command::outcome(answer)
+    }
+
+    fn model_input(command: &Asked) -> Option<String> {
+        script::of(&command.wish).map(str::to_owned)
+    }
+
+    fn model_output(answer: &Answer) -> Option<String> {
+        Some(answer.to_string())
+    }
+
+    fn check_model(history: &[Op<String, String>]) -> Verdict {
+        script_model::check_scripts(history)
+    }
+
+    fn takes_effect_once(command: &Asked) -> bool {
+        command.takes_effect_once()
+    }
+
+    fn describe(message: &Self::Message) -> String {
+        match decode_message(message) {
+            Ok(message) => describe_message(&message),
+            Err(_) if Self::message_kind(message) == FORWARDED => format!("Forwarded, {} bytes", message.len()),
+            Err(problem) => format!("{} bytes: {problem}", message.len()),
+        }
+    }
+
+    fn claim(from: NodeId, to: NodeId, message: &Self::Message) -> Option<Claim> {
+        // Other messages bind their sender to nothing, and need not be decoded.
+        match Self::MESSAGE_KINDS.get(usize::from(Self::message_kind(message))) {
+            Some(&("RequestVote" | "RequestVoteReply" | "AppendEntriesReply")) => {}
+            _ => return None,
+        }
+        claim_in(from, to, &decode_message(message).ok()?)
+    }
+
+    fn state_digest(&self) -> Option<u64> {
+        Some(kvstore::checksum(&self.replica.machine().snapshot()))
+    }
+
+    fn observe(&mut self) -> Option<Observation> {
+        let log_changed_from = self.replica.take_log_change().map(|index| index.0);
+        let raft = self.replica.raft();
+        Some(Observation {
+            term_and_vote: term_and_vote(raft.term(), raft.voted_for()),
+            role: sim_role(raft.role()),
+            commit_index: raft.commit_index().0,
+            applied_index: raft.last_applied().0,
+            applied: Some(AppliedDigest::from_bits(self.replica.machine().history())),
+            last_index: raft.log().last_index().0,
+            log_changed_from,
+            snapshot_index: raft.log().base().index.0,
+            membership: Some(self.membership),
+        })
+    }
+
+    fn log_entry(&self, index: u64) -> Option<LogEntry> {
+        self.replica.raft().log().entry(LogIndex(index)).map(identify)
+    }
+
+    fn log_membership(&self, index: u64) -> Option<Membership> {
+        match &self.replica.raft().log().entry(LogIndex(index))?.payload {
+            Payload::Membership(members) => Some(membership(members)),
+            Payload::Noop | Payload::Command(_) => None,
+        }
+    }
+
+    fn snapshot_term(&self) -> Option<u64> {
+        Some(self.replica.raft().log().base().term.0)
+    }
+
+    fn lease_vouchers(&self, now_ns: u64) -> NodeSet {
+        let vouchers = self.replica.raft().lease_vouchers(Time(now_ns));
+        vouchers.into_iter().map(sim_id).fold(NodeSet::default(), NodeSet::with)
+    }
+
+    fn observe_progress(&self) -> impl Iterator<Item = (NodeId, u64, u64)> {
+        let progress = self.replica.raft().progress();
+        progress.map(|(id, progress)| (sim_id(id), progress.match_index().0, progress.next_index().0))
+    }
+}
+
+fn is_snapshot(file: FileName) -> bool {
+    matches!(file, FileName::Snapshot { .. })
+}
+
+impl Kvstore {
+    /// As the leader of a cluster without an identity, proposes one.
+    fn name_cluster(&mut self) {
+        let raft = self.replica.raft();
+        let (id, term, applied) = (raft.id().0, raft.term().0, raft.last_applied());
+        if !self.is_named && raft.role() == RoleName::Leader && self.named_at != Some(applied) {
+            self.named_at = Some(applied);
+            self.replica.name_cluster(ClusterId(term << 8 | id));
+        }
+    }
+
+    /// Called after each step. Updates what the server keeps outside its log from the entries that have been applied:
+    /// that the cluster has an identity, and the addresses of its servers.
+    fn follow_cluster(&mut self, out: &mut impl Outputs<Self>) {
+        if !self.is_named && self.replica.machine().cluster().is_some() {
+            self.is_named = true;
+            out.exercised(Feature::ClusterNamed as u8);
+        }
+        match self.addresses.follow(self.replica.machine()) {
+            Ok(true) => out.exercised(Feature::AddressChanged as u8),
+            Ok(false) => {}
+            Err(problem) => out.stop(problem),
+        }
+    }
+
+    /// The state machine, with all entries that this node has applied.
+    #[must_use]
+    pub fn machine(&self) -> &StateMachine {
+        self.replica.machine()
+    }
+}
+
+/// The approximate largest size of a snapshot with these settings, in bytes.
+fn largest_snapshot(settings: &Settings) -> u64 {
+    let operation = Verb::Insert { key: Bytes::new(), value: Bytes::new() };
+    // For each key its value, and that of its unchecked neighbour, which may grow; then a dozen sessions with their
+    // answers.
+    64 + settings.keys * (operation.size_bytes() as u64 + 400) + 12 * 600
+}

@@ -1,0 +1,62 @@
+//! What the catalogue needs to draw plans for `kvstore`: nearly the same as for `raft-core`.
+
+use sim::{Choice, FaultClass, Moment, OperationClass, Outside, Plan};
+
+use super::{Kvstore, largest_snapshot};
+use crate::cluster_files::Timeouts;
+use crate::subjects::raft_core_subject::{RaftCore, Settings, snapshot_catch_up_ns};
+use crate::subjects::{CatalogueSubject, Focus};
+
+impl CatalogueSubject for Kvstore {
+    const ABOUT: &'static str =
+        "the server of this project, with its real encoding of messages and files, on a disk of sectors";
+    const FOCUSES: &'static [Focus] = Focus::ALL;
+
+    fn meets(class: FaultClass) -> bool {
+        RaftCore::meets(class)
+    }
+
+    fn late_messages() -> Vec<(u8, Moment)> {
+        RaftCore::late_messages()
+    }
+
+    fn performs(class: OperationClass) -> bool {
+        RaftCore::performs(class)
+    }
+
+    fn draw_settings(choice: &mut Choice) -> Settings {
+        let mut settings = RaftCore::draw_settings(choice);
+        // Snapshots have from some hundred to some thousand bytes. Tiny chunks would take the whole run to send.
+        let (chunk, in_flight, per_heartbeat) = settings.snapshot_bytes;
+        settings.snapshot_bytes = (chunk.max(64), in_flight.max(64), per_heartbeat.max(1_024));
+        settings
+    }
+
+    fn bring_out(focus: Focus, settings: &mut Settings, choice: &mut Choice) {
+        RaftCore::bring_out(focus, settings, choice);
+    }
+
+    fn timeouts(settings: &Settings) -> Timeouts {
+        RaftCore::timeouts(settings)
+    }
+
+    fn set_timeouts(settings: &mut Settings, timeouts: Timeouts) {
+        RaftCore::set_timeouts(settings, timeouts);
+    }
+
+    fn bench_settings(timeouts: Timeouts) -> Settings {
+        RaftCore::bench_settings(timeouts)
+    }
+
+    fn lives_with(settings: &Settings) -> Vec<Outside> {
+        RaftCore::lives_with(settings)
+    }
+
+    fn catch_up_ns(plan: &Plan<Settings>) -> u64 {
+        snapshot_catch_up_ns(plan, largest_snapshot(&plan.settings))
+    }
+
+    fn trust_clocks(settings: &mut Settings, drift_ppm: u32) {
+        RaftCore::trust_clocks(settings, drift_ppm);
+    }
+}

@@ -1,0 +1,128 @@
+//! Redis transactions of the simulated clients. A script is their text, such as `INCRBY a0 3; GET b0`.
+
+use std::collections::BTreeMap;
+
+use kvstore::replica::Task;
+use kvstore::transaction::{Call, Reply, Transaction, Watch};
+use kvstore::{Bytes, Operation};
+use sim::{Choice, RequestId};
+
+use super::command::{Place, Wish};
+use crate::subjects::raft_core_subject::Settings;
+
+/// [`Wish`] is public and cannot get another variant. So a script travels as an update of this key, which no server sees.
+const CARRIER: &str = "redis script";
+/// The time to live of keys that outlast every run, in ms.
+pub(super) const LASTING_MS: u64 = 1 << 50;
+/// The answer to a script whose watched key has changed.
+pub(super) const CONFLICT: &str = "conflict";
+/// A script that begins with `WATCH` runs this many commands first, and the others as a second transaction.
+const BEFORE_MULTI: usize = 2;
+
+/// Whether servers forward, and clients without sessions send scripts. The other runs stand for clusters that still have an
+/// older member.
+pub(super) fn is_upgraded(settings: &Settings) -> bool {
+    settings.keys.is_multiple_of(3)
+}
+
+/// Draws a script on one of three pairs of keys.
+pub(super) fn draw(request: RequestId, choice: &mut Choice) -> Wish {
+    let (pair, [one, other]) = (choice.below(3), *choice.pick(&[['a', 'b'], ['b', 'a']]));
+    let (key, other) = (format!("{one}{pair}"), format!("{other}{pair}"));
+    let value = u64::from(request.number) * 100_000 + u64::from(request.client) * 1_000;
+    let ms = *choice.pick(&[3, 40, 500, LASTING_MS]);
+    let script = match choice.below(12) {
+        0 => format!("SET {key} {value}; SET {other} {value}"),
+        1 | 2 => format!("PSETEX {key} {ms} {value}"),
+        3 => format!("INCRBY {key} 1; INCRBY {other} -1"),
+        4 => format!("PEXPIRE {key} {ms}; GET {other}"),
+        5 => format!("PERSIST {key}; GETDEL {other}"),
+        6 => format!("SETNX {key} {value}; PTTL {key}"),
+        7 | 8 => format!("WATCH {key}; GET {key}; GET {key}; SET {other} {value}"),
+        _ => format!("GET {key}; PTTL {key}; GET {other}"),
+    };
+    Wish::Operate {
+        operation: Operation::Update { key: CARRIER.into(), value: script.as_str().into() },
+        place: Place::Outside,
+    }
+}
+
+/// The script that a wish carries, if any.
+pub(super) fn of(wish: &Wish) -> Option<&str> {
+    match wish {
+        Wish::Operate { operation: Operation::Update { key, value }, .. } if **key == *CARRIER.as_bytes() => {
+            str::from_utf8(value).ok()
+        }
+        _ => None,
+    }
+}
+
+/// The scripts with `WATCH` that are under way at one server, by request id. A real server keeps this in the client's connection.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Scripts(BTreeMap<u64, Stage>);
+
+#[derive(Clone, Debug)]
+enum Stage {
+    Watching { trace: u64, calls: Vec<Call> },
+    Executing { earlier: Vec<Reply> },
+}
+
+/// What a script needs next.
+pub(super) enum Next {
+    /// A task for the replica, with its trace.
+    Submit(u64, Task),
+    Answer(String),
+}
+
+fn submit(trace: u64, watches: Vec<Watch>, calls: &[Call]) -> Next {
+    Next::Submit(trace, Task::Transaction(Transaction::new(watches, calls.to_vec()).into()))
+}
+
+impl Scripts {
+    pub(super) fn begin(&mut self, id: u64, trace: u64, script: &str) -> Next {
+        let call = |line: &str| {
+            let mut words = line.split(' ');
+            Call::new(words.next().unwrap_or_default().as_bytes(), words.map(Bytes::from).collect())
+        };
+        match script.split("; ").map(call).collect::<Result<Vec<_>, _>>() {
+            Err(error) => Next::Answer(text(&error)),
+            Ok(calls) if calls.len() > BEFORE_MULTI && calls[0].name() == "watch" => {
+                // The read may go through the log. The checkers must not take its entry for that of the request.
+                let next = submit(trace | 1 << 62, Vec::new(), &calls[..BEFORE_MULTI]);
+                self.0.insert(id, Stage::Watching { trace, calls });
+                next
+            }
+            Ok(calls) => submit(trace, Vec::new(), &calls),
+        }
+    }
+
+    /// Takes the replies to the latest task of a script.
+    pub(super) fn go_on(&mut self, id: u64, replies: Option<Vec<Reply>>) -> Next {
+        let all = match (self.0.remove(&id), replies) {
+            (_, None) => return Next::Answer(CONFLICT.to_owned()),
+            (Some(Stage::Watching { trace, calls }), Some(mut earlier)) => {
+                let watches = Watch::from_reply(&calls[0], &std::mem::replace(&mut earlier[0], Reply::OK));
+                self.0.insert(id, Stage::Executing { earlier });
+                return submit(trace, watches.unwrap_or_default(), &calls[BEFORE_MULTI..]);
+            }
+            (Some(Stage::Executing { earlier }), Some(replies)) => [earlier, replies].concat(),
+            (None, Some(replies)) => replies,
+        };
+        Next::Answer(all.iter().map(text).collect::<Vec<_>>().join("; "))
+    }
+
+    /// Forgets a request that has ended without replies.
+    pub(super) fn forget(&mut self, id: u64) {
+        self.0.remove(&id);
+    }
+}
+
+fn text(reply: &Reply) -> String {
+    match reply {
+        Reply::Status(text) => text.to_string(),
+        Reply::Integer(number) => number.to_string(),
+        Reply::Bulk(value) => value.display().to_string(),
+        Reply::Nil => "nil".to_owned(),
+        other => format!("{other:?}"),
+    }
+}
