@@ -1,12 +1,11 @@
 //! Shards, `merge`, guidance and `--forever` on the command line.
 
-mod shell;
-
 use std::fs;
 use std::path::Path;
 
 use serde_json::{Value, json};
-use shell::{folder, shell, words};
+
+use crate::shell::{folder, shell, words};
 
 /// Most of these runs fail.
 const FAILING: &str = "raft-sim fuzz --subject kvstore-go --seeds 5..45";
@@ -58,7 +57,7 @@ fn merge_names_absent_incomplete_and_damaged_shards() {
 
 #[test]
 fn merge_names_a_shard_that_was_killed_at_its_start() {
-    let here = folder("killed");
+    let here = folder("killed-shard");
     let kill = "raft-sim fuzz --count 2000000 --shard 0/2 --jobs 1 --out a &
         until [ -e a/shard-0-of-2/progress.json ] || ! kill -0 $!; do sleep 0.05; done; kill -KILL $!; wait";
     run(&here, kill, 0);

@@ -1,12 +1,10 @@
 //! The results of a campaign are never lost, whatever happens to its output.
 
-mod shell;
-
 use std::fs;
 use std::io::{BufRead, BufReader};
 use std::process::{Command, Stdio};
 
-use shell::{folder, shell, words};
+use crate::shell::{folder, shell, words};
 
 /// A campaign that fails in a few seconds.
 const FAILING: &str = "fuzz --subject kvstore-go --count 20 --shrink-time 200ms";

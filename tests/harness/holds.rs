@@ -7,8 +7,8 @@ use sim::{
     Fault, FaultClass, Moment, Nemesis, NodeId, NodeSet, Plan, Scenario, Subject, TimedFault, run_plan, run_seed,
 };
 
-use crate::MS;
-use crate::faults::{plan, run};
+use crate::harness::MS;
+use crate::harness::faults::{plan, run};
 
 const N1: NodeSet = NodeSet(1);
 

@@ -6,8 +6,8 @@ use sim::{
     Failure, FailureKind, Fault, Heal, NodeSet, OperationClass, Outside, Plan, RunReport, TimedFault, World, run_plan,
 };
 
-use crate::flawed::{BAD, Flaw, Flawed};
-use crate::healed::{FAULTS_END_NS, MS, TEMPO_NS, TIMEOUTS_MS, heal, healed, plan, since_healed};
+use crate::harness::flawed::{BAD, Flaw, Flawed};
+use crate::harness::healed::{FAULTS_END_NS, MS, TEMPO_NS, TIMEOUTS_MS, heal, healed, plan, since_healed};
 
 fn raft_settings() -> Settings {
     Settings {

@@ -14,7 +14,7 @@ use sim::{
     run_plan, run_tape, shrink_tape, spell_out,
 };
 
-use crate::hasty_reader::{A_CHECKER_MORE, A_DRAW_MORE, A_KIND_MORE, HastyReader};
+use crate::harness::hasty_reader::{A_CHECKER_MORE, A_DRAW_MORE, A_KIND_MORE, HastyReader};
 
 type Hasty = HastyReader<true>;
 

@@ -3,8 +3,8 @@
 use sim::checkers::acknowledged::Acknowledged;
 use sim::{NodeId, RequestId, Violation};
 
-use crate::entries::{entry, forged, log};
-use crate::verdicts::assert_rejected;
+use crate::checkers::entries::{entry, forged, log};
+use crate::checkers::verdicts::assert_rejected;
 
 const NAME: &str = "acknowledged";
 

@@ -3,8 +3,8 @@
 use sim::checkers::applied::{self, Applied};
 use sim::{AppliedDigest, LogEntry};
 
-use crate::entries::{entry, forged, given, log};
-use crate::verdicts::{N1, N2, N3, assert_rejected};
+use crate::checkers::entries::{entry, forged, given, log};
+use crate::checkers::verdicts::{N1, N2, N3, assert_rejected};
 
 const NAME: &str = "applied";
 

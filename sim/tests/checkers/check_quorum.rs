@@ -3,7 +3,7 @@
 use sim::checkers::check_quorum::Contacts;
 use sim::{Membership, NodeSet};
 
-use crate::verdicts::{N1, N2, N3, N4, assert_rejected};
+use crate::checkers::verdicts::{N1, N2, N3, N4, assert_rejected};
 
 const NAME: &str = "check_quorum";
 const PATIENCE_NS: u64 = 100;

@@ -2,7 +2,7 @@
 
 use sim::checkers::commit_rule::leader_committed;
 
-use crate::verdicts::{N1, N5, assert_rejected};
+use crate::checkers::verdicts::{N1, N5, assert_rejected};
 
 const NAME: &str = "commit_rule";
 

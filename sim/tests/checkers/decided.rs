@@ -9,7 +9,7 @@ use sim::{
     Response, Setup, Subject, TimedFault, Violation, run_plan,
 };
 
-use crate::verdicts::{N1, N2, N3, assert_rejected};
+use crate::checkers::verdicts::{N1, N2, N3, assert_rejected};
 
 const NAME: &str = "decided";
 

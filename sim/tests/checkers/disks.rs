@@ -2,7 +2,7 @@
 
 use sim::{Disk, LogEntry, NodeId, TermAndVote};
 
-use crate::entries::log;
+use crate::checkers::entries::log;
 
 /// The content of a disk. Without a term it is not the disk of a Raft.
 #[derive(Clone, Default, Debug)]

@@ -4,10 +4,10 @@ use sim::checkers::durability::Durability;
 use sim::checkers::state_machine_safety::StateMachineSafety;
 use sim::{Disk, Membership, NodeId, Violation};
 
-use crate::configurations::{joint, voters, with_learners};
-use crate::disks::{PaperDisk, PaperWrite, disk};
-use crate::entries::log;
-use crate::verdicts::{N1, N2, N3, N4, N5, assert_rejected};
+use crate::checkers::configurations::{joint, voters, with_learners};
+use crate::checkers::disks::{PaperDisk, PaperWrite, disk};
+use crate::checkers::entries::log;
+use crate::checkers::verdicts::{N1, N2, N3, N4, N5, assert_rejected};
 
 const NAME: &str = "durability";
 

@@ -3,7 +3,7 @@
 use sim::Candidacy;
 use sim::checkers::election_restriction::{votes, would_vote};
 
-use crate::verdicts::{N1, N2, assert_rejected};
+use crate::checkers::verdicts::{N1, N2, assert_rejected};
 
 const NAME: &str = "election_restriction";
 

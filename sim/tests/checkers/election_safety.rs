@@ -3,8 +3,8 @@
 use sim::checkers::election_safety::ElectionSafety;
 use sim::{Membership, NodeId, Violation};
 
-use crate::configurations::{joint, voters, with_learners};
-use crate::verdicts::{N1, N2, N3, N4, N5, assert_rejected};
+use crate::checkers::configurations::{joint, voters, with_learners};
+use crate::checkers::verdicts::{N1, N2, N3, N4, N5, assert_rejected};
 
 const NAME: &str = "election_safety";
 

@@ -3,7 +3,7 @@
 use sim::Role;
 use sim::checkers::election_timeout::{ElectionTimeouts, Since};
 
-use crate::verdicts::{N1, N2, assert_rejected};
+use crate::checkers::verdicts::{N1, N2, assert_rejected};
 
 const NAME: &str = "election_timeout";
 const MS: u64 = 1_000_000;

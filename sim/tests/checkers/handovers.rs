@@ -4,8 +4,8 @@
 use sim::Membership;
 use sim::checkers::handovers::{asked, to_voter};
 
-use crate::configurations::{joint, voters, with_learners};
-use crate::verdicts::{N1, N2, assert_rejected};
+use crate::checkers::configurations::{joint, voters, with_learners};
+use crate::checkers::verdicts::{N1, N2, assert_rejected};
 
 #[test]
 fn a_server_that_lacks_the_last_entry_may_not_be_asked() {

@@ -2,7 +2,7 @@
 
 use sim::checkers::leader_append_only::log_changed;
 
-use crate::verdicts::{N1, N2, assert_rejected};
+use crate::checkers::verdicts::{N1, N2, assert_rejected};
 
 const NAME: &str = "leader_append_only";
 

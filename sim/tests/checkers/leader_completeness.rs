@@ -5,8 +5,8 @@ use sim::checkers::leader_completeness::LeaderCompleteness;
 use sim::checkers::log_matching::LogMatching;
 use sim::{LogEntry, NodeId, Violation};
 
-use crate::entries::log;
-use crate::verdicts::{N1, N2, N3, N4, N5, assert_rejected};
+use crate::checkers::entries::log;
+use crate::checkers::verdicts::{N1, N2, N3, N4, N5, assert_rejected};
 
 const NAME: &str = "leader_completeness";
 

@@ -3,7 +3,7 @@
 use sim::Role;
 use sim::checkers::leader_hints::named;
 
-use crate::verdicts::{N1, N2, assert_rejected};
+use crate::checkers::verdicts::{N1, N2, assert_rejected};
 
 #[test]
 fn a_server_that_does_not_lead_may_not_name_itself() {

@@ -3,7 +3,7 @@
 use sim::NodeSet;
 use sim::checkers::leases::{outlasts, voted};
 
-use crate::verdicts::{N1, N2, N3, N4, assert_rejected};
+use crate::checkers::verdicts::{N1, N2, N3, N4, assert_rejected};
 
 const NAME: &str = "leases";
 

@@ -3,7 +3,7 @@
 use sim::RequestId;
 use sim::checkers::linearizable_reads::LinearizableReads;
 
-use crate::verdicts::{N2, assert_rejected};
+use crate::checkers::verdicts::{N2, assert_rejected};
 
 const NAME: &str = "linearizable_reads";
 

@@ -3,8 +3,8 @@
 use sim::checkers::log_matching::{LogMatching, present, unchanged};
 use sim::{NodeId, Violation};
 
-use crate::entries::{entry, forged};
-use crate::verdicts::{N1, N2, N3, N4, N5, assert_rejected};
+use crate::checkers::entries::{entry, forged};
+use crate::checkers::verdicts::{N1, N2, N3, N4, N5, assert_rejected};
 
 const NAME: &str = "log_matching";
 

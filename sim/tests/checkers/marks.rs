@@ -2,10 +2,10 @@
 
 use sim::{Mark, MarkCounts, Membership, NodeId};
 
-use crate::configurations::{joint, voters};
-use crate::puppets::Act::{Crashes, Shows, Snapshots, Stores, Votes};
-use crate::puppets::{Act, Shown, marks, shows};
-use crate::verdicts::{N1, N2, N3};
+use crate::checkers::configurations::{joint, voters};
+use crate::checkers::puppets::Act::{Crashes, Shows, Snapshots, Stores, Votes};
+use crate::checkers::puppets::{Act, Shown, marks, shows};
+use crate::checkers::verdicts::{N1, N2, N3};
 
 type Acts = Vec<(NodeId, Act)>;
 

@@ -2,7 +2,7 @@
 
 use sim::checkers::monotonic::{applied, commit, term, term_after_restart, term_on_disk};
 
-use crate::verdicts::{N1, N2, N3, assert_rejected};
+use crate::checkers::verdicts::{N1, N2, N3, assert_rejected};
 
 #[test]
 fn a_term_that_falls_is_rejected() {

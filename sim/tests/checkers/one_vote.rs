@@ -3,7 +3,7 @@
 use sim::checkers::one_vote::OneVote;
 use sim::{NodeId, TermAndVote};
 
-use crate::verdicts::{N1, N2, N3, assert_rejected};
+use crate::checkers::verdicts::{N1, N2, N3, assert_rejected};
 
 const NAME: &str = "one_vote";
 

@@ -3,7 +3,7 @@
 use sim::Membership;
 use sim::checkers::pre_vote::PreVotes;
 
-use crate::verdicts::{N1, N2, N3, N4, N5, assert_rejected};
+use crate::checkers::verdicts::{N1, N2, N3, N4, N5, assert_rejected};
 
 const NAME: &str = "pre_vote";
 

@@ -3,8 +3,8 @@
 use sim::NodeId;
 use sim::checkers::progress_order::{Acknowledgements, ProgressOrder};
 
-use crate::configurations::voters;
-use crate::verdicts::{N1, N2, N3, assert_rejected};
+use crate::checkers::configurations::voters;
+use crate::checkers::verdicts::{N1, N2, N3, assert_rejected};
 
 const NAME: &str = "progress_order";
 

@@ -3,9 +3,9 @@
 use sim::checkers::promises::made;
 use sim::{NodeId, Promise, Violation};
 
-use crate::disks::{PaperDisk, disk};
-use crate::entries::{entry, forged, log};
-use crate::verdicts::{N1, N2, N3, assert_rejected};
+use crate::checkers::disks::{PaperDisk, disk};
+use crate::checkers::entries::{entry, forged, log};
+use crate::checkers::verdicts::{N1, N2, N3, assert_rejected};
 
 const NAME: &str = "promises";
 

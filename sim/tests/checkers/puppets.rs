@@ -9,8 +9,8 @@ use sim::{
     Setup, Silence, Subject, TermAndVote, TimedFault, run_plan,
 };
 
-use crate::disks::{PaperDisk, PaperWrite};
-use crate::entries::{entry, forged, given, log};
+use crate::checkers::disks::{PaperDisk, PaperWrite};
+use crate::checkers::entries::{entry, forged, given, log};
 
 /// What a server does, one act a millisecond.
 #[derive(Clone, Debug)]

@@ -3,8 +3,8 @@
 use sim::checkers::read_confirmation::Confirmations;
 use sim::{Membership, NodeId, RequestId};
 
-use crate::configurations::joint;
-use crate::verdicts::{N1, N2, N3, assert_rejected};
+use crate::checkers::configurations::joint;
+use crate::checkers::verdicts::{N1, N2, N3, assert_rejected};
 
 const NAME: &str = "read_confirmation";
 const READ: RequestId = RequestId { client: 4, number: 1 };

@@ -2,7 +2,7 @@
 
 use sim::checkers::same_state::SameState;
 
-use crate::verdicts::{N1, N2, N3, assert_rejected};
+use crate::checkers::verdicts::{N1, N2, N3, assert_rejected};
 
 const NAME: &str = "same_state";
 

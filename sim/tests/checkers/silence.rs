@@ -3,7 +3,7 @@
 use sim::checkers::silence::Listens::{TakesUpTerm, Votes, WouldVote};
 use sim::checkers::silence::{Silences, breach};
 
-use crate::verdicts::{N1, N2, N3, assert_rejected};
+use crate::checkers::verdicts::{N1, N2, N3, assert_rejected};
 
 const NAME: &str = "silence";
 const SILENT_NS: u64 = 100;

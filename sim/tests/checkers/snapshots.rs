@@ -2,8 +2,8 @@
 
 use sim::checkers::snapshots::{applied, followed, installed, on_disk, replaced, restarted};
 
-use crate::entries::log;
-use crate::verdicts::{N1, N2, N3, assert_rejected};
+use crate::checkers::entries::log;
+use crate::checkers::verdicts::{N1, N2, N3, assert_rejected};
 
 const NAME: &str = "snapshots";
 

@@ -3,8 +3,8 @@
 use sim::checkers::state_machine_safety::StateMachineSafety;
 use sim::{LogEntry, NodeId};
 
-use crate::entries::{entry, forged, log};
-use crate::verdicts::{N1, N2, N3, assert_rejected};
+use crate::checkers::entries::{entry, forged, log};
+use crate::checkers::verdicts::{N1, N2, N3, assert_rejected};
 
 const NAME: &str = "state_machine_safety";
 

@@ -12,8 +12,8 @@ use sim::checkers::log_matching::LogMatching;
 use sim::checkers::state_machine_safety::StateMachineSafety;
 use sim::{LogEntry, Membership, NodeId};
 
-use crate::entries::{entry, forged};
-use crate::property::property;
+use crate::checkers::entries::{entry, forged};
+use crate::checkers::property::property;
 
 const NODES: u8 = 3;
 const CASES: u32 = 2000;

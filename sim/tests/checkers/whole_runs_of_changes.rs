@@ -3,13 +3,13 @@
 use sim::linearizability::{Access, Value, Verb};
 use sim::{Failure, Membership, NodeId, Promise};
 
-use crate::configurations::{joint, voters, with_learners};
-use crate::entries::{entry, log};
-use crate::puppets::Act::{
+use crate::checkers::configurations::{joint, voters, with_learners};
+use crate::checkers::entries::{entry, log};
+use crate::checkers::puppets::Act::{
     Crashes, Follows, IsAsked, IsWiped, LosesLog, Promises, Shows, Snapshots, Stores, Tells, Votes,
 };
-use crate::puppets::{Act, Shown, play, play_access, play_from, shows, wipes};
-use crate::verdicts::{N1, N2, N3};
+use crate::checkers::puppets::{Act, Shown, play, play_access, play_from, shows, wipes};
+use crate::checkers::verdicts::{N1, N2, N3};
 
 type Acts = Vec<(NodeId, Act)>;
 

@@ -2,7 +2,7 @@
 
 use sim::{Engine, Pct, Plan, RunReport, run_plan};
 
-use crate::toys::{BALLS, Game, Toy, plan};
+use crate::engines::toys::{BALLS, Game, Toy, plan};
 
 fn run(game: Game, nodes: u8, pct: Pct, seed: u64) -> RunReport {
     run_plan::<Toy>(&Plan { engine: Engine::Pct(pct), ..plan(game, nodes) }, seed).expect("a plan")

@@ -3,7 +3,7 @@
 use sim::engine::{Bounds, Exploration, Verdict};
 use sim::{FailureKind, Replayed, explore};
 
-use crate::toys::{GAMES, Game, Toy, plan};
+use crate::engines::toys::{GAMES, Game, Toy, plan};
 
 fn search(game: Game, nodes: u8, bounds: Bounds) -> Exploration {
     explore::<Toy>(&plan(game, nodes), &bounds).expect("a plan")

@@ -7,7 +7,7 @@ use sim::{
     Campaign, Choice, FaultClass, Input, Nemesis, NodeId, Outputs, Response, Scenario, Setup, Subject, run_plan,
 };
 
-use crate::toy::NoDisk;
+use crate::harness::toy::NoDisk;
 
 const MS: u64 = 1_000_000;
 

@@ -3,8 +3,8 @@
 use sim::trace::{Change, Record, Request, What};
 use sim::{Membership, NodeId, NodeSet, Outside, World};
 
-use crate::cores::{Idle, State, from_the_start};
-use crate::healed::{healed, plan, since_healed};
+use crate::harness::cores::{Idle, State, from_the_start};
+use crate::harness::healed::{healed, plan, since_healed};
 
 const MS: u64 = 1_000_000;
 

@@ -6,8 +6,8 @@ use sim::{
     TermAndVote,
 };
 
-use crate::healed::{healed, plan};
-use crate::toy::NoDisk;
+use crate::harness::healed::{healed, plan};
+use crate::harness::toy::NoDisk;
 
 /// What a server goes by, and the terms of its entries.
 pub(crate) type State = (Membership, Vec<u64>);

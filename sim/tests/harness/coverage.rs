@@ -3,8 +3,8 @@
 use sim::environment::Environment;
 use sim::{CampaignReport, Engine, FaultClass, Mark, Pct, Scenario, Totals, never_met, run_plan};
 
-use crate::toy::{Habit, Toy};
-use crate::{plan, scenario};
+use crate::harness::toy::{Habit, Toy};
+use crate::harness::{plan, scenario};
 
 /// A campaign of `runs` runs that met these faults and features.
 fn report(runs: u64, faults: &[FaultClass], features: &[usize]) -> CampaignReport {

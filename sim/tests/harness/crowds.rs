@@ -3,8 +3,8 @@
 
 use sim::{Choice, Input, Network, NodeId, Outputs, Plan, Setup, Subject, run_plan};
 
-use crate::toy::Habit;
-use crate::{MS, plan};
+use crate::harness::toy::Habit;
+use crate::harness::{MS, plan};
 
 /// Sends a number to its neighbour, who sends back the next lower one, and so on.
 #[derive(Clone, Debug)]

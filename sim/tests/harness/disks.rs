@@ -8,7 +8,7 @@ use sim::{
     World, WriteError, run_plan,
 };
 
-use crate::healed::{FAULTS_END_NS, MS, healed, plan, since_healed};
+use crate::harness::healed::{FAULTS_END_NS, MS, healed, plan, since_healed};
 
 const WRITE_NS: u64 = 10 * MS;
 const WRITES_EVERY_NS: u64 = 3 * MS;

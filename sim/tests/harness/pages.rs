@@ -8,7 +8,7 @@ use sim::{
     World, shrink_seed,
 };
 
-use crate::{Habit, MS, plan};
+use crate::harness::{Habit, MS, plan};
 
 /// Appends an entry and starts a write every millisecond. With its last entry it leads term 1, as all other nodes do.
 #[derive(Clone, Debug)]

@@ -8,7 +8,7 @@ use std::path::Path;
 
 use sim::{Choice, Input, LogEntry, Observation, Outputs, Role, Scenario, Setup, Shrinking, Subject, TermAndVote};
 
-use crate::toy::NoDisk;
+use crate::harness::toy::NoDisk;
 
 include!("pasted/test.rs");
 
@@ -71,7 +71,7 @@ impl Subject for Usurper {
 }
 
 fn scenario() -> Scenario<Usurper> {
-    Scenario::new("a night of sleep", "nodes that sleep", &[], |_| crate::plan(crate::Habit::Chats))
+    Scenario::new("a night of sleep", "nodes that sleep", &[], |_| crate::harness::plan(crate::harness::Habit::Chats))
 }
 
 fn while_flawed<T>(run: impl FnOnce() -> T) -> T {

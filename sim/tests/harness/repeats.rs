@@ -9,7 +9,7 @@ use sim::{
     Subject, Tape, run_tape, shrink_tape,
 };
 
-use crate::toy::NoDisk;
+use crate::harness::toy::NoDisk;
 
 const MS: u64 = 1_000_000;
 

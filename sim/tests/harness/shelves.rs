@@ -12,8 +12,8 @@ use sim::{
     WriteError, run_plan, shrink_tape,
 };
 
-use crate::healed::heal;
-use crate::toy::Toy;
+use crate::harness::healed::heal;
+use crate::harness::toy::Toy;
 
 const MS: u64 = 1_000_000;
 
@@ -253,7 +253,7 @@ fn a_silent_server_fails_its_test_unless_one_seed_is_replayed() {
 #[test]
 fn a_silent_server_gets_a_warning_and_liveness_does_not_count_as_judge() {
     let mut tests = Command::new(std::env::current_exe().expect("this program"));
-    let name = "shelves::a_silent_server_fails_its_test_unless_one_seed_is_replayed";
+    let name = "harness::shelves::a_silent_server_fails_its_test_unless_one_seed_is_replayed";
     let output = tests.env("RAFT_SIM_SEED", "1").args(["--exact", name, "--show-output"]).output();
     let text = String::from_utf8(output.expect("it starts").stdout).expect("text");
     assert!(text.contains("none was carried out"), "{text}");

@@ -5,7 +5,7 @@ use sim::{
     replay_tape, run_plan, shrink_seed,
 };
 
-use crate::{Habit, plan};
+use crate::harness::{Habit, plan};
 
 /// A node that greets the others when it starts. When it is greeted, it leads term 1 for a moment and steps down in the same step.
 #[derive(Clone, Debug)]

@@ -6,7 +6,7 @@ use sim::{
     TimedFault, World,
 };
 
-use crate::toy::NoDisk;
+use crate::harness::toy::NoDisk;
 
 const MS: u64 = 1_000_000;
 const EVERY_NS: u64 = 10 * MS;

@@ -2,8 +2,8 @@
 
 use sim::{Scenario, Shrinking, Tape, replay_tape, run_seed, shrink_seed};
 
-use crate::toy::{Habit, Toy};
-use crate::{plan, scenario};
+use crate::harness::toy::{Habit, Toy};
+use crate::harness::{plan, scenario};
 
 fn usurpers() -> Scenario<Toy> {
     scenario(Habit::Usurps)

@@ -12,8 +12,8 @@ use sim::{
     run_plan, run_seed,
 };
 
-use crate::toy::{Habit, Toy};
-use crate::{MS, plan};
+use crate::harness::toy::{Habit, Toy};
+use crate::harness::{MS, plan};
 
 /// Remembers that it ran before, and bears its neighbour a grudge for it.
 #[derive(Clone, Debug)]

@@ -88,8 +88,8 @@ proptest! {
     }
 }
 
-const FAILING: &str = "saved::the_fragile_store_survives_any_plan";
-const FOLDER: &str = "fragile-store-saved-saved-the_fragile_store_survives_any_plan";
+const FAILING: &str = "strategies::saved::the_fragile_store_survives_any_plan";
+const FOLDER: &str = "fragile-store-saved-strategies-saved-the_fragile_store_survives_any_plan";
 
 /// Runs the failing test. Returns whether it passed, and what it printed.
 fn run_failing_test(artifacts: &Path, tape: Option<&Path>) -> (bool, String) {

@@ -30,7 +30,7 @@ fn five_hundred_seeds_have_one_hash_with_one_thread_with_two_and_in_another_proc
     let expected = hash(1);
     assert_eq!(hash(2), expected);
     let mut other = Command::new(std::env::current_exe().expect("this test"));
-    other.args(["program::whole_runs::the_hash_of_another_process", "--exact", "--ignored", "--nocapture"]);
+    other.args(["harness::program::whole_runs::the_hash_of_another_process", "--exact", "--ignored", "--nocapture"]);
     let output = other.output().expect("this test runs again");
     let text = String::from_utf8_lossy(&output.stdout);
     assert!(text.contains(&expected), "{expected}, but the other process says {text}");
@@ -70,7 +70,7 @@ fn a_program_that_answers_before_its_write_is_durable_fails_in_a_handful_of_step
     let tape = shrunk.tape.write::<Process<Sample>>();
     assert_eq!(Tape::read::<Process<Sample>>(&tape).as_ref(), Ok(&shrunk.tape));
     // This is how the generated test names the program.
-    let replay = sim::replay_tape::<sim::program::Process<harness::program::Sample>>;
+    let replay = sim::replay_tape::<sim::program::Process<main::harness::program::Sample>>;
     assert_eq!(replay(&tape).expect("a tape").failure, Some(shrunk.failure.clone()));
 
     let explained = explain_tape::<Process<Sample>>(&shrunk.tape, &shrunk.failure).expect("a plan");
@@ -82,7 +82,7 @@ fn a_program_that_answers_before_its_write_is_durable_fails_in_a_handful_of_step
     let test = std::fs::read_to_string(folder.join("test.rs")).expect("it was written");
     assert!(
         test.contains("A test in `harness` itself")
-            && test.contains("sim::check_tape::<sim::program::Process<harness::program::Sample>>("),
+            && test.contains("sim::check_tape::<sim::program::Process<main::harness::program::Sample>>("),
         "{test}"
     );
 }

@@ -1,7 +1,5 @@
 //! What a node says of itself, and its messages, survive being written down.
 
-#![cfg(feature = "serde")]
-
 use raft_core::{
     AppendEntries, Config, Effect, Entries, Entry, Input, LogIndex, LogPosition, Membership, Message, NodeId, Payload,
     Raft, Restored, Round, Status, Term, Time,

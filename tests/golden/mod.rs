@@ -14,6 +14,13 @@ use sim::{Campaign, Clients, DiskPlan, Fault, Network, NodeId, NodeSet, Plan, Ti
 
 const MS: u64 = 1_000_000;
 
+/// Compares a text with the file `snapshots/golden__NAME.snap`.
+fn assert_golden(name: &str, text: &str) {
+    insta::with_settings!({ prepend_module_to_snapshot => false, omit_expression => true }, {
+        insta::assert_snapshot!(format!("golden__{name}"), text);
+    });
+}
+
 /// Three nodes on a calm network.
 fn calm(duration_ms: u64, clients: Clients, faults: Vec<TimedFault>) -> Plan<Settings> {
     Plan {
@@ -53,7 +60,7 @@ fn whole_run(plan: Plan<Settings>, seed: u64) -> String {
 
 #[test]
 fn a_small_election() {
-    insta::assert_snapshot!(whole_run(calm(170, nobody(), Vec::new()), 1));
+    assert_golden("a_small_election", &whole_run(calm(170, nobody(), Vec::new()), 1));
 }
 
 #[test]
@@ -64,7 +71,10 @@ fn a_failed_over_replication() {
     sim::finish(&mut world);
     let leader = NodeId::all(3).find(|node| world.node(*node).is_some_and(RaftCore::is_leader)).expect("a leader");
     let crash = Fault::Crash { nodes: NodeSet::default().with(leader), down_ns: 150 * MS };
-    insta::assert_snapshot!(whole_run(calm(420, one_client, vec![TimedFault::at(200 * MS, crash)]), 1));
+    assert_golden(
+        "a_failed_over_replication",
+        &whole_run(calm(420, one_client, vec![TimedFault::at(200 * MS, crash)]), 1),
+    );
 }
 
 /// The hashes of the first seeds of every scenario, whatever becomes of those runs.
@@ -88,18 +98,18 @@ fn hashes_of<S: CatalogueSubject>(seeds: u64) -> String {
 /// Of the real server, whose messages, records and snapshots are bytes.
 #[test]
 fn trace_hashes_of_kvstore() {
-    insta::assert_snapshot!(hashes_of::<Kvstore>(2));
+    assert_golden("trace_hashes_of_kvstore", &hashes_of::<Kvstore>(2));
 }
 
 /// Also of runs that fail: they must fail in the same way wherever they are run.
 #[test]
 fn trace_hashes_of_kvstore_go() {
-    insta::assert_snapshot!(hashes_of::<KvstoreGo>(4));
+    assert_golden("trace_hashes_of_kvstore_go", &hashes_of::<KvstoreGo>(4));
 }
 
 #[test]
 fn trace_hashes_of_tikv_raft() {
-    insta::assert_snapshot!(hashes_of::<TikvRaft>(2));
+    assert_golden("trace_hashes_of_tikv_raft", &hashes_of::<TikvRaft>(2));
 }
 
 #[test]
@@ -108,5 +118,5 @@ fn trace_hashes() {
     let swarm = catalogue::find::<RaftCore>("swarm", None).expect("the catalogue has it");
     let report = Campaign { seeds: 0..100, jobs: 2, fail_fast: false }.run(&swarm, |_| true).expect("plans");
     table += &format!("{:<12} 0..100  {:016x}  {:>6} events\n", swarm.name, report.trace_hash, report.totals.events);
-    insta::assert_snapshot!(table);
+    assert_golden("trace_hashes", &table);
 }

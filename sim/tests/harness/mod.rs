@@ -1,8 +1,5 @@
 //! The harness itself: what it must notice about a protocol, and what its results must not depend on.
 
-// The test from a failing run's folder names its subject by the crate, as other crates do.
-extern crate self as harness;
-
 mod connections;
 mod core_changes;
 mod cores;

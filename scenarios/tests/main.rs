@@ -1,0 +1,12 @@
+//! The tests of the command `raft-sim`, and the limits on allocations, in one executable.
+
+// Its allocator counts for each thread apart, so the other tests do not change its numbers.
+mod allocations;
+mod command_line;
+mod compatibility;
+mod installation;
+mod known_failures;
+mod long_campaigns;
+mod results;
+mod shell;
+mod tapes;

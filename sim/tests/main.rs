@@ -1,0 +1,12 @@
+//! The tests of the simulator through its public API, in one executable.
+
+// The test from a failing run's folder names its subject by the crate, as other crates do.
+extern crate self as main;
+
+mod checkers;
+mod engines;
+mod harness;
+mod linearizability;
+mod small_raft;
+#[cfg(feature = "proptest")]
+mod strategies;

@@ -1,0 +1,7 @@
+//! Tests that need several packages, in one executable. `seeds/` is a second one, which `cargo mutants` runs alone.
+
+mod elections;
+mod engines;
+mod golden;
+mod harness;
+mod subjects;
