@@ -292,7 +292,7 @@ impl Command {
         u64::from(self.request.client) << 32 | u64::from(self.request.number) | 1 << 63
     }
 
-    /// Converts the command to the operation that the linearizability checker judges.
+    /// Converts the command to an operation for the linearizability checker.
     #[must_use]
     pub fn access(&self) -> Access {
         let own_value = || Value::of_request(self.request).in_history();

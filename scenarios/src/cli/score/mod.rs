@@ -36,12 +36,12 @@ const MISSED: u8 = 1;
 #[derive(Debug)]
 struct Scored {
     bug: Bug,
-    verdict: Verdict,
+    attempt: Attempt,
     took: Duration,
 }
 
 #[derive(Debug)]
-enum Verdict {
+enum Attempt {
     /// The program with the bug was fuzzed.
     Tried(Outcome),
     /// The program with the bug did not start, did not end in time, or printed something unexpected.
@@ -54,17 +54,17 @@ impl Scored {
     /// The line that is shown once the bug has been tried.
     fn in_a_line(&self) -> String {
         let name = &self.bug.name;
-        match &self.verdict {
-            Verdict::Tried(outcome) if outcome.is_detected() => {
+        match &self.attempt {
+            Attempt::Tried(outcome) if outcome.is_detected() => {
                 let (found, runs) = (grouped(outcome.detections.len() as u64), counted(outcome.runs, "run"));
                 let median = outcome.events_to_detection(50).map_or_else(|| "?".to_owned(), grouped);
                 format!("{name}: found in {found} of {runs}; half of all searches take at most {median} events")
             }
-            Verdict::Tried(outcome) => {
+            Attempt::Tried(outcome) => {
                 format!("{name}: NOT FOUND in {}, {}", counted(outcome.runs, "run"), counted(outcome.events, "event"))
             }
-            Verdict::NoAnswer(why) => format!("{name}: {why}"),
-            Verdict::BrokenPatch(why) => format!("{name}: BROKEN PATCH: {}", why.in_a_line()),
+            Attempt::NoAnswer(why) => format!("{name}: {why}"),
+            Attempt::BrokenPatch(why) => format!("{name}: BROKEN PATCH: {}", why.in_a_line()),
         }
     }
 }
@@ -202,8 +202,8 @@ fn try_bugs(builds: &Builds, bugs: Vec<Bug>, trial: &Trial, jobs: usize, progres
                     let Some((bug, program, building)) = next else { return };
                     let started = Instant::now();
                     let outcome = trial.for_bug(&bug.header).run(&program);
-                    let verdict = outcome.map_or_else(Verdict::NoAnswer, Verdict::Tried);
-                    progress.note(&Scored { bug, verdict, took: building + started.elapsed() });
+                    let attempt = outcome.map_or_else(Attempt::NoAnswer, Attempt::Tried);
+                    progress.note(&Scored { bug, attempt, took: building + started.elapsed() });
                     // Only the folder of the shrunk run is kept. If the program stays, it takes space and does no harm.
                     let _ = fs::remove_file(&program);
                 }
@@ -215,7 +215,7 @@ fn try_bugs(builds: &Builds, bugs: Vec<Bug>, trial: &Trial, jobs: usize, progres
             match builds.with(&bug, trial) {
                 Ok(program) => to_try.send((bug, program, started.elapsed())).map_err(|error| error.to_string())?,
                 Err(why) => {
-                    progress.note(&Scored { bug, verdict: Verdict::BrokenPatch(why), took: started.elapsed() });
+                    progress.note(&Scored { bug, attempt: Attempt::BrokenPatch(why), took: started.elapsed() });
                 }
             }
         }

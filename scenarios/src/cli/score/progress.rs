@@ -150,7 +150,7 @@ fn hash(what: impl Hash) -> u64 {
 
 #[cfg(test)]
 mod tests {
-    use super::super::Verdict;
+    use super::super::Attempt;
     use super::super::bugs::Header;
     use super::*;
     use std::time::Duration;
@@ -177,9 +177,9 @@ mod tests {
         };
         let mut progress = Progress::begin(Some(&out), &program, &[trial(1)]).expect("a file");
         progress.still_to_try(vec![bug("E1"), bug("E2"), bug("E3")]);
-        let scored = |name: &str, verdict: Verdict| Scored { bug: bug(name), verdict, took: Duration::ZERO };
-        progress.note(&scored("E1", Verdict::Tried(Outcome::default())));
-        progress.note(&scored("E2", Verdict::NoAnswer("it did not start".into())));
+        let scored = |name: &str, attempt: Attempt| Scored { bug: bug(name), attempt, took: Duration::ZERO };
+        progress.note(&scored("E1", Attempt::Tried(Outcome::default())));
+        progress.note(&scored("E2", Attempt::NoAnswer("it did not start".into())));
         drop(progress);
 
         assert_eq!(left(&program, &trial(1)), ["E2", "E3"]);

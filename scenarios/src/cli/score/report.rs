@@ -10,7 +10,7 @@ use sim::text_file;
 use super::super::VERSION;
 use super::bugs::{Bug, Cost};
 use super::trial::{MOST_SHRUNK, Outcome, READABLE_STEPS, Trial};
-use super::{Scored, Verdict};
+use super::{Attempt, Scored};
 
 /// A bug is found often if at least this many seeds in 100,000 show it: one in twenty.
 const OFTEN_PER_100_000: u64 = 5_000;
@@ -74,7 +74,7 @@ impl Control {
 
 impl Row {
     pub(super) fn new(scored: &Scored) -> Self {
-        let Scored { bug, verdict, took } = scored;
+        let Scored { bug, attempt, took } = scored;
         let header = &bug.header;
         let row = Self {
             id: bug.id.clone(),
@@ -86,10 +86,10 @@ impl Row {
             seconds: took.as_secs(),
             ..Self::default()
         };
-        let outcome = match verdict {
-            Verdict::Tried(outcome) => outcome,
-            Verdict::NoAnswer(why) => return Self { problem: Some(why.clone()), ..row },
-            Verdict::BrokenPatch(why) => return Self { is_no_program: true, problem: Some(why.in_a_line()), ..row },
+        let outcome = match attempt {
+            Attempt::Tried(outcome) => outcome,
+            Attempt::NoAnswer(why) => return Self { problem: Some(why.clone()), ..row },
+            Attempt::BrokenPatch(why) => return Self { is_no_program: true, problem: Some(why.in_a_line()), ..row },
         };
         let checkers = outcome.checkers().into_iter().map(|(checker, count)| (checker.to_owned(), count));
         let checkers: Vec<_> = checkers.collect();
@@ -150,7 +150,7 @@ impl Document {
     }
 
     /// The result in a sentence or two.
-    fn verdict(&self) -> String {
+    fn conclusion(&self) -> String {
         let late: Vec<&str> =
             self.bugs.iter().filter(|row| row.detected && !row.is_on_target()).map(|row| row.name.as_str()).collect();
         let names = |is_named: fn(&&Row) -> bool| {
@@ -263,7 +263,7 @@ pub(super) fn text(document: &Document) -> String {
     for line in document.by_cost() {
         text += &format!("\n{line}");
     }
-    text + "\n" + &document.verdict()
+    text + "\n" + &document.conclusion()
 }
 
 /// The result as a Markdown page, with an explanation of its table.
@@ -286,7 +286,7 @@ pub(super) fn markdown(document: &Document) -> String {
         document.seeds[0],
         document.seeds[1],
         grouped(document.budget_events),
-        document.verdict(),
+        document.conclusion(),
         document.by_cost().iter().fold(String::new(), |text, line| text + "- " + line + "\n")
     );
     let mut rows = document.table().into_iter();
@@ -385,7 +385,7 @@ mod tests {
         assert!(!document.is_all_found());
         let expected = "0 of 1 bugs found; BROKEN PATCH, does not apply or build: E1-x. Without any bug: 0 of 10 runs \
                         failed (100 events)";
-        assert_eq!(document.verdict(), expected);
+        assert_eq!(document.conclusion(), expected);
         assert_eq!(document.table()[1][2], "BROKEN PATCH");
         assert_eq!(regressions(&before, &document)[0].how, "has a patch that no longer applies or builds");
     }

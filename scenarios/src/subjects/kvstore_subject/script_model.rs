@@ -1,4 +1,4 @@
-//! The model by which the linearizability checker judges scripts. It shares no code with the server.
+//! The model of scripts for the linearizability checker. It shares no code with the server.
 //!
 //! A script takes effect at one moment, including its read after `WATCH`, or reports a conflict and has no effect. The clocks of
 //! a run differ, so the model has no time: a key with a short life may expire between any two scripts. It never comes back.

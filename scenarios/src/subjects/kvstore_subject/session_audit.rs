@@ -67,7 +67,7 @@ impl SessionAudit {
             }
         }
         if let Some((id, session)) = on_trial.and_then(|stamp| self.sessions.get_key_value(&stamp.session)) {
-            session.try_silence(*id, machine)?;
+            session.try_idle_time(*id, machine)?;
             session.try_retries(machine)?;
             // The log's time serves as a random number. An index would select the same entries in every run.
             let choice = self.log_time_ms;
@@ -116,7 +116,7 @@ impl SessionAudit {
 
 impl Session {
     /// If the client says nothing more, the session must be open in its last millisecond, and closed in the next.
-    fn try_silence(&self, id: u64, machine: &StateMachine) -> Result<(), String> {
+    fn try_idle_time(&self, id: u64, machine: &StateMachine) -> Result<(), String> {
         let last_ms = self.heard_ms + self.expires_after_ms;
         if !is_open(machine, id, last_ms) {
             return Err(self.in_words(id, "would have ended", last_ms));

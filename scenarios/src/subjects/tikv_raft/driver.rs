@@ -128,8 +128,8 @@ impl TikvRaft {
         for (_, ticks) in &mut self.sending {
             *ticks += 1;
         }
-        let patience = self.settings.election_ticks.1;
-        while let Some(place) = self.sending.iter().position(|(_, ticks)| *ticks >= patience) {
+        let timeout_ticks = self.settings.election_ticks.1;
+        while let Some(place) = self.sending.iter().position(|(_, ticks)| *ticks >= timeout_ticks) {
             let (to, _) = self.sending.swap_remove(place);
             self.node.report_snapshot(to, SnapshotStatus::Failure);
         }

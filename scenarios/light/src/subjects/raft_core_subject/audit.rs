@@ -86,11 +86,11 @@ impl Audit {
         } else {
             self.costly_step(raft, now, input, effects, out)?;
         }
-        let verdict = expectation.map_or(Ok(()), |expectation| expectation.check(raft, now));
-        let verdict = verdict.and_then(|()| self.reads.after_step(raft, effects));
-        let verdict = verdict.and_then(|()| self.handovers.after_step(raft, now, effects));
-        let verdict = verdict.and_then(|()| self.proposals.after_step(raft, is_timer, effects));
-        if let Err(problem) = verdict.and_then(|()| self.duties.after_step(raft, now, is_timer, effects)) {
+        let result = expectation.map_or(Ok(()), |expectation| expectation.check(raft, now));
+        let result = result.and_then(|()| self.reads.after_step(raft, effects));
+        let result = result.and_then(|()| self.handovers.after_step(raft, now, effects));
+        let result = result.and_then(|()| self.proposals.after_step(raft, is_timer, effects));
+        if let Err(problem) = result.and_then(|()| self.duties.after_step(raft, now, is_timer, effects)) {
             out.stop(problem);
         }
         Ok(())
@@ -109,11 +109,11 @@ impl Audit {
             costly.limits.before_step(raft);
         }
         raft.step(now, input.clone(), effects)?;
-        let mut verdict = self.costly.as_mut().map_or(Ok(()), |costly| costly.after_step(raft, now, &input, effects));
-        if let Some(shadow) = self.shadow.as_mut().filter(|_| verdict.is_ok()) {
-            verdict = shadow.follow(raft, now, input, effects, |feature| out.exercised(feature as u8));
+        let mut result = self.costly.as_mut().map_or(Ok(()), |costly| costly.after_step(raft, now, &input, effects));
+        if let Some(shadow) = self.shadow.as_mut().filter(|_| result.is_ok()) {
+            result = shadow.follow(raft, now, input, effects, |feature| out.exercised(feature as u8));
         }
-        if let Err(problem) = verdict {
+        if let Err(problem) = result {
             // The shadow may have missed this step. Its next report would hide the cause.
             self.shadow = None;
             out.stop(problem);

@@ -14,7 +14,7 @@ type Core = Raft<Command, Choice>;
 #[derive(Clone, Debug)]
 pub(super) struct DiskHandovers {
     /// How long a leader waits for its disk.
-    patience_ns: u64,
+    disk_timeout_ns: u64,
     /// The latest time so far. A clock may be set back.
     now_ns: u64,
     /// The writes that are not durable yet, and when each began.
@@ -27,8 +27,8 @@ pub(super) struct DiskHandovers {
 
 impl DiskHandovers {
     pub(super) fn new(config: &Config, now: Time) -> Self {
-        let patience_ns = config.election_timeout.end.as_nanos() as u64;
-        Self { patience_ns, now_ns: now.0, writes: VecDeque::new(), may_begin: false, last: None }
+        let disk_timeout_ns = config.election_timeout.end.as_nanos() as u64;
+        Self { disk_timeout_ns, now_ns: now.0, writes: VecDeque::new(), may_begin: false, last: None }
     }
 
     /// Called before `raft` gets `input`.
@@ -45,7 +45,7 @@ impl DiskHandovers {
         }
     }
 
-    /// Judges the step that `raft` has just made.
+    /// Checks the step that `raft` has just made.
     ///
     /// # Errors
     /// If it has begun a transfer too early, or a second one for the same write.
@@ -65,7 +65,7 @@ impl DiskHandovers {
     fn check_handover(&mut self, term: Term) -> Result<(), String> {
         let Some(&(write, began_ns)) = self.writes.front() else { return Ok(()) };
         let waited_ns = self.now_ns - began_ns;
-        if waited_ns < self.patience_ns {
+        if waited_ns < self.disk_timeout_ns {
             return Err(format!(
                 "it hands over its leadership, although its oldest write began only {waited_ns} ns ago"
             ));
@@ -83,7 +83,7 @@ mod tests {
 
     fn waiting_since(began_ns: u64) -> DiskHandovers {
         let writes = [(Sequence(1), began_ns)].into();
-        DiskHandovers { patience_ns: 300, now_ns: 1_000, writes, may_begin: false, last: None }
+        DiskHandovers { disk_timeout_ns: 300, now_ns: 1_000, writes, may_begin: false, last: None }
     }
 
     #[test]

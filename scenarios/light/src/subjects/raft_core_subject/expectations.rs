@@ -42,7 +42,7 @@ impl Expectation {
         (outcome != AppendOutcome::StaleTerm).then_some(Self::Contact { from, is_acknowledgement })
     }
 
-    /// Judges the step that `raft` has just made.
+    /// Checks the step that `raft` has just made.
     ///
     /// # Errors
     /// What it has done instead.

@@ -20,7 +20,7 @@ impl ForwardedReads {
         }
     }
 
-    /// Judges the step that `raft` has just made.
+    /// Checks the step that `raft` has just made.
     ///
     /// # Errors
     /// If a read is open and the server has no timer.
@@ -55,8 +55,8 @@ mod tests {
 
     use super::*;
 
-    /// Judges a read at server 1 after its first timeout, as if the read had these effects.
-    fn judged(voters: &[NodeId], effects: &[Effect<Command>]) -> Result<(), String> {
+    /// Checks a read at server 1 after its first timeout, as if the read had these effects.
+    fn checked(voters: &[NodeId], effects: &[Effect<Command>]) -> Result<(), String> {
         let config = Config::new(NodeId(1), voters.to_vec());
         let mut raft = Raft::new(&config, Restored::default(), Time(0), Choices::new(0).plan()).unwrap();
         raft.step(raft.next_deadline().unwrap_or(Time(0)), Input::DeadlineReached, &mut Vec::new()).unwrap();
@@ -68,8 +68,8 @@ mod tests {
     #[test]
     fn a_forwarded_read_needs_a_timer_or_its_outcome() {
         let lost = |id| [Effect::ReadOutcome { id: ReadId(id), outcome: ReadOutcome::Lost }];
-        assert_eq!(judged(&[NodeId(1), NodeId(2)], &[]), Ok(()));
-        assert_eq!(judged(&[], &lost(7)), Ok(()));
-        assert!(judged(&[], &lost(8)).unwrap_err().contains("no timer left"));
+        assert_eq!(checked(&[NodeId(1), NodeId(2)], &[]), Ok(()));
+        assert_eq!(checked(&[], &lost(7)), Ok(()));
+        assert!(checked(&[], &lost(8)).unwrap_err().contains("no timer left"));
     }
 }

@@ -27,7 +27,7 @@ impl Heartbeats {
         Self { interval_ns, now_ns: now.0, term: Term(0), sent_ns: BTreeMap::new() }
     }
 
-    /// Judges the step that `raft` has just made.
+    /// Checks the step that `raft` has just made.
     ///
     /// # Errors
     /// If a follower would wait too long, or a new one counts as silent.

@@ -15,7 +15,7 @@ pub(super) struct LeaderDuties {
 }
 
 impl LeaderDuties {
-    /// Notes the step that `raft` has just made, and judges a leader at each of its timers.
+    /// Notes the step that `raft` has just made, and checks a leader at each of its timers.
     ///
     /// # Errors
     /// The duty that the leader neglects.

@@ -44,7 +44,7 @@ impl Limits {
         self.base = raft.log().base().index;
     }
 
-    /// Judges the step that `raft` has just made with `input`.
+    /// Checks the step that `raft` has just made with `input`.
     ///
     /// # Errors
     /// The promise that the step breaks.
@@ -199,9 +199,9 @@ mod tests {
     use super::*;
     use crate::subjects::raft_core_subject::{RaftCore, Settings};
 
-    /// Two servers with default settings elect a leader, which then takes three proposals at once. They are judged by the
+    /// Two servers with default settings elect a leader, which then takes three proposals at once. They are checked by the
     /// settings that `promise` makes.
-    fn judged(promise: impl Fn(&mut Config)) -> Result<(), String> {
+    fn checked(promise: impl Fn(&mut Config)) -> Result<(), String> {
         let mut choice = Choices::new(0).plan();
         let ids = [NodeId(1), NodeId(2)];
         let mut servers = ids.map(|id| {
@@ -231,24 +231,24 @@ mod tests {
 
     #[test]
     fn a_window_may_be_full_but_not_overfull() {
-        assert_eq!(judged(|config| config.max_appends_in_flight = 3), Ok(()));
-        assert!(judged(|config| config.max_appends_in_flight = 2).unwrap_err().contains("while 2 of"));
+        assert_eq!(checked(|config| config.max_appends_in_flight = 3), Ok(()));
+        assert!(checked(|config| config.max_appends_in_flight = 2).unwrap_err().contains("while 2 of"));
     }
 
     #[test]
     fn no_append_follows_one_that_uses_all_bytes_in_flight() {
-        assert!(judged(|config| config.max_bytes_in_flight = 1).unwrap_err().contains("while 1 of"));
+        assert!(checked(|config| config.max_bytes_in_flight = 1).unwrap_err().contains("while 1 of"));
     }
 
     #[test]
     fn a_proposal_beyond_the_uncommitted_bytes_is_reported() {
-        assert!(judged(|config| config.max_uncommitted_bytes = 1).unwrap_err().contains("uncommitted"));
+        assert!(checked(|config| config.max_uncommitted_bytes = 1).unwrap_err().contains("uncommitted"));
     }
 
     #[test]
     fn a_chunk_may_be_as_large_as_its_limit_but_not_larger() {
-        assert_eq!(judged(|config| config.snapshot_chunk_bytes = 8), Ok(()));
-        assert!(judged(|config| config.snapshot_chunk_bytes = 7).unwrap_err().contains("chunk of 8"));
+        assert_eq!(checked(|config| config.snapshot_chunk_bytes = 8), Ok(()));
+        assert!(checked(|config| config.snapshot_chunk_bytes = 7).unwrap_err().contains("chunk of 8"));
     }
 
     #[test]
@@ -260,6 +260,6 @@ mod tests {
 
     #[test]
     fn support_for_a_lower_priority_is_reported() {
-        assert!(judged(|config| config.priority = 1).unwrap_err().contains("priority 0"));
+        assert!(checked(|config| config.priority = 1).unwrap_err().contains("priority 0"));
     }
 }

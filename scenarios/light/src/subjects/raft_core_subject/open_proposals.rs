@@ -20,7 +20,7 @@ impl OpenProposals {
         };
     }
 
-    /// Judges the step that `raft` has just made.
+    /// Checks the step that `raft` has just made.
     ///
     /// # Errors
     /// If the server is no member and still has open proposals, although it has just left office or has no timer left.
@@ -61,8 +61,8 @@ mod tests {
 
     use super::*;
 
-    /// Judges a timeout of server 1, which has `open` proposals.
-    fn judged(open: usize, voters: &[NodeId]) -> Result<(), String> {
+    /// Checks a timeout of server 1, which has `open` proposals.
+    fn checked(open: usize, voters: &[NodeId]) -> Result<(), String> {
         let config = Config::new(NodeId(1), voters.to_vec());
         let mut raft = Raft::new(&config, Restored::default(), Time(0), Choices::new(0).plan()).unwrap();
         let mut effects = Vec::new();
@@ -81,8 +81,8 @@ mod tests {
 
     #[test]
     fn only_a_member_may_keep_proposals_open_after_its_timeout() {
-        assert_eq!(judged(2, &[NodeId(1), NodeId(2)]), Ok(()));
-        assert_eq!(judged(0, &[]), Ok(()));
-        assert!(judged(2, &[]).unwrap_err().contains("2 of its proposals"));
+        assert_eq!(checked(2, &[NodeId(1), NodeId(2)]), Ok(()));
+        assert_eq!(checked(0, &[]), Ok(()));
+        assert!(checked(2, &[]).unwrap_err().contains("2 of its proposals"));
     }
 }

@@ -100,9 +100,9 @@ impl CatalogueSubject for RaftCore {
 
     fn lives_with(settings: &Settings) -> Vec<Outside> {
         let checks_quorum = settings.check_quorum == everyone();
-        let asks_first = settings.pre_vote == everyone();
+        let has_pre_vote = settings.pre_vote == everyone();
         let connected = checks_quorum.then_some(Outside::Connected);
-        let deaf = (checks_quorum && asks_first).then_some(Outside::Deaf);
+        let deaf = (checks_quorum && has_pre_vote).then_some(Outside::Deaf);
         connected.into_iter().chain(deaf).chain([Outside::HungDisk]).collect()
     }
 
@@ -120,15 +120,15 @@ impl CatalogueSubject for RaftCore {
     }
 
     fn adjust(plan: &mut Plan<Settings>, choice: &mut Choice) {
-        let is_impatient = choice.chance_ppm(666_667);
+        let retries_early = choice.chance_ppm(666_667);
         let longest_ns = plan.network.latency_ns.1;
-        let patience_ns = choice.within((2 * longest_ns, 8 * longest_ns + plan.disk.write_ns.1));
+        let short_timeout_ns = choice.within((2 * longest_ns, 8 * longest_ns + plan.disk.write_ns.1));
         // With a short timeout, clients retry while the first request is still under way.
         if let Clients::Closed { timeout_ns, .. } = &mut plan.clients
             && plan.settings.sessions
-            && is_impatient
+            && retries_early
         {
-            *timeout_ns = patience_ns;
+            *timeout_ns = short_timeout_ns;
         }
     }
 

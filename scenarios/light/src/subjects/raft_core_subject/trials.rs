@@ -25,7 +25,7 @@ pub(super) struct Trials {
 }
 
 impl Trials {
-    /// Called after `raft` has made a step with `input`, and `limits` has judged it.
+    /// Called after `raft` has made a step with `input`, and `limits` has checked it.
     ///
     /// # Errors
     /// What a copy of `raft` does wrong.
