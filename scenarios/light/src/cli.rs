@@ -1,9 +1,9 @@
 //! The parts of the command line that `cargo sim` and `raft-sim` share.
 //!
-//! The functions that add a subject are not generic, so each subject's commands are compiled once for both programs.
+//! The functions for one subject are not generic, so the subject is compiled here, and not again in `scenarios`.
 
 use sim::command_line::{Files, Program, Protocol, Scenarios};
-use sim::{Explorable, Scenario};
+use sim::{Explorable, Plan, PlanError, RunReport, Scenario, run_plan};
 
 use crate::subjects::CatalogueSubject;
 use crate::subjects::kvstore_go::{self, KvstoreGo};
@@ -32,6 +32,12 @@ pub fn with_raft_core() -> Program {
 #[must_use]
 pub fn with_kvstore_go(program: Program) -> Program {
     program.with(protocol::<KvstoreGo, KvstoreGo>(Scenario::with_copies, kvstore_go::explored_settings))
+}
+
+/// Runs a plan of `raft-core`, for `bench`.
+#[inline(never)]
+pub fn run_raft_core(plan: &Plan<raft_core_subject::Settings>, seed: u64) -> Result<RunReport, PlanError> {
+    run_plan::<RaftCore>(plan, seed)
 }
 
 /// A change to each scenario of a protocol.

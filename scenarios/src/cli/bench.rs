@@ -5,14 +5,17 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use crate::catalogue::bench_plan;
+#[cfg(feature = "tikv-raft")]
+use crate::subjects::tikv_raft::TikvRaft;
 use crate::subjects::{CatalogueSubject, SubjectName};
-use crate::with_subject;
+use crate::subjects::{kvstore_go::KvstoreGo, kvstore_subject::Kvstore, raft_core_subject::RaftCore};
 use clap::Parser;
+use scenarios_light::cli::run_raft_core;
 use serde::Serialize;
 use sim::choices::Choices;
 use sim::command_line::numbers::{counted, grouped, per_second};
 use sim::command_line::{exit_code, hex, print, print_json};
-use sim::{CampaignReport, run_plan};
+use sim::{CampaignReport, Plan, PlanError, RunReport, Subject, run_plan};
 
 use super::bench_swarm::{self, Swarm};
 use super::{VERSION, parsed};
@@ -63,16 +66,25 @@ struct Document {
 
 pub(super) fn run(arguments: Vec<OsString>) -> Result<ExitCode, String> {
     let Some(args) = parsed::<Args>(arguments)? else { return Ok(ExitCode::SUCCESS) };
-    with_subject!(args.subject, S => measure::<S>(&args))
+    match args.subject {
+        SubjectName::RaftCore => measure::<RaftCore>(&args, run_raft_core),
+        SubjectName::Kvstore => measure::<Kvstore>(&args, run_plan::<Kvstore>),
+        SubjectName::KvstoreGo => measure::<KvstoreGo>(&args, run_plan::<KvstoreGo>),
+        #[cfg(feature = "tikv-raft")]
+        SubjectName::TikvRaft => measure::<TikvRaft>(&args, run_plan::<TikvRaft>),
+    }
 }
 
-fn measure<S: CatalogueSubject>(args: &Args) -> Result<ExitCode, String> {
+/// [`run_plan`] for the subject `S`.
+pub(super) type RunPlan<S> = fn(&Plan<<S as Subject>::Settings>, u64) -> Result<RunReport, PlanError>;
+
+fn measure<S: CatalogueSubject>(args: &Args, run_plan: RunPlan<S>) -> Result<ExitCode, String> {
     let mut report = CampaignReport::default();
     let mut wall = Duration::ZERO;
     for seed in 0..args.count {
         let plan = bench_plan::<S>(&mut Choices::new(seed).plan(), args.virtual_seconds * 1_000);
         let started = Instant::now();
-        let run = run_plan::<S>(&plan, seed).map_err(|problem| problem.to_string())?;
+        let run = run_plan(&plan, seed).map_err(|problem| problem.to_string())?;
         wall += started.elapsed();
         report.add(run);
     }
@@ -94,7 +106,7 @@ fn measure<S: CatalogueSubject>(args: &Args) -> Result<ExitCode, String> {
         peak_memory_kib: peak_memory_kib(),
         trace_hash: hex(report.trace_hash),
         failures: report.failures.len(),
-        swarm: (args.swarm_count > 0).then(|| bench_swarm::measure::<S>(args.swarm_count)).transpose()?,
+        swarm: (args.swarm_count > 0).then(|| bench_swarm::measure::<S>(args.swarm_count, run_plan)).transpose()?,
         version: VERSION,
     };
     if args.json {

@@ -8,9 +8,9 @@ use crate::subjects::CatalogueSubject;
 use serde::Serialize;
 use sim::command_line::hex;
 use sim::command_line::numbers::{counted, grouped, per_second};
-use sim::{CampaignReport, FaultClass, run_plan};
+use sim::{CampaignReport, FaultClass};
 
-use super::bench::row;
+use super::bench::{RunPlan, row};
 
 /// What `bench --json` prints about the default scenario. Rates are per second of real time, on one thread.
 #[derive(Serialize)]
@@ -50,7 +50,7 @@ struct ClassTotals {
 }
 
 /// Runs the first `seeds` seeds of the default scenario, and measures the time of each.
-pub(super) fn measure<S: CatalogueSubject>(seeds: u64) -> Result<Swarm, String> {
+pub(super) fn measure<S: CatalogueSubject>(seeds: u64, run_plan: RunPlan<S>) -> Result<Swarm, String> {
     let scenario = catalogue::find::<S>(catalogue::DEFAULT, None)?;
     let mut report = CampaignReport::default();
     let mut wall = Duration::ZERO;
@@ -58,7 +58,7 @@ pub(super) fn measure<S: CatalogueSubject>(seeds: u64) -> Result<Swarm, String> 
     for seed in 0..seeds {
         let plan = scenario.plan(seed);
         let started = Instant::now();
-        let run = run_plan::<S>(&plan, seed).map_err(|problem| problem.to_string())?;
+        let run = run_plan(&plan, seed).map_err(|problem| problem.to_string())?;
         let took = started.elapsed();
         wall += took;
         for (class, total) in FaultClass::ALL.iter().zip(&mut totals) {

@@ -64,7 +64,10 @@ impl CatalogueSubject for KvstoreGo {
     fn timeouts(settings: &Settings) -> Timeouts {
         let of_follower = |timeout_ms| timeout_ms + Settings::FOLLOWER_WAITS_LONGER_MS;
         let (shortest_ms, longest_ms) = settings.election_timeout_ms;
-        Timeouts { election_ms: (of_follower(shortest_ms), of_follower(longest_ms)), heartbeat_ms: settings.heartbeat_ms }
+        Timeouts {
+            election_ms: (of_follower(shortest_ms), of_follower(longest_ms)),
+            heartbeat_ms: settings.heartbeat_ms,
+        }
     }
 
     /// Makes half of the runs gentle, since most others fail early: a server that has an entry never votes again, and

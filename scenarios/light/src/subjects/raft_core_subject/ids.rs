@@ -8,10 +8,12 @@ pub fn core_id(node: NodeId) -> raft_core::NodeId {
     raft_core::NodeId(u64::from(node.0) + 1)
 }
 
+/// The inverse of [`core_id`].
 pub fn sim_id(node: raft_core::NodeId) -> NodeId {
     NodeId((node.0 - 1) as u8)
 }
 
+/// A role of the core, as the simulator knows it.
 pub fn sim_role(role: RoleName) -> Role {
     match role {
         RoleName::Follower => Role::Follower,
