@@ -1,13 +1,13 @@
 //! The healed phase: which nodes are in the core, what happens to the others, and what the core must achieve.
 
-use scenarios::raft_core_subject::{RaftCore, Settings};
+use scenarios::subjects::raft_core_subject::{RaftCore, Settings};
 use sim::trace::{Record, Request, What};
 use sim::{
     Failure, FailureKind, Fault, Heal, NodeSet, OperationClass, Outside, Plan, RunReport, TimedFault, World, run_plan,
 };
 
-use crate::flawed::{BAD, Flaw, Flawed};
-use crate::healed::{FAULTS_END_NS, MS, TEMPO_NS, TIMEOUTS_MS, heal, healed, plan, since_healed};
+use crate::harness::flawed::{BAD, Flaw, Flawed};
+use crate::harness::healed::{FAULTS_END_NS, MS, TEMPO_NS, TIMEOUTS_MS, heal, healed, plan, since_healed};
 
 fn raft_settings() -> Settings {
     Settings {

@@ -1,0 +1,113 @@
+//! A small Raft, as an outsider writes it, with one known mistake after the other: the ready-made plan finds each.
+
+mod raft;
+
+use std::panic::catch_unwind;
+use std::process::Command;
+
+use raft::{ELECTION_TIMEOUT_NS, Mistake, Raft};
+use sim::{Fault, FaultClass, Nemesis, NodeSet, Scenario, Shrinking, TimedFault};
+
+/// The number of seeds that a user's first test runs.
+const SEEDS: u64 = 300;
+
+fn scenario(nemesis: Nemesis, mistake: Mistake) -> Scenario<Raft> {
+    Scenario::from_nemesis("small_raft", nemesis, mistake, ELECTION_TIMEOUT_NS)
+}
+
+/// Runs the usual test on a Raft with a mistake. Returns the text of its failure, which must fit 100 columns.
+fn failure(mistake: Mistake) -> String {
+    let panic = catch_unwind(|| sim::check(&scenario(Nemesis::raft(), mistake), SEEDS));
+    let panic = panic.err().unwrap_or_else(|| panic!("{mistake:?} is not found"));
+    let text = panic.downcast_ref::<String>().expect("a text").clone();
+    // The command and the paths at the end are never wrapped, so that users can copy them.
+    for line in text.lines().take_while(|line| !line.starts_with("replay: ")) {
+        assert!(line.chars().count() <= 100, "{mistake:?}: {line}");
+    }
+    text
+}
+
+#[test]
+fn a_raft_without_a_mistake_passes_under_each_ready_made_plan() {
+    for nemesis in [Nemesis::raft(), Nemesis::crashes(), Nemesis::network()] {
+        sim::check(&scenario(nemesis, Mistake::Nothing), SEEDS);
+    }
+}
+
+#[test]
+fn a_raft_may_show_its_whole_log_each_time() {
+    sim::check(&scenario(Nemesis::raft(), Mistake::ShowsAll), SEEDS);
+}
+
+#[test]
+fn mistakes_in_elections_are_found() {
+    use Mistake::{ComparesLastTermAlone, CountsLateVotes, CountsReplies, HalfIsQuorum, IgnoresTermOfVotes};
+    for mistake in [CountsReplies, CountsLateVotes, IgnoresTermOfVotes, ComparesLastTermAlone, HalfIsQuorum] {
+        let text = failure(mistake);
+        let rules = ["election_safety", "leader_completeness", "durability"];
+        assert!(rules.iter().any(|rule| text.contains(rule)), "{mistake:?}: {text}");
+        assert!(!text.contains("Warning"), "the adapter is right: {text}");
+    }
+}
+
+#[test]
+fn mistakes_in_replication_are_found() {
+    for (mistake, rule) in [
+        (Mistake::CommitsEarlierTerms, "commit_rule"),
+        (Mistake::CommitsWhatDiffers, "state_machine_safety"),
+        (Mistake::AcknowledgesEarly, "durability"),
+        (Mistake::CountsItselfEarly, "durability"),
+    ] {
+        let text = failure(mistake);
+        assert!(text.contains(rule), "{mistake:?}: {text}");
+        assert!(!text.contains("Warning"), "the adapter is right: {text}");
+    }
+}
+
+#[test]
+fn a_failure_of_durability_before_the_first_crash_is_shrunk() {
+    let scenario = Scenario::<Raft>::new("late_crash", "", &[], |choice| {
+        let mut plan = Nemesis::plain(&[]).draw(choice, 3, Mistake::AcknowledgesEarly, ELECTION_TIMEOUT_NS);
+        plan.disk.write_ns = (1_000_000, 50_000_000);
+        plan.faults = vec![TimedFault::at(plan.duration_ns - 1, Fault::Crash { nodes: NodeSet(1), down_ns: 0 })];
+        plan
+    });
+    let shrunk = sim::shrink_seed(&scenario, 0, &Shrinking::usual()).expect("a plan").expect("a failure");
+    assert!(shrunk.failure.detail.contains("after a crash"), "{}", shrunk.failure.detail);
+    assert!(shrunk.is_done && shrunk.steps.1 <= 10, "{}", sim::shrink_summary(&shrunk));
+}
+
+#[test]
+fn a_mistake_of_the_adapter_is_named_beside_the_failure_that_it_causes() {
+    let text = failure(Mistake::HidesChanges);
+    assert!(text.contains("Observation::log_changed_from did not say so"), "{text}");
+    let text = failure(Mistake::RepeatsDigests);
+    assert!(text.contains("Subject::draw_command returns 1 for two requests"), "{text}");
+}
+
+#[test]
+fn log_indexes_that_count_from_zero_are_named() {
+    let text = failure(Mistake::EntriesFromZero);
+    assert!(text.contains("Subject::log_entry counts from 0"), "{text}");
+    let text = failure(Mistake::LastIndexFromZero);
+    assert!(text.contains("Observation::last_index is too low"), "{text}");
+}
+
+#[test]
+fn a_raft_passes_although_its_disk_supports_no_torn_writes() {
+    let mut nemesis = Nemesis::raft();
+    nemesis.faults.push(FaultClass::TornWrite);
+    sim::check(&scenario(nemesis, Mistake::Nothing), 100);
+}
+
+/// The test above runs in a process of its own, to see what it prints.
+#[test]
+fn a_test_that_passes_names_the_checkers_and_the_faults_that_need_more_from_the_subject() {
+    let mut tests = Command::new(std::env::current_exe().expect("this program"));
+    let output =
+        tests.args(["--exact", "small_raft::a_raft_passes_although_its_disk_supports_no_torn_writes", "--show-output"]);
+    let text = String::from_utf8(output.output().expect("it starts").stdout).expect("text");
+    assert!(text.contains("checkers judged these runs") && text.contains("Subject::claim"), "{text}");
+    let faults = "Some faults of the scenario never happened. They need more from the subject:\n  Disk::torn";
+    assert!(text.contains(faults) && text.contains("torn_write"), "{text}");
+}
