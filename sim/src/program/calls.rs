@@ -3,6 +3,7 @@
 use std::fmt;
 use std::future::poll_fn;
 use std::pin::Pin;
+use std::rc::Rc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
@@ -89,7 +90,11 @@ impl<P: Program> Call<P> {
         let ends_ns = now_ns.saturating_add(within_ns);
         // Once is enough: more probes would be most of the messages to a node that does not answer.
         let timer = executor.sleep_until_ns(now_ns.midpoint(ends_ns));
-        let (number, reply) = node.start_call(to, kind, request);
+        let reply = Rc::new(CallPromise::<P>::new());
+        let number = node.state().add_call(reply.clone());
+        node.send_packet(to, kind, Says::Call(number, request));
+        #[cfg(feature = "tokio")]
+        let reply = Local::from(reply);
         Self { node: node.clone(), to, number, kind, reply, ends_ns, timer }
     }
 }
@@ -106,7 +111,7 @@ impl<P: Program> Future for Call<P> {
             if call.node.executor().now_ns() >= call.ends_ns {
                 return Poll::Ready(Err(CallError::Timeout));
             }
-            call.node.probe(call.to, call.kind, call.number);
+            call.node.send_packet(call.to, call.kind, Says::Probe(call.number));
             call.timer = call.node.executor().sleep_until_ns(call.ends_ns);
         }
         Poll::Pending
@@ -115,7 +120,7 @@ impl<P: Program> Future for Call<P> {
 
 impl<P: Program> Drop for Call<P> {
     fn drop(&mut self) {
-        self.node.forget_call(self.number);
+        self.node.state().take_call(self.number);
     }
 }
 

@@ -149,7 +149,6 @@ impl Executor {
     }
 
     /// The number of tasks that have not ended.
-    #[inline]
     pub(super) fn tasks(&self) -> usize {
         self.0.tasks.get() + self.0.tokio.borrow().as_ref().map_or(0, tokio::Runtime::tasks)
     }
@@ -208,7 +207,6 @@ impl Executor {
     }
 
     /// When the next timer is due, in ns on the node's clock.
-    #[inline]
     pub(super) fn deadline_ns(&self) -> Option<u64> {
         let own_ns = self.0.timers.borrow().front().map(|((at_ns, _), _)| *at_ns);
         let tokio_ns = self.0.tokio.borrow().as_ref().and_then(tokio::Runtime::deadline_ns);
@@ -236,10 +234,13 @@ impl Executor {
 
     /// Starts a task. It goes on if the returned handle is dropped, and ends with the node.
     pub fn spawn<F: Future<Output: 'static> + 'static>(&self, future: F) -> Task<F::Output> {
-        let output = Promise::new();
+        self.spawn_boxed(Box::pin(future))
+    }
+
+    /// Compiled once for each type of output. A program has far fewer of them than types of futures.
+    fn spawn_boxed<T: 'static>(&self, mut future: Pin<Box<dyn Future<Output = T>>>) -> Task<T> {
+        let output = Local::new(Promise::new());
         let promise = output.clone();
-        // An `async` block around the future would be twice as large, and would move it once more.
-        let mut future = Box::pin(future);
         self.start(Box::pin(poll_fn(move |context| future.as_mut().poll(context).map(|output| promise.keep(output)))));
         Task(output)
     }

@@ -3,9 +3,10 @@
 use std::cell::RefCell;
 use std::collections::VecDeque;
 use std::fmt;
-use std::task::{Context, Waker};
+use std::task::{Context, Poll, Waker};
 
 use super::Program;
+use super::executor::Executor;
 use super::node::{Ask, Node};
 use crate::node::NodeId;
 use crate::operation::Operation;
@@ -54,7 +55,7 @@ impl<P: Program> Reply<P> {
 impl<P: Program> Drop for Reply<P> {
     fn drop(&mut self) {
         if let Some(call) = self.call {
-            self.node.end_handling(self.to, call);
+            self.node.state().end_handling(self.to, call);
         }
     }
 }
@@ -140,18 +141,18 @@ impl<P: Program> Drop for Operator<P> {
 pub(super) struct Inbox<T> {
     /// Each with its number among everything that has arrived at the node.
     queue: RefCell<VecDeque<(u64, T)>>,
-    waiting: RefCell<Vec<Waker>>,
+    waiting: Waiting,
 }
 
 impl<T> Inbox<T> {
     pub(super) fn new() -> Self {
-        Self { queue: RefCell::default(), waiting: RefCell::default() }
+        Self { queue: RefCell::default(), waiting: Waiting::default() }
     }
 
     /// Adds an item, and wakes all tasks that wait for one.
     pub(super) fn push(&self, number: u64, item: T) {
         self.queue.borrow_mut().push_back((number, item));
-        self.waiting.borrow_mut().drain(..).for_each(Waker::wake);
+        self.waiting.wake_all();
     }
 
     /// The number of the first item.
@@ -159,13 +160,28 @@ impl<T> Inbox<T> {
         self.queue.borrow().front().map(|(number, _)| *number)
     }
 
-    pub(super) fn pop(&self) -> Option<T> {
-        self.queue.borrow_mut().pop_front().map(|(_, item)| item)
+    /// Takes the first item. If there is none, the task is woken when the next one arrives.
+    pub(super) fn poll(&self, executor: &Executor, context: &Context<'_>) -> Poll<T> {
+        executor.check_use("receives");
+        let Some((_, item)) = self.queue.borrow_mut().pop_front() else {
+            self.waiting.add(context);
+            return Poll::Pending;
+        };
+        Poll::Ready(item)
+    }
+}
+
+/// The tasks that wait for an [`Inbox`], each of them once.
+#[derive(Default)]
+struct Waiting(RefCell<Vec<Waker>>);
+
+impl Waiting {
+    fn wake_all(&self) {
+        self.0.borrow_mut().drain(..).for_each(Waker::wake);
     }
 
-    /// Wakes the task when the next item arrives.
-    pub(super) fn wait(&self, context: &Context<'_>) {
-        let mut waiting = self.waiting.borrow_mut();
+    fn add(&self, context: &Context<'_>) {
+        let mut waiting = self.0.borrow_mut();
         if !waiting.iter().any(|waker| waker.will_wake(context.waker())) {
             waiting.push(context.waker().clone());
         }

@@ -27,6 +27,12 @@ mod sendable {
         }
     }
 
+    impl<T> From<Rc<T>> for Local<T> {
+        fn from(shared: Rc<T>) -> Self {
+            Self(Fragile::new(shared))
+        }
+    }
+
     impl<T> Deref for Local<T> {
         type Target = T;
 

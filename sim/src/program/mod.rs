@@ -251,6 +251,7 @@ mod names;
 mod node;
 mod process;
 mod promise;
+mod state;
 #[cfg(all(feature = "tokio", tokio_unstable))]
 mod tokio;
 #[cfg(not(all(feature = "tokio", tokio_unstable)))]
@@ -520,21 +521,24 @@ pub trait Program: Sized + 'static {
 
     // ---- Only for a Raft ----
 
-    /// For how long a node ignores candidates after it has heard from a leader. Only for a program that handles each
-    /// message as soon as it arrives. See [`Subject::silence`](crate::Subject::silence).
+    /// Leader stickiness: for how long a node ignores candidates after it has heard from a leader. Only for a program that
+    /// handles each message as soon as it arrives. See [`Subject::silence`](crate::Subject::silence).
+    #[doc(alias = "leader stickiness")]
     fn silence(settings: &Self::Settings, node: NodeId) -> Option<Silence> {
         let _ = (settings, node);
         None
     }
 
     /// True if a node uses PreVote. See [`Subject::asks_first`](crate::Subject::asks_first).
+    #[doc(alias = "PreVote")]
     fn asks_first(settings: &Self::Settings, node: NodeId) -> bool {
         let _ = (settings, node);
         false
     }
 
-    /// The longest time that a node leads without hearing from a quorum. See
+    /// The CheckQuorum timeout: the longest time that a node leads without hearing from a quorum. See
     /// [`Subject::patience_ns`](crate::Subject::patience_ns).
+    #[doc(alias = "CheckQuorum timeout")]
     fn patience_ns(settings: &Self::Settings, node: NodeId) -> Option<u64> {
         let _ = (settings, node);
         None

@@ -4,7 +4,7 @@ use std::fmt::{self, Debug, Write};
 
 /// The place in `kinds` of the name with which the `Debug` text of `message` begins. If there is only one name, every
 /// message is of that type.
-pub(super) fn kind_of(message: &impl Debug, kinds: &[&str]) -> u8 {
+pub(super) fn kind_of(message: &dyn Debug, kinds: &[&str]) -> u8 {
     if kinds.len() == 1 {
         return 0;
     }

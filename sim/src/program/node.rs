@@ -2,25 +2,21 @@
 
 use std::borrow::Cow;
 use std::cell::{Cell, RefCell};
-use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
 use std::future::poll_fn;
 use std::ops::Range;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 use std::time::Duration;
-
-use rand::TryRng;
 
 use super::Program;
 use super::calls::{Call, CallError, CallPromise, Packet, Replies, Says};
 use super::executor::{Elapsed, Executor, NodeRng, Sleep, Task};
 use super::inbox::{Client, Inbox, Incoming, Operator, OperatorRequest, Received, Reply, Request};
 use super::local::Local;
-use super::promise::Promise;
+use super::state::{NodeState, WriteResult};
 use super::view::Decided;
 use crate::fault::WriteError;
 use crate::node::{NodeId, NodeSet};
-use crate::operation::Operation;
 use crate::subject::{Disk, LogEntry, RequestId, Response, Setup};
 
 /// One running node, as its [program](Program) sees it. A clone is the same node, so that each task can have one.
@@ -37,22 +33,11 @@ struct Shared<P: Program> {
     members: NodeSet,
     settings: P::Settings,
     disk: P::Disk,
-    executor: Executor,
+    state: NodeState,
     /// What the program has asked for since the step began, in order.
     asked: RefCell<Vec<Ask<P>>>,
-    /// The number of messages, requests and operations that have arrived.
-    arrivals: Cell<u64>,
     messages: Inbox<(NodeId, Option<u64>, P::Message)>,
     requests: Inbox<(RequestId, P::Command)>,
-    operations: Inbox<Operation>,
-    /// By number, the calls that wait for a reply.
-    calls: RefCell<BTreeMap<u64, Local<CallPromise<P>>>>,
-    next_call: Cell<u64>,
-    /// The calls of other nodes that this one has received and not replied to.
-    handled: RefCell<Vec<(NodeId, u64)>>,
-    /// The unfinished writes, the oldest first.
-    writes: RefCell<VecDeque<Write>>,
-    status: RefCell<Cow<'static, str>>,
     /// The number of commands that the node has decided.
     decided: Cell<u64>,
 }
@@ -72,13 +57,6 @@ pub(super) enum Ask<P: Program> {
 
 /// Changes what the checkers see.
 type Change<P> = Box<dyn FnOnce(&mut <P as Program>::View)>;
-
-/// An unfinished write.
-struct Write {
-    result: Local<Promise<Result<(), WriteError>>>,
-    /// True if the program goes on when the write fails.
-    may_fail: bool,
-}
 
 /// The largest number of things that a program may ask for in one step. Correct programs stay far below it.
 const MOST_ASKED: usize = 100_000;
@@ -143,13 +121,10 @@ impl<P: Program> Node<P> {
         poll_fn(move |context| result.poll(context))
     }
 
-    fn start_write(&self, record: <P::Disk as Disk>::Write, may_fail: bool) -> Local<Promise<Result<(), WriteError>>> {
-        let (file, result) = (P::file(&record), Promise::new());
+    fn start_write(&self, record: <P::Disk as Disk>::Write, may_fail: bool) -> WriteResult {
+        let file = P::file(&record);
         assert!(file < P::FILES, "Program::file returns {file}, but Program::FILES is {}", P::FILES);
-        if self.ask("writes to its disk", Ask::Write(record)) {
-            self.0.writes.borrow_mut().push_back(Write { result: result.clone(), may_fail });
-        }
-        result
+        self.state().add_write(self.ask("writes to its disk", Ask::Write(record)), may_fail)
     }
 
     // ---- Time, randomness and tasks ----
@@ -157,24 +132,24 @@ impl<P: Program> Node<P> {
     /// The executor of this node, for code that does not know the type of the program.
     #[must_use]
     pub fn executor(&self) -> &Executor {
-        &self.0.executor
+        &self.0.state.executor
     }
 
     /// The time on the node's clock. It never runs back: where a fault sets the clock back, the time stands still until
     /// the clock has caught up.
     #[must_use]
     pub fn now(&self) -> Duration {
-        self.0.executor.now()
+        self.executor().now()
     }
 
     /// Completes after `duration` on the node's clock.
     pub fn sleep(&self, duration: Duration) -> Sleep {
-        self.0.executor.sleep(duration)
+        self.executor().sleep(duration)
     }
 
     /// Completes when the node's clock shows `time`, as [`now`](Self::now) returns it.
     pub fn sleep_until(&self, time: Duration) -> Sleep {
-        self.0.executor.sleep_until(time)
+        self.executor().sleep_until(time)
     }
 
     /// Waits for `future`, but not longer than `duration`. The future is dropped then.
@@ -186,24 +161,24 @@ impl<P: Program> Node<P> {
         duration: Duration,
         future: F,
     ) -> impl Future<Output = Result<F::Output, Elapsed>> + use<P, F> {
-        self.0.executor.timeout(duration, future)
+        self.executor().timeout(duration, future)
     }
 
     /// A random number in `range`, which must not be empty. All are equally likely.
     #[must_use]
     pub fn random(&self, range: Range<u64>) -> u64 {
-        self.0.executor.random(range)
+        self.executor().random(range)
     }
 
     /// The node's random numbers for a library that takes a generator of the crate `rand`.
     #[must_use]
     pub fn rng(&self) -> NodeRng {
-        self.0.executor.rng()
+        self.executor().rng()
     }
 
     /// Starts a task. It goes on if the returned handle is dropped, and ends with the node. If it panics, the run fails.
     pub fn spawn<F: Future<Output: 'static> + 'static>(&self, future: F) -> Task<F::Output> {
-        self.0.executor.spawn(future)
+        self.executor().spawn(future)
     }
 
     // ---- Other nodes ----
@@ -236,11 +211,8 @@ impl<P: Program> Node<P> {
     }
 
     fn poll_message(&self, context: &Context<'_>) -> Poll<Received<P>> {
-        self.0.executor.check_use("receives");
-        let Some((from, call, message)) = self.0.messages.pop() else {
-            self.0.messages.wait(context);
-            return Poll::Pending;
-        };
+        let Shared { messages, state, .. } = &*self.0;
+        let (from, call, message) = ready!(messages.poll(&state.executor, context));
         Poll::Ready(Received { from, message, reply: Reply { node: self.clone(), to: from, call } })
     }
 
@@ -252,11 +224,8 @@ impl<P: Program> Node<P> {
     }
 
     fn poll_request(&self, context: &Context<'_>) -> Poll<Request<P>> {
-        self.0.executor.check_use("receives");
-        let Some((id, command)) = self.0.requests.pop() else {
-            self.0.requests.wait(context);
-            return Poll::Pending;
-        };
+        let Shared { requests, state, .. } = &*self.0;
+        let (id, command) = ready!(requests.poll(&state.executor, context));
         Poll::Ready(Request { command, client: Client { node: self.clone(), id, is_answered: false } })
     }
 
@@ -266,20 +235,16 @@ impl<P: Program> Node<P> {
     }
 
     fn poll_operation(&self, context: &Context<'_>) -> Poll<OperatorRequest<P>> {
-        self.0.executor.check_use("receives");
-        let Some(operation) = self.0.operations.pop() else {
-            self.0.operations.wait(context);
-            return Poll::Pending;
-        };
+        let operation = ready!(self.state().poll_operation(context));
         Poll::Ready(OperatorRequest { operation, operator: Operator { node: self.clone() } })
     }
 
     /// Waits for the next message, request or operation, in the order in which they arrive.
     pub async fn recv_any(&self) -> Incoming<P> {
         poll_fn(|context| {
-            let Shared { messages, requests, operations, .. } = &*self.0;
-            let firsts = [messages.first(), requests.first(), operations.first()];
-            let next = firsts.into_iter().flatten().min();
+            let Shared { messages, requests, state, .. } = &*self.0;
+            let firsts = [messages.first(), requests.first(), state.first_operation()];
+            let next = earliest(firsts);
             // If nothing is there, the task waits for all three.
             if (next.is_none() || next == firsts[0])
                 && let Poll::Ready(received) = self.poll_message(context)
@@ -306,7 +271,7 @@ impl<P: Program> Node<P> {
 
     /// What the node is doing, in a few words, such as `waits for n2`. Timelines show it each time it changes.
     pub fn show_status(&self, text: impl Into<Cow<'static, str>>) {
-        self.0.status.replace(text.into());
+        self.state().set_status(text.into());
     }
 
     /// Counts one use of a feature. `feature` is its index in [`Program::FEATURES`].
@@ -328,10 +293,14 @@ impl<P: Program> Node<P> {
 
     // ---- Inside this module ----
 
+    pub(super) fn state(&self) -> &NodeState {
+        &self.0.state
+    }
+
     /// Asks the simulator for something. Returns false if the node has crashed, so that nothing happens. `does` says in
     /// words what the program does.
     pub(super) fn ask(&self, does: &str, ask: Ask<P>) -> bool {
-        let is_running = self.0.executor.check_use(does);
+        let is_running = self.executor().check_use(does);
         if is_running {
             self.add(ask);
         }
@@ -344,7 +313,7 @@ impl<P: Program> Node<P> {
         asked.push(ask);
     }
 
-    fn send_packet(&self, to: NodeId, kind: u8, says: Says<P::Message>) {
+    pub(super) fn send_packet(&self, to: NodeId, kind: u8, says: Says<P::Message>) {
         self.ask("sends a message", Ask::Send(to, Packet { kind, says }));
     }
 
@@ -355,30 +324,6 @@ impl<P: Program> Node<P> {
             None => Says::Plain(message),
         };
         self.send_packet(to, kind, says);
-    }
-
-    pub(super) fn end_handling(&self, caller: NodeId, call: u64) {
-        let mut handled = self.0.handled.borrow_mut();
-        if let Some(place) = handled.iter().position(|known| *known == (caller, call)) {
-            handled.swap_remove(place);
-        }
-    }
-
-    pub(super) fn start_call(&self, to: NodeId, kind: u8, request: P::Message) -> (u64, Local<CallPromise<P>>) {
-        let (number, reply) = (self.0.next_call.get(), Promise::new());
-        self.0.next_call.set(number.wrapping_add(1));
-        self.0.calls.borrow_mut().insert(number, reply.clone());
-        self.send_packet(to, kind, Says::Call(number, request));
-        (number, reply)
-    }
-
-    pub(super) fn probe(&self, to: NodeId, kind: u8, call: u64) {
-        self.send_packet(to, kind, Says::Probe(call));
-    }
-
-    pub(super) fn forget_call(&self, number: u64) {
-        // It is dropped after the borrow has ended.
-        let _reply = self.0.calls.borrow_mut().remove(&number);
     }
 }
 
@@ -406,26 +351,17 @@ impl<P: Program<View = Decided>> Node<P> {
 /// What the simulator does with a node.
 impl<P: Program> Node<P> {
     pub(super) fn new(setup: Setup<'_, P::Settings>, disk: &P::Disk) -> Self {
-        let Setup { node, nodes, members, now_ns, settings, mut jitter } = setup;
-        // A late reply to an earlier process of this node must not match a call of this one.
-        let Ok(first_call) = jitter.try_next_u64();
+        let Setup { node, nodes, members, now_ns, settings, jitter } = setup;
         Self(Local::new(Shared {
             id: node,
             nodes,
             members,
             settings: settings.clone(),
             disk: disk.clone(),
-            executor: Executor::new(node, now_ns, jitter, P::USES_TOKIO),
+            state: NodeState::new(node, now_ns, jitter, P::USES_TOKIO),
             asked: RefCell::default(),
-            arrivals: Cell::new(0),
             messages: Inbox::new(),
             requests: Inbox::new(),
-            operations: Inbox::new(),
-            calls: RefCell::default(),
-            next_call: Cell::new(first_call),
-            handled: RefCell::default(),
-            writes: RefCell::default(),
-            status: RefCell::default(),
             decided: Cell::new(0),
         }))
     }
@@ -433,71 +369,47 @@ impl<P: Program> Node<P> {
     /// Starts the program. It runs when the executor does.
     pub(super) fn start_program(&self) {
         let node = self.clone();
-        self.0.executor.add(Box::pin(async move {
+        self.executor().add(Box::pin(async move {
             if let Err(reason) = P::run(node.clone()).await {
                 node.add(Ask::Stop(reason));
             }
         }));
     }
 
-    fn next_arrival(&self) -> u64 {
-        self.0.arrivals.replace(self.0.arrivals.get() + 1)
-    }
-
     pub(super) fn receive(&self, from: NodeId, Packet { kind, says }: Packet<P::Message>) {
+        let Shared { messages, state, .. } = &*self.0;
         match says {
-            Says::Plain(message) => self.0.messages.push(self.next_arrival(), (from, None, message)),
+            Says::Plain(message) => messages.push(state.next_arrival(), (from, None, message)),
             Says::Call(call, message) => {
-                self.0.handled.borrow_mut().push((from, call));
-                self.0.messages.push(self.next_arrival(), (from, Some(call), message));
+                state.begin_handling(from, call);
+                messages.push(state.next_arrival(), (from, Some(call), message));
             }
             Says::Reply(call, message) => self.end_call(call, Ok(message)),
             Says::Reset(call) => self.end_call(call, Err(CallError::Broken)),
-            Says::Probe(call) if self.0.handled.borrow().contains(&(from, call)) => {}
+            Says::Probe(call) if state.handles(from, call) => {}
             Says::Probe(call) => self.add(Ask::Send(from, Packet { kind, says: Says::Reset(call) })),
         }
     }
 
     fn end_call(&self, call: u64, result: Result<P::Message, CallError>) {
-        // It is gone where the caller waits no longer, or had a reply before.
-        if let Some(reply) = self.0.calls.borrow_mut().remove(&call) {
-            reply.keep(result);
+        if let Some(reply) = self.state().take_call(call) {
+            reply.downcast_ref::<CallPromise<P>>().expect("all calls of a node have one type").keep(result);
         }
     }
 
     pub(super) fn receive_request(&self, id: RequestId, command: P::Command) {
-        self.0.requests.push(self.next_arrival(), (id, command));
-    }
-
-    pub(super) fn receive_operation(&self, operation: Operation) {
-        self.0.operations.push(self.next_arrival(), operation);
-    }
-
-    /// The write at `place` among the unfinished ones is durable.
-    pub(super) fn written(&self, place: usize) {
-        if let Some(write) = self.0.writes.borrow_mut().remove(place) {
-            write.result.keep(Ok(()));
-        }
-    }
-
-    /// All unfinished writes have failed. Returns false if the program cannot go on.
-    pub(super) fn writes_failed(&self, error: WriteError) -> bool {
-        let writes = self.0.writes.take();
-        let goes_on = writes.iter().all(|write| write.may_fail);
-        if goes_on {
-            writes.iter().for_each(|write| write.result.keep(Err(error)));
-        }
-        goes_on
+        self.0.requests.push(self.state().next_arrival(), (id, command));
     }
 
     /// Exchanges what the program has asked for with an empty list.
     pub(super) fn take_asked(&self, empty: &mut Vec<Ask<P>>) {
         std::mem::swap(&mut *self.0.asked.borrow_mut(), empty);
     }
+}
 
-    pub(super) fn status_text(&self) -> String {
-        self.0.status.borrow().to_string()
-    }
+/// The lowest of these numbers of arrival.
+fn earliest(arrivals: [Option<u64>; 3]) -> Option<u64> {
+    arrivals.into_iter().flatten().min()
 }
 
 impl<P: Program> Clone for Node<P> {

@@ -142,8 +142,8 @@ impl<P: Program> Subject for Process<P> {
         match input {
             Input::Receive { from, message } => self.node.receive(from, message),
             Input::Request { id, command } => self.node.receive_request(id, command),
-            Input::Operate { operation } => self.node.receive_operation(operation),
-            Input::Written => self.node.written(0),
+            Input::Operate { operation } => self.node.state().receive_operation(operation),
+            Input::Written => self.node.state().written(0),
             Input::DeadlineReached => {}
         }
         self.run(out);
@@ -155,7 +155,7 @@ impl<P: Program> Subject for Process<P> {
 
     fn write_failed(&mut self, now_ns: u64, error: WriteError, out: &mut impl Outputs<Self>) -> bool {
         self.node.executor().set_time(now_ns);
-        let goes_on = self.node.writes_failed(error);
+        let goes_on = self.node.state().writes_failed(error);
         if goes_on {
             self.run(out);
         }
@@ -164,7 +164,7 @@ impl<P: Program> Subject for Process<P> {
 
     fn overtaken(&mut self, now_ns: u64, place: usize, out: &mut impl Outputs<Self>) {
         self.node.executor().set_time(now_ns);
-        self.node.written(place);
+        self.node.state().written(place);
         self.run(out);
     }
 
@@ -243,7 +243,7 @@ impl<P: Program> Subject for Process<P> {
     }
 
     fn status(&self) -> Option<String> {
-        Some(self.node.status_text()).filter(|text| !text.is_empty())
+        self.node.state().status()
     }
 
     fn invariant(nodes: &[Option<&Self>], disks: &[P::Disk]) -> Result<(), String> {

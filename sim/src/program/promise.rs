@@ -3,8 +3,6 @@
 use std::cell::RefCell;
 use std::task::{Context, Poll, Waker};
 
-use super::local::Local;
-
 #[derive(Debug)]
 pub(super) struct Promise<T>(RefCell<Promised<T>>);
 
@@ -15,8 +13,8 @@ struct Promised<T> {
 }
 
 impl<T> Promise<T> {
-    pub(super) fn new() -> Local<Self> {
-        Local::new(Self(RefCell::new(Promised { value: None, waiting: None })))
+    pub(super) fn new() -> Self {
+        Self(RefCell::new(Promised { value: None, waiting: None }))
     }
 
     /// Provides the value, and wakes the task that waits for it.
@@ -33,10 +31,14 @@ impl<T> Promise<T> {
         if let Some(value) = promised.value.take() {
             return Poll::Ready(value);
         }
-        match &mut promised.waiting {
-            Some(waker) => waker.clone_from(context.waker()),
-            waiting => *waiting = Some(context.waker().clone()),
-        }
+        wait(&mut promised.waiting, context);
         Poll::Pending
+    }
+}
+
+fn wait(waiting: &mut Option<Waker>, context: &Context<'_>) {
+    match waiting {
+        Some(waker) => waker.clone_from(context.waker()),
+        None => *waiting = Some(context.waker().clone()),
     }
 }

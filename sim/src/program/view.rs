@@ -117,6 +117,12 @@ impl RaftView {
     ///
     /// If the log ends before `index - 1`, a snapshot covers everything before `index`, and the log begins there.
     pub fn set_log(&mut self, index: u64, entries: impl IntoIterator<Item = LogEntry>) {
+        self.cut_log(index);
+        self.entries.extend(entries);
+    }
+
+    /// Removes the entries from `index` on, so that the next entry has this index.
+    fn cut_log(&mut self, index: u64) {
         let kept = (index.max(1) - 1).checked_sub(self.before).filter(|kept| *kept <= self.entries.len() as u64);
         match kept {
             Some(kept) => self.entries.truncate(kept as usize),
@@ -125,7 +131,6 @@ impl RaftView {
                 self.before = index.max(1) - 1;
             }
         }
-        self.entries.extend(entries);
         self.changed_from = Some(self.changed_from.map_or(index, |from| from.min(index)));
     }
 }

@@ -1,0 +1,138 @@
+//! The part of a node that does not depend on the program's types, and is therefore compiled once.
+
+use std::any::Any;
+use std::borrow::Cow;
+use std::cell::{Cell, RefCell};
+use std::collections::{BTreeMap, VecDeque};
+use std::rc::Rc;
+use std::task::{Context, Poll};
+
+use rand::TryRng;
+
+use super::executor::Executor;
+use super::inbox::Inbox;
+use super::local::Local;
+use super::promise::Promise;
+use crate::choices::Choice;
+use crate::fault::WriteError;
+use crate::node::NodeId;
+use crate::operation::Operation;
+
+pub(super) struct NodeState {
+    pub(super) executor: Executor,
+    /// The number of messages, requests and operations that have arrived.
+    arrivals: Cell<u64>,
+    operations: Inbox<Operation>,
+    /// By number, the calls that wait for a reply. Each is a [`CallPromise`](super::calls::CallPromise).
+    calls: RefCell<BTreeMap<u64, Rc<dyn Any>>>,
+    next_call: Cell<u64>,
+    /// The calls of other nodes that this one has received and not replied to.
+    handled: RefCell<Vec<(NodeId, u64)>>,
+    /// The unfinished writes, the oldest first.
+    writes: RefCell<VecDeque<Write>>,
+    status: RefCell<Cow<'static, str>>,
+}
+
+/// An unfinished write.
+struct Write {
+    result: WriteResult,
+    /// True if the program goes on when the write fails.
+    may_fail: bool,
+}
+
+pub(super) type WriteResult = Local<Promise<Result<(), WriteError>>>;
+
+impl NodeState {
+    pub(super) fn new(node: NodeId, now_ns: u64, mut random: Choice, uses_tokio: bool) -> Self {
+        // A late reply to an earlier process of this node must not match a call of this one.
+        let Ok(first_call) = random.try_next_u64();
+        Self {
+            executor: Executor::new(node, now_ns, random, uses_tokio),
+            arrivals: Cell::new(0),
+            operations: Inbox::new(),
+            calls: RefCell::default(),
+            next_call: Cell::new(first_call),
+            handled: RefCell::default(),
+            writes: RefCell::default(),
+            status: RefCell::default(),
+        }
+    }
+
+    #[inline]
+    pub(super) fn next_arrival(&self) -> u64 {
+        self.arrivals.replace(self.arrivals.get() + 1)
+    }
+
+    pub(super) fn receive_operation(&self, operation: Operation) {
+        self.operations.push(self.next_arrival(), operation);
+    }
+
+    pub(super) fn first_operation(&self) -> Option<u64> {
+        self.operations.first()
+    }
+
+    pub(super) fn poll_operation(&self, context: &Context<'_>) -> Poll<Operation> {
+        self.operations.poll(&self.executor, context)
+    }
+
+    /// Returns the number of the new call.
+    pub(super) fn add_call(&self, reply: Rc<dyn Any>) -> u64 {
+        let number = self.next_call.replace(self.next_call.get().wrapping_add(1));
+        self.calls.borrow_mut().insert(number, reply);
+        number
+    }
+
+    /// `None` if the caller waits no longer, or had a reply before.
+    pub(super) fn take_call(&self, number: u64) -> Option<Rc<dyn Any>> {
+        self.calls.borrow_mut().remove(&number)
+    }
+
+    pub(super) fn begin_handling(&self, caller: NodeId, call: u64) {
+        self.handled.borrow_mut().push((caller, call));
+    }
+
+    pub(super) fn handles(&self, caller: NodeId, call: u64) -> bool {
+        self.handled.borrow().contains(&(caller, call))
+    }
+
+    pub(super) fn end_handling(&self, caller: NodeId, call: u64) {
+        let mut handled = self.handled.borrow_mut();
+        if let Some(place) = handled.iter().position(|known| *known == (caller, call)) {
+            handled.swap_remove(place);
+        }
+    }
+
+    /// The result never comes unless the write `is_started`.
+    pub(super) fn add_write(&self, is_started: bool, may_fail: bool) -> WriteResult {
+        let result = Local::new(Promise::new());
+        if is_started {
+            self.writes.borrow_mut().push_back(Write { result: result.clone(), may_fail });
+        }
+        result
+    }
+
+    /// The write at `place` among the unfinished ones is durable.
+    pub(super) fn written(&self, place: usize) {
+        if let Some(write) = self.writes.borrow_mut().remove(place) {
+            write.result.keep(Ok(()));
+        }
+    }
+
+    /// All unfinished writes have failed. Returns false if the program cannot go on.
+    pub(super) fn writes_failed(&self, error: WriteError) -> bool {
+        let writes = self.writes.take();
+        let goes_on = writes.iter().all(|write| write.may_fail);
+        if goes_on {
+            writes.iter().for_each(|write| write.result.keep(Err(error)));
+        }
+        goes_on
+    }
+
+    pub(super) fn set_status(&self, text: Cow<'static, str>) {
+        self.status.replace(text);
+    }
+
+    pub(super) fn status(&self) -> Option<String> {
+        Some(self.status.borrow().to_string()).filter(|text| !text.is_empty())
+    }
+}
