@@ -6,7 +6,7 @@ use std::rc::Rc;
 use sim::Choice;
 
 /// Files by name. As in a real file system, a file has a number, and keeps it when it is renamed.
-#[derive(Clone, Default, Debug)]
+#[derive(Default, Debug)]
 pub(crate) struct Directory {
     pub(crate) names: BTreeMap<String, u64>,
     contents: BTreeMap<u64, Rc<Vec<u8>>>,
@@ -57,13 +57,20 @@ impl Directory {
     }
 }
 
+// A derived `clone` is `#[inline]`, so it would be compiled again in the crate of each service.
+impl Clone for Directory {
+    fn clone(&self) -> Self {
+        Self { names: self.names.clone(), contents: self.contents.clone() }
+    }
+}
+
 /// What a crash during a sync leaves of `changes`: the first few, and the first bytes of the next write.
-pub(crate) fn torn(changes: &[Change], choice: &mut Choice) -> Vec<Change> {
+pub(crate) fn torn(changes: &[Change], choice: &mut Choice) -> Rc<[Change]> {
     let (kept, lost) = changes.split_at(choice.below(changes.len().max(1) as u64) as usize);
     let mut kept = kept.to_vec();
     if let Some(Change::Write { file, offset, bytes }) = lost.first() {
         let bytes = bytes[..choice.below(bytes.len().max(1) as u64) as usize].to_vec();
         kept.push(Change::Write { file: *file, offset: *offset, bytes });
     }
-    kept
+    kept.into()
 }

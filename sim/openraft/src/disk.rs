@@ -1,6 +1,5 @@
 //! What a node has on its disk: openraft's vote and log, and the last snapshot.
 
-use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::rc::Rc;
 
@@ -10,6 +9,7 @@ use openraft::{EntryPayload, LogId};
 use sim::{AppliedDigest, Choice, Disk, LogEntry, Membership, NodeSet, TermAndVote};
 
 use crate::directory::{self, Change, Directory};
+use crate::log::Log;
 use crate::service::{DataOf, Service};
 use crate::types::{EntryOf, LogIdOf, SnapshotMetaOf, Types, VoteOf, creator, ids, index, membership, number, to_sim};
 
@@ -29,7 +29,7 @@ pub(crate) struct Stored<C: Types, D> {
     given: Option<(u64, u64)>,
     pub(crate) committed: Option<LogIdOf<C>>,
     pub(crate) purged: Option<LogIdOf<C>>,
-    log: BTreeMap<u64, Rc<Record<C>>>,
+    pub(crate) log: Log<C>,
     pub(crate) snapshot: Option<Rc<Snapshot<C, D>>>,
 }
 
@@ -106,11 +106,15 @@ impl<C: Types> Record<C> {
         };
         Rc::new(Self { entry, shown: LogEntry { term, digest }, membership })
     }
+
+    pub(crate) fn index(&self) -> u64 {
+        self.entry.log_id.index
+    }
 }
 
 impl<C: Types, D> Default for Stored<C, D> {
     fn default() -> Self {
-        Self { vote: None, given: None, committed: None, purged: None, log: BTreeMap::new(), snapshot: None }
+        Self { vote: None, given: None, committed: None, purged: None, log: Log::new(), snapshot: None }
     }
 }
 
@@ -119,13 +123,13 @@ impl<C: Types, D> Stored<C, D> {
     /// starts with it until it is purged.
     pub(crate) fn found(&mut self, members: NodeSet) {
         if self.purged.is_none() {
-            self.log.insert(0, Record::new(founding_entry::<C>(members), |_| LogEntry::NO_COMMAND));
+            self.log.insert(Record::new(founding_entry::<C>(members), |_| LogEntry::NO_COMMAND));
         }
     }
 
     /// The id of the last entry, or of the last one that was purged.
     pub(crate) fn last(&self) -> Option<&LogIdOf<C>> {
-        let last = self.log.last_key_value().map(|(_, record)| &record.entry.log_id);
+        let last = self.log.last().map(|record| &record.entry.log_id);
         if index::<C>(self.purged.as_ref()) > index::<C>(last) {
             self.purged.as_ref()
         } else {
@@ -137,12 +141,8 @@ impl<C: Types, D> Stored<C, D> {
     /// before its entries are purged.
     pub(crate) fn base(&self) -> Option<&LogIdOf<C>> {
         let sent = self.snapshot.as_ref().and_then(|snapshot| snapshot.meta.last_log_id.as_ref());
-        let is_ahead = sent.is_some_and(|sent| !self.log.contains_key(&sent.index));
+        let is_ahead = sent.is_some_and(|sent| self.log.get(sent.index).is_none());
         if is_ahead && index::<C>(sent) > index::<C>(self.purged.as_ref()) { sent } else { self.purged.as_ref() }
-    }
-
-    pub(crate) fn records(&self, range: impl std::ops::RangeBounds<u64>) -> impl Iterator<Item = &Rc<Record<C>>> {
-        self.log.range(range).map(|(_, record)| record)
     }
 
     /// The last configuration in the log, or else the one of the snapshot. A node without either shows the first `members`,
@@ -150,7 +150,7 @@ impl<C: Types, D> Stored<C, D> {
     pub(crate) fn membership(&self, members: NodeSet) -> Membership {
         // After a crash, the log may still have entries that a snapshot from a leader has replaced.
         let first = self.base().map_or(0, |base| base.index + 1);
-        let in_log = self.log.range(first..).rev().find_map(|(_, record)| record.membership);
+        let in_log = self.log.range(first..).iter().rev().find_map(|record| record.membership);
         let in_snapshot = || Some(membership(self.snapshot.as_ref()?.meta.last_membership.membership()));
         in_log.or_else(in_snapshot).unwrap_or(Membership { voters: members, ..Membership::default() })
     }
@@ -172,12 +172,10 @@ impl<C: Types, D> Stored<C, D> {
             }
             Write::Files(_) => {}
             Write::Committed(id) => self.committed.clone_from(id),
-            Write::Append(records) => {
-                self.log.extend(records.iter().map(|record| (record.entry.log_id.index, Rc::clone(record))));
-            }
-            Write::Truncate(from) => drop(self.log.split_off(from)),
+            Write::Append(records) => records.iter().for_each(|record| self.log.insert(Rc::clone(record))),
+            Write::Truncate(from) => self.log.truncate(*from),
             Write::Purge(id) => {
-                self.log = self.log.split_off(&(id.index + 1));
+                self.log.purge(id.index);
                 self.purged = Some(id.clone());
             }
             Write::Snapshot(new) => {
@@ -201,7 +199,7 @@ impl<S: Service> Disk for NodeDisk<S> {
 
     fn torn(write: &Self::Write, choice: &mut Choice) -> Option<Self::Write> {
         let Write::Files(changes) = write else { return None };
-        Some(Write::Files(directory::torn(changes, choice).into()))
+        Some(Write::Files(directory::torn(changes, choice)))
     }
 
     fn term_and_vote(&self) -> Option<TermAndVote> {
@@ -217,13 +215,13 @@ impl<S: Service> Disk for NodeDisk<S> {
     }
 
     fn log_entry(&self, index: u64) -> Option<LogEntry> {
-        self.stored.log.get(&index).filter(|_| index > self.snapshot_index()).map(|record| record.shown)
+        self.stored.log.get(index).filter(|_| index > self.snapshot_index()).map(|record| record.shown)
     }
 
     fn changes_log_from(write: &Self::Write) -> Option<u64> {
         match write {
             // The checkers count entries from 1, and do not see the founding entry.
-            Write::Append(records) => records.first().map(|record| record.entry.log_id.index.max(1)),
+            Write::Append(records) => records.first().map(|record| record.index().max(1)),
             Write::Truncate(from) => Some((*from).max(1)),
             _ => None,
         }

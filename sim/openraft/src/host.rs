@@ -8,14 +8,14 @@ use openraft::metrics::RaftServerMetrics;
 use openraft::vote::RaftLeaderId;
 use openraft::{RaftTypeConfig, ServerState};
 use sim::program::Node;
-use sim::{AppliedDigest, LogEntry, Membership, Role};
+use sim::{AppliedDigest, Role};
 
 use crate::disk::{Record, Snapshot, Stored, Write};
 use crate::program::Server;
 use crate::service::{DataOf, Service};
 use crate::stalls::Replication;
-use crate::types::{EntryOf, LogIdOf, SnapshotMetaOf, Types, VoteOf, creator, index, membership, number, to_openraft};
-use crate::view::Shown;
+use crate::types::{EntryOf, LogIdOf, SnapshotMetaOf, VoteOf, creator, index, membership, number, to_openraft};
+use crate::view::{Applied, Entries, Shown};
 
 /// What all parts of a running node share.
 pub(crate) struct Host<S: Service> {
@@ -31,8 +31,7 @@ pub(crate) struct Host<S: Service> {
     role: Cell<(u64, Role)>,
     /// The last entry that openraft has reported as committed.
     reported_commit: RefCell<Option<LogIdOf<S::Types>>>,
-    /// By index, a digest of everything that the state machine has applied up to there. Snapshots contain it.
-    applied: RefCell<Vec<(u64, AppliedDigest)>>,
+    applied: Applied,
     /// The snapshots that other nodes have sent.
     received: RefCell<Vec<SnapshotMetaOf<S::Types>>>,
 }
@@ -45,7 +44,7 @@ impl<S: Service> Host<S> {
             durable_vote: RefCell::new(stored.vote.clone()),
             role: Cell::new((0, Role::Follower)),
             reported_commit: RefCell::default(),
-            applied: RefCell::default(),
+            applied: Applied::default(),
             received: RefCell::default(),
             replications: RefCell::default(),
             stored: RefCell::new(stored),
@@ -68,11 +67,10 @@ impl<S: Service> Host<S> {
         let applied_index = snapshot.map_or(0, |snapshot| index::<S::Types>(snapshot.meta.last_log_id.as_ref()));
         let applied = snapshot.map_or(AppliedDigest::default(), |snapshot| snapshot.image.applied);
         let (first, term_and_vote) = (index::<S::Types>(base.as_ref()) + 1, stored.term_and_vote());
-        let log: Vec<LogEntry> = stored.records(first..).map(|record| record.shown).collect();
-        let memberships = memberships(stored.records(first..));
+        let entries = Entries::of(stored.log.range(first..));
         let membership = stored.membership(self.node.members());
         self.show(move |shown| {
-            shown.set_log(first, log, memberships);
+            shown.set_log(first, entries);
             shown.snapshot_term = base.as_ref().map_or(0, creator::<S::Types>);
             let state = &mut shown.raft.state;
             state.term_and_vote = term_and_vote;
@@ -81,7 +79,7 @@ impl<S: Service> Host<S> {
             state.membership = Some(membership);
         });
         self.role.set((term_and_vote.term, Role::Follower));
-        self.applied.replace(vec![(applied_index, applied)]);
+        self.applied.reset(applied_index, applied);
     }
 
     fn show(&self, change: impl FnOnce(&mut Shown) + 'static) {
@@ -139,18 +137,13 @@ impl<S: Service> Host<S> {
     pub(crate) fn append(&self, entries: Vec<EntryOf<S::Types>>) -> impl Future<Output = ()> + Unpin + use<S> {
         let records: Rc<[Rc<Record<S::Types>>]> =
             entries.into_iter().map(|entry| Record::new(entry, S::digest)).collect();
-        let first = records.first().map_or(0, |record| record.entry.log_id.index);
+        let first = records.first().map_or(0, |record| record.index());
         if first > self.stored.borrow().last().map_or(0, |last| last.index + 1) {
             self.show_received_before(first);
         }
-        let log: Vec<LogEntry> = records.iter().skip(usize::from(first == 0)).map(|record| record.shown).collect();
-        let memberships = memberships(records.iter());
+        let entries = Entries::of(&records);
         let written = self.write(Write::Append(records));
-        self.show(move |shown| {
-            let last = memberships.last().map(|(_, membership)| *membership);
-            shown.set_log(first.max(1), log, memberships);
-            shown.raft.state.membership = last.or(shown.raft.state.membership);
-        });
+        self.show(move |shown| shown.set_log(first.max(1), entries));
         written
     }
 
@@ -158,7 +151,7 @@ impl<S: Service> Host<S> {
         let _written = self.write(Write::Truncate(from));
         let membership = self.stored.borrow().membership(self.node.members());
         self.show(move |shown| {
-            shown.set_log(from.max(1), [], []);
+            shown.set_log(from.max(1), Entries::default());
             shown.raft.state.membership = Some(membership);
         });
     }
@@ -188,7 +181,7 @@ impl<S: Service> Host<S> {
     /// the checkers would take that for a commit of the new term. So they learn of it while the node campaigns.
     fn show_commit_of_candidate(&self) {
         let Some(id) = &*self.reported_commit.borrow() else { return };
-        let is_logged = || self.stored.borrow().records(id.index..=id.index).any(|record| record.entry.log_id == *id);
+        let is_logged = || self.stored.borrow().log.get(id.index).is_some_and(|record| record.entry.log_id == *id);
         if self.role.get().1 == Role::Candidate && is_logged() {
             self.save_committed(id);
         }
@@ -203,19 +196,16 @@ impl<S: Service> Host<S> {
         if index == 0 {
             return;
         }
-        let digest = match self.stored.borrow().records(index..=index).next() {
+        let digest = match self.stored.borrow().log.get(index) {
             Some(record) => record.shown.digest,
             None => Record::<S::Types>::new(entry.clone(), S::digest).shown.digest,
         };
-        let mut applied = self.applied.borrow_mut();
-        let mut sum = applied.last().map_or(AppliedDigest::default(), |(_, sum)| *sum);
-        sum.give(digest);
-        applied.push((index, sum));
+        self.applied.push(index, digest);
     }
 
     /// Shows what the state machine has applied, and the digest of its state after that.
     pub(crate) fn show_applied(&self, state_digest: Option<u64>) {
-        let Some(&(index, applied)) = self.applied.borrow().last() else { return };
+        let Some((index, applied)) = self.applied.last() else { return };
         self.show(move |shown| {
             let state = &mut shown.raft.state;
             state.commit_index = index.max(state.commit_index);
@@ -226,9 +216,7 @@ impl<S: Service> Host<S> {
 
     /// The digest of everything that the state machine had applied when it had applied the entry with this id.
     pub(crate) fn applied_at(&self, id: Option<&LogIdOf<S::Types>>) -> AppliedDigest {
-        let (index, applied) = (index::<S::Types>(id), self.applied.borrow());
-        let place = applied.binary_search_by_key(&index, |(index, _)| *index);
-        place.map_or(AppliedDigest::default(), |place| applied[place].1)
+        self.applied.at(index::<S::Types>(id))
     }
 
     // ---- Snapshots from other nodes ----
@@ -255,7 +243,7 @@ impl<S: Service> Host<S> {
         let is_ahead = index > self.stored.borrow().last().map_or(0, |last| last.index);
         self.show(move |shown| {
             if is_ahead && index > shown.raft.state.snapshot_index {
-                shown.set_log(index + 1, [], []);
+                shown.set_log(index + 1, Entries::default());
                 shown.raft.state.membership = Some(config);
                 (shown.raft.state.snapshot_index, shown.snapshot_term) = (index, term);
             }
@@ -267,15 +255,10 @@ impl<S: Service> Host<S> {
     /// The state machine has installed a snapshot.
     pub(crate) fn installed(&self, snapshot: &Snapshot<S::Types, DataOf<S>>, state_digest: Option<u64>) {
         let index = index::<S::Types>(snapshot.meta.last_log_id.as_ref());
-        self.applied.replace(vec![(index, snapshot.image.applied)]);
+        self.applied.reset(index, snapshot.image.applied);
         self.show_applied(state_digest);
         self.received.borrow_mut().retain(|meta| meta.last_log_id > snapshot.meta.last_log_id);
     }
-}
-
-/// The configurations that log entries hold, with their indexes.
-fn memberships<'a, C: Types>(records: impl Iterator<Item = &'a Rc<Record<C>>>) -> Vec<(u64, Membership)> {
-    records.filter_map(|record| Some((record.entry.log_id.index, record.membership?))).collect()
 }
 
 /// The type of a node's metadata, such as its address.

@@ -72,6 +72,7 @@ mod directory;
 mod disk;
 mod files;
 mod host;
+mod log;
 mod log_store;
 mod message;
 mod network;

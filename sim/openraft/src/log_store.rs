@@ -2,7 +2,7 @@
 
 use std::fmt::Debug;
 use std::io;
-use std::ops::{Bound, RangeBounds};
+use std::ops::RangeBounds;
 use std::rc::Rc;
 
 use fragile::Fragile;
@@ -37,13 +37,7 @@ impl<S: Service> RaftLogReader<S::Types> for LogStore<S> {
         range: R,
     ) -> Result<Vec<EntryOf<S::Types>>, io::Error> {
         let range = (range.start_bound().cloned(), range.end_bound().cloned());
-        // A `BTreeMap` panics where the start comes after the end.
-        if let (Bound::Included(start), Bound::Excluded(end)) = range
-            && start >= end
-        {
-            return Ok(Vec::new());
-        }
-        Ok(self.host().stored.borrow().records(range).map(|record| record.entry.clone()).collect())
+        Ok(self.host().stored.borrow().log.range(range).iter().map(|record| record.entry.clone()).collect())
     }
 
     async fn read_vote(&mut self) -> Result<Option<VoteOf<S::Types>>, io::Error> {

@@ -56,13 +56,8 @@ impl fmt::Display for WrongReply {
 impl Error for WrongReply {}
 
 impl<S: Service> Peer<S> {
-    /// Sends a request, and returns what `expected` finds in the reply.
-    async fn call<T>(
-        &self,
-        request: MessageOf<S>,
-        within: Duration,
-        expected: impl FnOnce(MessageOf<S>) -> Option<T>,
-    ) -> Result<T, NetworkError<S::Types>> {
+    /// Sends a request, and returns the reply.
+    async fn call(&self, request: MessageOf<S>, within: Duration) -> Result<MessageOf<S>, NetworkError<S::Types>> {
         self.note_request(&request);
         let call = Fragile::new(self.host.get().node.call(self.to, request, within));
         // The reply need not be `Send`, and nothing else is awaited while it exists.
@@ -71,7 +66,7 @@ impl<S: Service> Peer<S> {
             NetworkError::new(&error)
         })?;
         self.check_for_stall(&reply);
-        expected(reply).ok_or_else(|| NetworkError::new(&WrongReply))
+        Ok(reply)
     }
 
     fn note_request(&self, request: &MessageOf<S>) {
@@ -107,8 +102,10 @@ impl<S: Service> RaftNetworkV2<S::Types> for Peer<S> {
         request: AppendEntriesRequest<S::Types>,
         option: RPCOption,
     ) -> Result<AppendEntriesResponse<S::Types>, RPCError<S::Types>> {
-        let expected = |reply| if let Message::Appended(response, _) = reply { Some(response) } else { None };
-        Ok(self.call(Message::Append(request), option.hard_ttl(), expected).await?)
+        match self.call(Message::Append(request), option.hard_ttl()).await? {
+            Message::Appended(response, _) => Ok(response),
+            _ => Err(NetworkError::new(&WrongReply).into()),
+        }
     }
 
     async fn vote(
@@ -116,8 +113,10 @@ impl<S: Service> RaftNetworkV2<S::Types> for Peer<S> {
         request: VoteRequest<S::Types>,
         option: RPCOption,
     ) -> Result<VoteResponse<S::Types>, RPCError<S::Types>> {
-        let expected = |reply| if let Message::Voted(response) = reply { Some(response) } else { None };
-        Ok(self.call(Message::Vote(request), option.hard_ttl(), expected).await?)
+        match self.call(Message::Vote(request), option.hard_ttl()).await? {
+            Message::Voted(response) => Ok(response),
+            _ => Err(NetworkError::new(&WrongReply).into()),
+        }
     }
 
     async fn pre_vote(
@@ -125,8 +124,10 @@ impl<S: Service> RaftNetworkV2<S::Types> for Peer<S> {
         request: VoteRequest<S::Types>,
         option: RPCOption,
     ) -> Result<VoteResponse<S::Types>, RPCError<S::Types>> {
-        let expected = |reply| if let Message::PreVoted(response) = reply { Some(response) } else { None };
-        Ok(self.call(Message::PreVote(request), option.hard_ttl(), expected).await?)
+        match self.call(Message::PreVote(request), option.hard_ttl()).await? {
+            Message::PreVoted(response) => Ok(response),
+            _ => Err(NetworkError::new(&WrongReply).into()),
+        }
     }
 
     async fn full_snapshot(
@@ -136,11 +137,13 @@ impl<S: Service> RaftNetworkV2<S::Types> for Peer<S> {
         cancel: impl Future<Output = ReplicationClosed> + OptionalSend + 'static,
         option: RPCOption,
     ) -> Result<SnapshotResponse<S::Types>, StreamingError<S::Types>> {
-        let expected = |reply| if let Message::Installed(response, _) = reply { Some(response) } else { None };
         let request = Message::Snapshot(vote, snapshot.meta, snapshot.snapshot);
-        match Runtime::select2(cancel, self.call(request, option.hard_ttl(), expected)).await {
+        match Runtime::select2(cancel, self.call(request, option.hard_ttl())).await {
             Select2::First(closed) => Err(closed.into()),
-            Select2::Second(response) => Ok(response?),
+            Select2::Second(reply) => match reply? {
+                Message::Installed(response, _) => Ok(response),
+                _ => Err(NetworkError::new(&WrongReply).into()),
+            },
         }
     }
 
@@ -149,8 +152,10 @@ impl<S: Service> RaftNetworkV2<S::Types> for Peer<S> {
         request: TransferLeaderRequest<S::Types>,
         option: RPCOption,
     ) -> Result<TransferLeaderResponse<S::Types>, RPCError<S::Types>> {
-        let expected = |reply| if let Message::Transferred(response) = reply { Some(response) } else { None };
-        Ok(self.call(Message::Transfer(request), option.hard_ttl(), expected).await?)
+        match self.call(Message::Transfer(request), option.hard_ttl()).await? {
+            Message::Transferred(response) => Ok(response),
+            _ => Err(NetworkError::new(&WrongReply).into()),
+        }
     }
 }
 

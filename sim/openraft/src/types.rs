@@ -123,11 +123,15 @@ pub(crate) fn ids(nodes: NodeSet) -> BTreeSet<u64> {
 
 /// The configuration as the checkers see it.
 pub(crate) fn membership<N: openraft::Node>(membership: &openraft::Membership<u64, N>) -> Membership {
+    membership_of(membership.get_joint_config(), &mut membership.learner_ids())
+}
+
+fn membership_of(configs: &[BTreeSet<u64>], learners: &mut dyn Iterator<Item = u64>) -> Membership {
     let set = |ids: &mut dyn Iterator<Item = u64>| ids.fold(NodeSet::default(), |set, id| set.with(to_sim(id)));
-    let (voters, outgoing) = match &membership.get_joint_config()[..] {
+    let (voters, outgoing) = match configs {
         [] => return Membership::default(),
         [voters] => (set(&mut voters.iter().copied()), NodeSet::default()),
         [outgoing, .., voters] => (set(&mut voters.iter().copied()), set(&mut outgoing.iter().copied())),
     };
-    Membership { voters, outgoing, learners: set(&mut membership.learner_ids()) }
+    Membership { voters, outgoing, learners: set(learners) }
 }

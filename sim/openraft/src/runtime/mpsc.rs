@@ -118,7 +118,7 @@ impl<T: OptionalSend> async_runtime::MpscWeakSender<Mpsc, T> for WeakMpscSender<
 }
 
 impl<T: OptionalSend> async_runtime::MpscReceiver<T> for MpscReceiver<T> {
-    async fn recv(&mut self) -> Option<T> {
+    fn recv(&mut self) -> impl Future<Output = Option<T>> {
         poll_fn(|context| match self.try_recv() {
             Ok(value) => Poll::Ready(Some(value)),
             Err(TryRecvError::Disconnected) => Poll::Ready(None),
@@ -127,7 +127,6 @@ impl<T: OptionalSend> async_runtime::MpscReceiver<T> for MpscReceiver<T> {
                 Poll::Pending
             }
         })
-        .await
     }
 
     // openraft polls its queues many times for each value, so the check for an empty queue is inlined.

@@ -36,7 +36,7 @@ impl<T: OptionalSend + 'static> async_runtime::Mutex<T> for Mutex<T> {
         Self(Fragile::new(Locked { value: RefCell::new(value), waiting: Waiting::default() }))
     }
 
-    async fn lock(&self) -> Guard<'_, T> {
+    fn lock(&self) -> impl Future<Output = Guard<'_, T>> {
         poll_fn(|context| {
             let Locked { value, waiting } = self.0.get();
             let Ok(value) = value.try_borrow_mut() else {
@@ -45,7 +45,6 @@ impl<T: OptionalSend + 'static> async_runtime::Mutex<T> for Mutex<T> {
             };
             Poll::Ready(Guard { value: Fragile::new(Some(value)), waiting: Fragile::new(waiting) })
         })
-        .await
     }
 }
 

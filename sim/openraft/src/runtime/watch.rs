@@ -3,7 +3,7 @@
 use std::cell::{Cell, Ref, RefCell};
 use std::future::poll_fn;
 use std::rc::Rc;
-use std::task::Poll;
+use std::task::{Context, Poll};
 
 use fragile::Fragile;
 use openraft::async_runtime::watch::SendError;
@@ -19,16 +19,67 @@ pub struct Watch;
 
 struct Watched<T> {
     value: RefCell<T>,
+    state: State,
+}
+
+/// The part of a channel that does not depend on the type of its value.
+#[derive(Default)]
+struct State {
     /// Counts the changes.
     version: Cell<u64>,
     senders: Cell<usize>,
     receivers: Cell<usize>,
     waiting: Waiting,
-    observer: RefCell<Option<Observer<T>>>,
+    /// Called after each change.
+    observer: RefCell<Option<Box<dyn Fn()>>>,
 }
 
-/// Called with each new value.
-type Observer<T> = Box<dyn Fn(&T)>;
+impl State {
+    #[inline]
+    fn add_sender(&self) {
+        self.senders.set(self.senders.get() + 1);
+    }
+
+    #[inline]
+    fn remove_sender(&self) {
+        self.senders.set(self.senders.get() - 1);
+        if self.senders.get() == 0 {
+            self.waiting.wake_all();
+        }
+    }
+
+    #[inline]
+    fn add_receiver(&self) {
+        self.receivers.set(self.receivers.get() + 1);
+    }
+
+    #[inline]
+    fn remove_receiver(&self) {
+        self.receivers.set(self.receivers.get() - 1);
+    }
+
+    #[inline]
+    fn announce_change(&self) {
+        self.version.set(self.version.get() + 1);
+        self.waiting.wake_all();
+        if let Some(observer) = &*self.observer.borrow() {
+            observer();
+        }
+    }
+
+    #[inline]
+    fn poll_change(&self, seen: &mut u64, context: &Context<'_>) -> Poll<Result<(), RecvError>> {
+        if self.version.get() != *seen {
+            *seen = self.version.get();
+            return Poll::Ready(Ok(()));
+        }
+        if self.senders.get() == 0 {
+            return Poll::Ready(Err(RecvError(())));
+        }
+        self.waiting.add(context);
+        Poll::Pending
+    }
+}
 
 /// Changes the value. A clone changes the same value.
 pub struct WatchSender<T>(Fragile<Rc<Watched<T>>>);
@@ -44,15 +95,23 @@ debug_by_name!(WatchSender, WatchReceiver);
 
 impl<T> WatchReceiver<T> {
     fn of(watched: Rc<Watched<T>>, seen: u64) -> Self {
-        watched.receivers.set(watched.receivers.get() + 1);
+        watched.state.add_receiver();
         Self { watched: Fragile::new(watched), seen }
     }
 
     /// Calls `observer` with the value now, and then with each new one as soon as it is sent. A channel has one observer.
-    pub(crate) fn observe(&self, observer: impl Fn(&T) + 'static) {
+    pub(crate) fn observe(&self, observer: impl Fn(&T) + 'static)
+    where
+        T: 'static,
+    {
         let watched = self.watched.get();
         observer(&watched.value.borrow());
-        watched.observer.replace(Some(Box::new(observer)));
+        let weak = Rc::downgrade(watched);
+        watched.state.observer.replace(Some(Box::new(move || {
+            if let Some(watched) = weak.upgrade() {
+                observer(&watched.value.borrow());
+            }
+        })));
     }
 }
 
@@ -62,14 +121,8 @@ impl async_runtime::Watch for Watch {
     type Ref<'a, T: OptionalSend + 'a> = Ref<'a, T>;
 
     fn channel<T: OptionalSend + OptionalSync>(first: T) -> (WatchSender<T>, WatchReceiver<T>) {
-        let watched = Rc::new(Watched {
-            value: RefCell::new(first),
-            version: Cell::new(0),
-            senders: Cell::new(1),
-            receivers: Cell::new(0),
-            waiting: Waiting::default(),
-            observer: RefCell::new(None),
-        });
+        let watched = Rc::new(Watched { value: RefCell::new(first), state: State::default() });
+        watched.state.add_sender();
         (WatchSender(Fragile::new(Rc::clone(&watched))), WatchReceiver::of(watched, 0))
     }
 }
@@ -77,29 +130,25 @@ impl async_runtime::Watch for Watch {
 impl<T> Clone for WatchSender<T> {
     fn clone(&self) -> Self {
         let watched = self.0.get();
-        watched.senders.set(watched.senders.get() + 1);
+        watched.state.add_sender();
         Self(Fragile::new(Rc::clone(watched)))
     }
 }
 
 impl<T> Drop for WatchSender<T> {
     fn drop(&mut self) {
-        let watched = self.0.get();
-        watched.senders.set(watched.senders.get() - 1);
-        if watched.senders.get() == 0 {
-            watched.waiting.wake_all();
-        }
+        self.0.get().state.remove_sender();
     }
 }
 
 impl<T: OptionalSend + OptionalSync> async_runtime::WatchSender<Watch, T> for WatchSender<T> {
     fn send(&self, value: T) -> Result<(), SendError<T>> {
-        if self.0.get().receivers.get() == 0 {
+        let watched = self.0.get();
+        if watched.state.receivers.get() == 0 {
             return Err(SendError(value));
         }
-        // openraft's metrics are large, and a closure that owned them would copy them twice more.
-        *self.0.get().value.borrow_mut() = value;
-        self.send_if_modified(|_| true);
+        *watched.value.borrow_mut() = value;
+        watched.state.announce_change();
         Ok(())
     }
 
@@ -107,11 +156,7 @@ impl<T: OptionalSend + OptionalSync> async_runtime::WatchSender<Watch, T> for Wa
         let watched = self.0.get();
         let is_modified = modify(&mut watched.value.borrow_mut());
         if is_modified {
-            watched.version.set(watched.version.get() + 1);
-            watched.waiting.wake_all();
-            if let Some(observer) = &*watched.observer.borrow() {
-                observer(&watched.value.borrow());
-            }
+            watched.state.announce_change();
         }
         is_modified
     }
@@ -122,7 +167,7 @@ impl<T: OptionalSend + OptionalSync> async_runtime::WatchSender<Watch, T> for Wa
 
     fn subscribe(&self) -> WatchReceiver<T> {
         let watched = self.0.get();
-        WatchReceiver::of(Rc::clone(watched), watched.version.get())
+        WatchReceiver::of(Rc::clone(watched), watched.state.version.get())
     }
 }
 
@@ -134,27 +179,13 @@ impl<T> Clone for WatchReceiver<T> {
 
 impl<T> Drop for WatchReceiver<T> {
     fn drop(&mut self) {
-        let watched = self.watched.get();
-        watched.receivers.set(watched.receivers.get() - 1);
+        self.watched.get().state.remove_receiver();
     }
 }
 
 impl<T: OptionalSend + OptionalSync> async_runtime::WatchReceiver<Watch, T> for WatchReceiver<T> {
-    async fn changed(&mut self) -> Result<(), RecvError> {
-        poll_fn(|context| {
-            let watched = self.watched.get();
-            let version = watched.version.get();
-            if version != self.seen {
-                self.seen = version;
-                return Poll::Ready(Ok(()));
-            }
-            if watched.senders.get() == 0 {
-                return Poll::Ready(Err(RecvError(())));
-            }
-            watched.waiting.add(context);
-            Poll::Pending
-        })
-        .await
+    fn changed(&mut self) -> impl Future<Output = Result<(), RecvError>> {
+        poll_fn(|context| self.watched.get().state.poll_change(&mut self.seen, context))
     }
 
     fn borrow_watched(&self) -> Ref<'_, T> {
@@ -162,7 +193,7 @@ impl<T: OptionalSend + OptionalSync> async_runtime::WatchReceiver<Watch, T> for 
     }
 
     fn borrow_and_update(&mut self) -> Ref<'_, T> {
-        self.seen = self.watched.get().version.get();
+        self.seen = self.watched.get().state.version.get();
         self.borrow_watched()
     }
 }

@@ -128,7 +128,7 @@ fn a_leader_that_transfers_to_itself_refuses_writes_and_names_itself() {
     });
 }
 
-/// A server that becomes the only voter campaigns at once, while its leader still relies on its silence.
+/// A server that becomes the only voter campaigns at once, while its leader still relies on leader stickiness.
 #[test]
 fn a_read_by_lease_misses_a_write_of_the_last_voter() {
     TokioRuntime::run(async {
