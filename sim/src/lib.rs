@@ -119,113 +119,69 @@
 #![cfg_attr(feature = "proptest", doc = "| write property tests with proptest | [`strategies`] |")]
 #![forbid(unsafe_code)]
 
-pub mod campaign;
+// The layers, from the lowest to the highest. Each imports only lower ones; `tests/layers.rs` reads this list.
+mod base;
+
+pub mod linearizability;
+
+pub mod plan;
+
+pub mod subject;
+
+pub mod program;
+
+pub mod trace;
+
+mod world;
+
 pub mod checkers;
-pub mod choices;
+
+pub mod tape;
+
+pub mod run;
+
+mod coverage;
+
+mod report;
+
+pub mod shrink;
+
+mod cargo_test;
+
 // It measures wall time and reads its environment. No code of a run calls it.
 #[allow(clippy::disallowed_methods)]
 #[cfg(feature = "command-line")]
 pub mod command_line;
-pub mod engine;
-pub mod environment;
-pub mod explain;
-pub mod faults;
-pub mod guided;
-pub mod history;
-pub mod linearizability;
-pub mod plan;
-pub mod program;
-pub mod queue;
-pub mod run;
-pub mod shrink;
-pub mod states;
-#[cfg(feature = "proptest")]
-pub mod strategies;
-pub mod subject;
-pub mod tape;
-#[doc(hidden)]
-pub mod text_file;
-pub mod trace;
 
-mod adapter_hints;
-mod any_scenario;
-mod any_world;
-mod atlas;
-mod blocks;
-mod cargo_test;
-mod checked_world;
-mod clients;
-mod clock;
-mod coverage;
-mod facts;
-mod failure;
-mod fault;
-mod folder;
-mod heal;
-mod in_words;
-mod judges;
-mod latency;
-mod marks;
-mod membership;
-mod model_history;
-mod nemesis;
-mod network;
-mod node;
-mod operation;
-mod page;
-mod parallel;
-mod plan_error;
-mod plan_text;
-mod replayed;
-mod runner;
-mod scenario;
-mod second_run;
-mod synchronous;
-mod totals;
-mod view;
-mod world;
+mod old_paths;
+
+// Public modules inside the layers.
+#[cfg(feature = "proptest")]
+#[doc(inline)]
+pub use cargo_test::strategies;
+#[doc(inline)]
+pub use {
+    base::{choices, environment, queue},
+    coverage::{engine, guided, states},
+    plan::faults,
+    run::campaign,
+    shrink::explain,
+    trace::history,
+};
 
 // What a first test needs.
 #[cfg(feature = "command-line")]
 pub use command_line::command_line;
-pub use nemesis::Nemesis;
-pub use runner::check;
-pub use scenario::Scenario;
 #[doc(inline)]
 pub use {
     campaign::{Campaign, CampaignReport},
+    cargo_test::check::{check, check_tape},
     choices::Choice,
     faults::FaultClass,
+    plan::nemesis::Nemesis,
     program::Program,
-    run::replay_tape,
-    runner::check_tape,
+    run::{replay_tape, scenario::Scenario},
     subject::{Disk, Input, NodeId, Outputs, Response, Setup, Subject},
 };
 
-// Everything else is documented in its module, and can be used under its short path too.
-#[doc(hidden)]
-pub use {
-    campaign::{FeatureCounts, Mark, MarkCounts, RUNS_THAT_MEET_ALL, RUNS_THAT_REACH_ALL, Totals, never_met},
-    engine::{Engine, Explorable, Pct, explore},
-    faults::{Aim, Fault, FaultCounts, Moment, Shape, TimedFault, Trigger, WriteError},
-    history::{ClientOp, History, Stamp},
-    plan::{
-        Clients, DiskPlan, Heal, LatencyShape, LinkLatency, Network, Operation, OperationClass, Outside, Plan,
-        PlanError, TimedOperation,
-    },
-    run::{
-        Failure, FailureKind, RunReport, Violation, World, finish, record_seed, record_tape, run_plan, run_seed,
-        run_tape,
-    },
-    shrink::{
-        FILES, Shrinking, Shrunk, USUAL_EVENTS, shrink_seed, shrink_summary, shrink_tape, spell_out, write_folder,
-    },
-    subject::{
-        AppliedDigest, Blocks, Candidacy, Claim, LeadershipMessage, LogEntry, MAX_NODES, Membership, NodeSet,
-        Observation, PassedOn, Promise, Replayed, RequestId, Role, Silence, Synchronous, TermAndVote,
-    },
-    tape::{Tape, TapeError},
-};
-#[doc(hidden)]
-#[expect(deprecated, reason = "the old names of `LeadershipMessage` and `shrink_summary`")]
-pub use {shrink::how_far, subject::OfLeader};
+pub use old_paths::in_root::*;

@@ -5,11 +5,11 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use super::About;
-use crate::facts::{Answered, Change, Observer, Question, Verdict};
-use crate::failure::Violation;
-use crate::node::NodeId;
+use crate::base::failure::Violation;
+use crate::base::node::NodeId;
 use crate::subject::{LogEntry, RequestId, Response};
-use crate::view::Cluster;
+use crate::world::facts::{Answered, Change, Observer, Question, Verdict};
+use crate::world::view::Cluster;
 
 const NAME: &str = "acknowledged";
 

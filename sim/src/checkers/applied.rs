@@ -2,11 +2,11 @@
 //! [promises it](crate::Subject::APPLIES_ONLY_DURABLE), a node applies only entries that are on its own disk.
 
 use super::About;
-use crate::facts::{Change, Observer, Verdict};
-use crate::failure::Violation;
-use crate::node::NodeId;
+use crate::base::failure::Violation;
+use crate::base::node::NodeId;
 use crate::subject::{AppliedDigest, LogEntry};
-use crate::view::Cluster;
+use crate::world::facts::{Change, Observer, Verdict};
+use crate::world::view::Cluster;
 
 const NAME: &str = "applied";
 

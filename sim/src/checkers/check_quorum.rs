@@ -8,13 +8,13 @@
 use std::hash::{Hash, Hasher};
 
 use super::About;
-use crate::facts::{Envelope, Observer, Start, Verdict};
-use crate::failure::Violation;
-use crate::fault::Fault;
-use crate::membership::Membership;
-use crate::node::{MAX_NODES, NodeId, NodeSet};
+use crate::base::failure::Violation;
+use crate::base::membership::Membership;
+use crate::base::node::{MAX_NODES, NodeId, NodeSet};
+use crate::plan::faults::Fault;
 use crate::subject::Role;
-use crate::view::Cluster;
+use crate::world::facts::{Envelope, Observer, Start, Verdict};
+use crate::world::view::Cluster;
 
 const NAME: &str = "check_quorum";
 

@@ -4,11 +4,11 @@
 //! commit index is always one of its own term, unless the subject sets [`Subject::LEARNS_COMMITS_WHILE_LEADING`](crate::Subject::LEARNS_COMMITS_WHILE_LEADING).
 
 use super::About;
-use crate::facts::{Change, Observer, Verdict};
-use crate::failure::Violation;
-use crate::node::NodeId;
+use crate::base::failure::Violation;
+use crate::base::node::NodeId;
 use crate::subject::Role;
-use crate::view::Cluster;
+use crate::world::facts::{Change, Observer, Verdict};
+use crate::world::view::Cluster;
 
 const NAME: &str = "commit_rule";
 

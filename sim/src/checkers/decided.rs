@@ -11,12 +11,12 @@
 use std::collections::BTreeSet;
 
 use super::About;
-use crate::facts::{Observer, Question, Start, Verdict};
-use crate::failure::Violation;
-use crate::node::{MAX_NODES, NodeId};
+use crate::base::failure::Violation;
+use crate::base::node::{MAX_NODES, NodeId};
 use crate::subject::LogEntry;
 use crate::subject::adapter::AnyNode;
-use crate::view::Cluster;
+use crate::world::facts::{Observer, Question, Start, Verdict};
+use crate::world::view::Cluster;
 
 const NAME: &str = "decided";
 

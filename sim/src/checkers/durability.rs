@@ -12,13 +12,13 @@
 
 use super::About;
 use super::state_machine_safety::StateMachineSafety;
-use crate::facts::{Change, DiskChange, Observer, Start, Verdict};
-use crate::failure::Violation;
-use crate::membership::Membership;
-use crate::node::{NodeId, NodeSet, PerNode};
+use crate::base::failure::Violation;
+use crate::base::membership::Membership;
+use crate::base::node::{NodeId, NodeSet, PerNode};
 use crate::subject::adapter::AnyDisk;
 use crate::subject::{Disk, Role};
-use crate::view::Cluster;
+use crate::world::facts::{Change, DiskChange, Observer, Start, Verdict};
+use crate::world::view::Cluster;
 
 pub(crate) const NAME: &str = "durability";
 

@@ -6,13 +6,13 @@
 use std::collections::BTreeMap;
 
 use super::About;
-use crate::facts::{Change, Observer, Verdict};
-use crate::failure::Violation;
-use crate::membership::Membership;
-use crate::node::{NodeId, NodeSet};
+use crate::base::failure::Violation;
+use crate::base::membership::Membership;
+use crate::base::node::{NodeId, NodeSet};
 use crate::subject::adapter::AnyAdapter;
 use crate::subject::{Claim, Promise};
-use crate::view::Cluster;
+use crate::world::facts::{Change, Observer, Verdict};
+use crate::world::view::Cluster;
 
 const NAME: &str = "election_quorum";
 

@@ -6,12 +6,12 @@
 //! before a leader is elected that lacks committed entries.
 
 use super::About;
-use crate::facts::{Observer, Verdict};
-use crate::failure::Violation;
-use crate::node::NodeId;
+use crate::base::failure::Violation;
+use crate::base::node::NodeId;
 use crate::subject::adapter::AnyAdapter;
 use crate::subject::{Candidacy, Claim};
-use crate::view::{Cluster, VoteRequest};
+use crate::world::facts::{Observer, Verdict};
+use crate::world::view::{Cluster, VoteRequest};
 
 const NAME: &str = "election_restriction";
 

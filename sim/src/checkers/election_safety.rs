@@ -13,14 +13,14 @@ use std::collections::BTreeMap;
 use std::hash::{Hash, Hasher};
 
 use super::About;
-use crate::engine::fingerprint::unordered;
-use crate::facts::{Appended, Change, Observer, Start, Verdict};
-use crate::failure::Violation;
-use crate::membership::Membership;
-use crate::node::{NodeId, NodeSet};
+use crate::base::failure::Violation;
+use crate::base::fingerprint::unordered;
+use crate::base::membership::Membership;
+use crate::base::node::{NodeId, NodeSet};
 use crate::subject::adapter::AnyAdapter;
 use crate::subject::{Claim, Promise, Role, TermAndVote};
-use crate::view::Cluster;
+use crate::world::facts::{Appended, Change, Observer, Start, Verdict};
+use crate::world::view::Cluster;
 
 const NAME: &str = "election_safety";
 

@@ -10,12 +10,12 @@
 use std::hash::{Hash, Hasher};
 
 use super::About;
-use crate::facts::{Change, Observer, Start, Verdict};
-use crate::failure::Violation;
-use crate::node::{NodeId, PerNode};
+use crate::base::failure::Violation;
+use crate::base::node::{NodeId, PerNode};
 use crate::subject::adapter::AnyAdapter;
 use crate::subject::{Claim, Role};
-use crate::view::{Cluster, VoteRequest};
+use crate::world::facts::{Change, Observer, Start, Verdict};
+use crate::world::view::{Cluster, VoteRequest};
 
 const NAME: &str = "election_timeout";
 

@@ -7,13 +7,13 @@
 //! that one has everything.
 
 use super::About;
-use crate::facts::{Observer, Verdict};
-use crate::failure::Violation;
-use crate::membership::Membership;
-use crate::node::NodeId;
+use crate::base::failure::Violation;
+use crate::base::membership::Membership;
+use crate::base::node::NodeId;
 use crate::subject::Claim;
 use crate::subject::adapter::AnyAdapter;
-use crate::view::Cluster;
+use crate::world::facts::{Observer, Verdict};
+use crate::world::view::Cluster;
 
 const NAME: &str = "handovers";
 

@@ -1,9 +1,9 @@
 //! The subject's [own condition](crate::Subject::invariant) on all of its nodes and disks.
 
 use super::About;
-use crate::facts::{Observer, Verdict};
-use crate::failure::Violation;
+use crate::base::failure::Violation;
 use crate::subject::adapter::Invariant;
+use crate::world::facts::{Observer, Verdict};
 
 const NAME: &str = "invariant";
 

@@ -1,10 +1,10 @@
 //! Leader Append-Only (Figure 3): a leader never overwrites or deletes entries in its log; it only appends.
 
 use super::About;
-use crate::facts::{Change, LogChange, Observer, Verdict};
-use crate::failure::Violation;
-use crate::node::NodeId;
-use crate::view::Cluster;
+use crate::base::failure::Violation;
+use crate::base::node::NodeId;
+use crate::world::facts::{Change, LogChange, Observer, Verdict};
+use crate::world::view::Cluster;
 
 const NAME: &str = "leader_append_only";
 

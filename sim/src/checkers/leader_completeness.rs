@@ -7,11 +7,11 @@ use std::collections::BTreeMap;
 
 use super::About;
 use super::log_matching::LogMatching;
-use crate::facts::{Change, Observer, Verdict};
-use crate::failure::Violation;
-use crate::node::NodeId;
+use crate::base::failure::Violation;
+use crate::base::node::NodeId;
 use crate::subject::LogEntry;
-use crate::view::Cluster;
+use crate::world::facts::{Change, Observer, Verdict};
+use crate::world::view::Cluster;
 
 const NAME: &str = "leader_completeness";
 

@@ -2,11 +2,11 @@
 //! client would otherwise come back to it again and again.
 
 use super::About;
-use crate::facts::{Answered, Observer, Verdict};
-use crate::failure::Violation;
-use crate::node::NodeId;
+use crate::base::failure::Violation;
+use crate::base::node::NodeId;
 use crate::subject::{Response, Role};
-use crate::view::Cluster;
+use crate::world::facts::{Answered, Observer, Verdict};
+use crate::world::view::Cluster;
 
 const NAME: &str = "leader_hints";
 

@@ -6,12 +6,12 @@
 //! checker sees all servers and clocks.
 
 use super::About;
-use crate::facts::{Answered, Observer, Verdict};
-use crate::failure::Violation;
-use crate::node::{NodeId, NodeSet};
+use crate::base::failure::Violation;
+use crate::base::node::{NodeId, NodeSet};
 use crate::subject::adapter::AnyAdapter;
 use crate::subject::{Claim, Promise, Role};
-use crate::view::Cluster;
+use crate::world::facts::{Answered, Observer, Verdict};
+use crate::world::view::Cluster;
 
 const NAME: &str = "leases";
 

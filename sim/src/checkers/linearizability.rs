@@ -7,12 +7,12 @@
 use std::hash::{Hash, Hasher};
 
 use super::About;
-use crate::facts::{Answered, Arrival, Observer, Question, Verdict};
-use crate::failure::Violation;
-use crate::history::{History, Judgement, NAME, Stamp};
-use crate::model_history::ModelHistory;
+use crate::base::failure::Violation;
 use crate::subject::Response;
-use crate::view::Cluster;
+use crate::trace::history::{History, Judgement, NAME, Stamp};
+use crate::trace::model_history::ModelHistory;
+use crate::world::facts::{Answered, Arrival, Observer, Question, Verdict};
+use crate::world::view::Cluster;
 
 pub(super) const ABOUT: &[About] = &[
     About { name: NAME, property: "the history of client operations on each key is linearizable" },

@@ -6,11 +6,11 @@
 //! [history](crate::History) judges the values.
 
 use super::About;
-use crate::facts::{Answered, Arrival, Observer, Verdict};
-use crate::failure::Violation;
-use crate::node::NodeId;
+use crate::base::failure::Violation;
+use crate::base::node::NodeId;
 use crate::subject::{RequestId, Response, Role};
-use crate::view::Cluster;
+use crate::world::facts::{Answered, Arrival, Observer, Verdict};
+use crate::world::view::Cluster;
 
 const NAME: &str = "linearizable_reads";
 

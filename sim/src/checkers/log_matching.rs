@@ -5,13 +5,13 @@
 //! of the entry before it. So one look-up is enough for each entry that a node appends.
 
 use super::About;
-use crate::facts::{Appended, Change, Observer, Verdict};
-use crate::failure::Violation;
-use crate::node::NodeId;
+use crate::base::failure::Violation;
+use crate::base::node::NodeId;
 use crate::subject::LogEntry;
 use crate::subject::adapter::AnyNode;
-pub use crate::view::LogLinks as LogMatching;
-use crate::view::{Cluster, Link};
+use crate::world::facts::{Appended, Change, Observer, Verdict};
+pub use crate::world::view::LogLinks as LogMatching;
+use crate::world::view::{Cluster, Link};
 
 const NAME: &str = "log_matching";
 

@@ -1,12 +1,12 @@
 //! Counts how often runs reach rare states in which bugs are often found ([`Mark`]). It never returns a violation.
 
 use super::About;
-use crate::facts::{Appended, Change, LogChange, Observer, SnapshotChange, Verdict};
-use crate::marks::{Mark, MarkCounts};
-use crate::membership::Membership;
-use crate::node::NodeId;
+use crate::base::membership::Membership;
+use crate::base::node::NodeId;
 use crate::subject::{LogEntry, Role};
-use crate::view::Cluster;
+use crate::trace::marks::{Mark, MarkCounts};
+use crate::world::facts::{Appended, Change, LogChange, Observer, SnapshotChange, Verdict};
+use crate::world::view::Cluster;
 
 pub(super) const ABOUT: &[About] = &[];
 

@@ -8,14 +8,14 @@
 use std::hash::{Hash, Hasher};
 
 use super::About;
-use crate::facts::{Appended, Change, Observer, Verdict};
-use crate::failure::Violation;
-use crate::membership::Membership;
-use crate::node::{NodeId, PerNode};
+use crate::base::failure::Violation;
+use crate::base::membership::Membership;
+use crate::base::node::{NodeId, PerNode};
 use crate::subject::adapter::AnyNode;
 use crate::subject::{LogEntry, Observation, Role};
-use crate::view::Cluster;
-pub use crate::view::Configurations as Memberships;
+use crate::world::facts::{Appended, Change, Observer, Verdict};
+use crate::world::view::Cluster;
+pub use crate::world::view::Configurations as Memberships;
 
 const NAME: &str = "membership";
 

@@ -45,18 +45,18 @@ pub mod steady_leader;
 
 pub use about::About;
 
-use crate::facts::{
+use crate::base::failure::Violation;
+use crate::base::node::NodeId;
+use crate::plan::error::PlanError;
+use crate::subject::adapter::{AnyAdapter, AnyDisk, AnyNode, Invariant};
+use crate::subject::{Claim, LogEntry, Observation, TermAndVote};
+use crate::trace::history::{History, Stamp};
+use crate::trace::marks::MarkCounts;
+use crate::world::facts::{
     Answered, Appended, Arrival, Change, DiskChange, Envelope, LogChange, Observer, Question, SnapshotChange, Start,
     Verdict,
 };
-use crate::failure::Violation;
-use crate::history::{History, Stamp};
-use crate::marks::MarkCounts;
-use crate::node::NodeId;
-use crate::plan_error::PlanError;
-use crate::subject::adapter::{AnyAdapter, AnyDisk, AnyNode, Invariant};
-use crate::subject::{Claim, LogEntry, Observation, TermAndVote};
-use crate::view::{Cluster, VoteRequest};
+use crate::world::view::{Cluster, VoteRequest};
 
 /// Tells one checker a fact. If the checker returns a violation and is not switched off, the method around this returns
 /// the violation.
@@ -357,7 +357,7 @@ impl Checkers {
         self.linearizability.keys_left_open
     }
 
-    /// How often each [rare state](crate::marks) was reached.
+    /// How often each [rare state](crate::trace::marks) was reached.
     pub(crate) fn marks(&self) -> &MarkCounts {
         &self.marks.counts
     }

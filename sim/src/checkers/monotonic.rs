@@ -2,11 +2,11 @@
 //! fall while the server runs.
 
 use super::About;
-use crate::facts::{Change, Observer, Start, Verdict};
-use crate::failure::Violation;
-use crate::node::NodeId;
+use crate::base::failure::Violation;
+use crate::base::node::NodeId;
 use crate::subject::TermAndVote;
-use crate::view::Cluster;
+use crate::world::facts::{Change, Observer, Start, Verdict};
+use crate::world::view::Cluster;
 
 pub(super) const ABOUT: &[About] = &[
     About { name: "monotonic_term", property: "a server's term never decreases, even across a crash" },

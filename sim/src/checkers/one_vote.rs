@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 
 use super::About;
-use crate::facts::{Change, Observer, Start, Verdict};
-use crate::failure::Violation;
-use crate::node::NodeId;
+use crate::base::failure::Violation;
+use crate::base::node::NodeId;
 use crate::subject::adapter::AnyAdapter;
 use crate::subject::{Claim, Promise, TermAndVote};
-use crate::view::Cluster;
+use crate::world::facts::{Change, Observer, Start, Verdict};
+use crate::world::view::Cluster;
 
 const NAME: &str = "one_vote";
 

@@ -6,13 +6,13 @@
 //! candidate's own count.
 
 use super::About;
-use crate::facts::{Change, Observer, Start, Verdict};
-use crate::failure::Violation;
-use crate::membership::Membership;
-use crate::node::{MAX_NODES, NodeId, NodeSet};
+use crate::base::failure::Violation;
+use crate::base::membership::Membership;
+use crate::base::node::{MAX_NODES, NodeId, NodeSet};
 use crate::subject::adapter::AnyAdapter;
 use crate::subject::{Claim, Role};
-use crate::view::Cluster;
+use crate::world::facts::{Change, Observer, Start, Verdict};
+use crate::world::view::Cluster;
 
 const NAME: &str = "pre_vote";
 

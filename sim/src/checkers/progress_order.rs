@@ -3,14 +3,14 @@
 //! about a follower is forgotten when it leaves the configuration.
 
 use super::About;
-use crate::facts::{Change, Observer, Start, Verdict};
-use crate::failure::Violation;
-use crate::membership::Membership;
-use crate::node::{MAX_NODES, NodeId, NodeSet, PerNode};
+use crate::base::failure::Violation;
+use crate::base::membership::Membership;
+use crate::base::node::{MAX_NODES, NodeId, NodeSet, PerNode};
 use crate::subject::Observation;
 use crate::subject::adapter::AnyNode;
-pub use crate::view::Acknowledgements;
-use crate::view::Cluster;
+use crate::world::facts::{Change, Observer, Start, Verdict};
+pub use crate::world::view::Acknowledgements;
+use crate::world::view::Cluster;
 
 const NAME: &str = "progress_order";
 

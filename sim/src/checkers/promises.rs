@@ -2,12 +2,12 @@
 //! durable (Figure 2: "updated on stable storage before responding to RPCs").
 
 use super::About;
-use crate::facts::{Observer, Verdict};
-use crate::failure::Violation;
-use crate::node::NodeId;
+use crate::base::failure::Violation;
+use crate::base::node::NodeId;
 use crate::subject::adapter::{AnyAdapter, AnyDisk, AnyNode, DiskState};
 use crate::subject::{Claim, Disk, LogEntry, Promise, TermAndVote};
-use crate::view::Cluster;
+use crate::world::facts::{Observer, Verdict};
+use crate::world::view::Cluster;
 
 const NAME: &str = "promises";
 

@@ -9,12 +9,12 @@
 use std::hash::{Hash, Hasher};
 
 use super::About;
-use crate::facts::{Answered, Arrival, Envelope, Observer, Verdict};
-use crate::failure::Violation;
-use crate::membership::Membership;
-use crate::node::{MAX_NODES, NodeId, NodeSet};
+use crate::base::failure::Violation;
+use crate::base::membership::Membership;
+use crate::base::node::{MAX_NODES, NodeId, NodeSet};
 use crate::subject::{Observation, RequestId, Response, Role};
-use crate::view::Cluster;
+use crate::world::facts::{Answered, Arrival, Envelope, Observer, Verdict};
+use crate::world::view::Cluster;
 
 const NAME: &str = "read_confirmation";
 

@@ -6,14 +6,14 @@
 
 use super::About;
 use super::durability::NAME;
-use crate::choices::Choices;
-use crate::facts::{Change, Observer, Verdict};
-use crate::failure::Violation;
-use crate::fault::Fault;
-use crate::node::{NodeId, NodeSet, PerNode};
+use crate::base::choices::Choices;
+use crate::base::failure::Violation;
+use crate::base::node::{NodeId, NodeSet, PerNode};
+use crate::plan::faults::Fault;
 use crate::subject::Role;
 use crate::subject::adapter::AnyAdapter;
-use crate::view::Cluster;
+use crate::world::facts::{Change, Observer, Verdict};
+use crate::world::view::Cluster;
 
 /// The property has the name `durability`, and is listed there.
 pub(super) const ABOUT: &[About] = &[];

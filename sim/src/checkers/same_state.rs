@@ -8,11 +8,11 @@
 use std::collections::BTreeMap;
 
 use super::About;
-use crate::facts::{Observer, Verdict};
-use crate::failure::Violation;
-use crate::node::NodeId;
+use crate::base::failure::Violation;
+use crate::base::node::NodeId;
 use crate::subject::adapter::AnyNode;
-use crate::view::Cluster;
+use crate::world::facts::{Observer, Verdict};
+use crate::world::view::Cluster;
 
 const NAME: &str = "same_state";
 

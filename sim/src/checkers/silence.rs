@@ -6,13 +6,13 @@
 //! itself remembers. A vote for a candidate that the leader has asked to campaign is allowed.
 
 use super::About;
-use crate::facts::{Observer, Verdict};
-use crate::failure::Violation;
-use crate::node::NodeId;
+use crate::base::failure::Violation;
+use crate::base::node::NodeId;
 use crate::subject::adapter::AnyAdapter;
 use crate::subject::{Claim, Promise};
-pub use crate::view::LeaderContacts as Silences;
-use crate::view::{Cluster, VoteRequest};
+use crate::world::facts::{Observer, Verdict};
+pub use crate::world::view::LeaderContacts as Silences;
+use crate::world::view::{Cluster, VoteRequest};
 
 const NAME: &str = "silence";
 

@@ -3,11 +3,11 @@
 //! [`applied`](super::applied) checks the contents of a snapshot, when a state machine continues from them.
 
 use super::About;
-use crate::facts::{Change, DiskChange, Observer, SnapshotChange, Start, Verdict};
-use crate::failure::Violation;
-use crate::node::{NodeId, PerNode};
+use crate::base::failure::Violation;
+use crate::base::node::{NodeId, PerNode};
 use crate::subject::LogEntry;
-use crate::view::Cluster;
+use crate::world::facts::{Change, DiskChange, Observer, SnapshotChange, Start, Verdict};
+use crate::world::view::Cluster;
 
 const NAME: &str = "snapshots";
 

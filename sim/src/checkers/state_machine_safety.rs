@@ -5,12 +5,12 @@
 //! from then on.
 
 use super::About;
-use crate::facts::{Appended, Change, Observer, Verdict};
-use crate::failure::Violation;
-use crate::node::NodeId;
+use crate::base::failure::Violation;
+use crate::base::node::NodeId;
 use crate::subject::LogEntry;
-use crate::view::Cluster;
-pub use crate::view::CommittedLog as StateMachineSafety;
+use crate::world::facts::{Appended, Change, Observer, Verdict};
+use crate::world::view::Cluster;
+pub use crate::world::view::CommittedLog as StateMachineSafety;
 
 const NAME: &str = "state_machine_safety";
 

@@ -7,15 +7,15 @@
 use std::hash::{Hash, Hasher};
 
 use super::About;
-use crate::facts::{Change, Observer, Start, Verdict};
-use crate::failure::Violation;
-use crate::fault::{Fault, TimedFault};
-use crate::heal::{Heal, Outside};
-use crate::membership::Membership;
-use crate::node::{MAX_NODES, NodeId, NodeSet, PerNode};
+use crate::base::failure::Violation;
+use crate::base::membership::Membership;
+use crate::base::node::{MAX_NODES, NodeId, NodeSet, PerNode};
+use crate::plan::faults::{Fault, TimedFault};
+use crate::plan::heal::{Heal, Outside};
 use crate::subject::adapter::{AnyAdapter, AnyNode};
 use crate::subject::{Claim, Observation, Role};
-use crate::view::Cluster;
+use crate::world::facts::{Change, Observer, Start, Verdict};
+use crate::world::view::Cluster;
 
 const NAME: &str = "steady_leader";
 

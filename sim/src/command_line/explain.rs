@@ -13,16 +13,18 @@ use super::progress::Progress;
 use super::protocol::{Found, Outcome};
 use super::session::Session;
 use super::tape_file::TapeFile;
-use crate::any_world::AnyWorld;
+use crate::base::failure::{Failure, FailureKind};
+use crate::base::wrapping::wrapped;
 use crate::checkers;
-use crate::explain::{Explanation, Necessity, Share, TurningPoint, Turns, explain_watched};
-use crate::failure::{Failure, FailureKind};
-use crate::plan_error::PlanError;
+use crate::plan::decisions::{Decision, Decisions, Otherwise};
+use crate::plan::error::PlanError;
 use crate::run::RunReport;
+use crate::run::any_world::AnyWorld;
+use crate::shrink::explain::{Explanation, Necessity, Share, TurningPoint, Turns, explain_watched};
 use crate::shrink::{Shrinking, Sizes, shrink_tape_to};
 use crate::subject::adapter::SubjectInfo;
-use crate::tape::{AnyTape, Decision, Decisions, Otherwise, Tape};
-use crate::trace::{Length, Record, Slice, legend, timeline, wrapped};
+use crate::tape::{AnyTape, Tape};
+use crate::trace::{Length, Record, Slice, legend, timeline};
 
 pub(super) fn of_seed(session: &Session, args: &ExplainArgs, found: Found, seed: u64) -> Outcome {
     let scenario = found.scenario.under(args.engine.engine()?);

@@ -8,12 +8,12 @@ use serde::Serialize;
 use super::args::ListArgs;
 use super::output::{print, print_json};
 use super::protocol::{AnyProtocol, Outcome};
-use crate::any_scenario::AnyScenario;
+use crate::base::wrapping::wrapped;
 use crate::checkers;
-use crate::engine;
-use crate::faults::FaultClass;
-use crate::marks::Mark;
-use crate::trace::wrapped;
+use crate::coverage::engine;
+use crate::plan::faults::FaultClass;
+use crate::run::any_scenario::AnyScenario;
+use crate::trace::marks::Mark;
 
 #[derive(Serialize)]
 struct Document {

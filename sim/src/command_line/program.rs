@@ -16,7 +16,7 @@ use super::protocol::{AnyProtocol, Files, Found, Outcome, Protocol};
 use super::session::Session;
 use super::tape_file::{SeedOrTape, TapeFile};
 use super::{explain, fuzz, list, output, replay, shrink};
-use crate::environment::Environment;
+use crate::base::environment::Environment;
 use crate::subject::Subject;
 
 /// The commands that take the options of a scenario: its name, its protocol, its files.
@@ -231,7 +231,8 @@ impl Program {
             Verb::Replay(args) => match (&args.tape, args.seed.unwrap_or_default()) {
                 (Some(path), _) => {
                     let file = TapeFile::read(path)?;
-                    self.find_for(&file, arguments).and_then(|one| replay::of_tape(&session(one), one.subject, args, &file))
+                    self.find_for(&file, arguments)
+                        .and_then(|one| replay::of_tape(&session(one), one.subject, args, &file))
                 }
                 (None, seed) => {
                     with_scenario(&args.target, &|session, found| replay::of_seed(session, args, found, seed))
@@ -250,9 +251,9 @@ impl Program {
                 SeedOrTape::Seed(seed) => {
                     with_scenario(&args.target, &|session, found| explain::of_seed(session, args, found, seed))
                 }
-                SeedOrTape::Tape(file) => {
-                    self.find_for(&file, arguments).and_then(|one| explain::of_tape(&session(one), one.subject, args, &file))
-                }
+                SeedOrTape::Tape(file) => self
+                    .find_for(&file, arguments)
+                    .and_then(|one| explain::of_tape(&session(one), one.subject, args, &file)),
             },
             Verb::Explore(args) => on(&args.subject).and_then(|one| one.explore(&session(one), args)),
             Verb::List(args) => list::run(args, &self.protocols),

@@ -7,15 +7,15 @@ use std::process::ExitCode;
 
 use super::args::Target;
 use super::explore::{self, ExploreArgs};
-use crate::any_scenario::AnyScenario;
+use crate::run::any_scenario::AnyScenario;
 use crate::subject::adapter::{AnySettings, Searched, SearchedSubject, SubjectInfo};
 
 use super::session::Session;
 
-use crate::engine::Explorable;
-use crate::replayed::Replayed;
-use crate::scenario::Scenario;
+use crate::run::scenario::Scenario;
 use crate::subject::Subject;
+use crate::subject::explorable::Explorable;
+use crate::subject::replayed::Replayed;
 
 /// The exit code of a command. An error is one line about a wrong argument or file.
 pub(super) type Outcome = Result<ExitCode, String>;

@@ -12,12 +12,13 @@ use super::output::{print, print_json, warn};
 use super::protocol::{Found, Outcome};
 use super::session::{Session, processors};
 use super::tape_file::TapeFile;
-use crate::any_scenario::AnyScenario;
-use crate::failure::Failure;
-use crate::folder::{Original, page_of_seed, shrink_summary, write_run};
+use crate::base::failure::Failure;
+use crate::base::wrapping::wrapped;
+use crate::run::any_scenario::AnyScenario;
+use crate::shrink::folder::{Original, page_of_seed, shrink_summary, write_run};
 use crate::shrink::{Shrinking, Shrunk, Sizes, shrink_any_seed, shrink_tape_to};
 use crate::subject::adapter::{AnySettings, SubjectInfo};
-use crate::trace::{Length, Slice, timeline, wrapped};
+use crate::trace::{Length, Slice, timeline};
 
 /// What `shrink --json` prints.
 #[derive(Serialize)]

@@ -2,10 +2,10 @@
 
 use std::path::Path;
 
-use crate::environment::parse_seed;
+use crate::base::environment::parse_seed;
+use crate::base::text_file;
 use crate::subject::adapter::SubjectInfo;
 use crate::tape::{AnyTape, label};
-use crate::text_file;
 
 /// What the argument `SEED|TAPE` names.
 pub(super) enum SeedOrTape<'a> {

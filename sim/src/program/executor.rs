@@ -17,8 +17,8 @@ use rand::TryRng;
 use super::local::Local;
 use super::promise::Promise;
 use super::tokio;
-use crate::choices::Choice;
-use crate::node::NodeId;
+use crate::base::choices::Choice;
+use crate::base::node::NodeId;
 
 /// The order of ready tasks changes once in this period, about 134 ms. The period is long, so that a step keeps its order when
 /// a tape moves it by nanoseconds. It is no round number, because timers are often due at round times.
@@ -534,7 +534,7 @@ mod tests {
     use std::rc::Rc;
 
     use super::*;
-    use crate::choices::Choices;
+    use crate::base::choices::Choices;
 
     #[test]
     fn a_late_wake_of_a_task_that_has_ended_does_not_stop_the_next_one() {

@@ -264,10 +264,10 @@ use std::fmt::Debug;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::choices::Choice;
-use crate::engine::Fingerprint;
+use crate::base::choices::Choice;
+use crate::base::fingerprint::Fingerprint;
+use crate::base::node::NodeId;
 use crate::linearizability::{Access, Op, Outcome, Verdict};
-use crate::node::NodeId;
 use crate::subject::{Claim, Disk, LeadershipMessage, Silence, note_default_invariant};
 
 use calls::Says;

@@ -13,10 +13,10 @@ use super::executor::Executor;
 use super::inbox::Inbox;
 use super::local::Local;
 use super::promise::Promise;
-use crate::choices::Choice;
-use crate::fault::WriteError;
-use crate::node::NodeId;
-use crate::operation::Operation;
+use crate::base::choices::Choice;
+use crate::base::node::NodeId;
+use crate::plan::faults::WriteError;
+use crate::plan::operation::Operation;
 
 pub(super) struct NodeState {
     pub(super) executor: Executor,

@@ -2,8 +2,8 @@
 
 use std::fmt;
 
-use crate::membership::Membership;
-use crate::node::{NodeId, NodeSet};
+use crate::base::membership::Membership;
+use crate::base::node::{NodeId, NodeSet};
 use crate::subject::{LogEntry, Observation};
 
 /// The state of a node as the checkers see it.

@@ -6,12 +6,14 @@
 //! and the times are made shorter and rounder. Other seeds that fail in the same way are shrunk too, if the failure is
 //! late or the result is long.
 
+#[doc(hidden)]
+pub mod explain;
+pub(crate) mod folder;
 mod passes;
-pub(crate) mod recording;
+mod recording;
 mod starts;
 mod steps;
 mod times;
-pub(crate) mod timetable;
 mod tries;
 
 use std::sync::Arc;
@@ -19,21 +21,20 @@ use std::sync::Arc;
 pub(crate) use self::tries::Sizes;
 
 use self::tries::{FailingRun, Tries};
-use crate::any_scenario::AnyScenario;
-use crate::choices::Choices;
-use crate::engine::Engine;
-use crate::failure::{Failure, FailureKind};
-use crate::plan_error::PlanError;
+use crate::base::choices::Choices;
+use crate::base::failure::{Failure, FailureKind};
+use crate::plan::decisions::{Decisions, Otherwise};
+use crate::plan::error::PlanError;
+use crate::plan::order::Engine;
 use crate::run;
-use crate::scenario::Scenario;
+use crate::run::any_scenario::AnyScenario;
+use crate::run::scenario::Scenario;
 use crate::subject::Subject;
 use crate::subject::adapter::AnySettings;
-use crate::tape::{AnyTape, CLEAN, Decisions, Otherwise, Tape};
+use crate::tape::{AnyTape, CLEAN, Tape};
 
-#[doc(hidden)]
-#[expect(deprecated, reason = "the old name of `shrink_summary`")]
-pub use crate::folder::how_far;
-pub use crate::folder::{FILES, shrink_summary, write_folder};
+pub use self::folder::{FILES, shrink_summary, write_folder};
+pub use crate::old_paths::in_shrink::*;
 
 /// How to shrink a run, and how much work to spend on it.
 #[derive(Clone, Copy)]

@@ -1,15 +1,16 @@
 //! Shrinks one recorded run: which changes are tried, and in which order.
 
-use super::recording::Recording;
 use super::starts::{self, SHORT};
 use super::steps::{self, Effects};
 use super::times;
-use super::timetable::Undelivered;
 use super::tries::{Candidate, FailingRun, Tries};
+use crate::base::failure::FailureKind;
 use crate::checkers::durability;
-use crate::failure::FailureKind;
-use crate::plan::{AnyPlan, Plan};
-use crate::tape::{Decision, Jitter};
+use crate::plan::Plan;
+use crate::plan::decisions::{Decision, Jitter};
+use crate::subject::adapter::AnyPlan;
+use crate::world::tape::recording::Recording;
+use crate::world::tape::timetable::Undelivered;
 
 /// A run of more steps is hard to read. It is worth a second attempt.
 const READABLE: usize = 30;

@@ -2,9 +2,9 @@
 
 use super::tries::{Candidate, EVENTS_FOR_A_START, FailingRun, Tries};
 use super::{Shrinking, Work};
-use crate::failure::{Failure, FailureKind};
+use crate::base::failure::{Failure, FailureKind};
 use crate::plan::Plan;
-use crate::plan_error::PlanError;
+use crate::plan::error::PlanError;
 use crate::tape::AnyTape;
 
 /// A run of at most this many steps is short enough. Nothing shorter is looked for.

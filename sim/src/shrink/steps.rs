@@ -1,18 +1,18 @@
 //! Removes steps from a recording, from the largest parts to the smallest.
 
-use super::recording::{Cause, Recording, Step};
 use super::starts::SHORT;
-use super::timetable::Undelivered;
 use super::tries::{Candidate, FailingRun, Tries};
-use crate::node::{MAX_NODES, NodeId};
-use crate::plan::AnyPlan;
+use crate::base::node::{MAX_NODES, NodeId};
+use crate::subject::adapter::AnyPlan;
+use crate::world::tape::recording::{Cause, Recording, Step};
+use crate::world::tape::timetable::Undelivered;
 
 /// What happens to the deliveries that follow from a removed step.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Effects {
     /// They are removed too.
     Removed,
-    /// They stay, and deliver what the nodes send instead: see [`Timetable`](super::timetable::Timetable).
+    /// They stay, and deliver what the nodes send instead: see [`Timetable`](crate::world::tape::timetable::Timetable).
     Kept(Undelivered),
 }
 

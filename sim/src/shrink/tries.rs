@@ -4,14 +4,14 @@
 use std::sync::Arc;
 
 use super::Shrinking;
-use super::recording::Recording;
-use super::timetable::{Timetable, Undelivered};
-use crate::any_scenario::AnyScenario;
-use crate::failure::{Failure, FailureKind};
-use crate::heal::Heal;
-use crate::plan::AnyPlan;
+use crate::base::failure::{Failure, FailureKind};
+use crate::plan::decisions::Decisions;
+use crate::plan::heal::Heal;
+use crate::run::any_scenario::AnyScenario;
 use crate::run::run_by_timetable;
-use crate::tape::Decisions;
+use crate::subject::adapter::AnyPlan;
+use crate::world::tape::recording::Recording;
+use crate::world::tape::timetable::{Timetable, Undelivered};
 
 /// Starting a run takes about as much time as this many events.
 pub(super) const EVENTS_FOR_A_START: u64 = 100;

@@ -1,6 +1,6 @@
 //! What messages promise, and what they say about leadership. The checkers hold senders and receivers to it.
 
-use crate::node::NodeId;
+use crate::base::node::NodeId;
 
 /// What the sender of a message binds itself to.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -58,10 +58,6 @@ pub struct Silence {
     /// True if a node that restarts goes on ignoring them. Necessary where leases rely on it.
     pub outlives_restart: bool,
 }
-
-/// The old name of [`LeadershipMessage`].
-#[deprecated(note = "renamed to `LeadershipMessage`")]
-pub type OfLeader = LeadershipMessage;
 
 /// What a message tells a voter about leadership: that its sender leads, or that it wants to lead.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -3,9 +3,9 @@
 use std::fmt;
 
 use super::Subject;
-use crate::choices::Choice;
-use crate::node::{NodeId, NodeSet};
-use crate::operation::Operation;
+use crate::base::choices::Choice;
+use crate::base::node::{NodeId, NodeSet};
+use crate::plan::operation::Operation;
 
 /// What a node gets at its start, apart from the contents of its disk.
 #[derive(Debug)]

@@ -4,9 +4,12 @@ pub(crate) mod adapter;
 mod claim;
 mod default_invariant;
 mod disk;
+pub(crate) mod explorable;
 mod input;
 mod observation;
 mod output;
+pub(crate) mod replayed;
+pub(crate) mod synchronous;
 mod within;
 
 use std::fmt::Debug;
@@ -14,13 +17,11 @@ use std::fmt::Debug;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::choices::Choice;
-use crate::fault::WriteError;
+use crate::base::choices::Choice;
 use crate::linearizability::{Access, Op, Outcome, Verdict};
+use crate::plan::faults::WriteError;
 
-#[doc(hidden)]
-#[expect(deprecated, reason = "the old name of `LeadershipMessage`")]
-pub use claim::OfLeader;
+pub use crate::old_paths::in_subject::*;
 pub use claim::{Candidacy, Claim, LeadershipMessage, Promise, Silence};
 pub(crate) use default_invariant::{has_own_invariant, was_called as note_default_invariant};
 pub use disk::Disk;
@@ -31,11 +32,11 @@ pub use output::{Outputs, Response};
 pub use within::PassedOn;
 pub(crate) use within::delegate_to_inner;
 
-pub use crate::blocks::Blocks;
-pub use crate::membership::Membership;
-pub use crate::node::{MAX_NODES, NodeId, NodeSet};
-pub use crate::replayed::Replayed;
-pub use crate::synchronous::Synchronous;
+pub use self::replayed::Replayed;
+pub use self::synchronous::Synchronous;
+pub use crate::base::blocks::Blocks;
+pub use crate::base::membership::Membership;
+pub use crate::base::node::{MAX_NODES, NodeId, NodeSet};
 
 /// A protocol under test. One value of the type is one running node.
 ///

@@ -2,8 +2,8 @@
 
 use serde::Serialize;
 
-use crate::membership::Membership;
-use crate::node::NodeId;
+use crate::base::membership::Membership;
+use crate::base::node::NodeId;
 
 /// The role of a Raft node.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default, Serialize)]

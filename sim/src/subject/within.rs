@@ -3,7 +3,7 @@
 use std::marker::PhantomData;
 
 use super::{Disk, Outputs, RequestId, Response, Subject};
-use crate::node::NodeId;
+use crate::base::node::NodeId;
 
 /// The outputs of a wrapped subject: every call goes on to `O`, the outputs that the wrapper `S` was given.
 pub struct PassedOn<'a, S, O> {
@@ -100,8 +100,8 @@ macro_rules! delegate_to_inner {
 
         fn upgraded(
             settings: &$S::Settings,
-            node: $crate::NodeId,
-            choice: &mut $crate::Choice,
+            node: $crate::subject::NodeId,
+            choice: &mut $crate::base::choices::Choice,
         ) -> Option<$S::Settings> {
             $S::upgraded(settings, node, choice)
         }
@@ -110,7 +110,7 @@ macro_rules! delegate_to_inner {
             $S::trusts_clocks(settings)
         }
 
-        fn asks_first(settings: &$S::Settings, node: $crate::NodeId) -> bool {
+        fn asks_first(settings: &$S::Settings, node: $crate::subject::NodeId) -> bool {
             $S::asks_first(settings, node)
         }
 
@@ -118,7 +118,12 @@ macro_rules! delegate_to_inner {
             $S::message_kind(message)
         }
 
-        fn draw_command(settings: &$S::Settings, client: u16, number: u32, choice: &mut $crate::Choice) -> $S::Command {
+        fn draw_command(
+            settings: &$S::Settings,
+            client: u16,
+            number: u32,
+            choice: &mut $crate::base::choices::Choice,
+        ) -> $S::Command {
             $S::draw_command(settings, client, number, choice)
         }
 
@@ -158,7 +163,11 @@ macro_rules! delegate_to_inner {
             $S::over_limit(settings, message)
         }
 
-        fn claim(from: $crate::NodeId, to: $crate::NodeId, message: &$S::Message) -> Option<$crate::Claim> {
+        fn claim(
+            from: $crate::subject::NodeId,
+            to: $crate::subject::NodeId,
+            message: &$S::Message,
+        ) -> Option<$crate::subject::Claim> {
             $S::claim(from, to, message)
         }
 
@@ -175,15 +184,15 @@ macro_rules! delegate_to_inner {
             self.inner().state_digest()
         }
 
-        fn log_entry(&self, index: u64) -> Option<$crate::LogEntry> {
+        fn log_entry(&self, index: u64) -> Option<$crate::subject::LogEntry> {
             self.inner().log_entry(index)
         }
 
-        fn log_membership(&self, index: u64) -> Option<$crate::Membership> {
+        fn log_membership(&self, index: u64) -> Option<$crate::subject::Membership> {
             self.inner().log_membership(index)
         }
 
-        fn coming_memberships(&self) -> impl Iterator<Item = $crate::Membership> {
+        fn coming_memberships(&self) -> impl Iterator<Item = $crate::subject::Membership> {
             self.inner().coming_memberships()
         }
 
@@ -195,11 +204,11 @@ macro_rules! delegate_to_inner {
             self.inner().snapshot_term()
         }
 
-        fn lease_vouchers(&self, now_ns: u64) -> $crate::NodeSet {
+        fn lease_vouchers(&self, now_ns: u64) -> $crate::subject::NodeSet {
             self.inner().lease_vouchers(now_ns)
         }
 
-        fn observe_progress(&self) -> impl Iterator<Item = ($crate::NodeId, u64, u64)> {
+        fn observe_progress(&self) -> impl Iterator<Item = ($crate::subject::NodeId, u64, u64)> {
             self.inner().observe_progress()
         }
     };

@@ -5,73 +5,30 @@
 //! clients ask for. Each of these is a [`Decision`] with a name of its own, so adding or removing one leaves all others
 //! as they are.
 
-mod decision;
-
 use std::collections::BTreeMap;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
-pub use self::decision::{Decision, Message, Request};
+use crate::base::choices::Choices;
+use crate::base::environment::{WITHOUT, parse_seed};
+use crate::base::node::NodeId;
+use crate::base::text_file::without_mark;
 use crate::checkers::to_switch_off;
-use crate::choices::Choices;
-use crate::environment::parse_seed;
-use crate::node::NodeId;
-use crate::plan::{AnyPlan, Plan};
-use crate::plan_error::{LONGEST_NS, PlanError};
+pub use crate::old_paths::in_tape::*;
+use crate::plan::Plan;
+pub use crate::plan::decisions::{Decision, Decisions, Jitter, Message, Otherwise, Request};
+use crate::plan::error::{LONGEST_NS, PlanError};
+use crate::subject::adapter::AnyPlan;
 use crate::subject::adapter::{AnySettings, JsonError, SubjectInfo};
 use crate::subject::{Setup, Subject};
-use crate::text_file::without_mark;
-
-/// The old name of [`Decision`].
-#[deprecated(note = "renamed to `Decision`")]
-pub type Key = Decision;
 
 /// The version of tapes that this crate reads and writes.
 pub const VERSION: u32 = 1;
 
 /// The value of [`Tape::expects`] for a run that does not fail.
 pub const CLEAN: &str = "clean";
-
-/// What happens where a tape does not name a decision.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum Otherwise {
-    /// What the seed says. The run is that of the seed, except for what the tape names.
-    #[default]
-    Seed,
-    /// Nothing bad: each message arrives once and takes the median time, so do writes, and a crash loses no write. What
-    /// a protocol draws at random, and what clients ask for, still comes from the seed.
-    Benign,
-    /// Nothing happens while the faults last, except for what the tape names: no message arrives, no node notices a
-    /// deadline, and no client sends a request. A healed phase still comes from the seed.
-    Nothing,
-}
-
-/// The random numbers that the protocol draws itself, for example for its election timeouts.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum Jitter {
-    /// Those of the seed.
-    #[default]
-    Seed,
-    /// Numbers close to 0. Then every deadline is due early enough to be noticed at the time that the tape names,
-    /// however often the protocol draws. Only for runs without a healed phase: there, two candidates would always
-    /// campaign at the same time.
-    Least,
-}
-
-/// The decisions of a run that do not come from its seed.
-#[derive(Clone, PartialEq, Debug, Default)]
-pub struct Decisions {
-    /// What happens where `values` has no entry.
-    pub otherwise: Otherwise,
-    /// The random numbers of the protocol itself.
-    pub jitter: Jitter,
-    /// The value of each decision that the tape names.
-    pub values: BTreeMap<Decision, u64>,
-}
 
 /// A run as data.
 #[derive(Clone, PartialEq, Debug)]
@@ -185,9 +142,6 @@ pub fn label(json: &str) -> Result<Label, TapeError> {
     }
     Ok(Label { subject })
 }
-
-/// Stands before the name of each checker that is switched off, in [`Tape::scenario`].
-pub(crate) const WITHOUT: &str = " --without ";
 
 impl<Settings> Tape<Settings> {
     /// The same run, with these [checkers](crate::checkers::ALL) switched off.

@@ -5,7 +5,7 @@ use std::fmt;
 use serde::Serialize;
 
 use super::Record;
-use crate::failure::{Failure, FailureKind};
+use crate::base::failure::{Failure, FailureKind};
 
 /// The first difference between two runs that should have been the same.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
@@ -132,7 +132,7 @@ impl fmt::Display for Divergence {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::node::NodeId;
+    use crate::base::node::NodeId;
     use crate::trace::{Change, Details, Sent, What};
 
     fn record(event: u64) -> Record {

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt::Write;
 
 use super::{Record, Request, Slice, What};
-use crate::node::NodeId;
+use crate::base::node::NodeId;
 use crate::subject::ShownClient;
 
 /// The largest number of arrows and notes in a diagram. More would be unreadable.

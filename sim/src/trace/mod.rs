@@ -5,29 +5,36 @@
 
 mod causes;
 mod divergence;
+#[doc(hidden)]
+pub mod history;
+pub(crate) mod marks;
 mod mermaid;
+pub(crate) mod model_history;
 mod named;
+#[cfg(feature = "command-line")]
 mod perfetto;
 mod record;
 mod shiviz;
 mod slice;
 mod timeline;
+pub(crate) mod totals;
 
 pub(crate) use causes::Source;
 pub use divergence::{Difference, Divergence};
 pub use mermaid::mermaid;
 pub(crate) use named::Named;
+#[cfg(feature = "command-line")]
 pub(crate) use perfetto::perfetto;
 pub use record::{Change, Message, Record, Request, Sent, StateChange, What};
 pub(crate) use record::{Details, LogDetails, STALLED_WRITE};
 pub use shiviz::{SHIVIZ_PARSER, shiviz};
 pub use slice::Slice;
+pub(crate) use timeline::legend;
 pub use timeline::{Length, MOST_ON_A_PAGE, timeline};
-pub(crate) use timeline::{WIDTH, legend, wrapped};
 
 use causes::Causes;
 
-use crate::node::NodeId;
+use crate::base::node::NodeId;
 
 /// The hash of a run and, where the run is recorded, its records.
 #[derive(Clone, Debug, Default)]

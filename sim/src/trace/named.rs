@@ -3,7 +3,7 @@
 use serde::Serialize;
 
 use super::Record;
-use crate::history::ClientOp;
+use super::history::ClientOp;
 use crate::subject::RequestId;
 
 /// An event or an operation, and the name of its request. The fields `client` and `number` count from 0. The name counts

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use serde_json::{Value, json};
 
 use super::{Change, Record, Request, What};
-use crate::node::NodeId;
+use crate::base::node::NodeId;
 use crate::subject::{Role, ShownClient};
 
 /// The process with the nodes, and the one with the clients.

@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::{Serialize, Serializer};
 
-use crate::node::NodeId;
+use crate::base::node::NodeId;
 use crate::subject::{LogEntry, Observation, RequestId, Role, ShownClient};
 
 /// The record of one event. In JSON Lines, one line.
@@ -29,7 +29,7 @@ pub struct Record {
     /// The messages that were sent, in order.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub sent: Vec<Sent>,
-    /// What else a [page](crate::page) shows.
+    /// What else a [page](crate::report::page) shows.
     #[serde(skip)]
     pub(crate) details: Details,
     /// The hash of the run after the event.

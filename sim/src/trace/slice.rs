@@ -14,8 +14,8 @@ use std::collections::BTreeSet;
 
 use super::timeline::has_roles;
 use super::{Change, Record, StateChange, What};
-use crate::failure::{Failure, FailureKind};
-use crate::node::{MAX_NODES, NodeId};
+use crate::base::failure::{Failure, FailureKind};
+use crate::base::node::{MAX_NODES, NodeId};
 use crate::subject::{RequestId, Role};
 
 /// A slice takes the whole past of nodes without roles only if it then has at most this many events.
@@ -63,7 +63,7 @@ impl Slice {
             let is_first = |record: &&Record| record.changes.iter().any(|change| commits(change, index));
             search.add_found(records.iter().find(is_first));
         }
-        if failure.checker == crate::history::NAME {
+        if failure.checker == crate::trace::history::NAME {
             failure.detail.lines().skip(1).for_each(|line| search.add_operation(line, last.event));
         }
         if search.named.is_about_hearing {

@@ -3,11 +3,10 @@
 use std::fmt::Write;
 
 use super::{Change, Record, Slice, What};
-use crate::node::NodeId;
+use crate::base::node::NodeId;
+use crate::base::wrapping::{WIDTH, wrapped};
 use crate::subject::Role;
 
-/// Lines are wrapped to this width, unless a single word is longer.
-pub(crate) const WIDTH: usize = 100;
 /// The width of the columns for the time and the number of the event.
 const HEAD: usize = 21;
 /// The width of the column of a node.
@@ -140,25 +139,6 @@ fn write_line(text: &mut String, record: &Record, lanes: &[Lane], has_roles: boo
     }
     *text += row.trim_end();
     text.push('\n');
-}
-
-/// `words` in lines that begin at the column `indent` and end at [`WIDTH`]. The first one gets no indentation.
-pub(crate) fn wrapped(words: &str, indent: usize) -> String {
-    let mut text = String::new();
-    let mut column = indent;
-    for word in words.split(' ') {
-        let length = word.chars().count();
-        if column > indent && column + length > WIDTH {
-            text.truncate(text.trim_end().len());
-            let _ = write!(text, "\n{:indent$}", "");
-            column = indent;
-        }
-        text += word;
-        text.push(' ');
-        column += length + 1;
-    }
-    text.truncate(text.trim_end().len());
-    text
 }
 
 /// True for faults, operations and changes of leader, which a reader needs to follow the run.

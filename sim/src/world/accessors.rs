@@ -1,12 +1,12 @@
 //! What others can read of a run, while it goes on and after its end.
 
 use super::Simulator;
-use crate::facts::Observer;
-use crate::failure::Failure;
-use crate::marks::{Mark, MarkCounts};
-use crate::totals::Totals;
+use super::facts::Observer;
+use super::view::Cluster;
+use crate::base::failure::Failure;
 use crate::trace::Record;
-use crate::view::Cluster;
+use crate::trace::marks::{Mark, MarkCounts};
+use crate::trace::totals::Totals;
 
 impl<O: Observer> Simulator<O> {
     pub(crate) fn cluster(&self) -> &Cluster {

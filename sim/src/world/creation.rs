@@ -1,28 +1,29 @@
 //! Makes a run from its plan and its seed, and draws the rest of a run anew.
 
 use super::Simulator;
-use super::ambush::Ambushes;
-use super::by_priority::ByPriority;
 use super::event::Event;
-use super::growth::Growth;
-use super::host::{Alarms, Host};
+use super::faults::ambush::Ambushes;
+use super::nodes::host::{Alarms, Host};
+use super::runaway::Growth;
+use super::search::by_priority::ByPriority;
 
-use super::outputs::Unfinished;
+use super::clients::client::Client;
+use super::facts::Observer;
+use super::faults::budget::Atlas;
+use super::network::links::Links;
+use super::nodes::outputs::Unfinished;
 use super::tape::{EARLY_NS, TapedRun};
-use crate::atlas::Atlas;
-use crate::choices::{Choices, Turn};
-use crate::clients::Client;
-use crate::clock::Clock;
-use crate::facts::Observer;
-use crate::faults::{FaultClass, FaultCounts};
-use crate::network::Links;
-use crate::node::{NodeId, NodeSet, PerNode};
-use crate::plan::{AnyPlan, Clients};
-use crate::plan_error::PlanError;
-use crate::queue::Queue;
-use crate::totals::FeatureCounts;
+use super::view::{Cluster, View};
+use crate::base::choices::{Choices, Turn};
+use crate::base::clock::Clock;
+use crate::base::node::{NodeId, NodeSet, PerNode};
+use crate::base::queue::Queue;
+use crate::plan::Clients;
+use crate::plan::error::PlanError;
+use crate::plan::faults::{FaultClass, FaultCounts};
+use crate::subject::adapter::AnyPlan;
 use crate::trace::Trace;
-use crate::view::{Cluster, View};
+use crate::trace::totals::FeatureCounts;
 
 impl<O: Observer> Simulator<O> {
     /// The run of `seed` with `plan`, at time 0. Its nodes start with the first [`step`](Self::step).

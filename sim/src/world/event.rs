@@ -3,8 +3,8 @@
 
 use std::fmt;
 
-use super::mail::Letter;
-use crate::node::NodeId;
+use super::network::letter::Letter;
+use crate::base::node::NodeId;
 use crate::subject::adapter::Command;
 use crate::subject::{RequestId, Response};
 
@@ -16,7 +16,7 @@ pub(super) enum Event {
     /// A stale copy of a message arrives, long after the message itself.
     DeliverStaleCopy { from: NodeId, to: NodeId, kind: u8, letter: Letter },
     /// A write completes. Ignored if the node has gone down since its `incarnation`, or if the event does not belong to
-    /// the current [`write_schedule`](super::host::Host::write_schedule).
+    /// the current [`write_schedule`](super::nodes::host::Host::write_schedule).
     Written { node: NodeId, incarnation: u32, schedule: u32 },
     /// A client's request arrives at a node.
     // The request is boxed, as is the response below. Few events have one, and every event is as large as the largest
@@ -39,7 +39,7 @@ pub(super) enum Event {
     FaultStrikes { fault: usize },
     /// A fault is over.
     FaultEnds { fault: usize },
-    /// A node restarts that went down with others, in a [`CrashTogether`](crate::fault::Fault::CrashTogether).
+    /// A node restarts that went down with others, in a [`CrashTogether`](crate::faults::Fault::CrashTogether).
     NodeRestarts { fault: usize, node: NodeId },
     /// An operator asks for an operation of the plan.
     OperatorAsks { operation: usize },

@@ -8,10 +8,10 @@ use clap::Args as ClapArgs;
 
 use super::known::KnownArgs;
 use super::shard_number::Shard;
+use crate::base::environment::parse_seeds;
 use crate::command_line::args::{Target, parse_time};
 use crate::command_line::engine::EngineArgs;
 use crate::command_line::session::processors;
-use crate::environment::parse_seeds;
 
 #[derive(ClapArgs, Debug, Default)]
 pub(in crate::command_line) struct FuzzArgs {

@@ -16,10 +16,11 @@ use serde::{Deserialize, Serialize};
 use super::files::{at, replace};
 use super::shard_number::Shard;
 use super::tally::{Details, Keep, Tally};
-use crate::any_scenario::AnyScenario;
-use crate::campaign::CampaignReport;
-use crate::engine::{Engine, Fingerprint};
-use crate::text_file;
+use crate::base::fingerprint::Fingerprint;
+use crate::base::text_file;
+use crate::plan::order::Engine;
+use crate::run::any_scenario::AnyScenario;
+use crate::run::campaign::CampaignReport;
 
 pub(super) const PROGRESS: &str = "progress.json";
 const RUNS: &str = "runs.jsonl";

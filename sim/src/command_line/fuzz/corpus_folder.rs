@@ -5,12 +5,12 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use super::files::{at, replace};
-use crate::any_scenario::AnyScenario;
+use crate::base::environment::file_name;
+use crate::base::fingerprint::Fingerprint;
 use crate::command_line::tape_file::TapeFile;
-use crate::engine::Fingerprint;
-use crate::environment::file_name;
-use crate::guided::MOST_TAPES;
-use crate::states::Coverage;
+use crate::coverage::guided::MOST_TAPES;
+use crate::coverage::states::Coverage;
+use crate::run::any_scenario::AnyScenario;
 use crate::tape::AnyTape;
 
 const FOLDER: &str = "corpus";

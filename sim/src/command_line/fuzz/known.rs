@@ -5,10 +5,10 @@ use std::path::{Path, PathBuf};
 use clap::Args as ClapArgs;
 
 use super::triage;
+use crate::base::failure::Failure;
+use crate::base::text_file;
 use crate::checkers;
 use crate::command_line::again::quoted;
-use crate::failure::Failure;
-use crate::text_file;
 
 /// What `--known` names.
 #[derive(ClapArgs, Debug, Default)]

@@ -9,7 +9,7 @@ use super::summary::{counts, missing_shards, states};
 use super::tally::Tally;
 use super::triage::{DistinctFailure, State, Triage};
 use crate::command_line::numbers::{counted, grouped, readable};
-use crate::folder::PAGE;
+use crate::shrink::folder::PAGE;
 
 const STYLE: &str = "\
 :root{color-scheme:light dark;--faint:#57606a;--line:#d8dee4;--bad:#b3261e;--panel:#f6f8fa}

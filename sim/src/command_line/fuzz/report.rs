@@ -12,7 +12,8 @@ use super::page::{campaign_page, write_page};
 use super::summary;
 use super::tally::{Group, Tally};
 use super::triage::Triage;
-use crate::any_scenario::AnyScenario;
+use crate::base::environment::run_name;
+use crate::base::fingerprint::Fingerprint;
 use crate::command_line::args::Target;
 use crate::command_line::engine::EngineArgs;
 use crate::command_line::exit;
@@ -21,11 +22,10 @@ use crate::command_line::output::{print, print_json, warn};
 use crate::command_line::progress::Progress;
 use crate::command_line::protocol::{Found, Outcome};
 use crate::command_line::session::Session;
-use crate::coverage::check_faults;
-use crate::coverage::never_met_by;
-use crate::engine::Fingerprint;
-use crate::environment::run_name;
-use crate::judges::Judges;
+use crate::report::active_checkers::Judges;
+use crate::run::any_scenario::AnyScenario;
+use crate::run::goals::check_faults;
+use crate::run::goals::never_met_by;
 
 /// The file with the tape of a changed run before it is shrunk.
 pub(super) const ORIGINAL_TAPE: &str = "original.json";

@@ -8,8 +8,8 @@ use super::files::replace;
 use super::report::{ORIGINAL_TAPE, Reporter};
 use super::tally::Group;
 use super::triage::DistinctFailure;
-use crate::failure::FailureKind;
-use crate::folder::{Original, file_names, original_page, page_of_seed, shrink_summary, write_run};
+use crate::base::failure::FailureKind;
+use crate::shrink::folder::{Original, file_names, original_page, page_of_seed, shrink_summary, write_run};
 use crate::shrink::{Shrinking, Sizes, shrink_any_seed, shrink_tape_to};
 use crate::tape::AnyTape;
 

@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::campaign::CampaignReport;
-use crate::failure::Failure;
+use crate::base::failure::Failure;
+use crate::coverage::states::{Coverage, State};
 use crate::run::RunReport;
-use crate::states::{Coverage, State};
+use crate::run::campaign::CampaignReport;
 
 /// What a campaign remembers of single runs.
 #[derive(Clone, Copy, PartialEq, Eq, Default)]
@@ -171,8 +171,8 @@ impl Tally {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::failure::FailureKind;
-    use crate::totals::Totals;
+    use crate::base::failure::FailureKind;
+    use crate::trace::totals::Totals;
 
     #[test]
     fn an_endless_campaign_keeps_a_bounded_number_of_failures_and_counts_all() {

@@ -14,15 +14,15 @@ use super::files::replace;
 use super::report::Reporter;
 use super::shrinking::{remove_example, write_folders};
 use super::tally::{Group, Tally};
-use crate::any_scenario::AnyScenario;
+use crate::base::environment::file_name;
+use crate::base::failure::Failure;
+use crate::base::text_file;
+use crate::base::wrapping::wrapped;
 use crate::command_line::output::warn;
 use crate::command_line::session::Session;
-use crate::environment::file_name;
-use crate::failure::Failure;
+use crate::run::any_scenario::AnyScenario;
 use crate::subject::adapter::SubjectInfo;
 use crate::tape::AnyTape;
-use crate::text_file;
-use crate::trace::wrapped;
 
 /// The file that `fuzz --out` writes, and `fuzz --against` reads. If the folder has the campaign of another protocol or
 /// scenario already, the name also has those of this one: `campaign-SUBJECT-SCENARIO.json`.

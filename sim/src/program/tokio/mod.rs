@@ -13,7 +13,7 @@ use std::time::Duration;
 use tokio::runtime::{Builder, LocalRuntime, RngSeed};
 
 use super::executor::Executor;
-use crate::run::repeat_caught_panic;
+use crate::base::panics::repeat_caught_panic;
 use timers::Timers;
 
 /// The resolution of the runtime's clock.

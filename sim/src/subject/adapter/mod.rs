@@ -10,23 +10,25 @@
 
 mod info;
 mod outputs;
+mod plan;
 mod searched;
 mod slots;
 mod typed;
 mod views;
 
 pub(crate) use info::{AnySettings, JsonError, SubjectInfo};
+pub(crate) use plan::AnyPlan;
 pub(crate) use searched::{Searched, SearchedAdapter, SearchedSubject};
 pub(crate) use slots::Handle;
 pub(crate) use typed::Adapter;
 pub(crate) use views::{AnyDisk, AnyNode, DiskState, Shown};
 
 use super::{Claim, LeadershipMessage, RequestId, Response, Setup, Silence};
-use crate::choices::Choice;
-use crate::fault::WriteError;
+use crate::base::choices::Choice;
+use crate::base::node::{NodeId, NodeSet};
 use crate::linearizability::{Access, Outcome};
-use crate::node::{NodeId, NodeSet};
-use crate::operation::Operation;
+use crate::plan::faults::WriteError;
+use crate::plan::operation::Operation;
 
 /// The values of one run whose types only the subject knows. A function that takes a handle by value removes its value.
 pub(crate) trait AnyAdapter {

@@ -3,8 +3,9 @@
 use std::marker::PhantomData;
 
 use super::{Adapter, AnyAdapter, AnySettings, Handle};
-use crate::engine::{Explorable, Fingerprint};
-use crate::node::NodeId;
+use crate::base::fingerprint::Fingerprint;
+use crate::base::node::NodeId;
+use crate::subject::explorable::Explorable;
 
 /// Makes the adapters of a search, on any thread.
 pub(crate) trait SearchedSubject: Sync {

@@ -3,9 +3,9 @@
 use super::outputs::StepOutputs;
 use super::slots::Slots;
 use super::{AnyAdapter, AnyDisk, AnyInput, AnyNode, AnySettings, Command, Driver, ElectionRules, Handle, Leadership};
-use crate::choices::Choice;
+use crate::base::choices::Choice;
+use crate::base::node::{MAX_NODES, NodeId, NodeSet};
 use crate::linearizability::Outcome;
-use crate::node::{MAX_NODES, NodeId, NodeSet};
 use crate::subject::{Disk, Input, RequestId, Setup, Subject};
 
 /// Everything of a run that has a type of the subject `S`.

@@ -1,8 +1,8 @@
 //! One node and one disk of any subject, as the simulator and the checkers read them.
 
-use crate::choices::Choice;
-use crate::membership::Membership;
-use crate::node::{NodeId, NodeSet};
+use crate::base::choices::Choice;
+use crate::base::membership::Membership;
+use crate::base::node::{NodeId, NodeSet};
 use crate::subject::{Disk, LogEntry, Observation, Subject, TermAndVote};
 
 /// A running node. Most functions are those of [`Subject`].

@@ -1,9 +1,9 @@
 //! How long a healed core may take to settle.
 
-use crate::facts::Observer;
-use crate::heal::Heal;
-use crate::node::NodeSet;
+use crate::base::node::NodeSet;
+use crate::plan::heal::Heal;
 use crate::world::Simulator;
+use crate::world::facts::Observer;
 
 /// The core must settle within this many longest election timeouts, plus the time for what is under way when the faults
 /// end, and for what must be sent again.

@@ -2,13 +2,13 @@
 
 use super::HealedPhase;
 use super::phase::{Demand, FinalRequest};
-use crate::facts::Observer;
-use crate::node::NodeId;
+use crate::base::node::NodeId;
 use crate::subject::RequestId;
 use crate::subject::adapter::{AnyAdapter, Command};
 use crate::world::Simulator;
+use crate::world::clients::requests::MOST_DRAWS;
 use crate::world::event::Event;
-use crate::world::requests::MOST_DRAWS;
+use crate::world::facts::Observer;
 
 impl<O: Observer> Simulator<O> {
     /// Sends a request to each voter of the settled core. The leader also gets a write after one election timeout, and

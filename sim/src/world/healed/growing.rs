@@ -5,14 +5,14 @@
 
 use super::HealedPhase;
 use super::load::Part;
-use crate::choices::Kind;
-use crate::clients::Client;
-use crate::facts::Observer;
-use crate::node::NodeId;
-use crate::operation::Operation;
+use crate::base::choices::Kind;
+use crate::base::node::NodeId;
+use crate::plan::operation::Operation;
 use crate::subject::adapter::AnyAdapter;
 use crate::world::Simulator;
+use crate::world::clients::client::Client;
 use crate::world::event::Event;
+use crate::world::facts::Observer;
 
 /// In this many of a million cases where the core can grow at once, it does. In the others, voters are removed first.
 const GROWS_PPM: u32 = 500_000;

@@ -2,13 +2,13 @@
 //! writes. This is for subjects that set [`Subject::PROGRESSES_UNDER_LOAD`](crate::Subject::PROGRESSES_UNDER_LOAD). `growing.rs` has the load during a promotion.
 
 use super::HealedPhase;
-use crate::choices::Kind;
-use crate::clients::Client;
-use crate::facts::{Observer, Verdict};
-use crate::node::NodeId;
+use crate::base::choices::Kind;
+use crate::base::node::NodeId;
 use crate::subject::adapter::AnyAdapter;
 use crate::world::Simulator;
+use crate::world::clients::client::Client;
 use crate::world::event::Event;
+use crate::world::facts::{Observer, Verdict};
 
 /// Promotions and leaders with a hung disk usually have load, and the rest has none. In this many of a million cases, it is
 /// the other way round. Both are needed, because a write can also repair what is stuck.

@@ -1,11 +1,11 @@
 //! Adapts the healed core when the configuration of the cluster changes.
 
 use super::HealedPhase;
-use crate::facts::{Observer, Verdict};
-use crate::heal::Outside;
-use crate::node::{NodeId, NodeSet};
+use crate::base::node::{NodeId, NodeSet};
+use crate::plan::heal::Outside;
 use crate::subject::adapter::AnyAdapter;
 use crate::world::Simulator;
+use crate::world::facts::{Observer, Verdict};
 
 impl<O: Observer> Simulator<O> {
     /// Lets a node that gets a vote join the core if it works normally, and lets a node that loses its vote leave the

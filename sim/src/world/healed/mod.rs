@@ -22,18 +22,18 @@ mod settling;
 
 pub(in crate::world) use phase::HealedPhase;
 
-use crate::choices::Kind;
-use crate::clients::Client;
-use crate::facts::{Observer, Verdict};
-use crate::failure::Violation;
-use crate::fault::Fault;
-use crate::faults::FaultClass;
-use crate::heal::{Heal, Outside};
-use crate::node::{NodeId, NodeSet};
+use super::Simulator;
+use super::clients::client::Client;
+use super::facts::{Observer, Verdict};
+use super::nodes::host::FOR_GOOD;
+use crate::base::choices::Kind;
+use crate::base::failure::Violation;
+use crate::base::node::{NodeId, NodeSet};
+use crate::plan::faults::Fault;
+use crate::plan::faults::FaultClass;
+use crate::plan::heal::{Heal, Outside};
 use crate::subject::adapter::AnyAdapter;
 use crate::trace::{Source, What};
-use crate::world::Simulator;
-use crate::world::host::FOR_GOOD;
 
 /// In this many of a million healed phases, nobody writes at first.
 const IDLE_PPM: u32 = 250_000;

@@ -2,8 +2,8 @@
 
 use super::growing::Newcomer;
 use super::load::Load;
-use crate::node::{NodeId, NodeSet};
-use crate::operation::OperationClass;
+use crate::base::node::{NodeId, NodeSet};
+use crate::plan::operation::OperationClass;
 use crate::subject::RequestId;
 
 /// The healed core, how it is doing, and what it must still do. Times are nanoseconds.
@@ -12,14 +12,14 @@ pub(in crate::world) struct HealedPhase {
     /// The nodes that work normally and must recover together.
     pub(in crate::world) core: NodeSet,
     /// Nodes without a vote that are not in the core and work normally too
-    /// ([`Outside::Connected`](crate::heal::Outside::Connected)).
+    /// ([`Outside::Connected`](crate::plan::heal::Outside::Connected)).
     pub(in crate::world) bystanders: NodeSet,
-    /// Voters outside the core that are connected and whose [disk hangs](crate::heal::Outside::HungDisk). One of them may
+    /// Voters outside the core that are connected and whose [disk hangs](crate::plan::heal::Outside::HungDisk). One of them may
     /// lead at first.
     pub(in crate::world) hung: NodeSet,
     /// True if the plan allows bystanders.
     pub(in crate::world) may_have_bystanders: bool,
-    /// The number of [membership changes](crate::view::View::membership_changes) that the core was last adapted to.
+    /// The number of [membership changes](crate::world::view::View::membership_changes) that the core was last adapted to.
     pub(in crate::world) membership_changes: u64,
     /// The longest election timeout. Most other times of the phase are multiples of it.
     pub(in crate::world) election_timeout_ns: u64,

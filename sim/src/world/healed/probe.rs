@@ -2,15 +2,15 @@
 //! some runs, it only reads until a read is answered.
 
 use super::HealedPhase;
-use crate::facts::Observer;
-use crate::node::{MAX_NODES, NodeId, NodeSet};
+use crate::base::node::{MAX_NODES, NodeId, NodeSet};
 use crate::plan::Network;
 use crate::subject::adapter::{AnyAdapter, Command};
 use crate::subject::{RequestId, Response};
 use crate::trace::Source;
 use crate::world::Simulator;
+use crate::world::clients::requests::MOST_DRAWS;
 use crate::world::event::{AnswerText, Event};
-use crate::world::requests::MOST_DRAWS;
+use crate::world::facts::Observer;
 
 /// The client gives up a request after this many longest election timeouts.
 const PROBE_PATIENCE: u64 = 2;

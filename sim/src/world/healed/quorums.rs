@@ -1,14 +1,14 @@
 //! Which nodes can make progress together, and the choice of the healed core: enough nodes to be a quorum of every
 //! configuration that one of them uses, and to elect one of them.
 
-use crate::choices::Kind;
-use crate::facts::Observer;
-use crate::failure::Violation;
-use crate::heal::Heal;
-use crate::membership::Membership;
-use crate::node::{NodeId, NodeSet};
+use crate::base::choices::Kind;
+use crate::base::failure::Violation;
+use crate::base::membership::Membership;
+use crate::base::node::{NodeId, NodeSet};
+use crate::plan::heal::Heal;
 use crate::subject::adapter::AnyAdapter;
 use crate::world::Simulator;
+use crate::world::facts::Observer;
 
 /// Besides voters that the core needs, this share of the other voters joins it, in parts per million.
 const JOINS_IF_NOT_NEEDED_PPM: u32 = 300_000;

@@ -6,15 +6,15 @@
 
 use super::HealedPhase;
 use super::bound::STABLE_FOR;
-use crate::choices::Kind;
-use crate::facts::{Observer, Verdict};
-use crate::failure::{FailureKind, Violation};
-use crate::node::{NodeId, NodeSet};
-use crate::operation::{Operation, OperationClass};
+use crate::base::choices::Kind;
+use crate::base::failure::{FailureKind, Violation};
+use crate::base::node::{NodeId, NodeSet};
+use crate::plan::operation::{Operation, OperationClass};
 use crate::subject::Role;
 use crate::subject::adapter::AnyAdapter;
 use crate::trace::{Source, What};
 use crate::world::Simulator;
+use crate::world::facts::{Observer, Verdict};
 
 const NAME: &str = "liveness";
 

@@ -6,21 +6,23 @@
 mod player;
 mod playing;
 mod recorder;
+pub(crate) mod recording;
+pub(crate) mod timetable;
 
 use std::sync::Arc;
 
 use self::player::{Player, request};
 use self::recorder::Recorder;
-use crate::choices::Choice;
-use crate::fault::Fault;
-use crate::network::Arrivals;
-use crate::node::NodeId;
-use crate::operation::Operation;
+use self::recording::Cause;
+use self::timetable::Timetable;
+use super::network::links::Arrivals;
+use crate::base::choices::Choice;
+use crate::base::node::NodeId;
 use crate::plan::DiskPlan;
-use crate::shrink::recording::Cause;
-use crate::shrink::timetable::Timetable;
+use crate::plan::decisions::Decisions;
+use crate::plan::faults::Fault;
+use crate::plan::operation::Operation;
 use crate::subject::RequestId;
-use crate::tape::Decisions;
 
 /// How much earlier than its deadline a node may be woken, in ns.
 pub(super) const EARLY_NS: u64 = 16;

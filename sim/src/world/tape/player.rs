@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 use std::ops::Bound;
 use std::sync::Arc;
 
-use crate::choices::Choice;
-use crate::network::Arrivals;
-use crate::node::{MAX_NODES, NodeId};
+use crate::base::choices::Choice;
+use crate::base::node::{MAX_NODES, NodeId};
 use crate::plan::DiskPlan;
+use crate::plan::decisions::{Decision, Decisions, Message, Otherwise, Request};
 use crate::subject::RequestId;
-use crate::tape::{Decision, Decisions, Message, Otherwise, Request};
-use crate::world::host::NEVER;
+use crate::world::network::links::Arrivals;
+use crate::world::nodes::host::NEVER;
 
 /// Tolerance in ns for rounding by drifting clocks. A deadline that the tape names is noticed when the tape says, even
 /// if it is due this much later.

@@ -4,18 +4,19 @@ use std::sync::Arc;
 
 use super::TapedRun;
 use super::player::ROUNDING_NS;
-use crate::choices::Choices;
-use crate::facts::{Observer, Verdict};
-use crate::node::NodeId;
-use crate::plan::{AnyPlan, Clients};
-use crate::plan_error::PlanError;
-use crate::shrink::recording::Recording;
-use crate::shrink::timetable::Timetable;
+use super::recording::Recording;
+use super::timetable::Timetable;
+use crate::base::choices::Choices;
+use crate::base::node::NodeId;
+use crate::plan::Clients;
+use crate::plan::decisions::{Decisions, Jitter, Request};
+use crate::plan::error::PlanError;
 use crate::subject::RequestId;
+use crate::subject::adapter::AnyPlan;
 use crate::subject::adapter::{AnyAdapter, AnyInput};
-use crate::tape::{Decisions, Jitter, Request};
 use crate::world::Simulator;
 use crate::world::event::Event;
+use crate::world::facts::{Observer, Verdict};
 
 /// The largest number of further deadlines that a node notices at one instant. A node has fewer kinds of deadlines than
 /// this.

@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use super::player::request;
-use crate::fault::Fault;
-use crate::node::{MAX_NODES, NodeId, NodeSet};
-use crate::shrink::recording::{Cause, Recording, Step};
+use super::recording::{Cause, Recording, Step};
+use crate::base::node::{MAX_NODES, NodeId, NodeSet};
+use crate::plan::decisions::{Jitter, Request};
+use crate::plan::faults::Fault;
 use crate::subject::RequestId;
-use crate::tape::{Jitter, Request};
 
 /// A recording that is being made.
 #[derive(Clone, Debug)]

@@ -1,0 +1,25 @@
+//! Breaks text into lines.
+
+use std::fmt::Write;
+
+/// Lines are wrapped to this width, unless a single word is longer.
+pub(crate) const WIDTH: usize = 100;
+
+/// `words` in lines that begin at the column `indent` and end at [`WIDTH`]. The first one gets no indentation.
+pub(crate) fn wrapped(words: &str, indent: usize) -> String {
+    let mut text = String::new();
+    let mut column = indent;
+    for word in words.split(' ') {
+        let length = word.chars().count();
+        if column > indent && column + length > WIDTH {
+            text.truncate(text.trim_end().len());
+            let _ = write!(text, "\n{:indent$}", "");
+            column = indent;
+        }
+        text += word;
+        text.push(' ');
+        column += length + 1;
+    }
+    text.truncate(text.trim_end().len());
+    text
+}

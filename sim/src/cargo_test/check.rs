@@ -1,0 +1,218 @@
+//! Runs seeds in `cargo test`.
+
+use std::io::{self, Write};
+use std::ops::Range;
+use std::time::{Duration, Instant};
+
+use crate::base::environment::Environment;
+use crate::base::failure::{Failure, FailureKind};
+use crate::cargo_test;
+use crate::plan::error::PlanError;
+use crate::plan::order::{Engine, Pct};
+use crate::report::active_checkers::Judges;
+use crate::run::any_scenario::AnyScenario;
+use crate::run::campaign::{Campaign, CampaignReport};
+use crate::run::goals::{check_faults, never_met_by, unsupported_faults};
+use crate::shrink::folder::{Original, PAGE, page_of_seed, shrink_summary, timeline_of, warnings_of, write_run};
+use crate::subject::adapter::{AnySettings, SubjectInfo};
+
+use crate::base::wrapping::wrapped;
+use crate::run::scenario::Scenario;
+use crate::shrink::{Shrinking, Shrunk, shrink_any_seed};
+use crate::subject::Subject;
+use crate::tape::AnyTape;
+
+/// Runs seeds of `scenario` in a test, and fails the test with all that is needed to find the cause.
+///
+/// By default it runs the seeds from 0 to `seeds`. The environment can change that: `RAFT_SIM_SEED=0x2a` runs one seed,
+/// and `RAFT_SIM_SEEDS=100000` runs that many.
+///
+/// Afterwards it runs half as many seeds again under [random priorities](Pct), which find bugs that need a few events in
+/// an unlikely order. It leaves out plans in which messages [keep their order](crate::plan::Network::keeps_order) or nodes
+/// [trust their clocks](Subject::trusts_clocks): there, not every order of events is possible. The report that it returns
+/// does not include these runs.
+///
+/// A test that passes prints which checkers judged its runs, and what the subject would have to show for the others. It
+/// also names faults of the scenario that never happened because the subject does not support them. To see that, run `cargo test -- --show-output`.
+///
+/// # Panics
+/// This is how the test fails:
+///
+/// - a run fails;
+/// - `seeds` is 0;
+/// - the subject has an [invariant](Subject::invariant) that is never asked, or shows what it has
+///   [decided](Subject::decided), and is never asked;
+/// - no client gets an answer, though the subject says what its commands do ([`Subject::access`]), and it shows nothing
+///   else that could be judged;
+/// - the scenario names a class of faults that none of 2,000 of its plans contains;
+/// - a long campaign never meets something that the scenario is for ([`never_met`](crate::campaign::never_met));
+/// - the plan of the scenario, or an environment variable, has a value that makes no sense.
+#[track_caller]
+pub fn check<S: Subject>(scenario: &Scenario<S>, seeds: u64) -> CampaignReport {
+    match run(&scenario.erased(), seeds) {
+        Ok(report) => report,
+        Err(problem) => panic!("{problem}"),
+    }
+}
+
+fn run(scenario: &AnyScenario, seeds: u64) -> Result<CampaignReport, String> {
+    let in_plan = |problem: PlanError| format!("{}: {problem}", scenario.name);
+    let environment = Environment::read()?;
+    let seeds = environment.seeds_or(0..seeds);
+    if seeds.is_empty() {
+        return Err(format!("{}: no seed is run, so nothing is tested", scenario.name));
+    }
+    // What one seed lacks says nothing about the scenario.
+    let is_replay = environment.seed.is_some();
+    if !is_replay {
+        check_faults(scenario)?;
+    }
+    let campaign = Campaign { seeds: seeds.clone(), jobs: 1, fail_fast: true };
+    let report = campaign.run_any(scenario, &mut |_| true).map_err(in_plan)?;
+    if let Some((seed, failure)) = report.failures.first() {
+        return Err(failure_text(scenario, *seed, failure, &environment));
+    }
+    let unmet = never_met_by(scenario, &report);
+    if !unmet.is_empty() {
+        return Err(format!("{} runs of scenario {} never met {}", report.runs, scenario.name, unmet.join(", ")));
+    }
+    let mut judges = Judges::of(scenario, seeds.clone()).map_err(in_plan)?;
+    if let Some(warning) = judges.unrepeatable.take() {
+        // Unlike `eprintln`, this is shown for a test that passes.
+        let _ =
+            writeln!(io::stderr(), "\n{}", wrapped(&format!("Warning: {}: {warning}.", scenario.subject().name), 0));
+    }
+    if let Some(problem) = judges.unanswered.as_ref().filter(|_| judges.tests_nothing && !is_replay) {
+        return Err(format!("{} in the scenario {}: {problem}", scenario.subject().name, scenario.name));
+    }
+    if scenario.engine() == Engine::Time {
+        let by_priority = scenario.clone().under(Engine::Pct(Pct::USUAL));
+        if let Some((seed, failure)) = first_failure(&by_priority, first_half(seeds)).map_err(in_plan)? {
+            return Err(failure_text(&by_priority, seed, &failure, &environment));
+        }
+    }
+    let unsupported = unsupported_faults(scenario, &report);
+    println!("{} in the scenario {}: {}{unsupported}", scenario.subject().name, scenario.name, judges.text());
+    Ok(report)
+}
+
+/// The first half of `seeds`, and at least one seed.
+fn first_half(seeds: Range<u64>) -> Range<u64> {
+    seeds.start..seeds.start + (seeds.end - seeds.start).div_ceil(2)
+}
+
+/// The first of `seeds` that fails, of those whose plans allow any order of events.
+fn first_failure(scenario: &AnyScenario, seeds: Range<u64>) -> Result<Option<(u64, Failure)>, PlanError> {
+    for seed in seeds {
+        let plan = scenario.plan(seed);
+        if plan.network.keeps_order || plan.settings.trusts_clocks() {
+            continue;
+        }
+        if let Some(failure) = scenario.run(seed)?.failure {
+            return Ok(Some((seed, failure)));
+        }
+    }
+    Ok(None)
+}
+
+/// The longest time that a failing test spends on making its run short.
+const SHRINK_TIME: Duration = Duration::from_secs(20);
+
+/// Makes the run of a failing seed short. Says at once that the seed fails, since this takes a while. Also returns
+/// whether the time ran out. `None` if the run cannot be shrunk, because two runs of its seed differ.
+// Wall time decides how short the run becomes, and nothing else.
+#[allow(clippy::disallowed_methods)]
+fn shrunk(scenario: &AnyScenario, seed: u64, failure: &Failure, replay: &str) -> Option<(Shrunk<AnySettings>, bool)> {
+    if failure.kind == FailureKind::Divergence {
+        return None;
+    }
+    // Unlike `eprintln`, this is shown while the test still runs.
+    let _ = writeln!(
+        io::stderr(),
+        "\n{} fails with seed {seed:#x} ({}).\nLooking for a short run that fails in the same way, for up to {} s.\n\
+         replay: {replay}",
+        scenario.subject().name,
+        failure.checker,
+        SHRINK_TIME.as_secs()
+    );
+    let started = Instant::now();
+    let may_go_on = || started.elapsed() < SHRINK_TIME;
+    let shrunk = shrink_any_seed(scenario, seed, &Shrinking { may_go_on: &may_go_on, ..Shrinking::usual() }).ok()??;
+    let is_out_of_time = !shrunk.is_done && !may_go_on();
+    Some((shrunk, is_out_of_time))
+}
+
+/// Plays a tape in a test, and fails the test as the run of the tape fails. `json` is the content of its file.
+///
+/// The tests that are written for failing runs call this.
+///
+/// # Panics
+/// If the run fails, or `json` is not a tape of the subject `S`.
+#[track_caller]
+pub fn check_tape<S: Subject>(json: &str) {
+    check_any_tape(SubjectInfo::of::<S>(), json);
+}
+
+#[track_caller]
+fn check_any_tape(subject: &'static SubjectInfo, json: &str) {
+    let tape = AnyTape::from_json(subject, json).unwrap_or_else(|problem| panic!("{problem}"));
+    let report = tape.run().unwrap_or_else(|problem| panic!("{problem}"));
+    let Some(failure) = report.failure else { return };
+    let mut text = format!(
+        "\nthe tape of {} in the scenario {} fails\n\n  {}\n  after event {}, at {} ms of virtual time\n\n",
+        subject.name,
+        tape.scenario,
+        failure.with_detail(2),
+        failure.event,
+        failure.virtual_ms
+    );
+    text += &warnings_of(&tape, &failure);
+    if let Ok((world, _)) = tape.record() {
+        text += &timeline_of(&world, &failure);
+    }
+    panic!("{text}");
+}
+
+/// The text of a failing test: the failure, the shortest run that fails in the same way, and what to do next.
+fn failure_text(scenario: &AnyScenario, seed: u64, failure: &Failure, environment: &Environment) -> String {
+    let order = if scenario.engine() == Engine::Time { "" } else { " under random priorities" };
+    let mut text = format!(
+        "\nscenario {} of {} fails with seed {seed:#x}{order}\n\n  {}\n  after event {}, at {} ms of virtual time\n\n",
+        scenario.name,
+        scenario.subject().name,
+        failure.with_detail(2),
+        failure.event,
+        failure.virtual_ms
+    );
+    if scenario.engine() != Engine::Time {
+        text += "Random priorities let nodes notice their deadlines at any time. If your protocol relies on clocks,\n\
+                 as leases do, return true from `trusts_clocks`. Its seeds are then run in the order of time only.\n\n";
+    }
+    let replay = cargo_test::command("RAFT_SIM_SEED", &format!("{seed:#x}"), cargo_test::name().as_deref());
+    let mut more = String::new();
+    if let Some((shrunk, is_out_of_time)) = shrunk(scenario, seed, failure, &replay) {
+        if let Ok((world, _)) = shrunk.tape.record() {
+            let detail = wrapped(shrunk.failure.detail.lines().next().unwrap_or_default(), 2);
+            let mut summary = wrapped(&shrink_summary(&shrunk), 2);
+            if is_out_of_time {
+                summary += "\n  Shrinking stopped at its time limit. It gets further with `cargo test --release`.";
+            }
+            text += &format!("A run that fails in the same way:\n\n  {detail}\n  {summary}\n\n");
+            text += &warnings_of(&shrunk.tape, &shrunk.failure);
+            text += &timeline_of(&world, &shrunk.failure);
+        }
+        let folder = cargo_test::run_folder(environment, scenario.subject().name, &scenario.folder_label(), seed);
+        let page = page_of_seed(scenario, seed, &replay);
+        more = match write_run(&folder, &shrunk, &Original { seed, is_changed: false, replay: &replay, page }, None) {
+            Ok(()) => format!(
+                "\nlook:   open {} in a browser\nfiles:  {}\n        with a report, every event, and a test to paste",
+                cargo_test::shown(&folder.join(PAGE)),
+                cargo_test::shown(&folder)
+            ),
+            Err(problem) => format!("\nwarning: there are no files of this run: {problem}"),
+        };
+    } else if let Ok((world, _)) = scenario.record(seed) {
+        text += &timeline_of(&world, failure);
+    }
+    text + &format!("\nreplay: {replay}{more}")
+}

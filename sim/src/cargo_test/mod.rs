@@ -1,0 +1,84 @@
+//! What a test can find out about itself under `cargo test`: its name, the command that runs it again, and where its
+//! files belong.
+
+pub(crate) mod check;
+#[cfg(feature = "proptest")]
+pub mod strategies;
+
+use std::env;
+use std::path::{Path, PathBuf};
+
+use crate::base::environment::{Environment, file_name, run_name};
+
+/// The name of the test that calls this, as `cargo test` takes it. `None` if no test does.
+pub(crate) fn name() -> Option<String> {
+    // The test harness names the thread of a test after the test.
+    std::thread::current().name().filter(|name| *name != "main").map(str::to_owned)
+}
+
+/// The command that runs a test again, with the environment variable `name` set to `value`.
+pub(crate) fn command(name: &str, value: &str, test: Option<&str>) -> String {
+    let filter = test.map_or(String::new(), |test| format!(" {test}"));
+    let has_ignored = env::args().any(|argument| argument == "--ignored" || argument == "--include-ignored");
+    let ignored = if has_ignored { " -- --ignored" } else { "" };
+    let value = if value.contains(' ') { format!("'{value}'") } else { value.to_owned() };
+    format!("{name}={value} cargo test{filter}{ignored}")
+}
+
+/// The folder for the files of all failing tests: `RAFT_SIM_ARTIFACTS`, or `raft-sim` in the target folder of cargo.
+///
+/// Cargo runs a test in the folder of its package, which need not be the folder where the user is. So the path is
+/// absolute, unless the user has given another one.
+pub(crate) fn artifacts(environment: &Environment) -> PathBuf {
+    environment.artifacts.clone().unwrap_or_else(|| target().join("raft-sim"))
+}
+
+/// The folder for the files of a failing run. Its name ends with that of the test, since two tests may have the same subject,
+/// scenario and seed.
+pub(crate) fn run_folder(environment: &Environment, subject: &str, scenario: &str, seed: u64) -> PathBuf {
+    let test = name().map_or_else(String::new, |name| format!("-{}", name.replace("::", "-")));
+    artifacts(environment).join(run_name(subject, scenario, seed) + &file_name(&test))
+}
+
+/// The target folder of cargo. The program of the test is in it.
+fn target() -> PathBuf {
+    let program = env::current_exe().unwrap_or_default();
+    // Cargo marks its target folder with this file.
+    let marked = program.ancestors().find(|folder| folder.join("CACHEDIR.TAG").is_file());
+    marked.map_or_else(|| PathBuf::from("target"), Path::to_owned)
+}
+
+/// The path as the user sees it: relative to the folder in which the user has called cargo, if it is in there.
+pub(crate) fn shown(path: &Path) -> String {
+    // Cargo changes the working directory of a test, but not this variable.
+    let called_in = env::var_os("PWD").map(PathBuf::from).unwrap_or_default();
+    path.strip_prefix(called_in).unwrap_or(path).display().to_string()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_files_of_a_test_are_in_the_target_folder_wherever_the_test_runs() {
+        let folder = run_folder(&Environment::default(), "ring", "swarm", 42);
+        assert!(
+            folder.is_absolute() && folder.parent().is_some_and(|all| all.ends_with("raft-sim")),
+            "{}",
+            folder.display()
+        );
+        assert!(env::current_exe().unwrap().starts_with(folder.ancestors().nth(2).unwrap()));
+        let chosen = Environment { artifacts: Some("out".into()), ..Environment::default() };
+        let name =
+            "ring-swarm-0x2a-cargo_test-tests-the_files_of_a_test_are_in_the_target_folder_wherever_the_test_runs";
+        assert_eq!(run_folder(&chosen, "ring", "swarm", 42), Path::new("out").join(name));
+    }
+
+    #[test]
+    fn the_command_names_the_test_that_runs() {
+        let test = name();
+        assert_eq!(test.as_deref(), Some("cargo_test::tests::the_command_names_the_test_that_runs"));
+        assert_eq!(command("RAFT_SIM_SEED", "0x2a", Some("swarm")), "RAFT_SIM_SEED=0x2a cargo test swarm");
+        assert_eq!(command("RAFT_SIM_TAPE", "my runs/case.json", None), "RAFT_SIM_TAPE='my runs/case.json' cargo test");
+    }
+}

@@ -1,0 +1,178 @@
+//! Runs a case of a property test, saves it where it fails, and replays it.
+
+use std::cell::RefCell;
+use std::fmt::Write;
+use std::fs;
+use std::panic::Location;
+use std::path::{Path, PathBuf};
+
+use proptest::test_runner::TestCaseError;
+
+use crate::base::environment::{Environment, TAPE};
+use crate::base::failure::Failure;
+use crate::base::wrapping::wrapped;
+use crate::cargo_test;
+use crate::plan::Plan;
+use crate::plan::decisions::Decisions;
+use crate::shrink::folder::{FILES, shrink_summary, warnings_of, write_any_folder};
+use crate::shrink::{Shrinking, Sizes, shrink_tape_to};
+use crate::subject::Subject;
+use crate::subject::adapter::AnyPlan;
+use crate::subject::adapter::SubjectInfo;
+use crate::tape::{AnyTape, Tape};
+use crate::trace::{Length, Slice, timeline};
+
+/// The file with the failing case.
+const CASE: &str = "case.json";
+
+/// The largest number of lines of a timeline in the text of a failure.
+const MOST_LINES: usize = 40;
+
+/// Runs one case of a property test: this plan with this seed.
+///
+/// A case that fails is saved as a tape, `case.json` in a folder of its own for each test. The folder is in
+/// `target/raft-sim`, or in `RAFT_SIM_ARTIFACTS` if that is set. While proptest shrinks a failure, each simpler case that
+/// fails replaces the one before, so that the simplest is left.
+///
+/// The error has the failure, the events that led to it, and the command that replays the saved case:
+///
+/// ```text
+/// RAFT_SIM_TAPE=target/raft-sim/store-properties-my_protocol_survives_any_plan/case.json cargo test my_protocol_survives_any_plan
+/// ```
+///
+/// With this variable, the function runs the tape instead of the plan that it is given. If the tape still fails, it is
+/// shrunk to the steps that the failure needs, and the folder gets [all files](FILES) of a failing run.
+///
+/// # Errors
+/// Where the run fails, where the plan makes no sense, and where the tape in `RAFT_SIM_TAPE` cannot be read.
+#[track_caller]
+pub fn check_plan<S: Subject>(plan: &Plan<S::Settings>, seed: u64) -> Result<(), TestCaseError> {
+    check_any_plan(AnyPlan::of::<S>(plan), seed, Location::caller())
+}
+
+fn check_any_plan(plan: AnyPlan, seed: u64, caller: &Location<'_>) -> Result<(), TestCaseError> {
+    let test = Test::of_caller(caller);
+    if let Some(file) = std::env::var_os(TAPE) {
+        return replay(plan.subject(), Path::new(&file), &test).map_err(TestCaseError::fail);
+    }
+    let mut tape =
+        Tape { scenario: test.name.clone(), seed, expects: String::new(), plan, decisions: Decisions::default() };
+    let Some(failure) = tape.run()?.failure else { return Ok(()) };
+    tape.expects.clone_from(&failure.signature);
+    let mut text = failure_text(&tape, &failure);
+    text += &match save(&tape, &test) {
+        Ok(file) => format!(
+            "\nreplay: {}\nThe replay also shrinks the run to the steps that it needs, and writes a report beside that file",
+            test.replay_line(&file)
+        ),
+        Err(problem) => format!("\nwarning: the case is not saved: {problem}"),
+    };
+    Err(TestCaseError::fail(text))
+}
+
+/// The test that calls [`check_plan`].
+struct Test {
+    /// The name of the test. Where it is not known, the place of the call.
+    name: String,
+    /// What `cargo test` gets to run this test only.
+    filter: Option<String>,
+    /// The name of the source file, without its extension.
+    file: String,
+}
+
+impl Test {
+    fn of_caller(at: &Location<'_>) -> Self {
+        let file = Path::new(at.file()).file_stem().unwrap_or_default().to_string_lossy().into_owned();
+        let filter = cargo_test::name();
+        let name = filter.clone().unwrap_or_else(|| format!("line_{}", at.line()));
+        Self { name, filter, file }
+    }
+
+    /// The folder for the failing case.
+    fn folder(&self, subject: &SubjectInfo) -> Result<PathBuf, String> {
+        let environment = Environment::read()?;
+        let all = cargo_test::artifacts(&environment);
+        let is_plain = |c: char| c.is_alphanumeric() || matches!(c, '-' | '_' | '.');
+        let name = format!("{}-{}-{}", subject.name, self.file, self.name.replace("::", "-"));
+        Ok(all.join(name.replace(|c| !is_plain(c), "-")))
+    }
+
+    /// The command that replays the tape in `file`.
+    fn replay_line(&self, file: &Path) -> String {
+        cargo_test::command(TAPE, &file.display().to_string(), self.filter.as_deref())
+    }
+}
+
+/// Saves a failing case, and removes the files of earlier ones.
+fn save(tape: &AnyTape, test: &Test) -> Result<PathBuf, String> {
+    let folder = test.folder(tape.subject())?;
+    let at = |path: &Path, error: &std::io::Error| format!("{}: {error}", path.display());
+    fs::create_dir_all(&folder).map_err(|error| at(&folder, &error))?;
+    for (name, _) in FILES {
+        // Mostly there is none.
+        let _ = fs::remove_file(folder.join(name));
+    }
+    let file = folder.join(CASE);
+    fs::write(&file, tape.to_json()).map_err(|error| at(&file, &error))?;
+    Ok(file)
+}
+
+/// The failure of the run, and the events that led to it.
+fn failure_text(tape: &AnyTape, failure: &Failure) -> String {
+    let mut text = format!(
+        "{} breaks a rule\n\n  {}\n  after event {}, at {} ms of virtual time\n\n",
+        tape.subject().name,
+        failure.with_detail(2),
+        failure.event,
+        failure.virtual_ms
+    );
+    text += &warnings_of(tape, failure);
+    if let Ok((world, _)) = tape.record() {
+        let records = world.records();
+        let events = timeline(tape.plan.nodes, records, &Slice::of(records, failure), Length::Slice);
+        let lines: Vec<&str> = events.lines().collect();
+        let (head, events) = lines.split_at(1.min(lines.len()));
+        let left_out = events.len().saturating_sub(MOST_LINES);
+        head.iter().for_each(|line| text += &format!("{line}\n"));
+        if left_out > 0 {
+            let _ = writeln!(text, "{:>23} {left_out} events", "...");
+        }
+        events[left_out..].iter().for_each(|line| text += &format!("{line}\n"));
+    }
+    text
+}
+
+thread_local! {
+    /// The subject of the tape that this thread has replayed, and the result.
+    static REPLAYED: RefCell<Option<(&'static str, Result<(), String>)>> = const { RefCell::new(None) };
+}
+
+/// Runs the tape in `file`. Proptest asks for many cases, and for simpler ones after a failure. All of them get the
+/// result of the first.
+fn replay(subject: &'static SubjectInfo, file: &Path, test: &Test) -> Result<(), String> {
+    let type_name = (subject.type_name)();
+    let known = REPLAYED.with_borrow(|replayed| replayed.clone().filter(|(name, _)| *name == type_name));
+    if let Some((_, result)) = known {
+        return result;
+    }
+    let result = replay_once(subject, file, test).map_err(|problem| format!("{TAPE}={}: {problem}", file.display()));
+    REPLAYED.set(Some((type_name, result.clone())));
+    result
+}
+
+fn replay_once(subject: &'static SubjectInfo, file: &Path, test: &Test) -> Result<(), String> {
+    let json = fs::read_to_string(file).map_err(|error| error.to_string())?;
+    let tape = AnyTape::from_json(subject, &json).map_err(|error| error.to_string())?;
+    let shrunk = shrink_tape_to(tape, Sizes::default(), &Shrinking::usual()).map_err(|error| error.to_string())?;
+    let Some(shrunk) = shrunk else { return Ok(()) };
+    let folder = file.parent().unwrap_or(Path::new("."));
+    let place = match write_any_folder(folder, &shrunk, &test.replay_line(file)) {
+        Ok(()) => format!("a report, and a test to paste, are in {}", folder.display()),
+        Err(problem) => format!("warning: there is no report: {problem}"),
+    };
+    Err(format!(
+        "{}\n{}\n{place}\nProptest does not know that a tape was run, so the input below means nothing",
+        failure_text(&shrunk.tape, &shrunk.failure),
+        wrapped(&shrink_summary(&shrunk), 0),
+    ))
+}

@@ -1,0 +1,303 @@
+//! What counts as simpler: fewer, shorter and earlier faults, fewer nodes, a network and disks that do nothing bad.
+
+use super::shrinking::{Groups, Simplification};
+use crate::base::node::{MAX_NODES, NodeId, NodeSet};
+use crate::plan::faults::{Fault, TimedFault};
+use crate::plan::heal::Heal;
+use crate::plan::operation::{Operation, TimedOperation};
+use crate::plan::{Clients, DiskPlan, Network, Plan};
+
+const MS: u64 = 1_000_000;
+
+/// Simpler versions of a plan. Clusters shrink only to one of the given `sizes`.
+pub(super) fn plan(plan: &Plan<()>, sizes: &[u8]) -> Groups<Plan<()>> {
+    type P = Plan<()>;
+    let mut groups: Groups<P> = vec![
+        // Many failures need hardly anything to go wrong. Then this saves most of the work.
+        vec![Box::new(|plan| {
+            (plan.faults, plan.operations, plan.links) = (Vec::new(), Vec::new(), Vec::new());
+            plan.network = without_faults(plan.network);
+            plan.clock_drift_ppm.fill(0);
+        })],
+        shorter(plan),
+    ];
+    groups.extend(within(removals(plan.faults.len()), |plan: &mut P| &mut plan.faults));
+    groups.extend(within(removals(plan.operations.len()), |plan: &mut P| &mut plan.operations));
+    groups.push(fewer_nodes(plan, sizes));
+    groups.extend(within(heal(&plan.heal), |plan: &mut P| &mut plan.heal));
+    groups.push(vec![Box::new(|plan| plan.links.clear())]);
+    groups.extend(within(network(&plan.network), |plan: &mut P| &mut plan.network));
+    groups.extend(within(disk(&plan.disk), |plan: &mut P| &mut plan.disk));
+    groups.extend(within(clocks(&plan.clock_drift_ppm), |plan: &mut P| &mut plan.clock_drift_ppm));
+    groups.extend(within(clients(&plan.clients), |plan: &mut P| &mut plan.clients));
+    groups.extend(within(each(&plan.faults, fault), |plan: &mut P| &mut plan.faults));
+    groups.extend(within(each(&plan.operations, operation), |plan: &mut P| &mut plan.operations));
+    groups
+}
+
+pub(super) fn nodes(sizes: &[u8], nodes: u8) -> Groups<u8> {
+    let smaller = sizes.iter().copied().filter(|size| *size < nodes);
+    vec![smaller.map(|size| -> Simplification<u8> { Box::new(move |nodes| *nodes = size) }).collect()]
+}
+
+pub(super) fn network(_: &Network) -> Groups<Network> {
+    vec![vec![
+        Box::new(|network| *network = without_faults(*network)),
+        Box::new(|network| network.loss_ppm = 0),
+        Box::new(|network| (network.stale_ppm, network.stale_ns) = (0, 0)),
+        Box::new(|network| (network.reordering_ppm, network.reordering_ns) = (0, 0)),
+        Box::new(|network| network.duplication_ppm = 0),
+        Box::new(|network| network.first_ppm = 0),
+        Box::new(|network| network.latency_ns.1 = network.latency_ns.0),
+    ]]
+}
+
+/// The same latencies, but every message arrives once.
+fn without_faults(network: Network) -> Network {
+    Network { latency_ns: network.latency_ns, keeps_order: network.keeps_order, ..Network::default() }
+}
+
+pub(super) fn disk(_: &DiskPlan) -> Groups<DiskPlan> {
+    vec![vec![
+        Box::new(|disk| *disk = DiskPlan::default()),
+        Box::new(|disk| disk.overtakes = false),
+        Box::new(|disk| disk.tears = false),
+        Box::new(|disk| (disk.loses, disk.tears) = (false, false)),
+        Box::new(|disk| disk.write_ns = (0, 0)),
+        Box::new(|disk| disk.write_ns.1 = disk.write_ns.0),
+    ]]
+}
+
+#[expect(clippy::ptr_arg, reason = "strategies take it as a function of the whole value")]
+pub(super) fn clocks(drifts: &Vec<i32>) -> Groups<Vec<i32>> {
+    let mut simpler: Vec<Simplification<Vec<i32>>> = vec![Box::new(|drifts| drifts.fill(0))];
+    simpler
+        .extend((0..drifts.len()).map(|node| -> Simplification<Vec<i32>> { Box::new(move |drifts| drifts[node] = 0) }));
+    vec![simpler]
+}
+
+pub(super) fn clients(_: &Clients) -> Groups<Clients> {
+    let fewer = |divisor: u16| -> Simplification<Clients> {
+        Box::new(move |clients| {
+            if let Clients::Closed { count, .. } = clients {
+                *count = (*count / divisor).max((*count).min(1));
+            }
+        })
+    };
+    vec![vec![fewer(u16::MAX), fewer(2)]]
+}
+
+pub(super) fn heal(_: &Option<Heal>) -> Groups<Option<Heal>> {
+    let change = |change: fn(&mut Heal)| -> Simplification<Option<Heal>> {
+        Box::new(move |heal| {
+            heal.as_mut().map(change);
+        })
+    };
+    vec![vec![
+        Box::new(|heal| *heal = None),
+        change(|heal| heal.then = None),
+        change(|heal| heal.outside.clear()),
+        change(|heal| heal.outside.truncate(1)),
+    ]]
+}
+
+#[expect(clippy::ptr_arg, reason = "strategies take it as a function of the whole value")]
+pub(super) fn faults(faults: &Vec<TimedFault>) -> Groups<Vec<TimedFault>> {
+    let mut groups = removals(faults.len());
+    groups.extend(each(faults, fault));
+    groups
+}
+
+#[expect(clippy::ptr_arg, reason = "strategies take it as a function of the whole value")]
+pub(super) fn operations(operations: &Vec<TimedOperation>) -> Groups<Vec<TimedOperation>> {
+    let mut groups = removals(operations.len());
+    groups.extend(each(operations, operation));
+    groups
+}
+
+pub(super) fn fault(_: &TimedFault) -> Groups<TimedFault> {
+    let mut fewer_nodes: Vec<Simplification<TimedFault>> = Vec::new();
+    for gone in (0..MAX_NODES as u8).rev().map(NodeId) {
+        fewer_nodes.push(Box::new(move |timed| {
+            let before = timed.fault;
+            timed.fault.map_nodes(|set| set.without(gone), |node| node, |node| node);
+            if strikes_nobody(&timed.fault) {
+                timed.fault = before;
+            }
+        }));
+    }
+    let mut trigger: Vec<Simplification<TimedFault>> = vec![Box::new(|timed| timed.trigger = None)];
+    trigger.push(Box::new(|timed| {
+        if let Some(trigger) = &mut timed.trigger {
+            trigger.nth = 1;
+        }
+    }));
+    trigger.extend(smaller(|timed: &mut TimedFault| timed.trigger.as_mut().map(|trigger| &mut trigger.after_ns)));
+    let mut length: Vec<Simplification<TimedFault>> = Vec::new();
+    for part in PARTS {
+        length.push(Box::new(move |timed| {
+            let lasts_ns = timed.fault.lasts_ns();
+            timed.fault.set_lasts_ns(part.of(lasts_ns));
+        }));
+    }
+    vec![trigger, fewer_nodes, smaller(|timed: &mut TimedFault| Some(&mut timed.at_ns)), length, smaller(other_time)]
+}
+
+/// The time in a fault that is not its length.
+fn other_time(timed: &mut TimedFault) -> Option<&mut u64> {
+    match &mut timed.fault {
+        Fault::SlowDisk { extra_ns: time_ns, .. }
+        | Fault::CrashTogether { apart_ns: time_ns, .. }
+        | Fault::Hold { after_ns: time_ns, .. }
+        | Fault::FailWrites { down_ns: time_ns, .. } => Some(time_ns),
+        _ => None,
+    }
+}
+
+fn strikes_nobody(fault: &Fault) -> bool {
+    match *fault {
+        Fault::Partition { side: nodes, .. }
+        | Fault::ClientPartition { nodes, .. }
+        | Fault::Crash { nodes, .. }
+        | Fault::ProcessCrash { nodes, .. }
+        | Fault::CrashTogether { nodes, .. }
+        | Fault::Upgrade { nodes, .. }
+        | Fault::StepClock { nodes, .. }
+        | Fault::FreezeClock { nodes, .. }
+        | Fault::StallDisk { nodes, .. }
+        | Fault::FailWrites { nodes, .. }
+        | Fault::Pause { nodes, .. }
+        | Fault::SlowDisk { nodes, .. } => nodes.is_empty(),
+        Fault::OneWayPartition { from, to, .. } | Fault::Clog { from, to, .. } => from.is_empty() || to.is_empty(),
+        Fault::Cut { deaf, .. } => deaf.iter().all(|deaf| deaf.is_empty()),
+        Fault::Wipe { .. } | Fault::LyingSync { .. } | Fault::BitRot { .. } | Fault::LoseLog { .. } => false,
+        Fault::Redraw { .. } | Fault::Hold { .. } => false,
+    }
+}
+
+pub(super) fn operation(_: &TimedOperation) -> Groups<TimedOperation> {
+    let without_learners: Simplification<TimedOperation> = Box::new(|timed| {
+        if let Operation::ChangeMembership { learners, .. } = &mut timed.operation {
+            *learners = NodeSet::default();
+        }
+    });
+    vec![vec![without_learners], smaller(|timed: &mut TimedOperation| Some(&mut timed.at_ns))]
+}
+
+/// Ends the faults earlier, and removes what would strike after the end.
+fn shorter(_: &Plan<()>) -> Vec<Simplification<Plan<()>>> {
+    let mut simpler: Vec<Simplification<Plan<()>>> = Vec::new();
+    for part in PARTS {
+        simpler.push(Box::new(move |plan| {
+            let ends_ns = part.of(plan.duration_ns).max(1);
+            plan.duration_ns = ends_ns;
+            plan.faults.retain(|timed| timed.at_ns < ends_ns);
+            plan.operations.retain(|timed| timed.at_ns < ends_ns);
+        }));
+    }
+    simpler
+}
+
+/// Removes the last nodes or the first ones, down to each smaller size.
+fn fewer_nodes(plan: &Plan<()>, sizes: &[u8]) -> Vec<Simplification<Plan<()>>> {
+    let mut simpler: Vec<Simplification<Plan<()>>> = Vec::new();
+    for size in sizes.iter().copied().filter(|size| *size < plan.nodes) {
+        for is_first in [false, true] {
+            simpler.push(Box::new(move |plan| {
+                while plan.nodes > size {
+                    let gone = if is_first { 0 } else { plan.nodes - 1 };
+                    remove_node(plan, NodeId(gone));
+                }
+            }));
+        }
+    }
+    simpler
+}
+
+/// Removes a node, and everything that strikes only this node. The nodes after it get the next lower number.
+fn remove_node(plan: &mut Plan<()>, gone: NodeId) {
+    let place = |node: NodeId| NodeId(node.0 - u8::from(node > gone));
+    let before = |node: NodeId| NodeId(node.0 + u8::from(node >= gone));
+    let others = |set: NodeSet| {
+        let kept = NodeId::all(MAX_NODES as u8).filter(|node| *node != gone && set.contains(*node));
+        kept.fold(NodeSet::default(), |set, node| set.with(place(node)))
+    };
+    let links = usize::from(plan.nodes);
+    let mut pair = 0..;
+    plan.links.retain(|_| pair.next().is_none_or(|pair| pair / links != gone.index() && pair % links != gone.index()));
+    plan.nodes -= 1;
+    plan.clock_drift_ppm.remove(gone.index());
+    plan.members = others(plan.members);
+    if plan.members.is_empty() {
+        plan.members = NodeSet::all(plan.nodes);
+    }
+    plan.faults.retain_mut(|timed| {
+        timed.fault.map_nodes(others, place, before);
+        !strikes_nobody(&timed.fault) && timed.fault.validate(plan.nodes).is_ok()
+    });
+    plan.operations.retain_mut(|timed| {
+        timed.operation.map_nodes(others, place);
+        timed.operation.validate(plan.nodes).is_ok()
+    });
+}
+
+/// Removes the whole list, then halves of it, quarters, and so on down to single elements.
+fn removals<T: 'static>(len: usize) -> Groups<Vec<T>> {
+    let sizes = std::iter::successors(Some(len), |size| (*size > 1).then_some(size.div_ceil(2)));
+    let of_size = |size: usize| {
+        let starts = (0..len).step_by(size.max(1));
+        starts.map(move |from| -> Simplification<Vec<T>> {
+            Box::new(move |list| {
+                list.drain(from.min(list.len())..(from + size).min(list.len()));
+            })
+        })
+    };
+    sizes.map(|size| of_size(size).collect()).collect()
+}
+
+/// The simplifications of each element of a list.
+fn each<T: 'static>(list: &[T], simpler: fn(&T) -> Groups<T>) -> Groups<Vec<T>> {
+    let mut groups = Vec::new();
+    for (place, element) in list.iter().enumerate() {
+        for group in simpler(element) {
+            let at_place = |simplify: Simplification<T>| -> Simplification<Vec<T>> {
+                Box::new(move |list: &mut Vec<T>| list.get_mut(place).into_iter().for_each(&simplify))
+            };
+            groups.push(group.into_iter().map(at_place).collect());
+        }
+    }
+    groups
+}
+
+/// The simplifications of a field as those of the whole.
+fn within<T: 'static, F: 'static>(groups: Groups<F>, field: fn(&mut T) -> &mut F) -> Groups<T> {
+    let of_whole = |simplify: Simplification<F>| -> Simplification<T> { Box::new(move |whole| simplify(field(whole))) };
+    groups.into_iter().map(|group| group.into_iter().map(of_whole).collect()).collect()
+}
+
+/// A smaller time is tried as this part of the present one.
+#[derive(Clone, Copy)]
+struct Part(u64);
+
+/// 0, a half, three quarters, and seven eighths.
+const PARTS: [Part; 4] = [Part(0), Part(4), Part(6), Part(7)];
+
+impl Part {
+    /// This part of `ns`, in whole milliseconds where it is long enough.
+    fn of(self, ns: u64) -> u64 {
+        let part_ns = u64::try_from(u128::from(ns) * u128::from(self.0) / 8).unwrap_or(ns);
+        if part_ns > 10 * MS { part_ns / MS * MS } else { part_ns }
+    }
+}
+
+/// Makes a time smaller. `time_ns` returns `None` where there is none.
+fn smaller<T: 'static>(time_ns: fn(&mut T) -> Option<&mut u64>) -> Vec<Simplification<T>> {
+    let to_part = |part: Part| -> Simplification<T> {
+        Box::new(move |whole| {
+            if let Some(time_ns) = time_ns(whole) {
+                *time_ns = part.of(*time_ns);
+            }
+        })
+    };
+    PARTS.map(to_part).into()
+}

@@ -1,0 +1,116 @@
+//! Exhaustive search: tries every order of events in a small cluster, up to a certain number of events.
+//!
+//! The search is breadth first, so the first violation that it finds has one of the shortest runs. A state that was
+//! reached before is not searched again. It is recognised by a 64-bit hash of everything that influences what can
+//! happen next, including what the checkers remember. In memory are only these hashes and the tree of moves, not the
+//! states. So each level is reached by repeating all moves from the start. This takes a little longer, and needs a
+//! thousandth of the memory.
+//!
+//! Moves on two different nodes commute, because nodes share nothing and each has a clock of its own. Of two such
+//! moves, one right after the other and neither caused by the other, only one order is tried: a move of a lower node
+//! directly after one of a higher node is left out.
+//!
+//! No state is missed. Suppose the move `t` of a lower node is left out after the move `u` of a higher one. The state
+//! after `u t` is the same as the one after `t u`. The state between `t` and `u` is as near to the start, so it is
+//! searched too, and `u` is tried there. Only if the search first reached that state by a move of a still higher node
+//! is `u` left out there as well. Then the same argument applies again, and it ends with the highest node.
+
+use std::collections::BTreeSet;
+use std::marker::PhantomData;
+
+use super::search::search;
+use crate::base::failure::Failure;
+use crate::base::node::NodeSet;
+use crate::coverage::states::State;
+use crate::plan::error::PlanError;
+use crate::plan::order::Engine;
+use crate::plan::{Clients, DiskPlan, Network, Plan};
+use crate::subject::adapter::AnyPlan;
+use crate::subject::explorable::Explorable;
+use crate::world::search::moves::Bounds;
+
+use crate::subject::adapter::{Searched, SearchedSubject};
+use crate::trace::Record;
+
+/// The plan of a search by [`explore`], for a cluster of `nodes`.
+///
+/// If `loses` is set, disk writes take time, and a crash may lose those under way. Otherwise writes complete at once.
+#[must_use]
+pub fn search_plan<Settings>(nodes: u8, settings: Settings, loses: bool) -> Plan<Settings> {
+    let write_ns = if loses { (1, 1) } else { (0, 0) };
+    Plan {
+        nodes,
+        members: NodeSet::all(nodes),
+        duration_ns: 1,
+        settings,
+        network: Network::default(),
+        links: Vec::new(),
+        disk: DiskPlan { write_ns, loses, tears: false, ..DiskPlan::default() },
+        clock_drift_ppm: vec![0; usize::from(nodes)],
+        clients: Clients::Open { every_ns: 1 },
+        faults: Vec::new(),
+        operations: Vec::new(),
+        heal: None,
+        engine: Engine::Time,
+    }
+}
+
+/// The result of a search.
+#[derive(Clone, PartialEq, Debug)]
+pub struct Exploration {
+    /// All runs of up to this many events were searched.
+    pub depth: u32,
+    /// The number of different states in these runs.
+    pub states: u64,
+    /// The number of moves that were tried.
+    pub moves: u64,
+    /// The number of states by the number of terms that have had a leader: `by_elections[2]` counts the states with two
+    /// such terms.
+    pub by_elections: Vec<u64>,
+    /// Whether a violation was found.
+    pub verdict: Verdict,
+}
+
+/// Whether a run within the limits violates a property.
+#[derive(Clone, PartialEq, Debug)]
+pub enum Verdict {
+    /// No run does.
+    Clean {
+        /// True if there are no longer runs within the other limits either.
+        is_whole: bool,
+    },
+    /// The failure, and a shortest run that ends with it, event by event. Its times have little meaning, since each
+    /// node has its own clock.
+    Violated(Failure, Vec<Record>),
+    /// There are more states than could be remembered. Nothing is known about runs longer than
+    /// [`depth`](Exploration::depth).
+    Unknown,
+}
+
+/// Searches all runs of `plan` within `bounds`. The search uses the cluster, the settings, the disks and the operations
+/// of the plan. Operations happen in the given order, but at any time. Faults, clients and the network of the plan are
+/// ignored: the search has its own.
+///
+/// # Errors
+/// Where the plan makes no sense, or has drifting clocks.
+pub fn explore<S: Explorable>(plan: &Plan<S::Settings>, bounds: &Bounds) -> Result<Exploration, PlanError> {
+    explore_watched(&Searched::<S>(PhantomData), &AnyPlan::of::<S>(plan), bounds, 1, &mut |_, _| {})
+        .map(|(found, _)| found)
+}
+
+/// Like [`explore`], on `jobs` threads. Also returns the abstract states of the search. Calls `watch` again and again with
+/// the length of the runs that are being searched, and the number of states so far.
+pub(crate) fn explore_watched(
+    subject: &dyn SearchedSubject,
+    plan: &AnyPlan,
+    bounds: &Bounds,
+    jobs: usize,
+    watch: &mut dyn FnMut(u32, u64),
+) -> Result<(Exploration, BTreeSet<State>), PlanError> {
+    if let Some(drift) = plan.clock_drift_ppm.iter().find(|drift| **drift != 0) {
+        let problem = format!("{drift}: a search has clocks of its own, which do not drift");
+        return Err(PlanError { field: "clock_drift_ppm", problem });
+    }
+    let plan = Plan { faults: Vec::new(), clients: Clients::Open { every_ns: 1 }, heal: None, ..plan.clone() };
+    search(subject, &plan, bounds, jobs, watch)
+}

@@ -1,0 +1,76 @@
+//! How thorough a campaign was: the abstract states that its runs reached.
+//!
+//! A [`State`] describes the whole cluster by a few facts, such as "a leader of an earlier term is still in office" and
+//! "a link is cut". It has no node ids, terms or indexes. So states that differ only in the names of the nodes are
+//! equal. [`Coverage`] counts the states of many runs, and estimates how often another run would reach a new one.
+//!
+//! ```
+//! # fn of<S: sim::Subject>(scenario: sim::AnyScenario) -> Result<(), sim::PlanError> {
+//! let mut coverage = sim::states::Coverage::default();
+//! for seed in 0..1_000 {
+//!     let (_, states) = sim::states::of_any_seed(&scenario, seed)?;
+//!     coverage.add(seed, states);
+//! }
+//! println!("{} states; {} runs had one of their own", coverage.distinct(), coverage.seeds_with_own_states().len());
+//! # Ok(())
+//! # }
+//! ```
+
+mod coverage;
+
+pub use crate::world::search::abstraction::State;
+pub use coverage::Coverage;
+
+use crate::plan::error::PlanError;
+use crate::run::RunReport;
+use crate::run::any_scenario::AnyScenario;
+use crate::run::any_world::AnyWorld;
+use crate::run::scenario::Scenario;
+use crate::subject::Subject;
+use crate::subject::adapter::AnyAdapter;
+
+/// The first time that a run was seen in a state.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Visit {
+    pub(crate) state: State,
+    /// The number of events until then.
+    pub(crate) event: u64,
+    pub(crate) at_ns: u64,
+}
+
+/// Like [`run_seed`](crate::run::run_seed), and also returns the distinct states of the run.
+///
+/// # Errors
+/// If the plan of the scenario makes no sense.
+pub fn of_seed<S: Subject>(scenario: &Scenario<S>, seed: u64) -> Result<(RunReport, Vec<State>), PlanError> {
+    of_any_seed(&scenario.erased(), seed)
+}
+
+pub(crate) fn of_any_seed(scenario: &AnyScenario, seed: u64) -> Result<(RunReport, Vec<State>), PlanError> {
+    let (report, visits) = visits_of_seed(scenario, seed)?;
+    Ok((report, visits.iter().map(|visit| visit.state).collect()))
+}
+
+/// Like [`of_seed`], with the moment at which each state was reached.
+pub(crate) fn visits_of_seed(scenario: &AnyScenario, seed: u64) -> Result<(RunReport, Vec<Visit>), PlanError> {
+    let (report, visits) = scenario.world(seed)?.with_nodes(|world, adapter| finish(world, adapter, seed));
+    Ok((scenario.check_repeatable(report)?, visits))
+}
+
+/// Runs `world` to its end. Returns its report, and the distinct states from here on.
+pub(crate) fn finish(world: &mut AnyWorld, adapter: &mut dyn AnyAdapter, seed: u64) -> (RunReport, Vec<Visit>) {
+    let mut visits: Vec<Visit> = Vec::new();
+    // A bit for each hash of a visited state. It spares most searches in `visits`.
+    let mut hashes = [0_u64; 64];
+    world.catching_panics(&mut |world| {
+        while let Some(state) = world.run_to_next_state(adapter) {
+            let hash = state.0.wrapping_mul(0x9E37_79B1) as usize >> 20;
+            let (word, bit) = (&mut hashes[hash / 64], 1 << (hash % 64));
+            if *word & bit == 0 || visits.iter().rev().all(|visit| visit.state != state) {
+                *word |= bit;
+                visits.push(Visit { state, event: world.events(), at_ns: world.now_ns() });
+            }
+        }
+    });
+    (RunReport::of(world, seed), visits)
+}

@@ -1,0 +1,546 @@
+//! Faults as plain data: what goes wrong, when, and on which nodes.
+
+use serde::{Deserialize, Serialize};
+
+use crate::base::node::{MAX_NODES, NodeId, NodeSet};
+use crate::plan::error::{LONGEST_NS, PlanError};
+
+/// A fault, and when it strikes.
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+pub struct TimedFault {
+    /// The time of the fault in nanoseconds since the start of the run. A fault with a trigger waits for the trigger
+    /// from this time on.
+    pub at_ns: u64,
+    /// What the fault waits for. `None` for a fault that strikes at `at_ns`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub trigger: Option<Trigger>,
+    /// What goes wrong.
+    pub fault: Fault,
+}
+
+impl TimedFault {
+    /// A fault that strikes at a fixed time.
+    #[must_use]
+    pub fn at(at_ns: u64, fault: Fault) -> Self {
+        Self { at_ns, trigger: None, fault }
+    }
+}
+
+/// What a fault waits for. Use it to strike at a moment that is seldom hit by chance, such as between the start of a
+/// write and its end.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Trigger {
+    /// What must happen.
+    pub moment: Moment,
+    /// The fault strikes when this has happened for the `nth` time since it began to wait. At least 1.
+    pub nth: u32,
+    /// How long after that moment the fault strikes.
+    pub after_ns: u64,
+    /// Which nodes the fault strikes.
+    pub aim: Aim,
+}
+
+/// A moment that a fault can wait for.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Moment {
+    /// A node starts a write.
+    WriteStarts,
+    /// A node becomes leader.
+    LeaderElected,
+    /// A leader commits more entries.
+    LeaderCommits,
+    /// A node starts again after a crash.
+    Restarted,
+    /// A candidate asks a node for its vote, or whether it would vote, although that node has just heard from a leader
+    /// and must ignore candidates ([`Subject::silence`](crate::Subject::silence)).
+    Disturbed,
+    /// A node sends a message of this type, an index into [`MESSAGE_KINDS`](crate::Subject::MESSAGE_KINDS).
+    Sent {
+        /// The message type.
+        kind: u8,
+    },
+}
+
+/// The number of message types that a [`Moment::Sent`] can name.
+pub(crate) const MOST_KINDS: u8 = 24;
+
+impl Moment {
+    /// A bit for each moment. A run looks only for moments whose bit is set, because a fault waits for them.
+    pub(crate) fn bit(self) -> u32 {
+        match self {
+            Self::WriteStarts => 1,
+            Self::LeaderElected => 1 << 1,
+            Self::LeaderCommits => 1 << 2,
+            Self::Restarted => 1 << 3,
+            Self::Disturbed => 1 << 4,
+            Self::Sent { kind } => 1 << (8 + kind % MOST_KINDS),
+        }
+    }
+}
+
+/// Which nodes a fault with a trigger strikes.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Aim {
+    /// The nodes that the fault names.
+    Named,
+    /// The node that causes the moment: it writes, sends, leads or restarts.
+    There,
+    /// The node that the message goes to. At moments without a message, the same as [`There`](Self::There).
+    Peer,
+    /// The leader. Where no node leads, the same as [`There`](Self::There).
+    Leader,
+    /// All nodes except the leader. Where no node leads, all except the node that causes the moment.
+    Followers,
+}
+
+/// Something that goes wrong. Each fault says how long it lasts and undoes itself, so that a fault can be removed from
+/// a plan without changing anything else.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Fault {
+    /// No message passes between `side` and the other nodes.
+    Partition {
+        /// The nodes on one of the two sides.
+        side: NodeSet,
+        /// How long it lasts.
+        for_ns: u64,
+    },
+    /// No message passes from `from` to `to`. All other messages do.
+    OneWayPartition {
+        /// The senders whose messages are dropped.
+        from: NodeSet,
+        /// The receivers that they do not reach.
+        to: NodeSet,
+        /// How long it lasts.
+        for_ns: u64,
+    },
+    /// Several links are cut, in a pattern that does not simply divide the cluster in two.
+    Cut {
+        /// The name of the pattern.
+        shape: Shape,
+        /// For each sending node, the nodes that do not receive its messages.
+        deaf: [NodeSet; MAX_NODES],
+        /// How long it lasts.
+        for_ns: u64,
+    },
+    /// No message passes between clients and these nodes. The nodes still reach each other.
+    ClientPartition {
+        /// The nodes.
+        nodes: NodeSet,
+        /// How long it lasts.
+        for_ns: u64,
+    },
+    /// Messages from `from` to `to` are held back, and arrive together when the fault is over.
+    Clog {
+        /// The senders whose messages are held.
+        from: NodeSet,
+        /// The receivers of those messages.
+        to: NodeSet,
+        /// The number of messages that each link can hold. Further ones are lost.
+        room: u16,
+        /// True if this is one of several clogs that start one after the other and end in another order.
+        is_swizzled: bool,
+        /// How long it lasts.
+        for_ns: u64,
+    },
+    /// The nodes crash together, as in a power failure, and restart after `down_ns`.
+    Crash {
+        /// The nodes.
+        nodes: NodeSet,
+        /// How long they are down.
+        down_ns: u64,
+    },
+    /// The nodes crash together, and restart one after the other.
+    CrashTogether {
+        /// The nodes.
+        nodes: NodeSet,
+        /// How long the first node to restart is down.
+        down_ns: u64,
+        /// The time between one restart and the next.
+        apart_ns: u64,
+        /// For each node, the number of nodes that restart before it.
+        order: [u8; MAX_NODES],
+    },
+    /// The nodes crash, and restart with other settings, as far as settings may differ from node to node
+    /// ([`Subject::upgraded`](crate::Subject::upgraded)).
+    Upgrade {
+        /// The nodes.
+        nodes: NodeSet,
+        /// How long they are down.
+        down_ns: u64,
+    },
+    /// The node's disk is destroyed, and the node never restarts under its id. An operator asks the cluster to replace
+    /// it by a node that is not a member yet, and repeats this until it is done.
+    ///
+    /// Strikes only if there is such a node, and if a quorum of the other nodes has everything that is committed.
+    Wipe {
+        /// The node.
+        node: NodeId,
+        /// The time from the fault to the operator's first request, and from each request to the next.
+        ask_every_ns: u64,
+    },
+    /// The nodes' clocks are set to another time.
+    StepClock {
+        /// The nodes.
+        nodes: NodeSet,
+        /// The change in nanoseconds. A negative number sets the clocks back.
+        by_ns: i64,
+    },
+    /// The nodes' clocks stop, but the nodes go on.
+    FreezeClock {
+        /// The nodes.
+        nodes: NodeSet,
+        /// How long it lasts.
+        for_ns: u64,
+    },
+    /// No write of these nodes completes.
+    StallDisk {
+        /// The nodes.
+        nodes: NodeSet,
+        /// How long it lasts.
+        for_ns: u64,
+    },
+    /// Every write of these nodes fails. A node that [cannot go on](crate::Subject::write_failed) stops, and restarts
+    /// when the fault is over.
+    FailWrites {
+        /// The nodes.
+        nodes: NodeSet,
+        /// The error that the nodes get.
+        error: WriteError,
+        /// How long writes fail.
+        for_ns: u64,
+        /// How long after that the stopped nodes stay down.
+        down_ns: u64,
+    },
+    /// The node's disk reports writes as durable when they are not. At the end of this fault, or earlier because of
+    /// another fault, the node crashes. It never restarts under its id.
+    ///
+    /// Writes are lost only if a quorum of the other nodes has everything that is committed.
+    LyingSync {
+        /// The node.
+        node: NodeId,
+        /// How long the disk lies.
+        for_ns: u64,
+    },
+    /// The node crashes, and a record on its disk is damaged. The node finds the damage when it restarts.
+    ///
+    /// Strikes only if a quorum of the other nodes has everything that is committed.
+    BitRot {
+        /// The node.
+        node: NodeId,
+        /// How long it is down.
+        down_ns: u64,
+    },
+    /// The nodes' processes are paused.
+    Pause {
+        /// The nodes.
+        nodes: NodeSet,
+        /// How long it lasts.
+        for_ns: u64,
+    },
+    /// The node crashes, and restarts without the end of its log. Its disk had reported those entries as durable.
+    ///
+    /// Strikes only if a quorum of the other nodes has everything that is committed.
+    LoseLog {
+        /// The node.
+        node: NodeId,
+        /// How long it is down.
+        down_ns: u64,
+    },
+    /// Writes of these nodes take up to `extra_ns` longer.
+    SlowDisk {
+        /// The nodes.
+        nodes: NodeSet,
+        /// The longest time added to a write.
+        extra_ns: u64,
+        /// How long the disk is slow.
+        for_ns: u64,
+    },
+    /// The processes of the nodes are killed, and restart after `down_ns`. Their machines keep running, so the next
+    /// start finds writes that were unfinished. A later [`Crash`](Fault::Crash) loses those writes, unless the node has
+    /// written them again.
+    ///
+    /// The same as a [`Crash`](Fault::Crash) for disks that [have no cache](crate::Disk::HAS_CACHE).
+    ProcessCrash {
+        /// The nodes.
+        nodes: NodeSet,
+        /// How long they are down.
+        down_ns: u64,
+    },
+    /// Nothing breaks, but the network, the times of writes, restarted nodes and the healed phase get other random
+    /// numbers from here on. [Guided campaigns](crate::guided) use it to continue a run in several ways.
+    Redraw {
+        /// Chooses the new numbers.
+        salt: u32,
+    },
+    /// Messages of one type that a partition or a crash would lose are held instead. They arrive after a moment that may
+    /// have made them obsolete, such as the restart of their receiver. Those still held when the fault ends are lost.
+    Hold {
+        /// The message type, an index into [`MESSAGE_KINDS`](crate::Subject::MESSAGE_KINDS).
+        kind: u8,
+        /// The number of messages that are held on each link. Further ones are lost.
+        room: u16,
+        /// What releases a message. It must happen at the sender or the receiver, while the message can get through. A
+        /// [`Moment::Sent`] must be about a message between these two nodes.
+        until: Moment,
+        /// How long after that moment the messages arrive.
+        after_ns: u64,
+        /// How long the fault lasts.
+        for_ns: u64,
+    },
+}
+
+/// The error of a failed write.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum WriteError {
+    /// EIO: the device failed. The disk may have a part of the write, or nothing.
+    Io,
+    /// ENOSPC: the disk is full. Every write fails until there is room again.
+    Full,
+}
+
+/// Patterns of cut links that do not simply divide the cluster in two.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Shape {
+    /// One node is cut off from all others.
+    Isolated,
+    /// Two halves that are connected only through one node.
+    Bridge,
+    /// Each node hears a majority, and no two nodes hear the same one.
+    Ring,
+    /// The link between two nodes is cut, in one direction or in both.
+    Link,
+    /// Any links are cut, each direction independently.
+    Scattered,
+}
+
+/// The duration field of a fault, for reading and changing it.
+struct Time<'a> {
+    ns: &'a mut u64,
+    /// Additional time that the fault takes, such as the time that stopped nodes stay down.
+    after_ns: u64,
+    least_ns: u64,
+}
+
+impl Fault {
+    /// How long the fault lasts, until its last effect is over.
+    pub(crate) fn lasts_ns(mut self) -> u64 {
+        self.time_ns().map_or(0, |Time { ns, after_ns, .. }| ns.saturating_add(after_ns))
+    }
+
+    /// Changes the duration, so that [`lasts_ns`](Self::lasts_ns) returns `lasts_ns` if possible.
+    pub(crate) fn set_lasts_ns(&mut self, lasts_ns: u64) {
+        if let Some(Time { ns, after_ns, least_ns }) = self.time_ns() {
+            *ns = lasts_ns.saturating_sub(after_ns).max(least_ns);
+        }
+    }
+
+    /// The field that holds the duration. `None` for a fault that has none.
+    fn time_ns(&mut self) -> Option<Time<'_>> {
+        let (mut after_ns, mut least_ns) = (0, 0);
+        let ns = match self {
+            Self::Partition { for_ns, .. }
+            | Self::OneWayPartition { for_ns, .. }
+            | Self::Cut { for_ns, .. }
+            | Self::ClientPartition { for_ns, .. }
+            | Self::Clog { for_ns, .. }
+            | Self::Hold { for_ns, .. }
+            | Self::Pause { for_ns, .. }
+            | Self::FreezeClock { for_ns, .. }
+            | Self::StallDisk { for_ns, .. }
+            | Self::LyingSync { for_ns, .. }
+            | Self::SlowDisk { for_ns, .. } => for_ns,
+            Self::Crash { down_ns, .. }
+            | Self::ProcessCrash { down_ns, .. }
+            | Self::CrashTogether { down_ns, .. }
+            | Self::Upgrade { down_ns, .. }
+            | Self::BitRot { down_ns, .. }
+            | Self::LoseLog { down_ns, .. } => down_ns,
+            Self::FailWrites { for_ns, down_ns, .. } => {
+                after_ns = *down_ns;
+                for_ns
+            }
+            Self::Wipe { ask_every_ns, .. } => {
+                least_ns = 1;
+                ask_every_ns
+            }
+            Self::StepClock { .. } | Self::Redraw { .. } => return None,
+        };
+        Some(Time { ns, after_ns, least_ns })
+    }
+
+    /// Renumbers the nodes that the fault names. `sets` maps sets of nodes, and `one` a single node. `from` returns the
+    /// old number of a node.
+    pub(crate) fn map_nodes(
+        &mut self,
+        sets: impl Fn(NodeSet) -> NodeSet,
+        one: impl Fn(NodeId) -> NodeId,
+        from: impl Fn(NodeId) -> NodeId,
+    ) {
+        match self {
+            Self::Partition { side, .. } => *side = sets(*side),
+            Self::OneWayPartition { from, to, .. } | Self::Clog { from, to, .. } => {
+                (*from, *to) = (sets(*from), sets(*to));
+            }
+            Self::Cut { deaf, .. } => {
+                let before = *deaf;
+                *deaf = std::array::from_fn(|node| {
+                    before.get(from(NodeId(node as u8)).index()).map_or(NodeSet::default(), |deaf| sets(*deaf))
+                });
+            }
+            Self::ClientPartition { nodes, .. }
+            | Self::Crash { nodes, .. }
+            | Self::ProcessCrash { nodes, .. }
+            | Self::Pause { nodes, .. }
+            | Self::Upgrade { nodes, .. }
+            | Self::StepClock { nodes, .. }
+            | Self::FreezeClock { nodes, .. }
+            | Self::StallDisk { nodes, .. }
+            | Self::FailWrites { nodes, .. }
+            | Self::SlowDisk { nodes, .. } => *nodes = sets(*nodes),
+            Self::CrashTogether { nodes, order, .. } => {
+                let before = *order;
+                *nodes = sets(*nodes);
+                *order = std::array::from_fn(|node| before.get(from(NodeId(node as u8)).index()).copied().unwrap_or(0));
+            }
+            Self::LoseLog { node, .. }
+            | Self::Wipe { node, .. }
+            | Self::LyingSync { node, .. }
+            | Self::BitRot { node, .. } => *node = one(*node),
+            Self::Redraw { .. } | Self::Hold { .. } => {}
+        }
+    }
+
+    /// The same fault, but on `nodes` instead of the nodes that it names. Used for faults with a trigger. `all` are the
+    /// nodes of the cluster.
+    pub(crate) fn aimed_at(self, nodes: NodeSet, all: NodeSet) -> Self {
+        let others = all.difference(nodes);
+        let first = NodeId(nodes.0.trailing_zeros().min(MAX_NODES as u32 - 1) as u8);
+        match self {
+            Self::Partition { for_ns, .. } => Self::Partition { side: nodes, for_ns },
+            // The smaller side is cut off: it cannot send, or it cannot receive.
+            Self::OneWayPartition { from, to, for_ns } if from.len() <= to.len() => {
+                Self::OneWayPartition { from: nodes, to: others, for_ns }
+            }
+            Self::OneWayPartition { for_ns, .. } => Self::OneWayPartition { from: others, to: nodes, for_ns },
+            Self::Cut { shape: Shape::Isolated, for_ns, .. } => {
+                Self::Cut { shape: Shape::Isolated, deaf: split(nodes, all), for_ns }
+            }
+            Self::Cut { shape: Shape::Link, deaf, for_ns } => {
+                Self::Cut { shape: Shape::Link, deaf: link_aimed_at(&deaf, first), for_ns }
+            }
+            Self::Cut { .. } => self,
+            Self::ClientPartition { for_ns, .. } => Self::ClientPartition { nodes, for_ns },
+            Self::Clog { from, to, room, is_swizzled, for_ns } => {
+                let (from, to) = if from.len() <= to.len() { (nodes, others) } else { (others, nodes) };
+                Self::Clog { from, to, room, is_swizzled, for_ns }
+            }
+            Self::Crash { down_ns, .. } => Self::Crash { nodes, down_ns },
+            Self::ProcessCrash { down_ns, .. } => Self::ProcessCrash { nodes, down_ns },
+            Self::CrashTogether { .. } | Self::Redraw { .. } | Self::Hold { .. } => self,
+            Self::Upgrade { down_ns, .. } => Self::Upgrade { nodes, down_ns },
+            Self::Wipe { ask_every_ns, .. } => Self::Wipe { node: first, ask_every_ns },
+            Self::StepClock { by_ns, .. } => Self::StepClock { nodes, by_ns },
+            Self::FreezeClock { for_ns, .. } => Self::FreezeClock { nodes, for_ns },
+            Self::StallDisk { for_ns, .. } => Self::StallDisk { nodes, for_ns },
+            Self::FailWrites { error, for_ns, down_ns, .. } => Self::FailWrites { nodes, error, for_ns, down_ns },
+            Self::LyingSync { for_ns, .. } => Self::LyingSync { node: first, for_ns },
+            Self::BitRot { down_ns, .. } => Self::BitRot { node: first, down_ns },
+            Self::Pause { for_ns, .. } => Self::Pause { nodes, for_ns },
+            Self::LoseLog { down_ns, .. } => Self::LoseLog { node: first, down_ns },
+            Self::SlowDisk { extra_ns, for_ns, .. } => Self::SlowDisk { nodes, extra_ns, for_ns },
+        }
+    }
+
+    /// True if the fault makes a clock differ by more than its drift, which breaks protocols that rely on clocks.
+    pub(crate) fn breaks_clocks(&self) -> bool {
+        matches!(self, Self::StepClock { .. } | Self::FreezeClock { .. })
+    }
+
+    /// Checks that the fault makes sense in a cluster of `nodes` nodes.
+    pub(crate) fn validate(&self, nodes: u8) -> Result<(), PlanError> {
+        let all = NodeSet::all(nodes);
+        let wrong = |problem| Err(PlanError { field: "faults", problem });
+        match *self {
+            Self::LoseLog { node, .. }
+            | Self::Wipe { node, .. }
+            | Self::LyingSync { node, .. }
+            | Self::BitRot { node, .. }
+                if !all.contains(node) =>
+            {
+                wrong(format!("there is no {node}"))
+            }
+            Self::Wipe { ask_every_ns: 0, .. } => wrong("ask_every_ns is 0, and must be at least 1".to_owned()),
+            Self::StepClock { by_ns, .. } if by_ns.unsigned_abs() > LONGEST_NS => {
+                wrong(format!("{by_ns} is not between -{LONGEST_NS} and {LONGEST_NS}"))
+            }
+            Self::CrashTogether { apart_ns: time_ns, .. } if time_ns > LONGEST_NS => {
+                wrong(format!("{time_ns} is above {LONGEST_NS}"))
+            }
+            Self::Clog { room: 0, .. } => wrong(
+                "a clogged link must have room for at least 1 message; use a partition to drop all of them".to_owned(),
+            ),
+            Self::Hold { room: 0, .. } => wrong("a hold must have room for at least 1 message".to_owned()),
+            Self::SlowDisk { extra_ns: time_ns, .. } | Self::Hold { after_ns: time_ns, .. } if time_ns > LONGEST_NS => {
+                wrong(format!("{time_ns} is above {LONGEST_NS}"))
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
+impl TimedFault {
+    /// Checks that the fault makes sense in a cluster of `nodes` nodes.
+    pub(crate) fn validate(&self, nodes: u8) -> Result<(), PlanError> {
+        let wrong = |problem| Err(PlanError { field: "faults", problem });
+        let after_ns = self.trigger.map_or(0, |trigger| trigger.after_ns);
+        if let Some(time_ns) = [self.at_ns, after_ns].into_iter().find(|time_ns| *time_ns > LONGEST_NS) {
+            return wrong(format!("{time_ns} is above {LONGEST_NS}"));
+        }
+        match self.trigger {
+            Some(Trigger { nth: 0, .. }) => return wrong("nth is 0, and must be at least 1".to_owned()),
+            Some(Trigger { moment: Moment::Sent { kind }, .. }) if kind >= MOST_KINDS => {
+                return wrong(format!("a trigger can wait for message types 0 to {}, not for {kind}", MOST_KINDS - 1));
+            }
+            _ => {}
+        }
+        self.fault.validate(nodes)
+    }
+}
+
+/// Moves the cut link, so that `node` is one of its ends. The receiving end stays. If `node` is an end already, nothing
+/// changes.
+fn link_aimed_at(deaf: &[NodeSet; MAX_NODES], node: NodeId) -> [NodeSet; MAX_NODES] {
+    let ends = (0..).zip(deaf).filter(|(_, deaf)| !deaf.is_empty());
+    let Some((from, to)) = ends.map(|(from, deaf)| (from, deaf.0.trailing_zeros() as u8)).next() else { return *deaf };
+    if [from, to].contains(&node.0) {
+        return *deaf;
+    }
+    // A one-way cut stays one-way, and drops the messages that `node` sends.
+    let is_both = deaf.get(usize::from(to)).is_some_and(|deaf| !deaf.is_empty());
+    link(node, NodeId(to), is_both)
+}
+
+/// A cut of the link from `from` to `to`, or in both directions: for each sender, the nodes that do not receive its
+/// messages.
+pub(crate) fn link(from: NodeId, to: NodeId, is_both: bool) -> [NodeSet; MAX_NODES] {
+    let mut deaf = [NodeSet::default(); MAX_NODES];
+    deaf[from.index()] = NodeSet::default().with(to);
+    if is_both {
+        deaf[to.index()] = NodeSet::default().with(from);
+    }
+    deaf
+}
+
+/// A cut between `side` and the rest of `all`: for each sender, the nodes that do not receive its messages.
+pub(crate) fn split(side: NodeSet, all: NodeSet) -> [NodeSet; MAX_NODES] {
+    std::array::from_fn(|node| match NodeId(node as u8) {
+        node if side.contains(node) => all.difference(side),
+        node if all.contains(node) => side,
+        _ => NodeSet::default(),
+    })
+}

@@ -1,0 +1,265 @@
+//! The nemesis: draws from a seed which faults happen in a run, and when.
+//!
+//! It uses swarm testing (Groce et al., ISSTA 2012): each class of faults is on or off for a whole run. So some runs
+//! have only one class of faults, and others have combinations that would be lost in a run with all classes on.
+
+mod faults;
+mod holds;
+mod operations;
+mod ready_made;
+mod surroundings;
+
+use faults::{Draw, draw_faults, is_frequent};
+pub(crate) use holds::add_holds;
+use operations::{draw_members, draw_operations};
+use surroundings::{draw_disk, draw_drift, draw_links, draw_network};
+
+use super::error::PlanError;
+use super::faults::FaultClass;
+use super::heal::{Heal, Outside};
+use super::operation::OperationClass;
+use super::order::Engine;
+use super::{Clients, DiskPlan, Network, Plan};
+use crate::base::choices::Choice;
+use crate::base::node::{MAX_NODES, NodeId, NodeSet};
+
+const US: u64 = 1_000;
+const MS: u64 = 1_000_000;
+/// The smallest value for the longest election timeout.
+const SHORTEST_TIMEOUT_NS: u64 = 100_000;
+
+/// In how many of a million healed phases an operator requests an operation after the cluster has recovered.
+const THEN_PPM: u32 = 200_000;
+
+/// Draws plans from seeds: which faults a run has, how many nodes and clients, and what operators ask for.
+///
+/// Start from [`Nemesis::plain`] and change the fields that your test is about. Fields that end with `_ppm` say in how
+/// many of a million runs something happens.
+#[derive(Clone, Debug)]
+pub struct Nemesis {
+    /// The possible sizes of the cluster, each with a weight: `[(3, 2), (5, 1)]` gives three nodes in two of three
+    /// runs.
+    pub nodes: Vec<(u8, u64)>,
+    /// The classes of faults that may happen.
+    pub faults: Vec<FaultClass>,
+    /// Those of `faults` that the scenario is about. They are on in every run, and strike as often as crashes do.
+    pub about: Vec<FaultClass>,
+    /// The number of message types of the protocol, for faults that wait until a certain message is sent.
+    pub message_kinds: u8,
+    /// The classes of operations that an operator may ask for.
+    pub operations: Vec<OperationClass>,
+    /// In how many of a million runs each class of operations is on.
+    pub operations_ppm: u32,
+    /// How many of a million runs have a [healed phase](Heal) after the faults.
+    pub heal_ppm: u32,
+    /// The states that nodes outside the healed core may be in.
+    pub outside: Vec<Outside>,
+    /// The shortest and the longest time that faults last, as multiples of the longest election timeout.
+    pub duration: (u64, u64),
+    /// The smallest and the largest number of clients.
+    pub clients: (u64, u64),
+    /// In how many of a million runs clients send few requests. Then the logs of several nodes are often equal during
+    /// an election.
+    pub quiet_ppm: u32,
+    /// In how many of a million runs one client sends requests at a fixed rate without waiting for answers
+    /// ([`Clients::Stream`]).
+    pub open_ppm: u32,
+    /// True if messages on a link arrive [in order](Network::keeps_order), as on a TCP connection. `faults` must then
+    /// contain no class in which messages arrive twice or late.
+    pub keeps_order: bool,
+}
+
+impl Nemesis {
+    /// A nemesis for any protocol, with these classes of faults. Clusters have three or five nodes and a few clients.
+    /// There are no operators, and no healed phase, since that needs a protocol that shows who leads.
+    #[must_use]
+    pub fn plain(faults: &[FaultClass]) -> Self {
+        Self {
+            nodes: vec![(3, 2), (5, 1)],
+            faults: faults.to_vec(),
+            about: Vec::new(),
+            message_kinds: 1,
+            operations: Vec::new(),
+            operations_ppm: 0,
+            heal_ppm: 0,
+            outside: Vec::new(),
+            duration: (10, 40),
+            clients: (1, 4),
+            quiet_ppm: 0,
+            open_ppm: 0,
+            keeps_order: false,
+        }
+    }
+
+    /// Checks that the fields make sense together with these election timeouts.
+    ///
+    /// # Errors
+    /// The first field with a value that makes no sense.
+    pub(crate) fn validate(&self, election_timeout_ns: (u64, u64)) -> Result<(), PlanError> {
+        let wrong = |field, problem: String| Err(PlanError { field, problem });
+        let (shortest_ns, longest_ns) = election_timeout_ns;
+        if let Some((nodes, _)) = self.nodes.iter().find(|(nodes, _)| !(1..=MAX_NODES as u8).contains(nodes)) {
+            return wrong("nemesis.nodes", format!("a cluster of {nodes}; it must have 1 to {MAX_NODES} nodes"));
+        }
+        if self.nodes.iter().all(|(_, weight)| *weight == 0) {
+            return wrong("nemesis.nodes", "there is no size with a weight above 0".to_owned());
+        }
+        for (field, (least, most)) in [("nemesis.duration", self.duration), ("nemesis.clients", self.clients)] {
+            if least > most {
+                return wrong(
+                    field,
+                    format!("({least}, {most}): the first number must not be greater than the second"),
+                );
+            }
+        }
+        let range = format!("({shortest_ns}, {longest_ns})");
+        if shortest_ns > longest_ns {
+            return wrong("election_timeout_ns", format!("{range}: the shortest timeout comes first"));
+        }
+        if longest_ns < SHORTEST_TIMEOUT_NS {
+            return wrong(
+                "election_timeout_ns",
+                format!("{range}: these are nanoseconds, and the second must be at least {SHORTEST_TIMEOUT_NS}"),
+            );
+        }
+        Ok(())
+    }
+
+    /// Draws the size of the cluster.
+    pub fn draw_nodes(&self, choice: &mut Choice) -> u8 {
+        let total = self.nodes.iter().map(|(_, weight)| weight).sum();
+        let mut drawn = choice.below(total);
+        for &(nodes, weight) in &self.nodes {
+            if drawn < weight {
+                return nodes;
+            }
+            drawn -= weight;
+        }
+        1
+    }
+
+    /// Draws a plan for a cluster of `nodes` nodes. `election_timeout_ns` are the shortest and the longest election
+    /// timeout of the protocol. Latencies, the lengths of faults and the gaps between them are drawn relative to the
+    /// longest election timeout.
+    ///
+    /// A protocol without elections gives the range of its most important timeouts instead.
+    pub fn draw<Settings>(
+        &self,
+        choice: &mut Choice,
+        nodes: u8,
+        settings: Settings,
+        election_timeout_ns: (u64, u64),
+    ) -> Plan<Settings> {
+        self.draw_plan(choice, nodes, election_timeout_ns).with_settings(settings)
+    }
+
+    fn draw_plan(&self, choice: &mut Choice, nodes: u8, election_timeout_ns: (u64, u64)) -> Plan<()> {
+        let tempo_ns = election_timeout_ns.1;
+        let on = self.draw_classes(choice, nodes);
+        let is_on = |class| on.contains(&class);
+        let duration_ns = choice.within(self.duration) * tempo_ns;
+        let mut network = draw_network(choice, is_on, tempo_ns);
+        let links = match is_on(FaultClass::UnevenLatency) {
+            true => draw_links(choice, &network, nodes, tempo_ns),
+            false => Vec::new(),
+        };
+        let disk = draw_disk(choice, is_on, tempo_ns);
+        let most_drift = if is_on(FaultClass::ClockDrift) { *choice.pick(&[500, 10_000, 100_000]) } else { 0 };
+        let clock_drift_ppm = NodeId::all(nodes).map(|_| draw_drift(choice, most_drift)).collect();
+        let mut clients = self.draw_clients(choice, tempo_ns);
+        let draw = Draw {
+            nodes,
+            tempo_ns,
+            message_kinds: self.message_kinds,
+            latency_ns: network.latency_ns.1,
+            write_ns: disk.write_ns.1,
+        };
+        let faults = draw_faults(choice, &on, self, &draw, duration_ns);
+        // These come last, so that another class of operations does not change the faults of existing seeds.
+        let asked: Vec<OperationClass> =
+            self.operations.iter().copied().filter(|_| choice.chance_ppm(self.operations_ppm)).collect();
+        let mut members = draw_members(choice, &asked, nodes);
+        // There must be a node that can replace the wiped one.
+        if is_on(FaultClass::Wipe) && members == NodeSet::all(nodes) {
+            members = members.without(NodeId(choice.below(u64::from(nodes)) as u8));
+        }
+        let operations = draw_operations(choice, &asked, nodes, members, duration_ns, tempo_ns);
+        let mut heal =
+            self.draw_heal(choice, election_timeout_ns).filter(|_| is_timely(&network, &disk, election_timeout_ns));
+        if let Some(heal) = &mut heal
+            && !self.operations.is_empty()
+            && choice.chance_ppm(THEN_PPM)
+        {
+            heal.then = Some(*choice.pick(&self.operations));
+        }
+        // Many commands at once, from a client that does not wait for answers.
+        if choice.chance_ppm(self.open_ppm)
+            && let Clients::Closed { timeout_ns, .. } = clients
+        {
+            clients = Clients::Stream { every_ns: choice.within((tempo_ns / 40, tempo_ns / 4)), timeout_ns };
+        }
+        network.first_ppm = *choice.pick(&[0, 150_000, 400_000, 700_000]);
+        network.keeps_order = self.keeps_order;
+        Plan {
+            nodes,
+            members,
+            duration_ns,
+            settings: (),
+            network,
+            links,
+            disk,
+            clock_drift_ppm,
+            clients,
+            faults,
+            operations,
+            heal,
+            engine: Engine::Time,
+        }
+    }
+
+    /// Draws which classes of faults are on. First draws the probability that a class is on. With a fixed probability
+    /// and this many classes, about the same number would be on in every run.
+    fn draw_classes(&self, choice: &mut Choice, nodes: u8) -> Vec<FaultClass> {
+        let usual_ppm = *choice.pick(&[200_000, 400_000, 500_000]);
+        let on_ppm = |class| match class {
+            // Faults that wait for a certain moment find the most bugs, so they are on in most runs.
+            FaultClass::Ambush => 950_000,
+            // These change which messages arrive, and in which order. So they are on more often, as crashes and
+            // partitions are.
+            FaultClass::Duplication | FaultClass::Reordering | FaultClass::StaleReplay => usual_ppm * 3 / 2,
+            class if is_frequent(class) => usual_ppm * 3 / 2,
+            _ => usual_ppm,
+        };
+        let mut on = self.faults.clone();
+        on.retain(|class| choice.chance_ppm(on_ppm(*class)) || self.about.contains(class));
+        on.retain(|class| class.least_nodes() <= nodes);
+        on
+    }
+
+    fn draw_heal(&self, choice: &mut Choice, election_timeout_ns: (u64, u64)) -> Option<Heal> {
+        if !choice.chance_ppm(self.heal_ppm) {
+            return None;
+        }
+        let outside = self.outside.iter().copied().filter(|_| choice.chance_ppm(500_000)).collect();
+        Some(Heal { election_timeout_ns, catch_up_ns: 0, outside, then: None })
+    }
+
+    fn draw_clients(&self, choice: &mut Choice, tempo_ns: u64) -> Clients {
+        let longest_ns = choice.within((tempo_ns / 60, tempo_ns / 4));
+        let longest_ns = if choice.chance_ppm(self.quiet_ppm) { 12 * longest_ns } else { longest_ns };
+        Clients::Closed {
+            count: choice.within(self.clients) as u16,
+            think_ns: (longest_ns / 8, longest_ns),
+            timeout_ns: choice.within((tempo_ns / 2, 4 * tempo_ns)),
+        }
+    }
+}
+
+/// Checks the timing requirement of Raft (§5.6). A vote request and its answer may take at most as long as the
+/// difference between the longest and the shortest election timeout. A message may take at most half the shortest
+/// timeout. Plans for a scenario's own timeouts nearly always pass; with an operator's timeouts they may not.
+fn is_timely(network: &Network, disk: &DiskPlan, election_timeout_ns: (u64, u64)) -> bool {
+    let (shortest_ns, longest_ns) = election_timeout_ns;
+    let vote_ns = network.latency_ns.1 + disk.write_ns.1;
+    2 * vote_ns <= longest_ns - shortest_ns && 2 * network.latency_ns.1 <= shortest_ns
+}

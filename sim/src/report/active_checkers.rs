@@ -1,0 +1,398 @@
+//! Which checkers can judge a subject, and what it would have to show for the others.
+//!
+//! A checker without its input finds nothing, which looks like success. So reports name the checkers that judged, and the
+//! functions that the others need.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Write;
+
+use super::adapter_hints::{hints_at, hints_in};
+use crate::base::choices::Choices;
+use crate::base::node::NodeId;
+use crate::checkers::ALL;
+use crate::plan::error::PlanError;
+use crate::run::any_scenario::AnyScenario;
+use crate::run::any_world::AnyWorld;
+use crate::run::goals::NOT_AVAILABLE;
+use crate::subject::adapter::{AnyAdapter, SubjectInfo};
+
+use super::second_run;
+use crate::base::wrapping::{WIDTH, wrapped};
+use crate::subject::{RequestId, has_own_invariant};
+
+/// Something that a subject can show.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+enum Part {
+    State,
+    Decided,
+    Snapshots,
+    Membership,
+    Digest,
+    Progress,
+    Leases,
+    Invariant,
+    Claims,
+    Leadership,
+    Silence,
+    PreVote,
+    Patience,
+    Following,
+    Limits,
+    Timeout,
+    Access,
+    ReadsByState,
+    Once,
+    ConfirmedReads,
+    Heal,
+}
+
+impl Part {
+    /// How the author of `subject` shows it. `None` if its adapter offers no way.
+    fn how(self, subject: &SubjectInfo) -> Option<String> {
+        let name = (subject.name_in_hints)(self.item());
+        Some(match self {
+            Self::State => name? + " and log_entry",
+            Self::Access => name? + " and outcome",
+            Self::ReadsByState if (subject.name_in_hints)(Self::State.item()).is_some() => name? + ", with observe",
+            Self::Heal => name.map_or("Plan::heal".to_owned(), |name| format!("Plan::heal, {name}")),
+            _ => name?,
+        })
+    }
+
+    /// The function or field by which a subject shows it.
+    fn item(self) -> &'static str {
+        match self {
+            Self::State | Self::Heal => "Subject::observe",
+            Self::Decided => "Subject::decided",
+            Self::Snapshots => "Observation::snapshot_index",
+            Self::Membership => "Subject::log_membership",
+            Self::Digest => "Subject::state_digest",
+            Self::Progress => "Subject::observe_progress",
+            Self::Leases => "Subject::lease_vouchers",
+            Self::Invariant => "Subject::invariant",
+            Self::Claims => "Subject::claim",
+            Self::Leadership => "Subject::says_of_leader",
+            Self::Silence => "Subject::silence",
+            Self::PreVote => "Subject::asks_first",
+            Self::Patience => "Subject::patience_ns",
+            Self::Following => "Subject::follows_leader_of",
+            Self::Limits => "Subject::over_limit",
+            Self::Timeout => "Subject::election_timeout_ns",
+            Self::Access | Self::ReadsByState => "Subject::access",
+            Self::Once => "Subject::takes_effect_once",
+            Self::ConfirmedReads => "Subject::is_confirmed_read",
+        }
+    }
+}
+
+/// What each checker needs. Those that are not here always judge.
+const NEEDS: &[(Part, &[&str])] = &[
+    (
+        Part::State,
+        &[
+            "monotonic_term",
+            "monotonic_commit",
+            "monotonic_applied",
+            "one_vote",
+            "election_safety",
+            "leader_append_only",
+            "log_matching",
+            "state_machine_safety",
+            "commit_rule",
+            "leader_completeness",
+            "durability",
+            "applied",
+            "leader_hints",
+        ],
+    ),
+    (Part::Decided, &["decided"]),
+    (Part::Snapshots, &["snapshots"]),
+    (Part::Membership, &["membership"]),
+    (Part::Digest, &["same_state"]),
+    (Part::Progress, &["progress_order"]),
+    (Part::Leases, &["leases"]),
+    (Part::Invariant, &["invariant"]),
+    (Part::Claims, &["promises", "election_quorum", "handovers"]),
+    (Part::Leadership, &["election_restriction"]),
+    (Part::Silence, &["silence"]),
+    (Part::PreVote, &["pre_vote"]),
+    (Part::Patience, &["check_quorum"]),
+    (Part::Following, &["steady_leader"]),
+    (Part::Limits, &["limits"]),
+    (Part::Timeout, &["election_timeout"]),
+    (Part::Access, &["linearizability"]),
+    (Part::ReadsByState, &["linearizable_reads"]),
+    (Part::Once, &["exactly_once"]),
+    (Part::ConfirmedReads, &["read_confirmation"]),
+    (Part::Heal, &["liveness"]),
+];
+
+/// The checkers of a campaign: those that judged its runs, and those that could not.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) struct Judges {
+    /// The checkers that judged.
+    pub(crate) active: Vec<&'static str>,
+    /// The checkers that are switched off.
+    pub(crate) off: Vec<&'static str>,
+    /// What the subject does not show, and the checkers that need it.
+    pub(crate) idle: Vec<(String, Vec<&'static str>)>,
+    /// Set if no client got an answer, though the subject says what its commands do.
+    pub(crate) unanswered: Option<String>,
+    /// True if there was nothing else to judge either: neither the state of a Raft nor an invariant.
+    pub(crate) tests_nothing: bool,
+    /// [Mistakes of the subject](crate::report::adapter_hints) that mislead the checkers.
+    pub(crate) hints: Vec<String>,
+    /// Set if [two runs of a seed](second_run) differ.
+    pub(crate) unrepeatable: Option<String>,
+}
+
+/// The number of runs that find out what a subject shows.
+const SAMPLE: u64 = 20;
+/// How many of them are compared with a second run.
+const COMPARED: usize = 3;
+/// With fewer requests than this, all may be lost by chance.
+const FEW_REQUESTS: usize = 20;
+
+impl Judges {
+    /// The checkers that judge the runs of `scenario`, as the first of these `seeds` show.
+    ///
+    /// # Errors
+    /// Where the plan makes no sense, or the subject has an invariant that is never asked.
+    pub(crate) fn of(scenario: &AnyScenario, seeds: impl Iterator<Item = u64>) -> Result<Self, PlanError> {
+        let (subject, mut shown) = (scenario.subject(), BTreeSet::new());
+        let (mut hints, mut unrepeatable) = (Vec::new(), None);
+        let (mut asked, mut answered) = (0, 0);
+        for (place, seed) in seeds.take(SAMPLE as usize).enumerate() {
+            if place < COMPARED && unrepeatable.is_none() {
+                unrepeatable = second_run::warning(scenario, seed)?;
+            }
+            let mut world = AnyWorld::new(scenario.plan(seed), seed)?;
+            world.with_nodes(|world, adapter| {
+                world.finish(adapter);
+                look_at(world, adapter, seed, &mut shown);
+                if hints.is_empty() && world.failure().is_none() {
+                    hints = hints_in(world, adapter);
+                }
+                check_constants(world, adapter, &shown)
+            })?;
+            asked += world.history().ops().len();
+            answered += world.history().ops().iter().filter(|op| op.returned.is_some()).count();
+            if let Some(failure) = world.failure().filter(|_| hints.is_empty()) {
+                hints = hints_at(AnyWorld::new(scenario.plan(seed), seed)?, failure);
+            }
+            if shown.len() == NEEDS.len() {
+                break;
+            }
+        }
+        let unanswered = (asked >= FEW_REQUESTS && answered == 0).then(|| {
+            let how = (subject.name_in_hints)("Outputs::respond")
+                .map_or(String::new(), |name| format!(". A node answers with {name}"));
+            format!("of {asked} requests of clients, none was carried out, so there were no answers to judge{how}")
+        });
+        let tests_nothing = unanswered.is_some() && !shown.contains(&Part::State) && !shown.contains(&Part::Invariant);
+        // A Raft shows what it has decided by its log, and needs no invariant of its own.
+        let has_log = shown.contains(&Part::State);
+        let off = scenario.off()?.to_vec();
+        let missing: BTreeMap<&str, Part> = NEEDS
+            .iter()
+            .filter(|(part, _)| !shown.contains(part))
+            .flat_map(|(part, checkers)| checkers.iter().map(|checker| (*checker, *part)))
+            .collect();
+        let mut idle: BTreeMap<Part, Vec<&'static str>> = BTreeMap::new();
+        let mut active = Vec::new();
+        for checker in ALL.iter().map(|about| about.name).filter(|name| !off.contains(name)) {
+            match missing.get(checker) {
+                None => active.push(checker),
+                Some(Part::Decided | Part::Invariant) if has_log => {}
+                Some(part) => idle.entry(*part).or_default().push(checker),
+            }
+        }
+        let idle = advice(subject, idle);
+        Ok(Self { active, off, idle, unanswered, tests_nothing, hints, unrepeatable })
+    }
+
+    /// All warnings about the subject, each without its final full stop.
+    pub(crate) fn warnings(&self) -> impl Iterator<Item = &String> {
+        self.unanswered.iter().chain(&self.hints).chain(&self.unrepeatable)
+    }
+
+    /// The checkers in words: those that judged, and what the others would need.
+    pub(crate) fn text(&self) -> String {
+        let Self { active, off, idle, .. } = self;
+        let all = active.len() + off.len() + idle.iter().map(|(_, checkers)| checkers.len()).sum::<usize>();
+        let mut text = match active.len() {
+            some if some == all => format!("all {all} checkers judged these runs."),
+            some => {
+                let names = wrapped(&active.join(", "), 2);
+                format!("{some} of {all} checkers judged these runs:\n  {names}.")
+            }
+        };
+        if !off.is_empty() {
+            let _ = write!(text, " Switched off: {}.", off.join(", "));
+        }
+        if !idle.is_empty() {
+            text += "\nThe others need more from the subject:";
+        }
+        for (how, checkers) in idle {
+            let mut line = format!("  {how:<30}");
+            for checker in checkers {
+                if line.len() + checker.len() + 2 > WIDTH {
+                    let _ = write!(text, "\n{}", line.trim_end());
+                    line = format!("  {:<30}", "");
+                }
+                let comma = if checker == checkers.last().unwrap_or(checker) { "" } else { "," };
+                let _ = write!(line, " {checker}{comma}");
+            }
+            let _ = write!(text, "\n{line}");
+        }
+        for hint in self.warnings() {
+            let _ = write!(text, "\n{}", wrapped(&format!("Warning: {hint}."), 0));
+        }
+        text
+    }
+}
+
+/// Says for each missing part how to show it. The checkers that the author of `subject` cannot enable come last, together.
+fn advice(subject: &SubjectInfo, idle: BTreeMap<Part, Vec<&'static str>>) -> Vec<(String, Vec<&'static str>)> {
+    let (mut rows, mut unavailable) = (Vec::new(), Vec::new());
+    for (part, checkers) in idle {
+        match part.how(subject) {
+            Some(how) => rows.push((how, checkers)),
+            None => unavailable.extend(checkers),
+        }
+    }
+    if !unavailable.is_empty() {
+        rows.push((NOT_AVAILABLE.to_owned(), unavailable));
+    }
+    rows
+}
+
+/// Adds what the nodes of a run have shown.
+fn look_at(world: &AnyWorld, adapter: &mut dyn AnyAdapter, seed: u64, shown: &mut BTreeSet<Part>) {
+    let cluster = world.cluster();
+    let (subject, plan, view) = (cluster.subject, &cluster.plan, &cluster.view);
+    let mut add = |part, is_shown: bool| {
+        if is_shown {
+            shown.insert(part);
+        }
+    };
+    add(Part::State, view.shows_roles);
+    add(Part::Decided, subject.shows_decided);
+    add(Part::Membership, !view.configurations.is_empty());
+    add(Part::Invariant, subject.has_invariant && has_own_invariant(|| adapter.invariant(cluster.running)));
+    add(Part::Claims, view.makes_promises);
+    add(Part::Following, view.shows_followers);
+    add(Part::Limits, subject.has_limits);
+    add(Part::Leadership, view.leader_contacts.has_any());
+    add(Part::Heal, plan.heal.is_some() && view.shows_roles);
+    for node in NodeId::all(plan.nodes) {
+        let rules = cluster.rules[node];
+        add(Part::Silence, rules.stickiness.is_some());
+        add(Part::PreVote, rules.has_pre_vote);
+        add(Part::Patience, rules.check_quorum_ns.is_some());
+        add(Part::Timeout, rules.election_timeout_ns.is_some());
+        add(Part::Snapshots, cluster.seen(node).snapshot_index > 0);
+        if let Some(subject) = cluster.node(adapter, node) {
+            let mut progress = Vec::new();
+            subject.observe_progress(&mut progress);
+            add(Part::Digest, subject.state_digest().is_some());
+            add(Part::Progress, !progress.is_empty());
+            add(Part::Leases, !subject.lease_vouchers(cluster.local_ns(node)).is_empty());
+        }
+    }
+    let mut choice = Choices::new(seed).plan();
+    for number in 0..20 {
+        let command = adapter.draw_command(RequestId { client: 0, number }, &mut choice);
+        add(Part::Access, command.access.is_some() || adapter.model_input(&command).is_some());
+        add(Part::ReadsByState, command.access.is_some() && (view.shows_roles || subject.shows_decided));
+        add(Part::Once, command.takes_effect_once);
+        add(Part::ConfirmedReads, command.is_confirmed_read);
+    }
+}
+
+/// Refuses a subject that implements a function, but has not set the constant that lets the simulator call it.
+fn check_constants(world: &AnyWorld, adapter: &dyn AnyAdapter, shown: &BTreeSet<Part>) -> Result<(), PlanError> {
+    let (cluster, subject) = (world.cluster(), world.subject());
+    if !subject.has_invariant && has_own_invariant(|| adapter.invariant(cluster.running)) {
+        let problem = format!("{} has an invariant that is never asked: set HAS_INVARIANT to true", subject.name);
+        return Err(PlanError { field: "invariant", problem });
+    }
+    let has_decided = |node| cluster.node(adapter, node).is_some_and(|node| node.decided(1).next().is_some());
+    if !subject.shows_decided && !shown.contains(&Part::State) && NodeId::all(cluster.plan.nodes).any(has_decided) {
+        let problem =
+            format!("{} shows what it has decided, and is never asked: set SHOWS_DECIDED to true", subject.name);
+        return Err(PlanError { field: "decided", problem });
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// These have no part in [`NEEDS`]: the engine itself checks them, or what they need is always there.
+    const ALWAYS: &[&str] = &["acknowledged", "runaway", "honest_peers"];
+
+    #[test]
+    fn every_checker_is_known_here_once() {
+        let mut named: Vec<&str> = NEEDS.iter().flat_map(|(_, checkers)| checkers.iter().copied()).collect();
+        named.extend(ALWAYS);
+        named.sort_unstable();
+        let mut all: Vec<&str> = ALL.iter().map(|about| about.name).collect();
+        all.sort_unstable();
+        assert_eq!(named, all);
+    }
+
+    #[test]
+    fn advice_for_a_program_names_functions_that_it_has() {
+        use crate::Subject;
+        use crate::program::{Node, Process, Program};
+
+        struct Idle;
+
+        impl Program for Idle {
+            type Settings = ();
+            type Message = ();
+            type Command = ();
+            type Answer = ();
+            type Disk = ();
+            type View = ();
+
+            const NAME: &'static str = "idle";
+
+            async fn run(_: Node<Self>) -> Result<(), String> {
+                Ok(())
+            }
+
+            fn draw_command((): &(), _: u16, _: u32, _: &mut crate::Choice) {}
+        }
+
+        for (part, _) in NEEDS {
+            let name = <Process<Idle>>::name_in_hints(part.item()).expect("a program can show everything");
+            let (source, function) = match name.split_once("::") {
+                Some(("Program", function)) => (include_str!("../program/mod.rs"), function),
+                Some(("View", function)) => (include_str!("../program/view.rs"), function),
+                Some(("Observation", _)) => continue,
+                _ => panic!("a program has no {name}"),
+            };
+            assert!(source.contains(&format!("fn {function}(")), "a program has no {name}");
+        }
+    }
+
+    #[test]
+    fn the_text_says_what_the_others_need_in_lines_of_at_most_100_columns() {
+        let many = vec!["a_checker_with_a_name"; 9];
+        let judges = Judges {
+            active: vec!["runaway"],
+            off: vec!["applied"],
+            idle: vec![("Subject::claim".to_owned(), many)],
+            unanswered: None,
+            tests_nothing: false,
+            hints: Vec::new(),
+            unrepeatable: None,
+        };
+        let text = judges.text();
+        assert!(text.starts_with("1 of 11 ") && text.contains("Switched off: applied."), "{text}");
+        assert!(text.lines().all(|line| line.len() <= 100) && text.lines().count() == 6, "{text}");
+    }
+}

@@ -1,0 +1,6 @@
+//! What people read about runs: pages, the checkers that were active, and hints about the subject.
+
+pub(crate) mod active_checkers;
+pub(crate) mod adapter_hints;
+pub(crate) mod page;
+pub(crate) mod second_run;

@@ -1,0 +1,263 @@
+//! The events of a run, as the page reads them.
+
+pub(super) mod excerpt;
+
+use std::collections::BTreeMap;
+
+use serde::Serialize;
+
+use crate::base::node::{MAX_NODES, NodeId};
+use crate::plan::faults::{Fault, TimedFault};
+use crate::subject::Role;
+use crate::trace::{Change, Message, Record, Request, What};
+
+/// An event. Nodes and clients are given by index, from 0.
+#[derive(Serialize, Default)]
+pub(super) struct Event {
+    /// For a gap, the number of events that it stands for.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    left_out: Option<usize>,
+    /// The virtual time in ns.
+    at: u64,
+    kind: &'static str,
+    /// What happened, for people.
+    words: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    node: Option<usize>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    cause: Option<u64>,
+    /// The sender and the receiver of a message.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    link: Option<(usize, usize)>,
+    /// The type of a message.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    message: Option<&'static str>,
+    /// The client and the number of its request.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    request: Option<(u16, u32)>,
+    /// The key that the request is about.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    key: Option<u64>,
+    /// True for a request that reaches no node.
+    #[serde(skip_serializing_if = "is_false")]
+    is_lost: bool,
+    /// The number of a fault in the plan.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    fault: Option<usize>,
+    /// The planned duration of a fault in ns. Some faults end without an event.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    lasts: Option<u64>,
+    /// The nodes whose disks a fault stalls.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    stalls: Vec<usize>,
+    /// The node of each write that starts.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    writes: Vec<usize>,
+    /// The changes, for people.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    changes: Vec<String>,
+    /// The changes in the state of nodes.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    states: Vec<State>,
+    /// The messages that were sent and lost at once: the receiver, and what the message says.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    lost: Vec<(usize, String)>,
+    /// The links that are blocked from now on, if they have changed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    blocked: Option<Vec<(usize, usize)>>,
+}
+
+/// A change in the state of a node. Fields are left out where nothing has changed.
+#[derive(Clone, Serialize, Default)]
+struct State {
+    node: usize,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    is_up: Option<bool>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    is_paused: Option<bool>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    role: Option<&'static str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    term: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    vote: Option<usize>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    commit: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    snapshot: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    members: Option<String>,
+    /// Changes of the log, in order. From an index on, it has entries with these terms and no more.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    logs: Vec<(u64, Vec<u64>)>,
+    /// After a gap, the whole log: each term with its number of entries.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    terms: Vec<(u64, usize)>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    applied: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    durable: Option<u64>,
+    /// What the node says that it is doing.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    status: Option<String>,
+}
+
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
+fn is_false(value: &bool) -> bool {
+    !value
+}
+
+impl Event {
+    /// `keys` has the key of each request, by client and number. `faults` are those of the plan.
+    pub(super) fn of(record: &Record, keys: &BTreeMap<(u16, u32), u64>, faults: &[TimedFault]) -> Self {
+        let mut event = Self {
+            at: record.at_ns,
+            words: record.happening(),
+            node: record.node.map(NodeId::index),
+            cause: record.cause,
+            changes: record.changes.iter().map(ToString::to_string).collect(),
+            states: states(record),
+            writes: record.details.writes.iter().map(|node| node.index()).collect(),
+            lost: record
+                .sent
+                .iter()
+                .filter(|sent| sent.copies == 0)
+                .map(|sent| (sent.to.index(), sent.says.clone()))
+                .collect(),
+            blocked: record
+                .details
+                .blocked
+                .as_ref()
+                .map(|links| links.iter().map(|(from, to)| (from.index(), to.index())).collect()),
+            ..Self::default()
+        };
+        event.add_what(&record.what);
+        event.key = event.request.and_then(|request| keys.get(&request).copied());
+        if let What::Fault { number, says } = &record.what
+            && let Some(planned) = faults.get(*number)
+        {
+            event.add_fault(planned.fault, says);
+        }
+        event
+    }
+
+    fn add_fault(&mut self, planned: Fault, says: &str) {
+        self.lasts = Some(planned.lasts_ns());
+        // A hold gets no bar. It lasts long, and would take the row of a fault that breaks something.
+        if matches!(planned, Fault::Hold { .. }) {
+            self.kind = "hold";
+        }
+        if matches!(planned, Fault::StallDisk { .. }) {
+            // A trigger may aim the fault at other nodes than the plan names. Only the record's text has those.
+            let struck = NodeId::all(MAX_NODES as u8).filter(|node| says.contains(&node.to_string()));
+            self.stalls = struck.map(NodeId::index).collect();
+        }
+    }
+
+    fn add_what(&mut self, what: &What) {
+        self.kind = match what {
+            What::Begins => "begins",
+            What::Delivery(message) => self.with_message("delivery", message),
+            What::Drop { message, .. } => self.with_message("drop", message),
+            What::Held(message) => self.with_message("held", message),
+            What::Waits { .. } => "waits",
+            What::Timer => "timer",
+            What::Written => "written",
+            What::WriteFails { .. } => "write_fails",
+            What::StaleWrite => "stale_write",
+            What::Ask(request) => self.with_request("ask", request),
+            What::Request(request) => self.with_request("request", request),
+            What::Answer { client, number, .. } => {
+                self.request = Some((*client, *number));
+                "answer"
+            }
+            What::GivesUp { client, number } => {
+                self.request = Some((*client, *number));
+                "gives_up"
+            }
+            What::FaultWaits { number, .. } => self.with_fault("fault_waits", *number),
+            What::Fault { number, .. } => self.with_fault("fault", *number),
+            What::FaultEnds { number, .. } => self.with_fault("fault_ends", *number),
+            What::Operation { .. } => "operation",
+            What::Heals => "heals",
+            What::Lapses => "lapses",
+        };
+    }
+
+    fn with_message(&mut self, kind: &'static str, message: &Message) -> &'static str {
+        self.link = Some((message.from.index(), message.to.index()));
+        self.message = Some(message.message);
+        kind
+    }
+
+    fn with_request(&mut self, kind: &'static str, request: &Request) -> &'static str {
+        self.request = Some((request.client, request.number));
+        self.node = Some(request.to.index());
+        self.is_lost = request.is_lost;
+        kind
+    }
+
+    fn with_fault(&mut self, kind: &'static str, number: usize) -> &'static str {
+        self.fault = Some(number);
+        kind
+    }
+}
+
+/// The changes in the state of nodes, one for each node that has changed.
+fn states(record: &Record) -> Vec<State> {
+    let mut states: BTreeMap<usize, State> = BTreeMap::new();
+    let mut of = |node: NodeId, change: &dyn Fn(&mut State)| {
+        let node = node.index();
+        change(states.entry(node).or_insert_with(|| State { node, ..State::default() }));
+    };
+    for change in &record.changes {
+        match change {
+            Change::State(change) => of(change.node, &|state| {
+                state.role = change.role.map(name_of_role).or(state.role);
+                state.term = change.term.or(state.term);
+                state.vote = change.voted_for.map(NodeId::index).or(state.vote);
+                state.commit = change.commit_index.or(state.commit);
+                state.snapshot = change.snapshot_index.or(state.snapshot);
+                state.members = change.membership.clone().or(state.members.take());
+            }),
+            Change::Crashes { node } => of(*node, &|state| state.is_up = Some(false)),
+            Change::Starts { node } => of(*node, &|state| state.is_up = Some(true)),
+            Change::Pauses { node } => of(*node, &|state| state.is_paused = Some(true)),
+            Change::GoesOn { node } => of(*node, &|state| state.is_paused = Some(false)),
+            Change::Remark { .. } => {}
+        }
+    }
+    for log in &record.details.logs {
+        of(log.node, &|state| {
+            state.logs.extend(log.changed.clone());
+            (state.applied, state.durable) = (Some(log.applied), Some(log.durable));
+        });
+    }
+    for (node, status) in &record.details.statuses {
+        of(*node, &|state| state.status = Some(status.clone()));
+    }
+    states.into_values().collect()
+}
+
+fn name_of_role(role: Role) -> &'static str {
+    match role {
+        Role::Follower => "follower",
+        Role::PreCandidate => "pre-candidate",
+        Role::Candidate => "candidate",
+        Role::Leader => "leader",
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::base::node::NodeSet;
+
+    #[test]
+    fn a_stall_names_the_nodes_that_it_struck() {
+        let stall = |nodes| Fault::StallDisk { nodes: NodeSet(nodes), for_ns: 5 };
+        let mut event = Event::default();
+        event.add_fault(stall(0b001), &stall(0b110).in_words(&[]));
+        assert_eq!((event.stalls, event.lasts), (vec![1, 2], Some(5)));
+    }
+}

@@ -1,0 +1,190 @@
+//! A scenario of any subject.
+
+use std::sync::Arc;
+
+use super::any_world::AnyWorld;
+use crate::base::choices::{Choice, Choices};
+use crate::base::environment::WITHOUT;
+use crate::checkers::to_switch_off;
+use crate::plan::Plan;
+use crate::plan::decisions::Decisions;
+use crate::plan::error::PlanError;
+use crate::plan::faults::FaultClass;
+use crate::plan::faults::{Moment, TimedFault};
+use crate::plan::nemesis::{Nemesis, add_holds};
+use crate::plan::order::Engine;
+use crate::subject::adapter::AnyPlan;
+use crate::subject::adapter::{AnyAdapter, AnySettings, SubjectInfo};
+use crate::tape::{AnyTape, CLEAN, Tape};
+
+/// A [`Scenario`](crate::Scenario) without the type of its subject. That type documents most fields and functions.
+#[derive(Clone)]
+pub(crate) struct AnyScenario {
+    pub(crate) name: &'static str,
+    pub(crate) about: &'static str,
+    pub(crate) faults: Vec<FaultClass>,
+    pub(crate) features: Vec<&'static str>,
+    pub(crate) marks: Vec<&'static str>,
+    pub(crate) source: RunSource,
+}
+
+/// The part of a scenario that makes its runs.
+#[derive(Clone)]
+pub(crate) struct RunSource {
+    subject: &'static SubjectInfo,
+    pub(crate) engine: Engine,
+    off: Result<Vec<&'static str>, PlanError>,
+    draw: Arc<DrawPlan>,
+    /// `None` unless the user has said that runs [can be copied](crate::Scenario::with_copies).
+    pub(crate) with_copies: Option<WithCopies>,
+}
+
+type DrawPlan = dyn Fn(&mut Choice) -> AnyPlan + Send + Sync;
+
+/// Gives nodes to a run that has not begun, and calls the first function with it. Then calls the second one with a copy of
+/// that run. It repeats this with another copy as long as the last call has returned true.
+type WithCopies = fn(AnyWorld, UseWorld<'_>, UseWorld<'_>);
+type UseWorld<'a> = &'a mut dyn FnMut(&mut AnyWorld, &mut dyn AnyAdapter) -> bool;
+
+impl AnyScenario {
+    pub(crate) fn new(
+        subject: &'static SubjectInfo,
+        (name, about): (&'static str, &'static str),
+        faults: &[FaultClass],
+        draw: Arc<DrawPlan>,
+    ) -> Self {
+        Self {
+            name,
+            about,
+            faults: faults.to_vec(),
+            features: subject.features.iter().copied().filter(|name| !subject.marks.contains(name)).collect(),
+            marks: Vec::new(),
+            source: RunSource { subject, engine: Engine::Time, off: Ok(Vec::new()), draw, with_copies: None },
+        }
+    }
+
+    pub(crate) fn from_nemesis(
+        name: &'static str,
+        nemesis: Nemesis,
+        settings: AnySettings,
+        election_timeout_ns: (u64, u64),
+    ) -> Self {
+        let subject = settings.subject;
+        let problem = nemesis.validate(election_timeout_ns).err();
+        let (nemesis, election_timeout_ns) = match problem {
+            None => (nemesis, election_timeout_ns),
+            // The runs end with the error, and until then their plans must make sense.
+            Some(_) => (Nemesis::plain(&[]), (150_000_000, 300_000_000)),
+        };
+        let mut nemesis = Nemesis { message_kinds: subject.message_kinds.len() as u8, ..nemesis };
+        let most_nodes = nemesis.nodes.iter().map(|(nodes, _)| *nodes).max().unwrap_or(0);
+        let trusts_clocks = settings.trusts_clocks();
+        nemesis.faults.retain(|class| class.least_nodes() <= most_nodes && !(trusts_clocks && class.breaks_clocks()));
+        let mut scenario = Self::new(
+            subject,
+            (name, ""),
+            &nemesis.faults.clone(),
+            Arc::new(move |choice| {
+                let nodes = nemesis.draw_nodes(choice);
+                nemesis.draw(choice, nodes, settings.clone(), election_timeout_ns)
+            }),
+        );
+        scenario.source.off = problem.map_or(Ok(Vec::new()), Err);
+        scenario
+    }
+
+    pub(crate) fn under(mut self, engine: Engine) -> Self {
+        self.source.engine = engine;
+        if engine != Engine::Time {
+            self.marks.clear();
+        }
+        self
+    }
+
+    pub(crate) fn without(mut self, checkers: &[&str]) -> Self {
+        let more = to_switch_off(checkers);
+        self.source.off = self.source.off.and_then(|off| Ok([off, more?].concat()));
+        self
+    }
+
+    pub(crate) fn with_late_messages(mut self, meetings: &[(u8, Moment)]) -> Self {
+        let kinds = self.subject().message_kinds.len();
+        let sent = |moment: &Moment| if let Moment::Sent { kind } = moment { Some(*kind) } else { None };
+        let mut named = meetings.iter().flat_map(|(kind, moment)| [Some(*kind), sent(moment)]).flatten();
+        if let Some(kind) = named.find(|kind| usize::from(*kind) >= kinds) {
+            let problem = format!("there is no message type {kind}: MESSAGE_KINDS has {kinds}, counted from 0");
+            self.source.off = Err(PlanError { field: "with_late_messages", problem });
+            return self;
+        }
+        let may_cut = [FaultClass::OneWayPartition, FaultClass::Ambush].iter().all(|class| self.faults.contains(class));
+        let (draw, meetings) = (self.source.draw, meetings.to_vec());
+        let draw = move |choice: &mut Choice| {
+            let mut plan = draw(choice);
+            add_holds(&mut plan, &meetings, may_cut, choice);
+            plan
+        };
+        self.source.draw = Arc::new(draw);
+        self
+    }
+
+    /// The run of `seed` with `plan` as a tape that expects no failure.
+    pub(crate) fn tape(&self, seed: u64, plan: AnyPlan) -> AnyTape {
+        Tape { scenario: self.label(), seed, expects: CLEAN.to_owned(), plan, decisions: Decisions::default() }
+    }
+
+    /// The checkers that are switched off.
+    pub(crate) fn off(&self) -> Result<&[&'static str], PlanError> {
+        self.source.off.as_deref().map_err(Clone::clone)
+    }
+
+    /// The name, and the checkers that are switched off, as on the command line: `swarm --without one_vote`.
+    pub(crate) fn label(&self) -> String {
+        let off = self.source.off.iter().flatten().map(|checker| format!("{WITHOUT}{checker}"));
+        self.name.to_owned() + &off.collect::<String>()
+    }
+
+    /// Like [`label`](Self::label), for the folder of a failing run. The same seed is another run under random priorities.
+    pub(crate) fn folder_label(&self) -> String {
+        self.label() + if self.source.engine == Engine::Time { "" } else { "-pct" }
+    }
+
+    pub(crate) fn subject(&self) -> &'static SubjectInfo {
+        self.source.subject
+    }
+
+    pub(crate) fn engine(&self) -> Engine {
+        self.source.engine
+    }
+
+    pub(crate) fn plan(&self, seed: u64) -> AnyPlan {
+        self.source.plan(seed)
+    }
+}
+
+impl RunSource {
+    pub(crate) fn plan(&self, seed: u64) -> AnyPlan {
+        let mut choice = Choices::new(seed).plan();
+        let mut plan = Plan { engine: self.engine, ..(self.draw)(&mut choice) };
+        if let Engine::Pct(pct) = self.engine {
+            thin(&mut plan.faults, pct.events / EVENTS_A_FAULT, &mut choice);
+        }
+        plan
+    }
+}
+
+/// Under random priorities there is at most one fault for this many events. Such a run has few events, and an election
+/// and a first commit take some dozens of them: with the faults of a run in order of time, hardly anything else would
+/// happen.
+const EVENTS_A_FAULT: u64 = 50;
+
+/// Keeps about `most` of the faults, chosen at random.
+fn thin(faults: &mut Vec<TimedFault>, most: u64, choice: &mut Choice) {
+    let count = faults.len() as u64;
+    faults.retain(|_| choice.below(count) < most);
+}
+
+impl std::fmt::Debug for AnyScenario {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Scenario").field("name", &self.name).finish_non_exhaustive()
+    }
+}

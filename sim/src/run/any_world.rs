@@ -1,0 +1,190 @@
+//! A run of any subject: the simulator, observed by all checkers.
+
+use std::fmt;
+use std::sync::Arc;
+
+use crate::base::failure::Failure;
+use crate::base::panics::catch_panic;
+use crate::checkers::Checkers;
+use crate::plan::decisions::Decisions;
+use crate::plan::error::PlanError;
+use crate::subject::adapter::AnyPlan;
+use crate::subject::adapter::{AnyAdapter, SubjectInfo};
+use crate::trace::Record;
+use crate::trace::history::History;
+use crate::trace::totals::Totals;
+use crate::world::Simulator;
+use crate::world::search::abstraction::State;
+use crate::world::tape::recording::Recording;
+use crate::world::tape::timetable::Timetable;
+use crate::world::view::Cluster;
+
+/// A [`World`](crate::World) without its nodes. They are in an adapter, which each step borrows.
+pub(crate) struct AnyWorld(Simulator<Checkers>);
+
+// Not derived: derived functions are compiled again in each crate that calls them.
+impl Clone for AnyWorld {
+    fn clone(&self) -> Self {
+        Self(self.0.clone())
+    }
+}
+
+impl fmt::Debug for AnyWorld {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.fmt(f)
+    }
+}
+
+impl AnyWorld {
+    /// The run of `seed` with `plan`, at time 0. Its nodes start with the first [`step`](Self::step).
+    pub(crate) fn new(plan: AnyPlan, seed: u64) -> Result<Self, PlanError> {
+        Simulator::new(plan, seed, Checkers::default()).map(Self)
+    }
+
+    /// The run of `seed` with `plan`, except that `decisions` decide what they name.
+    pub(crate) fn taped(plan: AnyPlan, seed: u64, decisions: Arc<Decisions>) -> Result<Self, PlanError> {
+        Self::by_timetable(plan, seed, decisions, None)
+    }
+
+    /// Like [`taped`](Self::taped). A `timetable` replaces what `decisions` say about messages and writes.
+    pub(crate) fn by_timetable(
+        plan: AnyPlan,
+        seed: u64,
+        decisions: Arc<Decisions>,
+        timetable: Option<Timetable>,
+    ) -> Result<Self, PlanError> {
+        Simulator::taped(plan, seed, decisions, timetable, Checkers::default()).map(Self)
+    }
+
+    /// The same run, in which these checkers are switched off. For a run that has not begun.
+    pub(crate) fn without(mut self, checkers: &[&'static str]) -> Self {
+        if !checkers.is_empty() {
+            self.0.observer = Checkers::without(checkers);
+        }
+        self
+    }
+
+    /// Calls `action` with this run, which has not begun, and an adapter for it. The nodes are dropped afterwards, so the run
+    /// cannot go on. Everything else about it can still be read.
+    pub(crate) fn with_nodes<T>(&mut self, action: impl FnOnce(&mut Self, &mut dyn AnyAdapter) -> T) -> T {
+        let (settings, nodes) = (self.plan().settings.clone(), self.plan().nodes);
+        settings.with_adapter(nodes, |adapter| action(self, adapter))
+    }
+
+    /// Makes the whole run, which has not begun.
+    pub(crate) fn finished(mut self) -> Self {
+        self.with_nodes(Self::finish);
+        self
+    }
+
+    /// Runs to the end. If a node panics, the run ends with a failure.
+    pub(crate) fn finish(&mut self, adapter: &mut dyn AnyAdapter) {
+        self.catching_panics(&mut |world| world.run(adapter));
+    }
+
+    /// Like [`finish`](Self::finish), but stops once there were so many `events`.
+    pub(crate) fn advance(&mut self, adapter: &mut dyn AnyAdapter, events: u64) {
+        self.catching_panics(&mut |world| while world.events() < events && world.step(adapter) {});
+    }
+
+    /// Calls `action`. If a node panics, the run ends with a failure.
+    pub(crate) fn catching_panics(&mut self, action: &mut dyn FnMut(&mut Self)) {
+        if let Err(message) = catch_panic(|| action(self)) {
+            self.0.fail_with_panic(message);
+        }
+    }
+
+    /// Executes events until the plan's end or the first failure.
+    pub(crate) fn run(&mut self, adapter: &mut dyn AnyAdapter) {
+        self.0.run(adapter);
+    }
+
+    /// Executes the next event. Returns whether the run may go on after it.
+    pub(crate) fn step(&mut self, adapter: &mut dyn AnyAdapter) -> bool {
+        self.0.step(adapter)
+    }
+
+    /// Executes events until an abstract state is due, and returns it. `None` if the run has ended.
+    pub(crate) fn run_to_next_state(&mut self, adapter: &mut dyn AnyAdapter) -> Option<State> {
+        self.0.run_to_next_state(adapter)
+    }
+
+    /// Continues with a plan that is the same up to the current time.
+    pub(crate) fn branch(&mut self, plan: AnyPlan) {
+        self.0.branch(plan);
+    }
+
+    pub(crate) fn failure(&self) -> Option<&Failure> {
+        self.0.failure()
+    }
+
+    pub(crate) fn trace_hash(&self) -> u64 {
+        self.0.trace_hash()
+    }
+
+    pub(crate) fn history(&self) -> &History {
+        self.0.observer.history()
+    }
+
+    pub(crate) fn records(&self) -> &[Record] {
+        self.0.records()
+    }
+
+    /// True if the run plays a tape that names decisions, and has come to none of them.
+    pub(crate) fn ignores_tape(&self) -> bool {
+        self.0.ignores_tape()
+    }
+
+    /// The plan, the clocks, and what nodes have shown.
+    pub(crate) fn cluster(&self) -> &Cluster {
+        self.0.cluster()
+    }
+
+    pub(crate) fn plan(&self) -> &AnyPlan {
+        &self.0.cluster().plan
+    }
+
+    pub(crate) fn events(&self) -> u64 {
+        self.0.events()
+    }
+
+    pub(crate) fn totals(&self) -> Totals {
+        let (mut totals, checkers) = (self.0.totals(), &self.0.observer);
+        totals.operations = checkers.operations();
+        totals.repeats = checkers.history().repeats();
+        totals.keys_left_open = checkers.keys_left_open();
+        totals.marks.add(checkers.marks());
+        totals
+    }
+
+    pub(crate) fn now_ns(&self) -> u64 {
+        self.0.cluster().now_ns
+    }
+
+    pub(crate) fn subject(&self) -> &'static SubjectInfo {
+        self.cluster().subject
+    }
+
+    /// The same run, which keeps a record of every event. For a run that has not begun.
+    pub(crate) fn recorded(mut self) -> Self {
+        self.0.record();
+        self
+    }
+
+    /// Hands over the recording of a run that was made with [`taped`](Self::taped). Empty for other runs.
+    pub(crate) fn take_recording(&mut self) -> Recording {
+        self.0.take_recording()
+    }
+
+    /// Prepares the run for [`reroll`](Self::reroll), so that this can also change the random numbers that nodes draw
+    /// themselves.
+    pub(crate) fn prepare_reroll(&mut self) {
+        self.0.prepare_reroll();
+    }
+
+    /// Draws anew whatever is still to be drawn. Messages under way and the timers that nodes have set stay as they
+    /// are. The same `salt` always gives the same numbers.
+    pub(crate) fn reroll(&mut self, salt: u64) {
+        self.0.reroll(salt);
+    }
+}

@@ -1,0 +1,196 @@
+//! Checks that a campaign has met everything that its scenario is for. A simulator that no longer produces some fault
+//! finds no bugs with it, and looks as if all were well. So a campaign that is long enough must have met everything
+//! that its scenario names.
+
+use super::any_scenario::AnyScenario;
+use super::campaign::CampaignReport;
+use crate::plan::faults::{Fault, Shape, WriteError};
+use crate::plan::faults::{FaultClass, FaultCounts};
+
+use super::scenario::Scenario;
+use crate::plan::Plan;
+use crate::subject::Subject;
+use crate::subject::adapter::AnyPlan;
+use crate::trace::marks::Mark;
+
+/// A campaign of at least this many runs must have met every fault and every feature of its scenario. Whatever is rarer
+/// is not really tested.
+pub const RUNS_THAT_MEET_ALL: u64 = 2_000;
+
+/// A campaign of at least this many runs must have reached every mark of its scenario.
+pub const RUNS_THAT_REACH_ALL: u64 = 20_000;
+
+/// The names of the classes of faults, features and marks of `scenario` that no run of `report` has met. Always empty
+/// for fewer than [`RUNS_THAT_MEET_ALL`] runs. Marks are only included from [`RUNS_THAT_REACH_ALL`] runs on.
+pub fn never_met<S: Subject>(scenario: &Scenario<S>, report: &CampaignReport) -> Vec<&'static str> {
+    never_met_by(&scenario.erased(), report)
+}
+
+pub(crate) fn never_met_by(scenario: &AnyScenario, report: &CampaignReport) -> Vec<&'static str> {
+    if report.runs < RUNS_THAT_MEET_ALL {
+        return Vec::new();
+    }
+    let totals = &report.totals;
+    let faults = scenario.faults.iter().filter(|class| totals.faults[**class] == 0).map(|class| class.name());
+    // A feature that the subject does not know counts as never exercised.
+    let exercised = |name: &str| {
+        scenario
+            .subject()
+            .features
+            .iter()
+            .position(|known| *known == name)
+            .map_or(0, |feature| totals.features.of(feature))
+    };
+    let reached = |name: &str| match Mark::ALL.iter().find(|mark| mark.name() == name) {
+        Some(mark) => totals.marks[*mark],
+        None => exercised(name),
+    };
+    let features = scenario.features.iter().copied().filter(|name| exercised(name) == 0);
+    let marks: &[_] = if report.runs < RUNS_THAT_REACH_ALL { &[] } else { &scenario.marks };
+    faults.chain(features).chain(marks.iter().copied().filter(|name| reached(name) == 0)).collect()
+}
+
+/// Stands in a report for a function that the adapter of a subject does not offer.
+pub(crate) const NOT_AVAILABLE: &str = "(not offered by the adapter)";
+
+/// From this many runs on, a class of faults that never happened is taken for one that the subject does not support.
+const RUNS_THAT_SHOW_SUPPORT: u64 = 100;
+
+/// Says which faults of `scenario` never happened because the subject does not support them, and what each needs. Empty if
+/// there are none.
+pub(crate) fn unsupported_faults(scenario: &AnyScenario, report: &CampaignReport) -> String {
+    if report.runs < RUNS_THAT_SHOW_SUPPORT {
+        return String::new();
+    }
+    let unmet = scenario.faults.iter().filter(|class| !is_supported(**class, &report.totals.faults));
+    let lines = unmet.filter_map(|class| {
+        let needed = (scenario.subject().name_in_hints)(needed_for(*class)?);
+        Some(format!("\n  {:<30} {}", needed.as_deref().unwrap_or(NOT_AVAILABLE), class.name()))
+    });
+    let lines: String = lines.collect();
+    if lines.is_empty() {
+        return lines;
+    }
+    format!("\nSome faults of the scenario never happened. They need more from the subject:{lines}")
+}
+
+/// True if `class` has happened, or another class that needs the same from the subject.
+fn is_supported(class: FaultClass, counts: &FaultCounts) -> bool {
+    FaultClass::ALL.iter().any(|other| needed_for(*other) == needed_for(class) && counts[*other] > 0)
+}
+
+/// What a subject must have for faults of this class to happen. `None` if every subject has it.
+fn needed_for(class: FaultClass) -> Option<&'static str> {
+    match class {
+        FaultClass::TornWrite => Some("Disk::torn"),
+        FaultClass::BitRot => Some("Disk::rot"),
+        FaultClass::LostLog => Some("Disk::lose_log_after"),
+        FaultClass::ProcessCrash => Some("Disk::HAS_CACHE"),
+        FaultClass::RollingUpgrade => Some("Subject::upgraded"),
+        FaultClass::CrashInWrite
+        | FaultClass::LostWrite
+        | FaultClass::ReorderedWrites
+        | FaultClass::SlowDisk
+        | FaultClass::DiskStall
+        | FaultClass::IoError
+        | FaultClass::DiskFull
+        | FaultClass::LyingSync => Some("Outputs::write"),
+        _ => None,
+    }
+}
+
+/// So many plans are drawn to look for a class of faults.
+const DRAWN_PLANS: u64 = 2_000;
+
+/// Checks that the plans of `scenario` contain each class of faults that it names.
+///
+/// # Errors
+/// Where none of 2,000 plans contains some class. The scenario does then not test what it says.
+pub(crate) fn check_faults(scenario: &AnyScenario) -> Result<(), String> {
+    scenario.off().map_err(|problem| format!("scenario {}: {problem}", scenario.name))?;
+    let mut missing = scenario.faults.clone();
+    for seed in 0..DRAWN_PLANS {
+        if missing.is_empty() {
+            break;
+        }
+        let plan = scenario.plan(seed);
+        missing.retain(|class| !contains(&plan, *class));
+    }
+    if missing.is_empty() {
+        return Ok(());
+    }
+    let names = missing.into_iter().map(FaultClass::name).collect::<Vec<_>>().join(", ");
+    Err(format!("scenario {}: it names the faults {names}, but none of its plans contains them", scenario.name))
+}
+
+/// True if faults of this class may happen in a run of `plan`.
+fn contains(plan: &AnyPlan, class: FaultClass) -> bool {
+    let Plan { network, disk, .. } = plan;
+    let has = |is_meant: fn(&Fault) -> bool| plan.faults.iter().any(|timed| is_meant(&timed.fault));
+    let has_cut = |wanted| plan.faults.iter().any(|t| matches!(t.fault, Fault::Cut { shape, .. } if shape == wanted));
+    let writes_take_time = disk.write_ns.1 > 0;
+    match class {
+        FaultClass::Loss => network.loss_ppm > 0,
+        FaultClass::Duplication => network.duplication_ppm > 0,
+        FaultClass::Reordering => network.reordering_ppm > 0,
+        FaultClass::StaleReplay => network.stale_ppm > 0,
+        FaultClass::UnevenLatency => !plan.links.is_empty(),
+        FaultClass::Clog => has(|fault| matches!(fault, Fault::Clog { is_swizzled: false, .. })),
+        FaultClass::SwizzleClog => has(|fault| matches!(fault, Fault::Clog { is_swizzled: true, .. })),
+        FaultClass::Partition => has(|fault| matches!(fault, Fault::Partition { .. })),
+        FaultClass::OneWayPartition => has(|fault| matches!(fault, Fault::OneWayPartition { .. })),
+        FaultClass::Isolation => has_cut(Shape::Isolated),
+        FaultClass::Bridge => has_cut(Shape::Bridge),
+        FaultClass::Ring => has_cut(Shape::Ring),
+        FaultClass::LinkCut => has_cut(Shape::Link),
+        FaultClass::ScatteredCuts => has_cut(Shape::Scattered),
+        FaultClass::ClientPartition => has(|fault| matches!(fault, Fault::ClientPartition { .. })),
+        FaultClass::Crash => has(crashes),
+        FaultClass::CrashInWrite => has(crashes) && writes_take_time,
+        FaultClass::LostWrite => disk.loses,
+        FaultClass::TornWrite => disk.tears,
+        FaultClass::ReorderedWrites => disk.overtakes,
+        FaultClass::ShuffledRestart => has(|fault| match fault {
+            Fault::Crash { nodes, .. } => nodes.len() > 1,
+            _ => matches!(fault, Fault::CrashTogether { .. }),
+        }),
+        FaultClass::RollingUpgrade => has(|fault| matches!(fault, Fault::Upgrade { .. })),
+        FaultClass::Wipe => has(|fault| matches!(fault, Fault::Wipe { .. })),
+        FaultClass::Pause => has(|fault| matches!(fault, Fault::Pause { .. })),
+        FaultClass::ClockDrift => plan.clock_drift_ppm.iter().any(|drift| *drift != 0),
+        FaultClass::ClockForward => has(|fault| matches!(fault, Fault::StepClock { by_ns, .. } if *by_ns > 0)),
+        FaultClass::ClockBackward => has(|fault| matches!(fault, Fault::StepClock { by_ns, .. } if *by_ns < 0)),
+        FaultClass::ClockFreeze => has(|fault| matches!(fault, Fault::FreezeClock { .. })),
+        FaultClass::SlowDisk => has(|fault| matches!(fault, Fault::SlowDisk { .. })),
+        FaultClass::DiskStall => has(|fault| matches!(fault, Fault::StallDisk { .. })),
+        FaultClass::IoError => has(|fault| matches!(fault, Fault::FailWrites { error: WriteError::Io, .. })),
+        FaultClass::DiskFull => has(|fault| matches!(fault, Fault::FailWrites { error: WriteError::Full, .. })),
+        FaultClass::LyingSync => has(|fault| matches!(fault, Fault::LyingSync { .. })),
+        FaultClass::BitRot => has(|fault| matches!(fault, Fault::BitRot { .. })),
+        FaultClass::LostLog => has(|fault| matches!(fault, Fault::LoseLog { .. })),
+        FaultClass::ProcessCrash => has(|fault| matches!(fault, Fault::ProcessCrash { .. })),
+        FaultClass::Ambush => plan.faults.iter().any(|timed| timed.trigger.is_some()),
+    }
+}
+
+fn crashes(fault: &Fault) -> bool {
+    use Fault::{Crash, CrashTogether, FailWrites, LoseLog, ProcessCrash, Upgrade};
+    matches!(
+        fault,
+        Crash { .. } | CrashTogether { .. } | FailWrites { .. } | LoseLog { .. } | ProcessCrash { .. } | Upgrade { .. }
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn one_fault_of_a_write_shows_that_the_subject_writes() {
+        let mut counts = FaultCounts::default();
+        counts[FaultClass::Crash] = 1;
+        assert!(!is_supported(FaultClass::LostWrite, &counts));
+        counts[FaultClass::DiskStall] = 1;
+        assert!(is_supported(FaultClass::LostWrite, &counts) && !is_supported(FaultClass::TornWrite, &counts));
+    }
+}

@@ -1,0 +1,237 @@
+//! Single runs: make one from a plan, a seed or a tape, and read what it did.
+//!
+//! [`run_seed`] is the usual way, and [`record_seed`] also keeps a record of every event. To look at a run while it
+//! goes on, step a [`World`] yourself.
+
+pub(crate) mod any_scenario;
+pub(crate) mod any_world;
+#[doc(hidden)]
+pub mod campaign;
+pub(crate) mod goals;
+pub(crate) mod scenario;
+pub(crate) mod world;
+
+use std::sync::Arc;
+
+use self::any_scenario::AnyScenario;
+use self::any_world::AnyWorld;
+use self::scenario::Scenario;
+use crate::plan::Plan;
+use crate::plan::decisions::Decisions;
+use crate::plan::error::PlanError;
+use crate::subject::Subject;
+use crate::subject::adapter::AnyPlan;
+use crate::subject::adapter::SubjectInfo;
+use crate::tape::{AnyTape, Tape, TapeError};
+use crate::trace::Divergence;
+use crate::trace::totals::Totals;
+use crate::world::tape::timetable::Timetable;
+
+pub use self::world::World;
+pub use crate::base::failure::{Failure, FailureKind, Violation};
+
+/// The result of one run.
+#[derive(Clone, PartialEq, Debug)]
+pub struct RunReport {
+    /// The seed of the run.
+    pub seed: u64,
+    /// The number of nodes in the cluster.
+    pub nodes: u8,
+    /// A hash of everything that happened. Equal runs have equal hashes.
+    pub trace_hash: u64,
+    /// Counts of what happened.
+    pub totals: Totals,
+    /// Why the run failed. `None` where it did not.
+    pub failure: Option<Failure>,
+    /// Where two runs of the same seed began to differ, if they did. The run then fails for that reason.
+    pub divergence: Option<Box<Divergence>>,
+}
+
+impl RunReport {
+    pub(crate) fn of(world: &AnyWorld, seed: u64) -> Self {
+        Self {
+            seed,
+            nodes: world.plan().nodes,
+            trace_hash: world.trace_hash(),
+            totals: world.totals(),
+            failure: world.failure().cloned(),
+            divergence: None,
+        }
+    }
+}
+
+/// Runs `world` to its end. If a node panics, the run ends with [`FailureKind::Crash`].
+pub fn finish<S: Subject>(world: &mut World<S>) {
+    world.any.finish(&mut world.adapter);
+}
+
+/// Runs `plan` with `seed`.
+///
+/// # Errors
+/// Where the plan makes no sense.
+pub fn run_plan<S: Subject>(plan: &Plan<S::Settings>, seed: u64) -> Result<RunReport, PlanError> {
+    run_plan_without(AnyPlan::of::<S>(plan), seed, &[])
+}
+
+/// Runs `plan` with `seed`, with the checkers in `off` switched off.
+fn run_plan_without(plan: AnyPlan, seed: u64, off: &[&'static str]) -> Result<RunReport, PlanError> {
+    Ok(RunReport::of(&AnyWorld::new(plan, seed)?.without(off).finished(), seed))
+}
+
+/// Runs `plan` with `seed`, except for what `decisions` says, with the checkers in `off` switched off.
+pub(crate) fn run_taped(
+    plan: &AnyPlan,
+    seed: u64,
+    decisions: &Arc<Decisions>,
+    off: &[&'static str],
+) -> Result<(AnyWorld, RunReport), PlanError> {
+    run_by_timetable(plan, seed, decisions, None, off)
+}
+
+/// Like [`run_taped`]. A `timetable` replaces what `decisions` say about messages and writes.
+pub(crate) fn run_by_timetable(
+    plan: &AnyPlan,
+    seed: u64,
+    decisions: &Arc<Decisions>,
+    timetable: Option<Timetable>,
+    off: &[&'static str],
+) -> Result<(AnyWorld, RunReport), PlanError> {
+    let world = AnyWorld::by_timetable(plan.clone(), seed, Arc::clone(decisions), timetable)?.without(off).finished();
+    let report = RunReport::of(&world, seed);
+    Ok((world, report))
+}
+
+/// Runs `tape`. A run that fails is repeated, and must then do the same again.
+///
+/// # Errors
+/// Where the plan of the tape makes no sense, or nothing that the tape decides happens: it then belongs to another
+/// version of the protocol.
+pub fn run_tape<S: Subject>(tape: &Tape<S::Settings>) -> Result<RunReport, PlanError> {
+    AnyTape::of::<S>(tape).run()
+}
+
+/// Runs the tape in the text `json`. For tests: `replay_tape::<MyRaft>(include_str!("tape.json"))`.
+///
+/// # Errors
+/// Where `json` is not a tape of the subject `S`.
+pub fn replay_tape<S: Subject>(json: &str) -> Result<RunReport, TapeError> {
+    AnyTape::replay(SubjectInfo::of::<S>(), json)
+}
+
+/// Runs `tape` and keeps a record of every event, which [`World::records`] returns.
+///
+/// # Errors
+/// Where the plan of the tape makes no sense.
+pub fn record_tape<S: Subject>(tape: &Tape<S::Settings>) -> Result<(World<S>, RunReport), PlanError> {
+    Ok(finish_with_report(AnyTape::of::<S>(tape).world()?.recorded(), tape.seed))
+}
+
+/// Runs `seed` with the plan that `scenario` makes from it. A run that fails is repeated, and must then do the same
+/// again. So is the run of every 64th seed.
+///
+/// # Errors
+/// Where the plan of the scenario makes no sense.
+pub fn run_seed<S: Subject>(scenario: &Scenario<S>, seed: u64) -> Result<RunReport, PlanError> {
+    scenario.erased().run(seed)
+}
+
+/// Runs `seed` like [`run_seed`], but only once, and keeps a record of every event, which [`World::records`] returns.
+///
+/// # Errors
+/// Where the plan of the scenario makes no sense.
+pub fn record_seed<S: Subject>(scenario: &Scenario<S>, seed: u64) -> Result<(World<S>, RunReport), PlanError> {
+    Ok(finish_with_report(scenario.erased().world(seed)?.recorded(), seed))
+}
+
+/// Makes a whole run, and keeps its nodes.
+fn finish_with_report<S: Subject>(any: AnyWorld, seed: u64) -> (World<S>, RunReport) {
+    let mut world = World::of(any);
+    finish(&mut world);
+    let report = RunReport::of(&world.any, seed);
+    (world, report)
+}
+
+/// One in this many runs is repeated even if it did not fail, to check that the seed gives the same run again.
+const SAMPLE: u64 = 64;
+
+impl AnyScenario {
+    /// The run of `seed`, before its first event.
+    pub(crate) fn world(&self, seed: u64) -> Result<AnyWorld, PlanError> {
+        let off = self.off()?;
+        Ok(AnyWorld::new(self.plan(seed), seed)?.without(off))
+    }
+
+    /// See [`run_seed`].
+    pub(crate) fn run(&self, seed: u64) -> Result<RunReport, PlanError> {
+        self.check_repeatable(run_plan_without(self.plan(seed), seed, self.off()?)?)
+    }
+
+    /// See [`record_seed`].
+    pub(crate) fn record(&self, seed: u64) -> Result<(AnyWorld, RunReport), PlanError> {
+        Ok(record(self.world(seed)?, seed))
+    }
+
+    /// Repeats the run of `report` if it failed or is one of the sample. The result is a failure if the two runs differ.
+    pub(crate) fn check_repeatable(&self, mut report: RunReport) -> Result<RunReport, PlanError> {
+        let seed = report.seed;
+        let is_repeated = report.failure.is_some() || seed.is_multiple_of(SAMPLE);
+        if is_repeated && run_plan_without(self.plan(seed), seed, self.off()?)? != report {
+            let (failure, divergence) = divergence(&|| Ok(self.record(seed)?.0))?;
+            report.failure = Some(failure);
+            report.divergence = divergence.map(Box::new);
+        }
+        Ok(report)
+    }
+}
+
+impl AnyTape {
+    /// The run of the tape, before its first event.
+    pub(crate) fn world(&self) -> Result<AnyWorld, PlanError> {
+        Ok(AnyWorld::taped(self.plan.clone(), self.seed, Arc::new(self.decisions.clone()))?.without(&self.off()?))
+    }
+
+    /// See [`run_tape`].
+    pub(crate) fn run(&self) -> Result<RunReport, PlanError> {
+        let decisions = Arc::new(self.decisions.clone());
+        let run = || run_taped(&self.plan, self.seed, &decisions, &self.off()?);
+        let (world, mut report) = run()?;
+        if report.failure.is_none() && world.ignores_tape() {
+            let problem = "nothing that the tape decides happens in its run, as if it were for another protocol";
+            return Err(PlanError { field: "decisions", problem: problem.to_owned() });
+        }
+        if report.failure.is_some() && run()?.1 != report {
+            let (failure, divergence) = divergence(&|| Ok(self.record()?.0))?;
+            report.failure = Some(failure);
+            report.divergence = divergence.map(Box::new);
+        }
+        Ok(report)
+    }
+
+    /// See [`replay_tape`].
+    pub(crate) fn replay(subject: &'static SubjectInfo, json: &str) -> Result<RunReport, TapeError> {
+        Self::from_json(subject, json)?.run().map_err(|problem| TapeError::of_plan(&problem))
+    }
+
+    /// See [`record_tape`].
+    pub(crate) fn record(&self) -> Result<(AnyWorld, RunReport), PlanError> {
+        Ok(record(self.world()?, self.seed))
+    }
+}
+
+fn record(world: AnyWorld, seed: u64) -> (AnyWorld, RunReport) {
+    let world = world.recorded().finished();
+    let report = RunReport::of(&world, seed);
+    (world, report)
+}
+
+/// Records the same run twice, and returns the first event at which the two differ.
+fn divergence(record: &dyn Fn() -> Result<AnyWorld, PlanError>) -> Result<(Failure, Option<Divergence>), PlanError> {
+    let (first, second) = (record()?, record()?);
+    Ok(match Divergence::between(first.records(), second.records()) {
+        Some(divergence) => (divergence.failure(first.now_ns()), Some(divergence)),
+        None => {
+            let detail = "the run did not repeat itself, and then it did".to_owned();
+            (Failure::new(FailureKind::Divergence, "replay", detail, first.events(), first.now_ns()), None)
+        }
+    })
+}

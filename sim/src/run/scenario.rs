@@ -1,0 +1,176 @@
+//! Scenarios: named ways to make a plan from a seed.
+
+use std::fmt::Debug;
+use std::marker::PhantomData;
+use std::sync::Arc;
+
+use serde::Serialize;
+
+use super::any_scenario::{AnyScenario, RunSource};
+use super::world::World;
+use crate::base::choices::Choice;
+use crate::plan::Plan;
+use crate::plan::faults::FaultClass;
+use crate::plan::faults::Moment;
+use crate::plan::nemesis::Nemesis;
+use crate::plan::order::Engine;
+use crate::subject::Subject;
+use crate::subject::adapter::AnyPlan;
+use crate::subject::adapter::{AnySettings, SubjectInfo};
+
+/// A named kind of run. From each seed it makes one [`Plan`].
+pub struct Scenario<S: Subject> {
+    /// The name, as users write it on the command line.
+    pub name: &'static str,
+    /// One sentence about what the scenario tests.
+    pub about: &'static str,
+    /// The classes of faults that its plans may contain.
+    pub faults: Vec<FaultClass>,
+    /// The features of the subject that its runs exercise. By default all of [`Subject::FEATURES`] that are not among
+    /// the subject's [`MARKS`](Subject::MARKS).
+    pub features: Vec<&'static str>,
+    /// The rare states that its runs reach now and then: names of [`Mark`](crate::campaign::Mark)s and of the subject's
+    /// [`MARKS`](Subject::MARKS). None by default.
+    pub marks: Vec<&'static str>,
+    source: RunSource,
+    subject: PhantomData<fn() -> S>,
+}
+
+impl<S: Subject> Scenario<S> {
+    fn of(AnyScenario { name, about, faults, features, marks, source }: AnyScenario) -> Self {
+        Self { name, about, faults, features, marks, source, subject: PhantomData }
+    }
+
+    /// The same scenario without the type of its subject.
+    pub(crate) fn erased(&self) -> AnyScenario {
+        let (faults, features, marks) = (self.faults.clone(), self.features.clone(), self.marks.clone());
+        AnyScenario { name: self.name, about: self.about, faults, features, marks, source: self.source.clone() }
+    }
+
+    /// A scenario whose plans are made by `draw`. It must use nothing but the choices it is given, so that a seed
+    /// always gives the same plan.
+    pub fn new(
+        name: &'static str,
+        about: &'static str,
+        faults: &[FaultClass],
+        draw: impl Fn(&mut Choice) -> Plan<S::Settings> + Send + Sync + 'static,
+    ) -> Self {
+        let subject = SubjectInfo::of::<S>();
+        Self::of(AnyScenario::new(subject, (name, about), faults, Arc::new(erasing(subject, draw))))
+    }
+
+    /// A scenario whose plans `nemesis` [draws](Nemesis::draw), with the same settings in each run.
+    ///
+    /// `election_timeout_ns` are the shortest and the longest election timeout of the protocol, which decide how long
+    /// faults and runs are. A protocol without elections gives the range of its most important timeouts instead.
+    ///
+    /// Faults that set clocks are left out if the protocol [trusts them](Subject::trusts_clocks).
+    ///
+    /// If the nemesis or the timeouts make no sense, the runs of the scenario fail with an error that names the field.
+    #[must_use]
+    pub fn from_nemesis(
+        name: &'static str,
+        nemesis: Nemesis,
+        settings: S::Settings,
+        election_timeout_ns: (u64, u64),
+    ) -> Self {
+        Self::of(AnyScenario::from_nemesis(name, nemesis, AnySettings::of::<S>(settings), election_timeout_ns))
+    }
+
+    /// The same scenario, with the next event chosen by `engine`. Where that is not the order of time, its runs need
+    /// not reach any marks.
+    #[must_use]
+    pub fn under(self, engine: Engine) -> Self {
+        Self::of(self.erased().under(engine))
+    }
+
+    /// The same scenario, with these [checkers](crate::checkers::ALL) switched off. Its runs are the same, except that they go on
+    /// where one of these checkers would have ended them. Tapes and replay lines of failing runs say what was off.
+    ///
+    /// Runs fail with an error if there is no checker of one of these names.
+    ///
+    /// ```
+    /// # fn of<S: sim::Subject>(scenario: sim::Scenario<S>) -> sim::Scenario<S> {
+    /// scenario.without(&["one_vote"])
+    /// # }
+    /// ```
+    #[must_use]
+    pub fn without(self, checkers: &[&str]) -> Self {
+        Self::of(self.erased().without(checkers))
+    }
+
+    /// The same scenario, in which late messages often arrive at the moments when they are dangerous. Each pair is a
+    /// message type, as an index into [`Subject::MESSAGE_KINDS`], and a moment.
+    ///
+    /// Plans with [reordering](FaultClass::Reordering) get a [hold](crate::Fault::Hold) for some of the pairs. Nothing
+    /// that a seed had in its plan changes.
+    ///
+    /// ```
+    /// use sim::Moment;
+    ///
+    /// # fn of<S: sim::Subject + 'static>(scenario: sim::Scenario<S>) -> sim::Scenario<S> {
+    /// let (vote, append, snapshot) = (1, 2, 4);
+    /// scenario.with_late_messages(&[(vote, Moment::Restarted), (append, Moment::Sent { kind: snapshot })])
+    /// # }
+    /// ```
+    #[must_use]
+    pub fn with_late_messages(self, meetings: &[(u8, Moment)]) -> Self
+    where
+        S: 'static,
+    {
+        Self::of(self.erased().with_late_messages(meetings))
+    }
+
+    /// Lets [guided campaigns](crate::guided) continue copies of a run. Otherwise they repeat its beginning each time, which
+    /// takes longer. A clone of a node must share nothing that changes with the original.
+    #[must_use]
+    pub fn with_copies(mut self) -> Self
+    where
+        World<S>: Clone,
+    {
+        self.source.with_copies = Some(|any, prepare, each| {
+            let mut original = World::<S>::of(any);
+            let mut goes_on = prepare(&mut original.any, &mut original.adapter);
+            while goes_on {
+                let mut copy = original.clone();
+                goes_on = each(&mut copy.any, &mut copy.adapter);
+            }
+        });
+        self
+    }
+
+    /// How its runs choose the next event.
+    #[must_use]
+    pub fn engine(&self) -> Engine {
+        self.source.engine
+    }
+
+    /// The plan of the run with this seed.
+    #[must_use]
+    pub fn plan(&self, seed: u64) -> Plan<S::Settings> {
+        self.source.plan(seed).typed()
+    }
+}
+
+/// Lets `draw` make plans for any subject. It must not name the subject: that need not be `'static`.
+fn erasing<Settings: Clone + Debug + Serialize + Send + Sync + 'static>(
+    subject: &'static SubjectInfo,
+    draw: impl Fn(&mut Choice) -> Plan<Settings> + Send + Sync + 'static,
+) -> impl Fn(&mut Choice) -> AnyPlan + Send + Sync + 'static {
+    move |choice| {
+        let plan = draw(choice);
+        plan.with_settings(AnySettings::new(subject, plan.settings.clone()))
+    }
+}
+
+impl<S: Subject> Clone for Scenario<S> {
+    fn clone(&self) -> Self {
+        Self::of(self.erased())
+    }
+}
+
+impl<S: Subject> Debug for Scenario<S> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Scenario").field("name", &self.name).finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,127 @@
+//! A run whose nodes have their own type, for users who step it themselves.
+
+use std::sync::Arc;
+
+use super::any_world::AnyWorld;
+use crate::base::failure::Failure;
+use crate::base::node::NodeId;
+use crate::plan::Plan;
+use crate::plan::error::PlanError;
+use crate::subject::adapter::Adapter;
+use crate::subject::adapter::AnyPlan;
+use crate::trace::history::History;
+
+use crate::plan::decisions::Decisions;
+use crate::subject::Subject;
+use crate::trace::Record;
+use crate::trace::totals::Totals;
+
+/// A run that is under way.
+///
+/// Executes one event after the other, in order of virtual time, and lets all checkers judge after each event. It is
+/// `Clone` if its subject is, so that a run can be continued in several ways from any event on.
+#[derive(Clone, Debug)]
+pub struct World<S: Subject> {
+    pub(crate) any: Box<AnyWorld>,
+    pub(crate) adapter: Adapter<S>,
+    plan: Plan<S::Settings>,
+}
+
+// The constructors are public, so they go on taking their plans by value.
+#[allow(clippy::needless_pass_by_value)]
+impl<S: Subject> World<S> {
+    /// Gives nodes to a run that has not begun.
+    pub(crate) fn of(any: AnyWorld) -> Self {
+        let plan = any.plan();
+        Self { adapter: Adapter::new(&plan.settings, plan.nodes), plan: plan.typed(), any: Box::new(any) }
+    }
+
+    /// The run of `seed` with `plan`, at time 0. Its nodes start with the first [`step`](Self::step).
+    ///
+    /// # Errors
+    /// Where the plan makes no sense.
+    pub fn new(plan: Plan<S::Settings>, seed: u64) -> Result<Self, PlanError> {
+        AnyWorld::new(AnyPlan::of::<S>(&plan), seed).map(Self::of)
+    }
+
+    /// Like [`new`](Self::new), but the run keeps a record of every event.
+    ///
+    /// # Errors
+    /// Where the plan makes no sense.
+    pub fn recording(plan: Plan<S::Settings>, seed: u64) -> Result<Self, PlanError> {
+        Ok(Self::of(AnyWorld::new(AnyPlan::of::<S>(&plan), seed)?.recorded()))
+    }
+
+    /// The run of `seed` with `plan`, except that `decisions` decide what they name.
+    ///
+    /// # Errors
+    /// Where the plan makes no sense.
+    pub fn taped(plan: Plan<S::Settings>, seed: u64, decisions: Arc<Decisions>) -> Result<Self, PlanError> {
+        AnyWorld::taped(AnyPlan::of::<S>(&plan), seed, decisions).map(Self::of)
+    }
+
+    /// Executes events until the plan's end or the first failure.
+    pub fn run(&mut self) {
+        self.any.run(&mut self.adapter);
+    }
+
+    /// Executes the next event. Returns whether the run may go on after it.
+    pub fn step(&mut self) -> bool {
+        self.any.step(&mut self.adapter)
+    }
+
+    /// Why the run failed, if it did.
+    #[must_use]
+    pub fn failure(&self) -> Option<&Failure> {
+        self.any.failure()
+    }
+
+    /// The hash of everything that has happened. Equal runs have equal hashes.
+    #[must_use]
+    pub fn trace_hash(&self) -> u64 {
+        self.any.trace_hash()
+    }
+
+    /// The requests of clients and the answers that they got.
+    #[must_use]
+    pub fn history(&self) -> &History {
+        self.any.history()
+    }
+
+    /// Every event with its cause, if the run is recorded. The event with the number k is at index k. Event 0 is the
+    /// start of the nodes.
+    #[must_use]
+    pub fn records(&self) -> &[Record] {
+        self.any.records()
+    }
+
+    /// The plan of the run.
+    #[must_use]
+    pub fn plan(&self) -> &Plan<S::Settings> {
+        &self.plan
+    }
+
+    /// The number of events so far.
+    #[must_use]
+    pub fn events(&self) -> u64 {
+        self.any.events()
+    }
+
+    /// What has happened, in numbers.
+    #[must_use]
+    pub fn totals(&self) -> Totals {
+        self.any.totals()
+    }
+
+    /// The virtual time, in nanoseconds since the start of the run.
+    #[must_use]
+    pub fn now_ns(&self) -> u64 {
+        self.any.now_ns()
+    }
+
+    /// The node with this id. `None` if it is down.
+    #[must_use]
+    pub fn node(&self, node: NodeId) -> Option<&S> {
+        self.adapter.nodes.get(node.index())?.as_deref().filter(|_| self.any.cluster().running.contains(node))
+    }
+}

@@ -1,0 +1,297 @@
+//! Writes a folder with everything that is known about a failing run, for people and for programs.
+
+use std::fs;
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
+
+use serde::Serialize;
+
+use super::Shrunk;
+use crate::base::failure::Failure;
+use crate::base::wrapping::wrapped;
+use crate::plan::decisions::Otherwise;
+use crate::plan::error::PlanError;
+use crate::report::adapter_hints::hints_at;
+use crate::report::page::{SMALL_PAGE_BYTES, Title, excerpt_page, run_page};
+use crate::run::RunReport;
+use crate::run::any_scenario::AnyScenario;
+use crate::run::any_world::AnyWorld;
+use crate::subject::Subject;
+use crate::subject::adapter::{AnySettings, SubjectInfo};
+use crate::tape::{AnyTape, Tape};
+use crate::trace::{Length, Named, Slice, legend, timeline};
+
+/// The files in the folder of a failing run, each with a description.
+pub const FILES: &[(&str, &str)] = &[
+    ("report.txt", "what went wrong, and how to have it again"),
+    ("report.json", "the same, for programs"),
+    ("tape.json", "the shrunk run as a tape, which people can edit"),
+    ("timeline.txt", "every event of the shrunk run, in words"),
+    ("trace.jsonl", "every event of the shrunk run, one a line"),
+    (
+        "history.jsonl",
+        "what its clients asked for on which key, when it came to a node, when it was answered and how, one a line",
+    ),
+    ("test.rs", "a test that plays the tape, ready to be pasted"),
+    (PAGE, "the shrunk run as a page, which every browser opens"),
+];
+
+/// The file with the shrunk run as a page.
+pub(crate) const PAGE: &str = "run.html";
+/// The file with the run before it was shrunk, as a page. It is written where the scenario of the run is known.
+const ORIGINAL_PAGE: &str = "original.html";
+/// The file with all events of the shrunk run, as a page. It is written if [`PAGE`] has only an excerpt.
+const WHOLE_PAGE: &str = "whole.html";
+/// A page with more events would be slow.
+const MOST_EVENTS_ON_A_PAGE: usize = 200_000;
+
+/// All files that [`write_run`] may write.
+#[cfg(feature = "command-line")]
+pub(crate) fn file_names() -> impl Iterator<Item = &'static str> {
+    FILES.iter().map(|(name, _)| *name).chain([ORIGINAL_PAGE, WHOLE_PAGE])
+}
+
+/// The contents of `report.json`.
+#[derive(Serialize)]
+struct Report<'a> {
+    subject: &'a str,
+    scenario: &'a str,
+    seed: String,
+    failure: &'a Failure,
+    nodes: u8,
+    steps_before: usize,
+    steps: usize,
+    tries: u64,
+    is_minimal: bool,
+    trace_hash: String,
+    replay: &'a str,
+    version: &'a str,
+}
+
+/// Writes everything that is known about a failing run into `folder`, and creates that folder if necessary. `replay` is
+/// the command that repeats the original run, before it was shrunk. It is printed in the report.
+///
+/// # Errors
+/// Where a file cannot be written. The message names the file.
+pub fn write_folder<S: Subject>(folder: &Path, shrunk: &Shrunk<S::Settings>, replay: &str) -> Result<(), String> {
+    write_any_folder(folder, &shrunk.with_tape(AnyTape::of::<S>(&shrunk.tape)), replay)
+}
+
+pub(crate) fn write_any_folder(folder: &Path, shrunk: &Shrunk<AnySettings>, replay: &str) -> Result<(), String> {
+    write_run(folder, shrunk, &Original { seed: shrunk.tape.seed, is_changed: false, replay, page: None }, None)
+}
+
+/// Of a run with more events, only the last ones are written as a trace, and only the turning points as a timeline.
+const MOST_RECORDS: usize = 50_000;
+
+/// The run that was shrunk.
+pub(crate) struct Original<'a> {
+    /// Its seed, by which the user knows it. The shrunk run may have another one.
+    pub(crate) seed: u64,
+    /// True if guidance has changed the run, so that the seed alone does not repeat it.
+    pub(crate) is_changed: bool,
+    /// The command that repeats it.
+    pub(crate) replay: &'a str,
+    /// The run as a page, from [`page_of_seed`].
+    pub(crate) page: Option<String>,
+}
+
+/// The run of `seed` as a page. `None` if it has too many events. `replay` is the command that repeats it.
+pub(crate) fn page_of_seed(scenario: &AnyScenario, seed: u64, replay: &str) -> Option<String> {
+    original_page(scenario.record(seed).ok()?, &scenario.label(), replay)
+}
+
+/// Like [`page_of_seed`], for any recorded run.
+pub(crate) fn original_page((world, report): (AnyWorld, RunReport), scenario: &str, replay: &str) -> Option<String> {
+    let title = title_of(world.subject(), scenario, report.seed);
+    let title = Title { title: &title, replay, note: "before shrinking", ..Title::default() };
+    (world.records().len() <= MOST_EVENTS_ON_A_PAGE).then(|| run_page(&world, report.failure.as_ref(), title))
+}
+
+/// The title of the page of a run.
+pub(crate) fn title_of(subject: &SubjectInfo, scenario: &str, seed: u64) -> String {
+    format!("{} in the scenario {scenario}, seed {seed:#x}", subject.name)
+}
+
+/// Like [`write_folder`]. `replay_tape` is the command that repeats the shrunk run from its tape. `None` if the user has no
+/// such command, but only the test.
+pub(crate) fn write_run(
+    folder: &Path,
+    shrunk: &Shrunk<AnySettings>,
+    original: &Original<'_>,
+    replay_tape: Option<&str>,
+) -> Result<(), String> {
+    let problem = |error: PlanError| error.to_string();
+    let (world, report) = shrunk.tape.record().map_err(problem)?;
+    let is_long = world.records().len() > MOST_RECORDS;
+    let title = Title {
+        title: &title_of(world.subject(), &shrunk.tape.scenario, original.seed),
+        note: &shrink_summary(shrunk),
+        replay: replay_tape.unwrap_or_default(),
+        original: if original.page.is_some() { ORIGINAL_PAGE } else { "" },
+        ..Title::default()
+    };
+    let (page, whole_page) = pages_of(&world, &shrunk.failure, title);
+    let contents = [
+        report_text(shrunk, &world, original, replay_tape),
+        report_json(shrunk, &report, original),
+        shrunk.tape.to_json(),
+        timeline_in(&world, &shrunk.failure, if is_long { Length::Short } else { Length::Full }),
+        json_lines(world.records()[world.records().len().saturating_sub(MOST_RECORDS)..].iter().map(Named::record)),
+        json_lines(world.history().ops().iter().map(Named::operation)),
+        test_source(&shrunk.tape, original.seed),
+        page,
+    ];
+    let at = |path: &Path, error: &io::Error| format!("{}: {error}", path.display());
+    fs::create_dir_all(folder).map_err(|error| at(folder, &error))?;
+    for ((name, _), content) in FILES.iter().zip(contents) {
+        let path = folder.join(name);
+        fs::write(&path, content).map_err(|error| at(&path, &error))?;
+    }
+    for (name, page) in [(ORIGINAL_PAGE, &original.page), (WHOLE_PAGE, &whole_page)] {
+        let Some(page) = page else { continue };
+        let path = folder.join(name);
+        fs::write(&path, page).map_err(|error| at(&path, &error))?;
+    }
+    Ok(())
+}
+
+/// The contents of [`PAGE`] and [`WHOLE_PAGE`] for a shrunk run.
+fn pages_of(world: &AnyWorld, failure: &Failure, title: Title<'_>) -> (String, Option<String>) {
+    if world.records().len() > MOST_EVENTS_ON_A_PAGE {
+        return (excerpt_page(world, failure, title), None);
+    }
+    let whole = run_page(world, Some(failure), title);
+    if whole.len() < SMALL_PAGE_BYTES {
+        return (whole, None);
+    }
+    (excerpt_page(world, failure, Title { whole: WHOLE_PAGE, ..title }), Some(whole))
+}
+
+/// One sentence on how much shorter the run became, after how many tries, and why it became no shorter.
+#[must_use]
+pub fn shrink_summary<Settings>(shrunk: &Shrunk<Settings>) -> String {
+    let (before, after) = shrunk.steps;
+    let end = match (shrunk.tape.decisions.otherwise, shrunk.is_done) {
+        (Otherwise::Seed | Otherwise::Benign, _) => {
+            "single steps cannot be left out, since the failure depends on the random numbers of the seed"
+        }
+        (Otherwise::Nothing, true) => "no step of them can be left out",
+        (Otherwise::Nothing, false) => "there was no time for more",
+    };
+    if after >= before {
+        return format!("no shorter run of its {before} steps found in {} tries", shrunk.tries);
+    }
+    format!("shrunk from {before} steps to {after} in {} tries, and {end}", shrunk.tries)
+}
+
+fn report_text(
+    shrunk: &Shrunk<AnySettings>,
+    world: &AnyWorld,
+    original: &Original<'_>,
+    replay_tape: Option<&str>,
+) -> String {
+    let Failure { kind, checker, event, virtual_ms, signature, .. } = &shrunk.failure;
+    let Tape { scenario, plan, .. } = &shrunk.tape;
+    let Original { seed, is_changed, replay, .. } = original;
+    let run = format!("{}seed {seed:#x}", if *is_changed { "changed from " } else { "" });
+    let detail = shrunk.failure.indented_detail(2);
+    let shrunk_again = replay_tape.map_or(String::new(), |command| format!("shrunk     {command}\n"));
+    let mut text = format!(
+        "{} in the scenario {scenario}, {run}, fails in {checker} ({kind})\n\n  {detail}\n  after event {event}, at \
+         {virtual_ms} ms\n\nsignature  {signature}\nrun        {}\noriginal   {replay}\n{shrunk_again}\
+         test       copy test.rs and tape.json to your crate's tests folder (without a lib.rs: see test.rs)\n\n",
+        shrunk.tape.subject().name,
+        wrapped(&format!("{} nodes, {}", plan.nodes, shrink_summary(shrunk)), 11),
+    );
+    text += &warnings_of(&shrunk.tape, &shrunk.failure);
+    text += &timeline_of(world, &shrunk.failure);
+    text
+}
+
+/// One paragraph for each mistake of the subject that may have misled the checkers in the run of `tape`, which ends in
+/// `failure`.
+pub(crate) fn warnings_of(tape: &AnyTape, failure: &Failure) -> String {
+    let world = AnyWorld::taped(tape.plan.clone(), tape.seed, Arc::new(tape.decisions.clone()));
+    let hints = world.map_or_else(|_| Vec::new(), |world| hints_at(world, failure));
+    hints.iter().map(|hint| wrapped(&format!("Warning: {hint}."), 0) + "\n\n").collect()
+}
+
+fn report_json(shrunk: &Shrunk<AnySettings>, report: &RunReport, original: &Original<'_>) -> String {
+    let document = Report {
+        subject: shrunk.tape.subject().name,
+        scenario: shrunk.tape.scenario_name(),
+        seed: format!("{:#x}", original.seed),
+        failure: &shrunk.failure,
+        nodes: shrunk.tape.plan.nodes,
+        steps_before: shrunk.steps.0,
+        steps: shrunk.steps.1,
+        tries: shrunk.tries,
+        is_minimal: shrunk.is_done,
+        trace_hash: format!("{:016x}", report.trace_hash),
+        replay: original.replay,
+        version: env!("CARGO_PKG_VERSION"),
+    };
+    // Plain data can always be serialised.
+    serde_json::to_string_pretty(&document).unwrap_or_default() + "\n"
+}
+
+/// The timeline of the run on a page: all of a short run, or the events that led to the failure.
+pub(crate) fn timeline_of(world: &AnyWorld, failure: &Failure) -> String {
+    timeline_in(world, failure, Length::Page)
+}
+
+fn timeline_in(world: &AnyWorld, failure: &Failure, length: Length) -> String {
+    let records = world.records();
+    legend(records).to_owned() + &timeline(world.plan().nodes, records, &Slice::of(records, failure), length)
+}
+
+/// Each item as one line of JSON.
+fn json_lines(all: impl IntoIterator<Item = impl Serialize>) -> String {
+    let mut text = String::new();
+    for item in all {
+        // Plain data can always be serialised.
+        text += &(serde_json::to_string(&item).unwrap_or_default() + "\n");
+    }
+    text
+}
+
+/// The name of a type as another crate can write it. Some types of this crate are defined in private modules.
+fn public_path(type_name: &str) -> String {
+    type_name.replace("sim::subject::synchronous::", "sim::").replace("sim::subject::replayed::", "sim::")
+}
+
+/// The source of a test that fails as long as the bug exists. `seed` is that of the original run.
+fn test_source(tape: &AnyTape, seed: u64) -> String {
+    let subject = public_path((tape.subject().type_name)());
+    let name: String = tape
+        .scenario_name()
+        .chars()
+        .map(|c| if c.is_ascii_alphanumeric() { c.to_ascii_lowercase() } else { '_' })
+        .collect();
+    let failed = tape.expects.replace('\n', " ");
+    // A crate cannot name itself, so a test inside it needs another path.
+    let paths = subject.split(['<', '>', ',', ' ', '(', ')']);
+    let package = paths.filter_map(|path| Some(path.split_once("::")?.0)).find(|name| *name != "sim").unwrap_or("sim");
+    format!(
+        "/// It failed with {failed}\n// The tape must be beside this file.\n//\n\
+         // If a module in the path of the type is private, name the type as other crates do.\n\
+         // A test in `{package}` itself has `crate::` for `{package}::`. If the crate has no lib.rs, no other test can\n\
+         // use it: put both files into `src`, and add `#[cfg(test)] mod test;` to main.rs.\n\
+         #[test]\nfn {name}_{seed:x}_stays_fixed() {{\n    \
+         sim::check_tape::<{subject}>(include_str!(\"tape.json\"));\n}}\n"
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_pasted_test_names_types_by_paths_that_other_crates_can_use() {
+        assert_eq!(public_path("sim::subject::synchronous::Synchronous<my::Raft>"), "sim::Synchronous<my::Raft>");
+        assert_eq!(public_path("sim::subject::replayed::Replayed<my::Raft>"), "sim::Replayed<my::Raft>");
+        assert_eq!(public_path("my::node::Raft"), "my::node::Raft");
+    }
+}

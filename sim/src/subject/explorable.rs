@@ -1,0 +1,14 @@
+//! Subjects for exhaustive searches.
+
+use super::Subject;
+use crate::base::fingerprint::Fingerprint;
+
+/// A subject whose states an exhaustive search can compare.
+pub trait Explorable: Subject + Clone {
+    /// Adds to `into` everything that decides what the node does from now on, except the contents of its disk.
+    ///
+    /// Leave out everything that only says how the node got there, above all times: in a search, any timer that is set
+    /// may fire, and only then does the node's clock move. If something important is missing, the search misses states.
+    /// If something unimportant is included, it searches states twice.
+    fn fingerprint(&self, into: &mut Fingerprint);
+}

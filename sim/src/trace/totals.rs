@@ -1,0 +1,125 @@
+//! Counts of what happened, in one run or in many.
+
+use super::marks::{Mark, MarkCounts};
+use crate::plan::faults::{FaultClass, FaultCounts};
+
+/// Counts of what happened in one run, or in all runs of a campaign.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct Totals {
+    /// Events.
+    pub events: u64,
+    /// Messages that reached a node.
+    pub deliveries: u64,
+    /// Virtual time, in nanoseconds. It stops at `u64::MAX`, which is 584 years.
+    pub virtual_ns: u64,
+    /// Terms that had a leader.
+    pub elections: u64,
+    /// Commands of clients that were committed.
+    pub commits: u64,
+    /// Runs with a [healed phase](crate::plan::Heal) in which the cluster recovered.
+    pub recoveries: u64,
+    /// Operations of clients, on keys or for the subject's own model. They are checked together at the end of each run.
+    pub operations: u64,
+    /// How often clients repeated a request because they had no answer.
+    pub repeats: u64,
+    /// Keys whose history was too costly to check for linearizability.
+    pub keys_left_open: u64,
+    /// How often each class of faults took effect.
+    pub faults: FaultCounts,
+    /// The largest number of event chains in one run. 0 unless the engine uses [random priorities](crate::engine::Pct).
+    pub most_chains: u64,
+    /// How often each feature of the subject was exercised.
+    pub features: FeatureCounts,
+    /// How often each mark (a rare state) was reached.
+    pub marks: MarkCounts,
+}
+
+impl Totals {
+    /// Adds the counts of another run.
+    pub fn add(&mut self, run: &Self) {
+        let Self {
+            events,
+            deliveries,
+            virtual_ns,
+            elections,
+            commits,
+            recoveries,
+            operations,
+            repeats,
+            keys_left_open,
+            faults,
+            most_chains,
+            features,
+            marks,
+        } = run;
+        self.events += events;
+        self.deliveries += deliveries;
+        self.virtual_ns = self.virtual_ns.saturating_add(*virtual_ns);
+        self.elections += elections;
+        self.commits += commits;
+        self.recoveries += recoveries;
+        self.operations += operations;
+        self.repeats += repeats;
+        self.keys_left_open += keys_left_open;
+        self.faults.add(faults);
+        self.most_chains = self.most_chains.max(*most_chains);
+        self.features.add(features);
+        self.marks.add(marks);
+    }
+
+    /// Calls `visit` with the name and the value of every count. `features` are those of the subject.
+    pub(crate) fn for_each_count(&mut self, features: &[&'static str], mut visit: impl FnMut([&str; 2], &mut u64)) {
+        let plain = [
+            ("events", &mut self.events),
+            ("deliveries", &mut self.deliveries),
+            ("virtual_ns", &mut self.virtual_ns),
+            ("elections", &mut self.elections),
+            ("commits", &mut self.commits),
+            ("recoveries", &mut self.recoveries),
+            ("operations", &mut self.operations),
+            ("repeats", &mut self.repeats),
+            ("keys_left_open", &mut self.keys_left_open),
+            ("most_chains", &mut self.most_chains),
+        ];
+        plain.into_iter().for_each(|(name, count)| visit(["total", name], count));
+        FaultClass::ALL.iter().for_each(|class| visit(["fault", class.name()], &mut self.faults[*class]));
+        Mark::ALL.iter().for_each(|mark| visit(["mark", mark.name()], &mut self.marks[*mark]));
+        self.features.0.resize(features.len(), 0);
+        features.iter().zip(&mut self.features.0).for_each(|(name, count)| visit(["feature", name], count));
+    }
+
+    /// Subtracts the counts that the same run had earlier.
+    pub(crate) fn subtract(&mut self, mut earlier: Self, features: &[&'static str]) {
+        let mut counts = Vec::new();
+        earlier.for_each_count(features, |_, count| counts.push(*count));
+        let mut counts = counts.into_iter();
+        self.for_each_count(features, |_, count| *count = count.saturating_sub(counts.next().unwrap_or(0)));
+    }
+}
+
+/// How often each of a subject's [`FEATURES`](crate::Subject::FEATURES) was exercised.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct FeatureCounts(Vec<u64>);
+
+impl FeatureCounts {
+    /// Counts one use of the feature with this index.
+    pub fn count(&mut self, feature: usize) {
+        if self.0.len() <= feature {
+            self.0.resize(feature + 1, 0);
+        }
+        self.0[feature] += 1;
+    }
+
+    /// How often the feature with this index was exercised.
+    #[must_use]
+    pub fn of(&self, feature: usize) -> u64 {
+        self.0.get(feature).copied().unwrap_or(0)
+    }
+
+    fn add(&mut self, other: &Self) {
+        self.0.resize(self.0.len().max(other.0.len()), 0);
+        for (sum, count) in self.0.iter_mut().zip(&other.0) {
+            *sum += count;
+        }
+    }
+}

@@ -1,0 +1,6 @@
+//! Clients and operators: their requests, and the responses.
+
+pub(crate) mod client;
+pub(crate) mod operations;
+pub(crate) mod requests;
+pub(crate) mod responses;

@@ -1,0 +1,396 @@
+//! The facts that the engine reports while a run goes on, and the trait [`Observer`] that receives them.
+
+use super::view::{Cluster, Link, VoteRequest};
+use crate::base::failure::Violation;
+use crate::base::membership::Membership;
+use crate::base::node::NodeId;
+use crate::linearizability::Access;
+use crate::subject::adapter::{AnyAdapter, AnyDisk, AnyNode, DiskState, Handle, Invariant};
+use crate::subject::{Claim, LogEntry, Observation, RequestId, Response, Role, TermAndVote};
+use crate::trace::history::Stamp;
+
+/// The judgement of an observer on a fact: an error if the fact violates a property.
+pub(crate) type Verdict = Result<(), Box<Violation>>;
+
+/// Receives every fact of a run. Each checker implements this, and so does [`Checkers`](crate::checkers::Checkers),
+/// which passes the facts on to all of them.
+///
+/// The engine calls each method when the fact happens. The [`Cluster`] is then as it was just before: the engine
+/// records the fact after the call. An observer implements the methods of the facts that it needs. The others are
+/// inlined, and cost nothing.
+///
+/// A step in which a node shows another state than before is reported part by part, in this order. A part that is the
+/// same as before is left out.
+///
+/// | Part | What is recorded by then |
+/// |---|---|
+/// | [`role_changed`](Self::role_changed) | the new [`Observation`] |
+/// | [`snapshot_changed`](Self::snapshot_changed) | the same |
+/// | [`log_changed`](Self::log_changed), and [`appended`](Self::appended) for each new entry | the log up to that entry |
+/// | [`log_recorded`](Self::log_recorded), always | the whole log |
+/// | [`commit_moved`](Self::commit_moved), and [`committed`](Self::committed) for each entry that no node had committed before | the committed log up to that entry |
+/// | [`stepped`](Self::stepped), always | everything |
+///
+/// A method returns an error where the fact violates a property. The run then ends, unless the checker is switched off.
+pub(crate) trait Observer {
+    // ---- Nodes ----
+
+    /// A node has started, for the first time or again.
+    #[inline(always)]
+    fn started(&mut self, _: &Cluster, _: &Start) -> Verdict {
+        Ok(())
+    }
+
+    /// A node says that it is broken and stops. The run ends after this step.
+    #[inline(always)]
+    fn stopped(&mut self, _: &Cluster, _: NodeId) {}
+
+    /// A node has crashed. `subject` is the node as it was before, and `None` if it was not running or did not [show its
+    /// state](crate::Subject::shows_state). Its disk has what the crash has left.
+    #[inline(always)]
+    fn crashed(&mut self, _: &Cluster, _: NodeId, _subject: Option<&dyn AnyNode>) -> Verdict {
+        Ok(())
+    }
+
+    /// The run is over. Called for each node that is up and [shows its state](crate::Subject::shows_state).
+    #[inline(always)]
+    fn ended(&mut self, _: &Cluster, _: NodeId, _: &dyn AnyNode) -> Verdict {
+        Ok(())
+    }
+
+    // ---- Messages ----
+
+    /// A copy of a message is sent. `event` is the number of the event in which this happens.
+    #[inline(always)]
+    fn sent(&mut self, _: &Cluster, _: &Envelope, _event: u64) {}
+
+    /// A message arrives at a node, which is about to be stepped with it.
+    #[inline(always)]
+    fn delivered(&mut self, _: &Cluster, _: &Envelope) {}
+
+    /// A message arrives at `leader` that says that `follower` follows it in `term`.
+    #[inline(always)]
+    fn followed(&mut self, _: &Cluster, _leader: NodeId, _follower: NodeId, _term: u64) {}
+
+    /// A node has acknowledged to the leader of `term` that it holds the log up to `index`. Called before the node's
+    /// next write completes.
+    #[inline(always)]
+    fn acknowledged(
+        &mut self,
+        _: &Cluster,
+        _: NodeId,
+        _term: u64,
+        _index: u64,
+        _: &dyn AnyNode,
+        _: &dyn AnyDisk,
+    ) -> Verdict {
+        Ok(())
+    }
+
+    /// A node has sent a message that binds it to `claim`, which is no acknowledgement. Called before the node's next
+    /// write completes.
+    #[inline(always)]
+    fn claimed(&mut self, _: &Cluster, _: NodeId, _claim: Claim, _: &dyn AnyAdapter) -> Verdict {
+        Ok(())
+    }
+
+    /// A node has been stepped with a vote request.
+    #[inline(always)]
+    fn vote_request_handled(&mut self, _: &Cluster, _: &VoteRequest) -> Verdict {
+        Ok(())
+    }
+
+    // ---- Steps ----
+
+    /// A node that leads has been stepped. Called before all methods below, and also where the node shows nothing new.
+    #[inline(always)]
+    fn leads(&mut self, _: &Cluster, _: NodeId, _now: &Observation, _: &dyn AnyNode) -> Verdict {
+        Ok(())
+    }
+
+    /// A node shows another role, term or vote than before.
+    #[inline(always)]
+    fn role_changed(&mut self, _: &Cluster, _: &Change) -> Verdict {
+        Ok(())
+    }
+
+    /// A snapshot has taken the place of more of the node's log.
+    #[inline(always)]
+    fn snapshot_changed(&mut self, _: &Cluster, _: &Change, _: &SnapshotChange) -> Verdict {
+        Ok(())
+    }
+
+    /// The node's log has changed.
+    #[inline(always)]
+    fn log_changed(&mut self, _: &Cluster, _: &Change, _: &LogChange) -> Verdict {
+        Ok(())
+    }
+
+    /// The node's log has one more entry.
+    #[inline(always)]
+    fn appended(&mut self, _: &Cluster, _: &Change, _: &Appended) -> Verdict {
+        Ok(())
+    }
+
+    /// The node's log is recorded as it is now.
+    #[inline(always)]
+    fn log_recorded(&mut self, _: &Cluster, _: &Change) -> Verdict {
+        Ok(())
+    }
+
+    /// The node's commit index has moved.
+    #[inline(always)]
+    fn commit_moved(&mut self, _: &Cluster, _: &Change) -> Verdict {
+        Ok(())
+    }
+
+    /// The node is the first to commit the entry at `index`, or commits another entry there than the cluster has.
+    #[inline(always)]
+    fn committed(&mut self, _: &Cluster, _: &Change, _index: u64, _: LogEntry) -> Verdict {
+        Ok(())
+    }
+
+    /// All that the step has changed is recorded.
+    #[inline(always)]
+    fn stepped(&mut self, _: &Cluster, _: &Change) -> Verdict {
+        Ok(())
+    }
+
+    /// A node has applied entries up to `index`, or a snapshot up to there. Called last.
+    #[inline(always)]
+    fn applied(&mut self, _: &Cluster, _: NodeId, _index: u64, _: &dyn AnyNode) -> Verdict {
+        Ok(())
+    }
+
+    /// A node of a protocol that shows only what it has [decided](crate::Subject::decided) has been stepped.
+    #[inline(always)]
+    fn decides(&mut self, _: &Cluster, _: NodeId, _: &dyn AnyNode) -> Verdict {
+        Ok(())
+    }
+
+    /// A node has crashed, was stepped, or shows its state in the middle of a step. Called last, for subjects that have an
+    /// [invariant](crate::Subject::invariant).
+    #[inline(always)]
+    fn invariant_due(&mut self, _: Invariant<'_>) -> Verdict {
+        Ok(())
+    }
+
+    /// A node has been stepped, and asks to be woken at `deadline_ns` on its own clock.
+    #[inline(always)]
+    fn step_ended(&mut self, _: &Cluster, _: NodeId, _deadline_ns: Option<u64>) -> Verdict {
+        Ok(())
+    }
+
+    /// A node is about to be stepped because its deadline has come.
+    #[inline(always)]
+    fn woken(&mut self, _: &Cluster, _: NodeId) {}
+
+    /// A node has been stepped because its deadline had come.
+    #[inline(always)]
+    fn deadline_handled(&mut self, _: &Cluster, _: NodeId) -> Verdict {
+        Ok(())
+    }
+
+    // ---- Disks ----
+
+    /// The term or vote on the disk of a node has changed to `durable`.
+    #[inline(always)]
+    fn vote_written(&mut self, _: &Cluster, _: NodeId, _durable: TermAndVote) -> Verdict {
+        Ok(())
+    }
+
+    /// The disk of a node has changed: a write has become durable, or a fault has removed log entries.
+    #[inline(always)]
+    fn disk_changed(&mut self, _: &Cluster, _: NodeId, _: &DiskChange) -> Verdict {
+        Ok(())
+    }
+
+    /// Nothing is left of a node's disk, and the node never starts again.
+    #[inline(always)]
+    fn disk_lost(&mut self, _: &Cluster, _: NodeId, _: &dyn AnyDisk) -> Verdict {
+        Ok(())
+    }
+
+    // ---- Clients ----
+
+    /// A client asks for a command: for the first time, or again.
+    #[inline(always)]
+    fn asked(&mut self, _: &Cluster, _: &Question) {}
+
+    /// A request arrives at a node that is up.
+    #[inline(always)]
+    fn arrived(&mut self, _: &Cluster, _: &Arrival) {}
+
+    /// A node answers a request. Whether and when the client hears of it makes no difference.
+    #[inline(always)]
+    fn answered(&mut self, _: &Cluster, _: &Answered<'_>) -> Verdict {
+        Ok(())
+    }
+
+    /// The run is over. Returns what is wrong with it as a whole, and the moment that shows it.
+    #[inline(always)]
+    fn judge_run(&mut self, _: &Cluster) -> Option<(Box<Violation>, Stamp)> {
+        None
+    }
+
+    /// Whether violations of the checker of this name are to be ignored.
+    #[inline(always)]
+    fn ignores(&self, _checker: &str) -> bool {
+        false
+    }
+}
+
+/// A node starts.
+pub(crate) struct Start<'a> {
+    pub(crate) node: NodeId,
+    /// The state that it shows. `None` for a protocol that shows no state of a Raft.
+    pub(crate) found: Option<Observation>,
+    pub(crate) disk: &'a dyn AnyDisk,
+}
+
+/// A copy of a message.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Envelope {
+    /// A number that identifies the copy while it is under way. Later copies may get the same number.
+    pub(crate) place: u32,
+    pub(crate) from: NodeId,
+    pub(crate) to: NodeId,
+}
+
+/// A node shows another state than before.
+pub(crate) struct Change<'a> {
+    /// The disks, and the other nodes.
+    pub(crate) adapter: &'a dyn AnyAdapter,
+    pub(crate) node: NodeId,
+    pub(crate) before: &'a Observation,
+    pub(crate) now: &'a Observation,
+    /// Whether the node leads, and did not lead this term before.
+    pub(crate) is_elected: bool,
+    /// Whether the node's commit index is another than before.
+    pub(crate) moves_commit: bool,
+    /// Whether the node shows another configuration than before.
+    pub(crate) reconfigures: bool,
+    /// Whether the node's state machine has taken in more, or a snapshot has taken the place of more of the log.
+    pub(crate) applies: bool,
+    /// Whether the node is the first to commit some entry. Known from [`Observer::stepped`] on.
+    pub(crate) commits_first: bool,
+}
+
+impl<'a> Change<'a> {
+    #[inline]
+    pub(crate) fn new(
+        adapter: &'a dyn AnyAdapter,
+        node: NodeId,
+        before: &'a Observation,
+        now: &'a Observation,
+    ) -> Self {
+        let applied = |seen: &Observation| (seen.applied_index, seen.applied, seen.snapshot_index);
+        let is_new_term = before.term_and_vote.term != now.term_and_vote.term;
+        Self {
+            adapter,
+            node,
+            is_elected: now.role == Role::Leader && (before.role != Role::Leader || is_new_term),
+            moves_commit: before.commit_index != now.commit_index,
+            applies: applied(before) != applied(now),
+            reconfigures: before.membership != now.membership,
+            commits_first: false,
+            before,
+            now,
+        }
+    }
+
+    pub(crate) fn term(&self) -> u64 {
+        self.now.term_and_vote.term
+    }
+
+    /// Whether the node's term is another than before.
+    pub(crate) fn is_new_term(&self) -> bool {
+        self.before.term_and_vote.term != self.term()
+    }
+
+    /// Whether the node leads the same term as before.
+    pub(crate) fn stays_leader(&self) -> bool {
+        self.now.role == Role::Leader && !self.is_elected
+    }
+}
+
+/// A snapshot has taken the place of more of a log.
+#[derive(Debug)]
+pub(crate) struct SnapshotChange {
+    /// The term of the last entry in the snapshot, as the node remembers it.
+    pub(crate) last_term: Option<u64>,
+    /// Whether a leader compacts entries of its own log, which it may commit in this very step.
+    pub(crate) is_own: bool,
+    /// Whether the snapshot holds what the log did not: the leader sent it, or it was found on the disk.
+    pub(crate) is_installed: bool,
+}
+
+/// A log has changed.
+#[derive(Debug)]
+pub(crate) struct LogChange {
+    /// The first index that is another than before.
+    pub(crate) from: u64,
+    /// Whether entries were removed, other than by a snapshot.
+    pub(crate) is_truncated: bool,
+}
+
+/// A log has one more entry.
+#[derive(Debug)]
+pub(crate) struct Appended {
+    pub(crate) index: u64,
+    pub(crate) entry: LogEntry,
+    /// The term of the entry before it; 0 for the first entry.
+    pub(crate) previous_term: u64,
+    /// The entry of the same index and term that some log had before.
+    pub(crate) known: Option<Link>,
+    /// The configuration that the entry holds, as the node says. Not asked for where another log had the entry without
+    /// one.
+    pub(crate) membership: Option<Membership>,
+}
+
+/// A disk has changed.
+pub(crate) struct DiskChange<'a> {
+    pub(crate) disk: &'a dyn AnyDisk,
+    pub(crate) state: DiskState,
+    /// The first index of the log on the disk that has changed.
+    pub(crate) log_from: Option<u64>,
+}
+
+/// A client asks for a command.
+#[derive(Debug)]
+pub(crate) struct Question {
+    /// The command as the subject's [own model](crate::Subject::model_input) reads it.
+    pub(crate) model_input: Option<String>,
+    pub(crate) id: RequestId,
+    /// The [digest](crate::Subject::command_digest) of the command.
+    pub(crate) digest: u64,
+    /// What the command does to a key.
+    pub(crate) access: Option<Access>,
+    /// Whether the client has asked for it before.
+    pub(crate) is_repeated: bool,
+}
+
+/// A request arrives at a node.
+#[derive(Debug)]
+pub(crate) struct Arrival {
+    pub(crate) node: NodeId,
+    pub(crate) id: RequestId,
+    pub(crate) at: Stamp,
+    /// Whether it only reads.
+    pub(crate) is_read: bool,
+    /// Whether a leader must [confirm](crate::Subject::is_confirmed_read) that it leads before it answers.
+    pub(crate) is_confirmed_read: bool,
+}
+
+/// A node answers a request.
+pub(crate) struct Answered<'a> {
+    pub(crate) node: NodeId,
+    pub(crate) subject: &'a dyn AnyNode,
+    /// Has the answer.
+    pub(crate) adapter: &'a dyn AnyAdapter,
+    pub(crate) id: RequestId,
+    pub(crate) response: &'a Response<Handle>,
+    pub(crate) at: Stamp,
+    /// Whether the request only reads.
+    pub(crate) is_read: bool,
+}

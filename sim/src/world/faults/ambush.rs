@@ -1,0 +1,126 @@
+//! Faults with a [`Trigger`]: they wait for a moment of the run, such as the start of a write, and strike when it
+//! comes.
+
+use crate::base::node::{NodeId, NodeSet};
+use crate::plan::faults::{Aim, Moment, Trigger};
+use crate::subject::Role;
+use crate::trace::Source;
+use crate::world::Simulator;
+use crate::world::event::Event;
+use crate::world::facts::Observer;
+
+/// All faults that wait for their moment.
+#[derive(Clone, Debug, Default)]
+pub(in crate::world) struct Ambushes {
+    waiting: Vec<WaitingFault>,
+    /// The [bits](Moment::bit) of all moments that a fault waits for. Mostly 0: then the simulator looks for no moment.
+    awaited: u32,
+    /// Those of the bits that would release held messages.
+    releasing: u32,
+}
+
+/// A fault that waits for its moment.
+#[derive(Clone, Copy, Debug)]
+struct WaitingFault {
+    /// The number of the fault in the plan.
+    number: usize,
+    trigger: Trigger,
+    /// How often the moment must still come before the fault strikes.
+    remaining: u32,
+}
+
+impl Ambushes {
+    /// Lets the fault with this number wait for its trigger.
+    pub(in crate::world) fn add(&mut self, number: usize, trigger: Trigger) {
+        self.waiting.push(WaitingFault { number, trigger, remaining: trigger.nth });
+        self.awaited |= trigger.moment.bit();
+    }
+
+    /// Removes all faults. They never strike.
+    pub(in crate::world) fn clear(&mut self) {
+        *self = Self::default();
+    }
+
+    /// True if a fault waits for a moment that shows in the role or the commit index of a node.
+    pub(in crate::world) fn watch_leaders(&self) -> bool {
+        self.awaited & (Moment::LeaderElected.bit() | Moment::LeaderCommits.bit()) != 0
+    }
+
+    /// True if a fault waits for [`Moment::Disturbed`].
+    pub(in crate::world) fn watch_candidates(&self) -> bool {
+        self.awaited & Moment::Disturbed.bit() != 0
+    }
+
+    /// Counts that `moment` has come. Removes and returns the faults that strike because of that.
+    fn take_triggered(&mut self, moment: Moment) -> Vec<WaitingFault> {
+        let mut triggered = Vec::new();
+        self.waiting.retain_mut(|fault| {
+            if fault.trigger.moment != moment {
+                return true;
+            }
+            fault.remaining -= 1;
+            if fault.remaining == 0 {
+                triggered.push(*fault);
+            }
+            fault.remaining > 0
+        });
+        self.update_awaited();
+        triggered
+    }
+
+    /// Sets the moments that held messages wait for.
+    pub(in crate::world) fn set_releasing(&mut self, moments: impl Iterator<Item = Moment>) {
+        self.releasing = moments.fold(0, |bits, moment| bits | moment.bit());
+        self.update_awaited();
+    }
+
+    fn update_awaited(&mut self) {
+        self.awaited = self.waiting.iter().fold(self.releasing, |bits, fault| bits | fault.trigger.moment.bit());
+    }
+}
+
+impl<O: Observer> Simulator<O> {
+    /// Lets the faults strike that wait for `moment`, which has come at `node`. `peer` is the other node that the
+    /// moment is about, such as the receiver of a message. Where there is none, it is `node` too.
+    #[inline]
+    pub(in crate::world) fn notice(&mut self, moment: Moment, node: NodeId, peer: NodeId) {
+        if self.ambushes.awaited & moment.bit() != 0 {
+            self.trigger_faults(moment, node, peer);
+        }
+    }
+
+    /// Releases the messages that wait for this moment. Aims each fault that it triggers, and schedules when it strikes.
+    #[cold]
+    fn trigger_faults(&mut self, moment: Moment, node: NodeId, peer: NodeId) {
+        if self.ambushes.releasing & moment.bit() != 0 {
+            self.release_from_holds(moment, node, peer);
+        }
+        let all = NodeSet::all(self.cluster.plan.nodes);
+        for WaitingFault { number, trigger: Trigger { after_ns, aim, .. }, .. } in self.ambushes.take_triggered(moment)
+        {
+            let only = |node| NodeSet::default().with(node);
+            let leader = self.latest_leader().unwrap_or(node);
+            let targets = match aim {
+                Aim::Named => None,
+                Aim::There => Some(only(node)),
+                Aim::Peer => Some(only(peer)),
+                Aim::Leader => Some(only(leader)),
+                Aim::Followers => Some(all.without(leader)),
+            };
+            if let Some(targets) = targets.filter(|targets| !targets.is_empty()) {
+                self.faults[number] = self.faults[number].aimed_at(targets, all);
+            }
+            self.trace.leads_to(Source::Fault(number));
+            self.queue.push(self.cluster.now_ns.saturating_add(after_ns), Event::FaultStrikes { fault: number });
+        }
+    }
+
+    /// The node that leads the latest term, among the nodes that are not down. It may be paused, or be the node of the
+    /// current step. [`current_leader`](Self::current_leader) returns neither.
+    fn latest_leader(&self) -> Option<NodeId> {
+        NodeId::all(self.cluster.plan.nodes)
+            .filter(|node| self.hosts[*node].downed_by.is_none())
+            .filter(|node| self.cluster.seen(*node).role == Role::Leader)
+            .max_by_key(|node| self.cluster.seen(*node).term_and_vote.term)
+    }
+}

@@ -1,0 +1,213 @@
+//! Faults: when each starts, what it does, and how it ends.
+
+use crate::base::failure::Violation;
+use crate::plan::faults::Fault;
+use crate::plan::faults::FaultClass;
+use crate::plan::faults::class_of;
+use crate::subject::adapter::AnyAdapter;
+use crate::trace::{Source, What};
+use crate::world::Simulator;
+use crate::world::event::Event;
+use crate::world::facts::{Observer, Verdict};
+use crate::world::network::holds::Hold;
+
+impl<O: Observer> Simulator<O> {
+    /// The time of a fault in the plan has come. The fault strikes, or begins to wait for its trigger.
+    #[inline(never)]
+    pub(in crate::world) fn fault_starts(&mut self, adapter: &mut dyn AnyAdapter, number: usize) -> Verdict {
+        if self.is_healed() {
+            return Ok(());
+        }
+        let Some(trigger) = self.cluster.plan.faults[number].trigger else { return self.strike(adapter, number) };
+        let waits = || What::FaultWaits { number, says: trigger.in_words(self.cluster.subject.message_kinds) };
+        self.trace.note(self.cluster.now_ns, None, Source::Plan, waits);
+        self.ambushes.add(number, trigger);
+        Ok(())
+    }
+
+    /// A fault strikes whose trigger has fired.
+    #[inline(never)]
+    pub(in crate::world) fn fault_strikes(&mut self, adapter: &mut dyn AnyAdapter, number: usize) -> Verdict {
+        if self.is_healed() {
+            return Ok(());
+        }
+        self.counts[FaultClass::Ambush] += 1;
+        self.strike(adapter, number)
+    }
+
+    /// Lets a fault take effect, and schedules its end.
+    fn strike(&mut self, adapter: &mut dyn AnyAdapter, number: usize) -> Verdict {
+        let fault = self.faults[number];
+        let strikes = || What::Fault { number, says: fault.in_words(self.cluster.subject.message_kinds) };
+        self.trace.note(self.cluster.now_ns, None, Source::Fault(number), strikes);
+        self.note_large_change();
+        self.trace.leads_to(Source::Fault(number));
+        // A tape has a crash for each of the nodes that crash together, and a latency for each message that was held.
+        if let Some(taped) = &mut self.taped
+            && !matches!(fault, Fault::CrashTogether { .. } | Fault::Hold { .. })
+        {
+            taped.fault(self.cluster.now_ns, number, fault);
+        }
+        if let Some(ends_in_ns) = self.take_effect(adapter, number, fault)? {
+            self.queue.push(self.cluster.now_ns.saturating_add(ends_in_ns), Event::FaultEnds { fault: number });
+        }
+        Ok(())
+    }
+
+    /// Does what the fault says. Returns after what time [`fault_ends`](Self::fault_ends) must undo it, in ns. `None`
+    /// where nothing is to undo, because the fault ends by itself or cannot strike now.
+    fn take_effect(
+        &mut self,
+        adapter: &mut dyn AnyAdapter,
+        number: usize,
+        fault: Fault,
+    ) -> Result<Option<u64>, Box<Violation>> {
+        match fault {
+            Fault::Partition { for_ns, .. }
+            | Fault::OneWayPartition { for_ns, .. }
+            | Fault::Cut { for_ns, .. }
+            | Fault::ClientPartition { for_ns, .. }
+            | Fault::Clog { for_ns, .. } => {
+                self.cut_links(fault);
+                Ok(Some(for_ns))
+            }
+            Fault::Hold { kind, room, until, after_ns, for_ns } => {
+                self.holds.push(Hold::new(number, kind, room, until, after_ns));
+                Ok(Some(for_ns))
+            }
+            Fault::Crash { nodes, down_ns } => {
+                for node in self.cluster.members(nodes) {
+                    self.crash(adapter, node, number)?;
+                }
+                Ok(Some(down_ns))
+            }
+            Fault::ProcessCrash { nodes, down_ns } => {
+                for node in self.cluster.members(nodes) {
+                    self.kill(adapter, node, number)?;
+                }
+                Ok(Some(down_ns))
+            }
+            Fault::CrashTogether { nodes, down_ns, apart_ns, order } => {
+                let down_ns = |place: u8| apart_ns.saturating_mul(place.into()).saturating_add(down_ns);
+                self.crash_together(adapter, number, nodes, order.map(down_ns)).map(|()| None)
+            }
+            Fault::Upgrade { nodes, down_ns } => {
+                for node in self.cluster.members(nodes) {
+                    self.upgrade(adapter, node, number)?;
+                }
+                Ok(Some(down_ns))
+            }
+            Fault::Pause { nodes, for_ns } => {
+                for node in self.cluster.members(nodes) {
+                    self.pause(node, number);
+                }
+                Ok(Some(for_ns))
+            }
+            Fault::StepClock { nodes, by_ns } => {
+                self.set_clocks(adapter, nodes, by_ns);
+                Ok(None)
+            }
+            Fault::FreezeClock { nodes, for_ns } => {
+                self.stop_clocks(adapter, nodes);
+                Ok(Some(for_ns))
+            }
+            Fault::SlowDisk { nodes, extra_ns, for_ns } => {
+                self.slow_disks(nodes, extra_ns, for_ns);
+                Ok(None)
+            }
+            Fault::StallDisk { nodes, for_ns } => {
+                self.stall_disks(nodes, for_ns);
+                Ok(None)
+            }
+            Fault::FailWrites { nodes, error, for_ns, down_ns } => {
+                for node in self.cluster.members(nodes) {
+                    self.hosts[node].failing.get_or_insert((number, error));
+                }
+                Ok(Some(for_ns.saturating_add(down_ns)))
+            }
+            Fault::LoseLog { node, down_ns } => self.lose_log(adapter, node, number).map(|()| Some(down_ns)),
+            Fault::Wipe { node, ask_every_ns } => Ok(self.wipe(adapter, node)?.then_some(ask_every_ns)),
+            Fault::BitRot { node, down_ns } => Ok(self.rot(adapter, node, number)?.then_some(down_ns)),
+            Fault::Redraw { salt } => {
+                self.redraw(salt);
+                Ok(None)
+            }
+            Fault::LyingSync { node, for_ns } => Ok(self.begin_lie(adapter, node).then_some(for_ns)),
+        }
+    }
+
+    /// Closes the links that the fault names.
+    fn cut_links(&mut self, fault: Fault) {
+        let class = match fault {
+            Fault::Partition { .. } => Some(FaultClass::Partition),
+            Fault::OneWayPartition { .. } => Some(FaultClass::OneWayPartition),
+            Fault::Cut { shape, .. } => Some(class_of(shape)),
+            Fault::ClientPartition { .. } => Some(FaultClass::ClientPartition),
+            // A clog is counted once for each message that it holds.
+            _ => None,
+        };
+        if let Some(class) = class {
+            self.counts[class] += 1;
+        }
+        self.links.cut(fault);
+    }
+
+    /// Undoes what a fault has done. After a [`Wipe`](Fault::Wipe), the operator asks for a replacement instead.
+    #[inline(never)]
+    pub(in crate::world) fn fault_ends(&mut self, adapter: &mut dyn AnyAdapter, number: usize) -> Verdict {
+        // From here on, nodes outside the healed core stay broken until the run ends.
+        if self.is_healed() {
+            return Ok(());
+        }
+        let fault = self.faults[number];
+        self.note_large_change();
+        let ends = || What::FaultEnds { number, says: fault.in_words(self.cluster.subject.message_kinds) };
+        self.trace.note(self.cluster.now_ns, None, Source::Fault(number), ends);
+        if let Some(taped) = &mut self.taped
+            && !matches!(fault, Fault::Wipe { .. })
+        {
+            taped.fault_ends(self.cluster.now_ns, number, None);
+        }
+        match fault {
+            Fault::Partition { .. }
+            | Fault::OneWayPartition { .. }
+            | Fault::Cut { .. }
+            | Fault::ClientPartition { .. } => self.links.heal(fault),
+            Fault::Clog { .. } => {
+                self.links.heal(fault);
+                self.release_held_messages();
+            }
+            Fault::Hold { .. } => self.end_holds(adapter, |fault| fault == number),
+            Fault::Crash { nodes, .. } | Fault::ProcessCrash { nodes, .. } | Fault::Upgrade { nodes, .. } => {
+                for node in self.cluster.members(nodes) {
+                    self.restart(adapter, node, number)?;
+                }
+            }
+            Fault::Pause { nodes, .. } => {
+                for node in self.cluster.members(nodes) {
+                    self.resume(adapter, node, number);
+                }
+            }
+            Fault::FreezeClock { nodes, .. } => {
+                for node in self.cluster.members(nodes) {
+                    self.restart_clock(adapter, node);
+                }
+            }
+            Fault::FailWrites { nodes, .. } => {
+                for node in self.cluster.members(nodes) {
+                    self.hosts[node].failing.take_if(|(fault, _)| *fault == number);
+                    self.restart(adapter, node, number)?;
+                }
+            }
+            Fault::LoseLog { node, .. } | Fault::BitRot { node, .. } => self.restart(adapter, node, number)?,
+            Fault::LyingSync { node, .. } => self.end_lie(adapter, node)?,
+            Fault::Wipe { node, ask_every_ns } => self.replace(adapter, node, number, ask_every_ns)?,
+            Fault::SlowDisk { .. }
+            | Fault::StallDisk { .. }
+            | Fault::StepClock { .. }
+            | Fault::Redraw { .. }
+            | Fault::CrashTogether { .. } => {}
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,8 @@
+//! Faults: how they start, what they do, and how they end.
+
+pub(crate) mod ambush;
+pub(crate) mod budget;
+pub(crate) mod clocks;
+pub(crate) mod damage;
+pub(crate) mod injection;
+pub(crate) mod outages;

@@ -1,0 +1,85 @@
+//! [Holds](crate::faults::Fault::Hold): messages that would be lost are kept, and arrive after a certain moment.
+
+use super::clogs::HeldMessage;
+use super::links::Passage;
+use crate::base::node::NodeId;
+use crate::plan::faults::FaultClass;
+use crate::plan::faults::Moment;
+use crate::subject::adapter::AnyAdapter;
+use crate::world::Simulator;
+use crate::world::event::Event;
+use crate::world::facts::Observer;
+
+/// A hold that is in force.
+#[derive(Clone, Debug)]
+pub(in crate::world) struct Hold {
+    /// The number of the fault in the plan.
+    fault: usize,
+    kind: u8,
+    room: u16,
+    until: Moment,
+    after_ns: u64,
+    messages: Vec<HeldMessage>,
+}
+
+impl Hold {
+    pub(in crate::world) fn new(fault: usize, kind: u8, room: u16, until: Moment, after_ns: u64) -> Self {
+        Self { fault, kind, room, until, after_ns, messages: Vec::new() }
+    }
+
+    fn takes(&self, message: &HeldMessage) -> bool {
+        let on_its_link = self.messages.iter().filter(|held| (held.from, held.to) == (message.from, message.to));
+        message.kind == self.kind && on_its_link.count() < usize::from(self.room)
+    }
+}
+
+impl<O: Observer> Simulator<O> {
+    /// Called for a message that cannot be delivered. It is lost for the reason `why`, unless a hold takes it.
+    #[cold]
+    pub(in crate::world) fn hold_or_drop(
+        &mut self,
+        adapter: &mut dyn AnyAdapter,
+        message: HeldMessage,
+        why: &'static str,
+    ) {
+        let Some(place) = self.holds.iter().position(|hold| hold.takes(&message)) else {
+            return self.drop_message(adapter, message, why);
+        };
+        self.note_held(adapter, &message);
+        self.holds[place].messages.push(message);
+        self.await_releases();
+    }
+
+    /// Schedules the arrival of the messages that wait for `moment`. The arguments are those of [`notice`](Self::notice).
+    pub(in crate::world) fn release_from_holds(&mut self, moment: Moment, node: NodeId, peer: NodeId) {
+        let is_released = |held: &mut HeldMessage| {
+            let ends = [held.from, held.to];
+            let gets_through =
+                self.links.passage(held.from, held.to) == Passage::Open && self.hosts[held.to].downed_by.is_none();
+            ends.contains(&node) && ends.contains(&peer) && gets_through
+        };
+        for hold in self.holds.iter_mut().filter(|hold| hold.until == moment) {
+            for HeldMessage { from, to, kind, letter } in hold.messages.extract_if(.., is_released) {
+                self.counts[FaultClass::Reordering] += 1;
+                self.queue.push(self.cluster.now_ns + hold.after_ns, Event::Deliver { from, to, kind, letter });
+            }
+        }
+        self.await_releases();
+    }
+
+    /// Ends the holds whose number in the plan passes `is_over`. Their messages are lost.
+    pub(in crate::world) fn end_holds(&mut self, adapter: &mut dyn AnyAdapter, is_over: impl Fn(usize) -> bool) {
+        for hold in self.holds.extract_if(.., |hold| is_over(hold.fault)) {
+            for held in hold.messages {
+                adapter.drop_message(held.letter.message);
+            }
+        }
+        self.await_releases();
+    }
+
+    /// Lets the run look for the moments that would release a message, and for no others.
+    fn await_releases(&mut self) {
+        let filled = self.holds.iter().filter(|hold| !hold.messages.is_empty());
+        self.ambushes.set_releasing(filled.map(|hold| hold.until));
+    }
+}

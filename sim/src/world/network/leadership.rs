@@ -1,0 +1,76 @@
+//! What messages say about leadership. It is recorded when they arrive: checkers judge votes, silence and leases by it,
+//! and some faults wait for it.
+
+use super::letter::Letter;
+use crate::base::node::NodeId;
+use crate::subject::adapter::{AnyAdapter, Handle, Leadership};
+use crate::subject::{Candidacy, LeadershipMessage};
+use crate::world::Simulator;
+use crate::world::facts::{Observer, Verdict};
+use crate::world::view::VoteRequest;
+
+impl<O: Observer> Simulator<O> {
+    /// Records what the message of `letter` says. Called before `node` is stepped with it.
+    #[inline]
+    pub(in crate::world) fn note_leadership(
+        &mut self,
+        adapter: &dyn AnyAdapter,
+        from: NodeId,
+        node: NodeId,
+        letter: &Letter,
+    ) {
+        match adapter.leadership(&letter.message) {
+            Leadership::Says(LeadershipMessage::Leads(term)) if term >= self.cluster.seen(node).term_and_vote.term => {
+                let local_ns = self.cluster.local_ns(node);
+                self.cluster.view.leader_contacts.heard(node, term, local_ns);
+            }
+            // A leader of an earlier term does not lead any more.
+            Leadership::Says(LeadershipMessage::Leads(_)) | Leadership::Nothing => {}
+            Leadership::Follows(term) => {
+                self.cluster.view.shows_followers = true;
+                self.observer.followed(&self.cluster, node, from, term);
+            }
+            Leadership::Says(said) => self.note_vote_request(from, node, said),
+        }
+    }
+
+    /// Records the vote request that `voter` is about to be stepped with, and the state of the voter before that.
+    #[cold]
+    fn note_vote_request(&mut self, candidate: NodeId, voter: NodeId, said: LeadershipMessage) {
+        let (candidacy, owes_silence_to) = match said {
+            LeadershipMessage::Leads(_) => return,
+            LeadershipMessage::WouldCampaign(candidacy) => (candidacy, None),
+            LeadershipMessage::HandsOver(candidacy) => {
+                self.cluster.view.leader_contacts.asked_on_behalf(voter, candidacy.term);
+                (candidacy, None)
+            }
+            LeadershipMessage::Campaigns(candidacy) => (candidacy, self.cluster.owes_silence_to(voter, candidacy.term)),
+        };
+        let (own_last, before) = (self.cluster.view.last_position(voter), self.cluster.seen(voter).term_and_vote);
+        let request = VoteRequest { voter, candidate, candidacy, own_last, before, owes_silence_to };
+        self.cluster.view.vote_request = Some(Box::new(request));
+    }
+
+    /// Reports the vote request to the observer, after the voter was stepped with it.
+    #[cold]
+    pub(in crate::world) fn end_vote_request(&mut self) -> Verdict {
+        match self.cluster.view.vote_request.take() {
+            Some(request) => self.observer.vote_request_handled(&self.cluster, &request),
+            None => Ok(()),
+        }
+    }
+
+    /// True if `message` asks `voter` for a vote, or whether it would vote, although `voter` has just heard from a
+    /// leader and must ignore candidates. Called when the message is sent, if a fault waits for
+    /// [`Moment::Disturbed`](crate::faults::Moment::Disturbed).
+    #[cold]
+    pub(in crate::world) fn disturbs(&self, adapter: &dyn AnyAdapter, voter: NodeId, message: &Handle) -> bool {
+        match adapter.leadership(message) {
+            Leadership::Says(
+                LeadershipMessage::Campaigns(Candidacy { term, .. })
+                | LeadershipMessage::WouldCampaign(Candidacy { term, .. }),
+            ) => self.cluster.owes_silence_to(voter, term).is_some(),
+            _ => false,
+        }
+    }
+}

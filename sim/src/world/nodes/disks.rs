@@ -1,0 +1,234 @@
+//! Disks: a write starts in the step that asks for it, and completes later. A crash decides what is left of unfinished
+//! writes.
+
+use std::collections::VecDeque;
+
+use crate::base::node::NodeId;
+use crate::plan::faults::FaultClass;
+use crate::plan::faults::{Moment, WriteError};
+use crate::subject::adapter::{AnyAdapter, AnyInput, Handle};
+use crate::world::Simulator;
+use crate::world::facts::{Observer, Verdict};
+
+use crate::trace::{STALLED_WRITE, Source, What};
+
+impl<O: Observer> Simulator<O> {
+    // ---- Writes that start and complete ----
+
+    /// Starts a write that `node` asks for in the current step.
+    #[inline(always)]
+    pub(in crate::world) fn start_write(&mut self, adapter: &dyn AnyAdapter, node: NodeId, write: Handle) {
+        self.notice(Moment::WriteStarts, node, node);
+        let mut delay_ns = self.draw_write_ns(node);
+        let host = &mut self.hosts[node];
+        if host.stalled_until_ns > self.cluster.now_ns {
+            delay_ns = delay_ns.max(host.stalled_until_ns - self.cluster.now_ns);
+            self.counts[FaultClass::DiskStall] += 1;
+        }
+        if delay_ns == 0 && host.writes.is_empty() && host.failing.is_none() {
+            self.unfinished.durable_at_once.push_back(write);
+            return;
+        }
+        if let Some(taped) = &mut self.taped {
+            taped.write_starts(node);
+        }
+        let own_end_ns = self.cluster.now_ns.saturating_add(delay_ns);
+        let ends_ns = if self.cluster.plan.disk.overtakes {
+            let ends_ns = own_end_ns.max(host.last_due_ns(adapter, adapter.file(&write)));
+            host.writes_due_ns.push_back(ends_ns);
+            ends_ns
+        } else {
+            host.writes_end_ns = host.writes_end_ns.max(own_end_ns);
+            host.writes_end_ns
+        };
+        host.writes.push_back(write);
+        self.trace.leads_to(Source::Write(node, host.writes.len() - 1));
+        self.trace.note_write(node);
+        self.queue.push(ends_ns, host.written(node));
+    }
+
+    /// How long the next write of `node` takes, in ns. A stalled disk is not considered.
+    #[inline]
+    fn draw_write_ns(&mut self, node: NodeId) -> u64 {
+        let host = &mut self.hosts[node];
+        let mut write_ns = match self.cluster.plan.disk.write_ns {
+            (0, 0) => 0,
+            range => host.delay_choice.stream().within(range),
+        };
+        if let Some((extra_ns, until_ns)) = host.slow
+            && self.cluster.now_ns < until_ns
+        {
+            self.counts[FaultClass::SlowDisk] += 1;
+            write_ns += host.delay_choice.stream().within((0, extra_ns));
+        }
+        if let Some(taped) = &mut self.taped {
+            write_ns = taped.write_ns(node, write_ns, self.cluster.plan.disk);
+        }
+        write_ns
+    }
+
+    /// A write of `node` is due. It completes, waits for a stalled disk, or fails. `incarnation` and `schedule` are those
+    /// of the [event](crate::world::event::Event::Written).
+    #[inline(never)]
+    pub(in crate::world) fn complete_write(
+        &mut self,
+        adapter: &mut dyn AnyAdapter,
+        node: NodeId,
+        incarnation: u32,
+        schedule: u32,
+    ) -> Verdict {
+        let host = &mut self.hosts[node];
+        if host.incarnation != incarnation {
+            self.trace.note(self.cluster.now_ns, Some(node), Source::Plan, || What::StaleWrite);
+            return Ok(());
+        }
+        if host.write_schedule != schedule {
+            return Ok(());
+        }
+        if host.stalled_until_ns > self.cluster.now_ns {
+            let until_ns = host.stalled_until_ns;
+            self.counts[FaultClass::DiskStall] += 1;
+            self.trace.note(self.cluster.now_ns, Some(node), Source::Plan, || What::Waits { says: STALLED_WRITE });
+            self.queue.push(until_ns, host.written(node));
+            return Ok(());
+        }
+        if let Some((fault, error)) = host.failing {
+            return self.fail_writes(adapter, node, fault, error);
+        }
+        let Some((place, write)) = host.take_completed_write() else { return Ok(()) };
+        self.trace.note(self.cluster.now_ns, Some(node), Source::Write(node, place), || What::Written);
+        if let Some(taped) = &mut self.taped {
+            taped.written(self.cluster.now_ns, node, place);
+        }
+        self.store(adapter, node, write)?;
+        if place == 0 {
+            self.step_node(adapter, node, AnyInput::Written)
+        } else {
+            self.step_with_early_write(adapter, node, place)
+        }
+    }
+
+    /// Applies a write to the disk of `node`, where it is durable, and reports what has changed.
+    #[inline(never)]
+    pub(in crate::world) fn store(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, write: Handle) -> Verdict {
+        let log_from = adapter.store(node, write);
+        self.observe_disk(adapter, node, log_from)
+    }
+
+    /// Tells `node` that a write is durable before the `place` writes that were started earlier and are unfinished.
+    #[cold]
+    fn step_with_early_write(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, place: usize) -> Verdict {
+        self.counts[FaultClass::ReorderedWrites] += 1;
+        self.trace.remark(|| format!("{place} writes of {node} that were started before it are not"));
+        self.step_node(adapter, node, AnyInput::Overtaken { place })
+    }
+
+    // ---- Writes that fail ----
+
+    /// The oldest unfinished write fails with `error`, and all later ones with it. The disk may keep a part of the
+    /// oldest one, or have all of it in its page cache. Nothing is left of the others. A node that cannot go on is down
+    /// until the fault with the number `fault` is over.
+    #[cold]
+    fn fail_writes(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, fault: usize, error: WriteError) -> Verdict {
+        let host = &mut self.hosts[node];
+        let Some(oldest) = host.writes.pop_front() else { return Ok(()) };
+        host.writes.drain(..).for_each(|write| adapter.drop_write(write));
+        host.writes_due_ns.clear();
+        host.write_schedule += 1;
+        host.writes_end_ns = self.cluster.now_ns;
+        if let Some(taped) = &mut self.taped {
+            taped.written(self.cluster.now_ns, node, 0);
+            taped.crashed(node);
+        }
+        let may_be_torn = error == WriteError::Io && self.cluster.plan.disk.tears;
+        let torn = may_be_torn.then(|| self.draw_damage(node, |choice| adapter.tear(&oldest, choice))).flatten();
+        self.counts[if error == WriteError::Io { FaultClass::IoError } else { FaultClass::DiskFull }] += 1;
+        self.trace.note(self.cluster.now_ns, Some(node), Source::Write(node, 0), || What::WriteFails {
+            error: format!("{error:?}"),
+        });
+        self.trace.writes_are_over(node);
+        let local_ns = self.cluster.local_ns(node);
+        if self.step_at(adapter, node, (local_ns, local_ns), AnyInput::WriteFailed(error))? {
+            torn.into_iter().chain([oldest]).for_each(|write| adapter.drop_write(write));
+            return Ok(());
+        }
+        if torn.is_none() && error == WriteError::Io && self.cluster.subject.has_cache {
+            // The write reached the page cache, and only its sync failed.
+            self.counts[FaultClass::ProcessCrash] += 1;
+            adapter.cache(node, oldest);
+        } else {
+            adapter.drop_write(oldest);
+        }
+        if let Some(torn) = torn {
+            self.hosts[node].has_torn_write = true;
+            self.store(adapter, node, torn)?;
+        }
+        self.kill(adapter, node, fault)
+    }
+
+    // ---- What a crash leaves ----
+
+    /// Called when the power of `node` fails. [Some](Self::take_surviving_writes) of its unfinished writes are durable.
+    /// The others are lost.
+    pub(in crate::world) fn store_surviving_writes(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Verdict {
+        for write in self.take_surviving_writes(adapter, node) {
+            self.store(adapter, node, write)?;
+        }
+        Ok(())
+    }
+
+    /// Called when the process of `node` is killed. [Some](Self::take_surviving_writes) of its unfinished writes are in
+    /// the page cache, where the next start finds them. The others are lost.
+    #[cold]
+    pub(in crate::world) fn cache_surviving_writes(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) {
+        let writes = self.take_surviving_writes(adapter, node);
+        if !writes.is_empty() {
+            self.counts[FaultClass::ProcessCrash] += 1;
+            self.trace.remark(|| format!("they are in {node}'s page cache only"));
+        }
+        writes.into_iter().for_each(|write| adapter.cache(node, write));
+    }
+
+    /// Called when the power of `node` fails. Writes that an earlier process left in the page cache are lost, unless
+    /// the node has written them again since.
+    pub(in crate::world) fn lose_cache(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) {
+        if self.cluster.subject.has_cache && adapter.disk(node).has_cached_writes() {
+            adapter.disk_mut(node).lose_cached_writes();
+            self.counts[FaultClass::LostWrite] += 1;
+            self.trace.remark(|| format!("{node} loses what was in its page cache only"));
+        }
+    }
+
+    /// Draws how many unfinished writes survive a crash, and returns them: the oldest ones, and perhaps a part of the
+    /// next one. The node has no unfinished writes afterwards.
+    fn take_surviving_writes(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> VecDeque<Handle> {
+        let host = &mut self.hosts[node];
+        let mut writes = std::mem::take(&mut host.writes);
+        host.writes_due_ns.clear();
+        self.trace.writes_are_over(node);
+        if writes.is_empty() {
+            return writes;
+        }
+        let surviving = match self.cluster.plan.disk.loses {
+            true => {
+                let (drawn, most) = (host.crash_choice.stream().below(writes.len() as u64 + 1), writes.len() as u64);
+                self.taped.as_mut().map_or(drawn, |taped| taped.left(node, drawn, most)) as usize
+            }
+            false => writes.len(),
+        };
+        if surviving < writes.len() {
+            self.counts[FaultClass::LostWrite] += 1;
+        }
+        let next = writes.get(surviving).filter(|_| self.cluster.plan.disk.tears);
+        let torn = next.and_then(|write| self.draw_damage(node, |choice| adapter.tear(write, choice)));
+        if torn.is_some() {
+            self.hosts[node].has_torn_write = true;
+            self.counts[FaultClass::TornWrite] += 1;
+        }
+        let torn_words = if torn.is_some() { ", and a part of the next" } else { "" };
+        self.trace.remark(|| format!("{node} keeps {surviving} of {} writes under way{torn_words}", writes.len()));
+        writes.drain(surviving..).for_each(|write| adapter.drop_write(write));
+        writes.extend(torn);
+        writes
+    }
+}

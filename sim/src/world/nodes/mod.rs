@@ -1,0 +1,8 @@
+//! Nodes: how they start, step and write to their disks, and what they show.
+
+pub(crate) mod disks;
+pub(crate) mod host;
+pub(crate) mod observing;
+pub(crate) mod outputs;
+pub(crate) mod step_changes;
+pub(crate) mod steps;

@@ -1,0 +1,327 @@
+//! What nodes and disks show: reported to the observer, and recorded in the view.
+
+use crate::base::failure::Violation;
+use crate::base::node::NodeId;
+use crate::subject::adapter::{AnyAdapter, AnyNode, DiskState, Shown};
+use crate::subject::{LogEntry, Observation, Role};
+use crate::world::Simulator;
+use crate::world::facts::{Appended, Change, DiskChange, LogChange, Observer, SnapshotChange, Start, Verdict};
+use crate::world::view::Link;
+
+impl<O: Observer> Simulator<O> {
+    // ---- Nodes ----
+
+    /// Reports and records that a node has started. The state that it shows is recorded afterwards.
+    pub(in crate::world) fn observe_start(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Verdict {
+        let durable_term = adapter.disk(node).state().term_and_vote.map(|durable| durable.term);
+        let found = adapter.node_mut(node).and_then(|subject| subject.observe());
+        let shows_decided = self.cluster.subject.shows_decided;
+        let view = &mut self.cluster.view;
+        view.restarts(node, durable_term);
+        view.shows_roles |= found.is_some();
+        view.shows_log |= shows_decided || found.is_some();
+        if let Some(found) = &found {
+            view.nodes[node].found_snapshot = found.snapshot_index;
+            view.configurations.started(node, found.membership);
+        }
+        let outlives_restart =
+            self.cluster.rules[node].stickiness.is_some_and(|stickiness| stickiness.outlives_restart);
+        let found_term = found.map_or(0, |found| found.term_and_vote.term);
+        self.cluster.view.leader_contacts.restarted(node, outlives_restart.then_some(found_term));
+        self.observer.started(&self.cluster, &Start { node, found, disk: adapter.disk(node) })
+    }
+
+    /// A node has been stepped, or shows its state in the middle of a step.
+    #[inline(always)]
+    pub(in crate::world) fn observe(
+        &mut self,
+        adapter: &dyn AnyAdapter,
+        node: NodeId,
+        subject: &dyn AnyNode,
+        shown: &Shown,
+        is_new_alarm: bool,
+    ) -> Verdict {
+        let is_watched = self.trace.is_recording() || self.ambushes.watch_leaders();
+        let result = match is_watched {
+            true => self.observe_watched(adapter, node, subject, shown, is_new_alarm),
+            false => self.observe_subject(adapter, node, subject, shown),
+        };
+        if result? {
+            let seen = self.cluster.seen(node);
+            let (terms, indexes) =
+                (seen.term_and_vote.term ^ seen.commit_index << 20, seen.last_index << 2 ^ seen.role as u64);
+            self.trace.fold(terms);
+            self.trace.fold(indexes);
+        }
+        Ok(())
+    }
+
+    /// Like [`observe_subject`](Self::observe_subject), in a run that is recorded or in which a fault waits for a
+    /// leader.
+    #[cold]
+    fn observe_watched(
+        &mut self,
+        adapter: &dyn AnyAdapter,
+        node: NodeId,
+        subject: &dyn AnyNode,
+        shown: &Shown,
+        is_new_alarm: bool,
+    ) -> Result<bool, Box<Violation>> {
+        let before = self.remember(node, is_new_alarm);
+        let result = self.observe_subject(adapter, node, subject, shown);
+        match result {
+            Ok(_) => self.tell_changes(adapter, node, &before),
+            Err(_) => self.tell_failed_step(adapter, node, &before, subject, shown),
+        }
+        self.notice_leader(node, &before);
+        self.tell_status(node, subject);
+        result
+    }
+
+    /// Returns whether the node shows something else than before.
+    #[inline(always)]
+    fn observe_subject(
+        &mut self,
+        adapter: &dyn AnyAdapter,
+        node: NodeId,
+        subject: &dyn AnyNode,
+        shown: &Shown,
+    ) -> Result<bool, Box<Violation>> {
+        if !shown.is_visible {
+            return Ok(false);
+        }
+        if self.cluster.subject.shows_decided {
+            return self.observe_decided(adapter, node, subject);
+        }
+        let Some(now) = &shown.state else { return Ok(false) };
+        if now.role == Role::Leader {
+            self.observer.leads(&self.cluster, node, now, subject)?;
+        }
+        if now == self.cluster.seen(node) {
+            return Ok(false);
+        }
+        self.observe_change(adapter, node, now, subject).map(|()| true)
+    }
+
+    /// A node shows another state than before: reports and records it stage by stage, as [`Observer`] describes.
+    // Not inlined, because most steps show nothing new.
+    #[inline(never)]
+    fn observe_change(
+        &mut self,
+        adapter: &dyn AnyAdapter,
+        node: NodeId,
+        now: &Observation,
+        subject: &dyn AnyNode,
+    ) -> Verdict {
+        let seen = &mut self.cluster.view.nodes[node].seen;
+        let before = std::mem::replace(seen, Observation { log_changed_from: None, ..*now });
+        let mut change = Change::new(adapter, node, &before, now);
+        if (before.role, before.term_and_vote) != (now.role, now.term_and_vote) {
+            self.observe_role(&change)?;
+        }
+        let has_same_log = (before.last_index, before.snapshot_index) == (now.last_index, now.snapshot_index);
+        if !has_same_log || now.log_changed_from.is_some() {
+            self.observe_log(&change, subject)?;
+        }
+        if change.reconfigures && now.membership.is_some() {
+            self.cluster.view.nodes[node].configuration += 1;
+            self.cluster.view.configurations.shows_another();
+            self.note_large_change();
+        }
+        self.observer.log_recorded(&self.cluster, &change)?;
+        if change.moves_commit {
+            self.observer.commit_moved(&self.cluster, &change)?;
+            change.commits_first = self.observe_commit(&change)?;
+        }
+        self.observer.stepped(&self.cluster, &change)?;
+        if change.applies {
+            self.observer.applied(&self.cluster, node, now.applied_index, subject)?;
+        }
+        Ok(())
+    }
+
+    /// The node shows another role, term or vote than before.
+    #[cold]
+    fn observe_role(&mut self, change: &Change) -> Verdict {
+        self.note_large_change();
+        self.observer.role_changed(&self.cluster, change)?;
+        if change.is_elected {
+            let (term, view) = (change.term(), &mut self.cluster.view);
+            view.leaders.entry(term).or_insert(change.node);
+            view.latest_led = view.latest_led.max(term);
+        }
+        Ok(())
+    }
+
+    /// Records what the node's log holds now.
+    #[inline(always)]
+    fn observe_log(&mut self, change: &Change, subject: &dyn AnyNode) -> Verdict {
+        let Change { node, before, now, .. } = change;
+        let installed = match now.snapshot_index == before.snapshot_index {
+            true => None,
+            false => self.observe_snapshot(change, subject)?,
+        };
+        if now.log_changed_from.is_none() && installed.is_none() && before.last_index == now.last_index {
+            return Ok(());
+        }
+        // A log that is longer or shorter has changed, whatever the subject says of it.
+        let resized_from = before.last_index.min(now.last_index) + 1;
+        let replaced_from = installed.map_or(u64::MAX, |index| index + 1);
+        let log = &self.cluster.view.nodes[*node].log;
+        let known = log.len() as u64;
+        // A subject may name an index below that of the first entry that has changed.
+        let changed_from = now.log_changed_from.map_or(u64::MAX, |from| {
+            let (first, last) = (from.max(now.snapshot_index + 1), known.min(now.last_index));
+            let is_other = |index: &u64| subject.log_entry(*index) != Some(log[*index as usize - 1]);
+            if first == from { (first..=last).find(is_other).unwrap_or(last.max(from - 1) + 1) } else { from }
+        });
+        let from = changed_from.min(replaced_from).min(resized_from);
+        let first = from.max(now.snapshot_index + 1).clamp(1, known + 1);
+        let is_truncated = first <= known && installed.is_none();
+        if is_truncated {
+            self.note_large_change();
+        }
+        self.observer.log_changed(&self.cluster, change, &LogChange { from, is_truncated })?;
+        self.cluster.view.nodes[*node].log.truncate((first - 1) as usize);
+        self.cluster.view.configurations.truncated(*node, first);
+        for index in first..=now.last_index {
+            // A checker notices that the log has a hole.
+            let Some(entry) = subject.log_entry(index) else { break };
+            self.observe_entry(change, index, entry, subject)?;
+        }
+        Ok(())
+    }
+
+    #[inline(always)]
+    fn observe_entry(&mut self, change: &Change, index: u64, entry: LogEntry, subject: &dyn AnyNode) -> Verdict {
+        let (node, view) = (change.node, &self.cluster.view);
+        let previous_term = view.nodes[node].log.last().map_or(0, |previous| previous.term);
+        let known = view.links.find(index, entry.term);
+        // Most entries hold no configuration, and other logs have shown that they do not.
+        let may_hold = known.is_none() || view.configurations.known_at(index, entry.term).is_some();
+        let membership = if may_hold { subject.log_membership(index) } else { None };
+        let appended = Appended { index, entry, previous_term, known, membership };
+        self.observer.appended(&self.cluster, change, &appended)?;
+        let view = &mut self.cluster.view;
+        if known.is_none() {
+            view.links.add(index, Link { entry, previous_term });
+        }
+        if let Some(membership) = membership {
+            view.configurations.record(node, (index, entry.term), membership);
+        }
+        view.nodes[node].log.push(entry);
+        Ok(())
+    }
+
+    /// A snapshot has taken the place of more of the node's log. Returns the snapshot's last index if the snapshot has
+    /// entries that the log did not have.
+    #[cold]
+    fn observe_snapshot(&mut self, change: &Change, subject: &dyn AnyNode) -> Result<Option<u64>, Box<Violation>> {
+        let Change { node, before, now, .. } = change;
+        let (index, view) = (now.snapshot_index, &self.cluster.view);
+        let (log, committed) = (&view.nodes[*node].log, &view.committed);
+        // A leader may compact entries in the step that commits them. They are recorded as committed after this.
+        let is_leading = before.role == Role::Leader || now.role == Role::Leader;
+        let is_own = is_leading && committed.last_index() < index && index <= log.len() as u64;
+        let has_last = index.checked_sub(1).and_then(|place| log.get(place as usize).copied()) == committed.at(index);
+        let is_installed = !is_own && !has_last;
+        let snapshot = SnapshotChange { last_term: subject.snapshot_term(), is_own, is_installed };
+        self.observer.snapshot_changed(&self.cluster, change, &snapshot)?;
+        if !is_installed {
+            return Ok(None);
+        }
+        self.note_large_change();
+        let view = &mut self.cluster.view;
+        let log = &mut view.nodes[*node].log;
+        log.truncate(before.commit_index as usize);
+        log.extend(view.committed.log().iter().take(index as usize).skip(log.len()));
+        view.configurations.installed(*node, index);
+        Ok(Some(index))
+    }
+
+    /// The node's commit index has moved. Returns whether the node is the first to commit some entry.
+    #[inline(always)]
+    fn observe_commit(&mut self, change: &Change) -> Result<bool, Box<Violation>> {
+        let Change { node, before, now, .. } = change;
+        let (view, first) = (&self.cluster.view, before.commit_index as usize);
+        let newly_committed = view.nodes[*node].log.get(first..now.commit_index as usize).unwrap_or_default();
+        let known = view.committed.known(before.commit_index, newly_committed) as u64;
+        let mut is_first = false;
+        for index in before.commit_index + known + 1..=now.commit_index {
+            let view = &self.cluster.view;
+            let Some(&entry) = view.nodes[*node].log.get(index as usize - 1) else { break };
+            let known = view.committed.at(index);
+            if known == Some(entry) {
+                continue;
+            }
+            self.observer.committed(&self.cluster, change, index, entry)?;
+            if known.is_none() {
+                is_first = true;
+                self.cluster.view.committed.push(entry);
+                self.cluster.view.configurations.record_committed(index, entry.term);
+            }
+        }
+        Ok(is_first)
+    }
+
+    /// A node shows what it has decided, and nothing else. Returns whether that is more than before.
+    #[cold]
+    fn observe_decided(
+        &mut self,
+        adapter: &dyn AnyAdapter,
+        node: NodeId,
+        subject: &dyn AnyNode,
+    ) -> Result<bool, Box<Violation>> {
+        self.observer.decides(&self.cluster, node, subject)?;
+        let before = *self.cluster.seen(node);
+        let mut shown = before.commit_index.max(1) - 1;
+        for digest in subject.decided(shown + 1) {
+            shown += 1;
+            if self.cluster.view.committed.at(shown).is_none() {
+                let change = Change::new(adapter, node, &before, &before);
+                let entry = LogEntry { term: 0, digest };
+                self.observer.committed(&self.cluster, &change, shown, entry)?;
+                self.cluster.view.committed.push(entry);
+            }
+        }
+        if shown == before.commit_index {
+            return Ok(false);
+        }
+        let seen = &mut self.cluster.view.nodes[node].seen;
+        (seen.commit_index, seen.applied_index) = (shown, shown);
+        self.observer.applied(&self.cluster, node, shown, subject)?;
+        Ok(true)
+    }
+
+    // ---- Disks ----
+
+    /// The disk of a node has changed, its log from `log_from` on.
+    #[inline(always)]
+    pub(in crate::world) fn observe_disk(
+        &mut self,
+        adapter: &dyn AnyAdapter,
+        node: NodeId,
+        log_from: Option<u64>,
+    ) -> Verdict {
+        let disk = adapter.disk(node);
+        let state = disk.state();
+        let DiskState { term_and_vote: Some(durable), snapshot_index: snapshot, .. } = state else { return Ok(()) };
+        // If a leader has sent the snapshot, the entries after it may be gone too.
+        let is_replaced = snapshot != self.cluster.view.nodes[node].durable_snapshot;
+        if durable != self.cluster.view.nodes[node].durable {
+            self.observer.vote_written(&self.cluster, node, durable)?;
+        }
+        let log_from = if is_replaced { Some(log_from.unwrap_or(u64::MAX).min(snapshot + 1)) } else { log_from };
+        self.observer.disk_changed(&self.cluster, node, &DiskChange { disk, state, log_from })?;
+        let view = &mut self.cluster.view.nodes[node];
+        (view.durable, view.durable_snapshot) = (durable, snapshot);
+        Ok(())
+    }
+
+    /// A fault has made the disk of a node lose all durable log entries after the index `kept`.
+    pub(in crate::world) fn observe_lost_log(&mut self, adapter: &dyn AnyAdapter, node: NodeId, kept: u64) -> Verdict {
+        let view = &mut self.cluster.view.nodes[node];
+        view.lost_log_in = Some(view.durable.term);
+        self.observe_disk(adapter, node, Some(kept + 1))
+    }
+}

@@ -1,0 +1,212 @@
+//! What a node asks for in a step, carried out while it asks.
+
+use std::collections::VecDeque;
+
+use crate::base::failure::{FailureKind, Violation};
+use crate::base::node::NodeId;
+use crate::subject::adapter::{AnyAdapter, AnyInput, AnyNode, Driver, Handle, Invariant, Shown};
+use crate::subject::{Claim, Promise, RequestId, Response};
+use crate::world::Simulator;
+use crate::world::facts::{Observer, Verdict};
+
+/// What the current step has asked for and the simulator has not done yet. The simulator has one such value for all
+/// steps. It is empty between two steps.
+#[derive(Clone, Debug, Default)]
+pub(in crate::world) struct Unfinished {
+    /// What the messages sent so far bind the node to. Judged before its next write completes.
+    claims: Vec<Claim>,
+    /// Writes that take no time.
+    pub(in crate::world) durable_at_once: VecDeque<Handle>,
+    /// Answers to clients, and whether the request only reads.
+    pub(in crate::world) responses: Vec<(RequestId, Response<Handle>, bool)>,
+    /// `None` in nearly all steps, so that looking at it costs one word.
+    complaints: Option<Box<Complaints>>,
+}
+
+/// What goes wrong in a step.
+#[derive(Clone, Debug, Default)]
+struct Complaints {
+    /// The first rule that the node has broken.
+    violation: Option<Box<Violation>>,
+    /// Why the node refuses its input.
+    refused: Option<Box<Violation>>,
+    /// Why the node stops.
+    stopped: Option<Box<Violation>>,
+}
+
+impl<O: Observer> Driver for Simulator<O> {
+    fn send(&mut self, adapter: &mut dyn AnyAdapter, from: NodeId, to: NodeId, kind: u8, message: Handle) {
+        if to.0 >= self.cluster.plan.nodes {
+            return self.names_a_stranger(from, to);
+        }
+        if usize::from(kind) >= self.cluster.subject.message_kinds.len() {
+            return self.has_no_such_kind(adapter, kind, &message);
+        }
+        self.route(adapter, from, to, kind, message);
+    }
+
+    fn claim(&mut self, claim: Claim) {
+        self.unfinished.claims.push(claim);
+    }
+
+    fn exceed_limit(&mut self, from: NodeId, to: NodeId, excess: String) {
+        self.complain(Violation::new("limits", format!("{from} sends {to} {excess}")));
+    }
+
+    fn write(&mut self, adapter: &dyn AnyAdapter, node: NodeId, write: Handle) {
+        self.start_write(adapter, node, write);
+    }
+
+    fn show(
+        &mut self,
+        adapter: &dyn AnyAdapter,
+        node: NodeId,
+        subject: &dyn AnyNode,
+        shown: &Shown,
+        invariant: Invariant<'_>,
+    ) {
+        let mut result =
+            self.judge_claims(adapter, node, subject).and_then(|()| self.observe(adapter, node, subject, shown, false));
+        if result.is_ok() && self.cluster.subject.has_invariant {
+            result = self.observer.invariant_due(invariant);
+        }
+        if let Err(violation) = result {
+            self.complain(violation);
+        }
+    }
+
+    fn respond(&mut self, node: NodeId, id: RequestId, response: Response<Handle>) {
+        if let Response::NotLeader { leader: Some(leader) } = response
+            && leader.0 >= self.cluster.plan.nodes
+        {
+            return self.names_a_stranger(node, leader);
+        }
+        match self.hosts[node].answered(node, id) {
+            Ok(is_read) => self.unfinished.responses.push((id, response, is_read)),
+            Err(violation) => self.complain(violation),
+        }
+    }
+
+    fn give_up(&mut self, node: NodeId, id: RequestId) {
+        if let Err(violation) = self.hosts[node].answered(node, id) {
+            self.complain(violation);
+        }
+    }
+
+    fn end_operation(&mut self, node: NodeId) {
+        if let Err(violation) = self.hosts[node].operation_ended(node) {
+            self.complain(violation);
+        }
+    }
+
+    fn exercised(&mut self, feature: u8) {
+        self.features.count(feature.into());
+    }
+
+    fn refuse(&mut self, node: NodeId, reason: String) {
+        let violation = Violation::new("honest_peers", format!("{node} refuses an input: {reason}"));
+        if !self.observer.ignores(violation.checker) {
+            self.complaints().refused = Some(violation);
+        }
+    }
+
+    fn stop(&mut self, node: NodeId, reason: String) {
+        self.observer.stopped(&self.cluster, node);
+        self.complaints().stopped = Some(Violation::new("crash", format!("{node} stops: {reason}")));
+    }
+}
+
+impl<O: Observer> Simulator<O> {
+    /// `node` has been stepped, at `local_ns` on its clock. Completes the writes that take no time, records what
+    /// the node shows, and sends its answers to clients.
+    #[inline(never)]
+    pub(in crate::world) fn end_step(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, local_ns: u64) -> Verdict {
+        loop {
+            if let Some(violation) = self.unfinished.complaints.as_mut().and_then(|all| all.violation.take()) {
+                return Err(violation);
+            }
+            // Before the next write: a message must not have promised what that write makes durable.
+            if !self.unfinished.claims.is_empty()
+                && let Some(subject) = adapter.node(node)
+            {
+                self.judge_claims(adapter, node, subject).inspect_err(|_| self.abort_step(adapter, node))?;
+            }
+            let Some(write) = self.unfinished.durable_at_once.pop_front() else { break };
+            self.store(adapter, node, write).inspect_err(|_| self.abort_step(adapter, node))?;
+            adapter.step(self, node, local_ns, AnyInput::Written);
+        }
+        self.record_step(adapter, node)?;
+        if let Some(complaints) = self.unfinished.complaints.take() {
+            return self.end_broken_step(*complaints);
+        }
+        if self.unfinished.responses.is_empty() { Ok(()) } else { self.send_responses(adapter, node) }
+    }
+
+    /// `node` names a node that the cluster does not have, to send it a message or a client.
+    #[cold]
+    fn names_a_stranger(&mut self, node: NodeId, stranger: NodeId) {
+        let detail = format!("{node} names {stranger}, of a cluster of {}", self.cluster.plan.nodes);
+        self.complaints().stopped.get_or_insert_with(|| Violation::new("crash", detail));
+    }
+
+    #[cold]
+    fn has_no_such_kind(&mut self, adapter: &dyn AnyAdapter, kind: u8, message: &Handle) {
+        let (names, message) = (self.cluster.subject.message_kinds.len(), adapter.describe_message(message));
+        let detail = format!("Subject::message_kind returns {kind} for {message}, but MESSAGE_KINDS has {names} names");
+        self.complaints().stopped.get_or_insert_with(|| Violation::new("crash", detail));
+    }
+
+    #[cold]
+    fn complain(&mut self, violation: Box<Violation>) {
+        if !self.observer.ignores(violation.checker) {
+            self.complaints().violation.get_or_insert(violation);
+        }
+    }
+
+    #[cold]
+    fn complaints(&mut self) -> &mut Complaints {
+        self.unfinished.complaints.get_or_insert_default()
+    }
+
+    /// Called when a message or a write breaks a rule before the node was observed. Adds its state to the trace.
+    #[cold]
+    fn abort_step(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) {
+        if self.trace.is_recording()
+            && let Some(shown) = adapter.node_mut(node).map(|subject| subject.show())
+            && let Some(subject) = adapter.node(node)
+        {
+            let before = self.remember(node, false);
+            self.tell_failed_step(adapter, node, &before, subject, &shown);
+        }
+    }
+
+    /// Ends the step of a node that refuses its input, or stops.
+    #[cold]
+    fn end_broken_step(&mut self, Complaints { refused, stopped, .. }: Complaints) -> Verdict {
+        if let Some(refused) = refused {
+            return Err(refused);
+        }
+        if let Some(stopped) = stopped {
+            self.fail(FailureKind::Crash, &stopped);
+        }
+        Ok(())
+    }
+
+    /// Reports what the messages of a node bind it to. The disk is as it was when the node sent them. `subject` may
+    /// have changed in the rest of the step.
+    #[inline(never)]
+    fn judge_claims(&mut self, adapter: &dyn AnyAdapter, node: NodeId, subject: &dyn AnyNode) -> Verdict {
+        for place in 0..self.unfinished.claims.len() {
+            let claim = self.unfinished.claims[place];
+            if let Claim::Promises(Promise::Log { term, index }) = claim {
+                self.observer.acknowledged(&self.cluster, node, term, index, subject, adapter.disk(node))?;
+                self.cluster.view.nodes[node].acknowledged.made(term, index);
+            } else {
+                self.observer.claimed(&self.cluster, node, claim, adapter)?;
+            }
+            self.cluster.view.makes_promises |= matches!(claim, Claim::Promises(_));
+        }
+        self.unfinished.claims.clear();
+        Ok(())
+    }
+}

@@ -1,0 +1,148 @@
+//! Nodes: how they start, and how they are stepped.
+
+use super::host::NEVER;
+use crate::subject::adapter::{AnyAdapter, AnyInput};
+use crate::world::Simulator;
+use crate::world::event::ClientRequest;
+
+use crate::base::failure::{FailureKind, Violation};
+use crate::base::node::{NodeId, NodeSet};
+use crate::plan::operation::Operation;
+use crate::world::facts::{Arrival, Observer, Verdict};
+
+impl<O: Observer> Simulator<O> {
+    /// Steps a node with one input, carries out what it asks for, and records what it shows.
+    #[inline(always)]
+    pub(in crate::world) fn step_node(
+        &mut self,
+        adapter: &mut dyn AnyAdapter,
+        node: NodeId,
+        input: AnyInput,
+    ) -> Verdict {
+        let local_ns = self.cluster.local_ns(node);
+        self.step_at(adapter, node, (local_ns, local_ns), input).map(drop)
+    }
+
+    /// Like [`step_node`](Self::step_node). The node is told the time `told_ns`, and its clock shows `local_ns`. Returns false
+    /// if the node stops after a failed write.
+    #[inline(always)]
+    pub(in crate::world) fn step_at(
+        &mut self,
+        adapter: &mut dyn AnyAdapter,
+        node: NodeId,
+        (told_ns, local_ns): (u64, u64),
+        input: AnyInput,
+    ) -> Result<bool, Box<Violation>> {
+        if !self.cluster.running.contains(node) {
+            return Ok(true);
+        }
+        self.cluster.running = self.cluster.running.without(node);
+        let goes_on = adapter.step(self, node, told_ns, input);
+        let result = self.end_step(adapter, node, local_ns);
+        self.cluster.running = self.cluster.running.with(node);
+        result.map(|()| goes_on)
+    }
+
+    /// The deadline of `node` on its own clock. `None` also if the node is down.
+    pub(in crate::world) fn deadline_ns(&self, adapter: &dyn AnyAdapter, node: NodeId) -> Option<u64> {
+        self.cluster.node(adapter, node)?.deadline_ns()
+    }
+
+    /// Checks the subject's own invariant with the `visible` nodes, if it has one.
+    #[inline]
+    pub(in crate::world) fn check_invariant(&mut self, adapter: &dyn AnyAdapter, visible: NodeSet) -> Verdict {
+        if self.cluster.subject.has_invariant {
+            self.observer.invariant_due(&|| adapter.invariant(visible))
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Steps a node with a client's request that has arrived.
+    pub(in crate::world) fn step_with_request(
+        &mut self,
+        adapter: &mut dyn AnyAdapter,
+        node: NodeId,
+        attempt: u16,
+        request: ClientRequest,
+    ) -> Verdict {
+        let ClientRequest { id, command } = request;
+        let (is_read, is_confirmed_read) = (command.is_read(), command.is_confirmed_read);
+        let arrival = Arrival { node, id, at: self.stamp(), is_read, is_confirmed_read };
+        self.observer.arrived(&self.cluster, &arrival);
+        if let Some(taped) = &mut self.taped {
+            taped.arrived(self.cluster.now_ns, node, id, attempt);
+        }
+        if self.cluster.running.contains(node) {
+            self.hosts[node].requests.push((id, is_read));
+        }
+        self.step_node(adapter, node, AnyInput::Request { id, command: command.handle })
+    }
+
+    /// Steps a node with what an operator asks for.
+    pub(in crate::world) fn step_with_operation(
+        &mut self,
+        adapter: &mut dyn AnyAdapter,
+        node: NodeId,
+        operation: Operation,
+    ) -> Verdict {
+        if self.cluster.running.contains(node) {
+            self.hosts[node].operations += 1;
+            self.note_large_change();
+        }
+        self.step_node(adapter, node, AnyInput::Operate(operation))
+    }
+
+    /// Called at the end of each step. Records what the node shows now, and when it wants to be woken.
+    #[inline(always)]
+    pub(in crate::world) fn record_step(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Verdict {
+        let Some(subject) = adapter.node_mut(node) else { return Ok(()) };
+        let shown = subject.show();
+        let (Some(subject), deadline_ns) = (adapter.node(node), shown.deadline_ns) else { return Ok(()) };
+        let is_new_alarm = self.set_alarm_of(node, deadline_ns);
+        self.observe(adapter, node, subject, &shown, is_new_alarm)?;
+        self.observer.step_ended(&self.cluster, node, deadline_ns)?;
+        self.check_invariant(adapter, self.cluster.running.with(node))
+    }
+
+    /// Sets when the node is woken next. Returns whether that is another time than before.
+    #[inline(always)]
+    fn set_alarm_of(&mut self, node: NodeId, deadline_ns: Option<u64>) -> bool {
+        let alarm_ns = deadline_ns.map_or(NEVER, |deadline| self.cluster.clocks[node].world_ns(deadline));
+        // A deadline that has passed is due now.
+        let mut alarm_ns = alarm_ns.max(self.cluster.now_ns);
+        if let Some(taped) = &self.taped {
+            alarm_ns = taped.alarm_ns(node, self.cluster.now_ns, alarm_ns);
+        }
+        self.alarms.set(node, alarm_ns)
+    }
+
+    /// Starts a node from what its disk holds.
+    pub(in crate::world) fn start(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Verdict {
+        let host = &mut self.hosts[node];
+        self.torn_writes_found += u64::from(std::mem::take(&mut host.has_torn_write));
+        let jitter = self.choices.jitter(node, host.incarnation, self.turn.clone());
+        match adapter.start(self.cluster.setup(node, jitter)) {
+            Ok(()) => {
+                self.observe_start(adapter, node)?;
+                self.cluster.running = self.cluster.running.with(node);
+                if let Some(taped) = &mut self.taped {
+                    taped.starts(self.cluster.now_ns, node);
+                }
+                let result = self.step_node(adapter, node, AnyInput::Started);
+                if let Some(taped) = &mut self.taped {
+                    taped.has_started();
+                }
+                result
+            }
+            Err(reason) if self.hosts[node].is_rotten => {
+                self.trace.remark(|| format!("{node} does not start: {reason}"));
+                self.lose_for_good(adapter, node)
+            }
+            Err(reason) => {
+                self.fail(FailureKind::Crash, &Violation::new("crash", format!("{node} cannot start: {reason}")));
+                Ok(())
+            }
+        }
+    }
+}

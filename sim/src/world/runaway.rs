@@ -1,0 +1,91 @@
+//! Ends runaways: runs that would never end by themselves, because a deadline never moves or messages multiply.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use super::Simulator;
+use super::facts::Observer;
+use crate::base::failure::{FailureKind, Violation};
+use crate::base::node::NodeId;
+use crate::subject::adapter::AnyAdapter;
+
+/// A run may have this many events, and [`MOST_EVENTS_PER_MS`] more for each millisecond since its start. Both are ten
+/// times what the busiest correct runs have.
+const MOST_EVENTS_AT_ONCE: u64 = 20_000;
+const MOST_EVENTS_PER_MS: u64 = 200;
+/// The largest number of deadlines that may come at one instant.
+const MOST_ALARMS_AT_ONCE: u64 = 2_000;
+/// The largest number of events that may wait in the queue.
+const MOST_WAITING: usize = 10_000;
+/// So many kinds of messages are named in a failure.
+const MOST_KINDS: usize = 4;
+
+/// Counts what grows in a runaway.
+#[derive(Clone, Debug)]
+pub(super) struct Growth {
+    /// The number of stale copies of messages in the queue. The network makes them, not the protocol, so they do not
+    /// count.
+    pub(super) stale_to_come: usize,
+    /// The number of events after which [`check_growth`](Simulator::check_growth) must look at the run.
+    event_limit: u64,
+    /// The number of deadlines that have come at the current instant, without the first one.
+    alarms_at_once: u64,
+}
+
+impl Growth {
+    pub(super) fn new() -> Self {
+        Self { stale_to_come: 0, event_limit: MOST_EVENTS_AT_ONCE, alarms_at_once: 0 }
+    }
+
+    /// Counts a deadline that has come. Returns true if too many have come at the same instant.
+    #[inline]
+    pub(super) fn count_deadline(&mut self, is_same_instant: bool) -> bool {
+        self.alarms_at_once = if is_same_instant { self.alarms_at_once + 1 } else { 0 };
+        self.alarms_at_once > MOST_ALARMS_AT_ONCE
+    }
+}
+
+impl<O: Observer> Simulator<O> {
+    /// True if the run may be a runaway, so that [`check_growth`](Self::check_growth) must decide. Called after each
+    /// event.
+    #[inline]
+    pub(super) fn may_be_runaway(&self) -> bool {
+        self.trace.events > self.growth.event_limit || self.queue.len() > MOST_WAITING
+    }
+
+    /// Makes the run fail if it has had too many events for its time, or if too many wait.
+    #[cold]
+    pub(super) fn check_growth(&mut self, adapter: &dyn AnyAdapter) {
+        let ms = self.cluster.now_ns / 1_000_000;
+        self.growth.event_limit = MOST_EVENTS_AT_ONCE + MOST_EVENTS_PER_MS * ms;
+        let waiting = self.queue.len().saturating_sub(self.growth.stale_to_come);
+        if self.trace.events > self.growth.event_limit || waiting > MOST_WAITING {
+            let mut detail = format!("{} events in {ms} ms, with {waiting} more to come", self.trace.events);
+            detail += &self.messages_under_way(adapter);
+            self.fail(FailureKind::Liveness, &Violation::new("runaway", detail));
+        }
+    }
+
+    /// How many messages of each kind are under way, the most frequent first, on a line of its own. It stands behind the
+    /// first line, so that the signature of the failure has none of it.
+    fn messages_under_way(&self, adapter: &dyn AnyAdapter) -> String {
+        let mut counts = BTreeMap::new();
+        adapter.for_each_message(&mut |kind| *counts.entry(kind).or_insert(0_u64) += 1);
+        let mut counts: Vec<(u8, u64)> = counts.into_iter().collect();
+        counts.sort_by_key(|(_, count)| Reverse(*count));
+        let name = |kind: u8| self.cluster.subject.message_name(kind);
+        let shown: Vec<String> =
+            counts.iter().take(MOST_KINDS).map(|(kind, count)| format!("{count} {}", name(*kind))).collect();
+        if shown.is_empty() { String::new() } else { format!("\nmessages under way: {}", shown.join(", ")) }
+    }
+
+    /// Makes the run fail because `node` leaves its deadline in the past. It would be woken again and again at one
+    /// instant, and time would never go on.
+    #[cold]
+    pub(super) fn fail_with_stuck_timer(&mut self, node: NodeId) {
+        let ms = self.cluster.now_ns / 1_000_000;
+        let detail =
+            format!("{node} is woken {MOST_ALARMS_AT_ONCE} times at {ms} ms, by a deadline that it leaves as it is");
+        self.fail(FailureKind::Liveness, &Violation::new("runaway", detail));
+    }
+}

@@ -1,0 +1,370 @@
+//! The cluster under an exhaustive search: a state, the moves that are possible from it, and what each move does.
+//!
+//! Time does not order the events here. Each node has a clock of its own, which moves only when the search chooses a
+//! deadline of that node, and then shows the time of that deadline. So events on two different nodes commute. Messages
+//! that are lost or cut off, and nodes that are paused, need no events: they are the moves that the search never
+//! chooses.
+
+use std::hash::{Hash, Hasher};
+
+use super::abstraction::State;
+use super::moves::{Bounds, Move};
+use crate::base::failure::{Failure, FailureKind};
+use crate::base::fingerprint::{Fingerprint, unordered};
+use crate::base::node::{MAX_NODES, NodeId};
+use crate::base::panics::catch_panic;
+use crate::plan::error::PlanError;
+use crate::plan::faults::FaultClass;
+use crate::subject::Role;
+use crate::subject::adapter::AnyPlan;
+use crate::subject::adapter::{SearchedAdapter, SearchedSubject};
+use crate::trace::{Record, Source, What};
+use crate::world::Simulator;
+use crate::world::event::Event;
+use crate::world::facts::{Observer, Verdict};
+use crate::world::network::letter::Letter;
+use crate::world::nodes::host::NEVER;
+
+/// Takes the place of a fault's number for crashes that the search makes. No fault of a plan has this number.
+const CRASH: usize = usize::MAX - 1;
+
+/// A state of the cluster, with everything that is under way.
+pub(crate) struct Position<'a, O> {
+    simulator: Simulator<O>,
+    adapter: Box<dyn SearchedAdapter + 'a>,
+    /// The messages and writes under way, in the order in which they were started.
+    pending: Vec<Pending>,
+    /// Those from this index on were started by the last move.
+    new_from: usize,
+    /// The time in ns at which each node was last. The simulator's clock is set to it before anything happens to the
+    /// node.
+    times_ns: [u64; MAX_NODES],
+    used: Used,
+    /// True if the subject shows the role of its nodes.
+    shows_roles: bool,
+}
+
+/// How much of what is [limited](Bounds) has happened so far.
+#[derive(Clone, Copy, Hash, Debug, Default)]
+struct Used {
+    commands: u32,
+    operations: usize,
+    crashes: u32,
+    duplications: u32,
+}
+
+/// A message or a write that is under way.
+#[derive(Clone, Debug)]
+struct Pending {
+    /// The node that receives the message, or that has started the write.
+    node: NodeId,
+    /// A hash of the message and its sender and receiver. 0 for a write.
+    digest: u64,
+    event: Event,
+}
+
+impl<O: Clone> Clone for Position<'_, O> {
+    fn clone(&self) -> Self {
+        Self { simulator: self.simulator.clone(), adapter: self.adapter.copy(), pending: self.pending.clone(), ..*self }
+    }
+}
+
+impl<'a, O: Observer + Clone + Default + Hash> Position<'a, O> {
+    /// The state after the start of all nodes. `is_recorded` is true if a record of every event is kept.
+    pub(crate) fn start(
+        plan: &AnyPlan,
+        subject: &'a dyn SearchedSubject,
+        is_recorded: bool,
+    ) -> Result<Self, PlanError> {
+        let mut simulator = Simulator::new(plan.clone(), 0, O::default())?;
+        let mut adapter = subject.adapter(&plan.settings, plan.nodes);
+        if is_recorded {
+            simulator.record();
+        }
+        (simulator.cluster.is_searched, simulator.cluster.keeps_time) = (true, false);
+        // The search chooses requests, operations and faults by itself.
+        simulator.queue.drain(|_, _| {});
+        simulator.links.stop_drawing();
+        if let Err(message) = catch_panic(|| simulator.start_all(&mut *adapter)) {
+            simulator.fail_with_panic(message);
+        }
+        let shows_roles = adapter.copy().node_mut(NodeId(0)).is_some_and(|first| first.observe().is_some());
+        let mut position = Self {
+            simulator,
+            adapter,
+            pending: Vec::new(),
+            new_from: 0,
+            times_ns: [0; MAX_NODES],
+            used: Used::default(),
+            shows_roles,
+        };
+        position.collect_pending();
+        Ok(position)
+    }
+
+    pub(crate) fn failure(&self) -> Option<&Failure> {
+        self.simulator.failure()
+    }
+
+    /// The record of every event. Empty unless the search is recorded.
+    pub(crate) fn records(&self) -> &[Record] {
+        self.simulator.records()
+    }
+
+    /// The number of terms that have had a leader.
+    pub(crate) fn elections(&self) -> u64 {
+        self.simulator.cluster.view.leaders.len() as u64
+    }
+
+    pub(crate) fn abstract_state(&self) -> State {
+        self.simulator.abstract_state(&*self.adapter)
+    }
+
+    // ---- Possible moves ----
+
+    /// Puts all moves into `moves` that are possible now and within `bounds`.
+    pub(crate) fn moves(&self, bounds: &Bounds, moves: &mut Vec<Move>) {
+        moves.clear();
+        self.add_pending_moves(bounds, moves);
+        let simulator = &self.simulator;
+        for node in NodeId::all(simulator.cluster.plan.nodes) {
+            self.add_moves_of_node(node, bounds, moves);
+        }
+        if self.used.operations < simulator.cluster.plan.operations.len() && simulator.current_leader().is_some() {
+            moves.push(Move::Operate);
+        }
+    }
+
+    /// Adds the messages that may arrive and the writes that may complete.
+    fn add_pending_moves(&self, bounds: &Bounds, moves: &mut Vec<Move>) {
+        for (place, pending) in self.pending.iter().enumerate().filter(|(_, pending)| self.is_up(pending.node)) {
+            // Of several writes of a node, only the oldest can complete. Of several equal messages, it does not matter
+            // which one arrives, so the first one is enough.
+            if self.pending[..place].iter().any(|earlier| earlier.stands_for(pending)) {
+                continue;
+            }
+            moves.push(Move::Happen(place as u16));
+            if !pending.is_write() && self.used.duplications < bounds.duplications {
+                moves.push(Move::HappenTwice(place as u16));
+            }
+        }
+    }
+
+    /// Adds what may happen to `node` itself: its deadline, a crash, a restart, or a client's request.
+    fn add_moves_of_node(&self, node: NodeId, bounds: &Bounds, moves: &mut Vec<Move>) {
+        let simulator = &self.simulator;
+        let seen = simulator.cluster.seen(node);
+        let writes = simulator.hosts[node].writes.len() as u8;
+        let is_last_term = bounds.terms.is_some_and(|terms| seen.term_and_vote.term >= terms);
+        if simulator.alarms.at_ns[node.index()] != NEVER && (seen.role == Role::Leader || !is_last_term) {
+            moves.push(Move::Timer(node));
+        }
+        if !self.is_up(node) {
+            moves.push(Move::Restart(node));
+            return;
+        }
+        if self.used.crashes < bounds.crashes {
+            let least = if simulator.cluster.plan.disk.loses { 0 } else { writes };
+            moves.extend((least..=writes).map(|surviving| Move::Crash(node, surviving)));
+        }
+        if self.used.commands < bounds.commands && (seen.role == Role::Leader || !self.shows_roles) {
+            moves.push(Move::Ask(node));
+        }
+    }
+
+    fn is_up(&self, node: NodeId) -> bool {
+        self.simulator.cluster.running.contains(node)
+    }
+
+    /// The node that a move happens on, and whether the move was possible before the last one too. `None` for a move
+    /// that does not commute with moves on other nodes.
+    pub(crate) fn node_of(&self, chosen: Move) -> Option<(NodeId, bool)> {
+        match chosen {
+            Move::Happen(place) | Move::HappenTwice(place) => {
+                let place = usize::from(place);
+                Some((self.pending[place].node, place < self.new_from))
+            }
+            Move::Timer(node) | Move::Crash(node, _) | Move::Restart(node) => Some((node, true)),
+            // The order of clients' requests matters, whatever nodes they go to.
+            Move::Ask(_) | Move::Operate => None,
+        }
+    }
+
+    // ---- Making a move ----
+
+    /// Makes a move. Returns false if the run has failed.
+    pub(crate) fn make(&mut self, chosen: Move) -> bool {
+        self.simulator.trace.events += 1;
+        self.new_from = self.pending.len();
+        let mut result = Ok(());
+        if let Err(message) = catch_panic(|| result = self.execute(chosen)) {
+            self.simulator.fail_with_panic(message);
+            return false;
+        }
+        self.simulator.trace.end_event(self.simulator.cluster.now_ns);
+        if let Err(violation) = result {
+            self.simulator.fail(FailureKind::Safety, &violation);
+        }
+        self.collect_pending();
+        self.simulator.failure.is_none()
+    }
+
+    fn execute(&mut self, chosen: Move) -> Verdict {
+        match chosen {
+            Move::Happen(place) => {
+                let Pending { node, event, .. } = self.pending.remove(usize::from(place));
+                self.new_from -= 1;
+                self.set_time_of(node);
+                self.simulator.execute(&mut *self.adapter, event)
+            }
+            Move::HappenTwice(place) => self.deliver_copy(place.into()),
+            Move::Timer(node) => {
+                let time_ns = &mut self.times_ns[node.index()];
+                *time_ns = self.simulator.alarms.at_ns[node.index()].max(*time_ns);
+                self.simulator.wake_up(&mut *self.adapter, *time_ns, node)
+            }
+            Move::Crash(node, surviving) => self.crash(node, surviving.into()),
+            Move::Restart(node) => {
+                self.set_time_of(node);
+                let (number, now_ns) = (self.used.crashes as usize, self.simulator.cluster.now_ns);
+                let ends = || What::FaultEnds { number, says: format!("{node} starts again") };
+                self.simulator.trace.note(now_ns, None, Source::Fault(CRASH), ends);
+                self.simulator.restart(&mut *self.adapter, node, CRASH)
+            }
+            Move::Ask(node) => {
+                self.used.commands += 1;
+                self.set_time_of(node);
+                let request = self.simulator.new_request(&mut *self.adapter, 0);
+                self.simulator.trace_request(&*self.adapter, node, &request, false);
+                self.simulator.step_with_request(&mut *self.adapter, node, 0, request)
+            }
+            Move::Operate => {
+                let number = self.used.operations;
+                self.used.operations += 1;
+                if let Some(leader) = self.simulator.current_leader() {
+                    self.set_time_of(leader);
+                }
+                self.simulator.operator_asks(&mut *self.adapter, number)
+            }
+        }
+    }
+
+    /// Lets a copy of the pending message at `place` arrive. The message itself stays under way.
+    fn deliver_copy(&mut self, place: usize) -> Verdict {
+        self.used.duplications += 1;
+        self.simulator.counts[FaultClass::Duplication] += 1;
+        self.set_time_of(self.pending[place].node);
+        let Event::Deliver { from, to, kind, letter } = &self.pending[place].event else { return Ok(()) };
+
+        let (from, to, kind) = (*from, *to, *kind);
+        let letter = Letter { message: self.adapter.copy_message(&letter.message), ..*letter };
+        self.simulator.execute(&mut *self.adapter, Event::Deliver { from, to, kind, letter })
+    }
+
+    /// Crashes `node`. The oldest `surviving` of its unfinished writes are durable, and the others are lost.
+    fn crash(&mut self, node: NodeId, surviving: usize) -> Verdict {
+        self.used.crashes += 1;
+        self.set_time_of(node);
+        let simulator = &mut self.simulator;
+        let mut writes = std::mem::take(&mut simulator.hosts[node].writes);
+        let lost = writes.len() - surviving;
+        let number = self.used.crashes as usize - 1;
+        let crashes = || match lost {
+            0 => What::Fault { number, says: format!("{node} crashes") },
+            _ => What::Fault { number, says: format!("{node} crashes and loses its last {lost} writes") },
+        };
+        simulator.trace.note(simulator.cluster.now_ns, None, Source::Fault(CRASH), crashes);
+        simulator.counts[FaultClass::LostWrite] += u64::from(lost > 0);
+        writes.drain(surviving..).for_each(|write| self.adapter.drop_write(write));
+        for write in writes {
+            simulator.store(&mut *self.adapter, node, write)?;
+        }
+        self.pending.retain(|pending| pending.node != node || !pending.is_write());
+        self.new_from = self.pending.len();
+        self.simulator.crash(&mut *self.adapter, node, CRASH)
+    }
+
+    /// Sets the simulator's time to that of `node`, to which something happens next.
+    fn set_time_of(&mut self, node: NodeId) {
+        self.simulator.cluster.now_ns = self.times_ns[node.index()];
+    }
+
+    /// Empties the simulator's queue after a move. Messages between nodes and unfinished writes go to `pending`. All other
+    /// events are dropped.
+    fn collect_pending(&mut self) {
+        let Self { simulator, adapter, pending, .. } = self;
+        simulator.queue.drain(|_, event| {
+            let (node, digest) = match &event {
+                Event::Deliver { from, to, letter, .. } => {
+                    let mut digest = Fingerprint::default();
+                    (from, to).hash(&mut digest);
+                    adapter.fingerprint_message(&letter.message, &mut digest);
+                    (*to, digest.finish())
+                }
+                Event::Written { node, .. } => (*node, 0),
+                _ => return,
+            };
+            pending.push(Pending { node, digest, event });
+        });
+    }
+
+    // ---- Recognising a state ----
+
+    /// The fingerprint of each node, with its disk.
+    pub(crate) fn node_fingerprints(&self) -> [u64; MAX_NODES] {
+        let mut nodes = [0; MAX_NODES];
+        for node in NodeId::all(self.simulator.cluster.plan.nodes) {
+            nodes[node.index()] = self.node_fingerprint(node);
+        }
+        nodes
+    }
+
+    fn node_fingerprint(&self, node: NodeId) -> u64 {
+        let mut fingerprint = Fingerprint::default();
+        let place = node.index();
+        self.adapter.fingerprint_node(node, &mut fingerprint);
+        if self.is_up(node) {
+            (self.simulator.alarms.at_ns[place] != NEVER).hash(&mut fingerprint);
+        }
+
+        let host = &self.simulator.hosts[node];
+        host.writes.len().hash(&mut fingerprint);
+        host.writes.iter().for_each(|write| self.adapter.fingerprint_write(write, &mut fingerprint));
+        (&host.requests, host.operations).hash(&mut fingerprint);
+        fingerprint.finish()
+    }
+
+    /// The fingerprint of the whole state. `before` are the [fingerprints](Self::node_fingerprints) of the nodes before
+    /// the last move. `on` is the only node that the move has changed. `None` if it may have changed several.
+    pub(crate) fn fingerprint(&self, before: &[u64; MAX_NODES], on: Option<NodeId>) -> u64 {
+        let mut nodes = *before;
+        match on {
+            Some(node) => nodes[node.index()] = self.node_fingerprint(node),
+            None => nodes = self.node_fingerprints(),
+        }
+        let messages = self.pending.iter().filter(|pending| matches!(pending.event, Event::Deliver { .. }));
+        // The history of the clients is left out. It is judged at the end of a run, which a search does not have, and
+        // in a search no client repeats a request.
+        Fingerprint::of((
+            nodes,
+            unordered(messages.map(|pending| pending.digest)),
+            &self.simulator.cluster.view,
+            &self.simulator.observer,
+            self.used,
+        ))
+    }
+}
+
+impl Pending {
+    fn is_write(&self) -> bool {
+        matches!(self.event, Event::Written { .. })
+    }
+
+    /// True if the search need not try `later`, which was started after this one: both are writes of the same node, or
+    /// equal messages.
+    fn stands_for(&self, later: &Self) -> bool {
+        self.node == later.node
+            && self.is_write() == later.is_write()
+            && (self.is_write() || self.digest == later.digest)
+    }
+}

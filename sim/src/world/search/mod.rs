@@ -1,0 +1,8 @@
+//! What searches need of a run: other orders of events than by time, abstract states, and other futures.
+
+pub(crate) mod abstraction;
+pub(crate) mod branching;
+pub(crate) mod by_priority;
+pub(crate) mod exploring;
+pub(crate) mod moves;
+pub(crate) mod priorities;

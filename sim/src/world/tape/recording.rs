@@ -1,0 +1,104 @@
+//! What a run did, step by step, each with its cause.
+
+use std::collections::BTreeMap;
+
+use crate::base::node::NodeId;
+use crate::plan::decisions::Jitter;
+use crate::plan::faults::Fault;
+use crate::plan::operation::Operation;
+use crate::subject::RequestId;
+
+/// Everything that happened to nodes in a run, and every fault, in order.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(crate) struct Recording {
+    pub(crate) steps: Vec<Step>,
+    /// The number of steps before the healed phase. `None` if the run did not get there.
+    pub(crate) until_healed: Option<usize>,
+    /// The random numbers that the protocol drew itself.
+    pub(crate) jitter: Jitter,
+}
+
+/// One thing that happened, in most cases to a node.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Step {
+    pub(crate) at_ns: u64,
+    /// The node that it happened to. Without a meaning for a fault.
+    pub(crate) node: NodeId,
+    pub(crate) cause: Cause,
+    /// The messages that the node sent in this step: receiver and type.
+    pub(crate) sent: Vec<(NodeId, u8)>,
+    /// For each write that the node started, how long it should take. One that takes longer completes in a
+    /// [step](Cause::Written) of its own.
+    pub(crate) writes_ns: Vec<u64>,
+    /// For each disk on which a crash could lose something, how much was left.
+    pub(crate) crashes: Vec<(NodeId, u64)>,
+    /// For each damaged disk, the number that decided about the damage.
+    pub(crate) damages: Vec<(NodeId, u64)>,
+}
+
+/// The cause of a step.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) enum Cause {
+    /// A message arrived. `sent` is its index among the messages that the step sent.
+    Message { step: usize, sent: usize },
+    /// A write completed or failed. `write` is its index among the writes that the step started.
+    Written { step: usize, write: usize },
+    /// The node's deadline was reached.
+    Timer,
+    /// The node started, and did something at once. A restart belongs to the step in which a fault ended. The first start of a
+    /// node, at the beginning of the run, belongs to none.
+    Start { restarted_by: Option<usize> },
+    /// A client's request arrived. The client had sent it `attempt` times before. `place` is the position in the
+    /// client's random numbers from which the command was drawn.
+    Request { id: RequestId, attempt: u16, place: u64, asked_ns: u64, answer_ns: Option<u64> },
+    /// An operator asked for something.
+    Operation(Operation),
+    /// A fault struck.
+    Fault(Fault),
+    /// The fault of that step ended, or a node that it took down started again.
+    End { step: usize },
+}
+
+impl Step {
+    pub(crate) fn new(at_ns: u64, node: NodeId, cause: Cause) -> Self {
+        Self { at_ns, node, cause, sent: Vec::new(), writes_ns: Vec::new(), crashes: Vec::new(), damages: Vec::new() }
+    }
+
+    /// True for the steps that count for the length of a run: deliveries, deadlines, faults and requests.
+    pub(crate) fn counts(&self) -> bool {
+        !matches!(self.cause, Cause::Written { .. } | Cause::End { .. } | Cause::Start { .. })
+    }
+
+    /// Whether a node started for the first time, which is at the beginning of the run.
+    pub(crate) fn is_first_start(&self) -> bool {
+        matches!(self.cause, Cause::Start { restarted_by: None })
+    }
+
+    /// True for a request that was already under way at `at_ns`.
+    pub(crate) fn asked_before(&self, at_ns: u64) -> bool {
+        matches!(self.cause, Cause::Request { asked_ns, .. } if asked_ns < at_ns)
+    }
+
+    /// The step without which this one cannot happen.
+    pub(crate) fn parent(&self) -> Option<usize> {
+        match self.cause {
+            Cause::Message { step, .. } | Cause::Written { step, .. } | Cause::End { step } => Some(step),
+            Cause::Start { restarted_by } => restarted_by,
+            _ => None,
+        }
+    }
+}
+
+impl Recording {
+    /// For each write that completed, the time when it did. The key is the step that started it, and its index among
+    /// the writes of that step.
+    pub(crate) fn done_writes(&self) -> BTreeMap<(usize, usize), u64> {
+        let done = self.steps.iter().filter_map(|step| match step.cause {
+            Cause::Written { step: parent, write } => Some(((parent, write), step.at_ns)),
+            _ => None,
+        });
+        let mut times = BTreeMap::new();
+        times.extend(done);
+        times
+    }
+}

@@ -1,0 +1,100 @@
+//! When the messages and writes of a recording arrive, regardless of the steps that caused them.
+//!
+//! Many protocols send the next message on a link only after the reply to the last one. All these messages are then one
+//! chain of causes, and a recording that loses an early step loses the rest of the chain. A timetable keeps the later
+//! deliveries, and gives them to the messages that the nodes send instead.
+
+use std::collections::BTreeMap;
+
+use super::recording::{Cause, Recording};
+use crate::base::node::NodeId;
+use crate::world::network::links::Arrivals;
+
+/// The sender, the receiver and the type of a message.
+type Link = (NodeId, NodeId, u8);
+
+/// The messages and writes of a recording that a run has not used yet.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Timetable {
+    /// By link, in the order in which they were sent.
+    messages: BTreeMap<Link, Vec<Journey>>,
+    /// By node, in the order in which they began.
+    writes: BTreeMap<NodeId, Vec<Write>>,
+}
+
+/// What happens to a message whose delivery is removed.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Undelivered {
+    /// It never arrives.
+    IsLost,
+    /// It takes the next delivery on its link.
+    Waits,
+}
+
+/// A message of the recording.
+#[derive(Clone, Debug)]
+struct Journey {
+    sent_ns: u64,
+    /// When its copies arrived, the earliest first. Empty if it was lost.
+    arrivals_ns: Vec<u64>,
+}
+
+/// A write of the recording.
+#[derive(Clone, Copy, Debug)]
+struct Write {
+    began_ns: u64,
+    takes_ns: u64,
+}
+
+impl Timetable {
+    /// The timetable of `recording`, without the deliveries for which `is_kept` is false.
+    pub(crate) fn of(recording: &Recording, undelivered: Undelivered, is_kept: impl Fn(usize) -> bool) -> Self {
+        let mut arrivals: BTreeMap<(usize, usize), Vec<u64>> = BTreeMap::new();
+        for (number, delivery) in recording.steps.iter().enumerate() {
+            if let Cause::Message { step, sent } = delivery.cause {
+                arrivals.entry((step, sent)).or_default().extend(is_kept(number).then_some(delivery.at_ns));
+            }
+        }
+        let done = recording.done_writes();
+        let mut timetable = Self::default();
+        for (number, step) in recording.steps.iter().enumerate() {
+            for (sent, (to, kind)) in step.sent.iter().enumerate() {
+                let arrivals_ns = match arrivals.remove(&(number, sent)) {
+                    Some(arrivals_ns) if arrivals_ns.is_empty() && undelivered == Undelivered::Waits => continue,
+                    arrivals_ns => arrivals_ns.unwrap_or_default(),
+                };
+                let journey = Journey { sent_ns: step.at_ns, arrivals_ns };
+                timetable.messages.entry((step.node, *to, *kind)).or_default().push(journey);
+            }
+            for (write, planned_ns) in step.writes_ns.iter().enumerate() {
+                let takes_ns = done.get(&(number, write)).map_or(*planned_ns, |done_ns| done_ns - step.at_ns);
+                timetable.writes.entry(step.node).or_default().push(Write { began_ns: step.at_ns, takes_ns });
+            }
+        }
+        timetable
+    }
+
+    /// Returns the latencies of a message that is sent at `now_ns`, one for each copy.
+    ///
+    /// If the recording has a message on this link at this time, the new one travels like that one. Otherwise it takes
+    /// the first unused journey that ends after `now_ns`. If there is none, it is lost.
+    pub(crate) fn arrivals(&mut self, link: Link, now_ns: u64) -> Arrivals {
+        let Some(journeys) = self.messages.get_mut(&link) else { return Arrivals::default() };
+        let ends_later = |journey: &Journey| journey.arrivals_ns.last().is_some_and(|at_ns| *at_ns > now_ns);
+        let past = journeys.iter().take_while(|journey| journey.sent_ns < now_ns && !ends_later(journey)).count();
+        journeys.drain(..past);
+        let same = journeys.iter().position(|journey| journey.sent_ns == now_ns);
+        let Some(place) = same.or_else(|| journeys.iter().position(ends_later)) else { return Arrivals::default() };
+        let mut latencies_ns = journeys.remove(place).arrivals_ns.into_iter().filter_map(|at| at.checked_sub(now_ns));
+        Arrivals { first_ns: latencies_ns.next(), again_ns: latencies_ns.next(), stale_ns: latencies_ns.next() }
+    }
+
+    /// Returns the duration of a write that `node` begins at `now_ns`.
+    ///
+    /// If the recording has a write of this node at this time, the new one takes as long. Otherwise it takes no time.
+    pub(crate) fn write_ns(&mut self, node: NodeId, now_ns: u64) -> u64 {
+        let Some(writes) = self.writes.get_mut(&node) else { return 0 };
+        writes.drain(..writes.partition_point(|write| write.began_ns < now_ns));
+        if writes.first().is_some_and(|write| write.began_ns == now_ns) { writes.remove(0).takes_ns } else { 0 }
+    }
+}

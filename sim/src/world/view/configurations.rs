@@ -1,0 +1,181 @@
+//! The configurations that logs hold, and the ones that are committed.
+
+use std::collections::BTreeMap;
+use std::hash::{Hash, Hasher};
+
+use crate::base::membership::Membership;
+use crate::base::node::NodeId;
+
+/// The configurations in every log.
+#[derive(Clone, Debug, Default)]
+pub struct Configurations {
+    /// By index and term of an entry: the configuration that it holds.
+    known: BTreeMap<(u64, u64), Membership>,
+    /// The last index at which any log has held a configuration. Most entries lie behind it.
+    last_known: u64,
+    /// By node: the configurations of its log.
+    nodes: Vec<NodeConfigurations>,
+    /// The committed configurations and their indexes. The first is the one that the cluster started with.
+    committed: Vec<(u64, Membership)>,
+    /// Counts every change of any of this.
+    changes: u64,
+}
+
+/// The configurations of one node's log.
+#[derive(Clone, Hash, Debug, Default)]
+struct NodeConfigurations {
+    /// The configuration that the node used when it started for the first time.
+    first: Option<Membership>,
+    /// The configuration that the node uses while its log holds none: the first one, or that of its snapshot.
+    base: Option<Membership>,
+    /// The configurations in the log, with their indexes.
+    logged: Vec<(u64, Membership)>,
+}
+
+/// The hash ignores how often something has changed.
+impl Hash for Configurations {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        let Self { known, last_known: _, nodes, committed, changes: _ } = self;
+        (known, nodes, committed).hash(hasher);
+    }
+}
+
+impl Configurations {
+    /// For a cluster of `nodes`.
+    #[must_use]
+    pub fn new(nodes: usize) -> Self {
+        Self { nodes: vec![NodeConfigurations::default(); nodes], ..Self::default() }
+    }
+
+    // ---- What the engine records ----
+
+    /// `node` starts, for the first time or again, and shows the configuration `shown`. Its log is read afterwards.
+    pub fn started(&mut self, node: NodeId, shown: Option<Membership>) {
+        let place = &mut self.nodes[node.index()];
+        self.changes += 1;
+        place.logged.clear();
+        place.first = place.first.or(shown);
+        place.base = place.first;
+        // A node that joins later may start without any member. The cluster starts with the members that the others
+        // show.
+        if self.committed.is_empty() {
+            self.committed.extend(place.first.filter(|first| !first.voters.is_empty()).map(|first| (0, first)));
+        }
+    }
+
+    /// `node` shows another configuration than before. That counts as a change only where no log holds configurations.
+    pub(crate) fn shows_another(&mut self) {
+        self.changes += u64::from(self.is_empty());
+    }
+
+    /// `node`'s log now ends before `from`.
+    #[inline]
+    pub fn truncated(&mut self, node: NodeId, from: u64) {
+        let logged = &mut self.nodes[node.index()].logged;
+        while logged.pop_if(|(index, _)| *index >= from).is_some() {
+            self.changes += 1;
+        }
+    }
+
+    /// A snapshot has taken the place of `node`'s log up to `index`.
+    pub fn installed(&mut self, node: NodeId, index: u64) {
+        let committed = self.committed.iter().rfind(|(known, _)| *known <= index);
+        let place = &mut self.nodes[node.index()];
+        self.changes += 1;
+        place.base = committed.map(|(_, membership)| *membership).or(place.base);
+        place.logged.clear();
+    }
+
+    /// `node` appends an entry of `term` at `index` that holds `membership`.
+    pub(crate) fn record(&mut self, node: NodeId, (index, term): (u64, u64), membership: Membership) {
+        self.changes += 1;
+        self.known.insert((index, term), membership);
+        self.last_known = self.last_known.max(index);
+        self.nodes[node.index()].logged.push((index, membership));
+    }
+
+    /// The entry of `term` at `index` is the next of the committed log.
+    #[inline]
+    pub(crate) fn record_committed(&mut self, index: u64, term: u64) {
+        if let Some(membership) = self.known_at(index, term) {
+            self.changes += 1;
+            self.committed.push((index, membership));
+        }
+    }
+
+    // ---- What can be asked ----
+
+    /// Whether no log was seen to hold a configuration.
+    #[inline]
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.known.is_empty()
+    }
+
+    /// A number that grows with every change: two equal numbers mean equal configurations.
+    #[must_use]
+    pub fn changes(&self) -> u64 {
+        self.changes
+    }
+
+    /// The configuration that the entry of `term` at `index` holds, if it was seen to hold one.
+    #[inline]
+    pub(crate) fn known_at(&self, index: u64, term: u64) -> Option<Membership> {
+        if index > self.last_known { None } else { self.known.get(&(index, term)).copied() }
+    }
+
+    /// The last configuration in `node`'s log, which is the one in force (§6). Where the log holds none, the one that
+    /// came before it.
+    pub(crate) fn in_force(&self, node: NodeId) -> Option<Membership> {
+        let place = &self.nodes[node.index()];
+        place.logged.last().map(|(_, membership)| *membership).or(place.base)
+    }
+
+    /// The configurations in `node`'s log, with their indexes.
+    pub(crate) fn logged(&self, node: NodeId) -> &[(u64, Membership)] {
+        &self.nodes[node.index()].logged
+    }
+
+    /// The configuration that came before those of `node`'s log.
+    pub(crate) fn base(&self, node: NodeId) -> Option<Membership> {
+        self.nodes[node.index()].base
+    }
+
+    /// The last committed configuration and its index.
+    pub(crate) fn last_committed(&self) -> Option<(u64, Membership)> {
+        self.committed.last().copied()
+    }
+
+    /// The last committed configuration, if any log was seen to hold one.
+    #[must_use]
+    pub fn latest_committed(&self) -> Option<Membership> {
+        self.committed.last().map(|(_, membership)| *membership)
+    }
+
+    /// The last configuration of `node`'s log, unless it is among the first `committed` entries: it may still be
+    /// committed, and until then decisions may be made by it.
+    #[must_use]
+    pub fn open(&self, node: NodeId, committed: u64) -> Option<Membership> {
+        let (index, membership) = self.nodes[node.index()].logged.last()?;
+        (*index > committed).then_some(*membership)
+    }
+
+    /// Whether `node` has a vote in any configuration of its log that may yet turn out to be the last one. `committed`
+    /// is the last index that the node knows to be committed. Such a node may have to be elected once more, to commit
+    /// the configuration that leaves it out (dissertation §4.2.2).
+    #[must_use]
+    pub fn may_be_needed(&self, node: NodeId, committed: u64) -> bool {
+        let place = &self.nodes[node.index()];
+        let after = place.logged.partition_point(|(index, _)| *index <= committed);
+        let settled = after.checked_sub(1).map(|last| place.logged[last].1).or(place.base);
+        let open = place.logged[after..].iter().map(|(_, membership)| *membership);
+        settled.into_iter().chain(open).any(|membership| membership.is_voter(node))
+    }
+
+    /// The index of the last configuration of `node`'s log, if that is a joint one.
+    #[must_use]
+    pub fn joint_at(&self, node: NodeId) -> Option<u64> {
+        let (index, membership) = self.nodes[node.index()].logged.last()?;
+        membership.is_joint().then_some(*index)
+    }
+}

@@ -1,0 +1,231 @@
+//! The state of the cluster that the engine and the checkers share: its clocks, and what nodes have shown.
+//!
+//! Only the engine changes it. It tells the checkers a fact first and records the fact here afterwards, so that a
+//! checker can compare the fact with the state before. Nothing here judges. A fact that contradicts earlier ones is
+//! recorded as far as it makes sense, since the checker that would end the run may be switched off.
+
+mod acknowledgements;
+mod committed;
+mod configurations;
+mod leader_contacts;
+mod links;
+mod quorums;
+mod vote_request;
+
+use std::collections::BTreeMap;
+use std::hash::{Hash, Hasher};
+
+pub use acknowledgements::Acknowledgements;
+pub use committed::CommittedLog;
+pub use configurations::Configurations;
+pub use leader_contacts::LeaderContacts;
+pub use links::LogLinks;
+
+pub(crate) use links::Link;
+pub(crate) use vote_request::VoteRequest;
+
+use super::facts::Change;
+use crate::base::choices::Choice;
+use crate::base::clock::Clock;
+use crate::base::membership::Membership;
+use crate::base::node::{NodeId, NodeSet, PerNode};
+use crate::subject::adapter::AnyPlan;
+use crate::subject::adapter::{AnyAdapter, AnyNode, ElectionRules, SubjectInfo};
+use crate::subject::{LogEntry, Observation, Setup, TermAndVote};
+
+/// The plan and the clocks of a run, and the [view](View) of what its nodes have shown.
+#[derive(Clone, Debug)]
+pub(crate) struct Cluster {
+    pub(crate) plan: AnyPlan,
+    pub(crate) subject: &'static SubjectInfo,
+    /// The time of the event that is being executed, in nanoseconds since the start of the run.
+    pub(crate) now_ns: u64,
+    /// The nodes that are up, without the node that is being stepped.
+    pub(crate) running: NodeSet,
+    pub(crate) clocks: PerNode<Clock>,
+    /// By the settings that each node runs with, or will start with.
+    pub(crate) rules: PerNode<ElectionRules>,
+    pub(crate) view: View,
+    /// True if checkers may judge by time: no fault sets or stops a clock, and no search changes the order of events.
+    pub(crate) keeps_time: bool,
+    /// Whether an exhaustive search drives the run.
+    pub(crate) is_searched: bool,
+    /// How much earlier than its deadline a node may be woken: more than 0 where a tape is played.
+    pub(crate) early_ns: u64,
+}
+
+impl Cluster {
+    /// What `node` showed last.
+    #[inline]
+    pub(crate) fn seen(&self, node: NodeId) -> &Observation {
+        &self.view.nodes[node].seen
+    }
+
+    /// The time on the clock of `node`.
+    #[inline]
+    pub(crate) fn local_ns(&self, node: NodeId) -> u64 {
+        self.clocks[node].local_ns(self.now_ns)
+    }
+
+    /// `None` unless the node is [running](Self::running).
+    pub(crate) fn node<'a>(&self, adapter: &'a dyn AnyAdapter, node: NodeId) -> Option<&'a dyn AnyNode> {
+        if self.running.contains(node) { adapter.node(node) } else { None }
+    }
+
+    /// What `node` gets if it starts now. The adapter adds the settings.
+    pub(crate) fn setup(&self, node: NodeId, jitter: Choice) -> Setup<'static, ()> {
+        let (nodes, members) = (self.plan.nodes, self.plan.members);
+        Setup { node, nodes, members, now_ns: self.local_ns(node), settings: &(), jitter }
+    }
+
+    /// True if some disk shows the state of a Raft.
+    pub(crate) fn shows_disks(&self, adapter: &dyn AnyAdapter) -> bool {
+        NodeId::all(self.plan.nodes).any(|node| adapter.disk(node).state().term_and_vote.is_some())
+    }
+
+    /// Those of `nodes` that the cluster has, in ascending order.
+    pub(crate) fn members(&self, nodes: NodeSet) -> impl Iterator<Item = NodeId> + use<> {
+        NodeId::all(self.plan.nodes).filter(move |node| nodes.contains(*node))
+    }
+
+    /// The configuration that `node` uses.
+    pub(crate) fn membership_of(&self, node: NodeId) -> Membership {
+        self.seen(node).membership.unwrap_or(self.view.everyone)
+    }
+
+    /// How long `node` ignores candidates after it has heard from a leader; `None` if it never does.
+    pub(crate) fn silent_for_ns(&self, node: NodeId) -> Option<u64> {
+        self.rules[node].stickiness.map(|silence| silence.for_ns)
+    }
+
+    /// Called when a candidate asks `node` for its vote in `term`. If the node must ignore the candidate, this returns
+    /// the term of the leader that the node has just heard from. `None` if it may listen to the candidate.
+    pub(crate) fn owes_silence_to(&self, node: NodeId, term: u64) -> Option<u64> {
+        let silent_for_ns = self.silent_for_ns(node).filter(|_| self.keeps_time)?;
+        if term <= self.seen(node).term_and_vote.term {
+            return None;
+        }
+        self.view.leader_contacts.broken_by(node, term, self.local_ns(node), silent_for_ns)
+    }
+}
+
+/// What nodes have shown so far: roles, terms, members, logs and commits.
+#[derive(Clone, Debug)]
+pub(crate) struct View {
+    /// How many nodes the cluster has.
+    pub(crate) size: u8,
+    /// The configuration of nodes that show none: all nodes vote.
+    pub(crate) everyone: Membership,
+    pub(crate) nodes: PerNode<NodeView>,
+    /// The log that some node believed to be committed.
+    pub(crate) committed: CommittedLog,
+    /// Every entry that ever stood in a log.
+    pub(crate) links: LogLinks,
+    /// The configurations that logs hold.
+    pub(crate) configurations: Configurations,
+    /// By term, the first node that was seen to lead it.
+    pub(crate) leaders: BTreeMap<u64, NodeId>,
+    /// The latest term that has had a leader.
+    pub(crate) latest_led: u64,
+    /// Whether the subject says what its messages promise ([`Subject::claim`](crate::Subject::claim)).
+    pub(crate) makes_promises: bool,
+    /// True if a message has said which leader its sender [follows](crate::Subject::follows_leader_of).
+    pub(crate) shows_followers: bool,
+    /// Whether the subject shows the role of its nodes.
+    pub(crate) shows_roles: bool,
+    /// Whether the subject shows what is committed. Where it does not, only the answers to clients can be judged.
+    pub(crate) shows_log: bool,
+    pub(crate) leader_contacts: LeaderContacts,
+    /// The vote request that the node being stepped was given, if it was given one.
+    pub(crate) vote_request: Option<Box<VoteRequest>>,
+}
+
+/// A search compares states by this hash. It leaves out times, which a search does not have, and the vote request,
+/// which is `None` between two events.
+impl Hash for View {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        let Self { nodes, committed, links, configurations, leaders, latest_led, makes_promises, shows_log, .. } = self;
+        (nodes, committed, links, configurations, leaders, latest_led, makes_promises, shows_log).hash(hasher);
+    }
+}
+
+/// What one node has shown.
+#[derive(Clone, Hash, Debug, Default)]
+pub(crate) struct NodeView {
+    /// What it showed last; [`Observation::log_changed_from`] is cleared.
+    pub(crate) seen: Observation,
+    /// Counts the changes of its configuration.
+    pub(crate) configuration: u64,
+    /// Its log in memory. Where a snapshot has taken the place of entries, the committed ones stand in for them.
+    pub(crate) log: Vec<LogEntry>,
+    /// What its disk says of its term and vote.
+    pub(crate) durable: TermAndVote,
+    /// The last index of the snapshot on its disk; 0: there is none.
+    pub(crate) durable_snapshot: u64,
+    /// The last index of the snapshot that it started from; 0: there was none.
+    pub(crate) found_snapshot: u64,
+    /// What it has acknowledged to leaders.
+    pub(crate) acknowledged: Acknowledgements,
+    /// The term in which a fault made its disk lose entries that it had acknowledged.
+    pub(crate) lost_log_in: Option<u64>,
+}
+
+impl View {
+    pub(crate) fn new(size: u8) -> Self {
+        Self {
+            size,
+            everyone: Membership::of_all(size),
+            nodes: PerNode::default(),
+            committed: CommittedLog::default(),
+            links: LogLinks::default(),
+            configurations: Configurations::new(size.into()),
+            leaders: BTreeMap::new(),
+            latest_led: 0,
+            makes_promises: false,
+            shows_followers: false,
+            shows_roles: false,
+            shows_log: false,
+            leader_contacts: LeaderContacts::default(),
+            vote_request: None,
+        }
+    }
+
+    /// The term and index of the last entry of `node`'s log. The log with the later position is more up to date
+    /// (§5.4.1).
+    pub(crate) fn last_position(&self, node: NodeId) -> (u64, u64) {
+        let log = &self.nodes[node].log;
+        (log.last().map_or(0, |entry| entry.term), log.len() as u64)
+    }
+
+    /// The configuration by which the node of `change` has won its election.
+    pub(crate) fn won_by(&self, change: &Change) -> Membership {
+        // Where a change of members is in force once it is applied, a sole voter may win, commit a change and apply it
+        // in one step. It has won by the configuration that it went by before.
+        let shown = if self.configurations.is_empty() {
+            change.before.membership.or(change.now.membership)
+        } else {
+            change.now.membership
+        };
+        shown.unwrap_or(self.everyone)
+    }
+
+    /// `node` starts, for the first time or after a crash. `durable_term` is the term on its disk.
+    ///
+    /// A sole voter may lead a term before its vote for itself is durable. If it crashes before that, the term never
+    /// happened, and the entries that it appended in the term are forgotten: it may fill their places with others.
+    pub(crate) fn restarts(&mut self, node: NodeId, durable_term: Option<u64>) {
+        let view = &mut self.nodes[node];
+        view.seen = Observation::default();
+        let log = std::mem::take(&mut view.log);
+        let Some(durable_term) = durable_term else { return };
+        let is_lost = |(term, leader): (&u64, &NodeId)| (*leader == node).then_some(*term);
+        let lost: Vec<u64> = self.leaders.range(durable_term + 1..).filter_map(is_lost).collect();
+        if lost.is_empty() {
+            return;
+        }
+        self.leaders.retain(|term, _| !lost.contains(term));
+        for (place, entry) in log.iter().enumerate().rev().take_while(|(_, entry)| lost.contains(&entry.term)) {
+            self.links.forget(place as u64 + 1, entry.term);
+        }
+    }
+}
