@@ -1,5 +1,5 @@
-//! Paths and names that programs may use, and that the documentation does not show. Each module here is re-exported as a
-//! whole by the module that it is named after.
+//! Paths and names that programs may use, and that the documentation does not show. Each module here is re-exported as
+//! a whole by the module that it is named after.
 
 #![allow(deprecated)]
 

@@ -38,9 +38,9 @@ pub enum Kind {
     Client,
     /// The latency of a client's request or of its answer. One stream for each client.
     ClientLatency,
-    /// Whether a node is in the core of the healed phase. One stream for each node.
+    /// Whether a node is in the healed set of the healed phase. One stream for each node.
     Heal,
-    /// The state of a node outside that core. One stream for each node.
+    /// The state of a node outside that healed set. One stream for each node.
     HealOutside,
     /// Which event is next, under random priorities.
     Schedule,

@@ -9,7 +9,7 @@ use crate::base::failure::{Failure, FailureKind};
 use crate::cargo_test;
 use crate::plan::error::PlanError;
 use crate::plan::order::{Engine, Pct};
-use crate::report::active_checkers::Judges;
+use crate::report::active_checkers::ActiveCheckers;
 use crate::run::any_scenario::AnyScenario;
 use crate::run::campaign::{Campaign, CampaignReport};
 use crate::run::goals::{check_faults, never_met_by, unsupported_faults};
@@ -76,13 +76,13 @@ fn run(scenario: &AnyScenario, seeds: u64) -> Result<CampaignReport, String> {
     if !unmet.is_empty() {
         return Err(format!("{} runs of scenario {} never met {}", report.runs, scenario.name, unmet.join(", ")));
     }
-    let mut judges = Judges::of(scenario, seeds.clone()).map_err(in_plan)?;
-    if let Some(warning) = judges.unrepeatable.take() {
+    let mut checkers = ActiveCheckers::of(scenario, seeds.clone()).map_err(in_plan)?;
+    if let Some(warning) = checkers.unrepeatable.take() {
         // Unlike `eprintln`, this is shown for a test that passes.
         let _ =
             writeln!(io::stderr(), "\n{}", wrapped(&format!("Warning: {}: {warning}.", scenario.subject().name), 0));
     }
-    if let Some(problem) = judges.unanswered.as_ref().filter(|_| judges.tests_nothing && !is_replay) {
+    if let Some(problem) = checkers.unanswered.as_ref().filter(|_| checkers.tests_nothing && !is_replay) {
         return Err(format!("{} in the scenario {}: {problem}", scenario.subject().name, scenario.name));
     }
     if scenario.engine() == Engine::Time {
@@ -92,7 +92,7 @@ fn run(scenario: &AnyScenario, seeds: u64) -> Result<CampaignReport, String> {
         }
     }
     let unsupported = unsupported_faults(scenario, &report);
-    println!("{} in the scenario {}: {}{unsupported}", scenario.subject().name, scenario.name, judges.text());
+    println!("{} in the scenario {}: {}{unsupported}", scenario.subject().name, scenario.name, checkers.text());
     Ok(report)
 }
 

@@ -9,8 +9,8 @@ pub struct About {
     pub property: &'static str,
 }
 
-/// The properties that the engine itself checks.
-pub(super) const OF_ENGINE: &[About] = &[
+/// The properties that the simulator itself checks.
+pub(super) const OF_SIMULATOR: &[About] = &[
     About {
         name: "runaway",
         property: "no timer fires endlessly at one instant, and the number of messages stays bounded",

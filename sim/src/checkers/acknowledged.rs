@@ -8,7 +8,7 @@ use super::About;
 use crate::base::failure::Violation;
 use crate::base::node::NodeId;
 use crate::subject::{LogEntry, RequestId, Response};
-use crate::world::facts::{Answered, Change, Observer, Question, Verdict};
+use crate::world::facts::{Answered, Change, Checked, Observer, Question};
 use crate::world::view::Cluster;
 
 const NAME: &str = "acknowledged";
@@ -241,12 +241,12 @@ impl Observer for Acknowledged {
     }
 
     #[inline]
-    fn committed(&mut self, _: &Cluster, _: &Change, _: u64, entry: LogEntry) -> Verdict {
+    fn committed(&mut self, _: &Cluster, _: &Change, _: u64, entry: LogEntry) -> Checked {
         Self::committed(self, entry)
     }
 
     #[inline]
-    fn answered(&mut self, cluster: &Cluster, answered: &Answered<'_>) -> Verdict {
+    fn answered(&mut self, cluster: &Cluster, answered: &Answered<'_>) -> Checked {
         let (id, committed) = (answered.id, cluster.view.committed.log());
         match answered.response {
             // Where the subject shows no log, nothing is known of what is committed.

@@ -5,7 +5,7 @@ use super::About;
 use crate::base::failure::Violation;
 use crate::base::node::NodeId;
 use crate::subject::{AppliedDigest, LogEntry};
-use crate::world::facts::{Change, Observer, Verdict};
+use crate::world::facts::{Change, Checked, Observer};
 use crate::world::view::Cluster;
 
 const NAME: &str = "applied";
@@ -68,7 +68,7 @@ pub(crate) use Applied as Checker;
 
 impl Observer for Applied {
     #[inline]
-    fn committed(&mut self, cluster: &Cluster, _: &Change, index: u64, entry: LogEntry) -> Verdict {
+    fn committed(&mut self, cluster: &Cluster, _: &Change, index: u64, entry: LogEntry) -> Checked {
         // This is also called for an entry that differs from the one already committed at `index`. Such an entry is
         // left out.
         if cluster.view.committed.at(index).is_none() {
@@ -78,7 +78,7 @@ impl Observer for Applied {
     }
 
     #[inline]
-    fn stepped(&mut self, cluster: &Cluster, change: &Change) -> Verdict {
+    fn stepped(&mut self, cluster: &Cluster, change: &Change) -> Checked {
         let Change { node, now, .. } = change;
         if let Some(digest) = now.applied.filter(|_| change.applies) {
             self.given(*node, now.applied_index, digest)?;

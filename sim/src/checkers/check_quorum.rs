@@ -13,7 +13,7 @@ use crate::base::membership::Membership;
 use crate::base::node::{MAX_NODES, NodeId, NodeSet};
 use crate::plan::faults::Fault;
 use crate::subject::Role;
-use crate::world::facts::{Envelope, Observer, Start, Verdict};
+use crate::world::facts::{Checked, Envelope, Observer, Start};
 use crate::world::view::Cluster;
 
 const NAME: &str = "check_quorum";
@@ -111,12 +111,12 @@ impl Hash for Checker {
 }
 
 impl Observer for Checker {
-    fn started(&mut self, cluster: &Cluster, _: &Start) -> Verdict {
+    fn started(&mut self, cluster: &Cluster, _: &Start) -> Checked {
         if !std::mem::replace(&mut self.is_prepared, true) && cluster.keeps_time {
             let plan = &cluster.plan;
-            let has_patience = |node| cluster.rules[node].check_quorum_ns.is_some();
+            let has_check_quorum = |node| cluster.rules[node].check_quorum_ns.is_some();
             let upgrades = plan.faults.iter().any(|timed| matches!(timed.fault, Fault::Upgrade { .. }));
-            let may_give_up = upgrades || NodeId::all(plan.nodes).any(has_patience);
+            let may_give_up = upgrades || NodeId::all(plan.nodes).any(has_check_quorum);
             self.contacts = may_give_up.then(Box::default);
         }
         Ok(())
@@ -129,14 +129,14 @@ impl Observer for Checker {
         }
     }
 
-    fn deadline_handled(&mut self, cluster: &Cluster, node: NodeId) -> Verdict {
+    fn deadline_handled(&mut self, cluster: &Cluster, node: NodeId) -> Checked {
         let Some(contacts) = &mut self.contacts else { return Ok(()) };
         let seen = cluster.seen(node);
         if seen.role != Role::Leader || !cluster.running.contains(node) {
             return Ok(());
         }
-        let Some(patience_ns) = cluster.rules[node].check_quorum_ns else { return Ok(()) };
-        let Some(silent_since_ns) = cluster.local_ns(node).checked_sub(patience_ns) else { return Ok(()) };
+        let Some(check_quorum_ns) = cluster.rules[node].check_quorum_ns else { return Ok(()) };
+        let Some(silent_since_ns) = cluster.local_ns(node).checked_sub(check_quorum_ns) else { return Ok(()) };
         let silent_since_ns = cluster.clocks[node].world_ns(silent_since_ns);
         let membership = (cluster.view.nodes[node].configuration, cluster.membership_of(node));
         contacts.goes_on(node, seen.term_and_vote.term, membership, silent_since_ns, cluster.now_ns)

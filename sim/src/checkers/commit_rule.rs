@@ -1,13 +1,14 @@
 //! A leader commits by counting replicas only entries of its own term (§5.4.2, Figure 8).
 //!
 //! Entries of earlier terms are committed together with the first entry of its own term. So the entry at a leader's new
-//! commit index is always one of its own term, unless the subject sets [`Subject::LEARNS_COMMITS_WHILE_LEADING`](crate::Subject::LEARNS_COMMITS_WHILE_LEADING).
+//! commit index is always one of its own term, unless the subject sets
+//! [`Subject::LEARNS_COMMITS_WHILE_LEADING`](crate::Subject::LEARNS_COMMITS_WHILE_LEADING).
 
 use super::About;
 use crate::base::failure::Violation;
 use crate::base::node::NodeId;
 use crate::subject::Role;
-use crate::world::facts::{Change, Observer, Verdict};
+use crate::world::facts::{Change, Checked, Observer};
 use crate::world::view::Cluster;
 
 const NAME: &str = "commit_rule";
@@ -36,7 +37,7 @@ pub(crate) struct Checker;
 
 impl Observer for Checker {
     #[inline]
-    fn commit_moved(&mut self, cluster: &Cluster, change: &Change) -> Verdict {
+    fn commit_moved(&mut self, cluster: &Cluster, change: &Change) -> Checked {
         if change.now.role != Role::Leader {
             return Ok(());
         }

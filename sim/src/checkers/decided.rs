@@ -1,5 +1,5 @@
-//! For protocols that show only what they [decide](crate::Subject::decided): one sequence of commands, which is the same on
-//! all nodes and never changes.
+//! For protocols that show only what they [decide](crate::Subject::decided): one sequence of commands, which is the
+//! same on all nodes and never changes.
 //!
 //! - *Validity*: a client has asked for each command that is decided. A position may also hold no command.
 //! - *Agreement*: no two nodes ever decide differently at the same position. Neither does a node after a restart.
@@ -15,7 +15,7 @@ use crate::base::failure::Violation;
 use crate::base::node::{MAX_NODES, NodeId};
 use crate::subject::LogEntry;
 use crate::subject::adapter::AnyNode;
-use crate::world::facts::{Observer, Question, Start, Verdict};
+use crate::world::facts::{Checked, Observer, Question, Start};
 use crate::world::view::Cluster;
 
 const NAME: &str = "decided";
@@ -103,26 +103,26 @@ pub(crate) use Decided as Checker;
 impl Decided {
     /// Checks again everything that `node` has decided, from the first position on. Called when the node crashes, and
     /// at the end of the run.
-    fn audit(&mut self, cluster: &Cluster, node: NodeId, subject: &dyn AnyNode) -> Verdict {
+    fn audit(&mut self, cluster: &Cluster, node: NodeId, subject: &dyn AnyNode) -> Checked {
         if cluster.subject.shows_decided { self.shows(node, 1, subject.decided(1)).map(|_| ()) } else { Ok(()) }
     }
 }
 
 impl Observer for Decided {
-    fn started(&mut self, _: &Cluster, start: &Start) -> Verdict {
+    fn started(&mut self, _: &Cluster, start: &Start) -> Checked {
         Self::started(self, start.node);
         Ok(())
     }
 
-    fn crashed(&mut self, cluster: &Cluster, node: NodeId, subject: Option<&dyn AnyNode>) -> Verdict {
+    fn crashed(&mut self, cluster: &Cluster, node: NodeId, subject: Option<&dyn AnyNode>) -> Checked {
         subject.map_or(Ok(()), |subject| self.audit(cluster, node, subject))
     }
 
-    fn ended(&mut self, cluster: &Cluster, node: NodeId, subject: &dyn AnyNode) -> Verdict {
+    fn ended(&mut self, cluster: &Cluster, node: NodeId, subject: &dyn AnyNode) -> Checked {
         self.audit(cluster, node, subject)
     }
 
-    fn decides(&mut self, _: &Cluster, node: NodeId, subject: &dyn AnyNode) -> Verdict {
+    fn decides(&mut self, _: &Cluster, node: NodeId, subject: &dyn AnyNode) -> Checked {
         // The last position that the node has shown is checked again. So it is noticed at once if the node has lost it.
         let from = self.shown(node).max(1);
         self.shows(node, from, subject.decided(from)).map(|_| ())

@@ -17,7 +17,7 @@ use crate::base::membership::Membership;
 use crate::base::node::{NodeId, NodeSet, PerNode};
 use crate::subject::adapter::AnyDisk;
 use crate::subject::{Disk, Role};
-use crate::world::facts::{Change, DiskChange, Observer, Start, Verdict};
+use crate::world::facts::{Change, Checked, DiskChange, Observer, Start};
 use crate::world::view::Cluster;
 
 pub(crate) const NAME: &str = "durability";
@@ -66,7 +66,7 @@ impl Durability {
         first: u64,
         disk: &dyn AnyDisk,
         committed: &StateMachineSafety,
-    ) -> Verdict {
+    ) -> Checked {
         if self.loses_last(node, first, disk, committed) {
             self.check(self.last, self.last_under, self.holders(self.last))
         } else {
@@ -101,7 +101,7 @@ impl Durability {
         disk: &dyn AnyDisk,
         in_force: &[Membership],
         committed: &StateMachineSafety,
-    ) -> Verdict {
+    ) -> Checked {
         if !self.loses_last(node, 1, disk, committed) {
             return Ok(());
         }
@@ -144,7 +144,7 @@ impl Durability {
     }
 
     /// Like [`committed`](Self::committed), once `held` is up to date.
-    fn check_committed(&mut self, index: u64, under: &[Membership]) -> Verdict {
+    fn check_committed(&mut self, index: u64, under: &[Membership]) -> Checked {
         let holders = self.holders(index);
         let under = under.iter().find(|under| under.is_quorum(holders)).or(under.first()).copied().unwrap_or_default();
         if index > self.last {
@@ -191,26 +191,26 @@ impl Durability {
 pub(crate) use Durability as Checker;
 
 impl Observer for Durability {
-    fn started(&mut self, cluster: &Cluster, _: &Start) -> Verdict {
+    fn started(&mut self, cluster: &Cluster, _: &Start) -> Checked {
         self.nodes = cluster.plan.nodes;
         Ok(())
     }
 
     #[inline(always)]
-    fn disk_changed(&mut self, cluster: &Cluster, node: NodeId, change: &DiskChange) -> Verdict {
+    fn disk_changed(&mut self, cluster: &Cluster, node: NodeId, change: &DiskChange) -> Checked {
         match change.log_from {
             Some(first) => self.check_changed(node, first, change.disk, &cluster.view.committed),
             None => Ok(()),
         }
     }
 
-    fn disk_lost(&mut self, cluster: &Cluster, node: NodeId, disk: &dyn AnyDisk) -> Verdict {
+    fn disk_lost(&mut self, cluster: &Cluster, node: NodeId, disk: &dyn AnyDisk) -> Checked {
         let in_force = cluster.view.current_memberships(NodeSet::all(cluster.plan.nodes));
         self.check_gone(node, disk, &in_force, &cluster.view.committed)
     }
 
     #[inline]
-    fn stepped(&mut self, cluster: &Cluster, change: &Change) -> Verdict {
+    fn stepped(&mut self, cluster: &Cluster, change: &Change) -> Checked {
         let Change { before, now, .. } = change;
         let is_claimed = change.moves_commit && (change.commits_first || now.role == Role::Leader);
         if !is_claimed || !cluster.shows_disks(change.adapter) {

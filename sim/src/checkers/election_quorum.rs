@@ -11,7 +11,7 @@ use crate::base::membership::Membership;
 use crate::base::node::{NodeId, NodeSet};
 use crate::subject::adapter::AnyAdapter;
 use crate::subject::{Claim, Promise};
-use crate::world::facts::{Change, Observer, Verdict};
+use crate::world::facts::{Change, Checked, Observer};
 use crate::world::view::Cluster;
 
 const NAME: &str = "election_quorum";
@@ -44,14 +44,14 @@ pub(crate) struct Checker {
 }
 
 impl Observer for Checker {
-    fn claimed(&mut self, _: &Cluster, node: NodeId, claim: Claim, _: &dyn AnyAdapter) -> Verdict {
+    fn claimed(&mut self, _: &Cluster, node: NodeId, claim: Claim, _: &dyn AnyAdapter) -> Checked {
         if let Claim::Promises(Promise::Vote { term, candidate }) = claim {
             self.sent.entry((node, term)).or_insert(candidate);
         }
         Ok(())
     }
 
-    fn role_changed(&mut self, cluster: &Cluster, change: &Change) -> Verdict {
+    fn role_changed(&mut self, cluster: &Cluster, change: &Change) -> Checked {
         // Where no vote was ever seen, the subject does not say what its messages promise.
         if !change.is_elected || self.sent.is_empty() {
             return Ok(());

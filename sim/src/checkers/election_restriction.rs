@@ -10,7 +10,7 @@ use crate::base::failure::Violation;
 use crate::base::node::NodeId;
 use crate::subject::adapter::AnyAdapter;
 use crate::subject::{Candidacy, Claim};
-use crate::world::facts::{Observer, Verdict};
+use crate::world::facts::{Checked, Observer};
 use crate::world::view::{Cluster, VoteRequest};
 
 const NAME: &str = "election_restriction";
@@ -73,7 +73,7 @@ fn judge(
 pub(crate) struct Checker;
 
 impl Observer for Checker {
-    fn claimed(&mut self, cluster: &Cluster, node: NodeId, claim: Claim, _: &dyn AnyAdapter) -> Verdict {
+    fn claimed(&mut self, cluster: &Cluster, node: NodeId, claim: Claim, _: &dyn AnyAdapter) -> Checked {
         let Claim::WouldVote { term, candidate } = claim else { return Ok(()) };
         match cluster.view.vote_request.as_deref() {
             Some(request) if (request.voter, request.candidate, request.candidacy.term) == (node, candidate, term) => {
@@ -83,7 +83,7 @@ impl Observer for Checker {
         }
     }
 
-    fn vote_request_handled(&mut self, cluster: &Cluster, request: &VoteRequest) -> Verdict {
+    fn vote_request_handled(&mut self, cluster: &Cluster, request: &VoteRequest) -> Checked {
         // The vote counts as soon as it is in the voter's memory. The reply is perhaps sent only once the vote is
         // durable, and the voter's log may be longer by then.
         let now = cluster.seen(request.voter).term_and_vote;

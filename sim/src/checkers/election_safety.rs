@@ -19,7 +19,7 @@ use crate::base::membership::Membership;
 use crate::base::node::{NodeId, NodeSet};
 use crate::subject::adapter::AnyAdapter;
 use crate::subject::{Claim, Promise, Role, TermAndVote};
-use crate::world::facts::{Appended, Change, Observer, Start, Verdict};
+use crate::world::facts::{Appended, Change, Checked, Observer, Start};
 use crate::world::view::Cluster;
 
 const NAME: &str = "election_safety";
@@ -163,12 +163,12 @@ impl ElectionSafety {
 pub(crate) use ElectionSafety as Checker;
 
 impl Observer for ElectionSafety {
-    fn started(&mut self, _: &Cluster, start: &Start) -> Verdict {
+    fn started(&mut self, _: &Cluster, start: &Start) -> Checked {
         Self::started(self, start.node);
         Ok(())
     }
 
-    fn claimed(&mut self, _: &Cluster, node: NodeId, claim: Claim, adapter: &dyn AnyAdapter) -> Verdict {
+    fn claimed(&mut self, _: &Cluster, node: NodeId, claim: Claim, adapter: &dyn AnyAdapter) -> Checked {
         // One write may take the disk from an earlier term to a later one, so that this vote is never on the disk. The
         // later term rules out any other vote in this term, so the vote counts as durable.
         if let Claim::Promises(Promise::Vote { term, candidate }) = claim
@@ -179,14 +179,14 @@ impl Observer for ElectionSafety {
         Ok(())
     }
 
-    fn vote_written(&mut self, _: &Cluster, node: NodeId, durable: TermAndVote) -> Verdict {
+    fn vote_written(&mut self, _: &Cluster, node: NodeId, durable: TermAndVote) -> Checked {
         if let Some(candidate) = durable.voted_for {
             self.vote_durable(node, durable.term, candidate);
         }
         Ok(())
     }
 
-    fn role_changed(&mut self, cluster: &Cluster, change: &Change) -> Verdict {
+    fn role_changed(&mut self, cluster: &Cluster, change: &Change) -> Checked {
         if !change.is_elected {
             return Ok(());
         }
@@ -202,12 +202,12 @@ impl Observer for ElectionSafety {
         }
     }
 
-    fn appended(&mut self, _: &Cluster, change: &Change, appended: &Appended) -> Verdict {
+    fn appended(&mut self, _: &Cluster, change: &Change, appended: &Appended) -> Checked {
         self.entry_received(change.node, appended.entry.term)
     }
 
     #[inline]
-    fn commit_moved(&mut self, _: &Cluster, change: &Change) -> Verdict {
+    fn commit_moved(&mut self, _: &Cluster, change: &Change) -> Checked {
         if change.now.role == Role::Leader { self.entry_committed(change.term()) } else { Ok(()) }
     }
 }

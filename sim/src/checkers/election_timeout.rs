@@ -14,7 +14,7 @@ use crate::base::failure::Violation;
 use crate::base::node::{NodeId, PerNode};
 use crate::subject::adapter::AnyAdapter;
 use crate::subject::{Claim, Role};
-use crate::world::facts::{Change, Observer, Start, Verdict};
+use crate::world::facts::{Change, Checked, Observer, Start};
 use crate::world::view::{Cluster, VoteRequest};
 
 const NAME: &str = "election_timeout";
@@ -253,7 +253,7 @@ impl Checker {
 
     /// Checks that `node`, which shows another role or term than before, does not campaign too early.
     #[cold]
-    fn judge_role(&mut self, cluster: &Cluster, node: NodeId, role: Role, term: u64) -> Verdict {
+    fn judge_role(&mut self, cluster: &Cluster, node: NodeId, role: Role, term: u64) -> Checked {
         self.note_leader(cluster, node);
         let is_asked_to = match role {
             Role::Follower => false,
@@ -266,7 +266,7 @@ impl Checker {
 
     /// Checks that `node`, which asks to be woken at `deadline_ns`, does not campaign too late.
     #[cold]
-    fn judge_sleep(&mut self, cluster: &Cluster, node: NodeId, deadline_ns: Option<u64>) -> Verdict {
+    fn judge_sleep(&mut self, cluster: &Cluster, node: NodeId, deadline_ns: Option<u64>) -> Checked {
         self.note_leader(cluster, node);
         let now_ns = cluster.local_ns(node);
         // `vote_request_handled` is called only after this, so a vote that the node gives in this very step is not
@@ -284,7 +284,7 @@ impl Checker {
 }
 
 impl Observer for Checker {
-    fn started(&mut self, cluster: &Cluster, start: &Start) -> Verdict {
+    fn started(&mut self, cluster: &Cluster, start: &Start) -> Checked {
         let node = start.node;
         // In a run that plays a tape, a node may notice its deadline a little early.
         let widened = |(shortest_ns, longest_ns): (u64, u64)| {
@@ -300,14 +300,14 @@ impl Observer for Checker {
         self.timeouts.started(node, None, cluster.local_ns(node));
     }
 
-    fn claimed(&mut self, _: &Cluster, _: NodeId, claim: Claim, _: &dyn AnyAdapter) -> Verdict {
+    fn claimed(&mut self, _: &Cluster, _: NodeId, claim: Claim, _: &dyn AnyAdapter) -> Checked {
         if let Claim::HandsOver { term, to } = claim {
             self.handed_over[to] = self.handed_over[to].max(Some(term));
         }
         Ok(())
     }
 
-    fn vote_request_handled(&mut self, cluster: &Cluster, request: &VoteRequest) -> Verdict {
+    fn vote_request_handled(&mut self, cluster: &Cluster, request: &VoteRequest) -> Checked {
         let (voter, now) = (request.voter, cluster.seen(request.voter).term_and_vote);
         if request.is_granted(now) {
             if request.before == now {
@@ -319,7 +319,7 @@ impl Observer for Checker {
         Ok(())
     }
 
-    fn role_changed(&mut self, cluster: &Cluster, change: &Change) -> Verdict {
+    fn role_changed(&mut self, cluster: &Cluster, change: &Change) -> Checked {
         let (node, role, term) = (change.node, change.now.role, change.term());
         if self.timeouts.is_new_role_or_term(node, role, term) {
             self.judge_role(cluster, node, role, term)
@@ -329,7 +329,7 @@ impl Observer for Checker {
     }
 
     #[inline]
-    fn step_ended(&mut self, cluster: &Cluster, node: NodeId, deadline_ns: Option<u64>) -> Verdict {
+    fn step_ended(&mut self, cluster: &Cluster, node: NodeId, deadline_ns: Option<u64>) -> Checked {
         if self.timeouts.may_sleep(node, deadline_ns.unwrap_or(u64::MAX)) {
             return Ok(());
         }

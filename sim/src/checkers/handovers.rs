@@ -12,7 +12,7 @@ use crate::base::membership::Membership;
 use crate::base::node::NodeId;
 use crate::subject::Claim;
 use crate::subject::adapter::AnyAdapter;
-use crate::world::facts::{Observer, Verdict};
+use crate::world::facts::{Checked, Observer};
 use crate::world::view::Cluster;
 
 const NAME: &str = "handovers";
@@ -55,7 +55,7 @@ pub fn asked(leader: NodeId, to: NodeId, last_index: u64, acknowledged: u64) -> 
 pub(crate) struct Checker;
 
 impl Observer for Checker {
-    fn claimed(&mut self, cluster: &Cluster, node: NodeId, claim: Claim, _: &dyn AnyAdapter) -> Verdict {
+    fn claimed(&mut self, cluster: &Cluster, node: NodeId, claim: Claim, _: &dyn AnyAdapter) -> Checked {
         let Claim::HandsOver { term, to } = claim else { return Ok(()) };
         let membership = cluster.membership_of(node);
         // A leader that has lost its vote steps down at once.

@@ -3,7 +3,7 @@
 use super::About;
 use crate::base::failure::Violation;
 use crate::subject::adapter::Invariant;
-use crate::world::facts::{Observer, Verdict};
+use crate::world::facts::{Checked, Observer};
 
 const NAME: &str = "invariant";
 
@@ -15,7 +15,7 @@ pub(super) const ABOUT: &[About] =
 pub(crate) struct Checker;
 
 impl Observer for Checker {
-    fn invariant_due(&mut self, invariant: Invariant<'_>) -> Verdict {
+    fn invariant_due(&mut self, invariant: Invariant<'_>) -> Checked {
         invariant().map_err(|detail| Violation::new(NAME, detail))
     }
 }

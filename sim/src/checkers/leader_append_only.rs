@@ -3,7 +3,7 @@
 use super::About;
 use crate::base::failure::Violation;
 use crate::base::node::NodeId;
-use crate::world::facts::{Change, LogChange, Observer, Verdict};
+use crate::world::facts::{Change, Checked, LogChange, Observer};
 use crate::world::view::Cluster;
 
 const NAME: &str = "leader_append_only";
@@ -30,7 +30,7 @@ pub(crate) struct Checker;
 
 impl Observer for Checker {
     #[inline]
-    fn log_changed(&mut self, _: &Cluster, change: &Change, log: &LogChange) -> Verdict {
+    fn log_changed(&mut self, _: &Cluster, change: &Change, log: &LogChange) -> Checked {
         if !change.stays_leader() {
             return Ok(());
         }

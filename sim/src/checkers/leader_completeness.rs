@@ -10,7 +10,7 @@ use super::log_matching::LogMatching;
 use crate::base::failure::Violation;
 use crate::base::node::NodeId;
 use crate::subject::LogEntry;
-use crate::world::facts::{Change, Observer, Verdict};
+use crate::world::facts::{Change, Checked, Observer};
 use crate::world::view::Cluster;
 
 const NAME: &str = "leader_completeness";
@@ -99,7 +99,7 @@ pub(crate) use LeaderCompleteness as Checker;
 
 impl Observer for LeaderCompleteness {
     #[inline]
-    fn log_recorded(&mut self, cluster: &Cluster, change: &Change) -> Verdict {
+    fn log_recorded(&mut self, cluster: &Cluster, change: &Change) -> Checked {
         if !change.is_elected {
             return Ok(());
         }
@@ -108,7 +108,7 @@ impl Observer for LeaderCompleteness {
     }
 
     #[inline]
-    fn committed(&mut self, cluster: &Cluster, change: &Change, index: u64, entry: LogEntry) -> Verdict {
+    fn committed(&mut self, cluster: &Cluster, change: &Change, index: u64, entry: LogEntry) -> Checked {
         Self::committed(self, change.term(), index, entry, &cluster.view.links)
     }
 }

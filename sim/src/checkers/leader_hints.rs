@@ -5,7 +5,7 @@ use super::About;
 use crate::base::failure::Violation;
 use crate::base::node::NodeId;
 use crate::subject::{Response, Role};
-use crate::world::facts::{Answered, Observer, Verdict};
+use crate::world::facts::{Answered, Checked, Observer};
 use crate::world::view::Cluster;
 
 const NAME: &str = "leader_hints";
@@ -31,7 +31,7 @@ pub(crate) struct Checker;
 
 impl Observer for Checker {
     #[inline]
-    fn answered(&mut self, cluster: &Cluster, answered: &Answered<'_>) -> Verdict {
+    fn answered(&mut self, cluster: &Cluster, answered: &Answered<'_>) -> Checked {
         match answered.response {
             Response::NotLeader { leader: Some(leader) } if cluster.view.shows_roles => {
                 named(answered.node, cluster.seen(answered.node).role, *leader)

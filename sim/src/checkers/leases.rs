@@ -1,16 +1,16 @@
 //! A leader with a lease answers reads without asking other servers. The lease rests on their promise (dissertation
 //! §6.4.1): a server that has answered a message of the leader ignores candidates for the shortest election timeout.
 //!
-//! Two things are wrong: a lease that lasts longer than this silence, and a vote that breaks the promise. Both are
-//! noticed long before another leader is elected and writes, so that a read becomes stale. That is possible because the
-//! checker sees all servers and clocks.
+//! Two things are wrong: a lease that lasts longer than this leader stickiness, and a vote that breaks the promise.
+//! Both are noticed long before another leader is elected and writes, so that a read becomes stale. That is possible
+//! because the checker sees all servers and clocks.
 
 use super::About;
 use crate::base::failure::Violation;
 use crate::base::node::{NodeId, NodeSet};
 use crate::subject::adapter::AnyAdapter;
 use crate::subject::{Claim, Promise, Role};
-use crate::world::facts::{Answered, Observer, Verdict};
+use crate::world::facts::{Answered, Checked, Observer};
 use crate::world::view::Cluster;
 
 const NAME: &str = "leases";
@@ -58,7 +58,7 @@ pub fn outlasts(leader: NodeId, voter: NodeId, vouchers: NodeSet) -> Result<(), 
 pub(crate) struct Checker;
 
 impl Observer for Checker {
-    fn claimed(&mut self, cluster: &Cluster, node: NodeId, claim: Claim, adapter: &dyn AnyAdapter) -> Verdict {
+    fn claimed(&mut self, cluster: &Cluster, node: NodeId, claim: Claim, adapter: &dyn AnyAdapter) -> Checked {
         let Claim::Promises(Promise::Vote { term, candidate }) = claim else { return Ok(()) };
         for leader in NodeId::all(cluster.plan.nodes) {
             // A vote in the leader's own term, or in an earlier one, takes nothing from the leader.
@@ -75,15 +75,15 @@ impl Observer for Checker {
     /// If a leader answers a read by its lease, the lease must end before any node on whose promise it rests listens to
     /// candidates again. Each node measures this time by its own clock.
     #[inline]
-    fn answered(&mut self, cluster: &Cluster, answered: &Answered<'_>) -> Verdict {
+    fn answered(&mut self, cluster: &Cluster, answered: &Answered<'_>) -> Checked {
         let leader = answered.node;
         if !answered.is_read || !cluster.keeps_time || cluster.seen(leader).role != Role::Leader {
             return Ok(());
         }
         let vouchers_at = |world_ns| answered.subject.lease_vouchers(cluster.clocks[leader].local_ns(world_ns));
         for voter in cluster.members(vouchers_at(cluster.now_ns)).filter(|voter| *voter != leader) {
-            let Some(silent_for_ns) = cluster.silent_for_ns(voter) else { continue };
-            let Some(until_ns) = cluster.view.leader_contacts.lasts_until(voter, silent_for_ns) else { continue };
+            let Some(stickiness_ns) = cluster.stickiness_ns(voter) else { continue };
+            let Some(until_ns) = cluster.view.leader_contacts.lasts_until(voter, stickiness_ns) else { continue };
             let over_ns = cluster.clocks[voter].world_ns(until_ns).max(cluster.now_ns);
             outlasts(leader, voter, vouchers_at(over_ns))?;
         }

@@ -11,7 +11,7 @@ use crate::base::failure::Violation;
 use crate::subject::Response;
 use crate::trace::history::{History, Judgement, NAME, Stamp};
 use crate::trace::model_history::ModelHistory;
-use crate::world::facts::{Answered, Arrival, Observer, Question, Verdict};
+use crate::world::facts::{Answered, Arrival, Checked, Observer, Question};
 use crate::world::view::Cluster;
 
 pub(super) const ABOUT: &[About] = &[
@@ -53,7 +53,7 @@ impl Observer for Checker {
     }
 
     #[inline]
-    fn answered(&mut self, _: &Cluster, answered: &Answered<'_>) -> Verdict {
+    fn answered(&mut self, _: &Cluster, answered: &Answered<'_>) -> Checked {
         match answered.response {
             Response::Done { answer, .. } => {
                 self.of_model.done(answered.id, answered.at, || answered.adapter.model_output(answer))?;

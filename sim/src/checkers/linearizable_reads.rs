@@ -9,7 +9,7 @@ use super::About;
 use crate::base::failure::Violation;
 use crate::base::node::NodeId;
 use crate::subject::{RequestId, Response, Role};
-use crate::world::facts::{Answered, Arrival, Observer, Verdict};
+use crate::world::facts::{Answered, Arrival, Checked, Observer};
 use crate::world::view::Cluster;
 
 const NAME: &str = "linearizable_reads";
@@ -98,7 +98,7 @@ impl Observer for LinearizableReads {
     }
 
     #[inline]
-    fn answered(&mut self, cluster: &Cluster, answered: &Answered<'_>) -> Verdict {
+    fn answered(&mut self, cluster: &Cluster, answered: &Answered<'_>) -> Checked {
         let &Answered { node, id, response, is_read, .. } = answered;
         if let Response::Done { index: None, .. } = response
             && cluster.view.shows_log

@@ -9,7 +9,7 @@ use crate::base::failure::Violation;
 use crate::base::node::NodeId;
 use crate::subject::LogEntry;
 use crate::subject::adapter::AnyNode;
-use crate::world::facts::{Appended, Change, Observer, Verdict};
+use crate::world::facts::{Appended, Change, Checked, Observer};
 pub use crate::world::view::LogLinks as LogMatching;
 use crate::world::view::{Cluster, Link};
 
@@ -98,7 +98,7 @@ pub(crate) struct Checker;
 
 impl Observer for Checker {
     #[inline]
-    fn appended(&mut self, _: &Cluster, change: &Change, appended: &Appended) -> Verdict {
+    fn appended(&mut self, _: &Cluster, change: &Change, appended: &Appended) -> Checked {
         let &Appended { index, entry, previous_term, known, .. } = appended;
         match known {
             None => Ok(()),
@@ -107,7 +107,7 @@ impl Observer for Checker {
     }
 
     #[inline]
-    fn log_recorded(&mut self, cluster: &Cluster, change: &Change) -> Verdict {
+    fn log_recorded(&mut self, cluster: &Cluster, change: &Change) -> Checked {
         // The view has the log up to the first entry that the node does not show.
         let recorded = cluster.view.nodes[change.node].log.len() as u64;
         if recorded >= change.now.last_index {
@@ -116,7 +116,7 @@ impl Observer for Checker {
         present(change.node, recorded + 1, change.now.last_index, None).map(|_| ())
     }
 
-    fn ended(&mut self, cluster: &Cluster, node: NodeId, subject: &dyn AnyNode) -> Verdict {
+    fn ended(&mut self, cluster: &Cluster, node: NodeId, subject: &dyn AnyNode) -> Checked {
         let view = &cluster.view.nodes[node];
         let mut entries = (1..).zip(&view.log).skip(view.seen.snapshot_index as usize);
         entries.try_for_each(|(index, entry)| unchanged(node, index, *entry, subject.log_entry(index)))

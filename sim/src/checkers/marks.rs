@@ -5,7 +5,7 @@ use crate::base::membership::Membership;
 use crate::base::node::NodeId;
 use crate::subject::{LogEntry, Role};
 use crate::trace::marks::{Mark, MarkCounts};
-use crate::world::facts::{Appended, Change, LogChange, Observer, SnapshotChange, Verdict};
+use crate::world::facts::{Appended, Change, Checked, LogChange, Observer, SnapshotChange};
 use crate::world::view::Cluster;
 
 pub(super) const ABOUT: &[About] = &[];
@@ -19,7 +19,7 @@ pub(crate) struct Checker {
 }
 
 impl Observer for Checker {
-    fn role_changed(&mut self, cluster: &Cluster, change: &Change) -> Verdict {
+    fn role_changed(&mut self, cluster: &Cluster, change: &Change) -> Checked {
         let Change { before, now, .. } = change;
         let is_deposed = before.role == Role::Leader && change.is_new_term();
         if is_deposed && before.last_index > cluster.view.committed.last_index() {
@@ -33,7 +33,7 @@ impl Observer for Checker {
         Ok(())
     }
 
-    fn snapshot_changed(&mut self, cluster: &Cluster, change: &Change, snapshot: &SnapshotChange) -> Verdict {
+    fn snapshot_changed(&mut self, cluster: &Cluster, change: &Change, snapshot: &SnapshotChange) -> Checked {
         let Change { node, before, now, .. } = change;
         if !snapshot.is_installed || now.snapshot_index <= cluster.view.nodes[*node].found_snapshot {
             return Ok(());
@@ -49,7 +49,7 @@ impl Observer for Checker {
     }
 
     #[inline]
-    fn log_changed(&mut self, cluster: &Cluster, change: &Change, log: &LogChange) -> Verdict {
+    fn log_changed(&mut self, cluster: &Cluster, change: &Change, log: &LogChange) -> Checked {
         let Change { before, now, .. } = change;
         let is_superseded = now.role == Role::Leader && change.term() < cluster.view.latest_led;
         if is_superseded && now.last_index > before.last_index {
@@ -62,7 +62,7 @@ impl Observer for Checker {
     }
 
     #[inline]
-    fn appended(&mut self, cluster: &Cluster, change: &Change, appended: &Appended) -> Verdict {
+    fn appended(&mut self, cluster: &Cluster, change: &Change, appended: &Appended) -> Checked {
         if appended.known.is_none()
             && let Some(membership) = appended.membership
             && change.now.role == Role::Leader
@@ -78,13 +78,13 @@ impl Observer for Checker {
     }
 
     #[inline]
-    fn committed(&mut self, _: &Cluster, change: &Change, _: u64, entry: LogEntry) -> Verdict {
+    fn committed(&mut self, _: &Cluster, change: &Change, _: u64, entry: LogEntry) -> Checked {
         self.commits_older |= entry.term < change.term();
         Ok(())
     }
 
     #[inline]
-    fn stepped(&mut self, cluster: &Cluster, change: &Change) -> Verdict {
+    fn stepped(&mut self, cluster: &Cluster, change: &Change) -> Checked {
         if !change.commits_first {
             return Ok(());
         }

@@ -13,7 +13,7 @@ use crate::base::membership::Membership;
 use crate::base::node::{NodeId, PerNode};
 use crate::subject::adapter::AnyNode;
 use crate::subject::{LogEntry, Observation, Role};
-use crate::world::facts::{Appended, Change, Observer, Verdict};
+use crate::world::facts::{Appended, Change, Checked, Observer};
 use crate::world::view::Cluster;
 pub use crate::world::view::Configurations as Memberships;
 
@@ -272,7 +272,7 @@ impl Hash for Checker {
 
 impl Observer for Checker {
     #[inline]
-    fn appended(&mut self, cluster: &Cluster, change: &Change, appended: &Appended) -> Verdict {
+    fn appended(&mut self, cluster: &Cluster, change: &Change, appended: &Appended) -> Checked {
         let &Appended { index, entry, known, membership, .. } = appended;
         let configurations = &cluster.view.configurations;
         if known.is_some() {
@@ -296,7 +296,7 @@ impl Observer for Checker {
     }
 
     #[inline]
-    fn log_recorded(&mut self, cluster: &Cluster, change: &Change) -> Verdict {
+    fn log_recorded(&mut self, cluster: &Cluster, change: &Change) -> Checked {
         let Some(membership) = change.now.membership else { return Ok(()) };
         let (node, configurations) = (change.node, &cluster.view.configurations);
         let stands = change.is_elected || matches!(change.now.role, Role::PreCandidate | Role::Candidate);
@@ -313,7 +313,7 @@ impl Observer for Checker {
     }
 
     #[inline]
-    fn committed(&mut self, cluster: &Cluster, _: &Change, index: u64, entry: LogEntry) -> Verdict {
+    fn committed(&mut self, cluster: &Cluster, _: &Change, index: u64, entry: LogEntry) -> Checked {
         let configurations = &cluster.view.configurations;
         if cluster.subject.redirects_joint_changes
             && let Some(after) = configurations.known_at(index, entry.term)
@@ -325,7 +325,7 @@ impl Observer for Checker {
     }
 
     #[inline]
-    fn stepped(&mut self, cluster: &Cluster, change: &Change) -> Verdict {
+    fn stepped(&mut self, cluster: &Cluster, change: &Change) -> Checked {
         if cluster.subject.leads_without_vote
             || change.now.role != Role::Leader
             || !change.moves_commit && !change.is_elected
@@ -335,7 +335,7 @@ impl Observer for Checker {
         cluster.view.configurations.leads(change.node, change.now.commit_index)
     }
 
-    fn ended(&mut self, cluster: &Cluster, node: NodeId, subject: &dyn AnyNode) -> Verdict {
+    fn ended(&mut self, cluster: &Cluster, node: NodeId, subject: &dyn AnyNode) -> Checked {
         let snapshot_index = cluster.seen(node).snapshot_index;
         cluster.view.configurations.audit(node, snapshot_index, |index| subject.log_membership(index))
     }

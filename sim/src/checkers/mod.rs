@@ -1,6 +1,6 @@
 //! The properties that must hold, one in each file.
 //!
-//! The engine tells each checker the facts of a run (`Observer` in `facts.rs`). A checker compares them with what it
+//! The simulator tells each checker the facts of a run (`Observer` in `facts.rs`). A checker compares them with what it
 //! remembers and with the view of the cluster, and returns a [`Violation`] if they break its property. The public
 //! functions of each module are the same rules. Each is called when its fact happens. Tests call them with facts that
 //! are written by hand.
@@ -53,8 +53,8 @@ use crate::subject::{Claim, LogEntry, Observation, TermAndVote};
 use crate::trace::history::{History, Stamp};
 use crate::trace::marks::MarkCounts;
 use crate::world::facts::{
-    Answered, Appended, Arrival, Change, DiskChange, Envelope, LogChange, Observer, Question, SnapshotChange, Start,
-    Verdict,
+    Answered, Appended, Arrival, Change, Checked, DiskChange, Envelope, LogChange, Observer, Question, SnapshotChange,
+    Start,
 };
 use crate::world::view::{Cluster, VoteRequest};
 
@@ -80,10 +80,10 @@ macro_rules! checkers {
             off: Vec<&'static str>,
         }
 
-        const PARTS: &[&[About]] = &[$($checker::ABOUT,)* about::OF_ENGINE];
+        const PARTS: &[&[About]] = &[$($checker::ABOUT,)* about::OF_SIMULATOR];
 
         impl Observer for Checkers {
-            fn started(&mut self, cluster: &Cluster, start: &Start) -> Verdict {
+            fn started(&mut self, cluster: &Cluster, start: &Start) -> Checked {
                 $(tell!(self.$checker.started(cluster, start));)*
                 Ok(())
             }
@@ -92,12 +92,12 @@ macro_rules! checkers {
                 $(Observer::stopped(&mut self.$checker, cluster, node);)*
             }
 
-            fn crashed(&mut self, cluster: &Cluster, node: NodeId, subject: Option<&dyn AnyNode>) -> Verdict {
+            fn crashed(&mut self, cluster: &Cluster, node: NodeId, subject: Option<&dyn AnyNode>) -> Checked {
                 $(tell!(self.$checker.crashed(cluster, node, subject));)*
                 Ok(())
             }
 
-            fn ended(&mut self, cluster: &Cluster, node: NodeId, subject: &dyn AnyNode) -> Verdict {
+            fn ended(&mut self, cluster: &Cluster, node: NodeId, subject: &dyn AnyNode) -> Checked {
                 $(tell!(self.$checker.ended(cluster, node, subject));)*
                 Ok(())
             }
@@ -127,91 +127,91 @@ macro_rules! checkers {
                 index: u64,
                 subject: &dyn AnyNode,
                 disk: &dyn AnyDisk,
-            ) -> Verdict {
+            ) -> Checked {
                 $(tell!(self.$checker.acknowledged(cluster, node, term, index, subject, disk));)*
                 Ok(())
             }
 
-            fn claimed(&mut self, cluster: &Cluster, node: NodeId, claim: Claim, adapter: &dyn AnyAdapter) -> Verdict {
+            fn claimed(&mut self, cluster: &Cluster, node: NodeId, claim: Claim, adapter: &dyn AnyAdapter) -> Checked {
                 $(tell!(self.$checker.claimed(cluster, node, claim, adapter));)*
                 Ok(())
             }
 
-            fn vote_request_handled(&mut self, cluster: &Cluster, request: &VoteRequest) -> Verdict {
+            fn vote_request_handled(&mut self, cluster: &Cluster, request: &VoteRequest) -> Checked {
                 $(tell!(self.$checker.vote_request_handled(cluster, request));)*
                 Ok(())
             }
 
             #[inline]
-            fn leads(&mut self, cluster: &Cluster, node: NodeId, now: &Observation, subject: &dyn AnyNode) -> Verdict {
+            fn leads(&mut self, cluster: &Cluster, node: NodeId, now: &Observation, subject: &dyn AnyNode) -> Checked {
                 $(tell!(self.$checker.leads(cluster, node, now, subject));)*
                 Ok(())
             }
 
-            fn role_changed(&mut self, cluster: &Cluster, change: &Change) -> Verdict {
+            fn role_changed(&mut self, cluster: &Cluster, change: &Change) -> Checked {
                 $(tell!(self.$checker.role_changed(cluster, change));)*
                 Ok(())
             }
 
-            fn snapshot_changed(&mut self, cluster: &Cluster, change: &Change, snapshot: &SnapshotChange) -> Verdict {
+            fn snapshot_changed(&mut self, cluster: &Cluster, change: &Change, snapshot: &SnapshotChange) -> Checked {
                 $(tell!(self.$checker.snapshot_changed(cluster, change, snapshot));)*
                 Ok(())
             }
 
             #[inline]
-            fn log_changed(&mut self, cluster: &Cluster, change: &Change, log: &LogChange) -> Verdict {
+            fn log_changed(&mut self, cluster: &Cluster, change: &Change, log: &LogChange) -> Checked {
                 $(tell!(self.$checker.log_changed(cluster, change, log));)*
                 Ok(())
             }
 
             #[inline]
-            fn appended(&mut self, cluster: &Cluster, change: &Change, appended: &Appended) -> Verdict {
+            fn appended(&mut self, cluster: &Cluster, change: &Change, appended: &Appended) -> Checked {
                 $(tell!(self.$checker.appended(cluster, change, appended));)*
                 Ok(())
             }
 
             #[inline(always)]
-            fn log_recorded(&mut self, cluster: &Cluster, change: &Change) -> Verdict {
+            fn log_recorded(&mut self, cluster: &Cluster, change: &Change) -> Checked {
                 $(tell!(self.$checker.log_recorded(cluster, change));)*
                 Ok(())
             }
 
             #[inline]
-            fn commit_moved(&mut self, cluster: &Cluster, change: &Change) -> Verdict {
+            fn commit_moved(&mut self, cluster: &Cluster, change: &Change) -> Checked {
                 $(tell!(self.$checker.commit_moved(cluster, change));)*
                 Ok(())
             }
 
             #[inline]
-            fn committed(&mut self, cluster: &Cluster, change: &Change, index: u64, entry: LogEntry) -> Verdict {
+            fn committed(&mut self, cluster: &Cluster, change: &Change, index: u64, entry: LogEntry) -> Checked {
                 $(tell!(self.$checker.committed(cluster, change, index, entry));)*
                 Ok(())
             }
 
             #[inline(always)]
-            fn stepped(&mut self, cluster: &Cluster, change: &Change) -> Verdict {
+            fn stepped(&mut self, cluster: &Cluster, change: &Change) -> Checked {
                 $(tell!(self.$checker.stepped(cluster, change));)*
                 Ok(())
             }
 
             #[inline]
-            fn applied(&mut self, cluster: &Cluster, node: NodeId, index: u64, subject: &dyn AnyNode) -> Verdict {
+            fn applied(&mut self, cluster: &Cluster, node: NodeId, index: u64, subject: &dyn AnyNode) -> Checked {
                 $(tell!(self.$checker.applied(cluster, node, index, subject));)*
                 Ok(())
             }
 
-            fn decides(&mut self, cluster: &Cluster, node: NodeId, subject: &dyn AnyNode) -> Verdict {
+            fn decides(&mut self, cluster: &Cluster, node: NodeId, subject: &dyn AnyNode) -> Checked {
                 $(tell!(self.$checker.decides(cluster, node, subject));)*
                 Ok(())
             }
 
-            fn invariant_due(&mut self, invariant: Invariant<'_>) -> Verdict {
+            fn invariant_due(&mut self, invariant: Invariant<'_>) -> Checked {
                 $(tell!(self.$checker.invariant_due(invariant));)*
                 Ok(())
             }
 
             #[inline]
-            fn step_ended(&mut self, cluster: &Cluster, node: NodeId, deadline_ns: Option<u64>) -> Verdict {
+            fn step_ended(&mut self, cluster: &Cluster, node: NodeId, deadline_ns: Option<u64>) -> Checked {
                 $(tell!(self.$checker.step_ended(cluster, node, deadline_ns));)*
                 Ok(())
             }
@@ -222,23 +222,23 @@ macro_rules! checkers {
             }
 
             #[inline]
-            fn deadline_handled(&mut self, cluster: &Cluster, node: NodeId) -> Verdict {
+            fn deadline_handled(&mut self, cluster: &Cluster, node: NodeId) -> Checked {
                 $(tell!(self.$checker.deadline_handled(cluster, node));)*
                 Ok(())
             }
 
-            fn vote_written(&mut self, cluster: &Cluster, node: NodeId, durable: TermAndVote) -> Verdict {
+            fn vote_written(&mut self, cluster: &Cluster, node: NodeId, durable: TermAndVote) -> Checked {
                 $(tell!(self.$checker.vote_written(cluster, node, durable));)*
                 Ok(())
             }
 
             #[inline(always)]
-            fn disk_changed(&mut self, cluster: &Cluster, node: NodeId, disk: &DiskChange) -> Verdict {
+            fn disk_changed(&mut self, cluster: &Cluster, node: NodeId, disk: &DiskChange) -> Checked {
                 $(tell!(self.$checker.disk_changed(cluster, node, disk));)*
                 Ok(())
             }
 
-            fn disk_lost(&mut self, cluster: &Cluster, node: NodeId, disk: &dyn AnyDisk) -> Verdict {
+            fn disk_lost(&mut self, cluster: &Cluster, node: NodeId, disk: &dyn AnyDisk) -> Checked {
                 $(tell!(self.$checker.disk_lost(cluster, node, disk));)*
                 Ok(())
             }
@@ -251,7 +251,7 @@ macro_rules! checkers {
                 $(Observer::arrived(&mut self.$checker, cluster, arrival);)*
             }
 
-            fn answered(&mut self, cluster: &Cluster, answered: &Answered<'_>) -> Verdict {
+            fn answered(&mut self, cluster: &Cluster, answered: &Answered<'_>) -> Checked {
                 $(tell!(self.$checker.answered(cluster, answered));)*
                 Ok(())
             }
@@ -338,7 +338,7 @@ impl Checkers {
 
     /// Passes a violation on, unless its checker is switched off.
     #[cold]
-    fn judge(&self, violation: Box<Violation>) -> Verdict {
+    fn judge(&self, violation: Box<Violation>) -> Checked {
         if self.off.contains(&violation.checker) { Ok(()) } else { Err(violation) }
     }
 

@@ -5,7 +5,7 @@ use super::About;
 use crate::base::failure::Violation;
 use crate::base::node::NodeId;
 use crate::subject::TermAndVote;
-use crate::world::facts::{Change, Observer, Start, Verdict};
+use crate::world::facts::{Change, Checked, Observer, Start};
 use crate::world::view::Cluster;
 
 pub(super) const ABOUT: &[About] = &[
@@ -78,28 +78,28 @@ pub fn applied(node: NodeId, before: u64, now: u64) -> Result<(), Box<Violation>
 pub(crate) struct Checker;
 
 impl Observer for Checker {
-    fn started(&mut self, _: &Cluster, start: &Start) -> Verdict {
+    fn started(&mut self, _: &Cluster, start: &Start) -> Checked {
         match (start.disk.state().term_and_vote, &start.found) {
             (Some(durable), Some(found)) => term_after_restart(start.node, durable.term, found.term_and_vote.term),
             _ => Ok(()),
         }
     }
 
-    fn role_changed(&mut self, _: &Cluster, change: &Change) -> Verdict {
+    fn role_changed(&mut self, _: &Cluster, change: &Change) -> Checked {
         term(change.node, change.before.term_and_vote.term, change.term())
     }
 
     #[inline]
-    fn commit_moved(&mut self, _: &Cluster, change: &Change) -> Verdict {
+    fn commit_moved(&mut self, _: &Cluster, change: &Change) -> Checked {
         commit(change.node, change.before.commit_index, change.now.commit_index)
     }
 
     #[inline]
-    fn stepped(&mut self, _: &Cluster, change: &Change) -> Verdict {
+    fn stepped(&mut self, _: &Cluster, change: &Change) -> Checked {
         applied(change.node, change.before.applied_index, change.now.applied_index)
     }
 
-    fn vote_written(&mut self, cluster: &Cluster, node: NodeId, durable: TermAndVote) -> Verdict {
+    fn vote_written(&mut self, cluster: &Cluster, node: NodeId, durable: TermAndVote) -> Checked {
         term_on_disk(node, cluster.view.nodes[node].durable.term, durable.term)
     }
 }

@@ -7,7 +7,7 @@ use crate::base::failure::Violation;
 use crate::base::node::NodeId;
 use crate::subject::adapter::AnyAdapter;
 use crate::subject::{Claim, Promise, TermAndVote};
-use crate::world::facts::{Change, Observer, Start, Verdict};
+use crate::world::facts::{Change, Checked, Observer, Start};
 use crate::world::view::Cluster;
 
 const NAME: &str = "one_vote";
@@ -76,7 +76,7 @@ impl OneVote {
 pub(crate) use OneVote as Checker;
 
 impl Observer for OneVote {
-    fn started(&mut self, _: &Cluster, start: &Start) -> Verdict {
+    fn started(&mut self, _: &Cluster, start: &Start) -> Checked {
         let (Some(durable), Some(found)) = (start.disk.state().term_and_vote, &start.found) else { return Ok(()) };
         if start.disk.has_cached_writes() {
             // The node may have found a vote in the page cache that is not durable. It must only keep one that is.
@@ -86,18 +86,18 @@ impl Observer for OneVote {
         }
     }
 
-    fn claimed(&mut self, _: &Cluster, node: NodeId, claim: Claim, _: &dyn AnyAdapter) -> Verdict {
+    fn claimed(&mut self, _: &Cluster, node: NodeId, claim: Claim, _: &dyn AnyAdapter) -> Checked {
         match claim {
             Claim::Promises(Promise::Vote { term, candidate }) => self.given(node, term, candidate),
             _ => Ok(()),
         }
     }
 
-    fn role_changed(&mut self, _: &Cluster, change: &Change) -> Verdict {
+    fn role_changed(&mut self, _: &Cluster, change: &Change) -> Checked {
         self.remembered(change.node, change.before.term_and_vote, change.now.term_and_vote)
     }
 
-    fn vote_written(&mut self, cluster: &Cluster, node: NodeId, durable: TermAndVote) -> Verdict {
+    fn vote_written(&mut self, cluster: &Cluster, node: NodeId, durable: TermAndVote) -> Checked {
         self.remembered(node, cluster.view.nodes[node].durable, durable)
     }
 }

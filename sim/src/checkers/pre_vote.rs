@@ -11,7 +11,7 @@ use crate::base::membership::Membership;
 use crate::base::node::{MAX_NODES, NodeId, NodeSet};
 use crate::subject::adapter::AnyAdapter;
 use crate::subject::{Claim, Role};
-use crate::world::facts::{Change, Observer, Start, Verdict};
+use crate::world::facts::{Change, Checked, Observer, Start};
 use crate::world::view::Cluster;
 
 const NAME: &str = "pre_vote";
@@ -35,7 +35,7 @@ pub struct PreVotes {
 #[derive(Clone, Hash, Debug, Default)]
 struct Support {
     /// True if the node uses PreVote.
-    asks_first: bool,
+    has_pre_vote: bool,
     /// The latest terms for which the node was granted pre-votes, in ascending order, each with the voters that granted
     /// them.
     voters: Vec<(u64, NodeSet)>,
@@ -46,9 +46,9 @@ struct Support {
 impl PreVotes {
     /// Called when `node` starts or restarts. `asks_first` is true if it uses PreVote. Answers that voters gave before
     /// a crash still count, since they may arrive only now.
-    pub fn started(&mut self, node: NodeId, asks_first: bool) {
+    pub fn started(&mut self, node: NodeId, has_pre_vote: bool) {
         if let Some(support) = self.candidates.get_mut(node.index()) {
-            support.asks_first = asks_first;
+            support.has_pre_vote = has_pre_vote;
         }
     }
 
@@ -87,7 +87,7 @@ impl PreVotes {
     /// it in `term`.
     pub fn campaigns(&self, node: NodeId, term: u64, membership: Membership) -> Result<(), Box<Violation>> {
         let Some(support) = self.candidates.get(node.index()) else { return Ok(()) };
-        if !support.asks_first || self.is_asked_to(node, term) {
+        if !support.has_pre_vote || self.is_asked_to(node, term) {
             return Ok(());
         }
         let place = support.voters.binary_search_by_key(&term, |(term, _)| *term);
@@ -108,12 +108,12 @@ impl PreVotes {
 pub(crate) use PreVotes as Checker;
 
 impl Observer for PreVotes {
-    fn started(&mut self, cluster: &Cluster, start: &Start) -> Verdict {
+    fn started(&mut self, cluster: &Cluster, start: &Start) -> Checked {
         Self::started(self, start.node, cluster.rules[start.node].has_pre_vote);
         Ok(())
     }
 
-    fn claimed(&mut self, _: &Cluster, node: NodeId, claim: Claim, _: &dyn AnyAdapter) -> Verdict {
+    fn claimed(&mut self, _: &Cluster, node: NodeId, claim: Claim, _: &dyn AnyAdapter) -> Checked {
         match claim {
             Claim::WouldVote { term, candidate } => self.would_vote(node, candidate, term),
             Claim::HandsOver { term, to } => self.handed_over(to, term),
@@ -122,7 +122,7 @@ impl Observer for PreVotes {
         Ok(())
     }
 
-    fn role_changed(&mut self, cluster: &Cluster, change: &Change) -> Verdict {
+    fn role_changed(&mut self, cluster: &Cluster, change: &Change) -> Checked {
         let begins =
             change.now.role == Role::Candidate && (change.before.role != Role::Candidate || change.is_new_term());
         if !begins {

@@ -8,7 +8,7 @@ use crate::base::membership::Membership;
 use crate::base::node::{MAX_NODES, NodeId, NodeSet, PerNode};
 use crate::subject::Observation;
 use crate::subject::adapter::AnyNode;
-use crate::world::facts::{Change, Observer, Start, Verdict};
+use crate::world::facts::{Change, Checked, Observer, Start};
 pub use crate::world::view::Acknowledgements;
 use crate::world::view::Cluster;
 
@@ -105,13 +105,13 @@ pub(crate) struct Checker {
 }
 
 impl Observer for Checker {
-    fn started(&mut self, _: &Cluster, start: &Start) -> Verdict {
+    fn started(&mut self, _: &Cluster, start: &Start) -> Checked {
         self.leaders[start.node] = ProgressOrder::default();
         Ok(())
     }
 
     #[inline(never)]
-    fn leads(&mut self, cluster: &Cluster, node: NodeId, now: &Observation, subject: &dyn AnyNode) -> Verdict {
+    fn leads(&mut self, cluster: &Cluster, node: NodeId, now: &Observation, subject: &dyn AnyNode) -> Checked {
         let term = now.term_and_vote.term;
         let order = &mut self.leaders[node];
         if order.term != term {
@@ -144,7 +144,7 @@ impl Observer for Checker {
     }
 
     #[inline]
-    fn log_recorded(&mut self, _: &Cluster, change: &Change) -> Verdict {
+    fn log_recorded(&mut self, _: &Cluster, change: &Change) -> Checked {
         if let Some(membership) = change.now.membership.filter(|_| change.reconfigures) {
             self.leaders[change.node].configured(membership);
         }

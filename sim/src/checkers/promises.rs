@@ -6,7 +6,7 @@ use crate::base::failure::Violation;
 use crate::base::node::NodeId;
 use crate::subject::adapter::{AnyAdapter, AnyDisk, AnyNode, DiskState};
 use crate::subject::{Claim, Disk, LogEntry, Promise, TermAndVote};
-use crate::world::facts::{Observer, Verdict};
+use crate::world::facts::{Checked, Observer};
 use crate::world::view::Cluster;
 
 const NAME: &str = "promises";
@@ -33,7 +33,7 @@ pub fn made(
 }
 
 #[inline(always)]
-fn check(node: NodeId, promise: Promise, entry: Option<LogEntry>, term_now: u64, disk: &dyn AnyDisk) -> Verdict {
+fn check(node: NodeId, promise: Promise, entry: Option<LogEntry>, term_now: u64, disk: &dyn AnyDisk) -> Checked {
     let DiskState { term_and_vote, last_index, snapshot_index } = disk.state();
     let Some(durable) = term_and_vote else { return Ok(()) };
     match promise {
@@ -84,7 +84,7 @@ impl Observer for Checker {
         index: u64,
         subject: &dyn AnyNode,
         disk: &dyn AnyDisk,
-    ) -> Verdict {
+    ) -> Checked {
         // Where a snapshot has replaced the entry in memory, the disk may still hold it. It is the committed one.
         let entry = match index {
             0 => None,
@@ -94,7 +94,7 @@ impl Observer for Checker {
         check(node, promise, entry, cluster.seen(node).term_and_vote.term, disk)
     }
 
-    fn claimed(&mut self, cluster: &Cluster, node: NodeId, claim: Claim, adapter: &dyn AnyAdapter) -> Verdict {
+    fn claimed(&mut self, cluster: &Cluster, node: NodeId, claim: Claim, adapter: &dyn AnyAdapter) -> Checked {
         let Claim::Promises(promise) = claim else { return Ok(()) };
         check(node, promise, None, cluster.seen(node).term_and_vote.term, adapter.disk(node))
     }

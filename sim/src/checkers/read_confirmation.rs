@@ -13,7 +13,7 @@ use crate::base::failure::Violation;
 use crate::base::membership::Membership;
 use crate::base::node::{MAX_NODES, NodeId, NodeSet};
 use crate::subject::{Observation, RequestId, Response, Role};
-use crate::world::facts::{Answered, Arrival, Envelope, Observer, Verdict};
+use crate::world::facts::{Answered, Arrival, Checked, Envelope, Observer};
 use crate::world::view::Cluster;
 
 const NAME: &str = "read_confirmation";
@@ -172,7 +172,7 @@ impl Observer for Checker {
     }
 
     #[inline]
-    fn answered(&mut self, cluster: &Cluster, answered: &Answered<'_>) -> Verdict {
+    fn answered(&mut self, cluster: &Cluster, answered: &Answered<'_>) -> Checked {
         let &Answered { node, id, response, is_read, .. } = answered;
         let Some(confirmations) = self.confirmations.as_mut().filter(|_| is_read) else { return Ok(()) };
         if let Response::Done { index: None, .. } = response

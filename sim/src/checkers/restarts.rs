@@ -12,7 +12,7 @@ use crate::base::node::{NodeId, NodeSet, PerNode};
 use crate::plan::faults::Fault;
 use crate::subject::Role;
 use crate::subject::adapter::AnyAdapter;
-use crate::world::facts::{Change, Observer, Verdict};
+use crate::world::facts::{Change, Checked, Observer};
 use crate::world::view::Cluster;
 
 /// The property has the name `durability`, and is listed there.
@@ -28,7 +28,7 @@ pub(crate) struct Checker {
 
 impl Observer for Checker {
     #[inline]
-    fn stepped(&mut self, cluster: &Cluster, change: &Change) -> Verdict {
+    fn stepped(&mut self, cluster: &Cluster, change: &Change) -> Checked {
         let Change { before, now, .. } = change;
         let is_claimed = change.moves_commit && (change.commits_first || now.role == Role::Leader);
         let is_judged = is_claimed

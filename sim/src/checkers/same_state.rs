@@ -11,7 +11,7 @@ use super::About;
 use crate::base::failure::Violation;
 use crate::base::node::NodeId;
 use crate::subject::adapter::AnyNode;
-use crate::world::facts::{Observer, Verdict};
+use crate::world::facts::{Checked, Observer};
 use crate::world::view::Cluster;
 
 const NAME: &str = "same_state";
@@ -47,7 +47,7 @@ impl SameState {
 pub(crate) use SameState as Checker;
 
 impl Observer for SameState {
-    fn applied(&mut self, _: &Cluster, node: NodeId, index: u64, subject: &dyn AnyNode) -> Verdict {
+    fn applied(&mut self, _: &Cluster, node: NodeId, index: u64, subject: &dyn AnyNode) -> Checked {
         match subject.state_digest() {
             Some(digest) => self.shown(node, index, digest),
             None => Ok(()),

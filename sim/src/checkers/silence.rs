@@ -1,6 +1,6 @@
-//! A server that has just heard from a leader ignores candidates for a while (end of §6; dissertation §4.2.3). It does
-//! not vote for them, does not say that it would, and does not take up their terms. So servers that cannot hear the
-//! leader do not depose it, and leases can rely on this silence.
+//! Leader stickiness: a server that has just heard from a leader ignores candidates for a while (end of §6;
+//! dissertation §4.2.3). It does not vote for them, does not say that it would, and does not take up their terms. So
+//! servers that cannot hear the leader do not depose it, and leases can rely on it.
 //!
 //! This is judged by the messages that were delivered to the voter and by those that it sends, whatever the voter
 //! itself remembers. A vote for a candidate that the leader has asked to campaign is allowed.
@@ -10,7 +10,7 @@ use crate::base::failure::Violation;
 use crate::base::node::NodeId;
 use crate::subject::adapter::AnyAdapter;
 use crate::subject::{Claim, Promise};
-use crate::world::facts::{Observer, Verdict};
+use crate::world::facts::{Checked, Observer};
 pub use crate::world::view::LeaderContacts as Silences;
 use crate::world::view::{Cluster, VoteRequest};
 
@@ -34,7 +34,7 @@ pub enum Listens {
 
 impl Silences {
     /// Called when `voter` does not ignore `candidate` in `term`. Checks that it may listen. It must ignore candidates
-    /// for `silent_for_ns` after it has heard from a leader. `local_ns` is the time on its own clock.
+    /// for `stickiness_ns` after it has heard from a leader. `local_ns` is the time on its own clock.
     ///
     /// # Errors
     /// Where this time is not over. The voter may vote for itself: when it may campaign depends on its election timeout
@@ -46,10 +46,10 @@ impl Silences {
         term: u64,
         how: Listens,
         local_ns: u64,
-        silent_for_ns: u64,
+        stickiness_ns: u64,
     ) -> Result<(), Box<Violation>> {
         let is_own = candidate == voter;
-        match self.broken_by(voter, term, local_ns, silent_for_ns).filter(|_| !is_own) {
+        match self.broken_by(voter, term, local_ns, stickiness_ns).filter(|_| !is_own) {
             None => Ok(()),
             Some(led) => Err(breach(voter, candidate, term, how, led)),
         }
@@ -75,20 +75,20 @@ pub fn breach(voter: NodeId, candidate: NodeId, term: u64, how: Listens, led: u6
 pub(crate) struct Checker;
 
 impl Observer for Checker {
-    fn claimed(&mut self, cluster: &Cluster, node: NodeId, claim: Claim, _: &dyn AnyAdapter) -> Verdict {
+    fn claimed(&mut self, cluster: &Cluster, node: NodeId, claim: Claim, _: &dyn AnyAdapter) -> Checked {
         let (term, candidate, how) = match claim {
             Claim::Promises(Promise::Vote { term, candidate }) => (term, candidate, Listens::Votes),
             Claim::WouldVote { term, candidate } => (term, candidate, Listens::WouldVote),
             _ => return Ok(()),
         };
-        let Some(silent_for_ns) = cluster.silent_for_ns(node).filter(|_| cluster.keeps_time) else { return Ok(()) };
+        let Some(stickiness_ns) = cluster.stickiness_ns(node).filter(|_| cluster.keeps_time) else { return Ok(()) };
         let contacts = &cluster.view.leader_contacts;
-        contacts.listens(node, candidate, term, how, cluster.local_ns(node), silent_for_ns)
+        contacts.listens(node, candidate, term, how, cluster.local_ns(node), stickiness_ns)
     }
 
-    fn vote_request_handled(&mut self, cluster: &Cluster, request: &VoteRequest) -> Verdict {
-        let &VoteRequest { voter, candidate, candidacy, owes_silence_to, .. } = request;
-        match owes_silence_to {
+    fn vote_request_handled(&mut self, cluster: &Cluster, request: &VoteRequest) -> Checked {
+        let &VoteRequest { voter, candidate, candidacy, must_stick_to, .. } = request;
+        match must_stick_to {
             Some(led) if cluster.seen(voter).term_and_vote.term == candidacy.term => {
                 Err(breach(voter, candidate, candidacy.term, Listens::TakesUpTerm, led))
             }

@@ -6,7 +6,7 @@ use super::About;
 use crate::base::failure::Violation;
 use crate::base::node::{NodeId, PerNode};
 use crate::subject::LogEntry;
-use crate::world::facts::{Change, DiskChange, Observer, SnapshotChange, Start, Verdict};
+use crate::world::facts::{Change, Checked, DiskChange, Observer, SnapshotChange, Start};
 use crate::world::view::Cluster;
 
 const NAME: &str = "snapshots";
@@ -126,12 +126,12 @@ pub(crate) struct Checker {
 }
 
 impl Observer for Checker {
-    fn started(&mut self, _: &Cluster, start: &Start) -> Verdict {
+    fn started(&mut self, _: &Cluster, start: &Start) -> Checked {
         let Some(found) = &start.found else { return Ok(()) };
         restarted(start.node, start.disk.state().snapshot_index, found.snapshot_index)
     }
 
-    fn snapshot_changed(&mut self, cluster: &Cluster, change: &Change, snapshot: &SnapshotChange) -> Verdict {
+    fn snapshot_changed(&mut self, cluster: &Cluster, change: &Change, snapshot: &SnapshotChange) -> Checked {
         let Change { node, before, now, .. } = change;
         let index = now.snapshot_index;
         replaced(*node, before.snapshot_index, index)?;
@@ -145,7 +145,7 @@ impl Observer for Checker {
     }
 
     #[inline]
-    fn stepped(&mut self, _: &Cluster, change: &Change) -> Verdict {
+    fn stepped(&mut self, _: &Cluster, change: &Change) -> Checked {
         let Change { node, now, .. } = change;
         if !change.applies {
             return Ok(());
@@ -157,7 +157,7 @@ impl Observer for Checker {
     }
 
     #[inline]
-    fn disk_changed(&mut self, cluster: &Cluster, node: NodeId, change: &DiskChange) -> Verdict {
+    fn disk_changed(&mut self, cluster: &Cluster, node: NodeId, change: &DiskChange) -> Checked {
         let (disk, view) = (change.state, &cluster.view.nodes[node]);
         let snapshot = disk.snapshot_index;
         if snapshot == view.durable_snapshot {

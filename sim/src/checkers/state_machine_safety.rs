@@ -8,7 +8,7 @@ use super::About;
 use crate::base::failure::Violation;
 use crate::base::node::NodeId;
 use crate::subject::LogEntry;
-use crate::world::facts::{Appended, Change, Observer, Verdict};
+use crate::world::facts::{Appended, Change, Checked, Observer};
 use crate::world::view::Cluster;
 pub use crate::world::view::CommittedLog as StateMachineSafety;
 
@@ -87,7 +87,7 @@ pub(crate) struct Checker;
 
 impl Observer for Checker {
     #[inline]
-    fn appended(&mut self, cluster: &Cluster, change: &Change, appended: &Appended) -> Verdict {
+    fn appended(&mut self, cluster: &Cluster, change: &Change, appended: &Appended) -> Checked {
         let &Appended { index, entry, .. } = appended;
         if index > change.before.commit_index {
             return Ok(());
@@ -97,18 +97,18 @@ impl Observer for Checker {
     }
 
     #[inline]
-    fn log_recorded(&mut self, _: &Cluster, change: &Change) -> Verdict {
+    fn log_recorded(&mut self, _: &Cluster, change: &Change) -> Checked {
         let Change { node, before, now, .. } = change;
         StateMachineSafety::kept(*node, before.commit_index, now.last_index)
     }
 
     #[inline]
-    fn committed(&mut self, cluster: &Cluster, change: &Change, index: u64, entry: LogEntry) -> Verdict {
+    fn committed(&mut self, cluster: &Cluster, change: &Change, index: u64, entry: LogEntry) -> Checked {
         cluster.view.committed.at(index).map_or(Ok(()), |known| agrees(change.node, index, entry, known))
     }
 
     #[inline]
-    fn stepped(&mut self, _: &Cluster, change: &Change) -> Verdict {
+    fn stepped(&mut self, _: &Cluster, change: &Change) -> Checked {
         let Change { node, now, .. } = change;
         StateMachineSafety::indexes(*node, now.applied_index, now.commit_index, now.last_index)
     }

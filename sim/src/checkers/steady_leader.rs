@@ -14,7 +14,7 @@ use crate::plan::faults::{Fault, TimedFault};
 use crate::plan::heal::{Heal, Outside};
 use crate::subject::adapter::{AnyAdapter, AnyNode};
 use crate::subject::{Claim, Observation, Role};
-use crate::world::facts::{Change, Observer, Start, Verdict};
+use crate::world::facts::{Change, Checked, Observer, Start};
 use crate::world::view::Cluster;
 
 const NAME: &str = "steady_leader";
@@ -85,7 +85,7 @@ impl Answers {
 /// # Errors
 /// Always.
 #[cold]
-fn would_vote(leader: NodeId, candidate: NodeId) -> Verdict {
+fn would_vote(leader: NodeId, candidate: NodeId) -> Checked {
     Err(Violation::new(NAME, format!("{leader} leads, and tells {candidate} that it would vote for it")))
 }
 
@@ -123,7 +123,7 @@ fn weakened_by(timed: &TimedFault) -> NodeSet {
 }
 
 impl Observer for Checker {
-    fn started(&mut self, cluster: &Cluster, _: &Start) -> Verdict {
+    fn started(&mut self, cluster: &Cluster, _: &Start) -> Checked {
         if !std::mem::replace(&mut self.is_prepared, true) && cluster.keeps_time {
             let weakened = cluster.plan.faults.iter().map(weakened_by);
             self.excused = weakened.fold(NodeSet::default(), NodeSet::union);
@@ -139,7 +139,7 @@ impl Observer for Checker {
         }
     }
 
-    fn claimed(&mut self, cluster: &Cluster, node: NodeId, claim: Claim, _: &dyn AnyAdapter) -> Verdict {
+    fn claimed(&mut self, cluster: &Cluster, node: NodeId, claim: Claim, _: &dyn AnyAdapter) -> Checked {
         if let Claim::WouldVote { candidate, .. } = claim {
             let is_asked = cluster.seen(node).role == Role::Leader && candidate != node;
             let refuses = cluster.rules[node].stickiness.is_some();
@@ -149,31 +149,31 @@ impl Observer for Checker {
     }
 
     #[inline]
-    fn leads(&mut self, _: &Cluster, node: NodeId, _: &Observation, _: &dyn AnyNode) -> Verdict {
+    fn leads(&mut self, _: &Cluster, node: NodeId, _: &Observation, _: &dyn AnyNode) -> Checked {
         match self.would_vote_for[node].take() {
             None => Ok(()),
             Some(candidate) => would_vote(node, candidate),
         }
     }
 
-    fn role_changed(&mut self, cluster: &Cluster, change: &Change) -> Verdict {
+    fn role_changed(&mut self, cluster: &Cluster, change: &Change) -> Checked {
         let (node, before, now) = (change.node, change.before, change.now);
         self.would_vote_for[node] = None;
         let steps_down = before.role == Role::Leader && now.role != Role::Leader && !change.is_new_term();
         let Some(answers) = self.answers.as_deref().filter(|_| steps_down && !self.excused.contains(node)) else {
             return Ok(());
         };
-        let Some(patience_ns) = cluster.rules[node].check_quorum_ns else { return Ok(()) };
-        // In the healed phase, the disk of a leader outside the core may hang.
+        let Some(check_quorum_ns) = cluster.rules[node].check_quorum_ns else { return Ok(()) };
+        // In the healed phase, the disk of a leader outside the healed set may hang.
         let hangs = |heal: &Heal| heal.outside.contains(&Outside::HungDisk);
         if cluster.now_ns >= cluster.plan.duration_ns && cluster.plan.heal.as_ref().is_some_and(hangs) {
             return Ok(());
         }
         // A leader whose writes take so long may take its disk for a stalled one.
-        if cluster.plan.disk.write_ns.1 >= patience_ns / 2 {
+        if cluster.plan.disk.write_ns.1 >= check_quorum_ns / 2 {
             return Ok(());
         }
-        let Some(since_ns) = cluster.local_ns(node).checked_sub(patience_ns / 2) else { return Ok(()) };
+        let Some(since_ns) = cluster.local_ns(node).checked_sub(check_quorum_ns / 2) else { return Ok(()) };
         answers.steps_down(node, change.term(), cluster.membership_of(node), cluster.clocks[node].world_ns(since_ns))
     }
 }

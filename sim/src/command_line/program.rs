@@ -117,7 +117,8 @@ impl Program {
         self
     }
 
-    /// Sets the number of seeds that `fuzz` runs if neither its options nor the environment name any. The default is 20,000.
+    /// Sets the number of seeds that `fuzz` runs if neither its options nor the environment name any. The default is
+    /// 20,000.
     ///
     /// # Panics
     /// If `count` is 0.
@@ -128,8 +129,8 @@ impl Program {
         self
     }
 
-    /// Names subjects and commands that only another build of the program has. A user who asks for one gets an error with
-    /// the command to run instead: `started_by`, followed by the user's arguments.
+    /// Names subjects and commands that only another build of the program has. A user who asks for one gets an error
+    /// with the command to run instead: `started_by`, followed by the user's arguments.
     #[must_use]
     pub fn other_build(
         mut self,

@@ -82,8 +82,8 @@ pub struct Protocol<S: Subject> {
     subject: PhantomData<fn() -> S>,
 }
 
-/// A [`Protocol`] without the type of its subject. Commands with a seed look for the scenario that the user has named, and
-/// commands with a tape take everything from the tape.
+/// A [`Protocol`] without the type of its subject. Commands with a seed look for the scenario that the user has named,
+/// and commands with a tape take everything from the tape.
 pub(super) struct AnyProtocol {
     pub(super) subject: &'static SubjectInfo,
     pub(super) about: &'static str,

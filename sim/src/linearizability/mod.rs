@@ -33,7 +33,8 @@ use search::SearchResult;
 /// A limit for the steps per key that is enough for any history of a few dozen clients, and takes less than a second.
 pub const WORK: u64 = 2_000_000;
 
-/// The result of a check.
+/// The result of a linearizability check.
+#[doc(alias = "CheckResult")]
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Verdict {
     /// The history is linearizable.

@@ -2,7 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-/// What decides which event of a run is next.
+/// The scheduler: what decides which event of a run is next.
+#[doc(alias = "scheduler")]
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Engine {

@@ -33,9 +33,9 @@ enum Part {
     Invariant,
     Claims,
     Leadership,
-    Silence,
+    Stickiness,
     PreVote,
-    Patience,
+    CheckQuorum,
     Following,
     Limits,
     Timeout,
@@ -72,9 +72,9 @@ impl Part {
             Self::Invariant => "Subject::invariant",
             Self::Claims => "Subject::claim",
             Self::Leadership => "Subject::says_of_leader",
-            Self::Silence => "Subject::silence",
+            Self::Stickiness => "Subject::silence",
             Self::PreVote => "Subject::asks_first",
-            Self::Patience => "Subject::patience_ns",
+            Self::CheckQuorum => "Subject::patience_ns",
             Self::Following => "Subject::follows_leader_of",
             Self::Limits => "Subject::over_limit",
             Self::Timeout => "Subject::election_timeout_ns",
@@ -114,9 +114,9 @@ const NEEDS: &[(Part, &[&str])] = &[
     (Part::Invariant, &["invariant"]),
     (Part::Claims, &["promises", "election_quorum", "handovers"]),
     (Part::Leadership, &["election_restriction"]),
-    (Part::Silence, &["silence"]),
+    (Part::Stickiness, &["silence"]),
     (Part::PreVote, &["pre_vote"]),
-    (Part::Patience, &["check_quorum"]),
+    (Part::CheckQuorum, &["check_quorum"]),
     (Part::Following, &["steady_leader"]),
     (Part::Limits, &["limits"]),
     (Part::Timeout, &["election_timeout"]),
@@ -129,7 +129,7 @@ const NEEDS: &[(Part, &[&str])] = &[
 
 /// The checkers of a campaign: those that judged its runs, and those that could not.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct Judges {
+pub(crate) struct ActiveCheckers {
     /// The checkers that judged.
     pub(crate) active: Vec<&'static str>,
     /// The checkers that are switched off.
@@ -153,7 +153,7 @@ const COMPARED: usize = 3;
 /// With fewer requests than this, all may be lost by chance.
 const FEW_REQUESTS: usize = 20;
 
-impl Judges {
+impl ActiveCheckers {
     /// The checkers that judge the runs of `scenario`, as the first of these `seeds` show.
     ///
     /// # Errors
@@ -252,7 +252,8 @@ impl Judges {
     }
 }
 
-/// Says for each missing part how to show it. The checkers that the author of `subject` cannot enable come last, together.
+/// Says for each missing part how to show it. The checkers that the author of `subject` cannot enable come last,
+/// together.
 fn advice(subject: &SubjectInfo, idle: BTreeMap<Part, Vec<&'static str>>) -> Vec<(String, Vec<&'static str>)> {
     let (mut rows, mut unavailable) = (Vec::new(), Vec::new());
     for (part, checkers) in idle {
@@ -287,9 +288,9 @@ fn look_at(world: &AnyWorld, adapter: &mut dyn AnyAdapter, seed: u64, shown: &mu
     add(Part::Heal, plan.heal.is_some() && view.shows_roles);
     for node in NodeId::all(plan.nodes) {
         let rules = cluster.rules[node];
-        add(Part::Silence, rules.stickiness.is_some());
+        add(Part::Stickiness, rules.stickiness.is_some());
         add(Part::PreVote, rules.has_pre_vote);
-        add(Part::Patience, rules.check_quorum_ns.is_some());
+        add(Part::CheckQuorum, rules.check_quorum_ns.is_some());
         add(Part::Timeout, rules.election_timeout_ns.is_some());
         add(Part::Snapshots, cluster.seen(node).snapshot_index > 0);
         if let Some(subject) = cluster.node(adapter, node) {
@@ -330,7 +331,7 @@ fn check_constants(world: &AnyWorld, adapter: &dyn AnyAdapter, shown: &BTreeSet<
 mod tests {
     use super::*;
 
-    /// These have no part in [`NEEDS`]: the engine itself checks them, or what they need is always there.
+    /// These have no part in [`NEEDS`]: the simulator itself checks them, or what they need is always there.
     const ALWAYS: &[&str] = &["acknowledged", "runaway", "honest_peers"];
 
     #[test]
@@ -382,7 +383,7 @@ mod tests {
     #[test]
     fn the_text_says_what_the_others_need_in_lines_of_at_most_100_columns() {
         let many = vec!["a_checker_with_a_name"; 9];
-        let judges = Judges {
+        let checkers = ActiveCheckers {
             active: vec!["runaway"],
             off: vec!["applied"],
             idle: vec![("Subject::claim".to_owned(), many)],
@@ -391,7 +392,7 @@ mod tests {
             hints: Vec::new(),
             unrepeatable: None,
         };
-        let text = judges.text();
+        let text = checkers.text();
         assert!(text.starts_with("1 of 11 ") && text.contains("Switched off: applied."), "{text}");
         assert!(text.lines().all(|line| line.len() <= 100) && text.lines().count() == 6, "{text}");
     }

@@ -41,8 +41,8 @@ pub(crate) struct RunSource {
 
 type DrawPlan = dyn Fn(&mut Choice) -> AnyPlan + Send + Sync;
 
-/// Gives nodes to a run that has not begun, and calls the first function with it. Then calls the second one with a copy of
-/// that run. It repeats this with another copy as long as the last call has returned true.
+/// Gives nodes to a run that has not begun, and calls the first function with it. Then calls the second one with a copy
+/// of that run. It repeats this with another copy as long as the last call has returned true.
 type WithCopies = fn(AnyWorld, UseWorld<'_>, UseWorld<'_>);
 type UseWorld<'a> = &'a mut dyn FnMut(&mut AnyWorld, &mut dyn AnyAdapter) -> bool;
 

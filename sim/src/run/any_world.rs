@@ -64,8 +64,8 @@ impl AnyWorld {
         self
     }
 
-    /// Calls `action` with this run, which has not begun, and an adapter for it. The nodes are dropped afterwards, so the run
-    /// cannot go on. Everything else about it can still be read.
+    /// Calls `action` with this run, which has not begun, and an adapter for it. The nodes are dropped afterwards, so
+    /// the run cannot go on. Everything else about it can still be read.
     pub(crate) fn with_nodes<T>(&mut self, action: impl FnOnce(&mut Self, &mut dyn AnyAdapter) -> T) -> T {
         let (settings, nodes) = (self.plan().settings.clone(), self.plan().nodes);
         settings.with_adapter(nodes, |adapter| action(self, adapter))

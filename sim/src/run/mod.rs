@@ -171,7 +171,8 @@ impl AnyScenario {
         Ok(record(self.world(seed)?, seed))
     }
 
-    /// Repeats the run of `report` if it failed or is one of the sample. The result is a failure if the two runs differ.
+    /// Repeats the run of `report` if it failed or is one of the sample. The result is a failure if the two runs
+    /// differ.
     pub(crate) fn check_repeatable(&self, mut report: RunReport) -> Result<RunReport, PlanError> {
         let seed = report.seed;
         let is_repeated = report.failure.is_some() || seed.is_multiple_of(SAMPLE);

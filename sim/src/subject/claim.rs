@@ -50,8 +50,9 @@ impl From<Promise> for Claim {
     }
 }
 
-/// For how long a node ignores candidates after it has heard from a leader.
+/// Leader stickiness: for how long a node ignores candidates after it has heard from a leader.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[doc(alias = "stickiness", alias = "leader stickiness")]
 pub struct Silence {
     /// The time in nanoseconds on the node's own clock, from the last message of a leader.
     pub for_ns: u64,

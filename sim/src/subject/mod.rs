@@ -366,8 +366,9 @@ pub trait Subject: Sized {
         None
     }
 
-    /// For how long `node`, with these settings, ignores candidates after it has heard from a leader. `None` where it
-    /// does not ignore them, or where this time is not known.
+    /// Leader stickiness: for how long `node`, with these settings, ignores candidates after it has heard from a
+    /// leader. `None` where it does not ignore them, or where this time is not known.
+    #[doc(alias = "stickiness", alias = "leader stickiness")]
     fn silence(settings: &Self::Settings, node: NodeId) -> Option<Silence> {
         let _ = (settings, node);
         None
@@ -375,13 +376,15 @@ pub trait Subject: Sized {
 
     /// True if `node`, with these settings, uses PreVote: it campaigns only after a quorum has said that it would vote
     /// for it ([`Claim::WouldVote`]), or after a leader has asked it to campaign ([`Claim::HandsOver`]).
+    #[doc(alias = "PreVote", alias = "pre_vote")]
     fn asks_first(settings: &Self::Settings, node: NodeId) -> bool {
         let _ = (settings, node);
         false
     }
 
-    /// The longest time in nanoseconds that `node`, with these settings, goes on leading without hearing from a quorum
-    /// (CheckQuorum). It must notice this at a deadline of its own. `None` where it leads on for ever.
+    /// The CheckQuorum timeout: the longest time in nanoseconds that `node`, with these settings, goes on leading
+    /// without hearing from a quorum. It must notice this at a deadline of its own. `None` where it leads on for ever.
+    #[doc(alias = "CheckQuorum", alias = "check_quorum")]
     fn patience_ns(settings: &Self::Settings, node: NodeId) -> Option<u64> {
         let _ = (settings, node);
         None

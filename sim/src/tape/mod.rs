@@ -302,7 +302,8 @@ fn read_settings(
     let Some(settings) = settings.map(RawValue::get) else {
         return subject.read_settings("null").map_err(|_| TapeError("plan.settings: they are missing".to_owned()));
     };
-    // Blanks take the place of the text before the settings, so that an error names its line and column in the whole tape.
+    // Blanks take the place of the text before the settings, so that an error names its line and column in the whole
+    // tape.
     let before = json.bytes().take(settings.as_ptr().addr() - json.as_ptr().addr());
     let blanks: String = before.map(|byte| if byte == b'\n' { '\n' } else { ' ' }).collect();
     subject.read_settings(&(blanks + settings)).map_err(|error| json_error("plan.settings", &error))

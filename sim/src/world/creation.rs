@@ -9,7 +9,7 @@ use super::search::by_priority::ByPriority;
 
 use super::clients::client::Client;
 use super::facts::Observer;
-use super::faults::budget::Atlas;
+use super::faults::budget::DamageBudget;
 use super::network::links::Links;
 use super::nodes::outputs::Unfinished;
 use super::tape::{EARLY_NS, TapedRun};
@@ -59,7 +59,7 @@ impl<O: Observer> Simulator<O> {
             unfinished: Unfinished::default(),
             faults: plan.faults.iter().map(|timed| timed.fault).collect(),
             ambushes: Ambushes::default(),
-            atlas: Atlas::default(),
+            damage_budget: DamageBudget::default(),
             slowed_by_ns: 0,
             ends_ns: plan.duration_ns,
             healed_phase: None,

@@ -1,4 +1,4 @@
-//! The facts that the engine reports while a run goes on, and the trait [`Observer`] that receives them.
+//! The facts that the simulator reports while a run goes on, and the trait [`Observer`] that receives them.
 
 use super::view::{Cluster, Link, VoteRequest};
 use crate::base::failure::Violation;
@@ -9,13 +9,13 @@ use crate::subject::adapter::{AnyAdapter, AnyDisk, AnyNode, DiskState, Handle, I
 use crate::subject::{Claim, LogEntry, Observation, RequestId, Response, Role, TermAndVote};
 use crate::trace::history::Stamp;
 
-/// The judgement of an observer on a fact: an error if the fact violates a property.
-pub(crate) type Verdict = Result<(), Box<Violation>>;
+/// The result of a check: an error if a property is violated.
+pub(crate) type Checked = Result<(), Box<Violation>>;
 
 /// Receives every fact of a run. Each checker implements this, and so does [`Checkers`](crate::checkers::Checkers),
 /// which passes the facts on to all of them.
 ///
-/// The engine calls each method when the fact happens. The [`Cluster`] is then as it was just before: the engine
+/// The simulator calls each method when the fact happens. The [`Cluster`] is then as it was just before: the simulator
 /// records the fact after the call. An observer implements the methods of the facts that it needs. The others are
 /// inlined, and cost nothing.
 ///
@@ -37,7 +37,7 @@ pub(crate) trait Observer {
 
     /// A node has started, for the first time or again.
     #[inline(always)]
-    fn started(&mut self, _: &Cluster, _: &Start) -> Verdict {
+    fn started(&mut self, _: &Cluster, _: &Start) -> Checked {
         Ok(())
     }
 
@@ -48,13 +48,13 @@ pub(crate) trait Observer {
     /// A node has crashed. `subject` is the node as it was before, and `None` if it was not running or did not [show its
     /// state](crate::Subject::shows_state). Its disk has what the crash has left.
     #[inline(always)]
-    fn crashed(&mut self, _: &Cluster, _: NodeId, _subject: Option<&dyn AnyNode>) -> Verdict {
+    fn crashed(&mut self, _: &Cluster, _: NodeId, _subject: Option<&dyn AnyNode>) -> Checked {
         Ok(())
     }
 
     /// The run is over. Called for each node that is up and [shows its state](crate::Subject::shows_state).
     #[inline(always)]
-    fn ended(&mut self, _: &Cluster, _: NodeId, _: &dyn AnyNode) -> Verdict {
+    fn ended(&mut self, _: &Cluster, _: NodeId, _: &dyn AnyNode) -> Checked {
         Ok(())
     }
 
@@ -83,20 +83,20 @@ pub(crate) trait Observer {
         _index: u64,
         _: &dyn AnyNode,
         _: &dyn AnyDisk,
-    ) -> Verdict {
+    ) -> Checked {
         Ok(())
     }
 
     /// A node has sent a message that binds it to `claim`, which is no acknowledgement. Called before the node's next
     /// write completes.
     #[inline(always)]
-    fn claimed(&mut self, _: &Cluster, _: NodeId, _claim: Claim, _: &dyn AnyAdapter) -> Verdict {
+    fn claimed(&mut self, _: &Cluster, _: NodeId, _claim: Claim, _: &dyn AnyAdapter) -> Checked {
         Ok(())
     }
 
     /// A node has been stepped with a vote request.
     #[inline(always)]
-    fn vote_request_handled(&mut self, _: &Cluster, _: &VoteRequest) -> Verdict {
+    fn vote_request_handled(&mut self, _: &Cluster, _: &VoteRequest) -> Checked {
         Ok(())
     }
 
@@ -104,80 +104,80 @@ pub(crate) trait Observer {
 
     /// A node that leads has been stepped. Called before all methods below, and also where the node shows nothing new.
     #[inline(always)]
-    fn leads(&mut self, _: &Cluster, _: NodeId, _now: &Observation, _: &dyn AnyNode) -> Verdict {
+    fn leads(&mut self, _: &Cluster, _: NodeId, _now: &Observation, _: &dyn AnyNode) -> Checked {
         Ok(())
     }
 
     /// A node shows another role, term or vote than before.
     #[inline(always)]
-    fn role_changed(&mut self, _: &Cluster, _: &Change) -> Verdict {
+    fn role_changed(&mut self, _: &Cluster, _: &Change) -> Checked {
         Ok(())
     }
 
     /// A snapshot has taken the place of more of the node's log.
     #[inline(always)]
-    fn snapshot_changed(&mut self, _: &Cluster, _: &Change, _: &SnapshotChange) -> Verdict {
+    fn snapshot_changed(&mut self, _: &Cluster, _: &Change, _: &SnapshotChange) -> Checked {
         Ok(())
     }
 
     /// The node's log has changed.
     #[inline(always)]
-    fn log_changed(&mut self, _: &Cluster, _: &Change, _: &LogChange) -> Verdict {
+    fn log_changed(&mut self, _: &Cluster, _: &Change, _: &LogChange) -> Checked {
         Ok(())
     }
 
     /// The node's log has one more entry.
     #[inline(always)]
-    fn appended(&mut self, _: &Cluster, _: &Change, _: &Appended) -> Verdict {
+    fn appended(&mut self, _: &Cluster, _: &Change, _: &Appended) -> Checked {
         Ok(())
     }
 
     /// The node's log is recorded as it is now.
     #[inline(always)]
-    fn log_recorded(&mut self, _: &Cluster, _: &Change) -> Verdict {
+    fn log_recorded(&mut self, _: &Cluster, _: &Change) -> Checked {
         Ok(())
     }
 
     /// The node's commit index has moved.
     #[inline(always)]
-    fn commit_moved(&mut self, _: &Cluster, _: &Change) -> Verdict {
+    fn commit_moved(&mut self, _: &Cluster, _: &Change) -> Checked {
         Ok(())
     }
 
     /// The node is the first to commit the entry at `index`, or commits another entry there than the cluster has.
     #[inline(always)]
-    fn committed(&mut self, _: &Cluster, _: &Change, _index: u64, _: LogEntry) -> Verdict {
+    fn committed(&mut self, _: &Cluster, _: &Change, _index: u64, _: LogEntry) -> Checked {
         Ok(())
     }
 
     /// All that the step has changed is recorded.
     #[inline(always)]
-    fn stepped(&mut self, _: &Cluster, _: &Change) -> Verdict {
+    fn stepped(&mut self, _: &Cluster, _: &Change) -> Checked {
         Ok(())
     }
 
     /// A node has applied entries up to `index`, or a snapshot up to there. Called last.
     #[inline(always)]
-    fn applied(&mut self, _: &Cluster, _: NodeId, _index: u64, _: &dyn AnyNode) -> Verdict {
+    fn applied(&mut self, _: &Cluster, _: NodeId, _index: u64, _: &dyn AnyNode) -> Checked {
         Ok(())
     }
 
     /// A node of a protocol that shows only what it has [decided](crate::Subject::decided) has been stepped.
     #[inline(always)]
-    fn decides(&mut self, _: &Cluster, _: NodeId, _: &dyn AnyNode) -> Verdict {
+    fn decides(&mut self, _: &Cluster, _: NodeId, _: &dyn AnyNode) -> Checked {
         Ok(())
     }
 
-    /// A node has crashed, was stepped, or shows its state in the middle of a step. Called last, for subjects that have an
-    /// [invariant](crate::Subject::invariant).
+    /// A node has crashed, was stepped, or shows its state in the middle of a step. Called last, for subjects that have
+    /// an [invariant](crate::Subject::invariant).
     #[inline(always)]
-    fn invariant_due(&mut self, _: Invariant<'_>) -> Verdict {
+    fn invariant_due(&mut self, _: Invariant<'_>) -> Checked {
         Ok(())
     }
 
     /// A node has been stepped, and asks to be woken at `deadline_ns` on its own clock.
     #[inline(always)]
-    fn step_ended(&mut self, _: &Cluster, _: NodeId, _deadline_ns: Option<u64>) -> Verdict {
+    fn step_ended(&mut self, _: &Cluster, _: NodeId, _deadline_ns: Option<u64>) -> Checked {
         Ok(())
     }
 
@@ -187,7 +187,7 @@ pub(crate) trait Observer {
 
     /// A node has been stepped because its deadline had come.
     #[inline(always)]
-    fn deadline_handled(&mut self, _: &Cluster, _: NodeId) -> Verdict {
+    fn deadline_handled(&mut self, _: &Cluster, _: NodeId) -> Checked {
         Ok(())
     }
 
@@ -195,19 +195,19 @@ pub(crate) trait Observer {
 
     /// The term or vote on the disk of a node has changed to `durable`.
     #[inline(always)]
-    fn vote_written(&mut self, _: &Cluster, _: NodeId, _durable: TermAndVote) -> Verdict {
+    fn vote_written(&mut self, _: &Cluster, _: NodeId, _durable: TermAndVote) -> Checked {
         Ok(())
     }
 
     /// The disk of a node has changed: a write has become durable, or a fault has removed log entries.
     #[inline(always)]
-    fn disk_changed(&mut self, _: &Cluster, _: NodeId, _: &DiskChange) -> Verdict {
+    fn disk_changed(&mut self, _: &Cluster, _: NodeId, _: &DiskChange) -> Checked {
         Ok(())
     }
 
     /// Nothing is left of a node's disk, and the node never starts again.
     #[inline(always)]
-    fn disk_lost(&mut self, _: &Cluster, _: NodeId, _: &dyn AnyDisk) -> Verdict {
+    fn disk_lost(&mut self, _: &Cluster, _: NodeId, _: &dyn AnyDisk) -> Checked {
         Ok(())
     }
 
@@ -223,7 +223,7 @@ pub(crate) trait Observer {
 
     /// A node answers a request. Whether and when the client hears of it makes no difference.
     #[inline(always)]
-    fn answered(&mut self, _: &Cluster, _: &Answered<'_>) -> Verdict {
+    fn answered(&mut self, _: &Cluster, _: &Answered<'_>) -> Checked {
         Ok(())
     }
 

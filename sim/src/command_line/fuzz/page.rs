@@ -24,7 +24,7 @@ article.fixed{border-color:var(--line)}pre{overflow-wrap:anywhere}
 
 /// The page as HTML.
 pub(super) fn campaign_page(reporter: &Reporter<'_>, tally: &Tally, triage: &Triage) -> String {
-    let (Reporter { session, scenario, judges, missing, .. }, report) = (reporter, &tally.report);
+    let (Reporter { session, scenario, checkers, missing, .. }, report) = (reporter, &tally.report);
     let title = escaped(&format!("{} in the scenario {}", scenario.subject().name, scenario.label()));
     let mut page = format!(
         "<!doctype html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n\
@@ -67,7 +67,7 @@ pub(super) fn campaign_page(reporter: &Reporter<'_>, tally: &Tally, triage: &Tri
         }
         page += "</div>\n";
     }
-    let _ = writeln!(page, "<h2>Checkers</h2>\n<pre>{}</pre>\n</body>\n</html>", escaped(&judges.text()));
+    let _ = writeln!(page, "<h2>Checkers</h2>\n<pre>{}</pre>\n</body>\n</html>", escaped(&checkers.text()));
     page
 }
 

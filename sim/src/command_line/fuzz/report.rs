@@ -22,7 +22,7 @@ use crate::command_line::output::{print, print_json, warn};
 use crate::command_line::progress::Progress;
 use crate::command_line::protocol::{Found, Outcome};
 use crate::command_line::session::Session;
-use crate::report::active_checkers::Judges;
+use crate::report::active_checkers::ActiveCheckers;
 use crate::run::any_scenario::AnyScenario;
 use crate::run::goals::check_faults;
 use crate::run::goals::never_met_by;
@@ -42,7 +42,7 @@ pub(super) struct Reporter<'a> {
     /// The seeds that the campaign is meant to run.
     pub(super) seeds: Range<u64>,
     pub(super) known: Known,
-    pub(super) judges: Judges,
+    pub(super) checkers: ActiveCheckers,
     pub(super) is_guided: bool,
     /// The shards that have not run all their seeds.
     pub(super) missing: Vec<Missing>,
@@ -80,12 +80,12 @@ impl<'a> Reporter<'a> {
             progress.show(|| format!("seed {seed:#x}: finding the checkers that apply"));
             *seed == seeds.start || time.is_none_or(|time| started.elapsed() < (time / 10).max(Duration::from_secs(1)))
         });
-        let judges = Judges::of(&scenario, sample);
+        let checkers = ActiveCheckers::of(&scenario, sample);
         progress.clear();
-        let judges = judges.map_err(|problem| problem.to_string())?;
+        let checkers = checkers.map_err(|problem| problem.to_string())?;
         // The text of a summary has these warnings, but its JSON does not.
         if args.json {
-            judges.warnings().for_each(|warning| warn(warning));
+            checkers.warnings().for_each(|warning| warn(warning));
         }
         let (options, interrupts) = (session.options(target, engine), count_ctrl_c()?);
         Ok(Self {
@@ -96,7 +96,7 @@ impl<'a> Reporter<'a> {
             options,
             seeds,
             known,
-            judges,
+            checkers,
             is_guided: false,
             missing: Vec::new(),
             other_builds: Vec::new(),
@@ -167,7 +167,7 @@ impl<'a> Reporter<'a> {
         }
         problems.extend(triage.problems);
         let is_incomplete = !never_met_by(&self.scenario, &tally.report).is_empty()
-            || self.judges.tests_nothing && self.seeds.end - self.seeds.start > 1
+            || self.checkers.tests_nothing && self.seeds.end - self.seeds.start > 1
             || !self.missing.is_empty();
         let failures = self.known_and_others(tally).1.into_iter().map(|group| &group.failure);
         let code = match exit::code(failures.chain(&triage.unfixed)) {

@@ -109,7 +109,7 @@ pub(super) fn marks(subject: &'static SubjectInfo, totals: &Totals) -> impl Iter
 
 /// Whether the campaign failed, and what the user can do next.
 fn conclusion(text: &mut String, reporter: &Reporter<'_>, tally: &Tally) {
-    let (Reporter { session, scenario, judges, options, missing, .. }, report) = (reporter, &tally.report);
+    let (Reporter { session, scenario, checkers, options, missing, .. }, report) = (reporter, &tally.report);
     let (known, others) = reporter.known_and_others(tally);
     if !missing.is_empty() {
         let _ = writeln!(text, "{}\n", missing_shards(missing));
@@ -137,7 +137,7 @@ fn conclusion(text: &mut String, reporter: &Reporter<'_>, tally: &Tally) {
     }
     if !others.is_empty() {
         failures(text, reporter, tally, &others);
-        for hint in judges.warnings() {
+        for hint in checkers.warnings() {
             let _ = write!(text, "\n\n{}", wrapped(&format!("Warning: {hint}."), 0));
         }
         return;
@@ -158,13 +158,13 @@ fn conclusion(text: &mut String, reporter: &Reporter<'_>, tally: &Tally) {
         return;
     }
     if tally.is_endless() {
-        let _ = write!(text, "No new failure was found: {}\n\nThe same command continues.", judges.text());
+        let _ = write!(text, "No new failure was found: {}\n\nThe same command continues.", checkers.text());
         return;
     }
     let next = tally.next_seed();
     let guided = if reporter.is_guided { " --guided" } else { "" };
     let campaign_options = format!("{options}{guided}{}", reporter.args.known.options());
-    let verdict = match (known.is_empty(), never_met.is_empty() && judges.unanswered.is_none()) {
+    let verdict = match (known.is_empty(), never_met.is_empty() && checkers.unanswered.is_none()) {
         (true, true) => "Nothing was violated",
         (true, false) => "No run failed",
         (false, _) => "No other run failed",
@@ -173,7 +173,7 @@ fn conclusion(text: &mut String, reporter: &Reporter<'_>, tally: &Tally) {
         text,
         "{verdict}: {}{}\n\n\
          Next: more seeds   {} fuzz --seeds {next}..{}{campaign_options}\n      see one run  {}",
-        judges.text(),
+        checkers.text(),
         if never_met.is_empty() { unsupported_faults(scenario, report) } else { String::new() },
         session.command,
         next.saturating_add(tally.seed_count().max(1)),

@@ -71,7 +71,8 @@ pub struct Exploration {
     pub verdict: Verdict,
 }
 
-/// Whether a run within the limits violates a property.
+/// The result of model checking: whether a run within the limits violates a property.
+#[doc(alias = "model checking")]
 #[derive(Clone, PartialEq, Debug)]
 pub enum Verdict {
     /// No run does.

@@ -127,8 +127,8 @@ impl AnyGuide {
         })
     }
 
-    /// Repeats `parent` up to `visit`, and continues a copy with each of `plans`. Empty if runs cannot be copied, or if the run
-    /// does not get there again.
+    /// Repeats `parent` up to `visit`, and continues a copy with each of `plans`. Empty if runs cannot be copied, or if
+    /// the run does not get there again.
     fn continue_copies(&self, parent: &AnyRun, visit: Visit, plans: &[AnyPlan]) -> Vec<Result<AnyRun, PlanError>> {
         let (seed, mut runs) = (parent.tape.seed, Vec::new());
         let Some(with_copies) = self.scenario.source.with_copies else { return runs };

@@ -52,7 +52,7 @@ pub struct Nemesis {
     pub operations_ppm: u32,
     /// How many of a million runs have a [healed phase](Heal) after the faults.
     pub heal_ppm: u32,
-    /// The states that nodes outside the healed core may be in.
+    /// The states that nodes outside the healed set may be in.
     pub outside: Vec<Outside>,
     /// The shortest and the longest time that faults last, as multiples of the longest election timeout.
     pub duration: (u64, u64),

@@ -160,8 +160,8 @@ impl AnySettings {
         all
     }
 
-    /// Calls `action` with a new adapter for a cluster of `nodes`. The adapter is only lent, because the subject may have
-    /// a lifetime.
+    /// Calls `action` with a new adapter for a cluster of `nodes`. The adapter is only lent, because the subject may
+    /// have a lifetime.
     pub(crate) fn with_adapter<T>(&self, nodes: u8, action: impl FnOnce(&mut dyn AnyAdapter) -> T) -> T {
         let (mut action, mut result) = (Some(action), None);
         (self.subject.with_adapter)(self, nodes, &mut |adapter| result = action.take().map(|action| action(adapter)));

@@ -159,7 +159,8 @@ pub(crate) enum Leadership {
     Nothing,
 }
 
-/// What the settings of a node say about elections. Each field is the result of a function of [`Subject`](super::Subject).
+/// What the settings of a node say about elections. Each field is the result of a function of
+/// [`Subject`](super::Subject).
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct ElectionRules {
     pub(crate) stickiness: Option<Silence>,

@@ -93,7 +93,8 @@ impl<S: Subject> AnyNode for S {
 pub(crate) trait AnyDisk {
     fn state(&self) -> DiskState;
     fn entry(&self, index: u64) -> Option<LogEntry>;
-    /// The last index up to which the disk has `log`, given that it has it up to `held`. A snapshot counts as its entries.
+    /// The last index up to which the disk has `log`, given that it has it up to `held`. A snapshot counts as its
+    /// entries.
     fn holds(&self, log: &[LogEntry], held: u64) -> u64;
     fn has_cached_writes(&self) -> bool;
     fn lose_cached_writes(&mut self);

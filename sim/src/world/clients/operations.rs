@@ -5,18 +5,18 @@ use crate::plan::operation::Operation;
 use crate::subject::adapter::AnyAdapter;
 use crate::trace::{Source, What};
 use crate::world::Simulator;
-use crate::world::facts::{Observer, Verdict};
+use crate::world::facts::{Checked, Observer};
 
 impl<O: Observer> Simulator<O> {
     /// An operator asks the leader for the operation with this number in the plan. The operation is dropped if no node
     /// leads, or if the disks of the new leader or of all new voters are destroyed.
     #[inline(never)]
-    pub(in crate::world) fn operator_asks(&mut self, adapter: &mut dyn AnyAdapter, number: usize) -> Verdict {
+    pub(in crate::world) fn operator_asks(&mut self, adapter: &mut dyn AnyAdapter, number: usize) -> Checked {
         if self.is_healed() {
             return Ok(());
         }
         let planned = self.cluster.plan.operations[number].operation;
-        let operation = without_gone(planned, self.atlas.gone());
+        let operation = without_gone(planned, self.damage_budget.gone());
         let leader = self.current_leader();
         let asks = || {
             let says = leader.map_or(String::new(), |leader| format!("──▶ {leader}  "));

@@ -9,7 +9,7 @@ use crate::subject::{LogEntry, RequestId, Role};
 use crate::trace::{Request, Source, What};
 use crate::world::Simulator;
 use crate::world::event::{ClientRequest, Event};
-use crate::world::facts::{Observer, Question, Verdict};
+use crate::world::facts::{Checked, Observer, Question};
 
 /// How often a command is drawn anew where only a read, or only a write, will do. A subject may have no such command.
 pub(in crate::world) const MOST_DRAWS: u32 = 100;
@@ -19,7 +19,7 @@ impl<O: Observer> Simulator<O> {
 
     /// It is time for a client to send its next request.
     #[inline(never)]
-    pub(in crate::world) fn client_wakes(&mut self, adapter: &mut dyn AnyAdapter, client: u16) -> Verdict {
+    pub(in crate::world) fn client_wakes(&mut self, adapter: &mut dyn AnyAdapter, client: u16) -> Checked {
         if self.is_healed() {
             if self.is_probe(client) {
                 self.send_probe(adapter);
@@ -41,7 +41,7 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// Gives a new command to the leader's process, without a network in between. Does nothing if no node leads.
-    fn hand_over_request(&mut self, adapter: &mut dyn AnyAdapter, client: u16, every_ns: u64) -> Verdict {
+    fn hand_over_request(&mut self, adapter: &mut dyn AnyAdapter, client: u16, every_ns: u64) -> Checked {
         if !self.has_taped_requests() {
             self.queue.push(self.cluster.now_ns + every_ns, Event::ClientWakes { client });
         }
@@ -215,7 +215,7 @@ impl<O: Observer> Simulator<O> {
         to: NodeId,
         attempt: u16,
         request: ClientRequest,
-    ) -> Verdict {
+    ) -> Checked {
         let is_lost = !self.links.is_in_reach(to) || !self.cluster.running.contains(to);
         let arrives = || What::Request(describe(adapter, to, &request, is_lost));
         self.trace.note(self.cluster.now_ns, Some(to), Source::Asked(request.id), arrives);

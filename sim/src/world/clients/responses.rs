@@ -7,21 +7,21 @@ use crate::subject::{RequestId, Response};
 use crate::trace::{Source, What};
 use crate::world::Simulator;
 use crate::world::event::{AnswerText, Event};
-use crate::world::facts::{Answered, Observer, Verdict};
+use crate::world::facts::{Answered, Checked, Observer};
 
 impl<O: Observer> Simulator<O> {
     // ---- From the node to the client ----
 
     /// Reports the answers that `node` gave in the step that has just ended, and sends them to the clients.
     #[inline(never)]
-    pub(in crate::world) fn send_responses(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Verdict {
+    pub(in crate::world) fn send_responses(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Checked {
         let mut responses = std::mem::take(&mut self.unfinished.responses);
         for (id, response, is_read) in responses.drain(..) {
             let Some(subject) = adapter.node(node) else { break };
             let answered = Answered { node, subject, adapter, id, response: &response, at: self.stamp(), is_read };
             self.observer.answered(&self.cluster, &answered)?;
             if self.is_healed() {
-                self.note_answer_of_core(adapter, id, matches!(response, Response::Done { .. }));
+                self.note_answer_after_faults(adapter, id, matches!(response, Response::Done { .. }));
             }
             let response = response.map(|answer| AnswerText(adapter.take_answer(answer, self.trace.is_recording())));
             self.send_response(node, id, response);

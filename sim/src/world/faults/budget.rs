@@ -1,4 +1,4 @@
-//! Keeps track of destroyed disks, so that faults never destroy more than Raft can survive.
+//! The damage budget: keeps track of destroyed disks, so that faults never destroy more than Raft can survive.
 //!
 //! Raft survives the loss of disks on two conditions. Every entry that may be committed must still be on a quorum of
 //! other disks. And no node may return under its old id after it has lost what it had promised. The code that draws
@@ -9,11 +9,11 @@ use crate::base::node::NodeSet;
 
 /// The nodes that have lost what they had promised to keep.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Atlas {
+pub(crate) struct DamageBudget {
     gone: NodeSet,
 }
 
-impl Atlas {
+impl DamageBudget {
     /// The nodes whose disks are destroyed. They never start again under their ids.
     pub(crate) fn gone(&self) -> NodeSet {
         self.gone
@@ -31,24 +31,30 @@ impl Atlas {
         self.gone = self.gone.union(nodes);
     }
 
-    /// Says in words whether a core that makes no progress could have done so. `holders` are the nodes that have
-    /// everything committed. `elects` is true if a node of the core could get enough votes in it.
-    pub(crate) fn verdict(&self, core: NodeSet, memberships: &[Membership], holders: NodeSet, elects: bool) -> String {
-        if let Some(membership) = memberships.iter().find(|membership| !membership.is_quorum(core)) {
-            return format!("it had to: {core:?} is no quorum of {membership:?}");
+    /// Says in words whether a healed set that makes no progress could have done so. `holders` are the nodes that have
+    /// everything committed. `elects` is true if a node of the healed set could get enough votes in it.
+    pub(crate) fn verdict(
+        &self,
+        healed: NodeSet,
+        memberships: &[Membership],
+        holders: NodeSet,
+        elects: bool,
+    ) -> String {
+        if let Some(membership) = memberships.iter().find(|membership| !membership.is_quorum(healed)) {
+            return format!("it had to: {healed:?} is no quorum of {membership:?}");
         }
-        if core.intersection(holders).is_empty() {
-            return format!("it had to: nobody of {core:?} has all that is committed");
+        if healed.intersection(holders).is_empty() {
+            return format!("it had to: nobody of {healed:?} has all that is committed");
         }
         if !elects {
-            return format!("it had to: whoever has a vote in {core:?} is refused by those with later logs");
+            return format!("it had to: whoever has a vote in {healed:?} is refused by those with later logs");
         }
         let gone = if self.gone.is_empty() {
             String::new()
         } else {
             format!(" without {:?}, whose disks are gone", self.gone)
         };
-        format!("nothing excuses it: {core:?} is a quorum{gone}, and has all that is committed")
+        format!("nothing excuses it: {healed:?} is a quorum{gone}, and has all that is committed")
     }
 }
 
@@ -60,24 +66,24 @@ mod tests {
     fn no_more_than_a_minority_of_every_configuration_is_lost() {
         let all = NodeSet::all(5);
         let five = Membership::of_all(5);
-        let mut atlas = Atlas::default();
-        assert!(atlas.spares(NodeSet(0b00011), all, &[five]));
-        assert!(!atlas.spares(NodeSet(0b00111), all, &[five]));
-        atlas.lose(NodeSet(0b00011));
-        assert!(!atlas.spares(NodeSet(0b00100), all, &[five]));
+        let mut damage_budget = DamageBudget::default();
+        assert!(damage_budget.spares(NodeSet(0b00011), all, &[five]));
+        assert!(!damage_budget.spares(NodeSet(0b00111), all, &[five]));
+        damage_budget.lose(NodeSet(0b00011));
+        assert!(!damage_budget.spares(NodeSet(0b00100), all, &[five]));
         // During the change to the three remaining nodes, both halves must agree.
         let joint = Membership { voters: NodeSet(0b11100), outgoing: five.voters, learners: NodeSet::default() };
-        assert!(atlas.spares(NodeSet::default(), all, &[joint]));
-        assert!(!atlas.spares(NodeSet(0b00100), all, &[five, joint]));
+        assert!(damage_budget.spares(NodeSet::default(), all, &[joint]));
+        assert!(!damage_budget.spares(NodeSet(0b00100), all, &[five, joint]));
     }
 
     #[test]
-    fn a_core_is_excused_where_it_is_no_quorum_or_has_lost_what_is_committed_or_would_elect_nobody() {
-        let atlas = Atlas::default();
-        let (three, core) = (Membership::of_all(3), NodeSet(0b011));
-        assert!(atlas.verdict(core, &[three], core, true).starts_with("nothing excuses it"));
-        assert!(atlas.verdict(NodeSet(0b001), &[three], core, true).starts_with("it had to"));
-        assert!(atlas.verdict(core, &[three], NodeSet(0b100), true).starts_with("it had to"));
-        assert!(atlas.verdict(core, &[three], core, false).starts_with("it had to"));
+    fn a_healed_set_is_excused_where_it_is_no_quorum_or_has_lost_what_is_committed_or_would_elect_nobody() {
+        let damage_budget = DamageBudget::default();
+        let (three, healed) = (Membership::of_all(3), NodeSet(0b011));
+        assert!(damage_budget.verdict(healed, &[three], healed, true).starts_with("nothing excuses it"));
+        assert!(damage_budget.verdict(NodeSet(0b001), &[three], healed, true).starts_with("it had to"));
+        assert!(damage_budget.verdict(healed, &[three], NodeSet(0b100), true).starts_with("it had to"));
+        assert!(damage_budget.verdict(healed, &[three], healed, false).starts_with("it had to"));
     }
 }

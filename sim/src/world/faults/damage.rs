@@ -11,7 +11,7 @@ use crate::plan::operation::Operation;
 use crate::subject::adapter::{AnyAdapter, DiskState};
 use crate::world::Simulator;
 use crate::world::event::Event;
-use crate::world::facts::{Observer, Verdict};
+use crate::world::facts::{Checked, Observer};
 use crate::world::nodes::host::FOR_GOOD;
 
 impl<O: Observer> Simulator<O> {
@@ -56,7 +56,7 @@ impl<O: Observer> Simulator<O> {
         let all = NodeSet::all(self.cluster.plan.nodes);
         let memberships = self.cluster.view.current_memberships(all);
         self.cluster
-            .members(all.difference(self.atlas.gone()))
+            .members(all.difference(self.damage_budget.gone()))
             .filter(|node| self.hosts[*node].downed_by.is_none())
             .find(|node| !memberships.iter().any(|membership| membership.members().contains(*node)))
     }
@@ -69,7 +69,7 @@ impl<O: Observer> Simulator<O> {
         gone: NodeId,
         fault: usize,
         ask_every_ns: u64,
-    ) -> Verdict {
+    ) -> Checked {
         let leader = self.current_leader();
         let membership = leader.and_then(|leader| self.cluster.seen(leader).membership);
         if membership.is_some_and(|membership| !membership.is_joint() && !membership.members().contains(gone)) {
@@ -77,7 +77,7 @@ impl<O: Observer> Simulator<O> {
         }
         self.queue.push(self.cluster.now_ns.saturating_add(ask_every_ns), Event::FaultEnds { fault });
         let (Some(leader), Some(membership)) = (leader, membership) else { return Ok(()) };
-        let without_gone = |nodes: NodeSet| nodes.difference(self.atlas.gone());
+        let without_gone = |nodes: NodeSet| nodes.difference(self.damage_budget.gone());
         let remaining = without_gone(membership.voters);
         let voters = self.find_spare_node().map_or(remaining, |spare| remaining.with(spare));
         let learners = without_gone(membership.learners).difference(voters);
@@ -96,10 +96,10 @@ impl<O: Observer> Simulator<O> {
 
     /// Crashes `node`, and removes the end of its durable log. Does nothing if the node is down or writing, or if the
     /// other nodes need its log: a quorum of them must have everything that is committed.
-    pub(in crate::world) fn lose_log(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, fault: usize) -> Verdict {
+    pub(in crate::world) fn lose_log(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, fault: usize) -> Checked {
         let host = &self.hosts[node];
         let is_busy = host.downed_by.is_some() || !host.writes.is_empty();
-        if is_busy || !self.cluster.can_do_without(adapter, self.atlas.gone(), node) {
+        if is_busy || !self.cluster.can_do_without(adapter, self.damage_budget.gone(), node) {
             return Ok(());
         }
         self.crash(adapter, node, fault)?;
@@ -164,13 +164,13 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// Crashes `node`, whose disk has lied long enough. Does nothing if an earlier crash has revealed the lie.
-    pub(in crate::world) fn end_lie(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Verdict {
+    pub(in crate::world) fn end_lie(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Checked {
         if self.hosts[node].disk_before_lie.is_some() { self.crash(adapter, node, FOR_GOOD) } else { Ok(()) }
     }
 
     /// Called when `node` has crashed. If its disk has lied about a term, a vote or log entries, the disk is destroyed,
     /// provided that the cluster survives that. If not, the disk turns out to have written everything.
-    pub(in crate::world) fn reveal_lie(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Verdict {
+    pub(in crate::world) fn reveal_lie(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Checked {
         let Some(before) = self.hosts[node].disk_before_lie.take() else { return Ok(()) };
         let now = adapter.disk(node).state();
         let has_lied = before.last_index != now.last_index || before.term_and_vote != now.term_and_vote;
@@ -199,13 +199,13 @@ impl<O: Observer> Simulator<O> {
         let lies = |other: NodeId| self.hosts[other].disk_before_lie.is_some();
         let is_another_lying = self.cluster.members(all).any(|other| other != node && lies(other));
         !is_another_lying
-            && self.atlas.spares(damaged, all, &self.memberships_to_satisfy(adapter, all))
-            && self.cluster.can_do_without(adapter, damaged.union(self.atlas.gone()), node)
+            && self.damage_budget.spares(damaged, all, &self.memberships_to_satisfy(adapter, all))
+            && self.cluster.can_do_without(adapter, damaged.union(self.damage_budget.gone()), node)
     }
 
     /// Destroys the disk of `node`, which is down and never starts again.
-    pub(in crate::world) fn lose_for_good(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Verdict {
-        self.atlas.lose(NodeSet::default().with(node));
+    pub(in crate::world) fn lose_for_good(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Checked {
+        self.damage_budget.lose(NodeSet::default().with(node));
         let host = &mut self.hosts[node];
         (host.downed_by, host.disk_before_lie, host.is_rotten) = (Some(FOR_GOOD), None, false);
         adapter.disk_mut(node).erase();
@@ -216,7 +216,7 @@ impl<O: Observer> Simulator<O> {
 
     /// Called when the faults end. Nodes with a damaged record on their disks never start again. Disks that lie turn
     /// out to have written everything.
-    pub(in crate::world) fn settle_damage(&mut self, adapter: &mut dyn AnyAdapter) -> Verdict {
+    pub(in crate::world) fn settle_damage(&mut self, adapter: &mut dyn AnyAdapter) -> Checked {
         for node in NodeId::all(self.cluster.plan.nodes) {
             if self.hosts[node].is_rotten {
                 self.lose_for_good(adapter, node)?;

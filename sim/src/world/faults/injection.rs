@@ -8,13 +8,13 @@ use crate::subject::adapter::AnyAdapter;
 use crate::trace::{Source, What};
 use crate::world::Simulator;
 use crate::world::event::Event;
-use crate::world::facts::{Observer, Verdict};
+use crate::world::facts::{Checked, Observer};
 use crate::world::network::holds::Hold;
 
 impl<O: Observer> Simulator<O> {
     /// The time of a fault in the plan has come. The fault strikes, or begins to wait for its trigger.
     #[inline(never)]
-    pub(in crate::world) fn fault_starts(&mut self, adapter: &mut dyn AnyAdapter, number: usize) -> Verdict {
+    pub(in crate::world) fn fault_starts(&mut self, adapter: &mut dyn AnyAdapter, number: usize) -> Checked {
         if self.is_healed() {
             return Ok(());
         }
@@ -27,7 +27,7 @@ impl<O: Observer> Simulator<O> {
 
     /// A fault strikes whose trigger has fired.
     #[inline(never)]
-    pub(in crate::world) fn fault_strikes(&mut self, adapter: &mut dyn AnyAdapter, number: usize) -> Verdict {
+    pub(in crate::world) fn fault_strikes(&mut self, adapter: &mut dyn AnyAdapter, number: usize) -> Checked {
         if self.is_healed() {
             return Ok(());
         }
@@ -36,7 +36,7 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// Lets a fault take effect, and schedules its end.
-    fn strike(&mut self, adapter: &mut dyn AnyAdapter, number: usize) -> Verdict {
+    fn strike(&mut self, adapter: &mut dyn AnyAdapter, number: usize) -> Checked {
         let fault = self.faults[number];
         let strikes = || What::Fault { number, says: fault.in_words(self.cluster.subject.message_kinds) };
         self.trace.note(self.cluster.now_ns, None, Source::Fault(number), strikes);
@@ -154,8 +154,8 @@ impl<O: Observer> Simulator<O> {
 
     /// Undoes what a fault has done. After a [`Wipe`](Fault::Wipe), the operator asks for a replacement instead.
     #[inline(never)]
-    pub(in crate::world) fn fault_ends(&mut self, adapter: &mut dyn AnyAdapter, number: usize) -> Verdict {
-        // From here on, nodes outside the healed core stay broken until the run ends.
+    pub(in crate::world) fn fault_ends(&mut self, adapter: &mut dyn AnyAdapter, number: usize) -> Checked {
+        // From here on, nodes outside the healed set stay broken until the run ends.
         if self.is_healed() {
             return Ok(());
         }

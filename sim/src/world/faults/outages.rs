@@ -6,29 +6,29 @@ use crate::plan::faults::Moment;
 use crate::subject::adapter::AnyAdapter;
 use crate::world::Simulator;
 use crate::world::event::Event;
-use crate::world::facts::{Observer, Verdict};
+use crate::world::facts::{Checked, Observer};
 use crate::world::nodes::host::NEVER;
 
 use crate::trace::{Change, Source, What};
 
-/// `fault` is the number of a fault in the plan, or [`FOR_GOOD`](crate::world::nodes::host::FOR_GOOD). A node that it takes down or
-/// pauses comes back when the same fault ends.
+/// `fault` is the number of a fault in the plan, or [`FOR_GOOD`](crate::world::nodes::host::FOR_GOOD). A node that it
+/// takes down or pauses comes back when the same fault ends.
 impl<O: Observer> Simulator<O> {
     // ---- Crashes ----
 
     /// The power of the node's machine fails. Only durable writes are left.
-    pub(in crate::world) fn crash(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, fault: usize) -> Verdict {
+    pub(in crate::world) fn crash(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, fault: usize) -> Checked {
         self.take_down(adapter, node, fault, false)
     }
 
     /// The node's process is killed. Its machine keeps running, and with it the page cache.
-    pub(in crate::world) fn kill(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, fault: usize) -> Verdict {
+    pub(in crate::world) fn kill(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, fault: usize) -> Checked {
         self.take_down(adapter, node, fault, self.cluster.subject.has_cache)
     }
 
     /// Takes a node down, unless it is down already. `keeps_cache` is true if its unfinished writes stay in the page
     /// cache.
-    fn take_down(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, fault: usize, keeps_cache: bool) -> Verdict {
+    fn take_down(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, fault: usize, keeps_cache: bool) -> Checked {
         let host = &mut self.hosts[node];
         if host.downed_by.is_some() {
             return Ok(());
@@ -79,7 +79,7 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// Restarts `node` if `fault` took it down.
-    pub(in crate::world) fn restart(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, fault: usize) -> Verdict {
+    pub(in crate::world) fn restart(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, fault: usize) -> Checked {
         let host = &mut self.hosts[node];
         if host.downed_by != Some(fault) {
             return Ok(());
@@ -98,7 +98,7 @@ impl<O: Observer> Simulator<O> {
         fault: usize,
         nodes: NodeSet,
         down_ns: [u64; MAX_NODES],
-    ) -> Verdict {
+    ) -> Checked {
         let before = self.counts[FaultClass::Crash];
         for node in self.cluster.members(nodes) {
             let down_ns = down_ns[node.index()];
@@ -118,7 +118,7 @@ impl<O: Observer> Simulator<O> {
         adapter: &mut dyn AnyAdapter,
         node: NodeId,
         fault: usize,
-    ) -> Verdict {
+    ) -> Checked {
         if self.is_healed() {
             return Ok(());
         }
@@ -132,7 +132,7 @@ impl<O: Observer> Simulator<O> {
 
     /// Crashes `node` for a rolling upgrade. It restarts when the fault with the number `fault` ends, with other settings
     /// if the protocol allows that. Does nothing if the node is down already.
-    pub(in crate::world) fn upgrade(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, fault: usize) -> Verdict {
+    pub(in crate::world) fn upgrade(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, fault: usize) -> Checked {
         let host = &mut self.hosts[node];
         if host.downed_by.is_some() {
             return Ok(());

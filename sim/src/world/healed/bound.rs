@@ -1,12 +1,12 @@
-//! How long a healed core may take to settle.
+//! How long a healed set may take to settle.
 
 use crate::base::node::NodeSet;
 use crate::plan::heal::Heal;
 use crate::world::Simulator;
 use crate::world::facts::Observer;
 
-/// The core must settle within this many longest election timeouts, plus the time for what is under way when the faults
-/// end, and for what must be sent again.
+/// The healed set must settle within this many longest election timeouts, plus the time for what is under way when the
+/// faults end, and for what must be sent again.
 ///
 /// Measured on 100,000 healed runs of the scenarios swarm, elections and replication, without these additions: the
 /// slowest run took 6 timeouts, one in 10,000 took more than 4.4, and one in 1,000 more than 3. So runs get ten times
@@ -14,7 +14,7 @@ use crate::world::facts::Observer;
 /// stands still always does.
 const SETTLES_WITHIN: u64 = 20;
 
-/// For this many longest election timeouts, neither the leader nor its term may change once the core has settled.
+/// For this many longest election timeouts, neither the leader nor its term may change once the healed set has settled.
 pub(super) const STABLE_FOR: u64 = 10;
 
 /// The largest number of round trips that a node needs for each entry that it lacks: one to go back by an entry where
@@ -22,8 +22,8 @@ pub(super) const STABLE_FOR: u64 = 10;
 const ROUND_TRIPS_PER_ENTRY: u64 = 2;
 
 impl<O: Observer> Simulator<O> {
-    /// The time in ns from the end of the faults in which a core must settle. `nodes` are the core and the learners
-    /// that must keep up with it.
+    /// The time in ns from the end of the faults in which a healed set must settle. `nodes` are the healed set and the
+    /// learners that must keep up with it.
     pub(super) fn settles_within_ns(&self, heal: &Heal, nodes: NodeSet) -> u64 {
         let plan = &self.cluster.plan;
         let (latency_ns, write_ns) = (plan.network.latency_ns.1, plan.disk.write_ns.1);

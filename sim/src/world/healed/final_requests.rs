@@ -1,4 +1,4 @@
-//! The last requests of a run: once the healed core has settled, its nodes must answer everything that they are asked.
+//! The last requests of a run: once the healed set has settled, its nodes must answer everything that they are asked.
 
 use super::HealedPhase;
 use super::phase::{Demand, FinalRequest};
@@ -11,13 +11,13 @@ use crate::world::event::Event;
 use crate::world::facts::Observer;
 
 impl<O: Observer> Simulator<O> {
-    /// Sends a request to each voter of the settled core. The leader also gets a write after one election timeout, and
-    /// a read after two. Nothing happens any more that could keep the nodes from answering.
+    /// Sends a request to each voter of the settled healed set. The leader also gets a write after one election
+    /// timeout, and a read after two. Nothing happens any more that could keep the nodes from answering.
     pub(super) fn send_final_requests(&mut self, adapter: &mut dyn AnyAdapter, leader: NodeId) {
-        let Some(HealedPhase { core, election_timeout_ns, .. }) = self.healed_phase else { return };
-        // Only voters are asked. The leader may send nothing to other nodes of the core, and they would wait for it in
-        // vain.
-        for node in self.voters_of(leader, core).collect::<Vec<_>>() {
+        let Some(HealedPhase { healed, election_timeout_ns, .. }) = self.healed_phase else { return };
+        // Only voters are asked. The leader may send nothing to other nodes of the healed set, and they would wait for
+        // it in vain.
+        for node in self.voters_of(leader, healed).collect::<Vec<_>>() {
             self.send_final_request(adapter, node, 0, Demand::Answer);
         }
         self.send_final_request(adapter, leader, election_timeout_ns, Demand::Write);
@@ -63,7 +63,12 @@ impl<O: Observer> Simulator<O> {
     ///
     /// A leader may refuse a write or a read because it is busy, for example with a change of members that has begun
     /// since. Then it gets another request, as long as there is time for an answer.
-    pub(in crate::world) fn note_answer_of_core(&mut self, adapter: &mut dyn AnyAdapter, id: RequestId, is_done: bool) {
+    pub(in crate::world) fn note_answer_after_faults(
+        &mut self,
+        adapter: &mut dyn AnyAdapter,
+        id: RequestId,
+        is_done: bool,
+    ) {
         let Some(phase) = &mut self.healed_phase else { return };
         let (election_timeout_ns, requests) = (phase.election_timeout_ns, &mut phase.final_requests);
         let Some(place) = requests.iter().position(|request| request.id == id) else { return };
@@ -98,10 +103,10 @@ impl<O: Observer> Simulator<O> {
     /// Names a request or an operation that a node got at any time since it started, and has neither answered nor given
     /// up. `None` if there is none, or if the subject does not [promise](crate::Subject::ENDS_REQUESTS) to end them.
     ///
-    /// This is about voters of the core, which keep up with a leader that commits, and so must know the outcome. It is also
-    /// about connected nodes that know that they were removed: nobody will tell them.
+    /// This is about voters of the healed set, which keep up with a leader that commits, and so must know the outcome.
+    /// It is also about connected nodes that know that they were removed: nobody will tell them.
     pub(super) fn find_unended(&self) -> Option<String> {
-        let HealedPhase { core, bystanders, settled_under: Some((leader, _)), .. } = *self.healed_phase.as_ref()?
+        let HealedPhase { healed, bystanders, settled_under: Some((leader, _)), .. } = *self.healed_phase.as_ref()?
         else {
             return None;
         };
@@ -110,7 +115,7 @@ impl<O: Observer> Simulator<O> {
         }
         let is_removed = |node: &NodeId| !self.cluster.membership_of(*node).members().contains(*node);
         let removed = self.cluster.members(bystanders).filter(is_removed);
-        self.voters_of(leader, core).chain(removed).find_map(|node| {
+        self.voters_of(leader, healed).chain(removed).find_map(|node| {
             let host = &self.hosts[node];
             let what = match host.requests.first() {
                 Some((id, _)) => {

@@ -1,4 +1,4 @@
-//! One more voter for the settled core, while a client writes all the time.
+//! One more voter for the settled healed set, while a client writes all the time.
 //!
 //! Many protocols let a new voter catch up as a learner first. Under load, there is always something that it lacks. It must
 //! get its vote all the same. In some runs, nobody writes at all until it votes.
@@ -14,7 +14,8 @@ use crate::world::clients::client::Client;
 use crate::world::event::Event;
 use crate::world::facts::Observer;
 
-/// In this many of a million cases where the core can grow at once, it does. In the others, voters are removed first.
+/// In this many of a million cases where the healed set can grow at once, it does. In the others, voters are removed
+/// first.
 const GROWS_PPM: u32 = 500_000;
 
 /// The busy client sends at most this many writes in one longest election timeout.
@@ -38,12 +39,13 @@ pub(in crate::world) struct Newcomer {
 }
 
 impl<O: Observer> Simulator<O> {
-    /// The change of members that gives a vote to a bystander which is no member. `None` if there is no such node, or if the core
-    /// is not to grow.
+    /// The change of members that gives a vote to a bystander which is no member. `None` if there is no such node, or
+    /// if the healed set is not to grow.
     pub(super) fn draw_growth(&self, leader: NodeId) -> Option<(NodeId, Operation)> {
-        let HealedPhase { bystanders, core, has_shrunk, .. } = self.healed_phase.as_ref()?;
+        let HealedPhase { bystanders, healed, has_shrunk, .. } = self.healed_phase.as_ref()?;
         let membership = self.cluster.membership_of(leader);
-        let strangers = bystanders.difference(*core).difference(membership.members()).difference(self.atlas.gone());
+        let strangers =
+            bystanders.difference(*healed).difference(membership.members()).difference(self.damage_budget.gone());
         let node = self.cluster.members(strangers).next()?;
         if !has_shrunk && !self.choices.of_node(Kind::HealOperation, node).chance_ppm(GROWS_PPM) {
             return None;
@@ -93,11 +95,13 @@ impl<O: Observer> Simulator<O> {
         }
     }
 
-    /// How many entries of the leader the newcomer or a voter of the core lacks, whichever lacks more.
+    /// How many entries of the leader the newcomer or a voter of the healed set lacks, whichever lacks more.
     fn most_lacking(&self, leader: NodeId) -> u64 {
-        let Some(HealedPhase { core, newcomer: Some(Newcomer { node, .. }), .. }) = self.healed_phase else { return 0 };
+        let Some(HealedPhase { healed, newcomer: Some(Newcomer { node, .. }), .. }) = self.healed_phase else {
+            return 0;
+        };
         let last = |node| self.cluster.seen(node).last_index;
-        let least = self.voters_of(leader, core).chain([node]).map(last).min();
+        let least = self.voters_of(leader, healed).chain([node]).map(last).min();
         last(leader).saturating_sub(least.unwrap_or_default())
     }
 
@@ -121,7 +125,7 @@ impl<O: Observer> Simulator<O> {
         if next.is_none() && newcomer.is_idle {
             self.schedule_probe();
         } else if next.is_none() {
-            // The bound is for a core without load, so it counts from the last busy write.
+            // The bound is for a healed set without load, so it counts from the last busy write.
             self.allow_bounds(1);
         }
     }
@@ -133,8 +137,9 @@ impl<O: Observer> Simulator<O> {
         Some(format!("{node} was to get a vote, and {leader} leaves it a learner while {load}"))
     }
 
-    /// Called when the time for the core is up. If the newcomer cannot follow so many writes, the busy client stops, and the core gets
-    /// its time again. Some settings let a node get only one entry in each round trip. Returns true if the core goes on.
+    /// Called when the time for the healed set is up. If the newcomer cannot follow so many writes, the busy client
+    /// stops, and the healed set gets its time again. Some settings let a node get only one entry in each round trip.
+    /// Returns true if the healed set goes on.
     pub(super) fn relieve_newcomer(&mut self, adapter: &mut dyn AnyAdapter) -> bool {
         let Some(Newcomer { began_ns, last_round_ns, .. }) = self.newcomer() else { return false };
         let now_ns = self.cluster.now_ns;

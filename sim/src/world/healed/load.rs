@@ -1,5 +1,7 @@
-//! Steady writes while the core must get something done. Some protocols catch up or hand over only in a pause between
-//! writes. This is for subjects that set [`Subject::PROGRESSES_UNDER_LOAD`](crate::Subject::PROGRESSES_UNDER_LOAD). `growing.rs` has the load during a promotion.
+//! Steady writes while the healed set must get something done. Some protocols catch up or hand over only in a pause
+//! between writes. This is for subjects that set
+//! [`Subject::PROGRESSES_UNDER_LOAD`](crate::Subject::PROGRESSES_UNDER_LOAD). `growing.rs` has the load during a
+//! promotion.
 
 use super::HealedPhase;
 use crate::base::choices::Kind;
@@ -8,7 +10,7 @@ use crate::subject::adapter::AnyAdapter;
 use crate::world::Simulator;
 use crate::world::clients::client::Client;
 use crate::world::event::Event;
-use crate::world::facts::{Observer, Verdict};
+use crate::world::facts::{Checked, Observer};
 
 /// Promotions and leaders with a hung disk usually have load, and the rest has none. In this many of a million cases, it is
 /// the other way round. Both are needed, because a write can also repair what is stuck.
@@ -19,7 +21,7 @@ const MOST_WRITES: (u64, u64) = (8, 400);
 /// a long backlog.
 const MOST_UNCOMMITTED: u64 = 12;
 
-/// A client that writes until the core has reached a goal.
+/// A client that writes until the healed set has reached a goal.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::world) struct Load {
     client: u16,
@@ -29,7 +31,7 @@ pub(in crate::world) struct Load {
 
 #[derive(Clone, Copy, Debug)]
 enum Goal {
-    /// A node of the core leads, and all its voters have committed up to this index.
+    /// A node of the healed set leads, and all its voters have committed up to this index.
     Recovery { index: u64 },
     /// The target of the transfer leads. Its time is over at `until_ns`.
     Transfer { until_ns: u64 },
@@ -65,7 +67,7 @@ impl<O: Observer> Simulator<O> {
 
     /// Called right before an operator asks `leader` for a transfer. Unless the leader refuses writes, the target always
     /// lacks an entry from now on.
-    pub(super) fn load_transfer(&mut self, adapter: &mut dyn AnyAdapter, leader: NodeId) -> Verdict {
+    pub(super) fn load_transfer(&mut self, adapter: &mut dyn AnyAdapter, leader: NodeId) -> Checked {
         let Some(HealedPhase { transfer_to: Some(_), election_timeout_ns, .. }) = self.healed_phase else {
             return Ok(());
         };
@@ -96,7 +98,7 @@ impl<O: Observer> Simulator<O> {
         client
     }
 
-    /// Gives the core its time to settle `count` times, from now on.
+    /// Gives the healed set its time to settle `count` times, from now on.
     pub(super) fn allow_bounds(&mut self, count: u64) {
         if let Some(phase) = &mut self.healed_phase {
             phase.deadline_ns = self.cluster.now_ns.saturating_add(phase.bound_ns.saturating_mul(count));
@@ -108,7 +110,8 @@ impl<O: Observer> Simulator<O> {
         self.healed_phase.as_ref().and_then(|phase| phase.load).is_some_and(|load| load.client == client)
     }
 
-    /// Sends the next write. If the goal is reached, ends the load instead, and gives the core time for what is left.
+    /// Sends the next write. If the goal is reached, ends the load instead, and gives the healed set time for what is
+    /// left.
     pub(in crate::world) fn continue_load(&mut self, adapter: &mut dyn AnyAdapter) {
         let Some(HealedPhase { load: Some(Load { client, pause_ns, .. }), hung, .. }) = self.healed_phase else {
             return;
@@ -140,14 +143,15 @@ impl<O: Observer> Simulator<O> {
 
     /// Says why the load goes on. `None` if there is none, or if it may end.
     pub(super) fn find_unmet_goal(&self) -> Option<String> {
-        let HealedPhase { core, transfer_to, load, .. } = self.healed_phase.as_ref()?;
-        match (load.as_ref()?.goal, self.leader_of(*core)) {
+        let HealedPhase { healed, transfer_to, load, .. } = self.healed_phase.as_ref()?;
+        match (load.as_ref()?.goal, self.leader_of(*healed)) {
             (Goal::Transfer { until_ns }, _) => {
                 transfer_to.filter(|_| self.cluster.now_ns < until_ns).map(|to| format!("{to} does not lead yet"))
             }
             (Goal::Recovery { .. }, Err(problem)) => Some(problem),
             (Goal::Recovery { index }, Ok((leader, _))) => {
-                let node = self.voters_of(leader, *core).find(|node| self.cluster.seen(*node).commit_index < index)?;
+                let node =
+                    self.voters_of(leader, *healed).find(|node| self.cluster.seen(*node).commit_index < index)?;
                 Some(format!("{node} does not catch up to entry {index} while clients write all the time"))
             }
         }

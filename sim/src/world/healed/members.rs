@@ -1,18 +1,18 @@
-//! Adapts the healed core when the configuration of the cluster changes.
+//! Adapts the healed set when the configuration of the cluster changes.
 
 use super::HealedPhase;
 use crate::base::node::{NodeId, NodeSet};
 use crate::plan::heal::Outside;
 use crate::subject::adapter::AnyAdapter;
 use crate::world::Simulator;
-use crate::world::facts::{Observer, Verdict};
+use crate::world::facts::{Checked, Observer};
 
 impl<O: Observer> Simulator<O> {
-    /// Lets a node that gets a vote join the core if it works normally, and lets a node that loses its vote leave the
-    /// core. Called after each event of the healed phase.
-    pub(super) fn update_core(&mut self, adapter: &mut dyn AnyAdapter) -> Verdict {
+    /// Lets a node that gets a vote join the healed set if it works normally, and lets a node that loses its vote leave
+    /// the healed set. Called after each event of the healed phase.
+    pub(super) fn update_healed_set(&mut self, adapter: &mut dyn AnyAdapter) -> Checked {
         let changes = self.cluster.view.membership_changes();
-        let Some(HealedPhase { core: before, bystanders, may_have_bystanders, membership_changes, hung, .. }) =
+        let Some(HealedPhase { healed: before, bystanders, may_have_bystanders, membership_changes, hung, .. }) =
             self.healed_phase
         else {
             return Ok(());
@@ -20,27 +20,27 @@ impl<O: Observer> Simulator<O> {
         if membership_changes == changes {
             return Ok(());
         }
-        let core = self.core_after_change(adapter, before, bystanders);
-        let left = before.difference(core);
+        let healed = self.healed_after_change(adapter, before, bystanders);
+        let left = before.difference(healed);
         let stay = if may_have_bystanders { left } else { NodeSet::default() };
-        let bystanders = bystanders.union(stay).difference(core);
+        let bystanders = bystanders.union(stay).difference(healed);
         if let Some(phase) = &mut self.healed_phase {
-            (phase.membership_changes, phase.core, phase.bystanders) = (changes, core, bystanders);
+            (phase.membership_changes, phase.healed, phase.bystanders) = (changes, healed, bystanders);
         }
-        if core == before {
+        if healed == before {
             return Ok(());
         }
-        self.trace.remark(|| format!("the core is {core:?} now"));
-        self.links.calm(core.union(left).union(bystanders).union(hung));
-        // Where nodes without a vote can disturb the protocol, a node that has left the core is cut off.
+        self.trace.remark(|| format!("the core is {healed:?} now"));
+        self.links.calm(healed.union(left).union(bystanders).union(hung));
+        // Where nodes without a vote can disturb the protocol, a node that has left the healed set is cut off.
         for node in self.cluster.members(left).filter(|_| !may_have_bystanders) {
             self.break_for_good(adapter, node, Outside::CutOff)?;
         }
         Ok(())
     }
 
-    /// The nodes that are the core now. It was `before` until the configuration changed.
-    fn core_after_change(&self, adapter: &dyn AnyAdapter, before: NodeSet, bystanders: NodeSet) -> NodeSet {
+    /// The nodes that are the healed set now. It was `before` until the configuration changed.
+    fn healed_after_change(&self, adapter: &dyn AnyAdapter, before: NodeSet, bystanders: NodeSet) -> NodeSet {
         let working = before.union(bystanders);
         // A configuration that only broken nodes have gives nobody a vote.
         let memberships = self.memberships_that_give_votes(adapter, working);

@@ -1,14 +1,14 @@
-//! The healed phase ([`Heal`]): one quorum of nodes, the core, works normally from here on, and all other nodes stay
-//! broken. The core must elect a leader and commit within a bound, and then stay as it is.
+//! The healed phase ([`Heal`]): one quorum of nodes, the healed set, works normally from here on, and all other nodes
+//! stay broken. The healed set must elect a leader and commit within a bound, and then stay as it is.
 //!
 //! | What | Files |
 //! |---|---|
-//! | The end of the faults, and the nodes outside the core | `mod.rs` |
-//! | Which nodes are the core | `quorums.rs` draws it, `members.rs` adapts it to changes of the configuration |
-//! | What the core must do | `settling.rs`, within the time of `bound.rs` |
+//! | The end of the faults, and the nodes outside the healed set | `mod.rs` |
+//! | Which nodes are the healed set | `quorums.rs` draws it, `members.rs` adapts it to changes of the configuration |
+//! | What the healed set must do | `settling.rs`, within the time of `bound.rs` |
 //! | A new voter while clients write | `growing.rs` |
 //! | Catching up and transfers while clients write | `load.rs` |
-//! | Who asks the core | `probe.rs` until it has settled, `final_requests.rs` afterwards |
+//! | Who asks the healed set | `probe.rs` until it has settled, `final_requests.rs` afterwards |
 
 mod bound;
 mod final_requests;
@@ -24,7 +24,7 @@ pub(in crate::world) use phase::HealedPhase;
 
 use super::Simulator;
 use super::clients::client::Client;
-use super::facts::{Observer, Verdict};
+use super::facts::{Checked, Observer};
 use super::nodes::host::FOR_GOOD;
 use crate::base::choices::Kind;
 use crate::base::failure::Violation;
@@ -37,10 +37,10 @@ use crate::trace::{Source, What};
 
 /// In this many of a million healed phases, nobody writes at first.
 const IDLE_PPM: u32 = 250_000;
-/// The extra chance that the disk of a leader outside the core hangs, in a million.
+/// The extra chance that the disk of a leader outside the healed set hangs, in a million.
 const HUNG_LEADER_PPM: u32 = 500_000;
 
-/// The nodes outside the core.
+/// The nodes outside the healed set.
 #[derive(Default)]
 struct Others {
     /// The state of each in words.
@@ -57,21 +57,21 @@ impl<O: Observer> Simulator<O> {
         self.healed_phase.is_some()
     }
 
-    /// Ends the faults, chooses the core, and lets it begin to recover.
-    pub(in crate::world) fn begin_healed_phase(&mut self, adapter: &mut dyn AnyAdapter, heal: &Heal) -> Verdict {
+    /// Ends the faults, chooses the healed set, and lets it begin to recover.
+    pub(in crate::world) fn begin_healed_phase(&mut self, adapter: &mut dyn AnyAdapter, heal: &Heal) -> Checked {
         self.trace.note(self.cluster.now_ns, None, Source::Plan, || What::Heals);
         self.end_faults(adapter)?;
-        let core = self.recover_core(adapter, heal)?;
-        let Others { words, bystanders, hung } = self.break_others(adapter, heal, core)?;
-        self.links.calm(core.union(bystanders).union(hung));
-        self.trace.remark(|| format!("HEALED core {core:?}{words}"));
-        self.trace.fold(u64::from(core.0));
-        let bound_ns = self.settles_within_ns(heal, core.union(self.learners_among(adapter, bystanders, core)));
+        let healed = self.recover_healed_set(adapter, heal)?;
+        let Others { words, bystanders, hung } = self.break_others(adapter, heal, healed)?;
+        self.links.calm(healed.union(bystanders).union(hung));
+        self.trace.remark(|| format!("HEALED core {healed:?}{words}"));
+        self.trace.fold(u64::from(healed.0));
+        let bound_ns = self.settles_within_ns(heal, healed.union(self.learners_among(adapter, bystanders, healed)));
         let deadline_ns = self.cluster.now_ns.saturating_add(bound_ns);
         let probe = self.clients.len() as u16;
         self.clients.push(Client::new(self.choices, probe));
         self.healed_phase = Some(HealedPhase {
-            core,
+            healed,
             bystanders,
             hung,
             may_have_bystanders: heal.outside.contains(&Outside::Connected),
@@ -104,7 +104,7 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// Ends all faults of links and disks. Nodes that are down or paused stay so for now.
-    fn end_faults(&mut self, adapter: &mut dyn AnyAdapter) -> Verdict {
+    fn end_faults(&mut self, adapter: &mut dyn AnyAdapter) -> Checked {
         if let Some(taped) = &mut self.taped {
             taped.heals();
             self.pull_in_delayed_events();
@@ -116,17 +116,17 @@ impl<O: Observer> Simulator<O> {
         self.settle_damage(adapter)
     }
 
-    /// Those of `bystanders` that the core sends its log, so that they must keep up with it.
-    fn learners_among(&self, adapter: &dyn AnyAdapter, bystanders: NodeSet, core: NodeSet) -> NodeSet {
-        let memberships = self.memberships_used_by(adapter, core);
+    /// Those of `bystanders` that the healed set sends its log, so that they must keep up with it.
+    fn learners_among(&self, adapter: &dyn AnyAdapter, bystanders: NodeSet, healed: NodeSet) -> NodeSet {
+        let memberships = self.memberships_used_by(adapter, healed);
         let is_learner = |node: &NodeId| memberships.iter().any(|membership| membership.is_learner(*node));
         self.cluster.members(bystanders).filter(is_learner).fold(NodeSet::default(), NodeSet::with)
     }
 
     /// Lets `node` work normally from now on. Restarts it if it is down, and resumes it if it is paused. Does nothing
     /// if its disk is destroyed.
-    fn recover(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Verdict {
-        if self.atlas.gone().contains(node) {
+    fn recover(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Checked {
+        if self.damage_budget.gone().contains(node) {
             return Ok(());
         }
         self.repair(adapter, node);
@@ -140,18 +140,18 @@ impl<O: Observer> Simulator<O> {
         Ok(())
     }
 
-    // ---- Nodes outside the core ----
+    // ---- Nodes outside the healed set ----
 
-    /// Draws the state of each node outside the core, and puts the node into that state.
+    /// Draws the state of each node outside the healed set, and puts the node into that state.
     fn break_others(
         &mut self,
         adapter: &mut dyn AnyAdapter,
         heal: &Heal,
-        core: NodeSet,
+        healed: NodeSet,
     ) -> Result<Others, Box<Violation>> {
         let mut others = Others::default();
-        for node in NodeId::all(self.cluster.plan.nodes).filter(|node| !core.contains(*node)) {
-            let state = self.draw_state(adapter, heal, core, node);
+        for node in NodeId::all(self.cluster.plan.nodes).filter(|node| !healed.contains(*node)) {
+            let state = self.draw_state(adapter, heal, healed, node);
             self.lose_messages_from(node);
             self.break_for_good(adapter, node, state)?;
             others.words += &format!("; {node} {state:?}");
@@ -164,26 +164,27 @@ impl<O: Observer> Simulator<O> {
         Ok(others)
     }
 
-    /// Draws one of the states that the plan allows, and in which `node` cannot keep the core from recovering.
-    fn draw_state(&self, adapter: &dyn AnyAdapter, heal: &Heal, core: NodeSet, node: NodeId) -> Outside {
+    /// Draws one of the states that the plan allows, and in which `node` cannot keep the healed set from recovering.
+    fn draw_state(&self, adapter: &dyn AnyAdapter, heal: &Heal, healed: NodeSet, node: NodeId) -> Outside {
         let memberships = self.memberships_that_give_votes(adapter, NodeSet::all(self.cluster.plan.nodes));
         let has_vote = memberships.iter().any(|membership| membership.is_voter(node));
         let is_learner = memberships.iter().any(|membership| membership.is_learner(node));
-        // The node uses a configuration in which the core is no quorum. Its messages could make the core use it too.
+        // The node uses a configuration in which the healed set is no quorum. Its messages could make the healed set
+        // use it too.
         let own_memberships = self.memberships_used_by(adapter, NodeSet::default().with(node));
-        let is_foreign = own_memberships.iter().any(|membership| !membership.is_quorum(core));
+        let is_foreign = own_memberships.iter().any(|membership| !membership.is_quorum(healed));
         let is_harmless = |state: &Outside| match state {
-            // The core must do without the votes of all other nodes, so a voter outside must not work normally.
+            // The healed set must do without the votes of all other nodes, so a voter outside must not work normally.
             Outside::Connected => !has_vote && !is_foreign,
-            // What a learner sends could still make the leader turn it into a voter. Then the core might be no quorum
-            // any more.
+            // What a learner sends could still make the leader turn it into a voter. Then the healed set might be no
+            // quorum any more.
             Outside::Deaf => !is_learner && !is_foreign,
             // As leader, it could still turn a learner into a voter, with the same effect.
             Outside::HungDisk => !is_foreign && memberships.iter().all(|membership| membership.learners.is_empty()),
             Outside::Down | Outside::Paused | Outside::CutOff | Outside::Mute => true,
         };
         let states: Vec<Outside> = heal.outside.iter().copied().filter(is_harmless).collect();
-        if states.is_empty() || self.atlas.gone().contains(node) {
+        if states.is_empty() || self.damage_budget.gone().contains(node) {
             return Outside::Down;
         }
         let mut choice = self.choices.of_node(Kind::HealOutside, node);
@@ -197,15 +198,15 @@ impl<O: Observer> Simulator<O> {
     /// Loses all messages of `node` that are under way. Messages of nodes that have crashed since they sent them are
     /// lost too.
     ///
-    /// The core was chosen by what all nodes have now. Such a message could change that: it may hold a configuration,
-    /// or a later log, with which the core can only go on together with a node outside.
+    /// The healed set was chosen by what all nodes have now. Such a message could change that: it may hold a
+    /// configuration, or a later log, with which the healed set can only go on together with a node outside.
     fn lose_messages_from(&mut self, node: NodeId) {
         let host = &mut self.hosts[node];
         host.generation = host.generation.wrapping_add(1);
     }
 
     /// Puts `node` into `state` until the run ends.
-    fn break_for_good(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, state: Outside) -> Verdict {
+    fn break_for_good(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, state: Outside) -> Checked {
         let (one, all) = (NodeSet::default().with(node), NodeSet::all(self.cluster.plan.nodes));
         let for_ns = u64::MAX;
         let cut_off = Fault::Partition { side: one, for_ns };

@@ -6,37 +6,38 @@ use crate::base::node::{NodeId, NodeSet};
 use crate::plan::operation::OperationClass;
 use crate::subject::RequestId;
 
-/// The healed core, how it is doing, and what it must still do. Times are nanoseconds.
+/// The healed set, how it is doing, and what it must still do. Times are nanoseconds.
 #[derive(Clone, Debug)]
 pub(in crate::world) struct HealedPhase {
     /// The nodes that work normally and must recover together.
-    pub(in crate::world) core: NodeSet,
-    /// Nodes without a vote that are not in the core and work normally too
+    pub(in crate::world) healed: NodeSet,
+    /// Nodes without a vote that are not in the healed set and work normally too
     /// ([`Outside::Connected`](crate::plan::heal::Outside::Connected)).
     pub(in crate::world) bystanders: NodeSet,
-    /// Voters outside the core that are connected and whose [disk hangs](crate::plan::heal::Outside::HungDisk). One of them may
-    /// lead at first.
+    /// Voters outside the healed set that are connected and whose [disk hangs](crate::plan::heal::Outside::HungDisk).
+    /// One of them may lead at first.
     pub(in crate::world) hung: NodeSet,
     /// True if the plan allows bystanders.
     pub(in crate::world) may_have_bystanders: bool,
-    /// The number of [membership changes](crate::world::view::View::membership_changes) that the core was last adapted to.
+    /// The number of [membership changes](crate::world::view::View::membership_changes) that the healed set was last
+    /// adapted to.
     pub(in crate::world) membership_changes: u64,
     /// The longest election timeout. Most other times of the phase are multiples of it.
     pub(in crate::world) election_timeout_ns: u64,
-    /// When the core must have settled.
+    /// When the healed set must have settled.
     pub(in crate::world) deadline_ns: u64,
-    /// How long the core may take to settle. It has the same time again after an operation.
+    /// How long the healed set may take to settle. It has the same time again after an operation.
     pub(in crate::world) bound_ns: u64,
-    /// The operation that an operator asks for once the core has settled. `None` if there is none, or once it was asked
-    /// for.
+    /// The operation that an operator asks for once the healed set has settled. `None` if there is none, or once it was
+    /// asked for.
     pub(in crate::world) planned_operation: Option<OperationClass>,
-    /// True once the operator has asked for the removal of voters. After that, the core may only grow.
+    /// True once the operator has asked for the removal of voters. After that, the healed set may only grow.
     pub(in crate::world) has_shrunk: bool,
-    /// The node that the operator wants to lead the core. `None` as soon as the node leads.
+    /// The node that the operator wants to lead the healed set. `None` as soon as the node leads.
     pub(in crate::world) transfer_to: Option<NodeId>,
     /// The node that an operator has asked a vote for. `None` as soon as it votes.
     pub(in crate::world) newcomer: Option<Newcomer>,
-    /// The steady writes during a recovery or a transfer. The core does not settle before they end.
+    /// The steady writes during a recovery or a transfer. The healed set does not settle before they end.
     pub(in crate::world) load: Option<Load>,
     /// The number of the probing client, which sends writes until one is answered.
     pub(in crate::world) probe: u16,
@@ -50,13 +51,13 @@ pub(in crate::world) struct HealedPhase {
     pub(in crate::world) write_index: Option<u64>,
     /// True if the client has asked for another write because a new leader had not committed the answered one.
     pub(in crate::world) has_asked_again: bool,
-    /// The leader of the core and its term, at the time when the core settled. `None` until then.
+    /// The leader of the healed set and its term, at the time when the healed set settled. `None` until then.
     pub(in crate::world) settled_under: Option<(NodeId, u64)>,
-    /// The requests that the nodes of the core got after it had settled. They must answer them.
+    /// The requests that the nodes of the healed set got after it had settled. They must answer them.
     pub(in crate::world) final_requests: Vec<FinalRequest>,
 }
 
-/// A request to a node of the settled core.
+/// A request to a node of the settled healed set.
 #[derive(Clone, Debug)]
 pub(in crate::world) struct FinalRequest {
     pub(in crate::world) node: NodeId,
@@ -66,7 +67,7 @@ pub(in crate::world) struct FinalRequest {
     pub(in crate::world) is_done: bool,
 }
 
-/// What a node must do with a request to the settled core.
+/// What a node must do with a request to the settled healed set.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(in crate::world) enum Demand {
     /// Answer it. The node may refuse it, because it may not lead.

@@ -1,5 +1,5 @@
-//! The probing client. After the faults it is the only one that goes on, and sends writes until the core answers one. In
-//! some runs, it only reads until a read is answered.
+//! The probing client. After the faults it is the only one that goes on, and sends writes until the healed set answers
+//! one. In some runs, it only reads until a read is answered.
 
 use super::HealedPhase;
 use crate::base::node::{MAX_NODES, NodeId, NodeSet};
@@ -29,11 +29,11 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// Sends the next write of the probing client: to the leader if the client was told of one, or else to the next
-    /// node of the core. Does nothing once a write is answered. The core then gets other requests in the session of
-    /// this client, and nodes forget the earlier requests of a session when a later one comes.
+    /// node of the healed set. Does nothing once a write is answered. The healed set then gets other requests in the
+    /// session of this client, and nodes forget the earlier requests of a session when a later one comes.
     pub(in crate::world) fn send_probe(&mut self, adapter: &mut dyn AnyAdapter) {
         let Some(HealedPhase {
-            core,
+            healed,
             hung,
             probe,
             last_asked,
@@ -50,10 +50,10 @@ impl<O: Observer> Simulator<O> {
         let network = self.client_network();
         let client = &mut self.clients[usize::from(probe)];
         // Two nodes may each name the other one as the leader. So the client does not follow hints for ever: after as
-        // many as the core has nodes, it goes on to the next node.
-        let is_reachable = |node: &NodeId| core.union(hung).contains(*node);
-        let hint = client.leader().filter(is_reachable).filter(|_| hints_followed < core.len());
-        let next = next_of(core, last_asked);
+        // many as the healed set has nodes, it goes on to the next node.
+        let is_reachable = |node: &NodeId| healed.union(hung).contains(*node);
+        let hint = client.leader().filter(is_reachable).filter(|_| hints_followed < healed.len());
+        let next = next_of(healed, last_asked);
         let to = hint.unwrap_or(next);
         let delay_ns = client.delay_ns(&network);
         self.trace_request(adapter, to, &request, delay_ns.is_none());
@@ -89,7 +89,7 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// Schedules the next write of the probing client, if none is answered yet. Called when a request of the client is
-    /// answered or given up, and when the core must settle again.
+    /// answered or given up, and when the healed set must settle again.
     pub(in crate::world) fn schedule_probe(&mut self) {
         if let Some(HealedPhase { probe, election_timeout_ns, write_index: None, .. }) = self.healed_phase {
             self.trace.leads_to(Source::Client(probe));
@@ -100,7 +100,7 @@ impl<O: Observer> Simulator<O> {
 
     /// Called when an answer arrives at a client. If the probing client only reads, it may write from now on. If it learns
     /// that its write took effect, its log index is remembered. Where the answer names no index, the highest
-    /// commit index of the core takes its place.
+    /// commit index of the healed set takes its place.
     pub(in crate::world) fn note_probe_answer(&mut self, id: RequestId, response: &Response<AnswerText>) {
         let Response::Done { index, .. } = response else { return };
         let Some(phase) = &mut self.healed_phase else { return };
@@ -108,12 +108,12 @@ impl<O: Observer> Simulator<O> {
             phase.is_idle = false;
             return;
         }
-        let (core, hung) = (phase.core, phase.hung);
+        let (healed, hung) = (phase.healed, phase.hung);
         // A command without an `access` may be a read. A leader notices that its disk hangs only when it must write.
         if self.current_leader().is_some_and(|leader| hung.contains(leader) && self.hosts[leader].writes.is_empty()) {
             return;
         }
-        let latest_commit = || self.cluster.members(core).map(|node| self.cluster.seen(node).commit_index).max();
+        let latest_commit = || self.cluster.members(healed).map(|node| self.cluster.seen(node).commit_index).max();
         let write_index = index.or_else(latest_commit);
         if let Some(phase) = &mut self.healed_phase
             && phase.probe == id.client

@@ -1,4 +1,4 @@
-//! Which nodes can make progress together, and the choice of the healed core: enough nodes to be a quorum of every
+//! Which nodes can make progress together, and the choice of the healed set: enough nodes to be a quorum of every
 //! configuration that one of them uses, and to elect one of them.
 
 use crate::base::choices::Kind;
@@ -10,58 +10,59 @@ use crate::subject::adapter::AnyAdapter;
 use crate::world::Simulator;
 use crate::world::facts::Observer;
 
-/// Besides voters that the core needs, this share of the other voters joins it, in parts per million.
+/// Besides voters that the healed set needs, this share of the other voters joins it, in parts per million.
 const JOINS_IF_NOT_NEEDED_PPM: u32 = 300_000;
 
-/// A node that may join the core. Candidates join in the order of these fields.
+/// A node that may join the healed set. Candidates join in the order of these fields.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Candidate {
     /// True if no configuration gives the node a vote.
     has_no_vote: bool,
     /// A random number.
     order: u64,
-    /// True if the node joins even if the core could do without it.
+    /// True if the node joins even if the healed set could do without it.
     joins_if_not_needed: bool,
     node: NodeId,
 }
 
 impl<O: Observer> Simulator<O> {
-    /// Draws the nodes of the core, and lets them work normally from now on. Voters join in a random order until they
-    /// can make progress together, and a few more of them after that.
-    pub(super) fn recover_core(
+    /// Draws the nodes of the healed set, and lets them work normally from now on. Voters join in a random order until
+    /// they can make progress together, and a few more of them after that.
+    pub(super) fn recover_healed_set(
         &mut self,
         adapter: &mut dyn AnyAdapter,
         heal: &Heal,
     ) -> Result<NodeSet, Box<Violation>> {
         let candidates = self.draw_candidates(adapter);
-        let mut core = NodeSet::default();
+        let mut healed = NodeSet::default();
         // A node that restarts may use another configuration than before. So each one recovers before the next one is
         // judged.
         for Candidate { has_no_vote, joins_if_not_needed, node, .. } in &candidates {
             let is_extra = !has_no_vote && (*joins_if_not_needed || heal.outside.is_empty());
-            if !self.can_progress(adapter, core) || is_extra {
-                core = core.with(*node);
+            if !self.can_progress(adapter, healed) || is_extra {
+                healed = healed.with(*node);
                 self.recover(adapter, *node)?;
             }
         }
         // The last nodes to join may use configurations for which the others are not enough. Then more nodes join.
         for Candidate { node, .. } in candidates {
-            if !core.contains(node) && !self.can_progress(adapter, core) {
-                core = core.with(node);
+            if !healed.contains(node) && !self.can_progress(adapter, healed) {
+                healed = healed.with(node);
                 self.recover(adapter, node)?;
             }
         }
-        Ok(core)
+        Ok(healed)
     }
 
-    /// All nodes that may join the core, in the order in which they join. Nodes without a vote come last. A removed
-    /// node may not know that it was removed. It would then campaign, and plain Raft has no protection against that.
+    /// All nodes that may join the healed set, in the order in which they join. Nodes without a vote come last. A
+    /// removed node may not know that it was removed. It would then campaign, and plain Raft has no protection against
+    /// that.
     fn draw_candidates(&self, adapter: &dyn AnyAdapter) -> Vec<Candidate> {
         let all = NodeSet::all(self.cluster.plan.nodes);
         let memberships = self.memberships_that_give_votes(adapter, all);
         let mut candidates: Vec<Candidate> = self
             .cluster
-            .members(all.difference(self.atlas.gone()))
+            .members(all.difference(self.damage_budget.gone()))
             .map(|node| {
                 let mut choice = self.choices.of_node(Kind::Heal, node);
                 Candidate {
@@ -78,32 +79,35 @@ impl<O: Observer> Simulator<O> {
 
     // ---- What a set of nodes can do ----
 
-    /// True if `core` can commit and elect a leader without any other node, in every Raft.
-    fn can_progress(&self, adapter: &dyn AnyAdapter, core: NodeSet) -> bool {
-        let is_quorum = |membership: &Membership| membership.is_quorum(core);
-        !core.is_empty() && self.memberships_to_satisfy(adapter, core).iter().all(is_quorum) && self.can_elect(core)
+    /// True if `healed` can commit and elect a leader without any other node, in every Raft.
+    fn can_progress(&self, adapter: &dyn AnyAdapter, healed: NodeSet) -> bool {
+        let is_quorum = |membership: &Membership| membership.is_quorum(healed);
+        !healed.is_empty()
+            && self.memberships_to_satisfy(adapter, healed).iter().all(is_quorum)
+            && self.can_elect(healed)
     }
 
-    /// True if `core` is a quorum of every configuration that its own nodes use, now or once they have applied their
+    /// True if `healed` is a quorum of every configuration that its own nodes use, now or once they have applied their
     /// logs.
-    pub(super) fn can_decide(&self, adapter: &dyn AnyAdapter, core: NodeSet) -> bool {
-        self.memberships_used_by(adapter, core).iter().all(|membership| membership.is_quorum(core))
+    pub(super) fn can_decide(&self, adapter: &dyn AnyAdapter, healed: NodeSet) -> bool {
+        self.memberships_used_by(adapter, healed).iter().all(|membership| membership.is_quorum(healed))
     }
 
-    /// True if some node of `core` can win an election with the votes of the others (§5.4.1). In its own configuration,
-    /// it must have a vote, and the nodes of `core` whose logs are not later than its own must be a quorum.
+    /// True if some node of `healed` can win an election with the votes of the others (§5.4.1). In its own
+    /// configuration, it must have a vote, and the nodes of `healed` whose logs are not later than its own must be a
+    /// quorum.
     ///
-    /// A core that is a quorum of all configurations is not enough for that. The node with the latest log may have no
-    /// vote: for example a learner with an entry that its leader sent before the entry was durable, and then lost in a
-    /// crash. This learner refuses all voters of the core. The only voter that could win without the learner's vote may
-    /// be outside the core.
+    /// A healed set that is a quorum of all configurations is not enough for that. The node with the latest log may
+    /// have no vote: for example a learner with an entry that its leader sent before the entry was durable, and then
+    /// lost in a crash. This learner refuses all voters of the healed set. The only voter that could win without the
+    /// learner's vote may be outside the healed set.
     ///
     /// The votes of rivals do not count. A rival is a voter whose own configuration gives the candidate no vote. So it
     /// never asks the candidate for a vote, and the candidate learns of its term only when the rival refuses it. If the
     /// rival campaigns without asking first, and its clock runs faster, the candidate may stay one term behind for
     /// ever.
-    pub(super) fn can_elect(&self, core: NodeSet) -> bool {
-        self.cluster.members(core).any(|candidate| {
+    pub(super) fn can_elect(&self, healed: NodeSet) -> bool {
+        self.cluster.members(healed).any(|candidate| {
             let membership = self.cluster.membership_of(candidate);
             let last = self.cluster.view.last_position(candidate);
             let is_rival = |voter: NodeId| {
@@ -112,7 +116,7 @@ impl<O: Observer> Simulator<O> {
             };
             let would_vote = self
                 .cluster
-                .members(core)
+                .members(healed)
                 .filter(|voter| self.cluster.view.last_position(*voter) <= last && !is_rival(*voter));
             membership.is_voter(candidate) && membership.is_quorum(would_vote.fold(NodeSet::default(), NodeSet::with))
         })

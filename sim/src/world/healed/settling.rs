@@ -1,8 +1,8 @@
-//! What a healed core must do: settle within its bound, stay as it is, and do both once more after an operator has
+//! What a healed set must do: settle within its bound, stay as it is, and do both once more after an operator has
 //! asked it for something.
 //!
-//! A core has settled when one of its nodes leads, the others agree on the term, a write that was requested since the
-//! end of the faults is answered, and all nodes have committed it.
+//! A healed set has settled when one of its nodes leads, the others agree on the term, a write that was requested since
+//! the end of the faults is answered, and all nodes have committed it.
 
 use super::HealedPhase;
 use super::bound::STABLE_FOR;
@@ -14,25 +14,27 @@ use crate::subject::Role;
 use crate::subject::adapter::AnyAdapter;
 use crate::trace::{Source, What};
 use crate::world::Simulator;
-use crate::world::facts::{Observer, Verdict};
+use crate::world::facts::{Checked, Observer};
 
 const NAME: &str = "liveness";
 
 impl<O: Observer> Simulator<O> {
     // ---- After each event ----
 
-    /// Called after each event of the healed phase. Updates the members of the core, and notes when the core has settled.
-    /// If the settled core changes its leader or term, it must settle again. After the deadline, such a change makes the
-    /// run fail.
+    /// Called after each event of the healed phase. Updates the members of the healed set, and notes when the healed
+    /// set has settled. If the settled healed set changes its leader or term, it must settle again. After the deadline,
+    /// such a change makes the run fail.
     #[inline(never)]
-    pub(in crate::world) fn check_core(&mut self, adapter: &mut dyn AnyAdapter) -> Verdict {
-        self.update_core(adapter)?;
+    pub(in crate::world) fn check_recovery(&mut self, adapter: &mut dyn AnyAdapter) -> Checked {
+        self.update_healed_set(adapter)?;
         self.check_transfer();
         self.check_newcomer();
-        let Some(HealedPhase { core, settled_under, write_index, load, .. }) = self.healed_phase else { return Ok(()) };
+        let Some(HealedPhase { healed, settled_under, write_index, load, .. }) = self.healed_phase else {
+            return Ok(());
+        };
         match settled_under {
             None if write_index.is_some() && load.is_none() && self.find_unsettled().is_none() => self.settle(adapter),
-            Some(before) if !self.is_led_by(core, before) => self.leader_changed(core, before),
+            Some(before) if !self.is_led_by(healed, before) => self.leader_changed(healed, before),
             _ => {}
         }
         Ok(())
@@ -48,10 +50,10 @@ impl<O: Observer> Simulator<O> {
         }
     }
 
-    /// The core has settled. From now on nothing may change, and its nodes get a few last requests.
+    /// The healed set has settled. From now on nothing may change, and its nodes get a few last requests.
     fn settle(&mut self, adapter: &mut dyn AnyAdapter) {
-        let Some(HealedPhase { core, election_timeout_ns, .. }) = self.healed_phase else { return };
-        let Ok((leader, term)) = self.leader_of(core) else { return };
+        let Some(HealedPhase { healed, election_timeout_ns, .. }) = self.healed_phase else { return };
+        let Ok((leader, term)) = self.leader_of(healed) else { return };
         self.trace.remark(|| format!("SETTLED {leader} leads t{term}"));
         self.ends_ns = self.cluster.now_ns + STABLE_FOR * election_timeout_ns;
         if let Some(phase) = &mut self.healed_phase {
@@ -60,10 +62,10 @@ impl<O: Observer> Simulator<O> {
         self.send_final_requests(adapter, leader);
     }
 
-    /// The core had settled under the leader and term `before`, and its nodes show something else now. Up to the
+    /// The healed set had settled under the leader and term `before`, and its nodes show something else now. Up to the
     /// deadline it may settle once more, since something may still have been under way. After that the run fails.
-    fn leader_changed(&mut self, core: NodeSet, before: (NodeId, u64)) {
-        let problem = match self.leader_of(core) {
+    fn leader_changed(&mut self, healed: NodeSet, before: (NodeId, u64)) {
+        let problem = match self.leader_of(healed) {
             Err(problem) => problem,
             Ok(now) if now != before => changed(before, now),
             Ok(_) => return,
@@ -82,9 +84,9 @@ impl<O: Observer> Simulator<O> {
 
     // ---- At the end of the time ----
 
-    /// Called when time is up for the core: first the time to settle, and then the time in which it must stay settled.
-    /// Makes the run fail if the core has not done so. Returns true if the phase goes on, because an operator asks the
-    /// core for something.
+    /// Called when time is up for the healed set: first the time to settle, and then the time in which it must stay
+    /// settled. Makes the run fail if the healed set has not done so. Returns true if the phase goes on, because an
+    /// operator asks the healed set for something.
     pub(in crate::world) fn end_healed_phase(&mut self, adapter: &mut dyn AnyAdapter) -> bool {
         let problem = if self.has_recovered() {
             self.find_unanswered().or_else(|| self.find_unended()).or_else(|| self.find_failed_transfer())
@@ -95,25 +97,29 @@ impl<O: Observer> Simulator<O> {
             return true;
         }
         if let Some(problem) = problem {
-            let verdict = self.verdict_on_core(adapter);
+            let verdict = self.verdict_on_healed(adapter);
             self.fail(FailureKind::Liveness, &Violation::new(NAME, format!("{problem}; {verdict}")));
             return false;
         }
-        self.operate_on_core(adapter)
+        self.operate_on_healed_set(adapter)
     }
 
-    /// Sends another write if the core has a new leader that has not committed the answered one. A Raft need not begin its
-    /// terms with an entry of its own. Without one, a leader commits earlier entries only with its next write (§5.4.2).
-    /// Returns true if the core gets more time.
+    /// Sends another write if the healed set has a new leader that has not committed the answered one. A Raft need not
+    /// begin its terms with an entry of its own. Without one, a leader commits earlier entries only with its next write
+    /// (§5.4.2). Returns true if the healed set gets more time.
     fn ask_once_more(&mut self, adapter: &mut dyn AnyAdapter) -> bool {
         let Some(HealedPhase {
-            core, write_index: Some(write_index), has_asked_again: false, settled_under: None, ..
+            healed,
+            write_index: Some(write_index),
+            has_asked_again: false,
+            settled_under: None,
+            ..
         }) = self.healed_phase
         else {
             return false;
         };
         let is_behind = |(leader, _)| self.cluster.seen(leader).commit_index < write_index;
-        if !self.leader_of(core).is_ok_and(is_behind) {
+        if !self.leader_of(healed).is_ok_and(is_behind) {
             return false;
         }
         if let Some(phase) = &mut self.healed_phase {
@@ -123,7 +129,7 @@ impl<O: Observer> Simulator<O> {
         true
     }
 
-    /// Gives a core that has not settled its whole time again, in which it must answer another write.
+    /// Gives a healed set that has not settled its whole time again, in which it must answer another write.
     pub(super) fn begin_to_settle_anew(&mut self, adapter: &mut dyn AnyAdapter) {
         let now_ns = self.cluster.now_ns;
         if let Some(phase) = &mut self.healed_phase {
@@ -137,16 +143,17 @@ impl<O: Observer> Simulator<O> {
         self.trace.end_event(now_ns);
     }
 
-    /// True if the core has settled, and the run has not failed.
+    /// True if the healed set has settled, and the run has not failed.
     pub(in crate::world) fn has_recovered(&self) -> bool {
         self.failure.is_none() && self.healed_phase.as_ref().is_some_and(|phase| phase.settled_under.is_some())
     }
 
-    /// Says that a transfer of leadership has failed which an operator asked the settled core for. `None` if it took
-    /// place.
+    /// Says that a transfer of leadership has failed which an operator asked the settled healed set for. `None` if it
+    /// took place.
     ///
-    /// Nothing excuses a failure: the target is a voter of the core, has the whole log, and all nodes hear it. But a
-    /// bystander that the leader does not know as a learner may have campaigned meanwhile. Then nothing is judged.
+    /// Nothing excuses a failure: the target is a voter of the healed set, has the whole log, and all nodes hear it.
+    /// But a bystander that the leader does not know as a learner may have campaigned meanwhile. Then nothing is
+    /// judged.
     fn find_failed_transfer(&self) -> Option<String> {
         let HealedPhase { transfer_to: Some(to), settled_under: Some((leader, _)), bystanders, .. } =
             *self.healed_phase.as_ref()?
@@ -158,29 +165,29 @@ impl<O: Observer> Simulator<O> {
             .then(|| format!("{to} was to be given the leadership of the settled core, and {leader} leads it"))
     }
 
-    /// Says whether a core that has failed could have succeeded.
-    fn verdict_on_core(&self, adapter: &dyn AnyAdapter) -> String {
-        let core = self.healed_phase.as_ref().map(|phase| phase.core).unwrap_or_default();
-        let memberships = self.cluster.view.current_memberships(core);
-        self.atlas.verdict(core, &memberships, self.cluster.holders(adapter), self.can_elect(core))
+    /// Says whether a healed set that has failed could have succeeded.
+    fn verdict_on_healed(&self, adapter: &dyn AnyAdapter) -> String {
+        let healed = self.healed_phase.as_ref().map(|phase| phase.healed).unwrap_or_default();
+        let memberships = self.cluster.view.current_memberships(healed);
+        self.damage_budget.verdict(healed, &memberships, self.cluster.holders(adapter), self.can_elect(healed))
     }
 
-    // ---- An operation on the settled core ----
+    // ---- An operation on the settled healed set ----
 
-    /// Lets an operator ask the leader of the settled core for the operation of the plan. Whether the leader carries it
-    /// out or not, the core must then settle once more. Returns false if there is nothing to ask for.
-    fn operate_on_core(&mut self, adapter: &mut dyn AnyAdapter) -> bool {
+    /// Lets an operator ask the leader of the settled healed set for the operation of the plan. Whether the leader
+    /// carries it out or not, the healed set must then settle once more. Returns false if there is nothing to ask for.
+    fn operate_on_healed_set(&mut self, adapter: &mut dyn AnyAdapter) -> bool {
         let Some(phase) = &mut self.healed_phase else { return false };
         let (Some((leader, _)), Some(class)) = (phase.settled_under, phase.planned_operation.take()) else {
             return false;
         };
-        let (core, deadline_ns) = (phase.core, self.cluster.now_ns.saturating_add(phase.bound_ns));
+        let (healed, deadline_ns) = (phase.healed, self.cluster.now_ns.saturating_add(phase.bound_ns));
         let has_shrunk = phase.has_shrunk;
         let growth = if class == OperationClass::ChangeMembership { self.draw_growth(leader) } else { None };
         let (newcomer, operation) = match growth {
             Some((node, operation)) => (Some(node), operation),
             None if has_shrunk => return false,
-            None => match self.draw_operation(core, leader, class) {
+            None => match self.draw_operation(healed, leader, class) {
                 Some(operation) => (None, operation),
                 None => return false,
             },
@@ -216,12 +223,12 @@ impl<O: Observer> Simulator<O> {
         true
     }
 
-    /// An operation that a settled core can carry out: a transfer of leadership to another of its voters, or the
-    /// removal of all voters outside the core. Where there are none, one voter of the core is removed. `None` if the
-    /// leader is the only voter in the core.
-    fn draw_operation(&self, core: NodeSet, leader: NodeId, class: OperationClass) -> Option<Operation> {
+    /// An operation that a settled healed set can carry out: a transfer of leadership to another of its voters, or the
+    /// removal of all voters outside the healed set. Where there are none, one voter of the healed set is removed.
+    /// `None` if the leader is the only voter in the healed set.
+    fn draw_operation(&self, healed: NodeSet, leader: NodeId, class: OperationClass) -> Option<Operation> {
         let membership = self.cluster.membership_of(leader);
-        let others: Vec<NodeId> = self.voters_of(leader, core).filter(|node| *node != leader).collect();
+        let others: Vec<NodeId> = self.voters_of(leader, healed).filter(|node| *node != leader).collect();
         if others.is_empty() {
             return None;
         }
@@ -229,18 +236,18 @@ impl<O: Observer> Simulator<O> {
         if class == OperationClass::TransferLeadership {
             return Some(Operation::TransferLeadership { to: other });
         }
-        let in_core = core.intersection(membership.voters);
-        let voters = if in_core == membership.voters { in_core.without(other) } else { in_core };
+        let is_healed_node = healed.intersection(membership.voters);
+        let voters = if is_healed_node == membership.voters { is_healed_node.without(other) } else { is_healed_node };
         // No voter may be left, since the leader itself need not have a vote.
         (!voters.is_empty()).then_some(Operation::ChangeMembership { voters, learners: NodeSet::default() })
     }
 
-    // ---- The state of the core ----
+    // ---- The state of the healed set ----
 
-    /// Says why the core has not settled. `None` if it has.
+    /// Says why the healed set has not settled. `None` if it has.
     fn find_unsettled(&self) -> Option<String> {
-        let HealedPhase { core, write_index, is_idle, .. } = self.healed_phase.as_ref()?;
-        let leader = match self.leader_of(*core) {
+        let HealedPhase { healed, write_index, is_idle, .. } = self.healed_phase.as_ref()?;
+        let leader = match self.leader_of(*healed) {
             Ok((leader, _)) => leader,
             Err(problem) => return Some(problem),
         };
@@ -266,46 +273,46 @@ impl<O: Observer> Simulator<O> {
                 "{leader} leads and has committed up to {last}, and an answered write stands at {write_index}"
             ));
         }
-        let mut followers = self.voters_of(leader, *core).chain(self.learners_of(leader));
+        let mut followers = self.voters_of(leader, *healed).chain(self.learners_of(leader));
         let behind = followers.find(|node| committed(*node) != last);
         behind
             .map(|node| format!("{node} has committed up to {}, and its leader {leader} up to {last}", committed(node)))
     }
 
-    /// The nodes of the core that vote in the configuration of `leader`. They must keep up with it.
-    pub(super) fn voters_of(&self, leader: NodeId, core: NodeSet) -> impl Iterator<Item = NodeId> + use<O> {
+    /// The nodes of the healed set that vote in the configuration of `leader`. They must keep up with it.
+    pub(super) fn voters_of(&self, leader: NodeId, healed: NodeSet) -> impl Iterator<Item = NodeId> + use<O> {
         let membership = self.cluster.membership_of(leader);
-        self.cluster.members(core).filter(move |node| membership.is_voter(*node))
+        self.cluster.members(healed).filter(move |node| membership.is_voter(*node))
     }
 
     /// The learners in the configuration of `leader` that work normally. They must keep up with it too.
     fn learners_of(&self, leader: NodeId) -> impl Iterator<Item = NodeId> + use<O> {
         let membership = self.cluster.membership_of(leader);
-        let working = self.healed_phase.as_ref().map(|phase| phase.core.union(phase.bystanders)).unwrap_or_default();
+        let working = self.healed_phase.as_ref().map(|phase| phase.healed.union(phase.bystanders)).unwrap_or_default();
         self.cluster.members(working).filter(move |node| membership.is_learner(*node))
     }
 
-    /// True if all nodes of the core are in `term`, and only `leader` leads. A settled core is nearly always in this
-    /// state, so it is checked first, before [`leader_of`](Self::leader_of).
-    fn is_led_by(&self, core: NodeSet, (leader, term): (NodeId, u64)) -> bool {
+    /// True if all nodes of the healed set are in `term`, and only `leader` leads. A settled healed set is nearly
+    /// always in this state, so it is checked first, before [`leader_of`](Self::leader_of).
+    fn is_led_by(&self, healed: NodeSet, (leader, term): (NodeId, u64)) -> bool {
         let is_in_order = |node: NodeId| {
             let seen = self.cluster.seen(node);
             seen.term_and_vote.term == term && (seen.role == Role::Leader) == (node == leader)
         };
-        core.contains(leader) && self.cluster.members(core).all(is_in_order)
+        healed.contains(leader) && self.cluster.members(healed).all(is_in_order)
     }
 
-    /// The node of the core that leads the latest term, and this term.
+    /// The node of the healed set that leads the latest term, and this term.
     ///
     /// # Errors
-    /// Where no node of the core leads, or a voter of the core is in another term.
-    pub(super) fn leader_of(&self, core: NodeSet) -> Result<(NodeId, u64), String> {
+    /// Where no node of the healed set leads, or a voter of the healed set is in another term.
+    pub(super) fn leader_of(&self, healed: NodeSet) -> Result<(NodeId, u64), String> {
         let seen = |node| self.cluster.seen(node);
         let term = |node| seen(node).term_and_vote.term;
         let leader =
-            self.cluster.members(core).filter(|node| seen(*node).role == Role::Leader).max_by_key(|node| term(*node));
+            self.cluster.members(healed).filter(|node| seen(*node).role == Role::Leader).max_by_key(|node| term(*node));
         let Some(leader) = leader else { return Err("no node of the core leads".to_owned()) };
-        match self.voters_of(leader, core).find(|node| term(*node) != term(leader)) {
+        match self.voters_of(leader, healed).find(|node| term(*node) != term(leader)) {
             None => Ok((leader, term(leader))),
             Some(node) => Err(format!("{leader} leads term {}, and {node} is in term {}", term(leader), term(node))),
         }
@@ -313,14 +320,14 @@ impl<O: Observer> Simulator<O> {
 }
 
 impl HealedPhase {
-    /// The core must settle anew, and for that answer another write.
+    /// The healed set must settle anew, and for that answer another write.
     fn unsettle(&mut self) {
         (self.settled_under, self.write_index) = (None, None);
         self.final_requests.clear();
     }
 }
 
-/// Says that the core has another leader or term than before.
+/// Says that the healed set has another leader or term than before.
 fn changed(before: (NodeId, u64), now: (NodeId, u64)) -> String {
     format!("{} leads term {} after {} in term {}", now.0, now.1, before.0, before.1)
 }

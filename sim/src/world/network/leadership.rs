@@ -1,12 +1,12 @@
-//! What messages say about leadership. It is recorded when they arrive: checkers judge votes, silence and leases by it,
-//! and some faults wait for it.
+//! What messages say about leadership. It is recorded when they arrive: checkers judge votes, stickiness and leases by
+//! it, and some faults wait for it.
 
 use super::letter::Letter;
 use crate::base::node::NodeId;
 use crate::subject::adapter::{AnyAdapter, Handle, Leadership};
 use crate::subject::{Candidacy, LeadershipMessage};
 use crate::world::Simulator;
-use crate::world::facts::{Observer, Verdict};
+use crate::world::facts::{Checked, Observer};
 use crate::world::view::VoteRequest;
 
 impl<O: Observer> Simulator<O> {
@@ -37,23 +37,23 @@ impl<O: Observer> Simulator<O> {
     /// Records the vote request that `voter` is about to be stepped with, and the state of the voter before that.
     #[cold]
     fn note_vote_request(&mut self, candidate: NodeId, voter: NodeId, said: LeadershipMessage) {
-        let (candidacy, owes_silence_to) = match said {
+        let (candidacy, must_stick_to) = match said {
             LeadershipMessage::Leads(_) => return,
             LeadershipMessage::WouldCampaign(candidacy) => (candidacy, None),
             LeadershipMessage::HandsOver(candidacy) => {
                 self.cluster.view.leader_contacts.asked_on_behalf(voter, candidacy.term);
                 (candidacy, None)
             }
-            LeadershipMessage::Campaigns(candidacy) => (candidacy, self.cluster.owes_silence_to(voter, candidacy.term)),
+            LeadershipMessage::Campaigns(candidacy) => (candidacy, self.cluster.must_stick_to(voter, candidacy.term)),
         };
         let (own_last, before) = (self.cluster.view.last_position(voter), self.cluster.seen(voter).term_and_vote);
-        let request = VoteRequest { voter, candidate, candidacy, own_last, before, owes_silence_to };
+        let request = VoteRequest { voter, candidate, candidacy, own_last, before, must_stick_to };
         self.cluster.view.vote_request = Some(Box::new(request));
     }
 
     /// Reports the vote request to the observer, after the voter was stepped with it.
     #[cold]
-    pub(in crate::world) fn end_vote_request(&mut self) -> Verdict {
+    pub(in crate::world) fn end_vote_request(&mut self) -> Checked {
         match self.cluster.view.vote_request.take() {
             Some(request) => self.observer.vote_request_handled(&self.cluster, &request),
             None => Ok(()),
@@ -69,7 +69,7 @@ impl<O: Observer> Simulator<O> {
             Leadership::Says(
                 LeadershipMessage::Campaigns(Candidacy { term, .. })
                 | LeadershipMessage::WouldCampaign(Candidacy { term, .. }),
-            ) => self.cluster.owes_silence_to(voter, term).is_some(),
+            ) => self.cluster.must_stick_to(voter, term).is_some(),
             _ => false,
         }
     }

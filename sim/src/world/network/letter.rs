@@ -1,4 +1,5 @@
-//! Messages under way. The adapter keeps their contents, and the queue moves only [`Letter`]s, which are a few bytes long.
+//! Messages under way. The adapter keeps their contents, and the queue moves only [`Letter`]s, which are a few bytes
+//! long.
 
 use crate::subject::adapter::Handle;
 use crate::trace::Source;

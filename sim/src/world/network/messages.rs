@@ -9,7 +9,7 @@ use crate::plan::faults::Moment;
 use crate::subject::adapter::{AnyAdapter, AnyInput, Handle, SubjectInfo};
 use crate::world::Simulator;
 use crate::world::event::Event;
-use crate::world::facts::{Envelope, Observer, Verdict};
+use crate::world::facts::{Checked, Envelope, Observer};
 
 use crate::trace::{Message, Sent, What};
 
@@ -122,7 +122,7 @@ impl<O: Observer> Simulator<O> {
         to: NodeId,
         kind: u8,
         letter: Letter,
-    ) -> Verdict {
+    ) -> Checked {
         if self.links.passage(from, to) != Passage::Open {
             self.stop_message(adapter, from, to, kind, letter);
             return Ok(());
@@ -166,7 +166,7 @@ impl<O: Observer> Simulator<O> {
         to: NodeId,
         kind: u8,
         letter: Letter,
-    ) -> Verdict {
+    ) -> Checked {
         self.growth.stale_to_come -= 1;
         // Stale copies are a fault. Once the faults are over, they are dropped.
         if self.is_healed() {

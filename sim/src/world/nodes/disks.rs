@@ -8,7 +8,7 @@ use crate::plan::faults::FaultClass;
 use crate::plan::faults::{Moment, WriteError};
 use crate::subject::adapter::{AnyAdapter, AnyInput, Handle};
 use crate::world::Simulator;
-use crate::world::facts::{Observer, Verdict};
+use crate::world::facts::{Checked, Observer};
 
 use crate::trace::{STALLED_WRITE, Source, What};
 
@@ -76,7 +76,7 @@ impl<O: Observer> Simulator<O> {
         node: NodeId,
         incarnation: u32,
         schedule: u32,
-    ) -> Verdict {
+    ) -> Checked {
         let host = &mut self.hosts[node];
         if host.incarnation != incarnation {
             self.trace.note(self.cluster.now_ns, Some(node), Source::Plan, || What::StaleWrite);
@@ -110,14 +110,14 @@ impl<O: Observer> Simulator<O> {
 
     /// Applies a write to the disk of `node`, where it is durable, and reports what has changed.
     #[inline(never)]
-    pub(in crate::world) fn store(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, write: Handle) -> Verdict {
+    pub(in crate::world) fn store(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, write: Handle) -> Checked {
         let log_from = adapter.store(node, write);
         self.observe_disk(adapter, node, log_from)
     }
 
     /// Tells `node` that a write is durable before the `place` writes that were started earlier and are unfinished.
     #[cold]
-    fn step_with_early_write(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, place: usize) -> Verdict {
+    fn step_with_early_write(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, place: usize) -> Checked {
         self.counts[FaultClass::ReorderedWrites] += 1;
         self.trace.remark(|| format!("{place} writes of {node} that were started before it are not"));
         self.step_node(adapter, node, AnyInput::Overtaken { place })
@@ -129,7 +129,7 @@ impl<O: Observer> Simulator<O> {
     /// oldest one, or have all of it in its page cache. Nothing is left of the others. A node that cannot go on is down
     /// until the fault with the number `fault` is over.
     #[cold]
-    fn fail_writes(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, fault: usize, error: WriteError) -> Verdict {
+    fn fail_writes(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, fault: usize, error: WriteError) -> Checked {
         let host = &mut self.hosts[node];
         let Some(oldest) = host.writes.pop_front() else { return Ok(()) };
         host.writes.drain(..).for_each(|write| adapter.drop_write(write));
@@ -170,7 +170,7 @@ impl<O: Observer> Simulator<O> {
 
     /// Called when the power of `node` fails. [Some](Self::take_surviving_writes) of its unfinished writes are durable.
     /// The others are lost.
-    pub(in crate::world) fn store_surviving_writes(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Verdict {
+    pub(in crate::world) fn store_surviving_writes(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Checked {
         for write in self.take_surviving_writes(adapter, node) {
             self.store(adapter, node, write)?;
         }

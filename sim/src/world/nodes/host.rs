@@ -23,7 +23,7 @@ pub(in crate::world) struct Host {
     /// How often the node has gone down. A write that completes in a later incarnation than it was started in is
     /// ignored.
     pub(in crate::world) incarnation: u32,
-    /// Changes when the node goes down, and when it is left out of the healed core. Once the faults are over, messages
+    /// Changes when the node goes down, and when it is left out of the healed set. Once the faults are over, messages
     /// that the node sent in an earlier generation are lost. The number starts again at 0 after 255, so a message may
     /// be received wrongly if its sender has crashed 256 times since.
     pub(in crate::world) generation: u8,

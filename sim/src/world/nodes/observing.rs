@@ -5,14 +5,14 @@ use crate::base::node::NodeId;
 use crate::subject::adapter::{AnyAdapter, AnyNode, DiskState, Shown};
 use crate::subject::{LogEntry, Observation, Role};
 use crate::world::Simulator;
-use crate::world::facts::{Appended, Change, DiskChange, LogChange, Observer, SnapshotChange, Start, Verdict};
+use crate::world::facts::{Appended, Change, Checked, DiskChange, LogChange, Observer, SnapshotChange, Start};
 use crate::world::view::Link;
 
 impl<O: Observer> Simulator<O> {
     // ---- Nodes ----
 
     /// Reports and records that a node has started. The state that it shows is recorded afterwards.
-    pub(in crate::world) fn observe_start(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Verdict {
+    pub(in crate::world) fn observe_start(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Checked {
         let durable_term = adapter.disk(node).state().term_and_vote.map(|durable| durable.term);
         let found = adapter.node_mut(node).and_then(|subject| subject.observe());
         let shows_decided = self.cluster.subject.shows_decided;
@@ -40,7 +40,7 @@ impl<O: Observer> Simulator<O> {
         subject: &dyn AnyNode,
         shown: &Shown,
         is_new_alarm: bool,
-    ) -> Verdict {
+    ) -> Checked {
         let is_watched = self.trace.is_recording() || self.ambushes.watch_leaders();
         let result = match is_watched {
             true => self.observe_watched(adapter, node, subject, shown, is_new_alarm),
@@ -112,7 +112,7 @@ impl<O: Observer> Simulator<O> {
         node: NodeId,
         now: &Observation,
         subject: &dyn AnyNode,
-    ) -> Verdict {
+    ) -> Checked {
         let seen = &mut self.cluster.view.nodes[node].seen;
         let before = std::mem::replace(seen, Observation { log_changed_from: None, ..*now });
         let mut change = Change::new(adapter, node, &before, now);
@@ -142,7 +142,7 @@ impl<O: Observer> Simulator<O> {
 
     /// The node shows another role, term or vote than before.
     #[cold]
-    fn observe_role(&mut self, change: &Change) -> Verdict {
+    fn observe_role(&mut self, change: &Change) -> Checked {
         self.note_large_change();
         self.observer.role_changed(&self.cluster, change)?;
         if change.is_elected {
@@ -155,7 +155,7 @@ impl<O: Observer> Simulator<O> {
 
     /// Records what the node's log holds now.
     #[inline(always)]
-    fn observe_log(&mut self, change: &Change, subject: &dyn AnyNode) -> Verdict {
+    fn observe_log(&mut self, change: &Change, subject: &dyn AnyNode) -> Checked {
         let Change { node, before, now, .. } = change;
         let installed = match now.snapshot_index == before.snapshot_index {
             true => None,
@@ -193,7 +193,7 @@ impl<O: Observer> Simulator<O> {
     }
 
     #[inline(always)]
-    fn observe_entry(&mut self, change: &Change, index: u64, entry: LogEntry, subject: &dyn AnyNode) -> Verdict {
+    fn observe_entry(&mut self, change: &Change, index: u64, entry: LogEntry, subject: &dyn AnyNode) -> Checked {
         let (node, view) = (change.node, &self.cluster.view);
         let previous_term = view.nodes[node].log.last().map_or(0, |previous| previous.term);
         let known = view.links.find(index, entry.term);
@@ -302,7 +302,7 @@ impl<O: Observer> Simulator<O> {
         adapter: &dyn AnyAdapter,
         node: NodeId,
         log_from: Option<u64>,
-    ) -> Verdict {
+    ) -> Checked {
         let disk = adapter.disk(node);
         let state = disk.state();
         let DiskState { term_and_vote: Some(durable), snapshot_index: snapshot, .. } = state else { return Ok(()) };
@@ -319,7 +319,7 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// A fault has made the disk of a node lose all durable log entries after the index `kept`.
-    pub(in crate::world) fn observe_lost_log(&mut self, adapter: &dyn AnyAdapter, node: NodeId, kept: u64) -> Verdict {
+    pub(in crate::world) fn observe_lost_log(&mut self, adapter: &dyn AnyAdapter, node: NodeId, kept: u64) -> Checked {
         let view = &mut self.cluster.view.nodes[node];
         view.lost_log_in = Some(view.durable.term);
         self.observe_disk(adapter, node, Some(kept + 1))

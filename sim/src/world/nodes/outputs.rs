@@ -7,7 +7,7 @@ use crate::base::node::NodeId;
 use crate::subject::adapter::{AnyAdapter, AnyInput, AnyNode, Driver, Handle, Invariant, Shown};
 use crate::subject::{Claim, Promise, RequestId, Response};
 use crate::world::Simulator;
-use crate::world::facts::{Observer, Verdict};
+use crate::world::facts::{Checked, Observer};
 
 /// What the current step has asked for and the simulator has not done yet. The simulator has one such value for all
 /// steps. It is empty between two steps.
@@ -120,7 +120,7 @@ impl<O: Observer> Simulator<O> {
     /// `node` has been stepped, at `local_ns` on its clock. Completes the writes that take no time, records what
     /// the node shows, and sends its answers to clients.
     #[inline(never)]
-    pub(in crate::world) fn end_step(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, local_ns: u64) -> Verdict {
+    pub(in crate::world) fn end_step(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, local_ns: u64) -> Checked {
         loop {
             if let Some(violation) = self.unfinished.complaints.as_mut().and_then(|all| all.violation.take()) {
                 return Err(violation);
@@ -182,7 +182,7 @@ impl<O: Observer> Simulator<O> {
 
     /// Ends the step of a node that refuses its input, or stops.
     #[cold]
-    fn end_broken_step(&mut self, Complaints { refused, stopped, .. }: Complaints) -> Verdict {
+    fn end_broken_step(&mut self, Complaints { refused, stopped, .. }: Complaints) -> Checked {
         if let Some(refused) = refused {
             return Err(refused);
         }
@@ -195,7 +195,7 @@ impl<O: Observer> Simulator<O> {
     /// Reports what the messages of a node bind it to. The disk is as it was when the node sent them. `subject` may
     /// have changed in the rest of the step.
     #[inline(never)]
-    fn judge_claims(&mut self, adapter: &dyn AnyAdapter, node: NodeId, subject: &dyn AnyNode) -> Verdict {
+    fn judge_claims(&mut self, adapter: &dyn AnyAdapter, node: NodeId, subject: &dyn AnyNode) -> Checked {
         for place in 0..self.unfinished.claims.len() {
             let claim = self.unfinished.claims[place];
             if let Claim::Promises(Promise::Log { term, index }) = claim {

@@ -8,7 +8,7 @@ use crate::world::event::ClientRequest;
 use crate::base::failure::{FailureKind, Violation};
 use crate::base::node::{NodeId, NodeSet};
 use crate::plan::operation::Operation;
-use crate::world::facts::{Arrival, Observer, Verdict};
+use crate::world::facts::{Arrival, Checked, Observer};
 
 impl<O: Observer> Simulator<O> {
     /// Steps a node with one input, carries out what it asks for, and records what it shows.
@@ -18,13 +18,13 @@ impl<O: Observer> Simulator<O> {
         adapter: &mut dyn AnyAdapter,
         node: NodeId,
         input: AnyInput,
-    ) -> Verdict {
+    ) -> Checked {
         let local_ns = self.cluster.local_ns(node);
         self.step_at(adapter, node, (local_ns, local_ns), input).map(drop)
     }
 
-    /// Like [`step_node`](Self::step_node). The node is told the time `told_ns`, and its clock shows `local_ns`. Returns false
-    /// if the node stops after a failed write.
+    /// Like [`step_node`](Self::step_node). The node is told the time `told_ns`, and its clock shows `local_ns`.
+    /// Returns false if the node stops after a failed write.
     #[inline(always)]
     pub(in crate::world) fn step_at(
         &mut self,
@@ -50,7 +50,7 @@ impl<O: Observer> Simulator<O> {
 
     /// Checks the subject's own invariant with the `visible` nodes, if it has one.
     #[inline]
-    pub(in crate::world) fn check_invariant(&mut self, adapter: &dyn AnyAdapter, visible: NodeSet) -> Verdict {
+    pub(in crate::world) fn check_invariant(&mut self, adapter: &dyn AnyAdapter, visible: NodeSet) -> Checked {
         if self.cluster.subject.has_invariant {
             self.observer.invariant_due(&|| adapter.invariant(visible))
         } else {
@@ -65,7 +65,7 @@ impl<O: Observer> Simulator<O> {
         node: NodeId,
         attempt: u16,
         request: ClientRequest,
-    ) -> Verdict {
+    ) -> Checked {
         let ClientRequest { id, command } = request;
         let (is_read, is_confirmed_read) = (command.is_read(), command.is_confirmed_read);
         let arrival = Arrival { node, id, at: self.stamp(), is_read, is_confirmed_read };
@@ -85,7 +85,7 @@ impl<O: Observer> Simulator<O> {
         adapter: &mut dyn AnyAdapter,
         node: NodeId,
         operation: Operation,
-    ) -> Verdict {
+    ) -> Checked {
         if self.cluster.running.contains(node) {
             self.hosts[node].operations += 1;
             self.note_large_change();
@@ -95,7 +95,7 @@ impl<O: Observer> Simulator<O> {
 
     /// Called at the end of each step. Records what the node shows now, and when it wants to be woken.
     #[inline(always)]
-    pub(in crate::world) fn record_step(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Verdict {
+    pub(in crate::world) fn record_step(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Checked {
         let Some(subject) = adapter.node_mut(node) else { return Ok(()) };
         let shown = subject.show();
         let (Some(subject), deadline_ns) = (adapter.node(node), shown.deadline_ns) else { return Ok(()) };
@@ -118,7 +118,7 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// Starts a node from what its disk holds.
-    pub(in crate::world) fn start(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Verdict {
+    pub(in crate::world) fn start(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Checked {
         let host = &mut self.hosts[node];
         self.torn_writes_found += u64::from(std::mem::take(&mut host.has_torn_write));
         let jitter = self.choices.jitter(node, host.incarnation, self.turn.clone());

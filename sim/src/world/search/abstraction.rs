@@ -162,7 +162,8 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// For a protocol that is no Raft, a hash takes the bits of roles, logs and configurations. It covers the kinds of
-    /// messages under way, open requests, and the distinct [statuses](crate::Subject::status) of the nodes without their digits.
+    /// messages under way, open requests, and the distinct [statuses](crate::Subject::status) of the nodes without
+    /// their digits.
     fn facts_without_roles(&self, adapter: &dyn AnyAdapter, up: NodeSet) -> u32 {
         let cluster = &self.cluster;
         let mut kinds = 0_u64;

@@ -36,8 +36,8 @@ impl<O: Observer> Simulator<O> {
         self.cluster.plan = plan;
     }
 
-    /// Carries out [`Fault::Redraw`](crate::faults::Fault::Redraw). Commands and damage keep their streams: a tape names
-    /// them by their position, so shrinking could not remove the fault otherwise.
+    /// Carries out [`Fault::Redraw`](crate::faults::Fault::Redraw). Commands and damage keep their streams: a tape
+    /// names them by their position, so shrinking could not remove the fault otherwise.
     pub(in crate::world) fn redraw(&mut self, salt: u32) {
         self.choices = self.choices.rerolled(salt.into());
         self.links.reroll(self.choices);

@@ -21,7 +21,7 @@ use crate::subject::adapter::{SearchedAdapter, SearchedSubject};
 use crate::trace::{Record, Source, What};
 use crate::world::Simulator;
 use crate::world::event::Event;
-use crate::world::facts::{Observer, Verdict};
+use crate::world::facts::{Checked, Observer};
 use crate::world::network::letter::Letter;
 use crate::world::nodes::host::NEVER;
 
@@ -209,7 +209,7 @@ impl<'a, O: Observer + Clone + Default + Hash> Position<'a, O> {
         self.simulator.failure.is_none()
     }
 
-    fn execute(&mut self, chosen: Move) -> Verdict {
+    fn execute(&mut self, chosen: Move) -> Checked {
         match chosen {
             Move::Happen(place) => {
                 let Pending { node, event, .. } = self.pending.remove(usize::from(place));
@@ -250,7 +250,7 @@ impl<'a, O: Observer + Clone + Default + Hash> Position<'a, O> {
     }
 
     /// Lets a copy of the pending message at `place` arrive. The message itself stays under way.
-    fn deliver_copy(&mut self, place: usize) -> Verdict {
+    fn deliver_copy(&mut self, place: usize) -> Checked {
         self.used.duplications += 1;
         self.simulator.counts[FaultClass::Duplication] += 1;
         self.set_time_of(self.pending[place].node);
@@ -262,7 +262,7 @@ impl<'a, O: Observer + Clone + Default + Hash> Position<'a, O> {
     }
 
     /// Crashes `node`. The oldest `surviving` of its unfinished writes are durable, and the others are lost.
-    fn crash(&mut self, node: NodeId, surviving: usize) -> Verdict {
+    fn crash(&mut self, node: NodeId, surviving: usize) -> Checked {
         self.used.crashes += 1;
         self.set_time_of(node);
         let simulator = &mut self.simulator;

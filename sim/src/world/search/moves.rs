@@ -16,7 +16,8 @@ pub struct Bounds {
     pub crashes: u32,
     /// The largest number of messages that arrive twice. Anything may happen between the two.
     pub duplications: u32,
-    /// The largest number of states to remember. A search that finds more ends with [`Verdict::Unknown`](crate::engine::Verdict::Unknown).
+    /// The largest number of states to remember. A search that finds more ends with
+    /// [`Verdict::Unknown`](crate::engine::Verdict::Unknown).
     pub states: u64,
     /// True if only one order of two commuting moves is tried. This makes the search faster and does not change its
     /// result.

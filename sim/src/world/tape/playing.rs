@@ -16,7 +16,7 @@ use crate::subject::adapter::AnyPlan;
 use crate::subject::adapter::{AnyAdapter, AnyInput};
 use crate::world::Simulator;
 use crate::world::event::Event;
-use crate::world::facts::{Observer, Verdict};
+use crate::world::facts::{Checked, Observer};
 
 /// The largest number of further deadlines that a node notices at one instant. A node has fewer kinds of deadlines than
 /// this.
@@ -101,7 +101,7 @@ impl<O: Observer> Simulator<O> {
     /// Steps a node because it notices its deadline. In the recorded run the node may have noticed several deadlines at
     /// once, and since then rounding may have postponed some of them by a few nanoseconds. The node is stepped for
     /// these too.
-    pub(in crate::world) fn taped_wake_up(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Verdict {
+    pub(in crate::world) fn taped_wake_up(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Checked {
         self.notice_deadline(adapter, node)?;
         for _ in 0..MOST_POSTPONED {
             if !self.is_next_postponed(adapter, node) {
@@ -123,7 +123,7 @@ impl<O: Observer> Simulator<O> {
 
     /// Steps a node because it notices its deadline. Because of rounding, its clock may be a little before the
     /// deadline. The node is then told the time of the deadline.
-    fn notice_deadline(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Verdict {
+    fn notice_deadline(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Checked {
         let local_ns = self.cluster.local_ns(node);
         let due_ns = self.deadline_ns(adapter, node).unwrap_or(local_ns).min(local_ns + 2 * ROUNDING_NS);
         self.step_at(adapter, node, (local_ns.max(due_ns), local_ns), AnyInput::DeadlineReached).map(drop)

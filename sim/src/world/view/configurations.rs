@@ -47,7 +47,7 @@ impl Configurations {
         Self { nodes: vec![NodeConfigurations::default(); nodes], ..Self::default() }
     }
 
-    // ---- What the engine records ----
+    // ---- What the simulator records ----
 
     /// `node` starts, for the first time or again, and shows the configuration `shown`. Its log is read afterwards.
     pub fn started(&mut self, node: NodeId, shown: Option<Membership>) {

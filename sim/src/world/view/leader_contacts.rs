@@ -53,15 +53,15 @@ impl LeaderContacts {
 
     /// If `voter` must ignore a candidate of `term` at `local_ns` on its own clock, returns the term of the leader that
     /// it has just heard from. `None` if it may listen to the candidate. The voter ignores candidates for
-    /// `silent_for_ns` after it has heard from a leader.
+    /// `stickiness_ns` after it has heard from a leader.
     #[must_use]
-    pub fn broken_by(&self, voter: NodeId, term: u64, local_ns: u64, silent_for_ns: u64) -> Option<u64> {
+    pub fn broken_by(&self, voter: NodeId, term: u64, local_ns: u64, stickiness_ns: u64) -> Option<u64> {
         let Voter { heard, handed_over } = self.voters.get(voter.index())?;
         let (led, heard_ns) = (*heard)?;
         // If the voter has heard from the leader of the candidate's own term, that election is over, and the candidate
         // deposes nobody.
         let is_deposing = led < term && !handed_over.contains(&term);
-        (is_deposing && local_ns < heard_ns.saturating_add(silent_for_ns)).then_some(led)
+        (is_deposing && local_ns < heard_ns.saturating_add(stickiness_ns)).then_some(led)
     }
 
     /// When `node` last heard from a leader, on its own clock.
@@ -72,8 +72,8 @@ impl LeaderContacts {
 
     /// When `voter` stops ignoring candidates, in ns on its own clock. `None` if it has heard from no leader.
     #[must_use]
-    pub fn lasts_until(&self, voter: NodeId, silent_for_ns: u64) -> Option<u64> {
+    pub fn lasts_until(&self, voter: NodeId, stickiness_ns: u64) -> Option<u64> {
         let (_, heard_ns) = self.voters.get(voter.index())?.heard?;
-        Some(heard_ns.saturating_add(silent_for_ns))
+        Some(heard_ns.saturating_add(stickiness_ns))
     }
 }

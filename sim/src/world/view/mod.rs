@@ -1,6 +1,6 @@
-//! The state of the cluster that the engine and the checkers share: its clocks, and what nodes have shown.
+//! The state of the cluster that the simulator and the checkers share: its clocks, and what nodes have shown.
 //!
-//! Only the engine changes it. It tells the checkers a fact first and records the fact here afterwards, so that a
+//! Only the simulator changes it. It tells the checkers a fact first and records the fact here afterwards, so that a
 //! checker can compare the fact with the state before. Nothing here judges. A fact that contradicts earlier ones is
 //! recorded as far as it makes sense, since the checker that would end the run may be switched off.
 
@@ -94,18 +94,18 @@ impl Cluster {
     }
 
     /// How long `node` ignores candidates after it has heard from a leader; `None` if it never does.
-    pub(crate) fn silent_for_ns(&self, node: NodeId) -> Option<u64> {
-        self.rules[node].stickiness.map(|silence| silence.for_ns)
+    pub(crate) fn stickiness_ns(&self, node: NodeId) -> Option<u64> {
+        self.rules[node].stickiness.map(|stickiness| stickiness.for_ns)
     }
 
     /// Called when a candidate asks `node` for its vote in `term`. If the node must ignore the candidate, this returns
     /// the term of the leader that the node has just heard from. `None` if it may listen to the candidate.
-    pub(crate) fn owes_silence_to(&self, node: NodeId, term: u64) -> Option<u64> {
-        let silent_for_ns = self.silent_for_ns(node).filter(|_| self.keeps_time)?;
+    pub(crate) fn must_stick_to(&self, node: NodeId, term: u64) -> Option<u64> {
+        let stickiness_ns = self.stickiness_ns(node).filter(|_| self.keeps_time)?;
         if term <= self.seen(node).term_and_vote.term {
             return None;
         }
-        self.view.leader_contacts.broken_by(node, term, self.local_ns(node), silent_for_ns)
+        self.view.leader_contacts.broken_by(node, term, self.local_ns(node), stickiness_ns)
     }
 }
 

@@ -14,7 +14,7 @@ pub(crate) struct VoteRequest {
     /// The voter's term and vote when the request arrived.
     pub(crate) before: TermAndVote,
     /// If the voter must ignore the candidate, the term of the leader that it has just heard from.
-    pub(crate) owes_silence_to: Option<u64>,
+    pub(crate) must_stick_to: Option<u64>,
 }
 
 impl VoteRequest {
