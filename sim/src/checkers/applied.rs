@@ -83,7 +83,7 @@ impl Observer for Applied {
         if let Some(digest) = now.applied.filter(|_| change.applies) {
             self.given(*node, now.applied_index, digest)?;
         }
-        if !cluster.subject.applies_only_durable {
+        if !cluster.subject.applies_only_durable || now.applied_index <= cluster.view.nodes[*node].durable_index {
             return Ok(());
         }
         // The node may have started from a snapshot that is only in the page cache.

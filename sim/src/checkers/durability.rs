@@ -15,9 +15,9 @@ use super::state_machine_safety::StateMachineSafety;
 use crate::base::failure::Violation;
 use crate::base::membership::Membership;
 use crate::base::node::{NodeId, NodeSet, PerNode};
-use crate::subject::adapter::AnyDisk;
+use crate::subject::adapter::{AnyDisk, DiskChange};
 use crate::subject::{Disk, Role};
-use crate::world::facts::{Change, Checked, DiskChange, Observer, Start};
+use crate::world::facts::{Change, Checked, Observer, Start};
 use crate::world::view::Cluster;
 
 pub(crate) const NAME: &str = "durability";
@@ -157,7 +157,9 @@ impl Durability {
     #[inline]
     fn update_held(&mut self, node: NodeId, disk: &dyn AnyDisk, committed: &StateMachineSafety) {
         // The contents of a snapshot are checked elsewhere, when a state machine continues from them.
-        self.held[node] = disk.holds(committed.log(), self.held[node]);
+        if self.held[node] < committed.log().len() as u64 {
+            self.held[node] = disk.holds(committed.log(), self.held[node]);
+        }
     }
 
     /// The nodes whose disks have the committed log up to `index`.

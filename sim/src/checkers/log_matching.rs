@@ -118,7 +118,7 @@ impl Observer for Checker {
 
     fn ended(&mut self, cluster: &Cluster, node: NodeId, subject: &dyn AnyNode) -> Checked {
         let view = &cluster.view.nodes[node];
-        let mut entries = (1..).zip(&view.log).skip(view.seen.snapshot_index as usize);
-        entries.try_for_each(|(index, entry)| unchanged(node, index, *entry, subject.log_entry(index)))
+        let Some(index) = subject.differs_from(&view.log, view.seen.snapshot_index) else { return Ok(()) };
+        unchanged(node, index, view.log[index as usize - 1], subject.log_entry(index))
     }
 }

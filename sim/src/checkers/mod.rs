@@ -48,13 +48,12 @@ pub use about::About;
 use crate::base::failure::Violation;
 use crate::base::node::NodeId;
 use crate::plan::error::PlanError;
-use crate::subject::adapter::{AnyAdapter, AnyDisk, AnyNode, Invariant};
+use crate::subject::adapter::{AnyAdapter, AnyDisk, AnyNode, DiskChange, Invariant};
 use crate::subject::{Claim, LogEntry, Observation, TermAndVote};
 use crate::trace::history::{History, Stamp};
 use crate::trace::marks::MarkCounts;
 use crate::world::facts::{
-    Answered, Appended, Arrival, Change, Checked, DiskChange, Envelope, LogChange, Observer, Question, SnapshotChange,
-    Start,
+    Answered, Appended, Arrival, Change, Checked, Envelope, LogChange, Observer, Question, SnapshotChange, Start,
 };
 use crate::world::view::{Cluster, VoteRequest};
 
@@ -142,7 +141,7 @@ macro_rules! checkers {
                 Ok(())
             }
 
-            #[inline]
+            #[inline(always)]
             fn leads(&mut self, cluster: &Cluster, node: NodeId, now: &Observation, subject: &dyn AnyNode) -> Checked {
                 $(tell!(self.$checker.leads(cluster, node, now, subject));)*
                 Ok(())

@@ -2,6 +2,8 @@
 //! its `next_index` (Figure 2), and is at most the index that the follower has acknowledged in that term. What is known
 //! about a follower is forgotten when it leaves the configuration.
 
+use std::hash::{Hash, Hasher};
+
 use super::About;
 use crate::base::failure::Violation;
 use crate::base::membership::Membership;
@@ -95,13 +97,19 @@ impl ProgressOrder {
 }
 
 /// Remembers what every leader knows about its followers.
-#[derive(Clone, Hash, Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Checker {
     leaders: PerNode<ProgressOrder>,
-    /// The progress that a leader shows. Empty between two steps.
-    shown: Vec<(NodeId, u64, u64)>,
+    /// The followers whose progress a leader has changed in a step.
+    changed: Vec<(NodeId, u64, u64)>,
     /// By leader: the nodes whose progress it follows.
     followers: PerNode<NodeSet>,
+}
+
+impl Hash for Checker {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        (&self.leaders, &self.followers).hash(hasher);
+    }
 }
 
 impl Observer for Checker {
@@ -110,22 +118,16 @@ impl Observer for Checker {
         Ok(())
     }
 
-    #[inline(never)]
+    #[inline(always)]
     fn leads(&mut self, cluster: &Cluster, node: NodeId, now: &Observation, subject: &dyn AnyNode) -> Checked {
         let term = now.term_and_vote.term;
         let order = &mut self.leaders[node];
         if order.term != term {
             *order = ProgressOrder { term, ..ProgressOrder::default() };
         }
-        let mut followers = NodeSet::default();
-        subject.observe_progress(&mut self.shown);
-        for (follower, match_index, next_index) in self.shown.drain(..) {
-            followers = followers.with(follower);
-            // In most steps, the leader learns something about one follower, or about none. A next index of 0 is always
-            // judged. It is wrong, and it also stands for a follower that was not observed yet.
-            if order.followers[follower] == (match_index, next_index) && next_index != 0 {
-                continue;
-            }
+        self.changed.clear();
+        let followers = subject.observe_progress(&order.followers, &mut self.changed);
+        for &(follower, match_index, next_index) in &self.changed {
             // The leader may keep anything about a node that has left the configuration.
             if now.membership.is_some_and(|membership| !membership.members().contains(follower)) {
                 continue;

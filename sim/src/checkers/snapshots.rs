@@ -6,7 +6,8 @@ use super::About;
 use crate::base::failure::Violation;
 use crate::base::node::{NodeId, PerNode};
 use crate::subject::LogEntry;
-use crate::world::facts::{Change, Checked, DiskChange, Observer, SnapshotChange, Start};
+use crate::subject::adapter::DiskChange;
+use crate::world::facts::{Change, Checked, Observer, SnapshotChange, Start};
 use crate::world::view::Cluster;
 
 const NAME: &str = "snapshots";

@@ -8,7 +8,7 @@ use std::fmt::Write;
 
 use super::adapter_hints::{hints_at, hints_in};
 use crate::base::choices::Choices;
-use crate::base::node::NodeId;
+use crate::base::node::{NodeId, PerNode};
 use crate::checkers::ALL;
 use crate::plan::error::PlanError;
 use crate::run::any_scenario::AnyScenario;
@@ -294,10 +294,8 @@ fn look_at(world: &AnyWorld, adapter: &mut dyn AnyAdapter, seed: u64, shown: &mu
         add(Part::Timeout, rules.election_timeout_ns.is_some());
         add(Part::Snapshots, cluster.seen(node).snapshot_index > 0);
         if let Some(subject) = cluster.node(adapter, node) {
-            let mut progress = Vec::new();
-            subject.observe_progress(&mut progress);
             add(Part::Digest, subject.state_digest().is_some());
-            add(Part::Progress, !progress.is_empty());
+            add(Part::Progress, !subject.observe_progress(&PerNode::default(), &mut Vec::new()).is_empty());
             add(Part::Leases, !subject.lease_vouchers(cluster.local_ns(node)).is_empty());
         }
     }

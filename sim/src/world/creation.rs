@@ -69,7 +69,7 @@ impl<O: Observer> Simulator<O> {
             features: FeatureCounts::default(),
             deliveries: 0,
             torn_writes_found: 0,
-            state_due: 0,
+            pause_after: 0,
             is_started: false,
             failure: None,
             by_priority: ByPriority::new(plan.engine, nodes, choices),

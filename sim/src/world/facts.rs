@@ -5,7 +5,7 @@ use crate::base::failure::Violation;
 use crate::base::membership::Membership;
 use crate::base::node::NodeId;
 use crate::linearizability::Access;
-use crate::subject::adapter::{AnyAdapter, AnyDisk, AnyNode, DiskState, Handle, Invariant};
+use crate::subject::adapter::{AnyAdapter, AnyDisk, AnyNode, DiskChange, Handle, Invariant};
 use crate::subject::{Claim, LogEntry, Observation, RequestId, Response, Role, TermAndVote};
 use crate::trace::history::Stamp;
 
@@ -346,14 +346,6 @@ pub(crate) struct Appended {
     /// The configuration that the entry holds, as the node says. Not asked for where another log had the entry without
     /// one.
     pub(crate) membership: Option<Membership>,
-}
-
-/// A disk has changed.
-pub(crate) struct DiskChange<'a> {
-    pub(crate) disk: &'a dyn AnyDisk,
-    pub(crate) state: DiskState,
-    /// The first index of the log on the disk that has changed.
-    pub(crate) log_from: Option<u64>,
 }
 
 /// A client asks for a command.

@@ -21,9 +21,9 @@ pub(crate) use plan::AnyPlan;
 pub(crate) use searched::{Searched, SearchedAdapter, SearchedSubject};
 pub(crate) use slots::Handle;
 pub(crate) use typed::Adapter;
-pub(crate) use views::{AnyDisk, AnyNode, DiskState, Shown};
+pub(crate) use views::{AnyDisk, AnyNode, DiskChange, DiskState, Shown};
 
-use super::{Claim, LeadershipMessage, RequestId, Response, Setup, Silence};
+use super::{Claim, LeadershipMessage, Observation, RequestId, Response, Setup, Silence};
 use crate::base::choices::Choice;
 use crate::base::node::{NodeId, NodeSet};
 use crate::linearizability::{Access, Outcome};
@@ -40,9 +40,16 @@ pub(crate) trait AnyAdapter {
     fn start_copy(&self, setup: Setup<'_, ()>) -> Result<Box<dyn AnyNode + '_>, String>;
     /// Steps a running node. Its outputs go to `driver`. Returns false if the node stops after a failed write.
     fn step(&mut self, driver: &mut dyn Driver, node: NodeId, now_ns: u64, input: AnyInput) -> bool;
-    /// `None` if the node is down or in [`step`](Self::step).
+    /// Steps a node with a message. Most steps are this or [`written`](Self::written), so they skip [`AnyInput`].
+    fn receive(&mut self, driver: &mut dyn Driver, node: NodeId, now_ns: u64, from: NodeId, message: Handle);
+    /// Tells a node that its oldest unfinished write is durable.
+    fn written(&mut self, driver: &mut dyn Driver, node: NodeId, now_ns: u64);
+    /// `None` if the node is down or being stepped.
     fn node(&self, node: NodeId) -> Option<&dyn AnyNode>;
-    fn node_mut(&mut self, node: NodeId) -> Option<&mut dyn AnyNode>;
+    /// Calls [`Subject::observe`](super::Subject::observe), whatever else the subject shows.
+    fn observe(&mut self, node: NodeId) -> Option<Observation>;
+    /// What a running node shows after a step. `seen` is what it has shown before.
+    fn show(&mut self, node: NodeId, seen: &Observation, into: &mut Shown);
     /// Takes `node` down. It stays readable as [`crashed`](Self::crashed) until [`drop_crashed`](Self::drop_crashed).
     fn crash(&mut self, node: NodeId);
     fn crashed(&self) -> Option<&dyn AnyNode>;
@@ -69,8 +76,8 @@ pub(crate) trait AnyAdapter {
 
     fn disk(&self, node: NodeId) -> &dyn AnyDisk;
     fn disk_mut(&mut self, node: NodeId) -> &mut dyn AnyDisk;
-    /// Makes a write durable. Returns the first log index that it changes.
-    fn store(&mut self, node: NodeId, write: Handle) -> Option<u64>;
+    /// Makes a write durable.
+    fn store(&mut self, node: NodeId, write: Handle) -> DiskChange<'_>;
     /// Puts a write into the page cache.
     fn cache(&mut self, node: NodeId, write: Handle);
     /// The part of `write` that a crash leaves, as a new write.
@@ -101,6 +108,8 @@ pub(crate) trait Driver {
     /// The next message has more of something than the settings allow.
     fn exceed_limit(&mut self, from: NodeId, to: NodeId, excess: String);
     fn write(&mut self, adapter: &dyn AnyAdapter, node: NodeId, write: Handle);
+    /// What `node` has shown last.
+    fn seen(&self, node: NodeId) -> &Observation;
     /// `invariant` checks the subject's own invariant, with `subject` among the nodes.
     fn show(
         &mut self,
@@ -121,13 +130,11 @@ pub(crate) trait Driver {
 /// Checks the subject's own invariant.
 pub(crate) type Invariant<'a> = &'a dyn Fn() -> Result<(), String>;
 
-/// What a node is stepped with: an [`Input`](super::Input), or a call of another function that has outputs.
+/// What a node is stepped with, apart from messages and completed writes: an [`Input`](super::Input), or a call of another function that has outputs.
 #[derive(Debug)]
 pub(crate) enum AnyInput {
-    Receive { from: NodeId, message: Handle },
     Request { id: RequestId, command: Handle },
     Operate(Operation),
-    Written,
     DeadlineReached,
     Started,
     WriteFailed(WriteError),

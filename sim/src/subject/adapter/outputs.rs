@@ -1,6 +1,6 @@
 //! The outputs of a step: they put each value into the adapter, and pass its handle on to the simulator.
 
-use super::{Adapter, AnyNode, Driver};
+use super::{Adapter, Driver, Shown};
 use crate::base::node::{NodeId, NodeSet};
 use crate::subject::{Disk, Outputs, RequestId, Response, Subject};
 
@@ -12,38 +12,42 @@ pub(super) struct StepOutputs<'a, S: Subject> {
 }
 
 impl<S: Subject> Outputs<S> for StepOutputs<'_, S> {
-    #[inline]
+    #[inline(always)]
     fn send(&mut self, to: NodeId, message: S::Message) {
-        let (from, kind) = (self.node, S::message_kind(&message));
+        let (handle, message) = self.adapter.messages.insert(message);
+        let (from, kind) = (self.node, S::message_kind(message));
         // The simulator rejects all other messages.
         if to.index() < self.adapter.disks.len() && usize::from(kind) < S::MESSAGE_KINDS.len() {
             if S::HAS_LIMITS
-                && let Some(excess) = S::over_limit(self.adapter.settings(from), &message)
+                && let Some(excess) = S::over_limit(
+                    self.adapter.upgraded[from.index()].as_deref().unwrap_or(&self.adapter.settings),
+                    message,
+                )
             {
                 self.driver.exceed_limit(from, to, excess);
             }
-            if let Some(claim) = S::claim(from, to, &message) {
+            if let Some(claim) = S::claim(from, to, message) {
                 self.driver.claim(claim);
             }
         }
-        let message = self.adapter.messages.insert(message);
-        self.driver.send(self.adapter, from, to, kind, message);
+        self.driver.send(self.adapter, from, to, kind, handle);
     }
 
-    #[inline]
+    #[inline(always)]
     fn write(&mut self, write: <S::Disk as Disk>::Write) {
-        let write = self.adapter.writes.insert(write);
+        let (write, _) = self.adapter.writes.insert(write);
         self.driver.write(self.adapter, self.node, write);
     }
 
     fn show(&mut self, subject: &mut S) {
-        let shown = AnyNode::show(subject);
+        let mut shown = Shown::default();
+        shown.read(subject, self.driver.seen(self.node));
         let invariant = || self.adapter.invariant_with(NodeSet(u8::MAX), Some((self.node, subject)));
         self.driver.show(self.adapter, self.node, subject, &shown, &invariant);
     }
 
     fn respond(&mut self, id: RequestId, response: Response<S::Answer>) {
-        let response = response.map(|answer| self.adapter.answers.insert(answer));
+        let response = response.map(|answer| self.adapter.answers.insert(answer).0);
         self.driver.respond(self.node, id, response);
     }
 

@@ -1,19 +1,22 @@
 //! The adapter of one subject.
 
 use super::outputs::StepOutputs;
-use super::slots::Slots;
-use super::{AnyAdapter, AnyDisk, AnyInput, AnyNode, AnySettings, Command, Driver, ElectionRules, Handle, Leadership};
+use super::slots::{Slot, Slots};
+use super::{
+    AnyAdapter, AnyDisk, AnyInput, AnyNode, AnySettings, Command, DiskChange, Driver, ElectionRules, Handle,
+    Leadership, Shown,
+};
 use crate::base::choices::Choice;
 use crate::base::node::{MAX_NODES, NodeId, NodeSet};
 use crate::linearizability::Outcome;
-use crate::subject::{Disk, Input, RequestId, Setup, Subject};
+use crate::subject::{Disk, Input, Observation, RequestId, Setup, Subject};
 
 /// Everything of a run that has a type of the subject `S`.
 #[derive(Clone, Debug)]
 pub(crate) struct Adapter<S: Subject> {
-    settings: S::Settings,
+    pub(super) settings: S::Settings,
     /// The settings of nodes that were upgraded.
-    upgraded: [Option<Box<S::Settings>>; MAX_NODES],
+    pub(super) upgraded: [Option<Box<S::Settings>>; MAX_NODES],
     /// `None` for a node that is down, and for the node that is being stepped.
     pub(crate) nodes: [Option<Box<S>>; MAX_NODES],
     crashed: Option<Box<S>>,
@@ -46,13 +49,22 @@ impl<S: Subject> Adapter<S> {
     }
 
     /// The settings that `node` runs with, or will start with.
-    pub(super) fn settings(&self, node: NodeId) -> &S::Settings {
+    fn settings(&self, node: NodeId) -> &S::Settings {
         self.upgraded[node.index()].as_deref().unwrap_or(&self.settings)
     }
 
     fn new_node(&self, Setup { node, nodes, members, now_ns, jitter, .. }: Setup<'_, ()>) -> Result<Box<S>, String> {
         let setup = Setup { node, nodes, members, now_ns, settings: self.settings(node), jitter };
         S::start(setup, &self.disks[node.index()]).map(Box::new)
+    }
+
+    /// Lets `step` change a running node. The node is taken out meanwhile, so that its outputs can use the adapter.
+    #[inline(always)]
+    fn with_node(&mut self, driver: &mut dyn Driver, node: NodeId, step: impl FnOnce(&mut S, &mut StepOutputs<'_, S>)) {
+        if let Some(mut subject) = self.nodes[node.index()].take() {
+            step(&mut subject, &mut StepOutputs { adapter: self, driver, node });
+            self.nodes[node.index()] = Some(subject);
+        }
     }
 
     /// Checks the subject's invariant. `stepped` is the node of the current step.
@@ -81,37 +93,45 @@ impl<S: Subject> AnyAdapter for Adapter<S> {
     }
 
     fn step(&mut self, driver: &mut dyn Driver, node: NodeId, now_ns: u64, input: AnyInput) -> bool {
-        // The node is taken out meanwhile, so that its outputs can use the adapter.
-        let Some(mut subject) = self.nodes[node.index()].take() else { return true };
-        let out = &mut StepOutputs { adapter: self, driver, node };
         let mut goes_on = true;
-        'stepped: {
+        self.with_node(driver, node, |subject, out| {
             let input = match input {
-                AnyInput::Receive { from, message } => {
-                    Input::Receive { from, message: out.adapter.messages.remove(message) }
-                }
                 AnyInput::Request { id, command } => {
                     Input::Request { id, command: out.adapter.commands.remove(command) }
                 }
                 AnyInput::Operate(operation) => Input::Operate { operation },
-                AnyInput::Written => Input::Written,
                 AnyInput::DeadlineReached => Input::DeadlineReached,
-                AnyInput::Started => break 'stepped subject.after_start(now_ns, out),
-                AnyInput::WriteFailed(error) => break 'stepped goes_on = subject.write_failed(now_ns, error, out),
-                AnyInput::Overtaken { place } => break 'stepped subject.overtaken(now_ns, place, out),
+                AnyInput::Started => return subject.after_start(now_ns, out),
+                AnyInput::WriteFailed(error) => return goes_on = subject.write_failed(now_ns, error, out),
+                AnyInput::Overtaken { place } => return subject.overtaken(now_ns, place, out),
             };
             subject.step(now_ns, input, out);
-        }
-        self.nodes[node.index()] = Some(subject);
+        });
         goes_on
+    }
+
+    fn receive(&mut self, driver: &mut dyn Driver, node: NodeId, now_ns: u64, from: NodeId, message: Handle) {
+        self.with_node(driver, node, |subject, out| {
+            subject.step(now_ns, Input::Receive { from, message: out.adapter.messages.remove(message) }, out);
+        });
+    }
+
+    fn written(&mut self, driver: &mut dyn Driver, node: NodeId, now_ns: u64) {
+        self.with_node(driver, node, |subject, out| subject.step(now_ns, Input::Written, out));
     }
 
     fn node(&self, node: NodeId) -> Option<&dyn AnyNode> {
         Some(self.nodes[node.index()].as_deref()?)
     }
 
-    fn node_mut(&mut self, node: NodeId) -> Option<&mut dyn AnyNode> {
-        Some(self.nodes[node.index()].as_deref_mut()?)
+    fn observe(&mut self, node: NodeId) -> Option<Observation> {
+        S::observe(self.nodes[node.index()].as_mut()?)
+    }
+
+    fn show(&mut self, node: NodeId, seen: &Observation, into: &mut Shown) {
+        if let Some(subject) = &mut self.nodes[node.index()] {
+            into.read::<S>(subject, seen);
+        }
     }
 
     fn crash(&mut self, node: NodeId) {
@@ -147,11 +167,11 @@ impl<S: Subject> AnyAdapter for Adapter<S> {
     }
 
     fn copy_message(&mut self, message: &Handle) -> Handle {
-        self.messages.insert(self.messages.get(message).clone())
+        self.messages.insert(self.messages.get(message).clone()).0
     }
 
     fn drop_message(&mut self, message: Handle) {
-        self.messages.remove(message);
+        self.messages.discard(message);
     }
 
     fn describe_message(&self, message: &Handle) -> String {
@@ -167,8 +187,8 @@ impl<S: Subject> AnyAdapter for Adapter<S> {
     }
 
     fn for_each_message(&self, each: &mut dyn FnMut(u8)) {
-        for place in self.messages.places() {
-            let Some(message) = place else { continue };
+        for slot in self.messages.all() {
+            let Slot::Used(message) = slot else { continue };
             each(S::message_kind(message));
         }
     }
@@ -181,10 +201,13 @@ impl<S: Subject> AnyAdapter for Adapter<S> {
         &mut self.disks[node.index()]
     }
 
-    fn store(&mut self, node: NodeId, write: Handle) -> Option<u64> {
-        let write = self.writes.remove(write);
-        self.disks[node.index()].write(&write);
-        S::Disk::changes_log_from(&write)
+    fn store(&mut self, node: NodeId, write: Handle) -> DiskChange<'_> {
+        let disk = &mut self.disks[node.index()];
+        let stored = self.writes.get(&write);
+        disk.write(stored);
+        let log_from = S::Disk::changes_log_from(stored);
+        self.writes.discard(write);
+        DiskChange { disk, state: disk.state(), log_from }
     }
 
     fn cache(&mut self, node: NodeId, write: Handle) {
@@ -193,11 +216,11 @@ impl<S: Subject> AnyAdapter for Adapter<S> {
 
     fn tear(&mut self, write: &Handle, choice: &mut Choice) -> Option<Handle> {
         let torn = S::Disk::torn(self.writes.get(write), choice)?;
-        Some(self.writes.insert(torn))
+        Some(self.writes.insert(torn).0)
     }
 
     fn drop_write(&mut self, write: Handle) {
-        self.writes.remove(write);
+        self.writes.discard(write);
     }
 
     fn file(&self, write: &Handle) -> Option<u8> {
@@ -210,16 +233,16 @@ impl<S: Subject> AnyAdapter for Adapter<S> {
             access: S::access(&command),
             takes_effect_once: S::takes_effect_once(&command),
             is_confirmed_read: S::is_confirmed_read(&command),
-            handle: self.commands.insert(command),
+            handle: self.commands.insert(command).0,
         }
     }
 
     fn copy_command(&mut self, command: &Command) -> Command {
-        Command { handle: self.commands.insert(self.commands.get(&command.handle).clone()), ..*command }
+        Command { handle: self.commands.insert(self.commands.get(&command.handle).clone()).0, ..*command }
     }
 
     fn drop_command(&mut self, command: Command) {
-        self.commands.remove(command.handle);
+        self.commands.discard(command.handle);
     }
 
     fn describe_command(&self, command: &Command) -> String {

@@ -2,42 +2,58 @@
 
 use crate::base::choices::Choice;
 use crate::base::membership::Membership;
-use crate::base::node::{NodeId, NodeSet};
+use crate::base::node::{NodeId, NodeSet, PerNode};
 use crate::subject::{Disk, LogEntry, Observation, Subject, TermAndVote};
 
 /// A running node. Most functions are those of [`Subject`].
 pub(crate) trait AnyNode {
-    /// What the node shows after a step, or in the middle of one.
-    fn show(&mut self) -> Shown;
     fn observe(&mut self) -> Option<Observation>;
     fn deadline_ns(&self) -> Option<u64>;
     fn shows_state(&self) -> bool;
     fn log_entry(&self, index: u64) -> Option<LogEntry>;
+    /// The first index after `after` at which the node does not show the entry of `log`.
+    fn differs_from(&self, log: &[LogEntry], after: u64) -> Option<u64>;
     fn log_membership(&self, index: u64) -> Option<Membership>;
     fn coming_memberships(&self, each: &mut dyn FnMut(Membership));
     fn snapshot_term(&self) -> Option<u64>;
     fn state_digest(&self) -> Option<u64>;
-    fn observe_progress(&self, into: &mut Vec<(NodeId, u64, u64)>);
+    /// The followers whose progress the node shows. Adds those to `changed` whose progress is not the `known` one.
+    fn observe_progress(&self, known: &PerNode<(u64, u64)>, changed: &mut Vec<(NodeId, u64, u64)>) -> NodeSet;
     fn lease_vouchers(&self, now_ns: u64) -> NodeSet;
     fn decided(&self, from: u64) -> Box<dyn Iterator<Item = u64> + '_>;
     fn status(&self) -> Option<String>;
 }
 
 /// What a node shows after a step.
+#[derive(Default)]
 pub(crate) struct Shown {
     pub(crate) deadline_ns: Option<u64>,
     /// False if the node [shows nothing now](Subject::shows_state).
     pub(crate) is_visible: bool,
-    /// The state of a Raft. `None` for other protocols, and unless the node is visible.
-    pub(crate) state: Option<Observation>,
+    /// True if it shows the state of a Raft.
+    pub(crate) is_raft: bool,
+    /// That state, if it is another than before.
+    pub(crate) changed: Option<Observation>,
+}
+
+impl Shown {
+    /// Reads what `subject` shows now. `seen` is what it has shown before.
+    #[inline(always)]
+    pub(super) fn read<S: Subject>(&mut self, subject: &mut S, seen: &Observation) {
+        (self.deadline_ns, self.is_visible) = (S::deadline_ns(subject), S::shows_state(subject));
+        if self.is_visible
+            && !S::SHOWS_DECIDED
+            && let Some(now) = S::observe(subject)
+        {
+            self.is_raft = true;
+            if now != *seen {
+                self.changed = Some(now);
+            }
+        }
+    }
 }
 
 impl<S: Subject> AnyNode for S {
-    fn show(&mut self) -> Shown {
-        let (deadline_ns, is_visible) = (S::deadline_ns(self), S::shows_state(self));
-        Shown { deadline_ns, is_visible, state: if is_visible && !S::SHOWS_DECIDED { S::observe(self) } else { None } }
-    }
-
     fn observe(&mut self) -> Option<Observation> {
         S::observe(self)
     }
@@ -52,6 +68,17 @@ impl<S: Subject> AnyNode for S {
 
     fn log_entry(&self, index: u64) -> Option<LogEntry> {
         S::log_entry(self, index)
+    }
+
+    fn differs_from(&self, log: &[LogEntry], after: u64) -> Option<u64> {
+        let mut index = after;
+        for entry in log.get(after as usize..)? {
+            index += 1;
+            if S::log_entry(self, index) != Some(*entry) {
+                return Some(index);
+            }
+        }
+        None
     }
 
     fn log_membership(&self, index: u64) -> Option<Membership> {
@@ -70,10 +97,15 @@ impl<S: Subject> AnyNode for S {
         S::state_digest(self)
     }
 
-    fn observe_progress(&self, into: &mut Vec<(NodeId, u64, u64)>) {
-        for follower in S::observe_progress(self) {
-            into.push(follower);
+    fn observe_progress(&self, known: &PerNode<(u64, u64)>, changed: &mut Vec<(NodeId, u64, u64)>) -> NodeSet {
+        let mut followers = NodeSet::default();
+        for (follower, match_index, next_index) in S::observe_progress(self) {
+            followers = followers.with(follower);
+            if known[follower] != (match_index, next_index) || next_index == 0 {
+                changed.push((follower, match_index, next_index));
+            }
         }
+        followers
     }
 
     fn lease_vouchers(&self, now_ns: u64) -> NodeSet {
@@ -110,6 +142,14 @@ pub(crate) struct DiskState {
     pub(crate) term_and_vote: Option<TermAndVote>,
     pub(crate) last_index: u64,
     pub(crate) snapshot_index: u64,
+}
+
+/// A disk after a change.
+pub(crate) struct DiskChange<'a> {
+    pub(crate) disk: &'a dyn AnyDisk,
+    pub(crate) state: DiskState,
+    /// The first index of its log that has changed.
+    pub(crate) log_from: Option<u64>,
 }
 
 impl<D: Disk> AnyDisk for D {

@@ -84,7 +84,7 @@ impl<O: Observer> Simulator<O> {
     /// moment is about, such as the receiver of a message. Where there is none, it is `node` too.
     #[inline]
     pub(in crate::world) fn notice(&mut self, moment: Moment, node: NodeId, peer: NodeId) {
-        if self.ambushes.awaited & moment.bit() != 0 {
+        if self.ambushes.awaited != 0 && self.ambushes.awaited & moment.bit() != 0 {
             self.trigger_faults(moment, node, peer);
         }
     }

@@ -6,7 +6,7 @@ use super::links::{Arrivals, Passage};
 use crate::base::node::NodeId;
 use crate::plan::faults::FaultClass;
 use crate::plan::faults::Moment;
-use crate::subject::adapter::{AnyAdapter, AnyInput, Handle, SubjectInfo};
+use crate::subject::adapter::{AnyAdapter, Handle, SubjectInfo};
 use crate::world::Simulator;
 use crate::world::event::Event;
 use crate::world::facts::{Checked, Envelope, Observer};
@@ -114,7 +114,7 @@ impl<O: Observer> Simulator<O> {
     /// A message arrives.
     // Whether it gets through is decided on arrival. So a message arrives even if its sender has crashed since, or if
     // there was a partition when it was sent that is over now.
-    #[inline(never)]
+    #[inline(always)]
     pub(in crate::world) fn deliver(
         &mut self,
         adapter: &mut dyn AnyAdapter,
@@ -140,8 +140,23 @@ impl<O: Observer> Simulator<O> {
         if self.trace.is_recording() {
             self.note_delivery(adapter, from, to, kind, &letter);
         }
-        self.step_node(adapter, to, AnyInput::Receive { from, message: letter.message })?;
+        self.step_inlined(adapter, to, |driver, adapter, local_ns| {
+            adapter.receive(driver, to, local_ns, from, letter.message)
+        })?;
         if self.cluster.view.vote_request.is_some() { self.end_vote_request() } else { Ok(()) }
+    }
+
+    /// Like [`deliver`](Self::deliver), but not inlined.
+    #[inline(never)]
+    pub(in crate::world) fn deliver_rare(
+        &mut self,
+        adapter: &mut dyn AnyAdapter,
+        from: NodeId,
+        to: NodeId,
+        kind: u8,
+        letter: Letter,
+    ) -> Checked {
+        self.deliver(adapter, from, to, kind, letter)
     }
 
     /// Why a message is lost that arrives on an open link. `None` if the node receives it.
@@ -174,7 +189,7 @@ impl<O: Observer> Simulator<O> {
             return Ok(());
         }
         let before = self.deliveries;
-        let result = self.deliver(adapter, from, to, kind, letter);
+        let result = self.deliver_rare(adapter, from, to, kind, letter);
         self.counts[FaultClass::StaleReplay] += self.deliveries - before;
         result
     }

@@ -26,7 +26,7 @@ impl<O: Observer> Simulator<O> {
             self.counts[FaultClass::DiskStall] += 1;
         }
         if delay_ns == 0 && host.writes.is_empty() && host.failing.is_none() {
-            self.unfinished.durable_at_once.push_back(write);
+            self.unfinished.durable_at_once.push(write);
             return;
         }
         if let Some(taped) = &mut self.taped {
@@ -101,18 +101,16 @@ impl<O: Observer> Simulator<O> {
             taped.written(self.cluster.now_ns, node, place);
         }
         self.store(adapter, node, write)?;
-        if place == 0 {
-            self.step_node(adapter, node, AnyInput::Written)
-        } else {
-            self.step_with_early_write(adapter, node, place)
+        if place > 0 {
+            return self.step_with_early_write(adapter, node, place);
         }
+        self.step_with(adapter, node, &mut |driver, adapter, local_ns| adapter.written(driver, node, local_ns))
     }
 
     /// Applies a write to the disk of `node`, where it is durable, and reports what has changed.
-    #[inline(never)]
+    #[inline(always)]
     pub(in crate::world) fn store(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, write: Handle) -> Checked {
-        let log_from = adapter.store(node, write);
-        self.observe_disk(adapter, node, log_from)
+        self.observe_disk(node, adapter.store(node, write))
     }
 
     /// Tells `node` that a write is durable before the `place` writes that were started earlier and are unfinished.
@@ -147,8 +145,11 @@ impl<O: Observer> Simulator<O> {
             error: format!("{error:?}"),
         });
         self.trace.writes_are_over(node);
-        let local_ns = self.cluster.local_ns(node);
-        if self.step_at(adapter, node, (local_ns, local_ns), AnyInput::WriteFailed(error))? {
+        let mut goes_on = true;
+        self.step_with(adapter, node, &mut |driver, adapter, local_ns| {
+            goes_on = adapter.step(driver, node, local_ns, AnyInput::WriteFailed(error));
+        })?;
+        if goes_on {
             torn.into_iter().chain([oldest]).for_each(|write| adapter.drop_write(write));
             return Ok(());
         }

@@ -2,10 +2,10 @@
 
 use crate::base::failure::Violation;
 use crate::base::node::NodeId;
-use crate::subject::adapter::{AnyAdapter, AnyNode, DiskState, Shown};
+use crate::subject::adapter::{AnyAdapter, AnyNode, DiskChange, DiskState, Shown};
 use crate::subject::{LogEntry, Observation, Role};
 use crate::world::Simulator;
-use crate::world::facts::{Appended, Change, Checked, DiskChange, LogChange, Observer, SnapshotChange, Start};
+use crate::world::facts::{Appended, Change, Checked, LogChange, Observer, SnapshotChange, Start};
 use crate::world::view::Link;
 
 impl<O: Observer> Simulator<O> {
@@ -14,7 +14,7 @@ impl<O: Observer> Simulator<O> {
     /// Reports and records that a node has started. The state that it shows is recorded afterwards.
     pub(in crate::world) fn observe_start(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Checked {
         let durable_term = adapter.disk(node).state().term_and_vote.map(|durable| durable.term);
-        let found = adapter.node_mut(node).and_then(|subject| subject.observe());
+        let found = adapter.observe(node);
         let shows_decided = self.cluster.subject.shows_decided;
         let view = &mut self.cluster.view;
         view.restarts(node, durable_term);
@@ -93,13 +93,11 @@ impl<O: Observer> Simulator<O> {
         if self.cluster.subject.shows_decided {
             return self.observe_decided(adapter, node, subject);
         }
-        let Some(now) = &shown.state else { return Ok(false) };
-        if now.role == Role::Leader {
+        let now = shown.changed.as_ref().unwrap_or(self.cluster.seen(node));
+        if shown.is_raft && now.role == Role::Leader {
             self.observer.leads(&self.cluster, node, now, subject)?;
         }
-        if now == self.cluster.seen(node) {
-            return Ok(false);
-        }
+        let Some(now) = &shown.changed else { return Ok(false) };
         self.observe_change(adapter, node, now, subject).map(|()| true)
     }
 
@@ -157,12 +155,38 @@ impl<O: Observer> Simulator<O> {
     #[inline(always)]
     fn observe_log(&mut self, change: &Change, subject: &dyn AnyNode) -> Checked {
         let Change { node, before, now, .. } = change;
+        let known = self.cluster.view.nodes[*node].log.len() as u64;
+        // Nearly always, a log has only grown.
+        let has_grown = before.last_index == known && now.last_index > known && now.log_changed_from == Some(known + 1);
+        let first = match has_grown && now.snapshot_index == before.snapshot_index {
+            true => {
+                self.observer.log_changed(
+                    &self.cluster,
+                    change,
+                    &LogChange { from: known + 1, is_truncated: false },
+                )?;
+                known + 1
+            }
+            false => self.observe_other_log(change, subject)?,
+        };
+        for index in first..now.last_index + 1 {
+            // A checker notices that the log has a hole.
+            let Some(entry) = subject.log_entry(index) else { break };
+            self.observe_entry(change, index, entry, subject)?;
+        }
+        Ok(())
+    }
+
+    /// Removes from the recorded log what the node has replaced. Returns the index of the first entry that is not recorded.
+    #[inline(never)]
+    fn observe_other_log(&mut self, change: &Change, subject: &dyn AnyNode) -> Result<u64, Box<Violation>> {
+        let Change { node, before, now, .. } = change;
         let installed = match now.snapshot_index == before.snapshot_index {
             true => None,
             false => self.observe_snapshot(change, subject)?,
         };
         if now.log_changed_from.is_none() && installed.is_none() && before.last_index == now.last_index {
-            return Ok(());
+            return Ok(now.last_index + 1);
         }
         // A log that is longer or shorter has changed, whatever the subject says of it.
         let resized_from = before.last_index.min(now.last_index) + 1;
@@ -184,12 +208,7 @@ impl<O: Observer> Simulator<O> {
         self.observer.log_changed(&self.cluster, change, &LogChange { from, is_truncated })?;
         self.cluster.view.nodes[*node].log.truncate((first - 1) as usize);
         self.cluster.view.configurations.truncated(*node, first);
-        for index in first..=now.last_index {
-            // A checker notices that the log has a hole.
-            let Some(entry) = subject.log_entry(index) else { break };
-            self.observe_entry(change, index, entry, subject)?;
-        }
-        Ok(())
+        Ok(first)
     }
 
     #[inline(always)]
@@ -295,26 +314,23 @@ impl<O: Observer> Simulator<O> {
 
     // ---- Disks ----
 
-    /// The disk of a node has changed, its log from `log_from` on.
+    /// The disk of a node has changed.
     #[inline(always)]
-    pub(in crate::world) fn observe_disk(
-        &mut self,
-        adapter: &dyn AnyAdapter,
-        node: NodeId,
-        log_from: Option<u64>,
-    ) -> Checked {
-        let disk = adapter.disk(node);
-        let state = disk.state();
-        let DiskState { term_and_vote: Some(durable), snapshot_index: snapshot, .. } = state else { return Ok(()) };
+    pub(in crate::world) fn observe_disk(&mut self, node: NodeId, mut change: DiskChange) -> Checked {
+        let DiskState { term_and_vote: Some(durable), snapshot_index: snapshot, last_index } = change.state else {
+            return Ok(());
+        };
         // If a leader has sent the snapshot, the entries after it may be gone too.
         let is_replaced = snapshot != self.cluster.view.nodes[node].durable_snapshot;
         if durable != self.cluster.view.nodes[node].durable {
             self.observer.vote_written(&self.cluster, node, durable)?;
         }
-        let log_from = if is_replaced { Some(log_from.unwrap_or(u64::MAX).min(snapshot + 1)) } else { log_from };
-        self.observer.disk_changed(&self.cluster, node, &DiskChange { disk, state, log_from })?;
+        if is_replaced {
+            change.log_from = Some(change.log_from.unwrap_or(u64::MAX).min(snapshot + 1));
+        }
+        self.observer.disk_changed(&self.cluster, node, &change)?;
         let view = &mut self.cluster.view.nodes[node];
-        (view.durable, view.durable_snapshot) = (durable, snapshot);
+        (view.durable, view.durable_snapshot, view.durable_index) = (durable, snapshot, last_index);
         Ok(())
     }
 
@@ -322,6 +338,7 @@ impl<O: Observer> Simulator<O> {
     pub(in crate::world) fn observe_lost_log(&mut self, adapter: &dyn AnyAdapter, node: NodeId, kept: u64) -> Checked {
         let view = &mut self.cluster.view.nodes[node];
         view.lost_log_in = Some(view.durable.term);
-        self.observe_disk(adapter, node, Some(kept + 1))
+        let disk = adapter.disk(node);
+        self.observe_disk(node, DiskChange { disk, state: disk.state(), log_from: Some(kept + 1) })
     }
 }

@@ -1,11 +1,9 @@
 //! What a node asks for in a step, carried out while it asks.
 
-use std::collections::VecDeque;
-
 use crate::base::failure::{FailureKind, Violation};
 use crate::base::node::NodeId;
-use crate::subject::adapter::{AnyAdapter, AnyInput, AnyNode, Driver, Handle, Invariant, Shown};
-use crate::subject::{Claim, Promise, RequestId, Response};
+use crate::subject::adapter::{AnyAdapter, AnyNode, Driver, Handle, Invariant, Shown};
+use crate::subject::{Claim, Observation, Promise, RequestId, Response};
 use crate::world::Simulator;
 use crate::world::facts::{Checked, Observer};
 
@@ -15,8 +13,8 @@ use crate::world::facts::{Checked, Observer};
 pub(in crate::world) struct Unfinished {
     /// What the messages sent so far bind the node to. Judged before its next write completes.
     claims: Vec<Claim>,
-    /// Writes that take no time.
-    pub(in crate::world) durable_at_once: VecDeque<Handle>,
+    /// Writes that take no time, the oldest first. Hardly ever more than one.
+    pub(in crate::world) durable_at_once: Vec<Handle>,
     /// Answers to clients, and whether the request only reads.
     pub(in crate::world) responses: Vec<(RequestId, Response<Handle>, bool)>,
     /// `None` in nearly all steps, so that looking at it costs one word.
@@ -55,6 +53,10 @@ impl<O: Observer> Driver for Simulator<O> {
 
     fn write(&mut self, adapter: &dyn AnyAdapter, node: NodeId, write: Handle) {
         self.start_write(adapter, node, write);
+    }
+
+    fn seen(&self, node: NodeId) -> &Observation {
+        self.cluster.seen(node)
     }
 
     fn show(
@@ -119,8 +121,22 @@ impl<O: Observer> Driver for Simulator<O> {
 impl<O: Observer> Simulator<O> {
     /// `node` has been stepped, at `local_ns` on its clock. Completes the writes that take no time, records what
     /// the node shows, and sends its answers to clients.
-    #[inline(never)]
+    #[inline(always)]
     pub(in crate::world) fn end_step(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, local_ns: u64) -> Checked {
+        let Unfinished { claims, durable_at_once, complaints, .. } = &self.unfinished;
+        if !claims.is_empty() || !durable_at_once.is_empty() || complaints.is_some() {
+            self.finish_outputs(adapter, node, local_ns)?;
+        }
+        self.record_step(adapter, node)?;
+        if let Some(complaints) = self.unfinished.complaints.take() {
+            return self.end_broken_step(*complaints);
+        }
+        if self.unfinished.responses.is_empty() { Ok(()) } else { self.send_responses(adapter, node) }
+    }
+
+    /// Checks what the messages of a step promise, and completes its writes that take no time. The node is told of each write.
+    #[inline(never)]
+    fn finish_outputs(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, local_ns: u64) -> Checked {
         loop {
             if let Some(violation) = self.unfinished.complaints.as_mut().and_then(|all| all.violation.take()) {
                 return Err(violation);
@@ -131,15 +147,13 @@ impl<O: Observer> Simulator<O> {
             {
                 self.judge_claims(adapter, node, subject).inspect_err(|_| self.abort_step(adapter, node))?;
             }
-            let Some(write) = self.unfinished.durable_at_once.pop_front() else { break };
+            let writes = &mut self.unfinished.durable_at_once;
+            let Some(write) = (if writes.len() > 1 { Some(writes.remove(0)) } else { writes.pop() }) else {
+                return Ok(());
+            };
             self.store(adapter, node, write).inspect_err(|_| self.abort_step(adapter, node))?;
-            adapter.step(self, node, local_ns, AnyInput::Written);
+            adapter.written(self, node, local_ns);
         }
-        self.record_step(adapter, node)?;
-        if let Some(complaints) = self.unfinished.complaints.take() {
-            return self.end_broken_step(*complaints);
-        }
-        if self.unfinished.responses.is_empty() { Ok(()) } else { self.send_responses(adapter, node) }
     }
 
     /// `node` names a node that the cluster does not have, to send it a message or a client.
@@ -171,12 +185,11 @@ impl<O: Observer> Simulator<O> {
     /// Called when a message or a write breaks a rule before the node was observed. Adds its state to the trace.
     #[cold]
     fn abort_step(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) {
-        if self.trace.is_recording()
-            && let Some(shown) = adapter.node_mut(node).map(|subject| subject.show())
-            && let Some(subject) = adapter.node(node)
-        {
+        if self.trace.is_recording() {
+            let mut shown = Shown::default();
+            adapter.show(node, self.cluster.seen(node), &mut shown);
             let before = self.remember(node, false);
-            self.tell_failed_step(adapter, node, &before, subject, &shown);
+            adapter.node(node).inspect(|subject| self.tell_failed_step(adapter, node, &before, *subject, &shown));
         }
     }
 
@@ -194,10 +207,9 @@ impl<O: Observer> Simulator<O> {
 
     /// Reports what the messages of a node bind it to. The disk is as it was when the node sent them. `subject` may
     /// have changed in the rest of the step.
-    #[inline(never)]
+    #[inline(always)]
     fn judge_claims(&mut self, adapter: &dyn AnyAdapter, node: NodeId, subject: &dyn AnyNode) -> Checked {
-        for place in 0..self.unfinished.claims.len() {
-            let claim = self.unfinished.claims[place];
+        for &claim in &self.unfinished.claims {
             if let Claim::Promises(Promise::Log { term, index }) = claim {
                 self.observer.acknowledged(&self.cluster, node, term, index, subject, adapter.disk(node))?;
                 self.cluster.view.nodes[node].acknowledged.made(term, index);

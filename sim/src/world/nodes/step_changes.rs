@@ -65,7 +65,7 @@ impl<O: Observer> Simulator<O> {
         shown: &Shown,
     ) {
         let Some(before) = &before.state else { return };
-        let now = shown.state.map(|now| {
+        let now = shown.changed.or(shown.is_raft.then_some(before.0)).map(|now| {
             let entry = |index| match index <= now.snapshot_index {
                 true => self.cluster.view.committed.at(index).or_else(|| before.1.get(index as usize - 1).copied()),
                 false => subject.log_entry(index),

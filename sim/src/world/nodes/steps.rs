@@ -1,7 +1,7 @@
 //! Nodes: how they start, and how they are stepped.
 
 use super::host::NEVER;
-use crate::subject::adapter::{AnyAdapter, AnyInput};
+use crate::subject::adapter::{AnyAdapter, AnyInput, Driver, Shown};
 use crate::world::Simulator;
 use crate::world::event::ClientRequest;
 
@@ -10,37 +10,48 @@ use crate::base::node::{NodeId, NodeSet};
 use crate::plan::operation::Operation;
 use crate::world::facts::{Arrival, Checked, Observer};
 
+type Step<'a> = &'a mut dyn FnMut(&mut dyn Driver, &mut dyn AnyAdapter, u64);
+
 impl<O: Observer> Simulator<O> {
     /// Steps a node with one input, carries out what it asks for, and records what it shows.
-    #[inline(always)]
+    #[inline(never)]
     pub(in crate::world) fn step_node(
         &mut self,
         adapter: &mut dyn AnyAdapter,
         node: NodeId,
         input: AnyInput,
     ) -> Checked {
-        let local_ns = self.cluster.local_ns(node);
-        self.step_at(adapter, node, (local_ns, local_ns), input).map(drop)
+        self.step_inlined(adapter, node, |driver, adapter, local_ns| _ = adapter.step(driver, node, local_ns, input))
     }
 
-    /// Like [`step_node`](Self::step_node). The node is told the time `told_ns`, and its clock shows `local_ns`.
-    /// Returns false if the node stops after a failed write.
-    #[inline(always)]
-    pub(in crate::world) fn step_at(
+    /// Lets `step` call a node, if it is up, and ends the step. `step` gets the time on the node's clock.
+    #[inline(never)]
+    pub(in crate::world) fn step_with(
         &mut self,
         adapter: &mut dyn AnyAdapter,
         node: NodeId,
-        (told_ns, local_ns): (u64, u64),
-        input: AnyInput,
-    ) -> Result<bool, Box<Violation>> {
-        if !self.cluster.running.contains(node) {
-            return Ok(true);
+        step: Step<'_>,
+    ) -> Checked {
+        self.step_inlined(adapter, node, step)
+    }
+
+    /// Like [`step_with`](Self::step_with), for the most frequent steps.
+    #[inline(always)]
+    pub(in crate::world) fn step_inlined(
+        &mut self,
+        adapter: &mut dyn AnyAdapter,
+        node: NodeId,
+        step: impl FnOnce(&mut dyn Driver, &mut dyn AnyAdapter, u64),
+    ) -> Checked {
+        let (running, local_ns) = (self.cluster.running, self.cluster.local_ns(node));
+        if !running.contains(node) {
+            return Ok(());
         }
-        self.cluster.running = self.cluster.running.without(node);
-        let goes_on = adapter.step(self, node, told_ns, input);
+        self.cluster.running = running.without(node);
+        step(self, adapter, local_ns);
         let result = self.end_step(adapter, node, local_ns);
-        self.cluster.running = self.cluster.running.with(node);
-        result.map(|()| goes_on)
+        self.cluster.running = running;
+        result
     }
 
     /// The deadline of `node` on its own clock. `None` also if the node is down.
@@ -96,8 +107,8 @@ impl<O: Observer> Simulator<O> {
     /// Called at the end of each step. Records what the node shows now, and when it wants to be woken.
     #[inline(always)]
     pub(in crate::world) fn record_step(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Checked {
-        let Some(subject) = adapter.node_mut(node) else { return Ok(()) };
-        let shown = subject.show();
+        let mut shown = Shown::default();
+        adapter.show(node, self.cluster.seen(node), &mut shown);
         let (Some(subject), deadline_ns) = (adapter.node(node), shown.deadline_ns) else { return Ok(()) };
         let is_new_alarm = self.set_alarm_of(node, deadline_ns);
         self.observe(adapter, node, subject, &shown, is_new_alarm)?;

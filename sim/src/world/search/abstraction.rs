@@ -72,18 +72,12 @@ impl Fact {
 impl<O: Observer> Simulator<O> {
     /// Asks for the state after the current event.
     pub(in crate::world) fn note_large_change(&mut self) {
-        self.state_due = 0;
+        self.pause_after = 0;
     }
 
     /// Executes events until a state is due, and returns it. `None` if the run has ended.
     pub(crate) fn run_to_next_state(&mut self, adapter: &mut dyn AnyAdapter) -> Option<State> {
-        self.state_due = self.trace.events + LONGEST_GAP;
-        while self.step(adapter) {
-            if self.trace.events >= self.state_due {
-                return Some(self.abstract_state(adapter));
-            }
-        }
-        None
+        self.run_until(adapter, self.trace.events + LONGEST_GAP).then(|| self.abstract_state(adapter))
     }
 
     /// The state between two events.

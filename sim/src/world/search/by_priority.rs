@@ -86,7 +86,7 @@ impl<O: Observer> Simulator<O> {
             Turn::Event((at_ns, event)) => {
                 self.cluster.now_ns = now_ns.max(at_ns);
                 self.trace.fold(self.cluster.now_ns);
-                self.execute(adapter, event)
+                self.execute_rare(adapter, event)
             }
             Turn::Timer(node) => self.wake_up(adapter, now_ns.max(self.alarms.at_ns[node.index()]), node),
         };

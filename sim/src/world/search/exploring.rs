@@ -88,7 +88,7 @@ impl<'a, O: Observer + Clone + Default + Hash> Position<'a, O> {
         if let Err(message) = catch_panic(|| simulator.start_all(&mut *adapter)) {
             simulator.fail_with_panic(message);
         }
-        let shows_roles = adapter.copy().node_mut(NodeId(0)).is_some_and(|first| first.observe().is_some());
+        let shows_roles = adapter.copy().observe(NodeId(0)).is_some();
         let mut position = Self {
             simulator,
             adapter,
@@ -215,7 +215,7 @@ impl<'a, O: Observer + Clone + Default + Hash> Position<'a, O> {
                 let Pending { node, event, .. } = self.pending.remove(usize::from(place));
                 self.new_from -= 1;
                 self.set_time_of(node);
-                self.simulator.execute(&mut *self.adapter, event)
+                self.simulator.execute_rare(&mut *self.adapter, event)
             }
             Move::HappenTwice(place) => self.deliver_copy(place.into()),
             Move::Timer(node) => {
@@ -258,7 +258,7 @@ impl<'a, O: Observer + Clone + Default + Hash> Position<'a, O> {
 
         let (from, to, kind) = (*from, *to, *kind);
         let letter = Letter { message: self.adapter.copy_message(&letter.message), ..*letter };
-        self.simulator.execute(&mut *self.adapter, Event::Deliver { from, to, kind, letter })
+        self.simulator.execute_rare(&mut *self.adapter, Event::Deliver { from, to, kind, letter })
     }
 
     /// Crashes `node`. The oldest `surviving` of its unfinished writes are durable, and the others are lost.

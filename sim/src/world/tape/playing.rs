@@ -126,7 +126,9 @@ impl<O: Observer> Simulator<O> {
     fn notice_deadline(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Checked {
         let local_ns = self.cluster.local_ns(node);
         let due_ns = self.deadline_ns(adapter, node).unwrap_or(local_ns).min(local_ns + 2 * ROUNDING_NS);
-        self.step_at(adapter, node, (local_ns.max(due_ns), local_ns), AnyInput::DeadlineReached).map(drop)
+        self.step_with(adapter, node, &mut |driver, adapter, _| {
+            adapter.step(driver, node, local_ns.max(due_ns), AnyInput::DeadlineReached);
+        })
     }
 
     /// Called when the faults end. In the recorded run, events that the faults had held up happened at this very

@@ -162,6 +162,8 @@ pub(crate) struct NodeView {
     pub(crate) durable: TermAndVote,
     /// The last index of the snapshot on its disk; 0: there is none.
     pub(crate) durable_snapshot: u64,
+    /// The last log index on its disk. 0 for a disk that shows no term.
+    pub(crate) durable_index: u64,
     /// The last index of the snapshot that it started from; 0: there was none.
     pub(crate) found_snapshot: u64,
     /// What it has acknowledged to leaders.
