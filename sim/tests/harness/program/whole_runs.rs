@@ -81,7 +81,7 @@ fn a_program_that_answers_before_its_write_is_durable_fails_in_a_handful_of_step
     write_folder::<Process<Sample>>(&folder, &shrunk, "again").expect("the test's folder can be written to");
     let test = std::fs::read_to_string(folder.join("test.rs")).expect("it was written");
     assert!(
-        test.contains("A test in `harness` itself")
+        test.contains("A test in `main` itself")
             && test.contains("sim::check_tape::<sim::program::Process<main::harness::program::Sample>>("),
         "{test}"
     );
