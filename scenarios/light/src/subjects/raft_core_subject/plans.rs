@@ -139,7 +139,7 @@ impl CatalogueSubject for RaftCore {
     }
 }
 
-/// How much longer the healed phase must wait, in ns: for [elections that rivals delay](rival_elections_ns), and, if
+/// How much longer the healed phase must wait, in ns: for elections that rivals delay, and, if
 /// snapshots are on, to send a snapshot of `size` bytes.
 ///
 /// A snapshot is sent in chunks, each after the previous one was acknowledged. The settings limit how many bytes are
