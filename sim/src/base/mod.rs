@@ -11,5 +11,6 @@ pub(crate) mod node;
 pub(crate) mod panics;
 pub(crate) mod parallel;
 pub mod queue;
+pub(crate) mod sorting;
 pub mod text_file;
 pub(crate) mod wrapping;

@@ -1,12 +1,15 @@
 //! Work on several threads, with results in a fixed order.
 
-use std::collections::BTreeMap;
+use std::any::Any;
+use std::collections::VecDeque;
 use std::ops::Range;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::mpsc;
 
 /// The seeds are divided into at least this many parts. Each part gets a new thread with fresh memory.
 const PARTS: u64 = 32;
+
+type Made = Box<dyn Any + Send>;
 
 /// How seeds are spread over threads.
 #[derive(Clone, Copy, Debug)]
@@ -30,12 +33,27 @@ impl Threads {
 
     /// Calls `make` with each seed on some thread, and `take` with the results on this thread, in the order of the
     /// seeds. Ends when `take` returns false or an error.
-    pub(crate) fn in_order<T: Send, E>(
+    pub(crate) fn in_order<T: Send + 'static, E>(
         self,
         seeds: Range<u64>,
         make: impl Fn(u64) -> T + Sync,
         mut take: impl FnMut(T) -> Result<bool, E>,
     ) -> Result<(), E> {
+        let mut wants_more = Ok(true);
+        self.in_order_of_any(seeds, &|seed| Box::new(make(seed)), &mut |result| {
+            wants_more = take(*result.downcast().expect("`make` returns this type"));
+            matches!(wants_more, Ok(true))
+        });
+        wants_more.map(drop)
+    }
+
+    /// Not generic, because threads and channels are much code.
+    fn in_order_of_any(
+        self,
+        seeds: Range<u64>,
+        make: &(dyn Fn(u64) -> Made + Sync),
+        take: &mut dyn FnMut(Made) -> bool,
+    ) {
         let part_size = (seeds.end.saturating_sub(seeds.start) / PARTS).clamp(1, self.largest_part);
         let end_of_part = |first: u64| seeds.end.min(first.saturating_add(part_size));
         let (next_seed, is_over) = (AtomicU64::new(seeds.start), AtomicBool::new(false));
@@ -61,20 +79,20 @@ impl Threads {
                 });
             }
             drop(sender);
-            let (mut early, mut expected) = (BTreeMap::new(), seeds.start);
+            // The results from the seed `expected` on, as far as they are there.
+            let (mut early, mut expected) = (VecDeque::new(), seeds.start);
             for (seed, result) in receiver {
-                early.insert(seed, result);
-                while let Some(result) = early.remove(&expected) {
+                let place = (seed - expected) as usize;
+                early.resize_with(early.len().max(place + 1), || None);
+                early[place] = Some(result);
+                while let Some(result) = early.pop_front_if(|result| result.is_some()).flatten() {
                     expected += 1;
-                    let wants_more = take(result);
-                    if !matches!(wants_more, Ok(true)) {
-                        is_over.store(true, Ordering::Relaxed);
-                        return wants_more.map(|_| ());
+                    if !take(result) {
+                        return is_over.store(true, Ordering::Relaxed);
                     }
                 }
             }
-            Ok(())
-        })
+        });
     }
 }
 

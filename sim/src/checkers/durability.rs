@@ -220,9 +220,7 @@ impl Observer for Durability {
         }
         let latest = now.membership.unwrap_or(cluster.view.everyone);
         let under = [latest, before.membership.unwrap_or(latest)];
-        for node in NodeId::all(cluster.plan.nodes) {
-            self.update_held(node, change.adapter.disk(node), &cluster.view.committed);
-        }
+        change.adapter.update_held(cluster.view.committed.log(), &mut self.held);
         self.check_committed(now.commit_index, &under)
     }
 }

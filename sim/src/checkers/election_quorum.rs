@@ -3,7 +3,7 @@
 //!
 //! Only votes that were sent count. So a leader is noticed that counts the vote of a learner, or one vote twice.
 
-use std::collections::BTreeMap;
+use litemap::LiteMap;
 
 use super::About;
 use crate::base::failure::Violation;
@@ -39,14 +39,14 @@ pub fn elected(node: NodeId, term: u64, membership: Membership, voters: NodeSet)
 /// Remembers all votes that were sent.
 #[derive(Clone, Hash, Debug, Default)]
 pub(crate) struct Checker {
-    /// By voter and term: the candidate that was sent the vote.
-    sent: BTreeMap<(NodeId, u64), NodeId>,
+    /// By term and voter: the candidate that was sent the vote.
+    sent: LiteMap<(u64, NodeId), NodeId>,
 }
 
 impl Observer for Checker {
     fn claimed(&mut self, _: &Cluster, node: NodeId, claim: Claim, _: &dyn AnyAdapter) -> Checked {
         if let Claim::Promises(Promise::Vote { term, candidate }) = claim {
-            self.sent.entry((node, term)).or_insert(candidate);
+            self.sent.entry((term, node)).or_insert(candidate);
         }
         Ok(())
     }
@@ -59,7 +59,7 @@ impl Observer for Checker {
         let (node, term) = (change.node, change.term());
         // A candidate does not send itself its own vote.
         let has_voted = |voter: &NodeId| {
-            self.sent.get(&(*voter, term)) == Some(&node)
+            self.sent.get(&(term, *voter)) == Some(&node)
                 || *voter == node && change.now.term_and_vote.voted_for == Some(node)
         };
         let voters = NodeId::all(cluster.plan.nodes).filter(has_voted).fold(NodeSet::default(), NodeSet::with);

@@ -12,6 +12,8 @@
 use std::collections::BTreeMap;
 use std::hash::{Hash, Hasher};
 
+use litemap::LiteMap;
+
 use super::About;
 use crate::base::failure::Violation;
 use crate::base::fingerprint::unordered;
@@ -33,7 +35,7 @@ pub struct ElectionSafety {
     /// By term: its leader.
     leaders: BTreeMap<u64, NodeId>,
     /// By term: the candidates, each with the voters whose votes for it are durable.
-    votes: BTreeMap<u64, Vec<(NodeId, NodeSet)>>,
+    votes: LiteMap<u64, Vec<(NodeId, NodeSet)>>,
     /// The terms that a sole voter leads while its vote is not durable, and this voter.
     unproven: Vec<(u64, NodeId)>,
 }

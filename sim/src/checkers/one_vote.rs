@@ -1,6 +1,6 @@
 //! A server votes for at most one candidate in a term, first come, first served (§5.2).
 
-use std::collections::BTreeMap;
+use litemap::LiteMap;
 
 use super::About;
 use crate::base::failure::Violation;
@@ -18,8 +18,8 @@ pub(super) const ABOUT: &[About] =
 /// Remembers every vote that was sent.
 #[derive(Clone, Hash, Debug, Default)]
 pub struct OneVote {
-    /// By voter and term: the first candidate that got the vote.
-    given: BTreeMap<(NodeId, u64), NodeId>,
+    /// By term and voter: the first candidate that got the vote.
+    given: LiteMap<(u64, NodeId), NodeId>,
 }
 
 impl OneVote {
@@ -28,7 +28,7 @@ impl OneVote {
     /// # Errors
     /// Where the voter has sent its vote in this term to another candidate, even if it has crashed since.
     pub fn given(&mut self, voter: NodeId, term: u64, candidate: NodeId) -> Result<(), Box<Violation>> {
-        let first = *self.given.entry((voter, term)).or_insert(candidate);
+        let first = *self.given.entry((term, voter)).or_insert(candidate);
         if first == candidate {
             return Ok(());
         }

@@ -5,7 +5,7 @@
 //! state machine depends on something else, such as a clock or the order of a hash map, or a snapshot leaves something
 //! out.
 
-use std::collections::BTreeMap;
+use litemap::LiteMap;
 
 use super::About;
 use crate::base::failure::Violation;
@@ -25,7 +25,7 @@ pub(super) const ABOUT: &[About] = &[About {
 #[derive(Clone, Hash, Debug, Default)]
 pub struct SameState {
     /// By index of the last applied entry: the digest of the state, and the node that showed it first.
-    after: BTreeMap<u64, (u64, NodeId)>,
+    after: LiteMap<u64, (u64, NodeId)>,
 }
 
 impl SameState {

@@ -1,6 +1,5 @@
 //! A program with the command line for one or more protocols.
 
-use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -354,7 +353,7 @@ impl Program {
             return Files::default();
         }
         let named = |FileOption { name, .. }: &FileOption| Some((*name, matches.get_one::<PathBuf>(name)?.clone()));
-        Files(self.files.iter().filter_map(named).collect::<BTreeMap<_, _>>())
+        Files(self.files.iter().filter_map(named).collect())
     }
 }
 

@@ -1,6 +1,5 @@
 //! The protocols of a program: what each command does is the same for all of them.
 
-use std::collections::BTreeMap;
 use std::marker::PhantomData;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -22,13 +21,13 @@ pub(super) type Outcome = Result<ExitCode, String>;
 
 /// The files that the user has named with the options of [`Program::file_option`](super::Program::file_option).
 #[derive(Clone, Debug, Default)]
-pub struct Files(pub(super) BTreeMap<&'static str, PathBuf>);
+pub struct Files(pub(super) Vec<(&'static str, PathBuf)>);
 
 impl Files {
     /// The file that the user has named with the option `name`. `None` if the option is not given.
     #[must_use]
     pub fn get(&self, name: &str) -> Option<&Path> {
-        self.0.get(name).map(PathBuf::as_path)
+        self.0.iter().find(|(option, _)| *option == name).map(|(_, path)| path.as_path())
     }
 }
 

@@ -4,6 +4,7 @@ use super::faults::class_of;
 use super::faults::{Aim, Fault, Moment, Trigger, WriteError};
 use super::{Clients, DiskPlan, Network};
 use crate::base::node::{NodeId, NodeSet};
+use crate::base::sorting::sort_by_key;
 
 impl Fault {
     /// Like [`in_words`](Self::in_words), before the trigger of the fault has chosen the nodes.
@@ -50,7 +51,7 @@ impl Fault {
             Self::CrashTogether { nodes, down_ns, apart_ns, order } => {
                 let mut starts: Vec<(u8, NodeId)> = order.into_iter().zip((0..).map(NodeId)).collect();
                 starts.retain(|(_, node)| nodes.contains(*node));
-                starts.sort_unstable();
+                sort_by_key(&mut starts, Clone::clone);
                 let starts: Vec<String> = starts.into_iter().map(|(_, node)| node.to_string()).collect();
                 let (starts, down, apart) = (starts.join(" "), ms(down_ns), ms(apart_ns));
                 format!("crash of {nodes:?}, down for {down}, then start {starts}, {apart} apart")

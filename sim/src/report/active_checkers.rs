@@ -3,8 +3,9 @@
 //! A checker without its input finds nothing, which looks like success. So reports name the checkers that judged, and the
 //! functions that the others need.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
+
+use litemap::LiteMap;
 
 use super::adapter_hints::{hints_at, hints_in};
 use crate::base::choices::Choices;
@@ -159,7 +160,7 @@ impl ActiveCheckers {
     /// # Errors
     /// Where the plan makes no sense, or the subject has an invariant that is never asked.
     pub(crate) fn of(scenario: &AnyScenario, seeds: impl Iterator<Item = u64>) -> Result<Self, PlanError> {
-        let (subject, mut shown) = (scenario.subject(), BTreeSet::new());
+        let (subject, mut shown) = (scenario.subject(), Vec::new());
         let (mut hints, mut unrepeatable) = (Vec::new(), None);
         let (mut asked, mut answered) = (0, 0);
         for (place, seed) in seeds.take(SAMPLE as usize).enumerate() {
@@ -193,15 +194,12 @@ impl ActiveCheckers {
         // A Raft shows what it has decided by its log, and needs no invariant of its own.
         let has_log = shown.contains(&Part::State);
         let off = scenario.off()?.to_vec();
-        let missing: BTreeMap<&str, Part> = NEEDS
-            .iter()
-            .filter(|(part, _)| !shown.contains(part))
-            .flat_map(|(part, checkers)| checkers.iter().map(|checker| (*checker, *part)))
-            .collect();
-        let mut idle: BTreeMap<Part, Vec<&'static str>> = BTreeMap::new();
+        let missing =
+            |checker| NEEDS.iter().find(|(part, checkers)| !shown.contains(part) && checkers.contains(&checker));
+        let mut idle: LiteMap<Part, Vec<&'static str>> = LiteMap::new();
         let mut active = Vec::new();
         for checker in ALL.iter().map(|about| about.name).filter(|name| !off.contains(name)) {
-            match missing.get(checker) {
+            match missing(checker).map(|(part, _)| part) {
                 None => active.push(checker),
                 Some(Part::Decided | Part::Invariant) if has_log => {}
                 Some(part) => idle.entry(*part).or_default().push(checker),
@@ -254,7 +252,7 @@ impl ActiveCheckers {
 
 /// Says for each missing part how to show it. The checkers that the author of `subject` cannot enable come last,
 /// together.
-fn advice(subject: &SubjectInfo, idle: BTreeMap<Part, Vec<&'static str>>) -> Vec<(String, Vec<&'static str>)> {
+fn advice(subject: &SubjectInfo, idle: LiteMap<Part, Vec<&'static str>>) -> Vec<(String, Vec<&'static str>)> {
     let (mut rows, mut unavailable) = (Vec::new(), Vec::new());
     for (part, checkers) in idle {
         match part.how(subject) {
@@ -269,12 +267,12 @@ fn advice(subject: &SubjectInfo, idle: BTreeMap<Part, Vec<&'static str>>) -> Vec
 }
 
 /// Adds what the nodes of a run have shown.
-fn look_at(world: &AnyWorld, adapter: &mut dyn AnyAdapter, seed: u64, shown: &mut BTreeSet<Part>) {
+fn look_at(world: &AnyWorld, adapter: &mut dyn AnyAdapter, seed: u64, shown: &mut Vec<Part>) {
     let cluster = world.cluster();
     let (subject, plan, view) = (cluster.subject, &cluster.plan, &cluster.view);
     let mut add = |part, is_shown: bool| {
-        if is_shown {
-            shown.insert(part);
+        if is_shown && !shown.contains(&part) {
+            shown.push(part);
         }
     };
     add(Part::State, view.shows_roles);
@@ -310,7 +308,7 @@ fn look_at(world: &AnyWorld, adapter: &mut dyn AnyAdapter, seed: u64, shown: &mu
 }
 
 /// Refuses a subject that implements a function, but has not set the constant that lets the simulator call it.
-fn check_constants(world: &AnyWorld, adapter: &dyn AnyAdapter, shown: &BTreeSet<Part>) -> Result<(), PlanError> {
+fn check_constants(world: &AnyWorld, adapter: &dyn AnyAdapter, shown: &[Part]) -> Result<(), PlanError> {
     let (cluster, subject) = (world.cluster(), world.subject());
     if !subject.has_invariant && has_own_invariant(|| adapter.invariant(cluster.running)) {
         let problem = format!("{} has an invariant that is never asked: set HAS_INVARIANT to true", subject.name);

@@ -1,7 +1,7 @@
 //! Finds mistakes in an implementation of `Subject` that mislead the checkers. Such a mistake causes false violations, or
 //! hides real ones.
 
-use std::collections::BTreeMap;
+use litemap::LiteMap;
 
 use crate::base::choices::Choices;
 use crate::base::failure::Failure;
@@ -75,7 +75,7 @@ fn equal_digests(world: &AnyWorld, adapter: &mut dyn AnyAdapter) -> Option<Strin
     }
 
     let mut choice = Choices::new(0).plan();
-    let mut known: BTreeMap<u64, Command> = BTreeMap::new();
+    let mut known: LiteMap<u64, Command> = LiteMap::new();
     for (client, number) in (0..CLIENTS).flat_map(|client| (0..REQUESTS).map(move |number| (client, number))) {
         let command = adapter.draw_command(RequestId { client, number }, &mut choice);
         if command.is_read() {

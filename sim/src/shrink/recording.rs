@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use litemap::LiteMap;
+
 use crate::base::node::{MAX_NODES, NodeId, NodeSet};
 use crate::plan::Plan;
 use crate::plan::decisions::{Decision, Decisions, Message, Otherwise, Request};
@@ -212,7 +214,7 @@ impl Recording {
         let (mut timers, mut crashes, mut damages) = ([0; MAX_NODES], [0; MAX_NODES], [0; MAX_NODES]);
         let (mut writes, mut written_ns) = ([0; MAX_NODES], [0; MAX_NODES]);
         let done = self.done_writes();
-        let mut links: BTreeMap<(NodeId, NodeId, u8), u32> = BTreeMap::new();
+        let mut links: LiteMap<(NodeId, NodeId, u8), u32> = LiteMap::new();
         // For each step, the numbers of the messages that it sent.
         let mut numbers: Vec<Vec<u32>> = Vec::with_capacity(self.steps.len());
         let next = |count: &mut u32| std::mem::replace(count, *count + 1);

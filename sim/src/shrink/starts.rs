@@ -3,6 +3,7 @@
 use super::tries::{Candidate, EVENTS_FOR_A_START, FailingRun, Tries};
 use super::{Shrinking, Work};
 use crate::base::failure::{Failure, FailureKind};
+use crate::base::sorting::sort_by_key;
 use crate::plan::Plan;
 use crate::plan::error::PlanError;
 use crate::tape::AnyTape;
@@ -41,7 +42,7 @@ pub(super) fn find(
             found.push((event, number, tape));
         }
     }
-    found.sort_by_key(|(event, number, _)| (*event, *number));
+    sort_by_key(&mut found, |(event, number, _)| (*event, *number));
     Ok(found.into_iter().take(MOST_STARTS).map(|(_, _, tape)| tape).collect())
 }
 

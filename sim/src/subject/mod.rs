@@ -63,7 +63,7 @@ pub use crate::base::node::{MAX_NODES, NodeId, NodeSet};
 ///
 /// Beside these, a subject names five types and two constants. The [front page](crate#a-first-test) shows a complete
 /// subject. `sim/examples/token_ring.rs` is a small protocol with an invariant, `examples/own-protocol` is a
-/// crate whose protocol shows what it has decided, and `scenarios/src/raft_core_subject` is a whole Raft.
+/// crate whose protocol shows what it has decided, and `scenarios/light/src/subjects/raft_core_subject` is a whole Raft.
 ///
 /// With these six functions alone, a run fails where a node panics, [stops](Outputs::stop), [refuses a
 /// message](Outputs::refuse) or answers a request that nobody sent, where timers or messages multiply without end, and
@@ -147,13 +147,13 @@ pub use crate::base::node::{MAX_NODES, NodeId, NodeSet};
 /// | tells its driver what must be durable before a message may leave | It asks for a [write](Outputs::write), and sends what depends on it when it gets [`Input::Written`] |
 /// | writes to disk inside its step and continues when the write returns | Wrap it in [`Synchronous`], which delays the rest of the step until the write is durable |
 /// | is an async program | Implement [`Program`](crate::Program) instead of this trait |
-/// | is driven by ticks | Its deadline is its next tick (`scenarios/src/tikv_raft`) |
-/// | collects outputs until its driver fetches them | Draw from [`Setup::jitter`] whether to fetch them now, so that outputs of several steps are sometimes merged (`scenarios/src/tikv_raft`, `drains_late_ppm`) |
-/// | serialises its messages | Its [`Message`](Self::Message) is the bytes, and each copy is decoded where it arrives (`scenarios/src/kvstore_subject`) |
+/// | is driven by ticks | Its deadline is its next tick (`scenarios/src/subjects/tikv_raft`) |
+/// | collects outputs until its driver fetches them | Draw from [`Setup::jitter`] whether to fetch them now, so that outputs of several steps are sometimes merged (`scenarios/src/subjects/tikv_raft`, `drains_late_ppm`) |
+/// | serialises its messages | Its [`Message`](Self::Message) is the bytes, and each copy is decoded where it arrives (`scenarios/src/subjects/kvstore_subject`) |
 /// | relies on connections (TCP) | Set [`Nemesis::keeps_order`](crate::Nemesis::keeps_order): messages on a link arrive in order, and messages that are cut off leave a gap |
 /// | starts writes that may complete in any order | Set [`WRITES_MAY_OVERTAKE`](Self::WRITES_MAY_OVERTAKE) |
 /// | can neither be cloned nor compared | Wrap it in [`Replayed`] for an [exhaustive search](crate::engine::explore) |
-/// | has no disk | Its [`Disk`] holds nothing, and a restarted node is a new server (`scenarios/src/kvstore_go`) |
+/// | has no disk | Its [`Disk`] holds nothing, and a restarted node is a new server (`scenarios/light/src/subjects/kvstore_go`) |
 pub trait Subject: Sized {
     /// What an operator configures, the same on every node of a run. It is part of the [plan](crate::plan::Plan), so it
     /// must be plain data. Use `()` where there is nothing to configure.

@@ -6,6 +6,7 @@ use serde::Serialize;
 
 use super::Record;
 use crate::base::failure::{Failure, FailureKind};
+use crate::base::sorting::sort_by_key;
 
 /// The first difference between two runs that should have been the same.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
@@ -58,7 +59,7 @@ impl Difference {
             |record: &Record| -> Vec<_> { record.sent.iter().map(|sent| (sent.to, sent.says.clone())).collect() };
         let (first, second) = (messages(first), messages(second));
         let sorted = |mut messages: Vec<_>| {
-            messages.sort_unstable();
+            sort_by_key(&mut messages, Clone::clone);
             messages
         };
         if first != second && sorted(first.clone()) == sorted(second.clone()) { Self::OrderOfSends } else { Self::Sent }

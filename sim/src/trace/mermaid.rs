@@ -1,10 +1,10 @@
 //! Draws events of a recorded run as a sequence diagram for Mermaid.
 
-use std::collections::BTreeSet;
 use std::fmt::Write;
 
 use super::{Record, Request, Slice, What};
 use crate::base::node::NodeId;
+use crate::base::sorting::sort_by_key;
 use crate::subject::ShownClient;
 
 /// The largest number of arrows and notes in a diagram. More would be unreadable.
@@ -25,7 +25,9 @@ pub fn mermaid(nodes: u8, records: &[Record], slice: &Slice) -> String {
     for node in NodeId::all(nodes) {
         let _ = writeln!(text, "    participant {node}");
     }
-    let clients: BTreeSet<u16> = records.iter().filter_map(client).collect();
+    let mut clients: Vec<u16> = records.iter().filter_map(client).collect();
+    sort_by_key(&mut clients, Clone::clone);
+    clients.dedup();
     for client in clients {
         let name = ShownClient(client).to_string();
         if steps.iter().any(|step| step.starts_with(&format!("{name}-")) || step.contains(&format!(">{name}:"))) {

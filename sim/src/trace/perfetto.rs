@@ -4,8 +4,7 @@
 //! process "clients", with a slice for each request. Messages are flows between threads. Terms, commit indexes and log
 //! lengths are counters.
 
-use std::collections::BTreeMap;
-
+use litemap::LiteMap;
 use serde_json::{Value, json};
 
 use super::{Change, Record, Request, What};
@@ -82,9 +81,9 @@ fn role_name(role: Role) -> &'static str {
 
 /// A slice for each request, from the client's first attempt until it gets an answer, it gives up, or the run ends.
 fn requests(records: &[Record]) -> Vec<Value> {
-    let mut open: BTreeMap<(u16, u32), (u64, String)> = BTreeMap::new();
+    let mut open: LiteMap<(u16, u32), (u64, String)> = LiteMap::new();
     let mut slices = Vec::new();
-    let mut clients = BTreeMap::new();
+    let mut clients = LiteMap::<u16, String>::new();
     let mut end_slice = |(client, number): (u16, u32), (since, command): (u64, String), until: u64, answer: &str| {
         clients.entry(client).or_insert_with(|| ShownClient(client).to_string());
         // Requests of one client may overlap, which slices on one thread may not.

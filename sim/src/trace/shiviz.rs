@@ -1,7 +1,8 @@
 //! Writes a recorded run as a log for ShiViz, which draws events with their vector clocks.
 
-use std::collections::BTreeMap;
 use std::fmt::Write;
+
+use litemap::LiteMap;
 
 use super::{Change, Record, Slice, What};
 use crate::subject::ShownClient;
@@ -11,7 +12,7 @@ use crate::subject::ShownClient;
 pub const SHIVIZ_PARSER: &str = r"(?<time>\S* ms) (?<event>.*)\n(?<host>\S*) (?<clock>{.*})";
 
 /// For each host, the number of its events that are known.
-type Clock = BTreeMap<String, u64>;
+type Clock = LiteMap<String, u64>;
 
 /// The log of `records`, or only of those in the slice `only`.
 ///
@@ -21,9 +22,9 @@ type Clock = BTreeMap<String, u64>;
 #[must_use]
 pub fn shiviz(records: &[Record], only: Option<&Slice>) -> String {
     let mut text = format!("{SHIVIZ_PARSER}\n\n");
-    let mut hosts: BTreeMap<String, Clock> = BTreeMap::new();
+    let mut hosts: LiteMap<String, Clock> = LiteMap::new();
     // For each event and host, the clock that is passed on to whoever learns of the event.
-    let mut known: BTreeMap<(u64, String), Clock> = BTreeMap::new();
+    let mut known: LiteMap<(u64, String), Clock> = LiteMap::new();
     for record in records.iter().filter(|record| record.what != What::Lapses) {
         let is_shown = only.is_none_or(|slice| slice.contains(record.event));
         let host = host(record);

@@ -51,7 +51,7 @@ impl Slice {
         }
         if named.terms.is_empty() {
             let terms = last.node.into_iter().chain(named.nodes.iter().copied());
-            named.terms = terms.filter_map(|node| term_at(records, node, last.event)).collect();
+            named.terms.extend(terms.filter_map(|node| term_at(records, node, last.event)));
         }
         let mut search = Search { records, named, is_standstill, found: BTreeSet::new(), open: Vec::new() };
         search.add(last.event);
@@ -149,7 +149,8 @@ impl<'a> Search<'a> {
                 self.add(self.skip_write(cause));
             }
             let changed = record.changes.iter().filter_map(Change::node);
-            let concerned: BTreeSet<NodeId> = record.node.into_iter().chain(changed).collect();
+            let mut concerned = BTreeSet::new();
+            concerned.extend(record.node.into_iter().chain(changed));
             for node in concerned {
                 self.add_history(node, event);
                 self.add_counted_messages(node, record);
@@ -234,7 +235,8 @@ impl<'a> Search<'a> {
         if !leads && !commits || record.node != Some(node) {
             return;
         }
-        let mut senders = BTreeSet::from([last.from]);
+        let mut senders = BTreeSet::new();
+        senders.insert(last.from);
         let mut counted = Vec::new();
         for earlier in self.records[..record.event as usize].iter().rev() {
             if let What::Delivery(message) = &earlier.what

@@ -1,12 +1,14 @@
 //! Ends runaways: runs that would never end by themselves, because a deadline never moves or messages multiply.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+
+use litemap::LiteMap;
 
 use super::Simulator;
 use super::facts::Observer;
 use crate::base::failure::{FailureKind, Violation};
 use crate::base::node::NodeId;
+use crate::base::sorting::sort_by_key;
 use crate::subject::adapter::AnyAdapter;
 
 /// A run may have this many events, and [`MOST_EVENTS_PER_MS`] more for each millisecond since its start. Both are ten
@@ -69,10 +71,10 @@ impl<O: Observer> Simulator<O> {
     /// How many messages of each kind are under way, the most frequent first, on a line of its own. It stands behind the
     /// first line, so that the signature of the failure has none of it.
     fn messages_under_way(&self, adapter: &dyn AnyAdapter) -> String {
-        let mut counts = BTreeMap::new();
+        let mut counts = LiteMap::<u8, u64>::new();
         adapter.for_each_message(&mut |kind| *counts.entry(kind).or_insert(0_u64) += 1);
         let mut counts: Vec<(u8, u64)> = counts.into_iter().collect();
-        counts.sort_by_key(|(_, count)| Reverse(*count));
+        sort_by_key(&mut counts, |(_, count)| Reverse(*count));
         let name = |kind: u8| self.cluster.subject.message_name(kind);
         let shown: Vec<String> =
             counts.iter().take(MOST_KINDS).map(|(kind, count)| format!("{count} {}", name(*kind))).collect();

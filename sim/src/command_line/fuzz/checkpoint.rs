@@ -76,7 +76,9 @@ impl Identity {
 /// A hash of a few plans. It changes with the code of the scenario, and with the files that it is drawn from.
 pub(super) fn hash_of_plans(scenario: &AnyScenario) -> u64 {
     let plans: Result<Vec<_>, _> = (0..16).map(|seed| scenario.plan(seed).with_json_settings("")).collect();
-    Fingerprint::of(plans.and_then(serde_json::to_value).unwrap_or_default().to_string())
+    // With sorted keys, and without spaces.
+    let text = plans.and_then(|plans| serde_json::to_string_pretty(&plans)).unwrap_or_default();
+    Fingerprint::of(text.parse::<serde_json::Value>().unwrap_or_default().to_string())
 }
 
 /// A hash of the file that this process runs. 0 if it cannot be read.

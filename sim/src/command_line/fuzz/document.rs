@@ -1,7 +1,5 @@
 //! The JSON document of a campaign.
 
-use std::collections::BTreeMap;
-
 use serde::Serialize;
 use serde_json::{Map, Value};
 
@@ -147,10 +145,9 @@ fn failure_rows<'a>(reporter: &Reporter<'_>, tally: &'a Tally) -> Vec<FailureRow
         };
         return groups.into_iter().map(row).collect();
     }
-    let examples: BTreeMap<_, _> =
-        groups.iter().map(|group| (&group.failure.signature, reporter.replay_of(group))).collect();
+    let examples: Vec<_> = groups.iter().map(|group| (&group.failure.signature, reporter.replay_of(group))).collect();
     let row = |&FailingRun { seed, ref failure, events_until, is_changed }: &'a FailingRun| {
-        let example = examples.get(&failure.signature)?;
+        let (_, example) = examples.iter().find(|(signature, _)| **signature == failure.signature)?;
         let replay = if is_changed { example.clone() } else { reporter.session.replay(seed, &reporter.options) };
         Some(FailureRow { seed, failure, events_until: Some(events_until), changed: is_changed, replay })
     };

@@ -1,11 +1,11 @@
 //! `merge`: makes one report, one set of failures and one corpus from the shards of a campaign.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
 use std::fs;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 
+use litemap::LiteMap;
 use serde::Deserialize;
 
 use super::args::MergeArgs;
@@ -16,6 +16,7 @@ use super::report::{Missing, Reporter};
 use super::shard_number::Shard;
 use super::tally::Tally;
 use super::triage::Triage;
+use crate::base::sorting::sort_by_key;
 use crate::command_line::args::Target;
 use crate::command_line::engine::EngineArgs;
 use crate::command_line::output::warn;
@@ -32,7 +33,7 @@ pub(in crate::command_line) struct Shards {
     /// That of the first shard.
     identity: Identity,
     /// The folders of each shard. The one with the most seeds comes first.
-    copies: BTreeMap<u64, Vec<(PathBuf, Progress<Done>)>>,
+    copies: LiteMap<u64, Vec<(PathBuf, Progress<Done>)>>,
 }
 
 /// The part of a [`Tally`] that says how far a shard is.
@@ -49,8 +50,8 @@ impl Shards {
     pub(in crate::command_line) fn find(args: &MergeArgs) -> Result<Self, String> {
         let mut folders = Vec::new();
         args.folders.iter().try_for_each(|folder| search(folder, MOST_LEVELS, &mut folders))?;
-        folders.sort();
-        let mut copies = BTreeMap::<u64, Vec<_>>::new();
+        sort_by_key(&mut folders, Clone::clone);
+        let mut copies = LiteMap::<u64, Vec<_>>::new();
         let mut first: Option<(PathBuf, Identity)> = None;
         for folder in folders {
             let Ok(progress) = Progress::<Done>::read(&folder).inspect_err(|problem| leave_out_damaged(problem)) else {
@@ -72,8 +73,8 @@ impl Shards {
         }
         let (_, identity) =
             first.ok_or("no shard was found; name the folder that `fuzz --shard K/N --out DIR` has written")?;
-        for copies in copies.values_mut() {
-            copies.sort_by_key(|(_, progress)| Reverse(progress.results.seeds[0].end));
+        for (_, copies) in &mut copies {
+            sort_by_key(copies, |(_, progress)| Reverse(progress.results.seeds[0].end));
         }
         Ok(Self { identity, copies })
     }

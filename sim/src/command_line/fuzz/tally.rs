@@ -8,6 +8,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::base::failure::Failure;
+use crate::base::sorting::sort_by_key;
 use crate::coverage::states::{Coverage, State};
 use crate::run::RunReport;
 use crate::run::campaign::CampaignReport;
@@ -151,7 +152,7 @@ impl Tally {
     /// The distinct failures, the most frequent first.
     pub(super) fn groups(&self) -> Vec<&Group> {
         let mut groups: Vec<&Group> = self.groups.values().collect();
-        groups.sort_by_key(|group| Reverse(group.runs));
+        sort_by_key(&mut groups, |group| Reverse(group.runs));
         groups
     }
 

@@ -16,6 +16,7 @@ use super::shrinking::{remove_example, write_folders};
 use super::tally::{Group, Tally};
 use crate::base::environment::file_name;
 use crate::base::failure::Failure;
+use crate::base::sorting::sort_by_key;
 use crate::base::text_file;
 use crate::base::wrapping::wrapped;
 use crate::command_line::output::warn;
@@ -343,7 +344,7 @@ pub(super) fn signatures(folder: &Path) -> Result<Vec<String>, String> {
         name == FILE || name.starts_with("campaign-") && name.ends_with(".json")
     };
     let mut files: Vec<PathBuf> = entries.filter_map(|entry| Some(entry.ok()?.path())).filter(is_campaign).collect();
-    files.sort();
+    sort_by_key(&mut files, Clone::clone);
     if files.is_empty() {
         return Err(at(
             &folder.join(FILE),

@@ -2,6 +2,7 @@
 
 use crate::base::choices::Choice;
 use crate::base::node::{NodeId, NodeSet};
+use crate::base::sorting::sort_by_key;
 use crate::plan::faults::{Fault, TimedFault};
 use crate::plan::{Plan, TimedOperation};
 use crate::subject::adapter::AnyPlan;
@@ -65,8 +66,8 @@ fn move_here(plan: &mut AnyPlan, origin: &AnyPlan, (start_ns, length_ns): (u64, 
     plan.faults.extend(origin.faults.iter().filter_map(moved));
     let moved = |timed: &TimedOperation| Some(TimedOperation { at_ns: move_operation(timed.at_ns)?, ..*timed });
     plan.operations.extend(origin.operations.iter().filter_map(moved));
-    plan.faults[faults..].sort_by_key(|timed| timed.at_ns);
-    plan.operations[operations..].sort_by_key(|timed| timed.at_ns);
+    sort_by_key(&mut plan.faults[faults..], |timed| timed.at_ns);
+    sort_by_key(&mut plan.operations[operations..], |timed| timed.at_ns);
 }
 
 /// The same fault, with the numbers of the nodes rotated.

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 
 use super::AnyRun;
 use crate::base::choices::Choice;
+use crate::base::sorting::sort_by_key;
 use crate::coverage::states::{Coverage, Visit};
 use crate::tape::AnyTape;
 
@@ -69,7 +70,7 @@ impl Corpus {
     /// share their settings, and most bugs need certain settings.
     pub(super) fn trim(&mut self) {
         let coverage = &self.coverage;
-        self.runs.sort_by_cached_key(|run| {
+        sort_by_key(&mut self.runs, |run| {
             let rarity: u64 = run.states().map(|state| (1 << 30) / coverage.runs_of(state).max(1)).sum();
             let events = run.visits.last().map_or(0, |visit| visit.event);
             Reverse(rarity / (events + FIXED_COST))

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::State;
+use crate::base::sorting::sort_by_key;
 
 /// The states that the runs of a campaign reached. The order in which runs are added makes no difference.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
@@ -67,7 +68,7 @@ impl Coverage {
             *weights.entry(*seed).or_default() += (1 << 20) / runs.max(&1);
         }
         let mut seeds: Vec<(u64, u64)> = weights.into_iter().collect();
-        seeds.sort_by_key(|(_, weight)| Reverse(*weight));
+        sort_by_key(&mut seeds, |(_, weight)| Reverse(*weight));
         seeds.into_iter().map(|(seed, _)| seed).collect()
     }
 }

@@ -101,8 +101,8 @@ pub(crate) fn excerpt_page(world: &AnyWorld, failure: &Failure, title: Title<'_>
 /// `kept` says for each event whether the page has it. `None` keeps all.
 fn page_of(world: &AnyWorld, failure: Option<&Failure>, title: Title<'_>, kept: Option<&[bool]>) -> String {
     let (records, history) = (world.records(), world.history());
-    let keys: BTreeMap<(u16, u32), u64> =
-        history.ops().iter().map(|op| ((op.client, op.number), op.access.key)).collect();
+    let mut keys = BTreeMap::new();
+    keys.extend(history.ops().iter().map(|op| ((op.client, op.number), op.access.key)));
     let slice = failure.map_or(Slice::default(), |failure| Slice::of(records, failure));
     let is_about_calls = failure.is_some_and(|failure| failure.checker == "linearizability");
     let event_of = |record: &Record| Event::of(record, &keys, &world.plan().faults);

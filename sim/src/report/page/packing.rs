@@ -1,7 +1,6 @@
 //! Makes the events of a page small: texts and field names that repeat are stored once. `page/src/unpack.js` reverses it.
 
-use std::collections::BTreeMap;
-
+use litemap::LiteMap;
 use serde::Serialize;
 use serde_json::Value;
 
@@ -14,7 +13,7 @@ pub(super) struct Packed {
     values: Vec<Value>,
     /// The number that stands for each of `values`, by its JSON.
     #[serde(skip)]
-    numbers: BTreeMap<String, i128>,
+    numbers: LiteMap<String, i128>,
 }
 
 impl Packed {

@@ -5,9 +5,10 @@
 //! does everything that is under way: messages, writes, and the timers that nodes have set. Such a future counts as
 //! failing if it fails in the same way within the time of the original run plus an eighth.
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
+
+use litemap::LiteMap;
 
 use super::REROLLS;
 use crate::base::failure::{Failure, FailureKind};
@@ -70,7 +71,7 @@ pub(super) fn find(
     failure: &Failure,
     count_run: &mut dyn FnMut(),
 ) -> Result<Turns, PlanError> {
-    let mut known = BTreeMap::new();
+    let mut known = LiteMap::<u64, Share>::new();
     let mut share_after = |event: u64| -> Result<Share, PlanError> {
         if let Some(share) = known.get(&event) {
             return Ok(*share);

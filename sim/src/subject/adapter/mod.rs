@@ -23,9 +23,9 @@ pub(crate) use slots::Handle;
 pub(crate) use typed::Adapter;
 pub(crate) use views::{AnyDisk, AnyNode, DiskChange, DiskState, Shown};
 
-use super::{Claim, LeadershipMessage, Observation, RequestId, Response, Setup, Silence};
+use super::{Claim, LeadershipMessage, LogEntry, Observation, RequestId, Response, Setup, Silence};
 use crate::base::choices::Choice;
-use crate::base::node::{NodeId, NodeSet};
+use crate::base::node::{NodeId, NodeSet, PerNode};
 use crate::linearizability::{Access, Outcome};
 use crate::plan::faults::WriteError;
 use crate::plan::operation::Operation;
@@ -75,6 +75,8 @@ pub(crate) trait AnyAdapter {
     // ---- Disks ----
 
     fn disk(&self, node: NodeId) -> &dyn AnyDisk;
+    /// Moves the index of each node in `held` up to which its disk [holds](AnyDisk::holds) `log`.
+    fn update_held(&self, log: &[LogEntry], held: &mut PerNode<u64>);
     fn disk_mut(&mut self, node: NodeId) -> &mut dyn AnyDisk;
     /// Makes a write durable.
     fn store(&mut self, node: NodeId, write: Handle) -> DiskChange<'_>;

@@ -7,9 +7,9 @@ use super::{
     Leadership, Shown,
 };
 use crate::base::choices::Choice;
-use crate::base::node::{MAX_NODES, NodeId, NodeSet};
+use crate::base::node::{MAX_NODES, NodeId, NodeSet, PerNode};
 use crate::linearizability::Outcome;
-use crate::subject::{Disk, Input, Observation, RequestId, Setup, Subject};
+use crate::subject::{Disk, Input, LogEntry, Observation, RequestId, Setup, Subject};
 
 /// Everything of a run that has a type of the subject `S`.
 #[derive(Clone, Debug)]
@@ -195,6 +195,12 @@ impl<S: Subject> AnyAdapter for Adapter<S> {
 
     fn disk(&self, node: NodeId) -> &dyn AnyDisk {
         &self.disks[node.index()]
+    }
+
+    fn update_held(&self, log: &[LogEntry], held: &mut PerNode<u64>) {
+        for (disk, held) in self.disks.iter().zip(held.first_mut(MAX_NODES as u8)) {
+            *held = disk.holds(log, *held);
+        }
     }
 
     fn disk_mut(&mut self, node: NodeId) -> &mut dyn AnyDisk {

@@ -165,6 +165,7 @@ impl<D: Disk> AnyDisk for D {
         self.log_entry(index)
     }
 
+    #[inline]
     fn holds(&self, log: &[LogEntry], held: u64) -> u64 {
         let mut held = self.snapshot_index().min(log.len() as u64).max(held);
         while log.get(held as usize).is_some_and(|entry| self.log_entry(held + 1) == Some(*entry)) {

@@ -1,9 +1,10 @@
 //! Plays a tape. Decisions that the tape names get the value from the tape. [`Otherwise`] says what happens to all
 //! others.
 
-use std::collections::BTreeMap;
 use std::ops::Bound;
 use std::sync::Arc;
+
+use litemap::LiteMap;
 
 use crate::base::choices::Choice;
 use crate::base::node::{MAX_NODES, NodeId};
@@ -26,9 +27,9 @@ pub(super) struct Player {
     writes: [u32; MAX_NODES],
     crashes: [u32; MAX_NODES],
     damages: [u32; MAX_NODES],
-    messages: BTreeMap<(NodeId, NodeId, u8), u32>,
+    messages: LiteMap<(NodeId, NodeId, u8), u32>,
     /// By client: the last request of the tape that it has made.
-    asked: BTreeMap<u16, Request>,
+    asked: LiteMap<u16, Request>,
     /// Whether the faults are over. From then on the seed decides.
     is_healed: bool,
 }
@@ -46,8 +47,8 @@ impl Player {
             writes: [0; MAX_NODES],
             crashes: [0; MAX_NODES],
             damages: [0; MAX_NODES],
-            messages: BTreeMap::new(),
-            asked: BTreeMap::new(),
+            messages: LiteMap::new(),
+            asked: LiteMap::new(),
             is_healed: false,
         }
     }

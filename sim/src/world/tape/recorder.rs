@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use litemap::LiteMap;
+
 use super::player::request;
 use super::recording::{Cause, Recording, Step};
 use crate::base::node::{MAX_NODES, NodeId, NodeSet};
@@ -16,18 +18,18 @@ pub(super) struct Recorder {
     /// Whether a step is under way. What a node sends and writes belongs to it.
     is_in_step: bool,
     /// By the place of a message in the mail: the step that sent it, and its index among the messages of that step.
-    letters: BTreeMap<u32, (usize, usize)>,
+    letters: LiteMap<u32, (usize, usize)>,
     /// By node, for each write under way: the step that started it, and its index among the writes of that step.
     writing: [VecDeque<(usize, usize)>; MAX_NODES],
     /// By the number of the fault: the step in which it struck. If nodes crash together and restart one by one, each
     /// node has a step of its own.
-    struck: BTreeMap<(usize, Option<NodeId>), usize>,
+    struck: LiteMap<(usize, Option<NodeId>), usize>,
     /// When each request was made, in ns.
     asked_ns: BTreeMap<Request, u64>,
     /// By request: the position in the client's stream of random numbers from which the command was drawn.
     commands: BTreeMap<RequestId, u64>,
     /// The steps in which a request came to a node that has not answered it.
-    arrived: BTreeMap<(NodeId, RequestId), VecDeque<usize>>,
+    arrived: LiteMap<(NodeId, RequestId), VecDeque<usize>>,
 }
 
 impl Recorder {
@@ -35,12 +37,12 @@ impl Recorder {
         Self {
             recording: Recording { jitter, ..Recording::default() },
             is_in_step: false,
-            letters: BTreeMap::new(),
+            letters: LiteMap::new(),
             writing: std::array::from_fn(|_| VecDeque::new()),
-            struck: BTreeMap::new(),
+            struck: LiteMap::new(),
             asked_ns: BTreeMap::new(),
             commands: BTreeMap::new(),
-            arrived: BTreeMap::new(),
+            arrived: LiteMap::new(),
         }
     }
 

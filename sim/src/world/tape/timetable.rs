@@ -6,6 +6,8 @@
 
 use std::collections::BTreeMap;
 
+use litemap::LiteMap;
+
 use super::recording::{Cause, Recording};
 use crate::base::node::NodeId;
 use crate::world::network::links::Arrivals;
@@ -17,9 +19,9 @@ type Link = (NodeId, NodeId, u8);
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Timetable {
     /// By link, in the order in which they were sent.
-    messages: BTreeMap<Link, Vec<Journey>>,
+    messages: LiteMap<Link, Vec<Journey>>,
     /// By node, in the order in which they began.
-    writes: BTreeMap<NodeId, Vec<Write>>,
+    writes: LiteMap<NodeId, Vec<Write>>,
 }
 
 /// What happens to a message whose delivery is removed.

@@ -1,7 +1,8 @@
 //! The configurations that logs hold, and the ones that are committed.
 
-use std::collections::BTreeMap;
 use std::hash::{Hash, Hasher};
+
+use litemap::LiteMap;
 
 use crate::base::membership::Membership;
 use crate::base::node::NodeId;
@@ -10,7 +11,7 @@ use crate::base::node::NodeId;
 #[derive(Clone, Debug, Default)]
 pub struct Configurations {
     /// By index and term of an entry: the configuration that it holds.
-    known: BTreeMap<(u64, u64), Membership>,
+    known: LiteMap<(u64, u64), Membership>,
     /// The last index at which any log has held a configuration. Most entries lie behind it.
     last_known: u64,
     /// By node: the configurations of its log.

@@ -4,6 +4,7 @@ pub(super) mod excerpt;
 
 use std::collections::BTreeMap;
 
+use litemap::LiteMap;
 use serde::Serialize;
 
 use crate::base::node::{MAX_NODES, NodeId};
@@ -205,7 +206,7 @@ impl Event {
 
 /// The changes in the state of nodes, one for each node that has changed.
 fn states(record: &Record) -> Vec<State> {
-    let mut states: BTreeMap<usize, State> = BTreeMap::new();
+    let mut states: LiteMap<usize, State> = LiteMap::new();
     let mut of = |node: NodeId, change: &dyn Fn(&mut State)| {
         let node = node.index();
         change(states.entry(node).or_insert_with(|| State { node, ..State::default() }));
@@ -236,7 +237,7 @@ fn states(record: &Record) -> Vec<State> {
     for (node, status) in &record.details.statuses {
         of(*node, &|state| state.status = Some(status.clone()));
     }
-    states.into_values().collect()
+    states.into_iter().map(|(_, state)| state).collect()
 }
 
 fn name_of_role(role: Role) -> &'static str {

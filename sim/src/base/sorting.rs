@@ -1,0 +1,40 @@
+//! A stable sort that is compiled once. The standard library compiles its sort again for each call, which takes long.
+
+use std::cmp::Ordering;
+
+/// Like [`slice::sort_by_key`], but slower. For code that runs seldom.
+pub(crate) fn sort_by_key<T, Key: Ord>(items: &mut [T], key: impl Fn(&T) -> Key) {
+    let keys: Vec<Key> = items.iter().map(key).collect();
+    let mut sources = sorted_places(keys.len(), &|one, other| keys[one].cmp(&keys[other]));
+    // Each cycle of the permutation is followed once.
+    for first in 0..sources.len() {
+        let mut place = first;
+        while sources[place] != first && sources[place] != place {
+            let source = std::mem::replace(&mut sources[place], place);
+            items.swap(place, source);
+            place = source;
+        }
+        sources[place] = place;
+    }
+}
+
+fn sorted_places(count: usize, compare: &dyn Fn(usize, usize) -> Ordering) -> Vec<usize> {
+    let mut places: Vec<usize> = (0..count).collect();
+    places.sort_by(|one, other| compare(*one, *other));
+    places
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    proptest! {
+        #[test]
+        fn the_order_is_that_of_the_standard_library(mut items in prop::collection::vec((0..8_u8, any::<u8>()), 0..60)) {
+            let mut expected = items.clone();
+            expected.sort_by_key(|item| item.0);
+            super::sort_by_key(&mut items, |item| item.0);
+            prop_assert_eq!(items, expected);
+        }
+    }
+}
