@@ -22,6 +22,12 @@
 
 #![forbid(unsafe_code)]
 
+#[cfg(all(feature = "server", not(unix)))]
+compile_error!(
+    "the server of kvstore needs Unix. Build the simulator alone with `-p scenarios`, or depend on kvstore with \
+     `default-features = false`"
+);
+
 #[cfg(feature = "server")]
 pub mod client;
 pub mod cluster_files;

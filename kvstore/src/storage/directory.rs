@@ -8,7 +8,7 @@ use std::time::Instant;
 
 use super::files::{Batch, FileName, FileOperation, Files};
 
-/// The directory of one server. While it is open, nobody else opens it.
+/// The directory of one server. While it is open, nobody else opens it. Only on Unix.
 #[derive(Debug)]
 pub struct Directory {
     path: PathBuf,

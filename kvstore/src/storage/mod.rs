@@ -28,6 +28,8 @@
 //! A sector that a disk has accepted and turned back to zeros as a whole, at the very end, looks torn. That is a disk that lies:
 //! the leader finds out, since the server acknowledged more than it has.
 
+// It syncs and locks directories, as only Unix can. The simulator has disks of its own.
+#[cfg(unix)]
 mod directory;
 mod files;
 mod founding;
@@ -43,6 +45,7 @@ use raft_core::ConfigError;
 
 use crate::codec::Malformed;
 
+#[cfg(unix)]
 pub use directory::{Directory, DirectoryReader};
 pub(crate) use files::read_up_to;
 pub use files::{Batch, FileName, FileOperation, Files, MemoryFiles};

@@ -373,6 +373,7 @@ fn a_snapshot_whose_bytes_are_not_those_it_promises_is_never_installed() {
 }
 
 #[test]
+#[cfg(unix)]
 fn a_directory_holds_what_memory_holds() {
     let path = std::env::temp_dir().join(format!("kvstore-directory-{}", std::process::id()));
     let mut bench = Bench::new();

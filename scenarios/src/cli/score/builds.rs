@@ -1,5 +1,6 @@
 //! Builds the program with a bug in it, from a copy of the project.
 
+use std::env::consts::EXE_SUFFIX;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -97,8 +98,9 @@ impl Builds {
         if !output.status.success() {
             return Err(String::from_utf8_lossy(&output.stderr).into_owned());
         }
-        let program = self.programs.join(name);
-        fs::copy(self.target.join("quick").join("raft-sim"), &program).map_err(|error| error.to_string())?;
+        let program = self.programs.join(format!("{name}{EXE_SUFFIX}"));
+        let built = self.target.join("quick").join(format!("raft-sim{EXE_SUFFIX}"));
+        fs::copy(built, &program).map_err(|error| error.to_string())?;
         Ok(program)
     }
 }
