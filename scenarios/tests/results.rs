@@ -35,6 +35,7 @@ fn a_full_disk_is_a_warning_and_the_exit_code_stays_that_of_the_failure() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /dev/full")]
 fn a_failing_run_keeps_its_exit_code_though_nobody_can_read_about_it() {
     let here = folder("unread");
     for verb in ["replay 0", "replay 0 --json", "shrink 0", "explain 0"] {
@@ -79,6 +80,7 @@ fn a_reader_that_stops_early_changes_nothing() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs the command `timeout`")]
 fn the_summary_comes_before_shrinking_begins() {
     let here = folder("killed");
     let line = format!("raft-sim {} | while read -r line; do echo \"$line\"; done", FAILING.replace("200ms", "1h"));

@@ -32,6 +32,7 @@ fn assert_small(cluster: &Cluster, ids: &[u64]) {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
 fn memory_and_disk_follow_the_data_and_not_what_was_ever_written() {
     let mut cluster = Cluster::start_with(3, Timing::STEADY, &["--insecure"]);
     let leader = cluster.leader_of_all();
@@ -78,6 +79,7 @@ fn the_client_command_leaves_no_session_behind() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
 fn large_replies_are_refused_or_sent_without_being_kept() {
     let mut cluster = Cluster::start_with(3, Timing::STEADY, &["--insecure", "--forward"]);
     let leader = cluster.leader_of_all();
@@ -130,6 +132,7 @@ fn large_replies_are_refused_or_sent_without_being_kept() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
 fn values_in_escaped_text_are_sent_without_being_kept() {
     let mut cluster = Cluster::start_with(1, Timing::STEADY, &["--insecure"]);
     let mut client = Client::connect(&cluster, 1);
@@ -182,6 +185,7 @@ fn a_scan_over_long_keys_comes_in_short_pages() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
 fn large_commands_that_are_never_completed_take_bounded_memory_and_others_go_on() {
     let mut cluster = Cluster::start_with(1, Timing::STEADY, &["--insecure"]);
     let before = resident_mib(&cluster, 1);
@@ -209,6 +213,7 @@ fn large_commands_that_are_never_completed_take_bounded_memory_and_others_go_on(
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
 fn a_too_long_value_gets_an_error_and_the_connection_goes_on() {
     let mut cluster = Cluster::start_with(1, Timing::STEADY, &["--insecure"]);
     let before = resident_mib(&cluster, 1);
@@ -236,6 +241,7 @@ fn a_client_can_read_the_error_for_a_too_long_command_before_the_connection_clos
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
 fn large_writes_on_many_connections_take_turns() {
     let mut cluster = Cluster::start_with(1, Timing::STEADY, &["--insecure"]);
     let before = resident_mib(&cluster, 1);

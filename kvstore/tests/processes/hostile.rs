@@ -42,6 +42,7 @@ fn resident_kib(cluster: &Cluster, id: u64) -> u64 {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
 fn hostile_input_on_every_port_closes_the_connection_and_the_cluster_goes_on() {
     let directory = std::env::temp_dir().join(format!("kvstore-hostile-{}", std::process::id()));
     std::fs::create_dir_all(&directory).expect("a directory");

@@ -33,6 +33,7 @@ fn without_stderr(command: &Command) -> Command {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /dev/full")]
 fn servers_go_on_without_a_log_output_that_works() {
     let mut cluster = Cluster::start_with(4, Timing::STEADY, &["--insecure"]);
     let load = Load::start(&cluster, 2, 8);
@@ -81,6 +82,7 @@ fn a_reader_of_the_log_that_ends_later_is_not_missed() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /dev/full")]
 fn the_reason_why_a_server_ends_is_the_last_line_of_its_log() {
     let mut cluster = Cluster::start(1);
     cluster.kill(1);
@@ -121,6 +123,7 @@ fn kvstore(arguments: &[&str], stdout: Stdio) -> Output {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /dev/full")]
 fn commands_end_well_when_nobody_reads_what_they_print() {
     let mut cluster = Cluster::start(1);
     let ports = cluster.ports(1);
