@@ -6,10 +6,6 @@ use std::process::ExitCode;
 
 use scenarios_light::cli;
 
-/// Keeps the memory that a run has freed for the next run, which needs as much again.
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
-
 /// About 10 s on two cores of a 2 GHz Xeon.
 const SEEDS: u64 = 3_000;
 

@@ -6,6 +6,7 @@ pub(crate) mod clock;
 pub mod environment;
 pub(crate) mod failure;
 pub(crate) mod fingerprint;
+pub(crate) mod json_path;
 pub(crate) mod membership;
 pub(crate) mod node;
 pub(crate) mod panics;

@@ -20,6 +20,7 @@ mod seen;
 mod stuck;
 mod zones;
 
+use crate::base::sorting::sort_by_key;
 use std::collections::BTreeMap;
 
 pub use history::Op;
@@ -99,7 +100,7 @@ fn check_key<M: Model>(
 ) -> Verdict {
     let called = |place: &u32| history[*place as usize].called;
     if !places.is_sorted_by_key(called) {
-        places.sort_by_key(called);
+        sort_by_key(&mut places, called);
     }
     match solve(model, history, &places, WHOLE_HISTORY, work) {
         SearchResult::Order(_) => Verdict::Linearizable,

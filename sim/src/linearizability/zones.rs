@@ -16,6 +16,7 @@
 //! and no backward zone lies within a forward one. Zones that only touch may be ordered either way.
 
 use super::ops::Ops;
+use crate::base::sorting::sort_by_key;
 
 #[derive(Clone, Copy)]
 struct Zone {
@@ -94,6 +95,6 @@ pub(super) fn order<State>(ops: &Ops<State>) -> Option<Vec<u32>> {
             (position(&zones[value as usize]), value, op.is_read(), number, op.index)
         })
         .collect();
-    order.sort_unstable();
+    sort_by_key(&mut order, Clone::clone);
     Some(order.into_iter().map(|(_, _, _, _, place)| place).collect())
 }

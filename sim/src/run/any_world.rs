@@ -22,7 +22,7 @@ use crate::world::view::Cluster;
 /// A [`World`](crate::World) without its nodes. They are in an adapter, which each step borrows.
 pub(crate) struct AnyWorld(Simulator<Checkers>);
 
-// Not derived: derived functions are compiled again in each crate that calls them.
+// Not derived: a derived function is compiled again in each crate that calls them.
 impl Clone for AnyWorld {
     fn clone(&self) -> Self {
         Self(self.0.clone())
@@ -31,7 +31,13 @@ impl Clone for AnyWorld {
 
 impl fmt::Debug for AnyWorld {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.fmt(f)
+        let (plan, failure) = (self.plan(), self.failure());
+        let mut run = f.debug_struct("Run");
+        run.field("plan", plan)
+            .field("now_ns", &self.now_ns())
+            .field("events", &self.events())
+            .field("failure", &failure);
+        run.finish_non_exhaustive()
     }
 }
 

@@ -13,6 +13,7 @@ use serde_json::value::RawValue;
 
 use crate::base::choices::Choices;
 use crate::base::environment::{WITHOUT, parse_seed};
+use crate::base::json_path::path_of;
 use crate::base::node::NodeId;
 use crate::base::text_file::without_mark;
 use crate::checkers::to_switch_off;
@@ -21,7 +22,7 @@ use crate::plan::Plan;
 pub use crate::plan::decisions::{Decision, Decisions, Jitter, Message, Otherwise, Request};
 use crate::plan::error::{LONGEST_NS, PlanError};
 use crate::subject::adapter::AnyPlan;
-use crate::subject::adapter::{AnySettings, JsonError, SubjectInfo};
+use crate::subject::adapter::{AnySettings, SubjectInfo};
 use crate::subject::{Setup, Subject};
 
 /// The version of tapes that this crate reads and writes.
@@ -287,10 +288,8 @@ impl AnyTape {
 }
 
 fn parse<'a, T: Deserialize<'a>>(json: &'a str) -> Result<T, TapeError> {
-    let mut input = serde_json::Deserializer::from_str(without_mark(json));
-    let value = serde_path_to_error::deserialize(&mut input).map_err(|error| json_error("", &error))?;
-    input.end().map_err(|error| TapeError(error.to_string()))?;
-    Ok(value)
+    let json = without_mark(json);
+    serde_json::from_str(json).map_err(|error| json_error(&error, json))
 }
 
 /// Reads `settings`, which is a part of `json`. `None` stands for `null`.
@@ -306,18 +305,11 @@ fn read_settings(
     // tape.
     let before = json.bytes().take(settings.as_ptr().addr() - json.as_ptr().addr());
     let blanks: String = before.map(|byte| if byte == b'\n' { '\n' } else { ' ' }).collect();
-    subject.read_settings(&(blanks + settings)).map_err(|error| json_error("plan.settings", &error))
+    subject.read_settings(&(blanks + settings)).map_err(|error| json_error(&error, json))
 }
 
-/// The error of reading the field `parent`. An empty `parent` is the whole tape.
-fn json_error(parent: &str, error: &JsonError) -> TapeError {
-    let path = error.path().to_string();
-    let field = match path.as_str() {
-        // `?` stands for a key that could not be read.
-        "." | "?" => parent.to_owned(),
-        _ if parent.is_empty() || path.starts_with('[') => format!("{parent}{path}"),
-        _ => format!("{parent}.{path}"),
-    };
+fn json_error(error: &serde_json::Error, json: &str) -> TapeError {
+    let field = path_of(error, json);
     let colon = if field.is_empty() { "" } else { ": " };
-    TapeError(format!("{field}{colon}{}", error.inner()))
+    TapeError(format!("{field}{colon}{error}"))
 }

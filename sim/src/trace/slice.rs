@@ -15,7 +15,7 @@ use std::collections::BTreeSet;
 use super::timeline::has_roles;
 use super::{Change, Record, StateChange, What};
 use crate::base::failure::{Failure, FailureKind};
-use crate::base::node::{MAX_NODES, NodeId};
+use crate::base::node::{MAX_NODES, NodeId, NodeSet};
 use crate::subject::{RequestId, Role};
 
 /// A slice takes the whole past of nodes without roles only if it then has at most this many events.
@@ -30,7 +30,7 @@ pub struct Slice {
 /// The nodes, terms and indexes that the text of a violation names.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 struct Named {
-    nodes: BTreeSet<NodeId>,
+    nodes: NodeSet,
     terms: BTreeSet<u64>,
     indexes: BTreeSet<u64>,
     /// True if the violation is about a node that has heard from a leader.
@@ -47,15 +47,16 @@ impl Slice {
         let is_standstill = failure.kind == FailureKind::Liveness;
         if is_standstill {
             // No single event is to blame. So all nodes matter, with the events that brought them into their state.
-            named.nodes.extend(nodes());
+            named.nodes = NodeSet::all(MAX_NODES as u8);
         }
         if named.terms.is_empty() {
-            let terms = last.node.into_iter().chain(named.nodes.iter().copied());
+            let terms = last.node.into_iter().chain(nodes().filter(|node| named.nodes.contains(*node)));
             named.terms.extend(terms.filter_map(|node| term_at(records, node, last.event)));
         }
         let mut search = Search { records, named, is_standstill, found: BTreeSet::new(), open: Vec::new() };
         search.add(last.event);
-        for node in search.named.nodes.clone() {
+        let named_nodes = search.named.nodes;
+        for node in nodes().filter(|node| named_nodes.contains(*node)) {
             search.add_history(node, last.event + 1);
         }
         for index in search.named.indexes.clone() {
@@ -149,9 +150,8 @@ impl<'a> Search<'a> {
                 self.add(self.skip_write(cause));
             }
             let changed = record.changes.iter().filter_map(Change::node);
-            let mut concerned = BTreeSet::new();
-            concerned.extend(record.node.into_iter().chain(changed));
-            for node in concerned {
+            let concerned = record.node.into_iter().chain(changed).fold(NodeSet::default(), NodeSet::with);
+            for node in NodeId::all(MAX_NODES as u8).filter(|node| concerned.contains(*node)) {
                 self.add_history(node, event);
                 self.add_counted_messages(node, record);
             }
@@ -162,15 +162,15 @@ impl<'a> Search<'a> {
     fn add_whole_past(&mut self) {
         let mut past = self.found.clone();
         // The nodes with a later event in `past`.
-        let mut nodes = BTreeSet::new();
+        let mut nodes = NodeSet::default();
         for record in self.records.iter().skip(1).rev() {
             let reaches_node = !matches!(record.what, What::Drop { .. } | What::Held(_) | What::Waits { .. });
             let changed = record.changes.iter().filter_map(Change::node);
             let concerned: Vec<NodeId> = record.node.filter(|_| reaches_node).into_iter().chain(changed).collect();
-            if past.contains(&record.event) || concerned.iter().any(|node| nodes.contains(node)) {
+            if past.contains(&record.event) || concerned.iter().any(|node| nodes.contains(*node)) {
                 past.insert(record.event);
                 past.extend(record.cause.filter(|cause| *cause > 0));
-                nodes.extend(concerned);
+                nodes = concerned.into_iter().fold(nodes, NodeSet::with);
             }
             if past.len() > LONGEST_PAST {
                 return;
@@ -235,15 +235,15 @@ impl<'a> Search<'a> {
         if !leads && !commits || record.node != Some(node) {
             return;
         }
-        let mut senders = BTreeSet::new();
-        senders.insert(last.from);
+        let mut senders = NodeSet::default().with(last.from);
         let mut counted = Vec::new();
         for earlier in self.records[..record.event as usize].iter().rev() {
             if let What::Delivery(message) = &earlier.what
                 && message.to == node
                 && message.message == last.message
-                && senders.insert(message.from)
+                && !senders.contains(message.from)
             {
+                senders = senders.with(message.from);
                 counted.push(earlier.event);
             }
             if earlier.state_change(node).is_some_and(|state| state.role.is_some()) {
@@ -350,7 +350,7 @@ impl Named {
         for (place, word) in words.iter().enumerate() {
             let number = |prefix| word.strip_prefix(prefix).and_then(|digits| digits.parse::<u64>().ok());
             if let Some(node @ 1..) = number("n").filter(|node| *node <= MAX_NODES as u64) {
-                named.nodes.insert(NodeId(node as u8 - 1));
+                named.nodes = named.nodes.with(NodeId(node as u8 - 1));
             } else if let Some(term) = number("t") {
                 named.terms.insert(term);
             } else if let Some(number) = number("") {
@@ -405,13 +405,13 @@ mod tests {
     #[test]
     fn nodes_terms_and_indexes_are_found_in_the_words_of_a_violation() {
         let named = Named::find_in("n3 holds entry 3 of term 1 for committed, where another of term 4 was");
-        assert_eq!(named.nodes, BTreeSet::from([NodeId(2)]));
+        assert_eq!(named.nodes, NodeSet(0b100));
         assert_eq!(named.terms, BTreeSet::from([1, 4]));
         assert_eq!(named.indexes, BTreeSet::from([3]));
         assert!(!named.is_about_hearing);
         let named = Named::find_in("n2 answers a read with 2 entries applied, and 4 were committed when it came");
         assert_eq!(named.indexes, BTreeSet::from([4]));
         let named = Named::find_in("n1 answers request 5 of client 2 twice; n9 and n0 are nobody");
-        assert_eq!(named, Named { nodes: BTreeSet::from([NodeId(0)]), ..Named::default() });
+        assert_eq!(named, Named { nodes: NodeSet(1), ..Named::default() });
     }
 }

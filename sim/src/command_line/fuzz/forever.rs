@@ -1,7 +1,8 @@
 //! `fuzz --forever`: a campaign without an end, whose folder is always up to date.
 
-use std::collections::BTreeSet;
 use std::path::Path;
+
+use litemap::LiteMap;
 
 use super::checkpoint::{Checkpoints, Earlier, Identity};
 use super::running::Fuzzer;
@@ -32,7 +33,7 @@ pub(super) fn run(fuzzer: &Fuzzer<'_>, identity: Identity, out: &Path) -> Outcom
         tally.next_seed(),
         out.display()
     ));
-    let mut announced = BTreeSet::new();
+    let mut announced = LiteMap::new();
     fuzzer.run(&mut tally, seeds.end, tapes, &mut |tally, write_corpus, is_over| {
         if !is_over && !checkpoints.is_due() {
             return Ok(());
@@ -49,9 +50,9 @@ pub(super) fn run(fuzzer: &Fuzzer<'_>, identity: Identity, out: &Path) -> Outcom
 }
 
 /// Prints the failures that the last update of the folder has added.
-fn announce(triage: &Triage, announced: &mut BTreeSet<String>) {
+fn announce(triage: &Triage, announced: &mut LiteMap<String, ()>) {
     triage.problems.iter().for_each(|problem| warn(problem));
-    for way in triage.ways.iter().filter(|way| way.is_news() && announced.insert(way.signature.clone())) {
+    for way in triage.ways.iter().filter(|way| way.is_news() && announced.insert(way.signature.clone(), ()).is_none()) {
         tell(&format!("{} failure: {}\n  {}", way.state.name(), way.signature, way.replay));
     }
 }

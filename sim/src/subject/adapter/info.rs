@@ -38,14 +38,12 @@ pub(crate) struct SubjectInfo {
     pub(crate) type_name: fn() -> &'static str,
     pub(crate) name_in_hints: fn(&str) -> Option<String>,
     pub(crate) check_model: fn(&[Op<String, String>]) -> Verdict,
-    read_settings: fn(&'static Self, &mut JsonReader<'_>) -> Result<AnySettings, JsonError>,
+    read_settings: fn(&'static Self, &str) -> serde_json::Result<AnySettings>,
     trusts_clocks: fn(&AnySettings) -> bool,
     simpler_settings: fn(&AnySettings, &mut dyn FnMut(AnySettings)),
     with_adapter: fn(&AnySettings, u8, UseAdapter<'_>),
 }
 
-type JsonReader<'a> = serde_json::Deserializer<serde_json::de::StrRead<'a>>;
-pub(crate) type JsonError = serde_path_to_error::Error<serde_json::Error>;
 type UseAdapter<'a> = &'a mut dyn FnMut(&mut dyn AnyAdapter);
 
 impl SubjectInfo {
@@ -75,7 +73,7 @@ impl SubjectInfo {
                 name_in_hints: S::name_in_hints,
                 check_model: S::check_model,
                 read_settings: |subject, json| {
-                    Ok(AnySettings::new(subject, serde_path_to_error::deserialize::<_, S::Settings>(json)?))
+                    Ok(AnySettings::new(subject, serde_json::from_str::<S::Settings>(json)?))
                 },
                 trusts_clocks: |settings| S::trusts_clocks(settings.get()),
                 simpler_settings: |settings, each| {
@@ -89,8 +87,8 @@ impl SubjectInfo {
     }
 
     /// Reads settings of this subject from JSON.
-    pub(crate) fn read_settings(&'static self, json: &str) -> Result<AnySettings, JsonError> {
-        (self.read_settings)(self, &mut serde_json::Deserializer::from_str(json))
+    pub(crate) fn read_settings(&'static self, json: &str) -> serde_json::Result<AnySettings> {
+        (self.read_settings)(self, json)
     }
 
     /// The name of a message type.

@@ -16,7 +16,7 @@ mod slots;
 mod typed;
 mod views;
 
-pub(crate) use info::{AnySettings, JsonError, SubjectInfo};
+pub(crate) use info::{AnySettings, SubjectInfo};
 pub(crate) use plan::AnyPlan;
 pub(crate) use searched::{Searched, SearchedAdapter, SearchedSubject};
 pub(crate) use slots::Handle;

@@ -5,6 +5,7 @@ use crate::base::choices::Kind;
 use crate::base::failure::Violation;
 use crate::base::membership::Membership;
 use crate::base::node::{NodeId, NodeSet};
+use crate::base::sorting::sort_by_key;
 use crate::plan::heal::Heal;
 use crate::subject::adapter::AnyAdapter;
 use crate::world::Simulator;
@@ -73,7 +74,7 @@ impl<O: Observer> Simulator<O> {
                 }
             })
             .collect();
-        candidates.sort_unstable();
+        sort_by_key(&mut candidates, Clone::clone);
         candidates
     }
 

@@ -4,8 +4,6 @@
 //! chain of causes, and a recording that loses an early step loses the rest of the chain. A timetable keeps the later
 //! deliveries, and gives them to the messages that the nodes send instead.
 
-use std::collections::BTreeMap;
-
 use litemap::LiteMap;
 
 use super::recording::{Cause, Recording};
@@ -51,17 +49,19 @@ struct Write {
 impl Timetable {
     /// The timetable of `recording`, without the deliveries for which `is_kept` is false.
     pub(crate) fn of(recording: &Recording, undelivered: Undelivered, is_kept: impl Fn(usize) -> bool) -> Self {
-        let mut arrivals: BTreeMap<(usize, usize), Vec<u64>> = BTreeMap::new();
+        // By step, and by the index among its messages. `None` for a message that was never delivered.
+        let mut arrivals: Vec<Vec<Option<Vec<u64>>>> =
+            recording.steps.iter().map(|step| vec![None; step.sent.len()]).collect();
         for (number, delivery) in recording.steps.iter().enumerate() {
             if let Cause::Message { step, sent } = delivery.cause {
-                arrivals.entry((step, sent)).or_default().extend(is_kept(number).then_some(delivery.at_ns));
+                arrivals[step][sent].get_or_insert_default().extend(is_kept(number).then_some(delivery.at_ns));
             }
         }
         let done = recording.done_writes();
         let mut timetable = Self::default();
         for (number, step) in recording.steps.iter().enumerate() {
             for (sent, (to, kind)) in step.sent.iter().enumerate() {
-                let arrivals_ns = match arrivals.remove(&(number, sent)) {
+                let arrivals_ns = match arrivals[number][sent].take() {
                     Some(arrivals_ns) if arrivals_ns.is_empty() && undelivered == Undelivered::Waits => continue,
                     arrivals_ns => arrivals_ns.unwrap_or_default(),
                 };

@@ -1,7 +1,8 @@
 //! Every entry that ever stood in a log, with the term of the entry before it.
 
-use std::collections::BTreeMap;
 use std::hash::{Hash, Hasher};
+
+use litemap::LiteMap;
 
 use crate::base::blocks::Blocks;
 use crate::base::fingerprint::unordered;
@@ -15,7 +16,7 @@ pub struct LogLinks {
     /// By index, from 1: the first entry that was seen there, or one of term 0 if that entry was forgotten.
     first: Blocks<Link>,
     /// By index: the entries of other terms. There are hardly ever any.
-    others: BTreeMap<u64, Vec<Link>>,
+    others: LiteMap<u64, Vec<Link>>,
 }
 
 /// An entry and the term of the entry before it.

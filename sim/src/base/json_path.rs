@@ -1,0 +1,80 @@
+//! Names the field at which a JSON text is wrong.
+
+use std::fmt::Write;
+
+/// An object or an array that is open, and where in it the text is.
+enum Open<'a> {
+    /// Has the key of the current member, once that key is complete.
+    Object(Option<&'a [u8]>),
+    Array(usize),
+}
+
+/// The path of the value at which reading `json` has ended with `error`, such as `plan.faults[2].at_ns`. Empty for the
+/// text as a whole.
+pub(crate) fn path_of(error: &serde_json::Error, json: &str) -> String {
+    let line_start: usize = json.split_inclusive('\n').take(error.line().saturating_sub(1)).map(str::len).sum();
+    let read = &json.as_bytes()[..json.len().min(line_start + error.column())];
+    let (mut open, mut string_start, mut is_escaped) = (Vec::new(), None, false);
+    for (place, byte) in read.iter().enumerate() {
+        match (string_start, byte, open.last_mut()) {
+            _ if is_escaped => is_escaped = false,
+            (Some(_), b'\\', _) => is_escaped = true,
+            (Some(start), b'"', innermost) => {
+                if let Some(Open::Object(key @ None)) = innermost {
+                    *key = Some(&read[start..place]);
+                }
+                string_start = None;
+            }
+            (Some(_), ..) => {}
+            (None, b'"', _) => string_start = Some(place + 1),
+            (None, b'{', _) => open.push(Open::Object(None)),
+            (None, b'[', _) => open.push(Open::Array(0)),
+            (None, b'}' | b']', _) => drop(open.pop()),
+            (None, b',', Some(Open::Object(key))) => *key = None,
+            (None, b',', Some(Open::Array(index))) => *index += 1,
+            _ => {}
+        }
+    }
+    let mut path = String::new();
+    for part in open {
+        // Writing to a string never fails.
+        let _ = match part {
+            Open::Object(Some(key)) => write!(path, ".{}", String::from_utf8_lossy(key)),
+            Open::Object(None) => Ok(()),
+            Open::Array(index) => write!(path, "[{index}]"),
+        };
+    }
+    path.trim_start_matches('.').to_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[derive(serde::Deserialize, Debug)]
+    #[serde(deny_unknown_fields)]
+    #[expect(dead_code, reason = "it is only read from JSON")]
+    struct Tree {
+        size: u8,
+        name: Option<String>,
+        #[serde(default)]
+        below: Vec<Tree>,
+    }
+
+    #[test]
+    fn the_path_names_the_wrong_value() {
+        for (json, path) in [
+            (r#"{"size": 300}"#, "size"),
+            (r#"{"size": [1]}"#, "size"),
+            (r#"{"name": "a\"},[", "size": "x"}"#, "size"),
+            (r#"{"size": 1, "below": [{"size": 1}, {"name": "é", "sise": 1}]}"#, "below[1].sise"),
+            ("{\"size\": 1,\r\n \"below\": [\n{\"size\": 1},\n{\"name\": null}\n]}", "below[1]"),
+            (r#"{"size": 1, "below": [{"size": -1, "name": null}]}"#, "below[0].size"),
+            (r#"{"size": 1, "below": [{"size": 1, "na"#, "below[0]"),
+            (r#"{"name": null}"#, ""),
+            ("", ""),
+        ] {
+            assert_eq!(path_of(&serde_json::from_str::<Tree>(json).unwrap_err(), json), path, "{json}");
+        }
+    }
+}
