@@ -6,6 +6,7 @@ extern crate self as main;
 mod checkers;
 mod engines;
 mod harness;
+mod layers;
 mod linearizability;
 mod small_raft;
 #[cfg(feature = "proptest")]

@@ -7,7 +7,7 @@ use std::process::ExitCode;
 use scenarios_light::cli;
 
 /// About 10 s on two cores of a 2 GHz Xeon.
-const SEEDS: u64 = 3_000;
+const SEEDS: u64 = 2_000;
 
 const WITH_ALL: &str = "cargo run --release -p scenarios --";
 const WITH_OPENRAFT: &str = "cargo run --release --manifest-path scenarios/raft-sim/Cargo.toml --features openraft --";

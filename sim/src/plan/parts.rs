@@ -3,7 +3,6 @@
 use super::Plan;
 use super::faults::TimedFault;
 use super::operation::TimedOperation;
-use crate::subject::adapter::AnyPlan;
 
 /// A part of a plan that can be removed.
 #[derive(Clone, PartialEq, Debug)]
@@ -33,7 +32,7 @@ pub enum Part {
 }
 
 impl Part {
-    pub(crate) fn all_of(plan: &AnyPlan) -> Vec<Self> {
+    pub(crate) fn all_of<Settings: Clone>(plan: &Plan<Settings>) -> Vec<Self> {
         let properties = [
             (plan.network.loss_ppm > 0, Self::Loss),
             (plan.network.duplication_ppm > 0, Self::Duplication),
@@ -52,7 +51,7 @@ impl Part {
     }
 
     /// `plan` without this part.
-    pub(crate) fn removed_from(&self, plan: &AnyPlan) -> AnyPlan {
+    pub(crate) fn removed_from<Settings: Clone>(&self, plan: &Plan<Settings>) -> Plan<Settings> {
         let mut plan = plan.clone();
         match self {
             Self::Loss => plan.network.loss_ppm = 0,

@@ -5,10 +5,10 @@
 //! equal. [`Coverage`] counts the states of many runs, and estimates how often another run would reach a new one.
 //!
 //! ```
-//! # fn of<S: sim::Subject>(scenario: sim::AnyScenario) -> Result<(), sim::PlanError> {
+//! # fn of<S: sim::Subject>(scenario: sim::Scenario<S>) -> Result<(), sim::PlanError> {
 //! let mut coverage = sim::states::Coverage::default();
 //! for seed in 0..1_000 {
-//!     let (_, states) = sim::states::of_any_seed(&scenario, seed)?;
+//!     let (_, states) = sim::states::of_seed(&scenario, seed)?;
 //!     coverage.add(seed, states);
 //! }
 //! println!("{} states; {} runs had one of their own", coverage.distinct(), coverage.seeds_with_own_states().len());

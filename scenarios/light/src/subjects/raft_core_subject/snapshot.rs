@@ -1,9 +1,9 @@
 //! Snapshots of the state machine: when they are taken, and how they are encoded and kept.
 
-use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 
 use raft_core::{LogIndex, Snapshot, SnapshotId};
+use sim::engine::Fingerprint;
 use sim::{AppliedDigest, Outputs};
 
 use super::{RaftCore, Write};
@@ -29,12 +29,9 @@ fn decode(bytes: &[u8]) -> Option<(Map, AppliedDigest)> {
     Some((Map::decode(map)?, AppliedDigest::from_bits(u64::from_le_bytes(*applied))))
 }
 
-/// A hash of the whole map, including anything that [`encode`] might leave out. It may differ between versions of Rust,
-/// so it is only compared within a run.
+/// A hash of the whole map, including anything that [`encode`] might leave out.
 fn digest(map: &Map) -> u64 {
-    let mut hasher = DefaultHasher::new();
-    map.hash(&mut hasher);
-    hasher.finish()
+    Fingerprint::of(map)
 }
 
 /// The FNV-1a hash of `bytes`.

@@ -1,0 +1,84 @@
+//! Each folder of `sim/src` is a layer, and imports only the layers that `lib.rs` declares before it.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+/// Every layer may re-export its old names from this file.
+const OLD_PATHS: &str = "old_paths";
+
+fn sources() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("src")
+}
+
+fn entries(folder: &Path) -> Vec<PathBuf> {
+    fs::read_dir(folder).expect("a folder").map(|entry| entry.expect("an entry").path()).collect()
+}
+
+/// The layers, from the lowest to the highest.
+fn layers() -> Vec<String> {
+    let lib = fs::read_to_string(sources().join("lib.rs")).expect("lib.rs");
+    let modules =
+        lib.lines().filter_map(|line| line.trim_start_matches("pub ").strip_prefix("mod ")?.strip_suffix(';'));
+    modules.filter(|name| *name != OLD_PATHS).map(str::to_owned).collect()
+}
+
+/// The paths in `code` that do not lead into one of the `allowed` layers. `depth` is the number of modules between the root
+/// of the crate and the code. Comments and the module `tests` do not count.
+///
+/// A path such as `crate::Plan` or `crate::{..}` names no layer, and so is never allowed.
+fn forbidden_paths(code: &str, depth: usize, allowed: &[String]) -> Vec<String> {
+    let lines =
+        code.lines().take_while(|line| *line != "mod tests {").filter(|line| !line.trim_start().starts_with("//"));
+    let to_root = "super::".repeat(depth);
+    let is_allowed = |rest: &str| {
+        allowed.iter().any(|layer| rest.strip_prefix(layer).is_some_and(|end| end.starts_with([':', ')'])))
+    };
+    let is_forbidden = |line: &&str| {
+        // Texts for users may contain `crate::`.
+        let code = line.split(['"', '`']).step_by(2).collect::<String>();
+        code.contains(&to_root) || code.split("crate::").skip(1).any(|rest| !is_allowed(rest))
+    };
+    let is_old_name = |line: &&str| line.starts_with(&format!("pub use crate::{OLD_PATHS}::"));
+    lines.filter(|line| is_forbidden(line) && !is_old_name(line)).map(str::to_owned).collect()
+}
+
+#[test]
+fn each_layer_imports_only_lower_ones() {
+    let (layers, mut wrong) = (layers(), Vec::new());
+    for (place, layer) in layers.iter().enumerate() {
+        let mut open = vec![(sources().join(layer), 1)];
+        while let Some((path, depth)) = open.pop() {
+            if path.is_dir() {
+                open.extend(entries(&path).into_iter().map(|path| (path, depth + 1)));
+                continue;
+            }
+            let code = fs::read_to_string(&path).expect("a source file");
+            let found = forbidden_paths(&code, depth - usize::from(path.ends_with("mod.rs")), &layers[..=place]);
+            wrong.extend(found.iter().map(|line| format!("{}: {line}", path.display())));
+        }
+    }
+    assert!(wrong.is_empty(), "these lines must name their own layer or a lower one:\n{}", wrong.join("\n"));
+}
+
+#[test]
+fn every_source_file_is_in_a_layer() {
+    let mut expected = [layers(), vec!["lib.rs".to_owned(), format!("{OLD_PATHS}.rs")]].concat();
+    let name = |path: &PathBuf| path.file_name().expect("a name").to_string_lossy().into_owned();
+    let mut found: Vec<String> = entries(&sources()).iter().map(name).filter(|name| !name.starts_with('.')).collect();
+    expected.sort();
+    found.sort();
+    assert_eq!(found, expected);
+}
+
+#[test]
+fn an_import_of_a_higher_layer_is_found_in_any_spelling() {
+    let allowed = ["base".to_owned(), "plan".to_owned()];
+    for line in
+        ["use crate::run::World;", "use crate::World;", "use crate::{run::World};", "super::super::run::finish(w);"]
+    {
+        assert_eq!(forbidden_paths(line, 2, &allowed), [line]);
+    }
+    let correct =
+        "use crate::base::node::NodeId;\nuse super::Plan;\n/// See [`crate::World`].\nmod tests {\nuse crate::World;";
+    assert_eq!(forbidden_paths(correct, 2, &allowed), [""; 0]);
+}
