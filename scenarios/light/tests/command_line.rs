@@ -39,10 +39,10 @@ fn first_shard(folder: &Path) -> PathBuf {
 }
 
 #[test]
-fn the_usual_campaign_has_3000_seeds() {
-    assert!(cargo_sim(&["fuzz", "--help"]).1.contains("[default: 3000,"));
+fn the_usual_campaign_has_2000_seeds() {
+    assert!(cargo_sim(&["fuzz", "--help"]).1.contains("[default: 2000,"));
     let shard = fs::read_to_string(first_shard(&empty_folder("seeds"))).expect("a shard");
-    assert!(shard.replace(char::is_whitespace, "").contains("\"end\":3000}"), "{shard}");
+    assert!(shard.replace(char::is_whitespace, "").contains("\"end\":2000}"), "{shard}");
 }
 
 #[test]

@@ -40,9 +40,9 @@ pub(super) fn run(args: &ListArgs, protocols: &[AnyProtocol]) -> Outcome {
     };
     let document = Document {
         scenarios: scenarios.iter().map(|scenario| named(scenario.name, scenario.about)).collect(),
-        subjects: protocols.iter().map(|protocol| subject(protocol)).collect(),
+        subjects: protocols.iter().map(subject).collect(),
         faults: FaultClass::ALL.iter().map(|class| named(class.name(), class.about())).collect(),
-        features: protocols.iter().flat_map(|protocol| features(protocol)).collect(),
+        features: protocols.iter().flat_map(features).collect(),
         marks: marks(protocols),
         checkers: checkers::ALL.iter().map(|checker| named(checker.name, checker.property)).collect(),
         engines: engine::ALL.iter().map(|(name, about)| named(name, about)).collect(),
@@ -80,7 +80,7 @@ pub(super) fn run(args: &ListArgs, protocols: &[AnyProtocol]) -> Outcome {
 /// The scenarios of all protocols. One that several have is named once.
 fn all_scenarios(protocols: &[AnyProtocol]) -> Vec<AnyScenario> {
     let mut all: Vec<AnyScenario> = Vec::new();
-    for scenario in protocols.iter().flat_map(|protocol| protocol.scenarios()) {
+    for scenario in protocols.iter().flat_map(AnyProtocol::scenarios) {
         if all.iter().all(|known| known.name != scenario.name) {
             all.push(scenario);
         }

@@ -271,7 +271,7 @@ impl Program {
             if let Some(other) = self.other_builds.iter().find(|other| other.subjects.contains(&name)) {
                 return other.referral(name, arguments);
             }
-            let known: Vec<&str> = self.protocols.iter().map(|protocol| protocol.name()).collect();
+            let known: Vec<&str> = self.protocols.iter().map(AnyProtocol::name).collect();
             format!("unknown subject '{name}'; known subjects are {}", known.join(", "))
         })
     }
@@ -284,7 +284,7 @@ impl Program {
 
     fn session(&self, protocol: &AnyProtocol, environment: Environment, files: Files) -> Session {
         let is_first = self.protocols.first().is_some_and(|first| first.name() == protocol.name());
-        let scenarios = self.protocols.iter().flat_map(|protocol| protocol.scenarios());
+        let scenarios = self.protocols.iter().flat_map(AnyProtocol::scenarios);
         Session {
             title: format!("{} {}", self.name, self.version),
             version: self.version,
@@ -315,7 +315,7 @@ impl Program {
         for verb in WITH_SCENARIO {
             parser = parser.mut_subcommand(verb, |verb| self.with_target(verb));
         }
-        let has_pre_vote = self.protocols.iter().any(|protocol| protocol.has_settings_to_explore());
+        let has_pre_vote = self.protocols.iter().any(AnyProtocol::has_settings_to_explore);
         parser = parser.mut_subcommand("explore", |verb| {
             self.with_subject(verb).mut_arg("pre_vote", |option| option.hide(!has_pre_vote))
         });
@@ -342,7 +342,7 @@ impl Program {
 
     /// Names the default protocol in the help of `--subject`, or hides the option if there is only one.
     fn with_subject(&self, verb: Command) -> Command {
-        let default = self.protocols.first().map_or("", |protocol| protocol.name());
+        let default = self.protocols.first().map_or("", AnyProtocol::name);
         let is_alone = self.protocols.len() == 1;
         verb.mut_arg("subject", |arg| with_default(arg, default).hide(is_alone))
     }

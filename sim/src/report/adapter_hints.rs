@@ -61,7 +61,7 @@ pub(crate) fn hints_at(world: AnyWorld, failure: &Failure) -> Vec<String> {
         // A correct subject may panic after its last index.
         if cfg!(panic = "unwind") {
             let _ = catch_panic(|| {
-                hints.extend(last_index_counts_from_zero(world, adapter).map(|hint| renamed(world.subject(), hint)))
+                hints.extend(last_index_counts_from_zero(world, adapter).map(|hint| renamed(world.subject(), hint)));
             });
         }
         hints

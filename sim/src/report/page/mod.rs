@@ -11,7 +11,7 @@ mod references;
 use std::collections::BTreeMap;
 
 use serde::Serialize;
-use serde_json::{Map, Value};
+use serde_json::Value;
 
 use self::events::{Event, excerpt};
 use self::packing::Packed;
@@ -145,7 +145,7 @@ fn page_with(json: &str) -> String {
 pub(crate) fn data_of(page: &str) -> Option<Value> {
     let (_, data) = page.split_once(BEFORE_DATA)?;
     let (data, _) = data.split_once("</script>")?;
-    let mut data: Map<String, Value> = serde_json::from_str(data).ok()?;
+    let mut data: serde_json::Map<String, Value> = serde_json::from_str(data).ok()?;
     data.remove("original");
     data.remove("beside");
     let is_whole = data.get("is_excerpt") != Some(&Value::Bool(true));

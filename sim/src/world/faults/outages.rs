@@ -70,7 +70,7 @@ impl<O: Observer> Simulator<O> {
             self.growth.stale_to_come -= usize::from(matches!(event, Event::DeliverStaleCopy { .. }));
             match event {
                 Event::Deliver { letter, .. } | Event::DeliverStaleCopy { letter, .. } => {
-                    adapter.drop_message(letter.message)
+                    adapter.drop_message(letter.message);
                 }
                 Event::Request { request, .. } => adapter.drop_command(request.command),
                 _ => {}

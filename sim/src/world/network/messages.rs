@@ -141,7 +141,7 @@ impl<O: Observer> Simulator<O> {
             self.note_delivery(adapter, from, to, kind, &letter);
         }
         self.step_inlined(adapter, to, |driver, adapter, local_ns| {
-            adapter.receive(driver, to, local_ns, from, letter.message)
+            adapter.receive(driver, to, local_ns, from, letter.message);
         })?;
         if self.cluster.view.vote_request.is_some() { self.end_vote_request() } else { Ok(()) }
     }
