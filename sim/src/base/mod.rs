@@ -15,3 +15,20 @@ pub mod queue;
 pub(crate) mod sorting;
 pub mod text_file;
 pub(crate) mod wrapping;
+
+// What the files of this layer and of higher ones import.
+pub(crate) use self::blocks::Blocks;
+pub(crate) use self::choices::{Choice, Choices, Kind, LazyChoice, Turn};
+pub(crate) use self::clock::Clock;
+pub(crate) use self::environment::{Environment, TAPE, WITHOUT, file_name, parse_seed, parse_seeds, run_name};
+pub(crate) use self::failure::{Failure, FailureKind, Violation};
+pub(crate) use self::fingerprint::{Fingerprint, Seen, unordered};
+pub(crate) use self::json_path::path_of;
+pub(crate) use self::membership::Membership;
+pub(crate) use self::node::{MAX_NODES, NodeId, NodeSet, PerNode};
+pub(crate) use self::panics::catch_panic;
+pub(crate) use self::parallel::Threads;
+pub(crate) use self::queue::Queue;
+pub(crate) use self::sorting::sort_by_key;
+pub(crate) use self::text_file::without_mark;
+pub(crate) use self::wrapping::{WIDTH, wrapped};

@@ -4,22 +4,15 @@ use std::io::{self, Write};
 use std::ops::Range;
 use std::time::{Duration, Instant};
 
-use crate::base::environment::Environment;
-use crate::base::failure::{Failure, FailureKind};
+use crate::base::{Environment, Failure, FailureKind, wrapped};
 use crate::cargo_test;
-use crate::plan::error::PlanError;
-use crate::plan::order::{Engine, Pct};
+use crate::plan::{Engine, Pct, PlanError};
 use crate::report::active_checkers::ActiveCheckers;
-use crate::run::any_scenario::AnyScenario;
-use crate::run::campaign::{Campaign, CampaignReport};
-use crate::run::goals::{check_faults, never_met_by, unsupported_faults};
+use crate::run::{AnyScenario, Campaign, CampaignReport, Scenario, check_faults, never_met_by, unsupported_faults};
 use crate::shrink::folder::{Original, PAGE, page_of_seed, shrink_summary, timeline_of, warnings_of, write_run};
-use crate::subject::adapter::{AnySettings, SubjectInfo};
+use crate::subject::{AnySettings, Subject, SubjectInfo};
 
-use crate::base::wrapping::wrapped;
-use crate::run::scenario::Scenario;
 use crate::shrink::{Shrinking, Shrunk, shrink_any_seed};
-use crate::subject::Subject;
 use crate::tape::AnyTape;
 
 /// Runs seeds of `scenario` in a test, and fails the test with all that is needed to find the cause.

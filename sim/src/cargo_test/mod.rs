@@ -8,7 +8,7 @@ pub mod strategies;
 use std::env;
 use std::path::{Path, PathBuf};
 
-use crate::base::environment::{Environment, file_name, run_name};
+use crate::base::{Environment, file_name, run_name};
 
 /// The name of the test that calls this, as `cargo test` takes it. `None` if no test does.
 pub(crate) fn name() -> Option<String> {

@@ -5,11 +5,10 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use super::About;
-use crate::base::failure::Violation;
-use crate::base::node::NodeId;
+use crate::base::{NodeId, Violation};
 use crate::subject::{LogEntry, RequestId, Response};
-use crate::world::facts::{Answered, Change, Checked, Observer, Question};
-use crate::world::view::Cluster;
+use crate::world::facts::Change;
+use crate::world::{Answered, Checked, Cluster, Observer, Question};
 
 const NAME: &str = "acknowledged";
 

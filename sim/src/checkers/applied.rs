@@ -2,11 +2,10 @@
 //! [promises it](crate::Subject::APPLIES_ONLY_DURABLE), a node applies only entries that are on its own disk.
 
 use super::About;
-use crate::base::failure::Violation;
-use crate::base::node::NodeId;
+use crate::base::{NodeId, Violation};
 use crate::subject::{AppliedDigest, LogEntry};
-use crate::world::facts::{Change, Checked, Observer};
-use crate::world::view::Cluster;
+use crate::world::facts::Change;
+use crate::world::{Checked, Cluster, Observer};
 
 const NAME: &str = "applied";
 

@@ -8,13 +8,10 @@
 use std::hash::{Hash, Hasher};
 
 use super::About;
-use crate::base::failure::Violation;
-use crate::base::membership::Membership;
-use crate::base::node::{MAX_NODES, NodeId, NodeSet};
-use crate::plan::faults::Fault;
+use crate::base::{MAX_NODES, Membership, NodeId, NodeSet, Violation};
+use crate::plan::Fault;
 use crate::subject::Role;
-use crate::world::facts::{Checked, Envelope, Observer, Start};
-use crate::world::view::Cluster;
+use crate::world::{Checked, Cluster, Envelope, Observer, Start};
 
 const NAME: &str = "check_quorum";
 

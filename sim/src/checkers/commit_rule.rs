@@ -5,11 +5,10 @@
 //! [`Subject::LEARNS_COMMITS_WHILE_LEADING`](crate::Subject::LEARNS_COMMITS_WHILE_LEADING).
 
 use super::About;
-use crate::base::failure::Violation;
-use crate::base::node::NodeId;
+use crate::base::{NodeId, Violation};
 use crate::subject::Role;
-use crate::world::facts::{Change, Checked, Observer};
-use crate::world::view::Cluster;
+use crate::world::facts::Change;
+use crate::world::{Checked, Cluster, Observer};
 
 const NAME: &str = "commit_rule";
 

@@ -11,12 +11,9 @@
 use std::collections::BTreeSet;
 
 use super::About;
-use crate::base::failure::Violation;
-use crate::base::node::{MAX_NODES, NodeId};
-use crate::subject::LogEntry;
-use crate::subject::adapter::AnyNode;
-use crate::world::facts::{Checked, Observer, Question, Start};
-use crate::world::view::Cluster;
+use crate::base::{MAX_NODES, NodeId, Violation};
+use crate::subject::{AnyNode, LogEntry};
+use crate::world::{Checked, Cluster, Observer, Question, Start};
 
 const NAME: &str = "decided";
 

@@ -12,13 +12,10 @@
 
 use super::About;
 use super::state_machine_safety::StateMachineSafety;
-use crate::base::failure::Violation;
-use crate::base::membership::Membership;
-use crate::base::node::{NodeId, NodeSet, PerNode};
-use crate::subject::adapter::{AnyDisk, DiskChange};
-use crate::subject::{Disk, Role};
-use crate::world::facts::{Change, Checked, Observer, Start};
-use crate::world::view::Cluster;
+use crate::base::{Membership, NodeId, NodeSet, PerNode, Violation};
+use crate::subject::{AnyDisk, Disk, DiskChange, Role};
+use crate::world::facts::Change;
+use crate::world::{Checked, Cluster, Observer, Start};
 
 pub(crate) const NAME: &str = "durability";
 

@@ -6,13 +6,10 @@
 use litemap::LiteMap;
 
 use super::About;
-use crate::base::failure::Violation;
-use crate::base::membership::Membership;
-use crate::base::node::{NodeId, NodeSet};
-use crate::subject::adapter::AnyAdapter;
-use crate::subject::{Claim, Promise};
-use crate::world::facts::{Change, Checked, Observer};
-use crate::world::view::Cluster;
+use crate::base::{Membership, NodeId, NodeSet, Violation};
+use crate::subject::{AnyAdapter, Claim, Promise};
+use crate::world::facts::Change;
+use crate::world::{Checked, Cluster, Observer};
 
 const NAME: &str = "election_quorum";
 

@@ -6,12 +6,9 @@
 //! before a leader is elected that lacks committed entries.
 
 use super::About;
-use crate::base::failure::Violation;
-use crate::base::node::NodeId;
-use crate::subject::adapter::AnyAdapter;
-use crate::subject::{Candidacy, Claim};
-use crate::world::facts::{Checked, Observer};
-use crate::world::view::{Cluster, VoteRequest};
+use crate::base::{NodeId, Violation};
+use crate::subject::{AnyAdapter, Candidacy, Claim};
+use crate::world::{Checked, Cluster, Observer, VoteRequest};
 
 const NAME: &str = "election_restriction";
 

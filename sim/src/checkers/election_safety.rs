@@ -15,14 +15,10 @@ use std::hash::{Hash, Hasher};
 use litemap::LiteMap;
 
 use super::About;
-use crate::base::failure::Violation;
-use crate::base::fingerprint::unordered;
-use crate::base::membership::Membership;
-use crate::base::node::{NodeId, NodeSet};
-use crate::subject::adapter::AnyAdapter;
-use crate::subject::{Claim, Promise, Role, TermAndVote};
-use crate::world::facts::{Appended, Change, Checked, Observer, Start};
-use crate::world::view::Cluster;
+use crate::base::{Membership, NodeId, NodeSet, Violation, unordered};
+use crate::subject::{AnyAdapter, Claim, Promise, Role, TermAndVote};
+use crate::world::facts::Change;
+use crate::world::{Appended, Checked, Cluster, Observer, Start};
 
 const NAME: &str = "election_safety";
 

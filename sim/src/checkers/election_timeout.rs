@@ -10,12 +10,10 @@
 use std::hash::{Hash, Hasher};
 
 use super::About;
-use crate::base::failure::Violation;
-use crate::base::node::{NodeId, PerNode};
-use crate::subject::adapter::AnyAdapter;
-use crate::subject::{Claim, Role};
-use crate::world::facts::{Change, Checked, Observer, Start};
-use crate::world::view::{Cluster, VoteRequest};
+use crate::base::{NodeId, PerNode, Violation};
+use crate::subject::{AnyAdapter, Claim, Role};
+use crate::world::facts::Change;
+use crate::world::{Checked, Cluster, Observer, Start, VoteRequest};
 
 const NAME: &str = "election_timeout";
 

@@ -7,13 +7,9 @@
 //! that one has everything.
 
 use super::About;
-use crate::base::failure::Violation;
-use crate::base::membership::Membership;
-use crate::base::node::NodeId;
-use crate::subject::Claim;
-use crate::subject::adapter::AnyAdapter;
-use crate::world::facts::{Checked, Observer};
-use crate::world::view::Cluster;
+use crate::base::{Membership, NodeId, Violation};
+use crate::subject::{AnyAdapter, Claim};
+use crate::world::{Checked, Cluster, Observer};
 
 const NAME: &str = "handovers";
 

@@ -1,9 +1,9 @@
 //! The subject's [own condition](crate::Subject::invariant) on all of its nodes and disks.
 
 use super::About;
-use crate::base::failure::Violation;
-use crate::subject::adapter::Invariant;
-use crate::world::facts::{Checked, Observer};
+use crate::base::Violation;
+use crate::subject::Invariant;
+use crate::world::{Checked, Observer};
 
 const NAME: &str = "invariant";
 

@@ -1,10 +1,9 @@
 //! Leader Append-Only (Figure 3): a leader never overwrites or deletes entries in its log; it only appends.
 
 use super::About;
-use crate::base::failure::Violation;
-use crate::base::node::NodeId;
-use crate::world::facts::{Change, Checked, LogChange, Observer};
-use crate::world::view::Cluster;
+use crate::base::{NodeId, Violation};
+use crate::world::facts::Change;
+use crate::world::{Checked, Cluster, LogChange, Observer};
 
 const NAME: &str = "leader_append_only";
 

@@ -7,11 +7,10 @@ use std::collections::BTreeMap;
 
 use super::About;
 use super::log_matching::LogMatching;
-use crate::base::failure::Violation;
-use crate::base::node::NodeId;
+use crate::base::{NodeId, Violation};
 use crate::subject::LogEntry;
-use crate::world::facts::{Change, Checked, Observer};
-use crate::world::view::Cluster;
+use crate::world::facts::Change;
+use crate::world::{Checked, Cluster, Observer};
 
 const NAME: &str = "leader_completeness";
 

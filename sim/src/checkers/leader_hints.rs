@@ -2,11 +2,9 @@
 //! client would otherwise come back to it again and again.
 
 use super::About;
-use crate::base::failure::Violation;
-use crate::base::node::NodeId;
+use crate::base::{NodeId, Violation};
 use crate::subject::{Response, Role};
-use crate::world::facts::{Answered, Checked, Observer};
-use crate::world::view::Cluster;
+use crate::world::{Answered, Checked, Cluster, Observer};
 
 const NAME: &str = "leader_hints";
 

@@ -6,12 +6,9 @@
 //! because the checker sees all servers and clocks.
 
 use super::About;
-use crate::base::failure::Violation;
-use crate::base::node::{NodeId, NodeSet};
-use crate::subject::adapter::AnyAdapter;
-use crate::subject::{Claim, Promise, Role};
-use crate::world::facts::{Answered, Checked, Observer};
-use crate::world::view::Cluster;
+use crate::base::{NodeId, NodeSet, Violation};
+use crate::subject::{AnyAdapter, Claim, Promise, Role};
+use crate::world::{Answered, Checked, Cluster, Observer};
 
 const NAME: &str = "leases";
 

@@ -7,12 +7,11 @@
 use std::hash::{Hash, Hasher};
 
 use super::About;
-use crate::base::failure::Violation;
+use crate::base::Violation;
 use crate::subject::Response;
-use crate::trace::history::{History, Judgement, NAME, Stamp};
-use crate::trace::model_history::ModelHistory;
-use crate::world::facts::{Answered, Arrival, Checked, Observer, Question};
-use crate::world::view::Cluster;
+use crate::trace::history::NAME;
+use crate::trace::{History, Judgement, ModelHistory, Stamp};
+use crate::world::{Answered, Arrival, Checked, Cluster, Observer, Question};
 
 pub(super) const ABOUT: &[About] = &[
     About { name: NAME, property: "the history of client operations on each key is linearizable" },

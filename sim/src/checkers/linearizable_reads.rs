@@ -6,11 +6,9 @@
 //! [history](crate::History) judges the values.
 
 use super::About;
-use crate::base::failure::Violation;
-use crate::base::node::NodeId;
+use crate::base::{NodeId, Violation};
 use crate::subject::{RequestId, Response, Role};
-use crate::world::facts::{Answered, Arrival, Checked, Observer};
-use crate::world::view::Cluster;
+use crate::world::{Answered, Arrival, Checked, Cluster, Observer};
 
 const NAME: &str = "linearizable_reads";
 

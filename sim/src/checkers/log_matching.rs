@@ -5,13 +5,12 @@
 //! of the entry before it. So one look-up is enough for each entry that a node appends.
 
 use super::About;
-use crate::base::failure::Violation;
-use crate::base::node::NodeId;
-use crate::subject::LogEntry;
-use crate::subject::adapter::AnyNode;
-use crate::world::facts::{Appended, Change, Checked, Observer};
+use crate::base::{NodeId, Violation};
+use crate::subject::{AnyNode, LogEntry};
+use crate::world::facts::Change;
+use crate::world::view::Link;
 pub use crate::world::view::LogLinks as LogMatching;
-use crate::world::view::{Cluster, Link};
+use crate::world::{Appended, Checked, Cluster, Observer};
 
 const NAME: &str = "log_matching";
 

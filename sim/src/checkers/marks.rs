@@ -1,12 +1,11 @@
 //! Counts how often runs reach rare states in which bugs are often found ([`Mark`]). It never returns a violation.
 
 use super::About;
-use crate::base::membership::Membership;
-use crate::base::node::NodeId;
+use crate::base::{Membership, NodeId};
 use crate::subject::{LogEntry, Role};
-use crate::trace::marks::{Mark, MarkCounts};
-use crate::world::facts::{Appended, Change, Checked, LogChange, Observer, SnapshotChange};
-use crate::world::view::Cluster;
+use crate::trace::{Mark, MarkCounts};
+use crate::world::facts::Change;
+use crate::world::{Appended, Checked, Cluster, LogChange, Observer, SnapshotChange};
 
 pub(super) const ABOUT: &[About] = &[];
 

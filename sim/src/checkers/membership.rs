@@ -8,14 +8,11 @@
 use std::hash::{Hash, Hasher};
 
 use super::About;
-use crate::base::failure::Violation;
-use crate::base::membership::Membership;
-use crate::base::node::{NodeId, PerNode};
-use crate::subject::adapter::AnyNode;
-use crate::subject::{LogEntry, Observation, Role};
-use crate::world::facts::{Appended, Change, Checked, Observer};
-use crate::world::view::Cluster;
+use crate::base::{Membership, NodeId, PerNode, Violation};
+use crate::subject::{AnyNode, LogEntry, Observation, Role};
+use crate::world::facts::Change;
 pub use crate::world::view::Configurations as Memberships;
+use crate::world::{Appended, Checked, Cluster, Observer};
 
 const NAME: &str = "membership";
 

@@ -45,25 +45,40 @@ pub mod steady_leader;
 
 pub use about::About;
 
-use crate::base::failure::Violation;
-use crate::base::node::NodeId;
-use crate::plan::error::PlanError;
-use crate::subject::adapter::{AnyAdapter, AnyDisk, AnyNode, DiskChange, Invariant};
-use crate::subject::{Claim, LogEntry, Observation, TermAndVote};
-use crate::trace::history::{History, Stamp};
-use crate::trace::marks::MarkCounts;
-use crate::world::facts::{
-    Answered, Appended, Arrival, Change, Checked, Envelope, LogChange, Observer, Question, SnapshotChange, Start,
+use crate::base::{NodeId, Violation};
+use crate::plan::PlanError;
+use crate::subject::{AnyAdapter, AnyDisk, AnyNode, Claim, DiskChange, Invariant, LogEntry, Observation, TermAndVote};
+use crate::trace::{History, MarkCounts, Stamp};
+use crate::world::facts::Change;
+use crate::world::facts::with_facts;
+use crate::world::{
+    Answered, Appended, Arrival, Checked, Cluster, Envelope, LogChange, Observer, Question, SnapshotChange, Start,
+    VoteRequest,
 };
-use crate::world::view::{Cluster, VoteRequest};
 
-/// Tells one checker a fact. If the checker returns a violation and is not switched off, the method around this returns
-/// the violation.
+/// Implements each fact by telling it to the `$checkers`.
+macro_rules! tell_all {
+    ($checkers:tt $($(#[$attribute:meta])* $fact:ident($($name:ident: $type:ty),*) $(-> $result:ty)?;)*) => {
+        $($(#[$attribute])*
+        fn $fact(&mut self, $($name: $type),*) $(-> $result)? {
+            tell!(self, $checkers, $fact, ($($name),*) $(-> $result)?)
+        })*
+    };
+}
+
+/// Tells one fact to each checker. Returns the first violation of a checker that is not switched off.
 macro_rules! tell {
-    ($checkers:ident.$checker:ident.$fact:ident($($argument:expr),*)) => {
-        if let Err(violation) = Observer::$fact(&mut $checkers.$checker, $($argument),*) {
-            $checkers.judge(violation)?;
-        }
+    ($all:ident, [$($checker:ident)*], $fact:ident, $arguments:tt) => {{
+        $(tell!(@one $all.$checker, $fact, $arguments);)*
+    }};
+    ($all:ident, [$($checker:ident)*], $fact:ident, $arguments:tt -> $result:ty) => {{
+        $(if let Err(violation) = tell!(@one $all.$checker, $fact, $arguments) {
+            $all.judge(violation)?;
+        })*
+        Ok(())
+    }};
+    (@one $checker:expr, $fact:ident, ($($argument:ident),*)) => {
+        Observer::$fact(&mut $checker, $($argument),*)
     };
 }
 
@@ -82,178 +97,7 @@ macro_rules! checkers {
         const PARTS: &[&[About]] = &[$($checker::ABOUT,)* about::OF_SIMULATOR];
 
         impl Observer for Checkers {
-            fn started(&mut self, cluster: &Cluster, start: &Start) -> Checked {
-                $(tell!(self.$checker.started(cluster, start));)*
-                Ok(())
-            }
-
-            fn stopped(&mut self, cluster: &Cluster, node: NodeId) {
-                $(Observer::stopped(&mut self.$checker, cluster, node);)*
-            }
-
-            fn crashed(&mut self, cluster: &Cluster, node: NodeId, subject: Option<&dyn AnyNode>) -> Checked {
-                $(tell!(self.$checker.crashed(cluster, node, subject));)*
-                Ok(())
-            }
-
-            fn ended(&mut self, cluster: &Cluster, node: NodeId, subject: &dyn AnyNode) -> Checked {
-                $(tell!(self.$checker.ended(cluster, node, subject));)*
-                Ok(())
-            }
-
-            // Inlined, since almost no checker uses it and it is called for every message.
-            #[inline(always)]
-            fn sent(&mut self, cluster: &Cluster, envelope: &Envelope, event: u64) {
-                $(Observer::sent(&mut self.$checker, cluster, envelope, event);)*
-            }
-
-            #[inline]
-            fn delivered(&mut self, cluster: &Cluster, envelope: &Envelope) {
-                $(Observer::delivered(&mut self.$checker, cluster, envelope);)*
-            }
-
-            #[inline]
-            fn followed(&mut self, cluster: &Cluster, leader: NodeId, follower: NodeId, term: u64) {
-                $(Observer::followed(&mut self.$checker, cluster, leader, follower, term);)*
-            }
-
-            #[inline]
-            fn acknowledged(
-                &mut self,
-                cluster: &Cluster,
-                node: NodeId,
-                term: u64,
-                index: u64,
-                subject: &dyn AnyNode,
-                disk: &dyn AnyDisk,
-            ) -> Checked {
-                $(tell!(self.$checker.acknowledged(cluster, node, term, index, subject, disk));)*
-                Ok(())
-            }
-
-            fn claimed(&mut self, cluster: &Cluster, node: NodeId, claim: Claim, adapter: &dyn AnyAdapter) -> Checked {
-                $(tell!(self.$checker.claimed(cluster, node, claim, adapter));)*
-                Ok(())
-            }
-
-            fn vote_request_handled(&mut self, cluster: &Cluster, request: &VoteRequest) -> Checked {
-                $(tell!(self.$checker.vote_request_handled(cluster, request));)*
-                Ok(())
-            }
-
-            #[inline(always)]
-            fn leads(&mut self, cluster: &Cluster, node: NodeId, now: &Observation, subject: &dyn AnyNode) -> Checked {
-                $(tell!(self.$checker.leads(cluster, node, now, subject));)*
-                Ok(())
-            }
-
-            fn role_changed(&mut self, cluster: &Cluster, change: &Change) -> Checked {
-                $(tell!(self.$checker.role_changed(cluster, change));)*
-                Ok(())
-            }
-
-            fn snapshot_changed(&mut self, cluster: &Cluster, change: &Change, snapshot: &SnapshotChange) -> Checked {
-                $(tell!(self.$checker.snapshot_changed(cluster, change, snapshot));)*
-                Ok(())
-            }
-
-            #[inline]
-            fn log_changed(&mut self, cluster: &Cluster, change: &Change, log: &LogChange) -> Checked {
-                $(tell!(self.$checker.log_changed(cluster, change, log));)*
-                Ok(())
-            }
-
-            #[inline]
-            fn appended(&mut self, cluster: &Cluster, change: &Change, appended: &Appended) -> Checked {
-                $(tell!(self.$checker.appended(cluster, change, appended));)*
-                Ok(())
-            }
-
-            #[inline(always)]
-            fn log_recorded(&mut self, cluster: &Cluster, change: &Change) -> Checked {
-                $(tell!(self.$checker.log_recorded(cluster, change));)*
-                Ok(())
-            }
-
-            #[inline]
-            fn commit_moved(&mut self, cluster: &Cluster, change: &Change) -> Checked {
-                $(tell!(self.$checker.commit_moved(cluster, change));)*
-                Ok(())
-            }
-
-            #[inline]
-            fn committed(&mut self, cluster: &Cluster, change: &Change, index: u64, entry: LogEntry) -> Checked {
-                $(tell!(self.$checker.committed(cluster, change, index, entry));)*
-                Ok(())
-            }
-
-            #[inline(always)]
-            fn stepped(&mut self, cluster: &Cluster, change: &Change) -> Checked {
-                $(tell!(self.$checker.stepped(cluster, change));)*
-                Ok(())
-            }
-
-            #[inline]
-            fn applied(&mut self, cluster: &Cluster, node: NodeId, index: u64, subject: &dyn AnyNode) -> Checked {
-                $(tell!(self.$checker.applied(cluster, node, index, subject));)*
-                Ok(())
-            }
-
-            fn decides(&mut self, cluster: &Cluster, node: NodeId, subject: &dyn AnyNode) -> Checked {
-                $(tell!(self.$checker.decides(cluster, node, subject));)*
-                Ok(())
-            }
-
-            fn invariant_due(&mut self, invariant: Invariant<'_>) -> Checked {
-                $(tell!(self.$checker.invariant_due(invariant));)*
-                Ok(())
-            }
-
-            #[inline]
-            fn step_ended(&mut self, cluster: &Cluster, node: NodeId, deadline_ns: Option<u64>) -> Checked {
-                $(tell!(self.$checker.step_ended(cluster, node, deadline_ns));)*
-                Ok(())
-            }
-
-            #[inline]
-            fn woken(&mut self, cluster: &Cluster, node: NodeId) {
-                $(Observer::woken(&mut self.$checker, cluster, node);)*
-            }
-
-            #[inline]
-            fn deadline_handled(&mut self, cluster: &Cluster, node: NodeId) -> Checked {
-                $(tell!(self.$checker.deadline_handled(cluster, node));)*
-                Ok(())
-            }
-
-            fn vote_written(&mut self, cluster: &Cluster, node: NodeId, durable: TermAndVote) -> Checked {
-                $(tell!(self.$checker.vote_written(cluster, node, durable));)*
-                Ok(())
-            }
-
-            #[inline(always)]
-            fn disk_changed(&mut self, cluster: &Cluster, node: NodeId, disk: &DiskChange) -> Checked {
-                $(tell!(self.$checker.disk_changed(cluster, node, disk));)*
-                Ok(())
-            }
-
-            fn disk_lost(&mut self, cluster: &Cluster, node: NodeId, disk: &dyn AnyDisk) -> Checked {
-                $(tell!(self.$checker.disk_lost(cluster, node, disk));)*
-                Ok(())
-            }
-
-            fn asked(&mut self, cluster: &Cluster, question: &Question) {
-                $(Observer::asked(&mut self.$checker, cluster, question);)*
-            }
-
-            fn arrived(&mut self, cluster: &Cluster, arrival: &Arrival) {
-                $(Observer::arrived(&mut self.$checker, cluster, arrival);)*
-            }
-
-            fn answered(&mut self, cluster: &Cluster, answered: &Answered<'_>) -> Checked {
-                $(tell!(self.$checker.answered(cluster, answered));)*
-                Ok(())
-            }
+            with_facts!(tell_all [$($checker)*]);
 
             fn judge_run(&mut self, cluster: &Cluster) -> Option<(Box<Violation>, Stamp)> {
                 $(if let Some((violation, at)) = Observer::judge_run(&mut self.$checker, cluster)

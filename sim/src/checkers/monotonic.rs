@@ -2,11 +2,10 @@
 //! fall while the server runs.
 
 use super::About;
-use crate::base::failure::Violation;
-use crate::base::node::NodeId;
+use crate::base::{NodeId, Violation};
 use crate::subject::TermAndVote;
-use crate::world::facts::{Change, Checked, Observer, Start};
-use crate::world::view::Cluster;
+use crate::world::facts::Change;
+use crate::world::{Checked, Cluster, Observer, Start};
 
 pub(super) const ABOUT: &[About] = &[
     About { name: "monotonic_term", property: "a server's term never decreases, even across a crash" },

@@ -3,12 +3,10 @@
 use litemap::LiteMap;
 
 use super::About;
-use crate::base::failure::Violation;
-use crate::base::node::NodeId;
-use crate::subject::adapter::AnyAdapter;
-use crate::subject::{Claim, Promise, TermAndVote};
-use crate::world::facts::{Change, Checked, Observer, Start};
-use crate::world::view::Cluster;
+use crate::base::{NodeId, Violation};
+use crate::subject::{AnyAdapter, Claim, Promise, TermAndVote};
+use crate::world::facts::Change;
+use crate::world::{Checked, Cluster, Observer, Start};
 
 const NAME: &str = "one_vote";
 

@@ -6,13 +6,10 @@
 //! candidate's own count.
 
 use super::About;
-use crate::base::failure::Violation;
-use crate::base::membership::Membership;
-use crate::base::node::{MAX_NODES, NodeId, NodeSet};
-use crate::subject::adapter::AnyAdapter;
-use crate::subject::{Claim, Role};
-use crate::world::facts::{Change, Checked, Observer, Start};
-use crate::world::view::Cluster;
+use crate::base::{MAX_NODES, Membership, NodeId, NodeSet, Violation};
+use crate::subject::{AnyAdapter, Claim, Role};
+use crate::world::facts::Change;
+use crate::world::{Checked, Cluster, Observer, Start};
 
 const NAME: &str = "pre_vote";
 

@@ -5,14 +5,11 @@
 use std::hash::{Hash, Hasher};
 
 use super::About;
-use crate::base::failure::Violation;
-use crate::base::membership::Membership;
-use crate::base::node::{MAX_NODES, NodeId, NodeSet, PerNode};
-use crate::subject::Observation;
-use crate::subject::adapter::AnyNode;
-use crate::world::facts::{Change, Checked, Observer, Start};
+use crate::base::{MAX_NODES, Membership, NodeId, NodeSet, PerNode, Violation};
+use crate::subject::{AnyNode, Observation};
+use crate::world::facts::Change;
 pub use crate::world::view::Acknowledgements;
-use crate::world::view::Cluster;
+use crate::world::{Checked, Cluster, Observer, Start};
 
 const NAME: &str = "progress_order";
 

@@ -2,12 +2,9 @@
 //! durable (Figure 2: "updated on stable storage before responding to RPCs").
 
 use super::About;
-use crate::base::failure::Violation;
-use crate::base::node::NodeId;
-use crate::subject::adapter::{AnyAdapter, AnyDisk, AnyNode, DiskState};
-use crate::subject::{Claim, Disk, LogEntry, Promise, TermAndVote};
-use crate::world::facts::{Checked, Observer};
-use crate::world::view::Cluster;
+use crate::base::{NodeId, Violation};
+use crate::subject::{AnyAdapter, AnyDisk, AnyNode, Claim, Disk, DiskState, LogEntry, Promise, TermAndVote};
+use crate::world::{Checked, Cluster, Observer};
 
 const NAME: &str = "promises";
 

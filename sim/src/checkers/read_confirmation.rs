@@ -9,12 +9,9 @@
 use std::hash::{Hash, Hasher};
 
 use super::About;
-use crate::base::failure::Violation;
-use crate::base::membership::Membership;
-use crate::base::node::{MAX_NODES, NodeId, NodeSet};
+use crate::base::{MAX_NODES, Membership, NodeId, NodeSet, Violation};
 use crate::subject::{Observation, RequestId, Response, Role};
-use crate::world::facts::{Answered, Arrival, Checked, Envelope, Observer};
-use crate::world::view::Cluster;
+use crate::world::{Answered, Arrival, Checked, Cluster, Envelope, Observer};
 
 const NAME: &str = "read_confirmation";
 

@@ -6,14 +6,11 @@
 
 use super::About;
 use super::durability::NAME;
-use crate::base::choices::Choices;
-use crate::base::failure::Violation;
-use crate::base::node::{NodeId, NodeSet, PerNode};
-use crate::plan::faults::Fault;
-use crate::subject::Role;
-use crate::subject::adapter::AnyAdapter;
-use crate::world::facts::{Change, Checked, Observer};
-use crate::world::view::Cluster;
+use crate::base::{Choices, NodeId, NodeSet, PerNode, Violation};
+use crate::plan::Fault;
+use crate::subject::{AnyAdapter, Role};
+use crate::world::facts::Change;
+use crate::world::{Checked, Cluster, Observer};
 
 /// The property has the name `durability`, and is listed there.
 pub(super) const ABOUT: &[About] = &[];

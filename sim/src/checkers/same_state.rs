@@ -8,11 +8,9 @@
 use litemap::LiteMap;
 
 use super::About;
-use crate::base::failure::Violation;
-use crate::base::node::NodeId;
-use crate::subject::adapter::AnyNode;
-use crate::world::facts::{Checked, Observer};
-use crate::world::view::Cluster;
+use crate::base::{NodeId, Violation};
+use crate::subject::AnyNode;
+use crate::world::{Checked, Cluster, Observer};
 
 const NAME: &str = "same_state";
 

@@ -6,13 +6,10 @@
 //! itself remembers. A vote for a candidate that the leader has asked to campaign is allowed.
 
 use super::About;
-use crate::base::failure::Violation;
-use crate::base::node::NodeId;
-use crate::subject::adapter::AnyAdapter;
-use crate::subject::{Claim, Promise};
-use crate::world::facts::{Checked, Observer};
+use crate::base::{NodeId, Violation};
+use crate::subject::{AnyAdapter, Claim, Promise};
 pub use crate::world::view::LeaderContacts as Silences;
-use crate::world::view::{Cluster, VoteRequest};
+use crate::world::{Checked, Cluster, Observer, VoteRequest};
 
 const NAME: &str = "silence";
 

@@ -3,12 +3,10 @@
 //! [`applied`](super::applied) checks the contents of a snapshot, when a state machine continues from them.
 
 use super::About;
-use crate::base::failure::Violation;
-use crate::base::node::{NodeId, PerNode};
-use crate::subject::LogEntry;
-use crate::subject::adapter::DiskChange;
-use crate::world::facts::{Change, Checked, Observer, SnapshotChange, Start};
-use crate::world::view::Cluster;
+use crate::base::{NodeId, PerNode, Violation};
+use crate::subject::{DiskChange, LogEntry};
+use crate::world::facts::Change;
+use crate::world::{Checked, Cluster, Observer, SnapshotChange, Start};
 
 const NAME: &str = "snapshots";
 

@@ -5,12 +5,11 @@
 //! from then on.
 
 use super::About;
-use crate::base::failure::Violation;
-use crate::base::node::NodeId;
+use crate::base::{NodeId, Violation};
 use crate::subject::LogEntry;
-use crate::world::facts::{Appended, Change, Checked, Observer};
-use crate::world::view::Cluster;
+use crate::world::facts::Change;
 pub use crate::world::view::CommittedLog as StateMachineSafety;
+use crate::world::{Appended, Checked, Cluster, Observer};
 
 const NAME: &str = "state_machine_safety";
 

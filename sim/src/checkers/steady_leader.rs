@@ -7,15 +7,11 @@
 use std::hash::{Hash, Hasher};
 
 use super::About;
-use crate::base::failure::Violation;
-use crate::base::membership::Membership;
-use crate::base::node::{MAX_NODES, NodeId, NodeSet, PerNode};
-use crate::plan::faults::{Fault, TimedFault};
-use crate::plan::heal::{Heal, Outside};
-use crate::subject::adapter::{AnyAdapter, AnyNode};
-use crate::subject::{Claim, Observation, Role};
-use crate::world::facts::{Change, Checked, Observer, Start};
-use crate::world::view::Cluster;
+use crate::base::{MAX_NODES, Membership, NodeId, NodeSet, PerNode, Violation};
+use crate::plan::{Fault, Heal, Outside, TimedFault};
+use crate::subject::{AnyAdapter, AnyNode, Claim, Observation, Role};
+use crate::world::facts::Change;
+use crate::world::{Checked, Cluster, Observer, Start};
 
 const NAME: &str = "steady_leader";
 

@@ -8,7 +8,7 @@ use clap::{Args as ClapArgs, Parser, Subcommand, ValueEnum};
 use super::engine::EngineArgs;
 use super::explore::ExploreArgs;
 use super::fuzz::{FuzzArgs, MergeArgs};
-use crate::base::environment::parse_seed;
+use crate::base::parse_seed;
 use crate::checkers;
 
 /// The commands that every program has. [`Program`](super::Program) adds its own, and the name of the program.

@@ -3,8 +3,8 @@
 use clap::{Args as ClapArgs, ValueEnum};
 
 use super::numbers::grouped;
-use crate::plan::order::{Engine, Pct};
-use crate::run::campaign::CampaignReport;
+use crate::plan::{Engine, Pct};
+use crate::run::CampaignReport;
 
 /// The engines that can run a single seed. The third, exhaustive search, is the command `explore`.
 #[derive(ValueEnum, Clone, Copy, PartialEq, Eq, Debug, Default)]

@@ -4,7 +4,7 @@ use std::process::ExitCode;
 
 use super::output::warn;
 use super::protocol::Outcome;
-use crate::base::failure::{Failure, FailureKind};
+use crate::base::{Failure, FailureKind};
 
 /// Nothing failed.
 pub(super) const CLEAN: u8 = 0;

@@ -13,14 +13,12 @@ use super::output::{print, print_json, warn};
 use super::progress::Progress;
 use super::protocol::Outcome;
 use super::session::{Session, processors};
-use crate::base::failure::Failure;
-use crate::base::node::MAX_NODES;
-use crate::base::parallel::Threads;
+use crate::base::{Failure, MAX_NODES, Threads};
 use crate::coverage::engine::explore::explore_watched;
 use crate::coverage::engine::{Bounds, Exploration, Verdict, search_plan};
 use crate::coverage::states::{self, Coverage};
-use crate::run::any_scenario::AnyScenario;
-use crate::subject::adapter::{AnySettings, SearchedSubject};
+use crate::run::AnyScenario;
+use crate::subject::{AnySettings, SearchedSubject};
 use crate::trace::Record;
 
 /// A fault that the user allows, with the most times that it may happen in a run.

@@ -8,12 +8,12 @@ use serde::Serialize;
 use super::args::ListArgs;
 use super::output::{print, print_json};
 use super::protocol::{AnyProtocol, Outcome};
-use crate::base::wrapping::wrapped;
+use crate::base::wrapped;
 use crate::checkers;
 use crate::coverage::engine;
-use crate::plan::faults::FaultClass;
-use crate::run::any_scenario::AnyScenario;
-use crate::trace::marks::Mark;
+use crate::plan::FaultClass;
+use crate::run::AnyScenario;
+use crate::trace::Mark;
 
 #[derive(Serialize)]
 struct Document {

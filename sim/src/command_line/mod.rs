@@ -41,7 +41,7 @@ mod tape_file;
 
 use std::process::ExitCode;
 
-use crate::run::scenario::Scenario;
+use crate::run::Scenario;
 use crate::subject::Subject;
 
 #[doc(hidden)]

@@ -15,7 +15,7 @@ use super::protocol::{AnyProtocol, Files, Found, Outcome, Protocol};
 use super::session::Session;
 use super::tape_file::{SeedOrTape, TapeFile};
 use super::{explain, fuzz, list, output, replay, shrink};
-use crate::base::environment::Environment;
+use crate::base::Environment;
 use crate::subject::Subject;
 
 /// The commands that take the options of a scenario: its name, its protocol, its files.

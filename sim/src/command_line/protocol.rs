@@ -6,15 +6,10 @@ use std::process::ExitCode;
 
 use super::args::Target;
 use super::explore::{self, ExploreArgs};
-use crate::run::any_scenario::AnyScenario;
-use crate::subject::adapter::{AnySettings, Searched, SearchedSubject, SubjectInfo};
+use crate::run::{AnyScenario, Scenario};
+use crate::subject::{AnySettings, Explorable, Replayed, Searched, SearchedSubject, Subject, SubjectInfo};
 
 use super::session::Session;
-
-use crate::run::scenario::Scenario;
-use crate::subject::Subject;
-use crate::subject::explorable::Explorable;
-use crate::subject::replayed::Replayed;
 
 /// The exit code of a command. An error is one line about a wrong argument or file.
 pub(super) type Outcome = Result<ExitCode, String>;

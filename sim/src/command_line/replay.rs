@@ -15,15 +15,12 @@ use super::output::{hex, print, print_json};
 use super::protocol::{Found, Outcome};
 use super::session::Session;
 use super::tape_file::TapeFile;
-use crate::base::failure::Failure;
-use crate::base::text_file;
-use crate::base::wrapping::wrapped;
-use crate::plan::error::PlanError;
+use crate::base::{Failure, text_file, wrapped};
+use crate::plan::PlanError;
 use crate::report::page::{Title, data_of, run_page};
-use crate::run::RunReport;
-use crate::run::any_world::AnyWorld;
+use crate::run::{AnyWorld, RunReport};
 use crate::shrink::folder::title_of;
-use crate::subject::adapter::SubjectInfo;
+use crate::subject::SubjectInfo;
 use crate::trace::{Divergence, Length, MOST_ON_A_PAGE, Named, Record, Slice, mermaid, perfetto, shiviz, timeline};
 
 pub(super) fn of_seed(session: &Session, args: &ReplayArgs, found: Found, seed: u64) -> Outcome {

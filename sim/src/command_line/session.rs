@@ -4,7 +4,7 @@ use super::again::quoted;
 use super::args::Target;
 use super::engine::EngineArgs;
 use super::protocol::Files;
-use crate::base::environment::Environment;
+use crate::base::Environment;
 
 /// The program as the user has started it.
 #[derive(Debug)]

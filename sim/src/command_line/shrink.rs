@@ -12,12 +12,11 @@ use super::output::{print, print_json, warn};
 use super::protocol::{Found, Outcome};
 use super::session::{Session, processors};
 use super::tape_file::TapeFile;
-use crate::base::failure::Failure;
-use crate::base::wrapping::wrapped;
-use crate::run::any_scenario::AnyScenario;
+use crate::base::{Failure, wrapped};
+use crate::run::AnyScenario;
 use crate::shrink::folder::{Original, page_of_seed, shrink_summary, write_run};
 use crate::shrink::{Shrinking, Shrunk, Sizes, shrink_any_seed, shrink_tape_to};
-use crate::subject::adapter::{AnySettings, SubjectInfo};
+use crate::subject::{AnySettings, SubjectInfo};
 use crate::trace::{Length, Slice, timeline};
 
 /// What `shrink --json` prints.

@@ -2,9 +2,8 @@
 
 use std::path::Path;
 
-use crate::base::environment::parse_seed;
-use crate::base::text_file;
-use crate::subject::adapter::SubjectInfo;
+use crate::base::{parse_seed, text_file};
+use crate::subject::SubjectInfo;
 use crate::tape::{AnyTape, label};
 
 /// What the argument `SEED|TAPE` names.

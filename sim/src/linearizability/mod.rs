@@ -20,7 +20,7 @@ mod seen;
 mod stuck;
 mod zones;
 
-use crate::base::sorting::sort_by_key;
+use crate::base::sort_by_key;
 use std::collections::BTreeMap;
 
 pub use history::Op;

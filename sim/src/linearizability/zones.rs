@@ -16,7 +16,7 @@
 //! and no backward zone lies within a forward one. Zones that only touch may be ordered either way.
 
 use super::ops::Ops;
-use crate::base::sorting::sort_by_key;
+use crate::base::sort_by_key;
 
 #[derive(Clone, Copy)]
 struct Zone {

@@ -3,8 +3,7 @@
 use super::faults::class_of;
 use super::faults::{Aim, Fault, Moment, Trigger, WriteError};
 use super::{Clients, DiskPlan, Network};
-use crate::base::node::{NodeId, NodeSet};
-use crate::base::sorting::sort_by_key;
+use crate::base::{NodeId, NodeSet, sort_by_key};
 
 impl Fault {
     /// Like [`in_words`](Self::in_words), before the trigger of the fault has chosen the nodes.

@@ -16,11 +16,18 @@ pub(crate) mod order;
 pub(crate) mod parts;
 pub(crate) mod text;
 
+// What the files of this layer and of higher ones import.
+pub(crate) use self::decisions::{Decision, Decisions, Jitter, Otherwise};
+pub(crate) use self::error::LONGEST_NS;
+pub(crate) use self::faults::{
+    Aim, Fault, FaultClass, FaultCounts, MOST_KINDS, Moment, Shape, TimedFault, Trigger, WriteError, class_of, link,
+    split,
+};
+pub(crate) use self::nemesis::{Nemesis, add_holds};
+pub(crate) use self::order::{Engine, Pct};
+
 use serde::{Deserialize, Serialize};
 
-use self::error::LONGEST_NS;
-use self::faults::{Fault, TimedFault};
-use self::order::{Engine, Pct};
 use crate::base::node::{MAX_NODES, NodeSet};
 
 pub use self::error::PlanError;

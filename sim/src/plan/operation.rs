@@ -5,7 +5,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use super::error::PlanError;
-use crate::base::node::{NodeId, NodeSet};
+use crate::base::{NodeId, NodeSet};
 
 /// Something that an operator asks the leader to do. A protocol that does not support it ignores it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]

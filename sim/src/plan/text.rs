@@ -6,7 +6,7 @@ use super::Plan;
 use super::describe::clocks_in_words;
 use super::order::{Engine, Pct};
 use super::parts::Part;
-use crate::base::wrapping::wrapped;
+use crate::base::wrapped;
 
 impl Plan<&dyn Debug> {
     /// The settings, network, disks, clocks and clients, as rows of a table.

@@ -12,7 +12,7 @@ use super::executor::Sleep;
 use super::local::Local;
 use super::node::Node;
 use super::promise::Promise;
-use crate::base::node::NodeId;
+use crate::base::NodeId;
 
 /// A message between two nodes of a program, as the simulator carries it.
 #[derive(Clone, Debug)]

@@ -17,8 +17,7 @@ use rand::TryRng;
 use super::local::Local;
 use super::promise::Promise;
 use super::tokio;
-use crate::base::choices::Choice;
-use crate::base::node::NodeId;
+use crate::base::{Choice, NodeId};
 
 /// The order of ready tasks changes once in this period, about 134 ms. The period is long, so that a step keeps its order when
 /// a tape moves it by nanoseconds. It is no round number, because timers are often due at round times.

@@ -8,8 +8,8 @@ use std::task::{Context, Poll, Waker};
 use super::Program;
 use super::executor::Executor;
 use super::node::{Ask, Node};
-use crate::base::node::NodeId;
-use crate::plan::operation::Operation;
+use crate::base::NodeId;
+use crate::plan::Operation;
 use crate::subject::{RequestId, Response};
 
 /// What [`Node::recv_any`] returns.

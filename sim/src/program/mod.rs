@@ -264,9 +264,7 @@ use std::fmt::Debug;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::base::choices::Choice;
-use crate::base::fingerprint::Fingerprint;
-use crate::base::node::NodeId;
+use crate::base::{Choice, Fingerprint, NodeId};
 use crate::linearizability::{Access, Op, Outcome, Verdict};
 use crate::subject::{Claim, Disk, LeadershipMessage, Silence, note_default_invariant};
 

@@ -15,8 +15,8 @@ use super::inbox::{Client, Inbox, Incoming, Operator, OperatorRequest, Received,
 use super::local::Local;
 use super::state::{NodeState, WriteResult};
 use super::view::Decided;
-use crate::base::node::{NodeId, NodeSet};
-use crate::plan::faults::WriteError;
+use crate::base::{NodeId, NodeSet};
+use crate::plan::WriteError;
 use crate::subject::{Disk, LogEntry, RequestId, Response, Setup};
 
 /// One running node, as its [program](Program) sees it. A clone is the same node, so that each task can have one.

@@ -4,11 +4,9 @@ use std::fmt;
 
 use super::node::{Ask, Node};
 use super::{Packet, Process, Program, Says, View};
-use crate::base::choices::Choice;
-use crate::base::membership::Membership;
-use crate::base::node::{NodeId, NodeSet};
+use crate::base::{Choice, Membership, NodeId, NodeSet};
 use crate::linearizability::{Access, Op, Outcome, Verdict};
-use crate::plan::faults::WriteError;
+use crate::plan::WriteError;
 use crate::subject::{Claim, Disk, Input, LeadershipMessage, LogEntry, Observation, Outputs, Setup, Silence, Subject};
 
 /// If a timer is late by less than this, the program's clock shows the due time of the timer.

@@ -13,10 +13,8 @@ use super::executor::Executor;
 use super::inbox::Inbox;
 use super::local::Local;
 use super::promise::Promise;
-use crate::base::choices::Choice;
-use crate::base::node::NodeId;
-use crate::plan::faults::WriteError;
-use crate::plan::operation::Operation;
+use crate::base::{Choice, NodeId};
+use crate::plan::{Operation, WriteError};
 
 pub(super) struct NodeState {
     pub(super) executor: Executor,

@@ -2,8 +2,7 @@
 
 use std::fmt;
 
-use crate::base::membership::Membership;
-use crate::base::node::{NodeId, NodeSet};
+use crate::base::{Membership, NodeId, NodeSet};
 use crate::subject::{LogEntry, Observation};
 
 /// The state of a node as the checkers see it.

@@ -8,18 +8,13 @@ use std::fmt::Write;
 use litemap::LiteMap;
 
 use super::adapter_hints::{hints_at, hints_in};
-use crate::base::choices::Choices;
-use crate::base::node::{NodeId, PerNode};
+use crate::base::{Choices, NodeId, PerNode, WIDTH, wrapped};
 use crate::checkers::ALL;
-use crate::plan::error::PlanError;
-use crate::run::any_scenario::AnyScenario;
-use crate::run::any_world::AnyWorld;
-use crate::run::goals::NOT_AVAILABLE;
-use crate::subject::adapter::{AnyAdapter, SubjectInfo};
+use crate::plan::PlanError;
+use crate::run::{AnyScenario, AnyWorld, NOT_AVAILABLE};
+use crate::subject::{AnyAdapter, RequestId, SubjectInfo, has_own_invariant};
 
 use super::second_run;
-use crate::base::wrapping::{WIDTH, wrapped};
-use crate::subject::{RequestId, has_own_invariant};
 
 /// Something that a subject can show.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]

@@ -3,14 +3,10 @@
 
 use litemap::LiteMap;
 
-use crate::base::choices::Choices;
-use crate::base::failure::Failure;
-use crate::base::node::NodeId;
-use crate::base::panics::catch_panic;
+use crate::base::{Choices, Failure, NodeId, catch_panic};
 use crate::checkers::ALL;
-use crate::run::any_world::AnyWorld;
-use crate::subject::adapter::{AnyAdapter, AnyNode, Command, SubjectInfo};
-use crate::subject::{LogEntry, RequestId};
+use crate::run::AnyWorld;
+use crate::subject::{AnyAdapter, AnyNode, Command, LogEntry, RequestId, SubjectInfo};
 
 /// So many clients, and so many requests of each, are looked at to find commands with equal digests.
 const CLIENTS: u16 = 4;

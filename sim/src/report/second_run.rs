@@ -4,10 +4,8 @@
 //! comparison sees more, but it is slow, and it cannot tell a real difference from one in the `Debug` text of a hash map. So
 //! it is made for a few seeds, and its result is a warning.
 
-use crate::plan::error::PlanError;
-use crate::run::any_scenario::AnyScenario;
-use crate::run::any_world::AnyWorld;
-
+use crate::plan::PlanError;
+use crate::run::{AnyScenario, AnyWorld};
 use crate::trace::Divergence;
 
 /// The number of events that are compared.

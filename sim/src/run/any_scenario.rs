@@ -3,18 +3,10 @@
 use std::sync::Arc;
 
 use super::any_world::AnyWorld;
-use crate::base::choices::{Choice, Choices};
-use crate::base::environment::WITHOUT;
+use crate::base::{Choice, Choices, WITHOUT};
 use crate::checkers::to_switch_off;
-use crate::plan::Plan;
-use crate::plan::decisions::Decisions;
-use crate::plan::error::PlanError;
-use crate::plan::faults::FaultClass;
-use crate::plan::faults::{Moment, TimedFault};
-use crate::plan::nemesis::{Nemesis, add_holds};
-use crate::plan::order::Engine;
-use crate::subject::adapter::AnyPlan;
-use crate::subject::adapter::{AnyAdapter, AnySettings, SubjectInfo};
+use crate::plan::{Decisions, Engine, FaultClass, Moment, Nemesis, Plan, PlanError, TimedFault, add_holds};
+use crate::subject::{AnyAdapter, AnyPlan, AnySettings, SubjectInfo};
 use crate::tape::{AnyTape, CLEAN, Tape};
 
 /// A [`Scenario`](crate::Scenario) without the type of its subject. That type documents most fields and functions.

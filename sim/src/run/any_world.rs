@@ -1,31 +1,39 @@
 //! A run of any subject: the simulator, observed by all checkers.
 
 use std::fmt;
+use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
 
-use crate::base::failure::Failure;
-use crate::base::panics::catch_panic;
+use crate::base::catch_panic;
 use crate::checkers::Checkers;
-use crate::plan::decisions::Decisions;
-use crate::plan::error::PlanError;
-use crate::subject::adapter::AnyPlan;
-use crate::subject::adapter::{AnyAdapter, SubjectInfo};
-use crate::trace::Record;
-use crate::trace::history::History;
-use crate::trace::totals::Totals;
-use crate::world::Simulator;
-use crate::world::search::abstraction::State;
-use crate::world::tape::recording::Recording;
-use crate::world::tape::timetable::Timetable;
-use crate::world::view::Cluster;
+use crate::plan::{Decisions, PlanError};
+use crate::subject::{AnyAdapter, AnyPlan, SubjectInfo};
+use crate::trace::{History, Totals};
+
+use crate::world::{Simulator, Timetable};
 
 /// A [`World`](crate::World) without its nodes. They are in an adapter, which each step borrows.
 pub(crate) struct AnyWorld(Simulator<Checkers>);
 
-// Not derived: a derived function is compiled again in each crate that calls them.
+// Not derived: a derived function is compiled again in each crate that calls it.
 impl Clone for AnyWorld {
     fn clone(&self) -> Self {
         Self(self.0.clone())
+    }
+}
+
+/// Code that is generic over the subject may call only small functions through this: it compiles them again.
+impl Deref for AnyWorld {
+    type Target = Simulator<Checkers>;
+
+    fn deref(&self) -> &Self::Target {
+        &self.0
+    }
+}
+
+impl DerefMut for AnyWorld {
+    fn deref_mut(&mut self) -> &mut Self::Target {
+        &mut self.0
     }
 }
 
@@ -110,48 +118,12 @@ impl AnyWorld {
         self.0.step(adapter)
     }
 
-    /// Executes events until an abstract state is due, and returns it. `None` if the run has ended.
-    pub(crate) fn run_to_next_state(&mut self, adapter: &mut dyn AnyAdapter) -> Option<State> {
-        self.0.run_to_next_state(adapter)
-    }
-
-    /// Continues with a plan that is the same up to the current time.
-    pub(crate) fn branch(&mut self, plan: AnyPlan) {
-        self.0.branch(plan);
-    }
-
-    pub(crate) fn failure(&self) -> Option<&Failure> {
-        self.0.failure()
-    }
-
-    pub(crate) fn trace_hash(&self) -> u64 {
-        self.0.trace_hash()
-    }
-
     pub(crate) fn history(&self) -> &History {
         self.0.observer.history()
     }
 
-    pub(crate) fn records(&self) -> &[Record] {
-        self.0.records()
-    }
-
-    /// True if the run plays a tape that names decisions, and has come to none of them.
-    pub(crate) fn ignores_tape(&self) -> bool {
-        self.0.ignores_tape()
-    }
-
-    /// The plan, the clocks, and what nodes have shown.
-    pub(crate) fn cluster(&self) -> &Cluster {
-        self.0.cluster()
-    }
-
     pub(crate) fn plan(&self) -> &AnyPlan {
         &self.0.cluster().plan
-    }
-
-    pub(crate) fn events(&self) -> u64 {
-        self.0.events()
     }
 
     pub(crate) fn totals(&self) -> Totals {
@@ -175,22 +147,5 @@ impl AnyWorld {
     pub(crate) fn recorded(mut self) -> Self {
         self.0.record();
         self
-    }
-
-    /// Hands over the recording of a run that was made with [`taped`](Self::taped). Empty for other runs.
-    pub(crate) fn take_recording(&mut self) -> Recording {
-        self.0.take_recording()
-    }
-
-    /// Prepares the run for [`reroll`](Self::reroll), so that this can also change the random numbers that nodes draw
-    /// themselves.
-    pub(crate) fn prepare_reroll(&mut self) {
-        self.0.prepare_reroll();
-    }
-
-    /// Draws anew whatever is still to be drawn. Messages under way and the timers that nodes have set stay as they
-    /// are. The same `salt` always gives the same numbers.
-    pub(crate) fn reroll(&mut self, salt: u64) {
-        self.0.reroll(salt);
     }
 }

@@ -5,9 +5,8 @@ use std::ops::Range;
 use super::RunReport;
 use super::any_scenario::AnyScenario;
 use super::scenario::Scenario;
-use crate::base::failure::Failure;
-use crate::base::parallel::Threads;
-use crate::plan::error::PlanError;
+use crate::base::{Failure, Threads};
+use crate::plan::PlanError;
 use crate::subject::Subject;
 
 pub use crate::run::goals::{RUNS_THAT_MEET_ALL, RUNS_THAT_REACH_ALL, never_met};

@@ -4,14 +4,11 @@
 
 use super::any_scenario::AnyScenario;
 use super::campaign::CampaignReport;
-use crate::plan::faults::{Fault, Shape, WriteError};
-use crate::plan::faults::{FaultClass, FaultCounts};
+use crate::plan::{Fault, FaultClass, FaultCounts, Plan, Shape, WriteError};
+use crate::subject::{AnyPlan, Subject};
+use crate::trace::Mark;
 
 use super::scenario::Scenario;
-use crate::plan::Plan;
-use crate::subject::Subject;
-use crate::subject::adapter::AnyPlan;
-use crate::trace::marks::Mark;
 
 /// A campaign of at least this many runs must have met every fault and every feature of its scenario. Whatever is rarer
 /// is not really tested.

@@ -11,11 +11,15 @@ pub(crate) mod goals;
 pub(crate) mod scenario;
 pub(crate) mod world;
 
+// What the files of this layer and of higher ones import.
+pub(crate) use self::any_scenario::AnyScenario;
+pub(crate) use self::any_world::AnyWorld;
+pub(crate) use self::campaign::{Campaign, CampaignReport, Mark, Totals};
+pub(crate) use self::goals::{NOT_AVAILABLE, check_faults, never_met_by, unsupported_faults};
+pub(crate) use self::scenario::Scenario;
+
 use std::sync::Arc;
 
-use self::any_scenario::AnyScenario;
-use self::any_world::AnyWorld;
-use self::scenario::Scenario;
 use crate::plan::Plan;
 use crate::plan::decisions::Decisions;
 use crate::plan::error::PlanError;
@@ -24,7 +28,6 @@ use crate::subject::adapter::AnyPlan;
 use crate::subject::adapter::SubjectInfo;
 use crate::tape::{AnyTape, Tape, TapeError};
 use crate::trace::Divergence;
-use crate::trace::totals::Totals;
 use crate::world::tape::timetable::Timetable;
 
 pub use self::world::World;

@@ -8,15 +8,9 @@ use serde::Serialize;
 
 use super::any_scenario::{AnyScenario, RunSource};
 use super::world::World;
-use crate::base::choices::Choice;
-use crate::plan::Plan;
-use crate::plan::faults::FaultClass;
-use crate::plan::faults::Moment;
-use crate::plan::nemesis::Nemesis;
-use crate::plan::order::Engine;
-use crate::subject::Subject;
-use crate::subject::adapter::AnyPlan;
-use crate::subject::adapter::{AnySettings, SubjectInfo};
+use crate::base::Choice;
+use crate::plan::{Engine, FaultClass, Moment, Nemesis, Plan};
+use crate::subject::{AnyPlan, AnySettings, Subject, SubjectInfo};
 
 /// A named kind of run. From each seed it makes one [`Plan`].
 pub struct Scenario<S: Subject> {

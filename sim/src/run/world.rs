@@ -3,18 +3,10 @@
 use std::sync::Arc;
 
 use super::any_world::AnyWorld;
-use crate::base::failure::Failure;
-use crate::base::node::NodeId;
-use crate::plan::Plan;
-use crate::plan::error::PlanError;
-use crate::subject::adapter::Adapter;
-use crate::subject::adapter::AnyPlan;
-use crate::trace::history::History;
-
-use crate::plan::decisions::Decisions;
-use crate::subject::Subject;
-use crate::trace::Record;
-use crate::trace::totals::Totals;
+use crate::base::{Failure, NodeId};
+use crate::plan::{Decisions, Plan, PlanError};
+use crate::subject::{Adapter, AnyPlan, Subject};
+use crate::trace::{History, Record, Totals};
 
 /// A run that is under way.
 ///

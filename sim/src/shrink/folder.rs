@@ -8,17 +8,12 @@ use std::sync::Arc;
 use serde::Serialize;
 
 use super::Shrunk;
-use crate::base::failure::Failure;
-use crate::base::wrapping::wrapped;
-use crate::plan::decisions::Otherwise;
-use crate::plan::error::PlanError;
+use crate::base::{Failure, wrapped};
+use crate::plan::{Otherwise, PlanError};
 use crate::report::adapter_hints::hints_at;
 use crate::report::page::{SMALL_PAGE_BYTES, Title, excerpt_page, run_page};
-use crate::run::RunReport;
-use crate::run::any_scenario::AnyScenario;
-use crate::run::any_world::AnyWorld;
-use crate::subject::Subject;
-use crate::subject::adapter::{AnySettings, SubjectInfo};
+use crate::run::{AnyScenario, AnyWorld, RunReport};
+use crate::subject::{AnySettings, Subject, SubjectInfo};
 use crate::tape::{AnyTape, Tape};
 use crate::trace::{Length, Named, Slice, legend, timeline};
 

@@ -21,16 +21,11 @@ use std::sync::Arc;
 pub(crate) use self::tries::Sizes;
 
 use self::tries::{FailingRun, Tries};
-use crate::base::choices::Choices;
-use crate::base::failure::{Failure, FailureKind};
-use crate::plan::decisions::{Decisions, Otherwise};
-use crate::plan::error::PlanError;
-use crate::plan::order::Engine;
+use crate::base::{Choices, Failure, FailureKind};
+use crate::plan::{Decisions, Engine, Otherwise, PlanError};
 use crate::run;
-use crate::run::any_scenario::AnyScenario;
-use crate::run::scenario::Scenario;
-use crate::subject::Subject;
-use crate::subject::adapter::AnySettings;
+use crate::run::{AnyScenario, Scenario};
+use crate::subject::{AnySettings, Subject};
 use crate::tape::{AnyTape, CLEAN, Tape};
 
 pub use self::folder::{FILES, shrink_summary, write_folder};

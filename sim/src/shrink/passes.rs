@@ -4,13 +4,11 @@ use super::starts::{self, SHORT};
 use super::steps::{self, Effects};
 use super::times;
 use super::tries::{Candidate, FailingRun, Tries};
-use crate::base::failure::FailureKind;
+use crate::base::FailureKind;
 use crate::checkers::durability;
-use crate::plan::Plan;
-use crate::plan::decisions::{Decision, Jitter};
-use crate::subject::adapter::AnyPlan;
-use crate::world::tape::recording::Recording;
-use crate::world::tape::timetable::Undelivered;
+use crate::plan::{Decision, Jitter, Plan};
+use crate::subject::AnyPlan;
+use crate::world::{Recording, Undelivered};
 
 /// A run of more steps is hard to read. It is worth a second attempt.
 const READABLE: usize = 30;

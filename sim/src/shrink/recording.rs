@@ -4,15 +4,12 @@ use std::collections::BTreeMap;
 
 use litemap::LiteMap;
 
-use crate::base::node::{MAX_NODES, NodeId, NodeSet};
-use crate::plan::Plan;
-use crate::plan::decisions::{Decision, Decisions, Message, Otherwise, Request};
-use crate::plan::error::LONGEST_NS;
-use crate::plan::faults::{Fault, TimedFault};
-use crate::plan::operation::TimedOperation;
-use crate::plan::order::Engine;
-use crate::subject::adapter::AnyPlan;
-use crate::world::tape::recording::{Cause, Recording, Step};
+use crate::base::{MAX_NODES, NodeId, NodeSet};
+use crate::plan::decisions::{Message, Request};
+use crate::plan::{Decision, Decisions, Engine, Fault, LONGEST_NS, Otherwise, Plan, TimedFault, TimedOperation};
+use crate::subject::AnyPlan;
+use crate::world::tape::recording::Step;
+use crate::world::{Cause, Recording};
 
 /// Delay after the previous write, in nanoseconds, that is given to a write which the recorded run never completed.
 const APART_NS: u64 = 1_000;

@@ -2,10 +2,8 @@
 
 use super::tries::{Candidate, EVENTS_FOR_A_START, FailingRun, Tries};
 use super::{Shrinking, Work};
-use crate::base::failure::{Failure, FailureKind};
-use crate::base::sorting::sort_by_key;
-use crate::plan::Plan;
-use crate::plan::error::PlanError;
+use crate::base::{Failure, FailureKind, sort_by_key};
+use crate::plan::{Plan, PlanError};
 use crate::tape::AnyTape;
 
 /// A run of at most this many steps is short enough. Nothing shorter is looked for.

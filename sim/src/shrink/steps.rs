@@ -2,10 +2,10 @@
 
 use super::starts::SHORT;
 use super::tries::{Candidate, FailingRun, Tries};
-use crate::base::node::{MAX_NODES, NodeId};
-use crate::subject::adapter::AnyPlan;
-use crate::world::tape::recording::{Cause, Recording, Step};
-use crate::world::tape::timetable::Undelivered;
+use crate::base::{MAX_NODES, NodeId};
+use crate::subject::AnyPlan;
+use crate::world::tape::recording::Step;
+use crate::world::{Cause, Recording, Undelivered};
 
 /// What happens to the deliveries that follow from a removed step.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

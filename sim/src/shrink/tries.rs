@@ -4,14 +4,11 @@
 use std::sync::Arc;
 
 use super::Shrinking;
-use crate::base::failure::{Failure, FailureKind};
-use crate::plan::decisions::Decisions;
-use crate::plan::heal::Heal;
-use crate::run::any_scenario::AnyScenario;
-use crate::run::run_by_timetable;
-use crate::subject::adapter::AnyPlan;
-use crate::world::tape::recording::Recording;
-use crate::world::tape::timetable::{Timetable, Undelivered};
+use crate::base::{Failure, FailureKind};
+use crate::plan::{Decisions, Heal};
+use crate::run::{AnyScenario, run_by_timetable};
+use crate::subject::AnyPlan;
+use crate::world::{Recording, Timetable, Undelivered};
 
 /// Starting a run takes about as much time as this many events.
 pub(super) const EVENTS_FOR_A_START: u64 = 100;

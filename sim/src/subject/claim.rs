@@ -1,6 +1,6 @@
 //! What messages promise, and what they say about leadership. The checkers hold senders and receivers to it.
 
-use crate::base::node::NodeId;
+use crate::base::NodeId;
 
 /// What the sender of a message binds itself to.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -3,7 +3,7 @@
 use std::fmt::Debug;
 
 use super::observation::{LogEntry, TermAndVote};
-use crate::base::choices::Choice;
+use crate::base::Choice;
 
 /// What survives a crash of a node.
 ///

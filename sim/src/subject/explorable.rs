@@ -1,7 +1,7 @@
 //! Subjects for exhaustive searches.
 
 use super::Subject;
-use crate::base::fingerprint::Fingerprint;
+use crate::base::Fingerprint;
 
 /// A subject whose states an exhaustive search can compare.
 pub trait Explorable: Subject + Clone {

@@ -3,9 +3,8 @@
 use std::fmt;
 
 use super::Subject;
-use crate::base::choices::Choice;
-use crate::base::node::{NodeId, NodeSet};
-use crate::plan::operation::Operation;
+use crate::base::{Choice, NodeId, NodeSet};
+use crate::plan::Operation;
 
 /// What a node gets at its start, apart from the contents of its disk.
 #[derive(Debug)]

@@ -12,6 +12,13 @@ pub(crate) mod replayed;
 pub(crate) mod synchronous;
 mod within;
 
+// What the files of this layer and of higher ones import.
+pub(crate) use self::adapter::{
+    Adapter, AnyAdapter, AnyDisk, AnyInput, AnyNode, AnyPlan, AnySettings, Command, DiskChange, DiskState, Driver,
+    ElectionRules, Handle, Invariant, Leadership, Searched, SearchedAdapter, SearchedSubject, Shown, SubjectInfo,
+};
+pub(crate) use self::explorable::Explorable;
+
 use std::fmt::Debug;
 
 use serde::Serialize;

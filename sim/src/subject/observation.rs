@@ -2,8 +2,7 @@
 
 use serde::Serialize;
 
-use crate::base::membership::Membership;
-use crate::base::node::NodeId;
+use crate::base::{Membership, NodeId};
 
 /// The role of a Raft node.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default, Serialize)]

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use super::{Disk, RequestId, Subject};
-use crate::base::node::NodeId;
+use crate::base::NodeId;
 
 /// What a node can do during a step. Each call takes effect immediately, in the order of the calls.
 pub trait Outputs<S: Subject> {

@@ -5,9 +5,7 @@ use std::sync::Arc;
 
 use super::explorable::Explorable;
 use super::{Input, Observation, Outputs, PassedOn, RequestId, Response, Setup, Subject, delegate_to_inner};
-use crate::base::choices::Choice;
-use crate::base::fingerprint::Fingerprint;
-use crate::base::node::{NodeId, NodeSet};
+use crate::base::{Choice, Fingerprint, NodeId, NodeSet};
 
 /// `S` for an [exhaustive search](crate::engine::explore), where `S` itself can be neither cloned nor compared. A clone
 /// starts a new `S` and gives it all inputs of the original again. Two nodes count as equal if they have had the same

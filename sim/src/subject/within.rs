@@ -3,7 +3,7 @@
 use std::marker::PhantomData;
 
 use super::{Disk, Outputs, RequestId, Response, Subject};
-use crate::base::node::NodeId;
+use crate::base::NodeId;
 
 /// The outputs of a wrapped subject: every call goes on to `O`, the outputs that the wrapper `S` was given.
 pub struct PassedOn<'a, S, O> {

@@ -11,19 +11,12 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
-use crate::base::choices::Choices;
-use crate::base::environment::{WITHOUT, parse_seed};
-use crate::base::json_path::path_of;
-use crate::base::node::NodeId;
-use crate::base::text_file::without_mark;
+use crate::base::{Choices, NodeId, WITHOUT, parse_seed, path_of, without_mark};
 use crate::checkers::to_switch_off;
 pub use crate::old_paths::in_tape::*;
-use crate::plan::Plan;
 pub use crate::plan::decisions::{Decision, Decisions, Jitter, Message, Otherwise, Request};
-use crate::plan::error::{LONGEST_NS, PlanError};
-use crate::subject::adapter::AnyPlan;
-use crate::subject::adapter::{AnySettings, SubjectInfo};
-use crate::subject::{Setup, Subject};
+use crate::plan::{LONGEST_NS, Plan, PlanError};
+use crate::subject::{AnyPlan, AnySettings, Setup, Subject, SubjectInfo};
 
 /// The version of tapes that this crate reads and writes.
 pub const VERSION: u32 = 1;

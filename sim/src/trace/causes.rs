@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use crate::base::node::{MAX_NODES, NodeId};
+use crate::base::{MAX_NODES, NodeId};
 use crate::subject::RequestId;
 
 /// Something that an event can come from.

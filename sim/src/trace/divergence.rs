@@ -5,8 +5,7 @@ use std::fmt;
 use serde::Serialize;
 
 use super::Record;
-use crate::base::failure::{Failure, FailureKind};
-use crate::base::sorting::sort_by_key;
+use crate::base::{Failure, FailureKind, sort_by_key};
 
 /// The first difference between two runs that should have been the same.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]

@@ -6,8 +6,7 @@ use std::fmt::Write;
 
 use serde::Serialize;
 
-use crate::base::blocks::Blocks;
-use crate::base::failure::Violation;
+use crate::base::{Blocks, Violation};
 use crate::linearizability::{Access, KeyValue, Model, Op, Outcome, Stuck, Value, Verb, Verdict, check};
 use crate::subject::RequestId;
 

@@ -3,8 +3,7 @@
 use std::fmt::Write;
 
 use super::{Record, Request, Slice, What};
-use crate::base::node::NodeId;
-use crate::base::sorting::sort_by_key;
+use crate::base::{NodeId, sort_by_key};
 use crate::subject::ShownClient;
 
 /// The largest number of arrows and notes in a diagram. More would be unreadable.

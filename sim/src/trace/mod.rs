@@ -19,6 +19,12 @@ mod slice;
 mod timeline;
 pub(crate) mod totals;
 
+// What the files of this layer and of higher ones import.
+pub(crate) use self::history::{History, Judgement, Puzzle, Stamp};
+pub(crate) use self::marks::{Mark, MarkCounts};
+pub(crate) use self::model_history::ModelHistory;
+pub(crate) use self::totals::{FeatureCounts, Totals};
+
 pub(crate) use causes::Source;
 pub use divergence::{Difference, Divergence};
 pub use mermaid::mermaid;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::history::{Judgement, NAME, SHOWN, Stamp};
-use crate::base::failure::Violation;
+use crate::base::Violation;
 use crate::linearizability::{Op, Verdict};
 use crate::subject::RequestId;
 

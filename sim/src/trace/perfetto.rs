@@ -8,7 +8,7 @@ use litemap::LiteMap;
 use serde_json::{Value, json};
 
 use super::{Change, Record, Request, What};
-use crate::base::node::NodeId;
+use crate::base::NodeId;
 use crate::subject::{Role, ShownClient};
 
 /// The process with the nodes, and the one with the clients.

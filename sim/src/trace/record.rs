@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::{Serialize, Serializer};
 
-use crate::base::node::NodeId;
+use crate::base::NodeId;
 use crate::subject::{LogEntry, Observation, RequestId, Role, ShownClient};
 
 /// The record of one event. In JSON Lines, one line.

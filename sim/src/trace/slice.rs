@@ -14,8 +14,7 @@ use std::collections::BTreeSet;
 
 use super::timeline::has_roles;
 use super::{Change, Record, StateChange, What};
-use crate::base::failure::{Failure, FailureKind};
-use crate::base::node::{MAX_NODES, NodeId, NodeSet};
+use crate::base::{Failure, FailureKind, MAX_NODES, NodeId, NodeSet};
 use crate::subject::{RequestId, Role};
 
 /// A slice takes the whole past of nodes without roles only if it then has at most this many events.

@@ -3,8 +3,7 @@
 use std::fmt::Write;
 
 use super::{Change, Record, Slice, What};
-use crate::base::node::NodeId;
-use crate::base::wrapping::{WIDTH, wrapped};
+use crate::base::{NodeId, WIDTH, wrapped};
 use crate::subject::Role;
 
 /// The width of the columns for the time and the number of the event.

@@ -1,7 +1,7 @@
 //! Counts of what happened, in one run or in many.
 
 use super::marks::{Mark, MarkCounts};
-use crate::plan::faults::{FaultClass, FaultCounts};
+use crate::plan::{FaultClass, FaultCounts};
 
 /// Counts of what happened in one run, or in all runs of a campaign.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]

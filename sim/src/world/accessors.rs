@@ -1,12 +1,8 @@
 //! What others can read of a run, while it goes on and after its end.
 
-use super::Simulator;
-use super::facts::Observer;
-use super::view::Cluster;
-use crate::base::failure::Failure;
-use crate::trace::Record;
-use crate::trace::marks::{Mark, MarkCounts};
-use crate::trace::totals::Totals;
+use crate::base::Failure;
+use crate::trace::{Mark, MarkCounts, Record, Totals};
+use crate::world::{Cluster, Observer, Simulator};
 
 impl<O: Observer> Simulator<O> {
     pub(crate) fn cluster(&self) -> &Cluster {

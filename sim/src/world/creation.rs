@@ -1,29 +1,13 @@
 //! Makes a run from its plan and its seed, and draws the rest of a run anew.
 
-use super::Simulator;
-use super::event::Event;
-use super::faults::ambush::Ambushes;
-use super::nodes::host::{Alarms, Host};
-use super::runaway::Growth;
-use super::search::by_priority::ByPriority;
-
-use super::clients::client::Client;
-use super::facts::Observer;
-use super::faults::budget::DamageBudget;
-use super::network::links::Links;
-use super::nodes::outputs::Unfinished;
-use super::tape::{EARLY_NS, TapedRun};
-use super::view::{Cluster, View};
-use crate::base::choices::{Choices, Turn};
-use crate::base::clock::Clock;
-use crate::base::node::{NodeId, NodeSet, PerNode};
-use crate::base::queue::Queue;
-use crate::plan::Clients;
-use crate::plan::error::PlanError;
-use crate::plan::faults::{FaultClass, FaultCounts};
-use crate::subject::adapter::AnyPlan;
-use crate::trace::Trace;
-use crate::trace::totals::FeatureCounts;
+use crate::base::{Choices, Clock, NodeId, NodeSet, PerNode, Queue, Turn};
+use crate::plan::{Clients, FaultClass, FaultCounts, PlanError};
+use crate::subject::AnyPlan;
+use crate::trace::{FeatureCounts, Trace};
+use crate::world::{
+    Alarms, Ambushes, ByPriority, Client, Cluster, DamageBudget, EARLY_NS, Event, Growth, Host, Links, Observer,
+    Simulator, TapedRun, Unfinished, View,
+};
 
 impl<O: Observer> Simulator<O> {
     /// The run of `seed` with `plan`, at time 0. Its nodes start with the first [`step`](Self::step).

@@ -3,14 +3,13 @@
 
 use std::fmt;
 
-use super::network::letter::Letter;
-use crate::base::node::NodeId;
-use crate::subject::adapter::Command;
-use crate::subject::{RequestId, Response};
+use crate::base::NodeId;
+use crate::subject::{Command, RequestId, Response};
+use crate::world::Letter;
 
 /// Something that happens in a run, apart from a node's deadline.
 #[derive(Clone, Debug)]
-pub(super) enum Event {
+pub(crate) enum Event {
     /// A message arrives. `kind` is its type, an index into [`Subject::MESSAGE_KINDS`](crate::Subject::MESSAGE_KINDS).
     Deliver { from: NodeId, to: NodeId, kind: u8, letter: Letter },
     /// A stale copy of a message arrives, long after the message itself.
@@ -47,14 +46,14 @@ pub(super) enum Event {
 
 /// A client's request on its way to a node.
 #[derive(Clone, Debug)]
-pub(super) struct ClientRequest {
+pub(crate) struct ClientRequest {
     pub(super) id: RequestId,
     pub(super) command: Command,
 }
 
 /// The `Debug` text of an answer. Empty unless the run is recorded.
 #[derive(Clone)]
-pub(super) struct AnswerText(pub(super) String);
+pub(crate) struct AnswerText(pub(super) String);
 
 impl fmt::Debug for AnswerText {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

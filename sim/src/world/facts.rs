@@ -1,244 +1,145 @@
 //! The facts that the simulator reports while a run goes on, and the trait [`Observer`] that receives them.
 
-use super::view::{Cluster, Link, VoteRequest};
-use crate::base::failure::Violation;
-use crate::base::membership::Membership;
-use crate::base::node::NodeId;
+use super::view::Link;
+use crate::base::{Membership, NodeId, Violation};
 use crate::linearizability::Access;
-use crate::subject::adapter::{AnyAdapter, AnyDisk, AnyNode, DiskChange, Handle, Invariant};
-use crate::subject::{Claim, LogEntry, Observation, RequestId, Response, Role, TermAndVote};
-use crate::trace::history::Stamp;
+use crate::subject::{
+    AnyAdapter, AnyDisk, AnyNode, Claim, DiskChange, Handle, Invariant, LogEntry, Observation, RequestId, Response,
+    Role, TermAndVote,
+};
+use crate::trace::Stamp;
+use crate::world::{Cluster, VoteRequest};
 
 /// The result of a check: an error if a property is violated.
 pub(crate) type Checked = Result<(), Box<Violation>>;
 
-/// Receives every fact of a run. Each checker implements this, and so does [`Checkers`](crate::checkers::Checkers),
-/// which passes the facts on to all of them.
-///
-/// The simulator calls each method when the fact happens. The [`Cluster`] is then as it was just before: the simulator
-/// records the fact after the call. An observer implements the methods of the facts that it needs. The others are
-/// inlined, and cost nothing.
-///
-/// A step in which a node shows another state than before is reported part by part, in this order. A part that is the
-/// same as before is left out.
-///
-/// | Part | What is recorded by then |
-/// |---|---|
-/// | [`role_changed`](Self::role_changed) | the new [`Observation`] |
-/// | [`snapshot_changed`](Self::snapshot_changed) | the same |
-/// | [`log_changed`](Self::log_changed), and [`appended`](Self::appended) for each new entry | the log up to that entry |
-/// | [`log_recorded`](Self::log_recorded), always | the whole log |
-/// | [`commit_moved`](Self::commit_moved), and [`committed`](Self::committed) for each entry that no node had committed before | the committed log up to that entry |
-/// | [`stepped`](Self::stepped), always | everything |
-///
-/// A method returns an error where the fact violates a property. The run then ends, unless the checker is switched off.
-pub(crate) trait Observer {
-    // ---- Nodes ----
+/// Passes the list of all facts to the macro `$then`. The list makes both the trait [`Observer`] and its implementation for
+/// all checkers together.
+macro_rules! with_facts {
+    ($then:ident $($first:tt)?) => { $then! { $($first)?
+        // ---- Nodes ----
+        /// A node has started, for the first time or again.
+        started(cluster: &Cluster, start: &Start) -> Checked;
+        /// A node says that it is broken and stops. The run ends after this step.
+        stopped(cluster: &Cluster, node: NodeId);
+        /// A node has crashed. `subject` is the node as it was before, and `None` if it was not running or did not [show its
+        /// state](crate::Subject::shows_state). Its disk has what the crash has left.
+        crashed(cluster: &Cluster, node: NodeId, subject: Option<&dyn AnyNode>) -> Checked;
+        /// The run is over. Called for each node that is up and [shows its state](crate::Subject::shows_state).
+        ended(cluster: &Cluster, node: NodeId, subject: &dyn AnyNode) -> Checked;
 
-    /// A node has started, for the first time or again.
-    #[inline(always)]
-    fn started(&mut self, _: &Cluster, _: &Start) -> Checked {
-        Ok(())
-    }
+        // ---- Messages ----
+        /// A copy of a message is sent. `event` is the number of the event in which this happens.
+        #[inline(always)] sent(cluster: &Cluster, envelope: &Envelope, event: u64);
+        /// A message arrives at a node, which is about to be stepped with it.
+        #[inline] delivered(cluster: &Cluster, envelope: &Envelope);
+        /// A message arrives at `leader` that says that `follower` follows it in `term`.
+        #[inline] followed(cluster: &Cluster, leader: NodeId, follower: NodeId, term: u64);
+        /// A node has acknowledged to the leader of `term` that it holds the log up to `index`. Called before the node's
+        /// next write completes.
+        #[inline]
+        acknowledged(cluster: &Cluster, node: NodeId, term: u64, index: u64, subject: &dyn AnyNode, disk: &dyn AnyDisk) -> Checked;
+        /// A node has sent a message that binds it to `claim`, which is no acknowledgement. Called before the node's next
+        /// write completes.
+        claimed(cluster: &Cluster, node: NodeId, claim: Claim, adapter: &dyn AnyAdapter) -> Checked;
+        /// A node has been stepped with a vote request.
+        vote_request_handled(cluster: &Cluster, request: &VoteRequest) -> Checked;
 
-    /// A node says that it is broken and stops. The run ends after this step.
-    #[inline(always)]
-    fn stopped(&mut self, _: &Cluster, _: NodeId) {}
+        // ---- Steps ----
+        /// A node that leads has been stepped. Called before all methods below, and also where the node shows nothing new.
+        #[inline(always)] leads(cluster: &Cluster, node: NodeId, now: &Observation, subject: &dyn AnyNode) -> Checked;
+        /// A node shows another role, term or vote than before.
+        role_changed(cluster: &Cluster, change: &Change) -> Checked;
+        /// A snapshot has taken the place of more of the node's log.
+        snapshot_changed(cluster: &Cluster, change: &Change, snapshot: &SnapshotChange) -> Checked;
+        /// The node's log has changed.
+        #[inline] log_changed(cluster: &Cluster, change: &Change, log: &LogChange) -> Checked;
+        /// The node's log has one more entry.
+        #[inline] appended(cluster: &Cluster, change: &Change, appended: &Appended) -> Checked;
+        /// The node's log is recorded as it is now.
+        #[inline(always)] log_recorded(cluster: &Cluster, change: &Change) -> Checked;
+        /// The node's commit index has moved.
+        #[inline] commit_moved(cluster: &Cluster, change: &Change) -> Checked;
+        /// The node is the first to commit the entry at `index`, or commits another entry there than the cluster has.
+        #[inline] committed(cluster: &Cluster, change: &Change, index: u64, entry: LogEntry) -> Checked;
+        /// All that the step has changed is recorded.
+        #[inline(always)] stepped(cluster: &Cluster, change: &Change) -> Checked;
+        /// A node has applied entries up to `index`, or a snapshot up to there. Called last.
+        #[inline] applied(cluster: &Cluster, node: NodeId, index: u64, subject: &dyn AnyNode) -> Checked;
+        /// A node of a protocol that shows only what it has [decided](crate::Subject::decided) has been stepped.
+        decides(cluster: &Cluster, node: NodeId, subject: &dyn AnyNode) -> Checked;
+        /// A node has crashed, was stepped, or shows its state in the middle of a step. Called last, for subjects that have
+        /// an [invariant](crate::Subject::invariant).
+        invariant_due(invariant: Invariant<'_>) -> Checked;
+        /// A node has been stepped, and asks to be woken at `deadline_ns` on its own clock.
+        #[inline] step_ended(cluster: &Cluster, node: NodeId, deadline_ns: Option<u64>) -> Checked;
+        /// A node is about to be stepped because its deadline has come.
+        #[inline] woken(cluster: &Cluster, node: NodeId);
+        /// A node has been stepped because its deadline had come.
+        #[inline] deadline_handled(cluster: &Cluster, node: NodeId) -> Checked;
 
-    /// A node has crashed. `subject` is the node as it was before, and `None` if it was not running or did not [show its
-    /// state](crate::Subject::shows_state). Its disk has what the crash has left.
-    #[inline(always)]
-    fn crashed(&mut self, _: &Cluster, _: NodeId, _subject: Option<&dyn AnyNode>) -> Checked {
-        Ok(())
-    }
+        // ---- Disks ----
+        /// The term or vote on the disk of a node has changed to `durable`.
+        vote_written(cluster: &Cluster, node: NodeId, durable: TermAndVote) -> Checked;
+        /// The disk of a node has changed: a write has become durable, or a fault has removed log entries.
+        #[inline(always)] disk_changed(cluster: &Cluster, node: NodeId, disk: &DiskChange) -> Checked;
+        /// Nothing is left of a node's disk, and the node never starts again.
+        disk_lost(cluster: &Cluster, node: NodeId, disk: &dyn AnyDisk) -> Checked;
 
-    /// The run is over. Called for each node that is up and [shows its state](crate::Subject::shows_state).
-    #[inline(always)]
-    fn ended(&mut self, _: &Cluster, _: NodeId, _: &dyn AnyNode) -> Checked {
-        Ok(())
-    }
-
-    // ---- Messages ----
-
-    /// A copy of a message is sent. `event` is the number of the event in which this happens.
-    #[inline(always)]
-    fn sent(&mut self, _: &Cluster, _: &Envelope, _event: u64) {}
-
-    /// A message arrives at a node, which is about to be stepped with it.
-    #[inline(always)]
-    fn delivered(&mut self, _: &Cluster, _: &Envelope) {}
-
-    /// A message arrives at `leader` that says that `follower` follows it in `term`.
-    #[inline(always)]
-    fn followed(&mut self, _: &Cluster, _leader: NodeId, _follower: NodeId, _term: u64) {}
-
-    /// A node has acknowledged to the leader of `term` that it holds the log up to `index`. Called before the node's
-    /// next write completes.
-    #[inline(always)]
-    fn acknowledged(
-        &mut self,
-        _: &Cluster,
-        _: NodeId,
-        _term: u64,
-        _index: u64,
-        _: &dyn AnyNode,
-        _: &dyn AnyDisk,
-    ) -> Checked {
-        Ok(())
-    }
-
-    /// A node has sent a message that binds it to `claim`, which is no acknowledgement. Called before the node's next
-    /// write completes.
-    #[inline(always)]
-    fn claimed(&mut self, _: &Cluster, _: NodeId, _claim: Claim, _: &dyn AnyAdapter) -> Checked {
-        Ok(())
-    }
-
-    /// A node has been stepped with a vote request.
-    #[inline(always)]
-    fn vote_request_handled(&mut self, _: &Cluster, _: &VoteRequest) -> Checked {
-        Ok(())
-    }
-
-    // ---- Steps ----
-
-    /// A node that leads has been stepped. Called before all methods below, and also where the node shows nothing new.
-    #[inline(always)]
-    fn leads(&mut self, _: &Cluster, _: NodeId, _now: &Observation, _: &dyn AnyNode) -> Checked {
-        Ok(())
-    }
-
-    /// A node shows another role, term or vote than before.
-    #[inline(always)]
-    fn role_changed(&mut self, _: &Cluster, _: &Change) -> Checked {
-        Ok(())
-    }
-
-    /// A snapshot has taken the place of more of the node's log.
-    #[inline(always)]
-    fn snapshot_changed(&mut self, _: &Cluster, _: &Change, _: &SnapshotChange) -> Checked {
-        Ok(())
-    }
-
-    /// The node's log has changed.
-    #[inline(always)]
-    fn log_changed(&mut self, _: &Cluster, _: &Change, _: &LogChange) -> Checked {
-        Ok(())
-    }
-
-    /// The node's log has one more entry.
-    #[inline(always)]
-    fn appended(&mut self, _: &Cluster, _: &Change, _: &Appended) -> Checked {
-        Ok(())
-    }
-
-    /// The node's log is recorded as it is now.
-    #[inline(always)]
-    fn log_recorded(&mut self, _: &Cluster, _: &Change) -> Checked {
-        Ok(())
-    }
-
-    /// The node's commit index has moved.
-    #[inline(always)]
-    fn commit_moved(&mut self, _: &Cluster, _: &Change) -> Checked {
-        Ok(())
-    }
-
-    /// The node is the first to commit the entry at `index`, or commits another entry there than the cluster has.
-    #[inline(always)]
-    fn committed(&mut self, _: &Cluster, _: &Change, _index: u64, _: LogEntry) -> Checked {
-        Ok(())
-    }
-
-    /// All that the step has changed is recorded.
-    #[inline(always)]
-    fn stepped(&mut self, _: &Cluster, _: &Change) -> Checked {
-        Ok(())
-    }
-
-    /// A node has applied entries up to `index`, or a snapshot up to there. Called last.
-    #[inline(always)]
-    fn applied(&mut self, _: &Cluster, _: NodeId, _index: u64, _: &dyn AnyNode) -> Checked {
-        Ok(())
-    }
-
-    /// A node of a protocol that shows only what it has [decided](crate::Subject::decided) has been stepped.
-    #[inline(always)]
-    fn decides(&mut self, _: &Cluster, _: NodeId, _: &dyn AnyNode) -> Checked {
-        Ok(())
-    }
-
-    /// A node has crashed, was stepped, or shows its state in the middle of a step. Called last, for subjects that have
-    /// an [invariant](crate::Subject::invariant).
-    #[inline(always)]
-    fn invariant_due(&mut self, _: Invariant<'_>) -> Checked {
-        Ok(())
-    }
-
-    /// A node has been stepped, and asks to be woken at `deadline_ns` on its own clock.
-    #[inline(always)]
-    fn step_ended(&mut self, _: &Cluster, _: NodeId, _deadline_ns: Option<u64>) -> Checked {
-        Ok(())
-    }
-
-    /// A node is about to be stepped because its deadline has come.
-    #[inline(always)]
-    fn woken(&mut self, _: &Cluster, _: NodeId) {}
-
-    /// A node has been stepped because its deadline had come.
-    #[inline(always)]
-    fn deadline_handled(&mut self, _: &Cluster, _: NodeId) -> Checked {
-        Ok(())
-    }
-
-    // ---- Disks ----
-
-    /// The term or vote on the disk of a node has changed to `durable`.
-    #[inline(always)]
-    fn vote_written(&mut self, _: &Cluster, _: NodeId, _durable: TermAndVote) -> Checked {
-        Ok(())
-    }
-
-    /// The disk of a node has changed: a write has become durable, or a fault has removed log entries.
-    #[inline(always)]
-    fn disk_changed(&mut self, _: &Cluster, _: NodeId, _: &DiskChange) -> Checked {
-        Ok(())
-    }
-
-    /// Nothing is left of a node's disk, and the node never starts again.
-    #[inline(always)]
-    fn disk_lost(&mut self, _: &Cluster, _: NodeId, _: &dyn AnyDisk) -> Checked {
-        Ok(())
-    }
-
-    // ---- Clients ----
-
-    /// A client asks for a command: for the first time, or again.
-    #[inline(always)]
-    fn asked(&mut self, _: &Cluster, _: &Question) {}
-
-    /// A request arrives at a node that is up.
-    #[inline(always)]
-    fn arrived(&mut self, _: &Cluster, _: &Arrival) {}
-
-    /// A node answers a request. Whether and when the client hears of it makes no difference.
-    #[inline(always)]
-    fn answered(&mut self, _: &Cluster, _: &Answered<'_>) -> Checked {
-        Ok(())
-    }
-
-    /// The run is over. Returns what is wrong with it as a whole, and the moment that shows it.
-    #[inline(always)]
-    fn judge_run(&mut self, _: &Cluster) -> Option<(Box<Violation>, Stamp)> {
-        None
-    }
-
-    /// Whether violations of the checker of this name are to be ignored.
-    #[inline(always)]
-    fn ignores(&self, _checker: &str) -> bool {
-        false
-    }
+        // ---- Clients ----
+        /// A client asks for a command: for the first time, or again.
+        asked(cluster: &Cluster, question: &Question);
+        /// A request arrives at a node that is up.
+        arrived(cluster: &Cluster, arrival: &Arrival);
+        /// A node answers a request. Whether and when the client hears of it makes no difference.
+        answered(cluster: &Cluster, answered: &Answered<'_>) -> Checked;
+    }};
 }
+pub(crate) use with_facts;
+
+macro_rules! observer {
+    ($($(#[$attribute:meta])* $fact:ident($($name:ident: $type:ty),*) $(-> $result:ty)?;)*) => {
+        /// Receives every fact of a run. Each checker implements this, and so does [`Checkers`](crate::checkers::Checkers),
+        /// which passes the facts on to all of them.
+        ///
+        /// The simulator calls each method when the fact happens. The [`Cluster`] is then as it was just before: the simulator
+        /// records the fact after the call. An observer implements the methods of the facts that it needs. The others are
+        /// inlined, and cost nothing.
+        ///
+        /// A step in which a node shows another state than before is reported part by part, in this order. A part that is the
+        /// same as before is left out.
+        ///
+        /// | Part | What is recorded by then |
+        /// |---|---|
+        /// | [`role_changed`](Self::role_changed) | the new [`Observation`] |
+        /// | [`snapshot_changed`](Self::snapshot_changed) | the same |
+        /// | [`log_changed`](Self::log_changed), and [`appended`](Self::appended) for each new entry | the log up to that entry |
+        /// | [`log_recorded`](Self::log_recorded), always | the whole log |
+        /// | [`commit_moved`](Self::commit_moved), and [`committed`](Self::committed) for each entry that no node had committed before | the committed log up to that entry |
+        /// | [`stepped`](Self::stepped), always | everything |
+        ///
+        /// A method returns an error where the fact violates a property. The run then ends, unless the checker is switched off.
+        pub(crate) trait Observer {
+            $($(#[$attribute])*
+            fn $fact(&mut self, $(_: $type),*) $(-> $result)? {
+                $(<$result>::Ok(()))?
+            })*
+
+            /// The run is over. Returns what is wrong with it as a whole, and the moment that shows it.
+            #[inline(always)]
+            fn judge_run(&mut self, _: &Cluster) -> Option<(Box<Violation>, Stamp)> {
+                None
+            }
+
+            /// Whether violations of the checker of this name are to be ignored.
+            #[inline(always)]
+            fn ignores(&self, _checker: &str) -> bool {
+                false
+            }
+        }
+    };
+}
+with_facts!(observer);
 
 /// A node starts.
 pub(crate) struct Start<'a> {

@@ -4,12 +4,9 @@ use std::cmp::Reverse;
 
 use litemap::LiteMap;
 
-use super::Simulator;
-use super::facts::Observer;
-use crate::base::failure::{FailureKind, Violation};
-use crate::base::node::NodeId;
-use crate::base::sorting::sort_by_key;
-use crate::subject::adapter::AnyAdapter;
+use crate::base::{FailureKind, NodeId, Violation, sort_by_key};
+use crate::subject::AnyAdapter;
+use crate::world::{Observer, Simulator};
 
 /// A run may have this many events, and [`MOST_EVENTS_PER_MS`] more for each millisecond since its start. Both are ten
 /// times what the busiest correct runs have.
@@ -24,7 +21,7 @@ const MOST_KINDS: usize = 4;
 
 /// Counts what grows in a runaway.
 #[derive(Clone, Debug)]
-pub(super) struct Growth {
+pub(crate) struct Growth {
     /// The number of stale copies of messages in the queue. The network makes them, not the protocol, so they do not
     /// count.
     pub(super) stale_to_come: usize,

@@ -8,17 +8,12 @@ use std::path::{Path, PathBuf};
 
 use proptest::test_runner::TestCaseError;
 
-use crate::base::environment::{Environment, TAPE};
-use crate::base::failure::Failure;
-use crate::base::wrapping::wrapped;
+use crate::base::{Environment, Failure, TAPE, wrapped};
 use crate::cargo_test;
-use crate::plan::Plan;
-use crate::plan::decisions::Decisions;
+use crate::plan::{Decisions, Plan};
 use crate::shrink::folder::{FILES, shrink_summary, warnings_of, write_any_folder};
 use crate::shrink::{Shrinking, Sizes, shrink_tape_to};
-use crate::subject::Subject;
-use crate::subject::adapter::AnyPlan;
-use crate::subject::adapter::SubjectInfo;
+use crate::subject::{AnyPlan, Subject, SubjectInfo};
 use crate::tape::{AnyTape, Tape};
 use crate::trace::{Length, Slice, timeline};
 

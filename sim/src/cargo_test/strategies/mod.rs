@@ -108,11 +108,8 @@ use proptest::strategy::Strategy;
 
 pub use self::check::check_plan;
 use self::shrinking::Drawn;
-use crate::base::choices::Choice;
-use crate::base::node::MAX_NODES;
-use crate::plan::faults::{FaultClass, TimedFault};
-use crate::plan::nemesis::Nemesis;
-use crate::plan::{Clients, DiskPlan, Heal, Network, Plan, TimedOperation};
+use crate::base::{Choice, MAX_NODES};
+use crate::plan::{Clients, DiskPlan, FaultClass, Heal, Nemesis, Network, Plan, TimedFault, TimedOperation};
 
 /// Faults that every protocol for unreliable networks and machines survives. It need not trust clocks for that, or have
 /// members that change.

@@ -1,11 +1,8 @@
 //! What counts as simpler: fewer, shorter and earlier faults, fewer nodes, a network and disks that do nothing bad.
 
 use super::shrinking::{Groups, Simplification};
-use crate::base::node::{MAX_NODES, NodeId, NodeSet};
-use crate::plan::faults::{Fault, TimedFault};
-use crate::plan::heal::Heal;
-use crate::plan::operation::{Operation, TimedOperation};
-use crate::plan::{Clients, DiskPlan, Network, Plan};
+use crate::base::{MAX_NODES, NodeId, NodeSet};
+use crate::plan::{Clients, DiskPlan, Fault, Heal, Network, Operation, Plan, TimedFault, TimedOperation};
 
 const MS: u64 = 1_000_000;
 

@@ -16,11 +16,9 @@ use serde::{Deserialize, Serialize};
 use super::files::{at, replace};
 use super::shard_number::Shard;
 use super::tally::{Details, Keep, Tally};
-use crate::base::fingerprint::Fingerprint;
-use crate::base::text_file;
-use crate::plan::order::Engine;
-use crate::run::any_scenario::AnyScenario;
-use crate::run::campaign::CampaignReport;
+use crate::base::{Fingerprint, text_file};
+use crate::plan::Engine;
+use crate::run::{AnyScenario, CampaignReport};
 
 pub(super) const PROGRESS: &str = "progress.json";
 const RUNS: &str = "runs.jsonl";

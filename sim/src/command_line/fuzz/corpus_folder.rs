@@ -5,12 +5,11 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use super::files::{at, replace};
-use crate::base::environment::file_name;
-use crate::base::fingerprint::Fingerprint;
+use crate::base::{Fingerprint, file_name};
 use crate::command_line::tape_file::TapeFile;
 use crate::coverage::guided::MOST_TAPES;
 use crate::coverage::states::Coverage;
-use crate::run::any_scenario::AnyScenario;
+use crate::run::AnyScenario;
 use crate::tape::AnyTape;
 
 const FOLDER: &str = "corpus";

@@ -7,9 +7,9 @@ use super::report::{Missing, Reporter};
 use super::summary;
 use super::tally::{FailingRun, Group, Tally};
 use super::triage::{DistinctFailure, Triage};
-use crate::base::failure::Failure;
+use crate::base::Failure;
 use crate::command_line::output::hex;
-use crate::run::goals::never_met_by;
+use crate::run::never_met_by;
 
 /// What `fuzz --json` and `merge --json` print.
 #[derive(Serialize)]

@@ -5,8 +5,7 @@ use std::path::{Path, PathBuf};
 use clap::Args as ClapArgs;
 
 use super::triage;
-use crate::base::failure::Failure;
-use crate::base::text_file;
+use crate::base::{Failure, text_file};
 use crate::checkers;
 use crate::command_line::again::quoted;
 

@@ -16,14 +16,14 @@ use super::report::{Missing, Reporter};
 use super::shard_number::Shard;
 use super::tally::Tally;
 use super::triage::Triage;
-use crate::base::sorting::sort_by_key;
+use crate::base::sort_by_key;
 use crate::command_line::args::Target;
 use crate::command_line::engine::EngineArgs;
 use crate::command_line::output::warn;
 use crate::command_line::protocol::{Found, Outcome};
 use crate::command_line::session::Session;
 use crate::coverage::guided::AnyGuide;
-use crate::run::any_scenario::AnyScenario;
+use crate::run::AnyScenario;
 
 /// Shards are found up to this many levels below a folder. CI systems put each job's files into folders of their own.
 const MOST_LEVELS: u32 = 3;

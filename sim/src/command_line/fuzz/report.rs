@@ -12,8 +12,7 @@ use super::page::{campaign_page, write_page};
 use super::summary;
 use super::tally::{Group, Tally};
 use super::triage::Triage;
-use crate::base::environment::run_name;
-use crate::base::fingerprint::Fingerprint;
+use crate::base::{Fingerprint, run_name};
 use crate::command_line::args::Target;
 use crate::command_line::engine::EngineArgs;
 use crate::command_line::exit;
@@ -23,9 +22,7 @@ use crate::command_line::progress::Progress;
 use crate::command_line::protocol::{Found, Outcome};
 use crate::command_line::session::Session;
 use crate::report::active_checkers::ActiveCheckers;
-use crate::run::any_scenario::AnyScenario;
-use crate::run::goals::check_faults;
-use crate::run::goals::never_met_by;
+use crate::run::{AnyScenario, check_faults, never_met_by};
 
 /// The file with the tape of a changed run before it is shrunk.
 pub(super) const ORIGINAL_TAPE: &str = "original.json";

@@ -8,12 +8,12 @@ use super::corpus_folder::{self, Tapes};
 use super::files::at;
 use super::report::Reporter;
 use super::tally::{Keep, Tally};
-use crate::base::parallel::Threads;
+use crate::base::Threads;
 use crate::command_line::numbers::{counted, grouped, per_second};
 use crate::command_line::progress::Progress;
 use crate::coverage::guided::{AnyGuide, AnyRun};
 use crate::coverage::states;
-use crate::plan::error::PlanError;
+use crate::plan::PlanError;
 
 /// Writes the corpus of the campaign so far to a folder.
 pub(super) type WriteCorpus<'a> = &'a dyn Fn(&Tally, &Path) -> Result<(), String>;

@@ -8,7 +8,7 @@ use super::files::replace;
 use super::report::{ORIGINAL_TAPE, Reporter};
 use super::tally::Group;
 use super::triage::DistinctFailure;
-use crate::base::failure::FailureKind;
+use crate::base::FailureKind;
 use crate::shrink::folder::{Original, file_names, original_page, page_of_seed, shrink_summary, write_run};
 use crate::shrink::{Shrinking, Sizes, shrink_any_seed, shrink_tape_to};
 use crate::tape::AnyTape;

@@ -4,15 +4,12 @@ use std::fmt::Write;
 
 use super::report::{Missing, Reporter};
 use super::tally::{Group, Tally};
-use crate::base::failure::Failure;
-use crate::base::wrapping::wrapped;
+use crate::base::{Failure, wrapped};
 use crate::command_line::engine;
 use crate::command_line::numbers::{average, counted, grouped, per_second, readable};
 use crate::command_line::output::hex;
-use crate::run::any_scenario::AnyScenario;
-use crate::run::campaign::{CampaignReport, Mark, Totals};
-use crate::run::goals::{never_met_by, unsupported_faults};
-use crate::subject::adapter::SubjectInfo;
+use crate::run::{AnyScenario, CampaignReport, Mark, Totals, never_met_by, unsupported_faults};
+use crate::subject::SubjectInfo;
 
 /// The most distinct failures that are shown with an example.
 const MOST_EXAMPLES: usize = 10;

@@ -7,11 +7,9 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::base::failure::Failure;
-use crate::base::sorting::sort_by_key;
+use crate::base::{Failure, sort_by_key};
 use crate::coverage::states::{Coverage, State};
-use crate::run::RunReport;
-use crate::run::campaign::CampaignReport;
+use crate::run::{CampaignReport, RunReport};
 
 /// What a campaign remembers of single runs.
 #[derive(Clone, Copy, PartialEq, Eq, Default)]

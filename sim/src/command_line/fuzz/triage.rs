@@ -14,15 +14,11 @@ use super::files::replace;
 use super::report::Reporter;
 use super::shrinking::{remove_example, write_folders};
 use super::tally::{Group, Tally};
-use crate::base::environment::file_name;
-use crate::base::failure::Failure;
-use crate::base::sorting::sort_by_key;
-use crate::base::text_file;
-use crate::base::wrapping::wrapped;
+use crate::base::{Failure, file_name, sort_by_key, text_file, wrapped};
 use crate::command_line::output::warn;
 use crate::command_line::session::Session;
-use crate::run::any_scenario::AnyScenario;
-use crate::subject::adapter::SubjectInfo;
+use crate::run::AnyScenario;
+use crate::subject::SubjectInfo;
 use crate::tape::AnyTape;
 
 /// The file that `fuzz --out` writes, and `fuzz --against` reads. If the folder has the campaign of another protocol or

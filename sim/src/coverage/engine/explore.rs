@@ -19,18 +19,12 @@ use std::collections::BTreeSet;
 use std::marker::PhantomData;
 
 use super::search::search;
-use crate::base::failure::Failure;
-use crate::base::node::NodeSet;
+use crate::base::{Failure, NodeSet};
 use crate::coverage::states::State;
-use crate::plan::error::PlanError;
-use crate::plan::order::Engine;
-use crate::plan::{Clients, DiskPlan, Network, Plan};
-use crate::subject::adapter::AnyPlan;
-use crate::subject::explorable::Explorable;
-use crate::world::search::moves::Bounds;
-
-use crate::subject::adapter::{Searched, SearchedSubject};
+use crate::plan::{Clients, DiskPlan, Engine, Network, Plan, PlanError};
+use crate::subject::{AnyPlan, Explorable, Searched, SearchedSubject};
 use crate::trace::Record;
+use crate::world::Bounds;
 
 /// The plan of a search by [`explore`], for a cluster of `nodes`.
 ///

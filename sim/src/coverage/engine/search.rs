@@ -9,16 +9,13 @@ use std::sync::OnceLock;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use super::explore::{Exploration, Verdict};
-use crate::base::failure::Failure;
-use crate::base::fingerprint::Seen;
-use crate::base::node::{MAX_NODES, NodeId};
+use crate::base::{Failure, MAX_NODES, NodeId, Seen};
 use crate::checkers::Checkers;
 use crate::coverage::states::State;
-use crate::plan::error::PlanError;
-use crate::subject::adapter::AnyPlan;
-use crate::subject::adapter::SearchedSubject;
+use crate::plan::PlanError;
+use crate::subject::{AnyPlan, SearchedSubject};
 use crate::world;
-use crate::world::search::moves::{Bounds, Move};
+use crate::world::{Bounds, Move};
 
 /// A state of a search, judged by all checkers.
 type Position<'a> = world::Position<'a, Checkers>;

@@ -1,11 +1,8 @@
 //! Changes the future of a plan.
 
-use crate::base::choices::Choice;
-use crate::base::node::{NodeId, NodeSet};
-use crate::base::sorting::sort_by_key;
-use crate::plan::faults::{Fault, TimedFault};
-use crate::plan::{Plan, TimedOperation};
-use crate::subject::adapter::AnyPlan;
+use crate::base::{Choice, NodeId, NodeSet, sort_by_key};
+use crate::plan::{Fault, Plan, TimedFault, TimedOperation};
+use crate::subject::AnyPlan;
 
 /// The share of changed runs that have a healed phase. It takes many events, and reaches few new states.
 const HEALED_PPM: u32 = 250_000;

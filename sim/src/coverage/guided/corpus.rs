@@ -4,8 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use super::AnyRun;
-use crate::base::choices::Choice;
-use crate::base::sorting::sort_by_key;
+use crate::base::{Choice, sort_by_key};
 use crate::coverage::states::{Coverage, Visit};
 use crate::tape::AnyTape;
 

@@ -31,11 +31,9 @@ use std::sync::{Arc, OnceLock};
 pub use self::corpus::MOST_TAPES;
 pub(crate) use self::rounds::{AnyGuide, AnyRun};
 use super::states::{Coverage, State, Visit};
-use crate::plan::error::PlanError;
-use crate::run::RunReport;
-use crate::run::scenario::Scenario;
-use crate::subject::Subject;
-use crate::subject::adapter::AnyPlan;
+use crate::plan::PlanError;
+use crate::run::{RunReport, Scenario};
+use crate::subject::{AnyPlan, Subject};
 use crate::tape::{AnyTape, Tape};
 
 /// A run of a guided campaign.

@@ -5,18 +5,11 @@ use std::sync::Arc;
 
 use super::corpus::Corpus;
 use super::{GuidedRun, changes};
-use crate::base::choices::Choices;
-use crate::base::fingerprint::Fingerprint;
-use crate::base::parallel::Threads;
+use crate::base::{Choices, Fingerprint, Threads};
 use crate::coverage::states::{self, Coverage, Visit};
-use crate::plan::decisions::Decisions;
-use crate::plan::error::PlanError;
-use crate::plan::order::Engine;
-use crate::run::RunReport;
-use crate::run::any_scenario::AnyScenario;
-use crate::run::any_world::AnyWorld;
-use crate::subject::adapter::AnyPlan;
-use crate::subject::adapter::{AnyAdapter, AnySettings};
+use crate::plan::{Decisions, Engine, PlanError};
+use crate::run::{AnyScenario, AnyWorld, RunReport};
+use crate::subject::{AnyAdapter, AnyPlan, AnySettings};
 use crate::tape::{AnyTape, CLEAN, Tape};
 
 /// The number of changed runs that go with a seed.

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::State;
-use crate::base::sorting::sort_by_key;
+use crate::base::sort_by_key;
 
 /// The states that the runs of a campaign reached. The order in which runs are added makes no difference.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]

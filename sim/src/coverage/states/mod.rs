@@ -21,13 +21,9 @@ mod coverage;
 pub use crate::world::search::abstraction::State;
 pub use coverage::Coverage;
 
-use crate::plan::error::PlanError;
-use crate::run::RunReport;
-use crate::run::any_scenario::AnyScenario;
-use crate::run::any_world::AnyWorld;
-use crate::run::scenario::Scenario;
-use crate::subject::Subject;
-use crate::subject::adapter::AnyAdapter;
+use crate::plan::PlanError;
+use crate::run::{AnyScenario, AnyWorld, RunReport, Scenario};
+use crate::subject::{AnyAdapter, Subject};
 
 /// The first time that a run was seen in a state.
 #[derive(Clone, Copy, Debug)]

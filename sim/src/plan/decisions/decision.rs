@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use crate::base::node::{MAX_NODES, NodeId};
+use crate::base::{MAX_NODES, NodeId};
 
 /// The name of one decision. Its value is a number, with the meaning and unit given here. In text, nodes and numbers
 /// count from 1.

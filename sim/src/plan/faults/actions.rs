@@ -2,8 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::base::node::{MAX_NODES, NodeId, NodeSet};
-use crate::plan::error::{LONGEST_NS, PlanError};
+use crate::base::{MAX_NODES, NodeId, NodeSet};
+use crate::plan::{LONGEST_NS, PlanError};
 
 /// A fault, and when it strikes.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]

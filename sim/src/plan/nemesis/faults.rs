@@ -1,10 +1,8 @@
 //! Draws the faults that strike at a certain time, or when something certain happens.
 
 use super::Nemesis;
-use crate::base::choices::Choice;
-use crate::base::node::{MAX_NODES, NodeId, NodeSet};
-use crate::plan::faults::FaultClass;
-use crate::plan::faults::{Aim, Fault, Moment, Shape, TimedFault, Trigger, WriteError, link, split};
+use crate::base::{Choice, MAX_NODES, NodeId, NodeSet};
+use crate::plan::{Aim, Fault, FaultClass, Moment, Shape, TimedFault, Trigger, WriteError, link, split};
 
 /// What is needed to draw a fault.
 pub(super) struct Draw {

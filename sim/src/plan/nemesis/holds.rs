@@ -1,9 +1,7 @@
 //! Draws [holds](Fault::Hold), which let a late message meet the state in which it is dangerous.
 
-use crate::base::choices::Choice;
-use crate::base::node::{NodeId, NodeSet};
-use crate::plan::Plan;
-use crate::plan::faults::{Aim, Fault, MOST_KINDS, Moment, TimedFault, Trigger};
+use crate::base::{Choice, NodeId, NodeSet};
+use crate::plan::{Aim, Fault, MOST_KINDS, Moment, Plan, TimedFault, Trigger};
 
 /// In how many of a million plans with reordering each pair of a message type and a moment gets a hold.
 const HOLD_PPM: u32 = 400_000;

@@ -20,8 +20,7 @@ use super::heal::{Heal, Outside};
 use super::operation::OperationClass;
 use super::order::Engine;
 use super::{Clients, DiskPlan, Network, Plan};
-use crate::base::choices::Choice;
-use crate::base::node::{MAX_NODES, NodeId, NodeSet};
+use crate::base::{Choice, MAX_NODES, NodeId, NodeSet};
 
 const US: u64 = 1_000;
 const MS: u64 = 1_000_000;

@@ -1,8 +1,7 @@
 //! Draws what an operator asks for during a run.
 
-use crate::base::choices::Choice;
-use crate::base::node::{NodeId, NodeSet};
-use crate::plan::operation::{Operation, OperationClass, TimedOperation};
+use crate::base::{Choice, NodeId, NodeSet};
+use crate::plan::{Operation, OperationClass, TimedOperation};
 
 /// Draws the initial members. Most clusters whose members change start without some of the nodes.
 pub(super) fn draw_members(choice: &mut Choice, asked: &[OperationClass], nodes: u8) -> NodeSet {

@@ -1,8 +1,7 @@
 //! Ready-made nemeses. The scenarios of `raft-sim` draw their plans with the same weights.
 
 use super::Nemesis;
-use crate::plan::faults::FaultClass;
-use crate::plan::heal::Outside;
+use crate::plan::{FaultClass, Outside};
 
 /// What goes wrong with single messages.
 const MESSAGES: [FaultClass; 5] = [

@@ -1,10 +1,8 @@
 //! Draws how the network, the disks and the clocks behave during the whole run.
 
 use super::{MS, US};
-use crate::base::choices::Choice;
-use crate::plan::faults::FaultClass;
-use crate::plan::latency::{LatencyShape, LinkLatency};
-use crate::plan::{DiskPlan, Network};
+use crate::base::Choice;
+use crate::plan::{DiskPlan, FaultClass, LatencyShape, LinkLatency, Network};
 
 /// Draws how the network behaves in a run. `tempo_ns` is the longest election timeout.
 pub(super) fn draw_network(choice: &mut Choice, is_on: impl Fn(FaultClass) -> bool, tempo_ns: u64) -> Network {

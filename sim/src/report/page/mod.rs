@@ -15,12 +15,10 @@ use serde_json::Value;
 
 use self::events::{Event, excerpt};
 use self::packing::Packed;
-use crate::base::failure::Failure;
-use crate::base::node::NodeId;
+use crate::base::{Failure, NodeId};
 use crate::checkers;
-use crate::run::any_world::AnyWorld;
-use crate::trace::history::Puzzle;
-use crate::trace::{Record, Slice};
+use crate::run::AnyWorld;
+use crate::trace::{Puzzle, Record, Slice};
 
 /// The page, with [`PLACE`] where the data belongs.
 const TEMPLATE: &str = include_str!("../../../page/dist/run.html");

@@ -11,14 +11,10 @@ use std::sync::Arc;
 pub use crate::plan::parts::Part;
 pub use turning_point::{Share, TurningPoint, Turns};
 
-use crate::base::choices::Choices;
-use crate::base::failure::Failure;
-use crate::plan::Plan;
-use crate::plan::decisions::{Decision, Decisions, Otherwise};
-use crate::plan::error::PlanError;
+use crate::base::{Choices, Failure};
+use crate::plan::{Decision, Decisions, Otherwise, Plan, PlanError};
 use crate::run::run_taped;
-use crate::subject::Subject;
-use crate::subject::adapter::AnyPlan;
+use crate::subject::{AnyPlan, Subject};
 use crate::tape::{AnyTape, Tape};
 
 /// The number of repeated runs from which the share of failing ones is computed.

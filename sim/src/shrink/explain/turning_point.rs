@@ -11,12 +11,10 @@ use std::sync::Arc;
 use litemap::LiteMap;
 
 use super::REROLLS;
-use crate::base::failure::{Failure, FailureKind};
-use crate::plan::error::PlanError;
-use crate::run::any_world::AnyWorld;
-use crate::subject::adapter::AnyPlan;
-
-use crate::plan::decisions::Decisions;
+use crate::base::{Failure, FailureKind};
+use crate::plan::{Decisions, PlanError};
+use crate::run::AnyWorld;
+use crate::subject::AnyPlan;
 
 /// How many of several runs fail in the same way.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -24,11 +24,9 @@ pub(crate) use typed::Adapter;
 pub(crate) use views::{AnyDisk, AnyNode, DiskChange, DiskState, Shown};
 
 use super::{Claim, LeadershipMessage, LogEntry, Observation, RequestId, Response, Setup, Silence};
-use crate::base::choices::Choice;
-use crate::base::node::{NodeId, NodeSet, PerNode};
+use crate::base::{Choice, NodeId, NodeSet, PerNode};
 use crate::linearizability::{Access, Outcome};
-use crate::plan::faults::WriteError;
-use crate::plan::operation::Operation;
+use crate::plan::{Operation, WriteError};
 
 /// The values of one run whose types only the subject knows. A function that takes a handle by value removes its value.
 pub(crate) trait AnyAdapter {

@@ -1,7 +1,7 @@
 //! The outputs of a step: they put each value into the adapter, and pass its handle on to the simulator.
 
 use super::{Adapter, Driver, Shown};
-use crate::base::node::{NodeId, NodeSet};
+use crate::base::{NodeId, NodeSet};
 use crate::subject::{Disk, Outputs, RequestId, Response, Subject};
 
 /// The simulator as `node` sees it in a step.

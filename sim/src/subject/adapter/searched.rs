@@ -3,9 +3,8 @@
 use std::marker::PhantomData;
 
 use super::{Adapter, AnyAdapter, AnySettings, Handle};
-use crate::base::fingerprint::Fingerprint;
-use crate::base::node::NodeId;
-use crate::subject::explorable::Explorable;
+use crate::base::{Fingerprint, NodeId};
+use crate::subject::Explorable;
 
 /// Makes the adapters of a search, on any thread.
 pub(crate) trait SearchedSubject: Sync {

@@ -6,8 +6,7 @@ use super::{
     AnyAdapter, AnyDisk, AnyInput, AnyNode, AnySettings, Command, DiskChange, Driver, ElectionRules, Handle,
     Leadership, Shown,
 };
-use crate::base::choices::Choice;
-use crate::base::node::{MAX_NODES, NodeId, NodeSet, PerNode};
+use crate::base::{Choice, MAX_NODES, NodeId, NodeSet, PerNode};
 use crate::linearizability::Outcome;
 use crate::subject::{Disk, Input, LogEntry, Observation, RequestId, Setup, Subject};
 

@@ -1,8 +1,6 @@
 //! One node and one disk of any subject, as the simulator and the checkers read them.
 
-use crate::base::choices::Choice;
-use crate::base::membership::Membership;
-use crate::base::node::{NodeId, NodeSet, PerNode};
+use crate::base::{Choice, Membership, NodeId, NodeSet, PerNode};
 use crate::subject::{Disk, LogEntry, Observation, Subject, TermAndVote};
 
 /// A running node. Most functions are those of [`Subject`].

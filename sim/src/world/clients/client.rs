@@ -1,10 +1,8 @@
 //! The clients of a run.
 
-use crate::base::choices::{Choice, Choices, Kind};
-use crate::base::node::NodeId;
+use crate::base::{Choice, Choices, Kind, NodeId};
 use crate::plan::{Clients, Network};
-use crate::subject::RequestId;
-use crate::subject::adapter::{AnyAdapter, Command};
+use crate::subject::{AnyAdapter, Command, RequestId};
 
 /// One client. It sends one request at a time, unless it is a [`Stream`](Clients::Stream).
 #[derive(Clone, Debug)]

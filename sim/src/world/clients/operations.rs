@@ -1,17 +1,16 @@
 //! What operators ask the cluster to do while the faults last.
 
-use crate::base::node::NodeSet;
-use crate::plan::operation::Operation;
-use crate::subject::adapter::AnyAdapter;
+use crate::base::NodeSet;
+use crate::plan::Operation;
+use crate::subject::AnyAdapter;
 use crate::trace::{Source, What};
-use crate::world::Simulator;
-use crate::world::facts::{Checked, Observer};
+use crate::world::{Checked, Observer, Simulator};
 
 impl<O: Observer> Simulator<O> {
     /// An operator asks the leader for the operation with this number in the plan. The operation is dropped if no node
     /// leads, or if the disks of the new leader or of all new voters are destroyed.
     #[inline(never)]
-    pub(in crate::world) fn operator_asks(&mut self, adapter: &mut dyn AnyAdapter, number: usize) -> Checked {
+    pub(crate) fn operator_asks(&mut self, adapter: &mut dyn AnyAdapter, number: usize) -> Checked {
         if self.is_healed() {
             return Ok(());
         }

@@ -1,25 +1,20 @@
 //! Clients' requests: how they are drawn, sent, repeated, and delivered to a node.
 
-use crate::base::failure::{FailureKind, Violation};
-use crate::base::node::NodeId;
-use crate::plan::Clients;
-use crate::plan::faults::FaultClass;
-use crate::subject::adapter::{AnyAdapter, Command};
-use crate::subject::{LogEntry, RequestId, Role};
+use crate::base::{FailureKind, NodeId, Violation};
+use crate::plan::{Clients, FaultClass};
+use crate::subject::{AnyAdapter, Command, LogEntry, RequestId, Role};
 use crate::trace::{Request, Source, What};
-use crate::world::Simulator;
-use crate::world::event::{ClientRequest, Event};
-use crate::world::facts::{Checked, Observer, Question};
+use crate::world::{Checked, ClientRequest, Event, Observer, Question, Simulator};
 
 /// How often a command is drawn anew where only a read, or only a write, will do. A subject may have no such command.
-pub(in crate::world) const MOST_DRAWS: u32 = 100;
+pub(crate) const MOST_DRAWS: u32 = 100;
 
 impl<O: Observer> Simulator<O> {
     // ---- New requests ----
 
     /// It is time for a client to send its next request.
     #[inline(never)]
-    pub(in crate::world) fn client_wakes(&mut self, adapter: &mut dyn AnyAdapter, client: u16) -> Checked {
+    pub(crate) fn client_wakes(&mut self, adapter: &mut dyn AnyAdapter, client: u16) -> Checked {
         if self.is_healed() {
             if self.is_probe(client) {
                 self.send_probe(adapter);
@@ -83,7 +78,7 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// Draws the next request of a client, and reports it to the observer.
-    pub(in crate::world) fn new_request(&mut self, adapter: &mut dyn AnyAdapter, client: u16) -> ClientRequest {
+    pub(crate) fn new_request(&mut self, adapter: &mut dyn AnyAdapter, client: u16) -> ClientRequest {
         let id = self.clients[usize::from(client)].begin();
         let mut command = self.draw_command(adapter, id);
         if self.is_probe(client)
@@ -105,7 +100,7 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// Draws the command of a request, or takes it from the tape.
-    pub(in crate::world) fn draw_command(&mut self, adapter: &mut dyn AnyAdapter, id: RequestId) -> Command {
+    pub(crate) fn draw_command(&mut self, adapter: &mut dyn AnyAdapter, id: RequestId) -> Command {
         let choice = &mut self.clients[usize::from(id.client)].choice;
         if let Some(taped) = &mut self.taped {
             *choice = taped.command(id, choice);
@@ -121,7 +116,7 @@ impl<O: Observer> Simulator<O> {
 
     /// The node that leads the latest term, as far as the running nodes know. Operators ask this node. `None` if no
     /// node leads. A node that is down, paused, or in the middle of a step does not count.
-    pub(in crate::world) fn current_leader(&self) -> Option<NodeId> {
+    pub(crate) fn current_leader(&self) -> Option<NodeId> {
         NodeId::all(self.cluster.plan.nodes)
             .filter(|node| self.cluster.seen(*node).role == Role::Leader)
             .filter(|node| self.cluster.running.contains(*node) && !self.paused.contains(*node))
@@ -129,7 +124,7 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// True if a tape names every request of the clients, so that they send no others.
-    pub(in crate::world) fn has_taped_requests(&self) -> bool {
+    pub(crate) fn has_taped_requests(&self) -> bool {
         self.taped.as_ref().is_some_and(|taped| taped.has_all_requests())
     }
 
@@ -167,7 +162,7 @@ impl<O: Observer> Simulator<O> {
 
     /// Sends the request that a client still waits for once more: to the leader if the client knows one, or to any
     /// node.
-    pub(in crate::world) fn repeat_request(&mut self, adapter: &mut dyn AnyAdapter, id: RequestId, command: Command) {
+    pub(crate) fn repeat_request(&mut self, adapter: &mut dyn AnyAdapter, id: RequestId, command: Command) {
         let to = self.clients[usize::from(id.client)].target(self.cluster.plan.nodes);
         let request = self.make_request(adapter, id, command, true);
         self.send_request(adapter, to, request);
@@ -175,7 +170,7 @@ impl<O: Observer> Simulator<O> {
 
     /// Makes a request of a client's command, and reports it to the observer. `is_repeated` is true if the client has
     /// asked for this command before.
-    pub(in crate::world) fn make_request(
+    pub(crate) fn make_request(
         &mut self,
         adapter: &dyn AnyAdapter,
         id: RequestId,
@@ -194,7 +189,7 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// Notes in the trace that a client sends a request to `to`. `is_lost` is true if the request never arrives.
-    pub(in crate::world) fn trace_request(
+    pub(crate) fn trace_request(
         &mut self,
         adapter: &dyn AnyAdapter,
         to: NodeId,
@@ -209,7 +204,7 @@ impl<O: Observer> Simulator<O> {
 
     /// A request arrives at the node `to`. It is lost if the node is down or cut off from the clients.
     #[inline(never)]
-    pub(in crate::world) fn deliver_request(
+    pub(crate) fn deliver_request(
         &mut self,
         adapter: &mut dyn AnyAdapter,
         to: NodeId,

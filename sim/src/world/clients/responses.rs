@@ -1,20 +1,17 @@
 //! Answers to clients, and what a client does when an answer arrives or does not arrive in time.
 
-use crate::base::node::NodeId;
+use crate::base::NodeId;
 use crate::plan::Clients;
-use crate::subject::adapter::AnyAdapter;
-use crate::subject::{RequestId, Response};
+use crate::subject::{AnyAdapter, RequestId, Response};
 use crate::trace::{Source, What};
-use crate::world::Simulator;
-use crate::world::event::{AnswerText, Event};
-use crate::world::facts::{Answered, Checked, Observer};
+use crate::world::{AnswerText, Answered, Checked, Event, Observer, Simulator};
 
 impl<O: Observer> Simulator<O> {
     // ---- From the node to the client ----
 
     /// Reports the answers that `node` gave in the step that has just ended, and sends them to the clients.
     #[inline(never)]
-    pub(in crate::world) fn send_responses(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Checked {
+    pub(crate) fn send_responses(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Checked {
         let mut responses = std::mem::take(&mut self.unfinished.responses);
         for (id, response, is_read) in responses.drain(..) {
             let Some(subject) = adapter.node(node) else { break };
@@ -49,7 +46,7 @@ impl<O: Observer> Simulator<O> {
 
     /// The answer to request `id` arrives at the client.
     #[inline(never)]
-    pub(in crate::world) fn receive_response(&mut self, id: RequestId, response: &Response<AnswerText>) {
+    pub(crate) fn receive_response(&mut self, id: RequestId, response: &Response<AnswerText>) {
         let RequestId { client, number } = id;
         let answer = || What::Answer { client, number, says: response.to_string() };
         self.trace.note(self.cluster.now_ns, None, Source::Answered(id), answer);
@@ -109,7 +106,7 @@ impl<O: Observer> Simulator<O> {
     /// A client has waited long enough for the answer to this attempt. It repeats the request or gives it up. Nothing
     /// happens if it has repeated the request since, or has an answer.
     #[inline(never)]
-    pub(in crate::world) fn request_times_out(&mut self, adapter: &mut dyn AnyAdapter, id: RequestId, attempt: u32) {
+    pub(crate) fn request_times_out(&mut self, adapter: &mut dyn AnyAdapter, id: RequestId, attempt: u32) {
         let RequestId { client, number } = id;
         let place = usize::from(client);
         if self.is_stream(client) {

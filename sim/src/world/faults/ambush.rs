@@ -1,17 +1,15 @@
 //! Faults with a [`Trigger`]: they wait for a moment of the run, such as the start of a write, and strike when it
 //! comes.
 
-use crate::base::node::{NodeId, NodeSet};
-use crate::plan::faults::{Aim, Moment, Trigger};
+use crate::base::{NodeId, NodeSet};
+use crate::plan::{Aim, Moment, Trigger};
 use crate::subject::Role;
 use crate::trace::Source;
-use crate::world::Simulator;
-use crate::world::event::Event;
-use crate::world::facts::Observer;
+use crate::world::{Event, Observer, Simulator};
 
 /// All faults that wait for their moment.
 #[derive(Clone, Debug, Default)]
-pub(in crate::world) struct Ambushes {
+pub(crate) struct Ambushes {
     waiting: Vec<WaitingFault>,
     /// The [bits](Moment::bit) of all moments that a fault waits for. Mostly 0: then the simulator looks for no moment.
     awaited: u32,
@@ -31,23 +29,23 @@ struct WaitingFault {
 
 impl Ambushes {
     /// Lets the fault with this number wait for its trigger.
-    pub(in crate::world) fn add(&mut self, number: usize, trigger: Trigger) {
+    pub(crate) fn add(&mut self, number: usize, trigger: Trigger) {
         self.waiting.push(WaitingFault { number, trigger, remaining: trigger.nth });
         self.awaited |= trigger.moment.bit();
     }
 
     /// Removes all faults. They never strike.
-    pub(in crate::world) fn clear(&mut self) {
+    pub(crate) fn clear(&mut self) {
         *self = Self::default();
     }
 
     /// True if a fault waits for a moment that shows in the role or the commit index of a node.
-    pub(in crate::world) fn watch_leaders(&self) -> bool {
+    pub(crate) fn watch_leaders(&self) -> bool {
         self.awaited & (Moment::LeaderElected.bit() | Moment::LeaderCommits.bit()) != 0
     }
 
     /// True if a fault waits for [`Moment::Disturbed`].
-    pub(in crate::world) fn watch_candidates(&self) -> bool {
+    pub(crate) fn watch_candidates(&self) -> bool {
         self.awaited & Moment::Disturbed.bit() != 0
     }
 
@@ -69,7 +67,7 @@ impl Ambushes {
     }
 
     /// Sets the moments that held messages wait for.
-    pub(in crate::world) fn set_releasing(&mut self, moments: impl Iterator<Item = Moment>) {
+    pub(crate) fn set_releasing(&mut self, moments: impl Iterator<Item = Moment>) {
         self.releasing = moments.fold(0, |bits, moment| bits | moment.bit());
         self.update_awaited();
     }
@@ -83,7 +81,7 @@ impl<O: Observer> Simulator<O> {
     /// Lets the faults strike that wait for `moment`, which has come at `node`. `peer` is the other node that the
     /// moment is about, such as the receiver of a message. Where there is none, it is `node` too.
     #[inline]
-    pub(in crate::world) fn notice(&mut self, moment: Moment, node: NodeId, peer: NodeId) {
+    pub(crate) fn notice(&mut self, moment: Moment, node: NodeId, peer: NodeId) {
         if self.ambushes.awaited != 0 && self.ambushes.awaited & moment.bit() != 0 {
             self.trigger_faults(moment, node, peer);
         }

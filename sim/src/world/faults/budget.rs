@@ -4,8 +4,7 @@
 //! other disks. And no node may return under its old id after it has lost what it had promised. The code that draws
 //! faults cannot know when this is so. Here it is known, because all disks are visible.
 
-use crate::base::membership::Membership;
-use crate::base::node::NodeSet;
+use crate::base::{Membership, NodeSet};
 
 /// The nodes that have lost what they had promised to keep.
 #[derive(Clone, Debug, Default)]

@@ -1,15 +1,14 @@
 //! Clocks that are set, stopped and started again. Afterwards a node's deadline comes at another time.
 
-use crate::base::node::{NodeId, NodeSet};
-use crate::plan::faults::FaultClass;
-use crate::subject::adapter::AnyAdapter;
+use crate::base::{NodeId, NodeSet};
+use crate::plan::FaultClass;
+use crate::subject::AnyAdapter;
 use crate::trace::Source;
-use crate::world::Simulator;
-use crate::world::facts::Observer;
+use crate::world::{Observer, Simulator};
 
 impl<O: Observer> Simulator<O> {
     /// Sets the clocks of `nodes` forward by `by_ns`, or back if that is negative.
-    pub(in crate::world) fn set_clocks(&mut self, adapter: &dyn AnyAdapter, nodes: NodeSet, by_ns: i64) {
+    pub(crate) fn set_clocks(&mut self, adapter: &dyn AnyAdapter, nodes: NodeSet, by_ns: i64) {
         let class = if by_ns < 0 { FaultClass::ClockBackward } else { FaultClass::ClockForward };
         for node in self.cluster.members(nodes) {
             self.cluster.clocks[node].step(self.cluster.now_ns, by_ns);
@@ -19,7 +18,7 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// Stops the clocks of `nodes`.
-    pub(in crate::world) fn stop_clocks(&mut self, adapter: &dyn AnyAdapter, nodes: NodeSet) {
+    pub(crate) fn stop_clocks(&mut self, adapter: &dyn AnyAdapter, nodes: NodeSet) {
         for node in self.cluster.members(nodes) {
             self.cluster.clocks[node].freeze(self.cluster.now_ns);
             self.reset_alarm(adapter, node);
@@ -28,13 +27,13 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// Starts the clock of `node` again, if it is stopped.
-    pub(in crate::world) fn restart_clock(&mut self, adapter: &dyn AnyAdapter, node: NodeId) {
+    pub(crate) fn restart_clock(&mut self, adapter: &dyn AnyAdapter, node: NodeId) {
         self.cluster.clocks[node].thaw(self.cluster.now_ns);
         self.reset_alarm(adapter, node);
     }
 
     /// Recomputes when `node` is woken. Called when its clock has changed, and when it goes on after a pause.
-    pub(in crate::world) fn reset_alarm(&mut self, adapter: &dyn AnyAdapter, node: NodeId) {
+    pub(crate) fn reset_alarm(&mut self, adapter: &dyn AnyAdapter, node: NodeId) {
         if self.paused.contains(node) {
             return;
         }

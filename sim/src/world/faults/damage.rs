@@ -3,22 +3,16 @@
 //! A node whose disk is destroyed never returns. That happens only where the cluster survives it
 //! ([`can_lose`](Simulator::can_lose)).
 
-use crate::base::choices::Choice;
-use crate::base::failure::Violation;
-use crate::base::node::{NodeId, NodeSet};
-use crate::plan::faults::FaultClass;
-use crate::plan::operation::Operation;
-use crate::subject::adapter::{AnyAdapter, DiskState};
-use crate::world::Simulator;
-use crate::world::event::Event;
-use crate::world::facts::{Checked, Observer};
-use crate::world::nodes::host::FOR_GOOD;
+use crate::base::{Choice, NodeId, NodeSet, Violation};
+use crate::plan::{FaultClass, Operation};
+use crate::subject::{AnyAdapter, DiskState};
+use crate::world::{Checked, Event, FOR_GOOD, Observer, Simulator};
 
 impl<O: Observer> Simulator<O> {
     // ---- Slow disks ----
 
     /// Adds up to `extra_ns` to each write of `nodes` that starts in the next `for_ns`.
-    pub(in crate::world) fn slow_disks(&mut self, nodes: NodeSet, extra_ns: u64, for_ns: u64) {
+    pub(crate) fn slow_disks(&mut self, nodes: NodeSet, extra_ns: u64, for_ns: u64) {
         for node in self.cluster.members(nodes) {
             self.hosts[node].slow = Some((extra_ns, self.cluster.now_ns.saturating_add(for_ns)));
         }
@@ -26,7 +20,7 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// Lets no write of `nodes` complete in the next `for_ns`.
-    pub(in crate::world) fn stall_disks(&mut self, nodes: NodeSet, for_ns: u64) {
+    pub(crate) fn stall_disks(&mut self, nodes: NodeSet, for_ns: u64) {
         for node in self.cluster.members(nodes) {
             let host = &mut self.hosts[node];
             host.stalled_until_ns = host.stalled_until_ns.max(self.cluster.now_ns.saturating_add(for_ns));
@@ -37,11 +31,7 @@ impl<O: Observer> Simulator<O> {
 
     /// Destroys the disk of `node`, and takes the node down. Returns false if that cannot be now: the node is down, no
     /// other node could replace it, or the cluster would not survive it.
-    pub(in crate::world) fn wipe(
-        &mut self,
-        adapter: &mut dyn AnyAdapter,
-        node: NodeId,
-    ) -> Result<bool, Box<Violation>> {
+    pub(crate) fn wipe(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Result<bool, Box<Violation>> {
         if self.hosts[node].downed_by.is_some() || self.find_spare_node().is_none() || !self.can_lose(adapter, node) {
             return Ok(false);
         }
@@ -63,7 +53,7 @@ impl<O: Observer> Simulator<O> {
 
     /// An operator asks the leader to replace `gone` by a spare node. Called again every `ask_every_ns`, until `gone`
     /// is no member any more. `fault` is the number of the fault that destroyed its disk.
-    pub(in crate::world) fn replace(
+    pub(crate) fn replace(
         &mut self,
         adapter: &mut dyn AnyAdapter,
         gone: NodeId,
@@ -96,7 +86,7 @@ impl<O: Observer> Simulator<O> {
 
     /// Crashes `node`, and removes the end of its durable log. Does nothing if the node is down or writing, or if the
     /// other nodes need its log: a quorum of them must have everything that is committed.
-    pub(in crate::world) fn lose_log(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, fault: usize) -> Checked {
+    pub(crate) fn lose_log(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, fault: usize) -> Checked {
         let host = &self.hosts[node];
         let is_busy = host.downed_by.is_some() || !host.writes.is_empty();
         if is_busy || !self.cluster.can_do_without(adapter, self.damage_budget.gone(), node) {
@@ -118,7 +108,7 @@ impl<O: Observer> Simulator<O> {
 
     /// Crashes `node`, and damages a record on its disk. Returns false if the node is down, or if the cluster would not
     /// survive its loss.
-    pub(in crate::world) fn rot(
+    pub(crate) fn rot(
         &mut self,
         adapter: &mut dyn AnyAdapter,
         node: NodeId,
@@ -140,7 +130,7 @@ impl<O: Observer> Simulator<O> {
 
     /// Calls `draw` with the random numbers that decide how the disk of `node` is damaged, or with those that a tape
     /// names.
-    pub(in crate::world) fn draw_damage<T>(&mut self, node: NodeId, draw: impl FnOnce(&mut Choice) -> T) -> T {
+    pub(crate) fn draw_damage<T>(&mut self, node: NodeId, draw: impl FnOnce(&mut Choice) -> T) -> T {
         let mut choice = self.hosts[node].crash_choice.stream().clone();
         if let Some(taped) = &mut self.taped {
             choice = taped.damage(node, &choice);
@@ -154,7 +144,7 @@ impl<O: Observer> Simulator<O> {
 
     /// From now on the disk of `node` may report writes as durable that are not. Returns false if the node is down, or
     /// its disk lies already.
-    pub(in crate::world) fn begin_lie(&mut self, adapter: &dyn AnyAdapter, node: NodeId) -> bool {
+    pub(crate) fn begin_lie(&mut self, adapter: &dyn AnyAdapter, node: NodeId) -> bool {
         let host = &mut self.hosts[node];
         if host.downed_by.is_some() || host.disk_before_lie.is_some() {
             return false;
@@ -164,13 +154,13 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// Crashes `node`, whose disk has lied long enough. Does nothing if an earlier crash has revealed the lie.
-    pub(in crate::world) fn end_lie(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Checked {
+    pub(crate) fn end_lie(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Checked {
         if self.hosts[node].disk_before_lie.is_some() { self.crash(adapter, node, FOR_GOOD) } else { Ok(()) }
     }
 
     /// Called when `node` has crashed. If its disk has lied about a term, a vote or log entries, the disk is destroyed,
     /// provided that the cluster survives that. If not, the disk turns out to have written everything.
-    pub(in crate::world) fn reveal_lie(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Checked {
+    pub(crate) fn reveal_lie(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Checked {
         let Some(before) = self.hosts[node].disk_before_lie.take() else { return Ok(()) };
         let now = adapter.disk(node).state();
         let has_lied = before.last_index != now.last_index || before.term_and_vote != now.term_and_vote;
@@ -204,7 +194,7 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// Destroys the disk of `node`, which is down and never starts again.
-    pub(in crate::world) fn lose_for_good(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Checked {
+    pub(crate) fn lose_for_good(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Checked {
         self.damage_budget.lose(NodeSet::default().with(node));
         let host = &mut self.hosts[node];
         (host.downed_by, host.disk_before_lie, host.is_rotten) = (Some(FOR_GOOD), None, false);
@@ -216,7 +206,7 @@ impl<O: Observer> Simulator<O> {
 
     /// Called when the faults end. Nodes with a damaged record on their disks never start again. Disks that lie turn
     /// out to have written everything.
-    pub(in crate::world) fn settle_damage(&mut self, adapter: &mut dyn AnyAdapter) -> Checked {
+    pub(crate) fn settle_damage(&mut self, adapter: &mut dyn AnyAdapter) -> Checked {
         for node in NodeId::all(self.cluster.plan.nodes) {
             if self.hosts[node].is_rotten {
                 self.lose_for_good(adapter, node)?;
@@ -227,7 +217,7 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// Lets the disk and the clock of `node` work normally from now on.
-    pub(in crate::world) fn repair(&mut self, adapter: &dyn AnyAdapter, node: NodeId) {
+    pub(crate) fn repair(&mut self, adapter: &dyn AnyAdapter, node: NodeId) {
         let host = &mut self.hosts[node];
         (host.slow, host.failing) = (None, None);
         let now_ns = self.cluster.now_ns;

@@ -1,20 +1,16 @@
 //! Faults: when each starts, what it does, and how it ends.
 
-use crate::base::failure::Violation;
-use crate::plan::faults::Fault;
-use crate::plan::faults::FaultClass;
-use crate::plan::faults::class_of;
-use crate::subject::adapter::AnyAdapter;
+use crate::base::Violation;
+use crate::plan::{Fault, FaultClass, class_of};
+use crate::subject::AnyAdapter;
 use crate::trace::{Source, What};
-use crate::world::Simulator;
-use crate::world::event::Event;
-use crate::world::facts::{Checked, Observer};
 use crate::world::network::holds::Hold;
+use crate::world::{Checked, Event, Observer, Simulator};
 
 impl<O: Observer> Simulator<O> {
     /// The time of a fault in the plan has come. The fault strikes, or begins to wait for its trigger.
     #[inline(never)]
-    pub(in crate::world) fn fault_starts(&mut self, adapter: &mut dyn AnyAdapter, number: usize) -> Checked {
+    pub(crate) fn fault_starts(&mut self, adapter: &mut dyn AnyAdapter, number: usize) -> Checked {
         if self.is_healed() {
             return Ok(());
         }
@@ -27,7 +23,7 @@ impl<O: Observer> Simulator<O> {
 
     /// A fault strikes whose trigger has fired.
     #[inline(never)]
-    pub(in crate::world) fn fault_strikes(&mut self, adapter: &mut dyn AnyAdapter, number: usize) -> Checked {
+    pub(crate) fn fault_strikes(&mut self, adapter: &mut dyn AnyAdapter, number: usize) -> Checked {
         if self.is_healed() {
             return Ok(());
         }
@@ -154,7 +150,7 @@ impl<O: Observer> Simulator<O> {
 
     /// Undoes what a fault has done. After a [`Wipe`](Fault::Wipe), the operator asks for a replacement instead.
     #[inline(never)]
-    pub(in crate::world) fn fault_ends(&mut self, adapter: &mut dyn AnyAdapter, number: usize) -> Checked {
+    pub(crate) fn fault_ends(&mut self, adapter: &mut dyn AnyAdapter, number: usize) -> Checked {
         // From here on, nodes outside the healed set stay broken until the run ends.
         if self.is_healed() {
             return Ok(());

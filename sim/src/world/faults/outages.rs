@@ -1,15 +1,10 @@
 //! Nodes that crash, restart, and are paused.
 
-use crate::base::node::{MAX_NODES, NodeId, NodeSet};
-use crate::plan::faults::FaultClass;
-use crate::plan::faults::Moment;
-use crate::subject::adapter::AnyAdapter;
-use crate::world::Simulator;
-use crate::world::event::Event;
-use crate::world::facts::{Checked, Observer};
-use crate::world::nodes::host::NEVER;
-
+use crate::base::{MAX_NODES, NodeId, NodeSet};
+use crate::plan::{FaultClass, Moment};
+use crate::subject::AnyAdapter;
 use crate::trace::{Change, Source, What};
+use crate::world::{Checked, Event, NEVER, Observer, Simulator};
 
 /// `fault` is the number of a fault in the plan, or [`FOR_GOOD`](crate::world::nodes::host::FOR_GOOD). A node that it
 /// takes down or pauses comes back when the same fault ends.
@@ -17,12 +12,12 @@ impl<O: Observer> Simulator<O> {
     // ---- Crashes ----
 
     /// The power of the node's machine fails. Only durable writes are left.
-    pub(in crate::world) fn crash(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, fault: usize) -> Checked {
+    pub(crate) fn crash(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, fault: usize) -> Checked {
         self.take_down(adapter, node, fault, false)
     }
 
     /// The node's process is killed. Its machine keeps running, and with it the page cache.
-    pub(in crate::world) fn kill(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, fault: usize) -> Checked {
+    pub(crate) fn kill(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, fault: usize) -> Checked {
         self.take_down(adapter, node, fault, self.cluster.subject.has_cache)
     }
 
@@ -79,7 +74,7 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// Restarts `node` if `fault` took it down.
-    pub(in crate::world) fn restart(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, fault: usize) -> Checked {
+    pub(crate) fn restart(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, fault: usize) -> Checked {
         let host = &mut self.hosts[node];
         if host.downed_by != Some(fault) {
             return Ok(());
@@ -92,7 +87,7 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// Crashes `nodes` at the same time, and schedules the restart of each after its own time in `down_ns`.
-    pub(in crate::world) fn crash_together(
+    pub(crate) fn crash_together(
         &mut self,
         adapter: &mut dyn AnyAdapter,
         fault: usize,
@@ -113,12 +108,7 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// Restarts one of the nodes that [`crash_together`](Self::crash_together) took down.
-    pub(in crate::world) fn node_restarts(
-        &mut self,
-        adapter: &mut dyn AnyAdapter,
-        node: NodeId,
-        fault: usize,
-    ) -> Checked {
+    pub(crate) fn node_restarts(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, fault: usize) -> Checked {
         if self.is_healed() {
             return Ok(());
         }
@@ -132,7 +122,7 @@ impl<O: Observer> Simulator<O> {
 
     /// Crashes `node` for a rolling upgrade. It restarts when the fault with the number `fault` ends, with other settings
     /// if the protocol allows that. Does nothing if the node is down already.
-    pub(in crate::world) fn upgrade(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, fault: usize) -> Checked {
+    pub(crate) fn upgrade(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, fault: usize) -> Checked {
         let host = &mut self.hosts[node];
         if host.downed_by.is_some() {
             return Ok(());
@@ -148,7 +138,7 @@ impl<O: Observer> Simulator<O> {
     // ---- Pauses ----
 
     /// Pauses the process of `node`, unless it is down or paused already. Messages and writes wait for it.
-    pub(in crate::world) fn pause(&mut self, node: NodeId, fault: usize) {
+    pub(crate) fn pause(&mut self, node: NodeId, fault: usize) {
         let host = &mut self.hosts[node];
         if host.downed_by.is_none() && host.paused_by.is_none() {
             host.paused_by = Some(fault);
@@ -160,7 +150,7 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// Lets `node` go on if `fault` paused it.
-    pub(in crate::world) fn resume(&mut self, adapter: &dyn AnyAdapter, node: NodeId, fault: usize) {
+    pub(crate) fn resume(&mut self, adapter: &dyn AnyAdapter, node: NodeId, fault: usize) {
         let host = &mut self.hosts[node];
         if host.paused_by != Some(fault) {
             return;

@@ -1,9 +1,8 @@
 //! How long a healed set may take to settle.
 
-use crate::base::node::NodeSet;
-use crate::plan::heal::Heal;
-use crate::world::Simulator;
-use crate::world::facts::Observer;
+use crate::base::NodeSet;
+use crate::plan::Heal;
+use crate::world::{Observer, Simulator};
 
 /// The healed set must settle within this many longest election timeouts, plus the time for what is under way when the
 /// faults end, and for what must be sent again.

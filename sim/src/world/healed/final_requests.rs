@@ -2,13 +2,9 @@
 
 use super::HealedPhase;
 use super::phase::{Demand, FinalRequest};
-use crate::base::node::NodeId;
-use crate::subject::RequestId;
-use crate::subject::adapter::{AnyAdapter, Command};
-use crate::world::Simulator;
-use crate::world::clients::requests::MOST_DRAWS;
-use crate::world::event::Event;
-use crate::world::facts::Observer;
+use crate::base::NodeId;
+use crate::subject::{AnyAdapter, Command, RequestId};
+use crate::world::{Event, MOST_DRAWS, Observer, Simulator};
 
 impl<O: Observer> Simulator<O> {
     /// Sends a request to each voter of the settled healed set. The leader also gets a write after one election
@@ -63,12 +59,7 @@ impl<O: Observer> Simulator<O> {
     ///
     /// A leader may refuse a write or a read because it is busy, for example with a change of members that has begun
     /// since. Then it gets another request, as long as there is time for an answer.
-    pub(in crate::world) fn note_answer_after_faults(
-        &mut self,
-        adapter: &mut dyn AnyAdapter,
-        id: RequestId,
-        is_done: bool,
-    ) {
+    pub(crate) fn note_answer_after_faults(&mut self, adapter: &mut dyn AnyAdapter, id: RequestId, is_done: bool) {
         let Some(phase) = &mut self.healed_phase else { return };
         let (election_timeout_ns, requests) = (phase.election_timeout_ns, &mut phase.final_requests);
         let Some(place) = requests.iter().position(|request| request.id == id) else { return };

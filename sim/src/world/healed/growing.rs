@@ -5,14 +5,10 @@
 
 use super::HealedPhase;
 use super::load::Part;
-use crate::base::choices::Kind;
-use crate::base::node::NodeId;
-use crate::plan::operation::Operation;
-use crate::subject::adapter::AnyAdapter;
-use crate::world::Simulator;
-use crate::world::clients::client::Client;
-use crate::world::event::Event;
-use crate::world::facts::Observer;
+use crate::base::{Kind, NodeId};
+use crate::plan::Operation;
+use crate::subject::AnyAdapter;
+use crate::world::{Client, Event, Observer, Simulator};
 
 /// In this many of a million cases where the healed set can grow at once, it does. In the others, voters are removed
 /// first.
@@ -25,7 +21,7 @@ const MOST_LACKING: u64 = 64;
 
 /// A node that an operator has asked a vote for.
 #[derive(Clone, Copy, Debug)]
-pub(in crate::world) struct Newcomer {
+pub(crate) struct Newcomer {
     node: NodeId,
     /// The number of the client that writes all the time.
     client: u16,
@@ -70,7 +66,7 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// True if `client` is the one that writes all the time.
-    pub(in crate::world) fn is_busy_client(&self, client: u16) -> bool {
+    pub(crate) fn is_busy_client(&self, client: u16) -> bool {
         self.newcomer().is_some_and(|newcomer| newcomer.client == client)
     }
 
@@ -84,7 +80,7 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// Sends the next write of the busy client to the leader, before the last one can have reached the newcomer.
-    pub(in crate::world) fn send_busy_write(&mut self, adapter: &mut dyn AnyAdapter) {
+    pub(crate) fn send_busy_write(&mut self, adapter: &mut dyn AnyAdapter) {
         let (Some(Newcomer { client, .. }), Some(leader)) = (self.newcomer(), self.current_leader()) else { return };
         let Some(HealedPhase { election_timeout_ns, .. }) = self.healed_phase else { return };
         let network = self.client_network();

@@ -4,13 +4,9 @@
 //! promotion.
 
 use super::HealedPhase;
-use crate::base::choices::Kind;
-use crate::base::node::NodeId;
-use crate::subject::adapter::AnyAdapter;
-use crate::world::Simulator;
-use crate::world::clients::client::Client;
-use crate::world::event::Event;
-use crate::world::facts::{Checked, Observer};
+use crate::base::{Kind, NodeId};
+use crate::subject::AnyAdapter;
+use crate::world::{Checked, Client, Event, Observer, Simulator};
 
 /// Promotions and leaders with a hung disk usually have load, and the rest has none. In this many of a million cases, it is
 /// the other way round. Both are needed, because a write can also repair what is stuck.
@@ -23,7 +19,7 @@ const MOST_UNCOMMITTED: u64 = 12;
 
 /// A client that writes until the healed set has reached a goal.
 #[derive(Clone, Copy, Debug)]
-pub(in crate::world) struct Load {
+pub(crate) struct Load {
     client: u16,
     pause_ns: u64,
     goal: Goal,
@@ -106,13 +102,13 @@ impl<O: Observer> Simulator<O> {
         }
     }
 
-    pub(in crate::world) fn is_loading_client(&self, client: u16) -> bool {
+    pub(crate) fn is_loading_client(&self, client: u16) -> bool {
         self.healed_phase.as_ref().and_then(|phase| phase.load).is_some_and(|load| load.client == client)
     }
 
     /// Sends the next write. If the goal is reached, ends the load instead, and gives the healed set time for what is
     /// left.
-    pub(in crate::world) fn continue_load(&mut self, adapter: &mut dyn AnyAdapter) {
+    pub(crate) fn continue_load(&mut self, adapter: &mut dyn AnyAdapter) {
         let Some(HealedPhase { load: Some(Load { client, pause_ns, .. }), hung, .. }) = self.healed_phase else {
             return;
         };

@@ -1,11 +1,10 @@
 //! Adapts the healed set when the configuration of the cluster changes.
 
 use super::HealedPhase;
-use crate::base::node::{NodeId, NodeSet};
-use crate::plan::heal::Outside;
-use crate::subject::adapter::AnyAdapter;
-use crate::world::Simulator;
-use crate::world::facts::{Checked, Observer};
+use crate::base::{NodeId, NodeSet};
+use crate::plan::Outside;
+use crate::subject::AnyAdapter;
+use crate::world::{Checked, Observer, Simulator};
 
 impl<O: Observer> Simulator<O> {
     /// Lets a node that gets a vote join the healed set if it works normally, and lets a node that loses its vote leave

@@ -20,20 +20,13 @@ mod probe;
 mod quorums;
 mod settling;
 
-pub(in crate::world) use phase::HealedPhase;
+pub(crate) use phase::HealedPhase;
 
-use super::Simulator;
-use super::clients::client::Client;
-use super::facts::{Checked, Observer};
-use super::nodes::host::FOR_GOOD;
-use crate::base::choices::Kind;
-use crate::base::failure::Violation;
-use crate::base::node::{NodeId, NodeSet};
-use crate::plan::faults::Fault;
-use crate::plan::faults::FaultClass;
-use crate::plan::heal::{Heal, Outside};
-use crate::subject::adapter::AnyAdapter;
+use crate::base::{Kind, NodeId, NodeSet, Violation};
+use crate::plan::{Fault, FaultClass, Heal, Outside};
+use crate::subject::AnyAdapter;
 use crate::trace::{Source, What};
+use crate::world::{Checked, Client, FOR_GOOD, Observer, Simulator};
 
 /// In this many of a million healed phases, nobody writes at first.
 const IDLE_PPM: u32 = 250_000;
@@ -53,12 +46,12 @@ struct Others {
 
 impl<O: Observer> Simulator<O> {
     /// True once the faults are over.
-    pub(in crate::world) fn is_healed(&self) -> bool {
+    pub(crate) fn is_healed(&self) -> bool {
         self.healed_phase.is_some()
     }
 
     /// Ends the faults, chooses the healed set, and lets it begin to recover.
-    pub(in crate::world) fn begin_healed_phase(&mut self, adapter: &mut dyn AnyAdapter, heal: &Heal) -> Checked {
+    pub(crate) fn begin_healed_phase(&mut self, adapter: &mut dyn AnyAdapter, heal: &Heal) -> Checked {
         self.trace.note(self.cluster.now_ns, None, Source::Plan, || What::Heals);
         self.end_faults(adapter)?;
         let healed = self.recover_healed_set(adapter, heal)?;

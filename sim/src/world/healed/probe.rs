@@ -2,15 +2,11 @@
 //! one. In some runs, it only reads until a read is answered.
 
 use super::HealedPhase;
-use crate::base::node::{MAX_NODES, NodeId, NodeSet};
+use crate::base::{MAX_NODES, NodeId, NodeSet};
 use crate::plan::Network;
-use crate::subject::adapter::{AnyAdapter, Command};
-use crate::subject::{RequestId, Response};
+use crate::subject::{AnyAdapter, Command, RequestId, Response};
 use crate::trace::Source;
-use crate::world::Simulator;
-use crate::world::clients::requests::MOST_DRAWS;
-use crate::world::event::{AnswerText, Event};
-use crate::world::facts::Observer;
+use crate::world::{AnswerText, Event, MOST_DRAWS, Observer, Simulator};
 
 /// The client gives up a request after this many longest election timeouts.
 const PROBE_PATIENCE: u64 = 2;
@@ -19,19 +15,19 @@ const PROBE_PAUSE: u64 = 8;
 
 impl<O: Observer> Simulator<O> {
     /// The network between clients and nodes. Nothing goes wrong in it once the faults are over.
-    pub(in crate::world) fn client_network(&self) -> Network {
+    pub(crate) fn client_network(&self) -> Network {
         if self.is_healed() { self.cluster.plan.network.calm() } else { self.cluster.plan.network }
     }
 
     /// True if `client` is the probing client.
-    pub(in crate::world) fn is_probe(&self, client: u16) -> bool {
+    pub(crate) fn is_probe(&self, client: u16) -> bool {
         self.healed_phase.as_ref().is_some_and(|phase| phase.probe == client)
     }
 
     /// Sends the next write of the probing client: to the leader if the client was told of one, or else to the next
     /// node of the healed set. Does nothing once a write is answered. The healed set then gets other requests in the
     /// session of this client, and nodes forget the earlier requests of a session when a later one comes.
-    pub(in crate::world) fn send_probe(&mut self, adapter: &mut dyn AnyAdapter) {
+    pub(crate) fn send_probe(&mut self, adapter: &mut dyn AnyAdapter) {
         let Some(HealedPhase {
             healed,
             hung,
@@ -73,7 +69,7 @@ impl<O: Observer> Simulator<O> {
 
     /// Draws a confirmed read for the probing client, as long as it only reads. `None` if it writes. If the subject seems to
     /// have no such read, the client writes from now on.
-    pub(in crate::world) fn draw_idle_read(&mut self, adapter: &mut dyn AnyAdapter, id: RequestId) -> Option<Command> {
+    pub(crate) fn draw_idle_read(&mut self, adapter: &mut dyn AnyAdapter, id: RequestId) -> Option<Command> {
         if !self.healed_phase.as_ref()?.is_idle {
             return None;
         }
@@ -90,7 +86,7 @@ impl<O: Observer> Simulator<O> {
 
     /// Schedules the next write of the probing client, if none is answered yet. Called when a request of the client is
     /// answered or given up, and when the healed set must settle again.
-    pub(in crate::world) fn schedule_probe(&mut self) {
+    pub(crate) fn schedule_probe(&mut self) {
         if let Some(HealedPhase { probe, election_timeout_ns, write_index: None, .. }) = self.healed_phase {
             self.trace.leads_to(Source::Client(probe));
             let at_ns = self.cluster.now_ns + election_timeout_ns / PROBE_PAUSE;
@@ -101,7 +97,7 @@ impl<O: Observer> Simulator<O> {
     /// Called when an answer arrives at a client. If the probing client only reads, it may write from now on. If it learns
     /// that its write took effect, its log index is remembered. Where the answer names no index, the highest
     /// commit index of the healed set takes its place.
-    pub(in crate::world) fn note_probe_answer(&mut self, id: RequestId, response: &Response<AnswerText>) {
+    pub(crate) fn note_probe_answer(&mut self, id: RequestId, response: &Response<AnswerText>) {
         let Response::Done { index, .. } = response else { return };
         let Some(phase) = &mut self.healed_phase else { return };
         if phase.is_idle && phase.probe == id.client {

@@ -1,15 +1,10 @@
 //! Which nodes can make progress together, and the choice of the healed set: enough nodes to be a quorum of every
 //! configuration that one of them uses, and to elect one of them.
 
-use crate::base::choices::Kind;
-use crate::base::failure::Violation;
-use crate::base::membership::Membership;
-use crate::base::node::{NodeId, NodeSet};
-use crate::base::sorting::sort_by_key;
-use crate::plan::heal::Heal;
-use crate::subject::adapter::AnyAdapter;
-use crate::world::Simulator;
-use crate::world::facts::Observer;
+use crate::base::{Kind, Membership, NodeId, NodeSet, Violation, sort_by_key};
+use crate::plan::Heal;
+use crate::subject::AnyAdapter;
+use crate::world::{Observer, Simulator};
 
 /// Besides voters that the healed set needs, this share of the other voters joins it, in parts per million.
 const JOINS_IF_NOT_NEEDED_PPM: u32 = 300_000;
@@ -134,7 +129,7 @@ impl<O: Observer> Simulator<O> {
 
     /// The configurations of which `nodes` must be a quorum to make progress in any case: those by which they decide, and
     /// those by which any node will decide once it has applied its log.
-    pub(in crate::world) fn memberships_to_satisfy(&self, adapter: &dyn AnyAdapter, nodes: NodeSet) -> Vec<Membership> {
+    pub(crate) fn memberships_to_satisfy(&self, adapter: &dyn AnyAdapter, nodes: NodeSet) -> Vec<Membership> {
         let mut memberships = self.cluster.view.current_memberships(nodes);
         memberships.extend(self.coming_memberships(adapter, NodeSet::all(self.cluster.plan.nodes)));
         memberships

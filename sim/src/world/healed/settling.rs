@@ -6,15 +6,11 @@
 
 use super::HealedPhase;
 use super::bound::STABLE_FOR;
-use crate::base::choices::Kind;
-use crate::base::failure::{FailureKind, Violation};
-use crate::base::node::{NodeId, NodeSet};
-use crate::plan::operation::{Operation, OperationClass};
-use crate::subject::Role;
-use crate::subject::adapter::AnyAdapter;
+use crate::base::{FailureKind, Kind, NodeId, NodeSet, Violation};
+use crate::plan::{Operation, OperationClass};
+use crate::subject::{AnyAdapter, Role};
 use crate::trace::{Source, What};
-use crate::world::Simulator;
-use crate::world::facts::{Checked, Observer};
+use crate::world::{Checked, Observer, Simulator};
 
 const NAME: &str = "liveness";
 
@@ -25,7 +21,7 @@ impl<O: Observer> Simulator<O> {
     /// set has settled. If the settled healed set changes its leader or term, it must settle again. After the deadline,
     /// such a change makes the run fail.
     #[inline(never)]
-    pub(in crate::world) fn check_recovery(&mut self, adapter: &mut dyn AnyAdapter) -> Checked {
+    pub(crate) fn check_recovery(&mut self, adapter: &mut dyn AnyAdapter) -> Checked {
         self.update_healed_set(adapter)?;
         self.check_transfer();
         self.check_newcomer();
@@ -87,7 +83,7 @@ impl<O: Observer> Simulator<O> {
     /// Called when time is up for the healed set: first the time to settle, and then the time in which it must stay
     /// settled. Makes the run fail if the healed set has not done so. Returns true if the phase goes on, because an
     /// operator asks the healed set for something.
-    pub(in crate::world) fn end_healed_phase(&mut self, adapter: &mut dyn AnyAdapter) -> bool {
+    pub(crate) fn end_healed_phase(&mut self, adapter: &mut dyn AnyAdapter) -> bool {
         let problem = if self.has_recovered() {
             self.find_unanswered().or_else(|| self.find_unended()).or_else(|| self.find_failed_transfer())
         } else {
@@ -144,7 +140,7 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// True if the healed set has settled, and the run has not failed.
-    pub(in crate::world) fn has_recovered(&self) -> bool {
+    pub(crate) fn has_recovered(&self) -> bool {
         self.failure.is_none() && self.healed_phase.as_ref().is_some_and(|phase| phase.settled_under.is_some())
     }
 

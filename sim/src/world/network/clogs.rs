@@ -1,31 +1,26 @@
 //! Links that are cut off or clogged: they drop the messages that arrive, or hold them back until the clog is over.
 
-use super::letter::Letter;
 use super::messages::describe;
-use crate::subject::adapter::AnyAdapter;
-use crate::world::Simulator;
-use crate::world::event::Event;
-
-use super::links::Passage;
-use crate::base::node::NodeId;
-use crate::plan::faults::FaultClass;
+use crate::base::NodeId;
+use crate::plan::FaultClass;
+use crate::subject::AnyAdapter;
 use crate::trace::What;
-use crate::world::facts::Observer;
+use crate::world::{Event, Letter, Observer, Passage, Simulator};
 
 /// A message that a clog or a hold keeps back.
 #[derive(Clone, Debug)]
-pub(in crate::world) struct HeldMessage {
-    pub(in crate::world) from: NodeId,
-    pub(in crate::world) to: NodeId,
-    pub(in crate::world) kind: u8,
-    pub(in crate::world) letter: Letter,
+pub(crate) struct HeldMessage {
+    pub(crate) from: NodeId,
+    pub(crate) to: NodeId,
+    pub(crate) kind: u8,
+    pub(crate) letter: Letter,
 }
 
 impl<O: Observer> Simulator<O> {
     /// Called when a message arrives on a link that is not open. A clogged link holds the message if it has room for
     /// it. Otherwise the message is lost.
     #[cold]
-    pub(in crate::world) fn stop_message(
+    pub(crate) fn stop_message(
         &mut self,
         adapter: &mut dyn AnyAdapter,
         from: NodeId,
@@ -46,18 +41,14 @@ impl<O: Observer> Simulator<O> {
         self.held_messages.push(held);
     }
 
-    pub(in crate::world) fn note_held(
-        &mut self,
-        adapter: &dyn AnyAdapter,
-        HeldMessage { from, to, kind, letter }: &HeldMessage,
-    ) {
+    pub(crate) fn note_held(&mut self, adapter: &dyn AnyAdapter, HeldMessage { from, to, kind, letter }: &HeldMessage) {
         let held = || What::Held(describe(adapter, self.cluster.subject, (*from, *to, *kind), &letter.message));
         self.trace.note(self.cluster.now_ns, Some(*to), letter.source(), held);
     }
 
     /// Lets all messages arrive whose links are no longer clogged. They arrive now, in the order in which they were
     /// held.
-    pub(in crate::world) fn release_held_messages(&mut self) {
+    pub(crate) fn release_held_messages(&mut self) {
         let held_messages = std::mem::take(&mut self.held_messages);
         for held in held_messages {
             if matches!(self.links.passage(held.from, held.to), Passage::Clogged { .. }) {

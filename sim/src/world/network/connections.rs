@@ -1,13 +1,13 @@
 //! Links that keep the order of messages, as TCP connections do
 //! ([`keeps_order`](crate::plan::Network::keeps_order)).
 
-use crate::base::node::{MAX_NODES, NodeId};
+use crate::base::{MAX_NODES, NodeId};
 
 /// The connections between all nodes.
 ///
 /// Every message gets a number when it is sent. A receiver takes in the messages of a sender by ascending number only.
 #[derive(Clone, Debug, Default)]
-pub(in crate::world) struct Connections {
+pub(crate) struct Connections {
     /// The number of the message that was sent last.
     last_number: u64,
     /// The numbers of the messages under way, by their places in the mail.
@@ -21,7 +21,7 @@ pub(in crate::world) struct Connections {
 impl Connections {
     /// Sends the message that lies at `place` in the mail, and would arrive at `at_ns`. Returns the time in ns at which
     /// it arrives: later than all messages that were sent on this link before.
-    pub(in crate::world) fn sent(&mut self, place: u32, from: NodeId, to: NodeId, at_ns: u64) -> u64 {
+    pub(crate) fn sent(&mut self, place: u32, from: NodeId, to: NodeId, at_ns: u64) -> u64 {
         let place = place as usize;
         if place >= self.numbers.len() {
             self.numbers.resize(place + 1, 0);
@@ -35,7 +35,7 @@ impl Connections {
 
     /// Called when the message from this place in the mail arrives. Returns false if the message is lost, because its
     /// connection has broken: a later message arrived while something held this one back, or the receiver has crashed.
-    pub(in crate::world) fn arrives(&mut self, place: u32, from: NodeId, to: NodeId) -> bool {
+    pub(crate) fn arrives(&mut self, place: u32, from: NodeId, to: NodeId) -> bool {
         let Some(&number) = self.numbers.get(place as usize) else { return true };
         let lowest_accepted = &mut self.lowest_accepted[from.index()][to.index()];
         let is_in_order = number >= *lowest_accepted;
@@ -44,7 +44,7 @@ impl Connections {
     }
 
     /// Breaks all connections to `node`, which has crashed. The messages that are under way to it are lost.
-    pub(in crate::world) fn break_all_to(&mut self, node: NodeId) {
+    pub(crate) fn break_all_to(&mut self, node: NodeId) {
         for lowest_accepted in &mut self.lowest_accepted {
             lowest_accepted[node.index()] = self.last_number + 1;
         }

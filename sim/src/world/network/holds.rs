@@ -1,18 +1,13 @@
 //! [Holds](crate::faults::Fault::Hold): messages that would be lost are kept, and arrive after a certain moment.
 
-use super::clogs::HeldMessage;
-use super::links::Passage;
-use crate::base::node::NodeId;
-use crate::plan::faults::FaultClass;
-use crate::plan::faults::Moment;
-use crate::subject::adapter::AnyAdapter;
-use crate::world::Simulator;
-use crate::world::event::Event;
-use crate::world::facts::Observer;
+use crate::base::NodeId;
+use crate::plan::{FaultClass, Moment};
+use crate::subject::AnyAdapter;
+use crate::world::{Event, HeldMessage, Observer, Passage, Simulator};
 
 /// A hold that is in force.
 #[derive(Clone, Debug)]
-pub(in crate::world) struct Hold {
+pub(crate) struct Hold {
     /// The number of the fault in the plan.
     fault: usize,
     kind: u8,
@@ -23,7 +18,7 @@ pub(in crate::world) struct Hold {
 }
 
 impl Hold {
-    pub(in crate::world) fn new(fault: usize, kind: u8, room: u16, until: Moment, after_ns: u64) -> Self {
+    pub(crate) fn new(fault: usize, kind: u8, room: u16, until: Moment, after_ns: u64) -> Self {
         Self { fault, kind, room, until, after_ns, messages: Vec::new() }
     }
 
@@ -36,12 +31,7 @@ impl Hold {
 impl<O: Observer> Simulator<O> {
     /// Called for a message that cannot be delivered. It is lost for the reason `why`, unless a hold takes it.
     #[cold]
-    pub(in crate::world) fn hold_or_drop(
-        &mut self,
-        adapter: &mut dyn AnyAdapter,
-        message: HeldMessage,
-        why: &'static str,
-    ) {
+    pub(crate) fn hold_or_drop(&mut self, adapter: &mut dyn AnyAdapter, message: HeldMessage, why: &'static str) {
         let Some(place) = self.holds.iter().position(|hold| hold.takes(&message)) else {
             return self.drop_message(adapter, message, why);
         };
@@ -51,7 +41,7 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// Schedules the arrival of the messages that wait for `moment`. The arguments are those of [`notice`](Self::notice).
-    pub(in crate::world) fn release_from_holds(&mut self, moment: Moment, node: NodeId, peer: NodeId) {
+    pub(crate) fn release_from_holds(&mut self, moment: Moment, node: NodeId, peer: NodeId) {
         let is_released = |held: &mut HeldMessage| {
             let ends = [held.from, held.to];
             let gets_through =
@@ -68,7 +58,7 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// Ends the holds whose number in the plan passes `is_over`. Their messages are lost.
-    pub(in crate::world) fn end_holds(&mut self, adapter: &mut dyn AnyAdapter, is_over: impl Fn(usize) -> bool) {
+    pub(crate) fn end_holds(&mut self, adapter: &mut dyn AnyAdapter, is_over: impl Fn(usize) -> bool) {
         for hold in self.holds.extract_if(.., |hold| is_over(hold.fault)) {
             for held in hold.messages {
                 adapter.drop_message(held.letter.message);

@@ -1,24 +1,14 @@
 //! What messages say about leadership. It is recorded when they arrive: checkers judge votes, stickiness and leases by
 //! it, and some faults wait for it.
 
-use super::letter::Letter;
-use crate::base::node::NodeId;
-use crate::subject::adapter::{AnyAdapter, Handle, Leadership};
-use crate::subject::{Candidacy, LeadershipMessage};
-use crate::world::Simulator;
-use crate::world::facts::{Checked, Observer};
-use crate::world::view::VoteRequest;
+use crate::base::NodeId;
+use crate::subject::{AnyAdapter, Candidacy, Handle, Leadership, LeadershipMessage};
+use crate::world::{Checked, Letter, Observer, Simulator, VoteRequest};
 
 impl<O: Observer> Simulator<O> {
     /// Records what the message of `letter` says. Called before `node` is stepped with it.
     #[inline]
-    pub(in crate::world) fn note_leadership(
-        &mut self,
-        adapter: &dyn AnyAdapter,
-        from: NodeId,
-        node: NodeId,
-        letter: &Letter,
-    ) {
+    pub(crate) fn note_leadership(&mut self, adapter: &dyn AnyAdapter, from: NodeId, node: NodeId, letter: &Letter) {
         match adapter.leadership(&letter.message) {
             Leadership::Says(LeadershipMessage::Leads(term)) if term >= self.cluster.seen(node).term_and_vote.term => {
                 let local_ns = self.cluster.local_ns(node);
@@ -53,7 +43,7 @@ impl<O: Observer> Simulator<O> {
 
     /// Reports the vote request to the observer, after the voter was stepped with it.
     #[cold]
-    pub(in crate::world) fn end_vote_request(&mut self) -> Checked {
+    pub(crate) fn end_vote_request(&mut self) -> Checked {
         match self.cluster.view.vote_request.take() {
             Some(request) => self.observer.vote_request_handled(&self.cluster, &request),
             None => Ok(()),
@@ -64,7 +54,7 @@ impl<O: Observer> Simulator<O> {
     /// leader and must ignore candidates. Called when the message is sent, if a fault waits for
     /// [`Moment::Disturbed`](crate::faults::Moment::Disturbed).
     #[cold]
-    pub(in crate::world) fn disturbs(&self, adapter: &dyn AnyAdapter, voter: NodeId, message: &Handle) -> bool {
+    pub(crate) fn disturbs(&self, adapter: &dyn AnyAdapter, voter: NodeId, message: &Handle) -> bool {
         match adapter.leadership(message) {
             Leadership::Says(
                 LeadershipMessage::Campaigns(Candidacy { term, .. })

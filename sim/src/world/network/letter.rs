@@ -1,25 +1,25 @@
 //! Messages under way. The adapter keeps their contents, and the queue moves only [`Letter`]s, which are a few bytes
 //! long.
 
-use crate::subject::adapter::Handle;
+use crate::subject::Handle;
 use crate::trace::Source;
 
 /// Stands for a message under way.
 #[derive(Clone, Debug)]
-pub(in crate::world) struct Letter {
-    pub(in crate::world) message: Handle,
+pub(crate) struct Letter {
+    pub(crate) message: Handle,
     /// The [generation](crate::world::nodes::host::Host::generation) of the sender when it sent the message.
-    pub(in crate::world) generation: u8,
+    pub(crate) generation: u8,
 }
 
 impl Letter {
     /// Identifies the message. When it has been received, another message gets this number.
-    pub(in crate::world) fn place(&self) -> u32 {
+    pub(crate) fn place(&self) -> u32 {
         self.message.place()
     }
 
     /// How the trace names the delivery of this message.
-    pub(in crate::world) fn source(&self) -> Source {
+    pub(crate) fn source(&self) -> Source {
         Source::Letter(self.place())
     }
 }

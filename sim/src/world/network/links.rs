@@ -1,12 +1,8 @@
 //! The links between nodes: the latency of each message, whether it is lost, and which nodes are cut off from each
 //! other.
 
-use crate::base::choices::{Choice, Choices, Kind};
-use crate::base::node::{MAX_NODES, NodeId, NodeSet};
-use crate::plan::Network;
-use crate::plan::faults::{Fault, split};
-use crate::plan::faults::{FaultClass, FaultCounts};
-use crate::plan::latency::LinkLatency;
+use crate::base::{Choice, Choices, Kind, MAX_NODES, NodeId, NodeSet};
+use crate::plan::{Fault, FaultClass, FaultCounts, LinkLatency, Network, split};
 
 /// The number of messages of each type on each link that count as the first ones.
 const FIRST: u64 = 8;

@@ -1,17 +1,10 @@
 //! Messages: how they are sent, delivered and lost.
 
-use super::clogs::HeldMessage;
-use super::letter::Letter;
-use super::links::{Arrivals, Passage};
-use crate::base::node::NodeId;
-use crate::plan::faults::FaultClass;
-use crate::plan::faults::Moment;
-use crate::subject::adapter::{AnyAdapter, Handle, SubjectInfo};
-use crate::world::Simulator;
-use crate::world::event::Event;
-use crate::world::facts::{Checked, Envelope, Observer};
-
+use crate::base::NodeId;
+use crate::plan::{FaultClass, Moment};
+use crate::subject::{AnyAdapter, Handle, SubjectInfo};
 use crate::trace::{Message, Sent, What};
+use crate::world::{Arrivals, Checked, Envelope, Event, HeldMessage, Letter, Observer, Passage, Simulator};
 
 /// The network doubles no more messages while so many events wait. If a protocol answers each message with another one, copies
 /// would multiply, and the checker `runaway` would blame the protocol.
@@ -20,14 +13,7 @@ const CROWDED: usize = 500;
 impl<O: Observer> Simulator<O> {
     /// A node sends a message in the step under way.
     #[inline(always)]
-    pub(in crate::world) fn route(
-        &mut self,
-        adapter: &mut dyn AnyAdapter,
-        from: NodeId,
-        to: NodeId,
-        kind: u8,
-        message: Handle,
-    ) {
+    pub(crate) fn route(&mut self, adapter: &mut dyn AnyAdapter, from: NodeId, to: NodeId, kind: u8, message: Handle) {
         if self.cluster.is_searched {
             return self.post_rare(0, from, to, kind, message);
         }
@@ -115,7 +101,7 @@ impl<O: Observer> Simulator<O> {
     // Whether it gets through is decided on arrival. So a message arrives even if its sender has crashed since, or if
     // there was a partition when it was sent that is over now.
     #[inline(always)]
-    pub(in crate::world) fn deliver(
+    pub(crate) fn deliver(
         &mut self,
         adapter: &mut dyn AnyAdapter,
         from: NodeId,
@@ -148,7 +134,7 @@ impl<O: Observer> Simulator<O> {
 
     /// Like [`deliver`](Self::deliver), but not inlined.
     #[inline(never)]
-    pub(in crate::world) fn deliver_rare(
+    pub(crate) fn deliver_rare(
         &mut self,
         adapter: &mut dyn AnyAdapter,
         from: NodeId,
@@ -174,7 +160,7 @@ impl<O: Observer> Simulator<O> {
 
     /// A stale copy of a message arrives, long after the first one.
     #[cold]
-    pub(in crate::world) fn deliver_stale_copy(
+    pub(crate) fn deliver_stale_copy(
         &mut self,
         adapter: &mut dyn AnyAdapter,
         from: NodeId,
@@ -201,7 +187,7 @@ impl<O: Observer> Simulator<O> {
     }
 
     #[cold]
-    pub(in crate::world) fn drop_message(
+    pub(crate) fn drop_message(
         &mut self,
         adapter: &mut dyn AnyAdapter,
         HeldMessage { from, to, kind, letter }: HeldMessage,
@@ -215,7 +201,7 @@ impl<O: Observer> Simulator<O> {
 }
 
 /// A message as timelines show it.
-pub(in crate::world) fn describe(
+pub(crate) fn describe(
     adapter: &dyn AnyAdapter,
     subject: &SubjectInfo,
     (from, to, kind): (NodeId, NodeId, u8),

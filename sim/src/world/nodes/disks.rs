@@ -3,21 +3,18 @@
 
 use std::collections::VecDeque;
 
-use crate::base::node::NodeId;
-use crate::plan::faults::FaultClass;
-use crate::plan::faults::{Moment, WriteError};
-use crate::subject::adapter::{AnyAdapter, AnyInput, Handle};
-use crate::world::Simulator;
-use crate::world::facts::{Checked, Observer};
-
+use crate::base::NodeId;
+use crate::plan::{FaultClass, Moment, WriteError};
+use crate::subject::{AnyAdapter, AnyInput, Handle};
 use crate::trace::{STALLED_WRITE, Source, What};
+use crate::world::{Checked, Observer, Simulator};
 
 impl<O: Observer> Simulator<O> {
     // ---- Writes that start and complete ----
 
     /// Starts a write that `node` asks for in the current step.
     #[inline(always)]
-    pub(in crate::world) fn start_write(&mut self, adapter: &dyn AnyAdapter, node: NodeId, write: Handle) {
+    pub(crate) fn start_write(&mut self, adapter: &dyn AnyAdapter, node: NodeId, write: Handle) {
         self.notice(Moment::WriteStarts, node, node);
         let mut delay_ns = self.draw_write_ns(node);
         let host = &mut self.hosts[node];
@@ -70,7 +67,7 @@ impl<O: Observer> Simulator<O> {
     /// A write of `node` is due. It completes, waits for a stalled disk, or fails. `incarnation` and `schedule` are those
     /// of the [event](crate::world::event::Event::Written).
     #[inline(never)]
-    pub(in crate::world) fn complete_write(
+    pub(crate) fn complete_write(
         &mut self,
         adapter: &mut dyn AnyAdapter,
         node: NodeId,
@@ -109,7 +106,7 @@ impl<O: Observer> Simulator<O> {
 
     /// Applies a write to the disk of `node`, where it is durable, and reports what has changed.
     #[inline(always)]
-    pub(in crate::world) fn store(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, write: Handle) -> Checked {
+    pub(crate) fn store(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, write: Handle) -> Checked {
         self.observe_disk(node, adapter.store(node, write))
     }
 
@@ -171,7 +168,7 @@ impl<O: Observer> Simulator<O> {
 
     /// Called when the power of `node` fails. [Some](Self::take_surviving_writes) of its unfinished writes are durable.
     /// The others are lost.
-    pub(in crate::world) fn store_surviving_writes(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Checked {
+    pub(crate) fn store_surviving_writes(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Checked {
         for write in self.take_surviving_writes(adapter, node) {
             self.store(adapter, node, write)?;
         }
@@ -181,7 +178,7 @@ impl<O: Observer> Simulator<O> {
     /// Called when the process of `node` is killed. [Some](Self::take_surviving_writes) of its unfinished writes are in
     /// the page cache, where the next start finds them. The others are lost.
     #[cold]
-    pub(in crate::world) fn cache_surviving_writes(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) {
+    pub(crate) fn cache_surviving_writes(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) {
         let writes = self.take_surviving_writes(adapter, node);
         if !writes.is_empty() {
             self.counts[FaultClass::ProcessCrash] += 1;
@@ -192,7 +189,7 @@ impl<O: Observer> Simulator<O> {
 
     /// Called when the power of `node` fails. Writes that an earlier process left in the page cache are lost, unless
     /// the node has written them again since.
-    pub(in crate::world) fn lose_cache(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) {
+    pub(crate) fn lose_cache(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) {
         if self.cluster.subject.has_cache && adapter.disk(node).has_cached_writes() {
             adapter.disk_mut(node).lose_cached_writes();
             self.counts[FaultClass::LostWrite] += 1;

@@ -2,85 +2,82 @@
 
 use std::collections::VecDeque;
 
-use crate::base::choices::{Choices, Kind, LazyChoice};
-use crate::base::failure::Violation;
-use crate::base::node::{MAX_NODES, NodeId};
-use crate::plan::faults::WriteError;
-use crate::subject::RequestId;
-use crate::subject::adapter::{AnyAdapter, DiskState, Handle};
-use crate::world::event::Event;
+use crate::base::{Choices, Kind, LazyChoice, MAX_NODES, NodeId, Violation};
+use crate::plan::WriteError;
+use crate::subject::{AnyAdapter, DiskState, Handle, RequestId};
+use crate::world::Event;
 
 /// Takes the place of a fault's number in [`Host::downed_by`] and [`Host::paused_by`], for a node that no fault brings
 /// back.
-pub(in crate::world) const FOR_GOOD: usize = usize::MAX;
+pub(crate) const FOR_GOOD: usize = usize::MAX;
 
 /// The deadline of a node that does not want to be woken.
-pub(in crate::world) const NEVER: u64 = u64::MAX;
+pub(crate) const NEVER: u64 = u64::MAX;
 
 /// The machine of one node.
 #[derive(Clone, Debug)]
-pub(in crate::world) struct Host {
+pub(crate) struct Host {
     /// How often the node has gone down. A write that completes in a later incarnation than it was started in is
     /// ignored.
-    pub(in crate::world) incarnation: u32,
+    pub(crate) incarnation: u32,
     /// Changes when the node goes down, and when it is left out of the healed set. Once the faults are over, messages
     /// that the node sent in an earlier generation are lost. The number starts again at 0 after 255, so a message may
     /// be received wrongly if its sender has crashed 256 times since.
-    pub(in crate::world) generation: u8,
+    pub(crate) generation: u8,
     /// The number of the fault that took the node down, and whose end restarts it. `None` for a node that is up.
-    pub(in crate::world) downed_by: Option<usize>,
+    pub(crate) downed_by: Option<usize>,
     /// The number of the fault that paused the node, and whose end resumes it. `None` for a node that is not paused.
-    pub(in crate::world) paused_by: Option<usize>,
+    pub(crate) paused_by: Option<usize>,
     /// The events that have waited since the node was paused.
-    pub(in crate::world) backlog: Vec<Event>,
+    pub(crate) backlog: Vec<Event>,
     /// The requests that the node has got since it started and has not answered, each with whether it only reads.
-    pub(in crate::world) requests: Vec<(RequestId, bool)>,
+    pub(crate) requests: Vec<(RequestId, bool)>,
     /// The number of operations that the node was asked for since it started and has not ended.
-    pub(in crate::world) operations: u32,
+    pub(crate) operations: u32,
     /// The unfinished writes, the oldest first.
-    pub(in crate::world) writes: VecDeque<Handle>,
+    pub(crate) writes: VecDeque<Handle>,
     /// Grows when the events of all unfinished writes become void although the node stays up: the writes have failed,
     /// or a repaired disk completes them earlier.
-    pub(in crate::world) write_schedule: u32,
+    pub(crate) write_schedule: u32,
     /// When the last unfinished write completes, in ns. Used where writes complete in order.
-    pub(in crate::world) writes_end_ns: u64,
+    pub(crate) writes_end_ns: u64,
     /// When each unfinished write completes, in ns. Empty where writes complete in order.
-    pub(in crate::world) writes_due_ns: VecDeque<u64>,
+    pub(crate) writes_due_ns: VecDeque<u64>,
     /// Decides how long writes take.
-    pub(in crate::world) delay_choice: LazyChoice,
+    pub(crate) delay_choice: LazyChoice,
     /// Decides what a crash leaves on the disk, and how a disk is damaged.
-    pub(in crate::world) crash_choice: LazyChoice,
+    pub(crate) crash_choice: LazyChoice,
     /// The longest time that the slow disk adds to a write, and when the disk is fast again, both in ns.
-    pub(in crate::world) slow: Option<(u64, u64)>,
+    pub(crate) slow: Option<(u64, u64)>,
     /// No write completes before this time, in ns. 0 for a disk that never stalled.
-    pub(in crate::world) stalled_until_ns: u64,
+    pub(crate) stalled_until_ns: u64,
     /// The number of the fault that makes every write fail, and the error of the writes.
-    pub(in crate::world) failing: Option<(usize, WriteError)>,
+    pub(crate) failing: Option<(usize, WriteError)>,
     /// What the disk held when it began to lie. It has reported all later writes as durable, and they may not be.
     /// `None` for an honest disk.
-    pub(in crate::world) disk_before_lie: Option<DiskState>,
+    pub(crate) disk_before_lie: Option<DiskState>,
     /// True if a fault has damaged a record on the disk, and the node has not started since.
-    pub(in crate::world) is_rotten: bool,
+    pub(crate) is_rotten: bool,
     /// True if a crash has left a part of a write on the disk, and the node has not started since.
-    pub(in crate::world) has_torn_write: bool,
+    pub(crate) has_torn_write: bool,
     /// What the node was doing when it last said so, in a recorded run.
-    pub(in crate::world) status: String,
+    pub(crate) status: String,
     /// The last applied and the last durable log index of the node when the record last named them, in a recorded run.
-    pub(in crate::world) shown_reached: (u64, u64),
+    pub(crate) shown_reached: (u64, u64),
 }
 
 /// When each node wants to be woken, in ns of the simulator's time.
 #[derive(Clone, Debug)]
-pub(in crate::world) struct Alarms {
+pub(crate) struct Alarms {
     /// By node. [`NEVER`] for a node without a deadline, and for one that is down or paused.
-    pub(in crate::world) at_ns: [u64; MAX_NODES],
+    pub(crate) at_ns: [u64; MAX_NODES],
     /// The index of the node with the earliest alarm.
     earliest: usize,
 }
 
 impl Host {
     /// The machine of `node` at the start of a run: the disk is empty, and the node is not started.
-    pub(in crate::world) fn new(choices: Choices, node: NodeId) -> Self {
+    pub(crate) fn new(choices: Choices, node: NodeId) -> Self {
         Self {
             incarnation: 0,
             generation: 0,
@@ -107,14 +104,14 @@ impl Host {
     }
 
     /// Draws everything anew that was not drawn yet.
-    pub(in crate::world) fn reroll(&mut self, choices: Choices, node: NodeId) {
+    pub(crate) fn reroll(&mut self, choices: Choices, node: NodeId) {
         self.delay_choice = LazyChoice::new(choices, Kind::DiskDelay, node);
         self.crash_choice = LazyChoice::new(choices, Kind::Crash, node);
     }
 
     /// The node goes down at `now_ns`, because of the fault with the number `fault`. Returns the events that have
     /// waited for it.
-    pub(in crate::world) fn go_down(&mut self, fault: usize, now_ns: u64) -> Vec<Event> {
+    pub(crate) fn go_down(&mut self, fault: usize, now_ns: u64) -> Vec<Event> {
         self.downed_by = Some(fault);
         self.paused_by = None;
         self.incarnation += 1;
@@ -126,20 +123,20 @@ impl Host {
     }
 
     /// When the last unfinished write to `file` completes, in ns. 0 where there is none, or where the writes have no file.
-    pub(in crate::world) fn last_due_ns(&self, adapter: &dyn AnyAdapter, file: Option<u8>) -> u64 {
+    pub(crate) fn last_due_ns(&self, adapter: &dyn AnyAdapter, file: Option<u8>) -> u64 {
         let unfinished = self.writes.iter().zip(&self.writes_due_ns);
         let in_file = unfinished.filter(|(write, _)| file.is_some() && adapter.file(write) == file);
         in_file.map(|(_, due_ns)| *due_ns).max().unwrap_or(0)
     }
 
     /// The event that completes a write of this host, which is that of `node`.
-    pub(in crate::world) fn written(&self, node: NodeId) -> Event {
+    pub(crate) fn written(&self, node: NodeId) -> Event {
         Event::Written { node, incarnation: self.incarnation, schedule: self.write_schedule }
     }
 
     /// Removes and returns the write that completes now, and its place among the unfinished writes. That is the oldest
     /// one, or the one that was due first if writes may overtake each other.
-    pub(in crate::world) fn take_completed_write(&mut self) -> Option<(usize, Handle)> {
+    pub(crate) fn take_completed_write(&mut self) -> Option<(usize, Handle)> {
         let due = self.writes_due_ns.iter().enumerate().min_by_key(|(_, due_ns)| **due_ns);
         let place = due.map_or(0, |(place, _)| place);
         self.writes_due_ns.remove(place);
@@ -150,7 +147,7 @@ impl Host {
     ///
     /// # Errors
     /// Where the node did not get this request since it started, or has answered it already.
-    pub(in crate::world) fn answered(&mut self, node: NodeId, id: RequestId) -> Result<bool, Box<Violation>> {
+    pub(crate) fn answered(&mut self, node: NodeId, id: RequestId) -> Result<bool, Box<Violation>> {
         let (client, number) = id.shown();
         let Some(place) = self.requests.iter().rposition(|(asked, _)| *asked == id) else {
             let detail = format!("{node} answers request {number} of client {client} twice, or without being asked");
@@ -164,7 +161,7 @@ impl Host {
     ///
     /// # Errors
     /// Where the node ends more operations than it was asked for since it started.
-    pub(in crate::world) fn operation_ended(&mut self, node: NodeId) -> Result<(), Box<Violation>> {
+    pub(crate) fn operation_ended(&mut self, node: NodeId) -> Result<(), Box<Violation>> {
         let Some(left) = self.operations.checked_sub(1) else {
             let detail = format!("{node} says what became of an operation twice, or without being asked for it");
             return Err(Violation::new("acknowledged", detail));
@@ -175,13 +172,13 @@ impl Host {
 }
 
 impl Alarms {
-    pub(in crate::world) fn new() -> Self {
+    pub(crate) fn new() -> Self {
         Self { at_ns: [NEVER; MAX_NODES], earliest: 0 }
     }
 
     /// Sets when `node` is woken. Returns true if that is another time than before.
     #[inline]
-    pub(in crate::world) fn set(&mut self, node: NodeId, at_ns: u64) -> bool {
+    pub(crate) fn set(&mut self, node: NodeId, at_ns: u64) -> bool {
         let place = node.index();
         if self.at_ns[place] == at_ns {
             return false;
@@ -197,7 +194,7 @@ impl Alarms {
     }
 
     /// The time of the earliest alarm, and its node.
-    pub(in crate::world) fn next(&self) -> (u64, NodeId) {
+    pub(crate) fn next(&self) -> (u64, NodeId) {
         (self.at_ns[self.earliest], NodeId(self.earliest as u8))
     }
 }

@@ -1,18 +1,16 @@
 //! What nodes and disks show: reported to the observer, and recorded in the view.
 
-use crate::base::failure::Violation;
-use crate::base::node::NodeId;
-use crate::subject::adapter::{AnyAdapter, AnyNode, DiskChange, DiskState, Shown};
-use crate::subject::{LogEntry, Observation, Role};
-use crate::world::Simulator;
-use crate::world::facts::{Appended, Change, Checked, LogChange, Observer, SnapshotChange, Start};
+use crate::base::{NodeId, Violation};
+use crate::subject::{AnyAdapter, AnyNode, DiskChange, DiskState, LogEntry, Observation, Role, Shown};
+use crate::world::facts::Change;
 use crate::world::view::Link;
+use crate::world::{Appended, Checked, LogChange, Observer, Simulator, SnapshotChange, Start};
 
 impl<O: Observer> Simulator<O> {
     // ---- Nodes ----
 
     /// Reports and records that a node has started. The state that it shows is recorded afterwards.
-    pub(in crate::world) fn observe_start(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Checked {
+    pub(crate) fn observe_start(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Checked {
         let durable_term = adapter.disk(node).state().term_and_vote.map(|durable| durable.term);
         let found = adapter.observe(node);
         let shows_decided = self.cluster.subject.shows_decided;
@@ -33,7 +31,7 @@ impl<O: Observer> Simulator<O> {
 
     /// A node has been stepped, or shows its state in the middle of a step.
     #[inline(always)]
-    pub(in crate::world) fn observe(
+    pub(crate) fn observe(
         &mut self,
         adapter: &dyn AnyAdapter,
         node: NodeId,
@@ -316,7 +314,7 @@ impl<O: Observer> Simulator<O> {
 
     /// The disk of a node has changed.
     #[inline(always)]
-    pub(in crate::world) fn observe_disk(&mut self, node: NodeId, mut change: DiskChange) -> Checked {
+    pub(crate) fn observe_disk(&mut self, node: NodeId, mut change: DiskChange) -> Checked {
         let DiskState { term_and_vote: Some(durable), snapshot_index: snapshot, last_index } = change.state else {
             return Ok(());
         };
@@ -335,7 +333,7 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// A fault has made the disk of a node lose all durable log entries after the index `kept`.
-    pub(in crate::world) fn observe_lost_log(&mut self, adapter: &dyn AnyAdapter, node: NodeId, kept: u64) -> Checked {
+    pub(crate) fn observe_lost_log(&mut self, adapter: &dyn AnyAdapter, node: NodeId, kept: u64) -> Checked {
         let view = &mut self.cluster.view.nodes[node];
         view.lost_log_in = Some(view.durable.term);
         let disk = adapter.disk(node);

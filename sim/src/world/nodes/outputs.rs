@@ -1,22 +1,21 @@
 //! What a node asks for in a step, carried out while it asks.
 
-use crate::base::failure::{FailureKind, Violation};
-use crate::base::node::NodeId;
-use crate::subject::adapter::{AnyAdapter, AnyNode, Driver, Handle, Invariant, Shown};
-use crate::subject::{Claim, Observation, Promise, RequestId, Response};
-use crate::world::Simulator;
-use crate::world::facts::{Checked, Observer};
+use crate::base::{FailureKind, NodeId, Violation};
+use crate::subject::{
+    AnyAdapter, AnyNode, Claim, Driver, Handle, Invariant, Observation, Promise, RequestId, Response, Shown,
+};
+use crate::world::{Checked, Observer, Simulator};
 
 /// What the current step has asked for and the simulator has not done yet. The simulator has one such value for all
 /// steps. It is empty between two steps.
 #[derive(Clone, Debug, Default)]
-pub(in crate::world) struct Unfinished {
+pub(crate) struct Unfinished {
     /// What the messages sent so far bind the node to. Judged before its next write completes.
     claims: Vec<Claim>,
     /// Writes that take no time, the oldest first. Hardly ever more than one.
-    pub(in crate::world) durable_at_once: Vec<Handle>,
+    pub(crate) durable_at_once: Vec<Handle>,
     /// Answers to clients, and whether the request only reads.
-    pub(in crate::world) responses: Vec<(RequestId, Response<Handle>, bool)>,
+    pub(crate) responses: Vec<(RequestId, Response<Handle>, bool)>,
     /// `None` in nearly all steps, so that looking at it costs one word.
     complaints: Option<Box<Complaints>>,
 }
@@ -122,7 +121,7 @@ impl<O: Observer> Simulator<O> {
     /// `node` has been stepped, at `local_ns` on its clock. Completes the writes that take no time, records what
     /// the node shows, and sends its answers to clients.
     #[inline(always)]
-    pub(in crate::world) fn end_step(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, local_ns: u64) -> Checked {
+    pub(crate) fn end_step(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, local_ns: u64) -> Checked {
         let Unfinished { claims, durable_at_once, complaints, .. } = &self.unfinished;
         if !claims.is_empty() || !durable_at_once.is_empty() || complaints.is_some() {
             self.finish_outputs(adapter, node, local_ns)?;

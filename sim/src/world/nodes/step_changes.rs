@@ -2,19 +2,17 @@
 //! faults that wait for a leader to be elected or to commit. Most runs have neither, so this is kept apart from the
 //! code that runs in every step.
 
-use crate::base::node::NodeId;
-use crate::plan::faults::Moment;
-use crate::subject::adapter::{AnyAdapter, AnyNode, Shown};
-use crate::subject::{LogEntry, Observation, Role};
+use crate::base::NodeId;
+use crate::plan::Moment;
+use crate::subject::{AnyAdapter, AnyNode, LogEntry, Observation, Role, Shown};
 use crate::trace::{Change, LogDetails, Source, StateChange};
-use crate::world::Simulator;
-use crate::world::facts::Observer;
+use crate::world::{Observer, Simulator};
 
 /// Everything that a node shows, and its log.
 type State = (Observation, Vec<LogEntry>);
 
 /// What a node showed before a step.
-pub(in crate::world) struct Before {
+pub(crate) struct Before {
     role: Role,
     commit_index: u64,
     /// `None` unless the run is recorded.
@@ -24,7 +22,7 @@ pub(in crate::world) struct Before {
 impl<O: Observer> Simulator<O> {
     /// Called before a step of `node` is recorded. `is_new_alarm` is true if the step has changed the node's deadline.
     #[inline(never)]
-    pub(in crate::world) fn remember(&mut self, node: NodeId, is_new_alarm: bool) -> Before {
+    pub(crate) fn remember(&mut self, node: NodeId, is_new_alarm: bool) -> Before {
         if is_new_alarm {
             self.trace.leads_to(Source::Alarm(node));
         }
@@ -34,7 +32,7 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// Records what the node is doing, if it says so and has not said the same before.
-    pub(in crate::world) fn tell_status(&mut self, node: NodeId, subject: &dyn AnyNode) {
+    pub(crate) fn tell_status(&mut self, node: NodeId, subject: &dyn AnyNode) {
         if self.trace.is_recording()
             && let Some(status) = subject.status()
             && self.hosts[node].status != status
@@ -47,7 +45,7 @@ impl<O: Observer> Simulator<O> {
     /// Called when the view has the step. Adds what it changed to the trace. `before` is what
     /// [`remember`](Self::remember) returned.
     #[inline(never)]
-    pub(in crate::world) fn tell_changes(&mut self, adapter: &dyn AnyAdapter, node: NodeId, before: &Before) {
+    pub(crate) fn tell_changes(&mut self, adapter: &dyn AnyAdapter, node: NodeId, before: &Before) {
         if let Some(before) = &before.state {
             self.note_changes(adapter, node, before, None);
         }
@@ -56,7 +54,7 @@ impl<O: Observer> Simulator<O> {
     /// Like [`tell_changes`](Self::tell_changes), for a step that broke a rule. The view has only the part of the step
     /// before the violation, so this reads the state and the log from the node.
     #[cold]
-    pub(in crate::world) fn tell_failed_step(
+    pub(crate) fn tell_failed_step(
         &mut self,
         adapter: &dyn AnyAdapter,
         node: NodeId,
@@ -100,7 +98,7 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// Called after a step. Triggers the faults that wait for a leader to be elected or to commit.
-    pub(in crate::world) fn notice_leader(&mut self, node: NodeId, before: &Before) {
+    pub(crate) fn notice_leader(&mut self, node: NodeId, before: &Before) {
         let seen = self.cluster.seen(node);
         let leads = seen.role == Role::Leader;
         let (is_new, commits) = (before.role != Role::Leader, seen.commit_index > before.commit_index);

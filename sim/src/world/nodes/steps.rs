@@ -1,43 +1,28 @@
 //! Nodes: how they start, and how they are stepped.
 
-use super::host::NEVER;
-use crate::subject::adapter::{AnyAdapter, AnyInput, Driver, Shown};
-use crate::world::Simulator;
-use crate::world::event::ClientRequest;
-
-use crate::base::failure::{FailureKind, Violation};
-use crate::base::node::{NodeId, NodeSet};
-use crate::plan::operation::Operation;
-use crate::world::facts::{Arrival, Checked, Observer};
+use crate::base::{FailureKind, NodeId, NodeSet, Violation};
+use crate::plan::Operation;
+use crate::subject::{AnyAdapter, AnyInput, Driver, Shown};
+use crate::world::{Arrival, Checked, ClientRequest, NEVER, Observer, Simulator};
 
 type Step<'a> = &'a mut dyn FnMut(&mut dyn Driver, &mut dyn AnyAdapter, u64);
 
 impl<O: Observer> Simulator<O> {
     /// Steps a node with one input, carries out what it asks for, and records what it shows.
     #[inline(never)]
-    pub(in crate::world) fn step_node(
-        &mut self,
-        adapter: &mut dyn AnyAdapter,
-        node: NodeId,
-        input: AnyInput,
-    ) -> Checked {
+    pub(crate) fn step_node(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, input: AnyInput) -> Checked {
         self.step_inlined(adapter, node, |driver, adapter, local_ns| _ = adapter.step(driver, node, local_ns, input))
     }
 
     /// Lets `step` call a node, if it is up, and ends the step. `step` gets the time on the node's clock.
     #[inline(never)]
-    pub(in crate::world) fn step_with(
-        &mut self,
-        adapter: &mut dyn AnyAdapter,
-        node: NodeId,
-        step: Step<'_>,
-    ) -> Checked {
+    pub(crate) fn step_with(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, step: Step<'_>) -> Checked {
         self.step_inlined(adapter, node, step)
     }
 
     /// Like [`step_with`](Self::step_with), for the most frequent steps.
     #[inline(always)]
-    pub(in crate::world) fn step_inlined(
+    pub(crate) fn step_inlined(
         &mut self,
         adapter: &mut dyn AnyAdapter,
         node: NodeId,
@@ -55,13 +40,13 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// The deadline of `node` on its own clock. `None` also if the node is down.
-    pub(in crate::world) fn deadline_ns(&self, adapter: &dyn AnyAdapter, node: NodeId) -> Option<u64> {
+    pub(crate) fn deadline_ns(&self, adapter: &dyn AnyAdapter, node: NodeId) -> Option<u64> {
         self.cluster.node(adapter, node)?.deadline_ns()
     }
 
     /// Checks the subject's own invariant with the `visible` nodes, if it has one.
     #[inline]
-    pub(in crate::world) fn check_invariant(&mut self, adapter: &dyn AnyAdapter, visible: NodeSet) -> Checked {
+    pub(crate) fn check_invariant(&mut self, adapter: &dyn AnyAdapter, visible: NodeSet) -> Checked {
         if self.cluster.subject.has_invariant {
             self.observer.invariant_due(&|| adapter.invariant(visible))
         } else {
@@ -70,7 +55,7 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// Steps a node with a client's request that has arrived.
-    pub(in crate::world) fn step_with_request(
+    pub(crate) fn step_with_request(
         &mut self,
         adapter: &mut dyn AnyAdapter,
         node: NodeId,
@@ -91,7 +76,7 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// Steps a node with what an operator asks for.
-    pub(in crate::world) fn step_with_operation(
+    pub(crate) fn step_with_operation(
         &mut self,
         adapter: &mut dyn AnyAdapter,
         node: NodeId,
@@ -106,7 +91,7 @@ impl<O: Observer> Simulator<O> {
 
     /// Called at the end of each step. Records what the node shows now, and when it wants to be woken.
     #[inline(always)]
-    pub(in crate::world) fn record_step(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Checked {
+    pub(crate) fn record_step(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Checked {
         let mut shown = Shown::default();
         adapter.show(node, self.cluster.seen(node), &mut shown);
         let (Some(subject), deadline_ns) = (adapter.node(node), shown.deadline_ns) else { return Ok(()) };
@@ -129,7 +114,7 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// Starts a node from what its disk holds.
-    pub(in crate::world) fn start(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Checked {
+    pub(crate) fn start(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Checked {
         let host = &mut self.hosts[node];
         self.torn_writes_found += u64::from(std::mem::take(&mut host.has_torn_write));
         let jitter = self.choices.jitter(node, host.incarnation, self.turn.clone());

@@ -6,13 +6,9 @@
 
 use std::hash::Hasher;
 
-use crate::base::fingerprint::{Fingerprint, unordered};
-use crate::base::node::{NodeId, NodeSet};
-use crate::world::Simulator;
-use crate::world::facts::Observer;
-
-use crate::subject::Role;
-use crate::subject::adapter::AnyAdapter;
+use crate::base::{Fingerprint, NodeId, NodeSet, unordered};
+use crate::subject::{AnyAdapter, Role};
+use crate::world::{Observer, Simulator};
 
 /// An abstract state of a cluster. A subject has at most 2^20 of them.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
@@ -71,7 +67,7 @@ impl Fact {
 
 impl<O: Observer> Simulator<O> {
     /// Asks for the state after the current event.
-    pub(in crate::world) fn note_large_change(&mut self) {
+    pub(crate) fn note_large_change(&mut self) {
         self.pause_after = 0;
     }
 
@@ -81,7 +77,7 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// The state between two events.
-    pub(in crate::world) fn abstract_state(&self, adapter: &dyn AnyAdapter) -> State {
+    pub(crate) fn abstract_state(&self, adapter: &dyn AnyAdapter) -> State {
         let (mut facts, mut up, now_ns) = (0, NodeSet::default(), self.cluster.now_ns);
         let nodes = self.cluster.plan.nodes;
         for node in NodeId::all(nodes).filter(|node| self.cluster.running.contains(*node)) {

@@ -1,11 +1,8 @@
 //! Gives a run another future: other faults and operations, and other random numbers.
 
-use crate::base::choices::{Kind, LazyChoice};
-use crate::base::node::NodeId;
-use crate::subject::adapter::AnyPlan;
-use crate::world::Simulator;
-use crate::world::event::Event;
-use crate::world::facts::Observer;
+use crate::base::{Kind, LazyChoice, NodeId};
+use crate::subject::AnyPlan;
+use crate::world::{Event, Observer, Simulator};
 
 impl<O: Observer> Simulator<O> {
     /// Continues with `plan`, as if the run had had it from the start. The faults must not be over.
@@ -38,7 +35,7 @@ impl<O: Observer> Simulator<O> {
 
     /// Carries out [`Fault::Redraw`](crate::faults::Fault::Redraw). Commands and damage keep their streams: a tape
     /// names them by their position, so shrinking could not remove the fault otherwise.
-    pub(in crate::world) fn redraw(&mut self, salt: u32) {
+    pub(crate) fn redraw(&mut self, salt: u32) {
         self.choices = self.choices.rerolled(salt.into());
         self.links.reroll(self.choices);
         for node in NodeId::all(self.cluster.plan.nodes) {

@@ -1,19 +1,14 @@
 //! Runs in which random priorities choose the next event ([`Pct`]), instead of its time.
 
-use super::priorities::{Priorities, Turn};
-use crate::base::choices::{Choices, Kind};
-use crate::plan::order::{Engine, Pct};
-use crate::subject::adapter::AnyAdapter;
-use crate::world::Simulator;
-use crate::world::event::Event;
-use crate::world::facts::Observer;
-use crate::world::nodes::host::NEVER;
-
-use crate::base::node::NodeId;
+use super::priorities::Turn;
+use crate::base::{Choices, Kind, NodeId};
+use crate::plan::{Engine, Pct};
+use crate::subject::AnyAdapter;
+use crate::world::{Event, NEVER, Observer, Priorities, Simulator};
 
 /// All events that wait. They take the place of the queue.
 #[derive(Clone, Debug)]
-pub(in crate::world) struct ByPriority {
+pub(crate) struct ByPriority {
     pct: Pct,
     /// Messages, writes and the events of clients, each with the time that the simulator has scheduled it for.
     priorities: Priorities<(u64, Event)>,
@@ -23,14 +18,14 @@ pub(in crate::world) struct ByPriority {
 
 impl ByPriority {
     /// `None` for every other engine.
-    pub(in crate::world) fn new(engine: Engine, nodes: u8, choices: Choices) -> Option<Box<Self>> {
+    pub(crate) fn new(engine: Engine, nodes: u8, choices: Choices) -> Option<Box<Self>> {
         let Engine::Pct(pct) = engine else { return None };
         let choice = choices.of_node(Kind::Schedule, NodeId(0));
         Some(Box::new(Self { pct, priorities: Priorities::new(pct, nodes, choice), planned: Vec::new() }))
     }
 
     /// The number of chains of events so far.
-    pub(in crate::world) fn chains(&self) -> u64 {
+    pub(crate) fn chains(&self) -> u64 {
         self.priorities.chains()
     }
 
@@ -63,7 +58,7 @@ impl ByPriority {
 impl<O: Observer> Simulator<O> {
     /// Executes the event whose turn it is. Returns false if the run is over: it has failed, nothing is left to happen,
     /// or it has had its number of events.
-    pub(in crate::world) fn step_by_priority(&mut self, adapter: &mut dyn AnyAdapter) -> bool {
+    pub(crate) fn step_by_priority(&mut self, adapter: &mut dyn AnyAdapter) -> bool {
         // Taken out of the simulator, so that the closures below can borrow the rest of it.
         let Some(mut order) = self.by_priority.take() else { return false };
         let (now_ns, duration_ns) = (self.cluster.now_ns, self.cluster.plan.duration_ns);

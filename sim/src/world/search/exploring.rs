@@ -8,22 +8,11 @@
 use std::hash::{Hash, Hasher};
 
 use super::abstraction::State;
-use super::moves::{Bounds, Move};
-use crate::base::failure::{Failure, FailureKind};
-use crate::base::fingerprint::{Fingerprint, unordered};
-use crate::base::node::{MAX_NODES, NodeId};
-use crate::base::panics::catch_panic;
-use crate::plan::error::PlanError;
-use crate::plan::faults::FaultClass;
-use crate::subject::Role;
-use crate::subject::adapter::AnyPlan;
-use crate::subject::adapter::{SearchedAdapter, SearchedSubject};
+use crate::base::{Failure, FailureKind, Fingerprint, MAX_NODES, NodeId, catch_panic, unordered};
+use crate::plan::{FaultClass, PlanError};
+use crate::subject::{AnyPlan, Role, SearchedAdapter, SearchedSubject};
 use crate::trace::{Record, Source, What};
-use crate::world::Simulator;
-use crate::world::event::Event;
-use crate::world::facts::{Checked, Observer};
-use crate::world::network::letter::Letter;
-use crate::world::nodes::host::NEVER;
+use crate::world::{Bounds, Checked, Event, Letter, Move, NEVER, Observer, Simulator};
 
 /// Takes the place of a fault's number for crashes that the search makes. No fault of a plan has this number.
 const CRASH: usize = usize::MAX - 1;

@@ -1,6 +1,6 @@
 //! The moves of an exhaustive search, and their limits.
 
-use crate::base::node::NodeId;
+use crate::base::NodeId;
 
 /// The limits of a search.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -7,9 +7,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::base::choices::Choice;
-use crate::base::node::{MAX_NODES, NodeId};
-use crate::plan::order::Pct;
+use crate::base::{Choice, MAX_NODES, NodeId};
+use crate::plan::Pct;
 
 /// An event that is more steps than this away from the beginning of the round waits for the next one. An election with
 /// pre-votes and durable votes, and a first commit, take a dozen steps.

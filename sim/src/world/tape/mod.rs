@@ -15,21 +15,17 @@ use self::player::{Player, request};
 use self::recorder::Recorder;
 use self::recording::Cause;
 use self::timetable::Timetable;
-use super::network::links::Arrivals;
-use crate::base::choices::Choice;
-use crate::base::node::NodeId;
-use crate::plan::DiskPlan;
-use crate::plan::decisions::Decisions;
-use crate::plan::faults::Fault;
-use crate::plan::operation::Operation;
+use crate::base::{Choice, NodeId};
+use crate::plan::{Decisions, DiskPlan, Fault, Operation};
 use crate::subject::RequestId;
+use crate::world::Arrivals;
 
 /// How much earlier than its deadline a node may be woken, in ns.
-pub(super) const EARLY_NS: u64 = 16;
+pub(crate) const EARLY_NS: u64 = 16;
 
 /// A tape that is played, and the recording of the run.
 #[derive(Clone, Debug)]
-pub(super) struct TapedRun {
+pub(crate) struct TapedRun {
     player: Player,
     recorder: Recorder,
     /// Decides about messages and writes in place of the tape, until the faults end.

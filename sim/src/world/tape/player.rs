@@ -6,13 +6,11 @@ use std::sync::Arc;
 
 use litemap::LiteMap;
 
-use crate::base::choices::Choice;
-use crate::base::node::{MAX_NODES, NodeId};
-use crate::plan::DiskPlan;
-use crate::plan::decisions::{Decision, Decisions, Message, Otherwise, Request};
+use crate::base::{Choice, MAX_NODES, NodeId};
+use crate::plan::decisions::{Message, Request};
+use crate::plan::{Decision, Decisions, DiskPlan, Otherwise};
 use crate::subject::RequestId;
-use crate::world::network::links::Arrivals;
-use crate::world::nodes::host::NEVER;
+use crate::world::{Arrivals, NEVER};
 
 /// Tolerance in ns for rounding by drifting clocks. A deadline that the tape names is noticed when the tape says, even
 /// if it is due this much later.

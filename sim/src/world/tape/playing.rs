@@ -6,17 +6,11 @@ use super::TapedRun;
 use super::player::ROUNDING_NS;
 use super::recording::Recording;
 use super::timetable::Timetable;
-use crate::base::choices::Choices;
-use crate::base::node::NodeId;
-use crate::plan::Clients;
-use crate::plan::decisions::{Decisions, Jitter, Request};
-use crate::plan::error::PlanError;
-use crate::subject::RequestId;
-use crate::subject::adapter::AnyPlan;
-use crate::subject::adapter::{AnyAdapter, AnyInput};
-use crate::world::Simulator;
-use crate::world::event::Event;
-use crate::world::facts::{Checked, Observer};
+use crate::base::{Choices, NodeId};
+use crate::plan::decisions::Request;
+use crate::plan::{Clients, Decisions, Jitter, PlanError};
+use crate::subject::{AnyAdapter, AnyInput, AnyPlan, RequestId};
+use crate::world::{Checked, Event, Observer, Simulator};
 
 /// The largest number of further deadlines that a node notices at one instant. A node has fewer kinds of deadlines than
 /// this.
@@ -51,7 +45,7 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// Wakes each client when the tape first has it ask for something.
-    pub(in crate::world) fn schedule_taped_requests(&mut self) {
+    pub(crate) fn schedule_taped_requests(&mut self) {
         for client in 0..self.clients.len() as u16 {
             self.schedule_taped_request(client);
         }
@@ -69,7 +63,7 @@ impl<O: Observer> Simulator<O> {
     /// the number of earlier attempts, which the tape leaves out because they reached no node.
     ///
     /// Requests that the seed has before this one are drawn and not sent.
-    pub(in crate::world) fn taped_client_wakes(&mut self, adapter: &mut dyn AnyAdapter, client: u16) -> Option<u16> {
+    pub(crate) fn taped_client_wakes(&mut self, adapter: &mut dyn AnyAdapter, client: u16) -> Option<u16> {
         let place = usize::from(client);
         let Request { number, attempt, .. } = self.taped.as_mut()?.player.take_request(client)?;
         self.schedule_taped_request(client);
@@ -92,7 +86,7 @@ impl<O: Observer> Simulator<O> {
 
     /// Draws how long a client thinks, and ignores it, because the tape says when the client goes on. Without this, all
     /// later random numbers of the client would be others.
-    pub(in crate::world) fn draw_thought(&mut self, client: u16) {
+    pub(crate) fn draw_thought(&mut self, client: u16) {
         if let Clients::Closed { think_ns, .. } = self.cluster.plan.clients {
             let _ = self.clients[usize::from(client)].choice.within(think_ns);
         }
@@ -101,7 +95,7 @@ impl<O: Observer> Simulator<O> {
     /// Steps a node because it notices its deadline. In the recorded run the node may have noticed several deadlines at
     /// once, and since then rounding may have postponed some of them by a few nanoseconds. The node is stepped for
     /// these too.
-    pub(in crate::world) fn taped_wake_up(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Checked {
+    pub(crate) fn taped_wake_up(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Checked {
         self.notice_deadline(adapter, node)?;
         for _ in 0..MOST_POSTPONED {
             if !self.is_next_postponed(adapter, node) {
@@ -134,7 +128,7 @@ impl<O: Observer> Simulator<O> {
     /// Called when the faults end. In the recorded run, events that the faults had held up happened at this very
     /// moment. The tape names them a little later. They are moved back, before anything that the end of the faults
     /// causes.
-    pub(in crate::world) fn pull_in_delayed_events(&mut self) {
+    pub(crate) fn pull_in_delayed_events(&mut self) {
         if !self.has_taped_requests() {
             return;
         }
@@ -154,7 +148,7 @@ impl<O: Observer> Simulator<O> {
 
     /// Called when the healed phase has begun. From then on, nodes notice their deadlines when they are due, whatever
     /// the tape says.
-    pub(in crate::world) fn reset_all_alarms(&mut self, adapter: &dyn AnyAdapter) {
+    pub(crate) fn reset_all_alarms(&mut self, adapter: &dyn AnyAdapter) {
         for node in NodeId::all(self.cluster.plan.nodes) {
             if self.paused.contains(node) {
                 continue;

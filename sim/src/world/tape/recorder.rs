@@ -6,9 +6,9 @@ use litemap::LiteMap;
 
 use super::player::request;
 use super::recording::{Cause, Recording, Step};
-use crate::base::node::{MAX_NODES, NodeId, NodeSet};
-use crate::plan::decisions::{Jitter, Request};
-use crate::plan::faults::Fault;
+use crate::base::{MAX_NODES, NodeId, NodeSet};
+use crate::plan::decisions::Request;
+use crate::plan::{Fault, Jitter};
 use crate::subject::RequestId;
 
 /// A recording that is being made.

@@ -2,10 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::base::node::NodeId;
-use crate::plan::decisions::Jitter;
-use crate::plan::faults::Fault;
-use crate::plan::operation::Operation;
+use crate::base::NodeId;
+use crate::plan::{Fault, Jitter, Operation};
 use crate::subject::RequestId;
 
 /// Everything that happened to nodes in a run, and every fault, in order.

@@ -7,8 +7,8 @@
 use litemap::LiteMap;
 
 use super::recording::{Cause, Recording};
-use crate::base::node::NodeId;
-use crate::world::network::links::Arrivals;
+use crate::base::NodeId;
+use crate::world::Arrivals;
 
 /// The sender, the receiver and the type of a message.
 type Link = (NodeId, NodeId, u8);

@@ -4,8 +4,7 @@ use std::hash::{Hash, Hasher};
 
 use litemap::LiteMap;
 
-use crate::base::membership::Membership;
-use crate::base::node::NodeId;
+use crate::base::{Membership, NodeId};
 
 /// The configurations in every log.
 #[derive(Clone, Debug, Default)]

@@ -1,6 +1,6 @@
 //! When each node last heard from a leader.
 
-use crate::base::node::{MAX_NODES, NodeId};
+use crate::base::{MAX_NODES, NodeId};
 
 /// When each node last heard from a leader, and which candidates were told by a leader to campaign.
 #[derive(Clone, Debug, Default)]

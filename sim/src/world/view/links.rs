@@ -4,8 +4,7 @@ use std::hash::{Hash, Hasher};
 
 use litemap::LiteMap;
 
-use crate::base::blocks::Blocks;
-use crate::base::fingerprint::unordered;
+use crate::base::{Blocks, unordered};
 use crate::subject::LogEntry;
 
 /// Every entry that ever stood in a log.

@@ -25,13 +25,10 @@ pub(crate) use links::Link;
 pub(crate) use vote_request::VoteRequest;
 
 use super::facts::Change;
-use crate::base::choices::Choice;
-use crate::base::clock::Clock;
-use crate::base::membership::Membership;
-use crate::base::node::{NodeId, NodeSet, PerNode};
-use crate::subject::adapter::AnyPlan;
-use crate::subject::adapter::{AnyAdapter, AnyNode, ElectionRules, SubjectInfo};
-use crate::subject::{LogEntry, Observation, Setup, TermAndVote};
+use crate::base::{Choice, Clock, Membership, NodeId, NodeSet, PerNode};
+use crate::subject::{
+    AnyAdapter, AnyNode, AnyPlan, ElectionRules, LogEntry, Observation, Setup, SubjectInfo, TermAndVote,
+};
 
 /// The plan and the clocks of a run, and the [view](View) of what its nodes have shown.
 #[derive(Clone, Debug)]

@@ -2,9 +2,8 @@
 //! healed set, and to destroy no more disks than Raft survives.
 
 use super::{Cluster, View};
-use crate::base::membership::Membership;
-use crate::base::node::{NodeId, NodeSet};
-use crate::subject::adapter::AnyAdapter;
+use crate::base::{Membership, NodeId, NodeSet};
+use crate::subject::AnyAdapter;
 
 impl Cluster {
     /// True if the cluster can lose the disk of `node`, after those of `gone`: everything on this disk is committed,

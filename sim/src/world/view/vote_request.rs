@@ -1,6 +1,6 @@
 //! The vote request that a node is handling.
 
-use crate::base::node::NodeId;
+use crate::base::NodeId;
 use crate::subject::{Candidacy, TermAndVote};
 
 /// A candidate asks a node for its vote, or whether it would vote.

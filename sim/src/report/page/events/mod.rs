@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 use litemap::LiteMap;
 use serde::Serialize;
 
-use crate::base::node::{MAX_NODES, NodeId};
-use crate::plan::faults::{Fault, TimedFault};
+use crate::base::{MAX_NODES, NodeId};
+use crate::plan::{Fault, TimedFault};
 use crate::subject::Role;
 use crate::trace::{Change, Message, Record, Request, What};
 
