@@ -20,7 +20,7 @@ pub(crate) mod wrapping;
 pub(crate) use self::blocks::Blocks;
 pub(crate) use self::choices::{Choice, Choices, Kind, LazyChoice, Turn};
 pub(crate) use self::clock::Clock;
-pub(crate) use self::environment::{Environment, TAPE, WITHOUT, file_name, parse_seed, parse_seeds, run_name};
+pub(crate) use self::environment::{Environment, WITHOUT, file_name, parse_seed, run_name};
 pub(crate) use self::failure::{Failure, FailureKind, Violation};
 pub(crate) use self::fingerprint::{Fingerprint, Seen, unordered};
 pub(crate) use self::json_path::path_of;

@@ -14,7 +14,7 @@ pub(crate) mod world;
 // What the files of this layer and of higher ones import.
 pub(crate) use self::any_scenario::AnyScenario;
 pub(crate) use self::any_world::AnyWorld;
-pub(crate) use self::campaign::{Campaign, CampaignReport, Mark, Totals};
+pub(crate) use self::campaign::{Campaign, CampaignReport, Totals};
 pub(crate) use self::goals::{NOT_AVAILABLE, check_faults, never_met_by, unsupported_faults};
 pub(crate) use self::scenario::Scenario;
 

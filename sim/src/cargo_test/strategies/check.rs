@@ -8,7 +8,8 @@ use std::path::{Path, PathBuf};
 
 use proptest::test_runner::TestCaseError;
 
-use crate::base::{Environment, Failure, TAPE, wrapped};
+use crate::base::environment::TAPE;
+use crate::base::{Environment, Failure, wrapped};
 use crate::cargo_test;
 use crate::plan::{Decisions, Plan};
 use crate::shrink::folder::{FILES, shrink_summary, warnings_of, write_any_folder};

@@ -8,7 +8,7 @@ use clap::Args as ClapArgs;
 
 use super::known::KnownArgs;
 use super::shard_number::Shard;
-use crate::base::parse_seeds;
+use crate::base::environment::parse_seeds;
 use crate::command_line::args::{Target, parse_time};
 use crate::command_line::engine::EngineArgs;
 use crate::command_line::session::processors;

@@ -8,7 +8,8 @@ use crate::base::{Failure, wrapped};
 use crate::command_line::engine;
 use crate::command_line::numbers::{average, counted, grouped, per_second, readable};
 use crate::command_line::output::hex;
-use crate::run::{AnyScenario, CampaignReport, Mark, Totals, never_met_by, unsupported_faults};
+use crate::run::campaign::Mark;
+use crate::run::{AnyScenario, CampaignReport, Totals, never_met_by, unsupported_faults};
 use crate::subject::SubjectInfo;
 
 /// The most distinct failures that are shown with an example.
