@@ -31,7 +31,7 @@ fn forbidden_paths(code: &str, depth: usize, allowed: &[String]) -> Vec<String> 
         code.lines().take_while(|line| *line != "mod tests {").filter(|line| !line.trim_start().starts_with("//"));
     let to_root = "super::".repeat(depth);
     let is_allowed = |rest: &str| {
-        allowed.iter().any(|layer| rest.strip_prefix(layer).is_some_and(|end| end.starts_with([':', ')'])))
+        allowed.iter().any(|layer| rest.strip_prefix(layer).is_some_and(|end| end.starts_with([':', ';', ')'])))
     };
     let is_forbidden = |line: &&str| {
         // Texts for users may contain `crate::`.
@@ -73,12 +73,15 @@ fn every_source_file_is_in_a_layer() {
 #[test]
 fn an_import_of_a_higher_layer_is_found_in_any_spelling() {
     let allowed = ["base".to_owned(), "plan".to_owned()];
-    for line in
-        ["use crate::run::World;", "use crate::World;", "use crate::{run::World};", "super::super::run::finish(w);"]
-    {
+    for line in [
+        "use crate::run::World;",
+        "use crate::run;",
+        "use crate::World;",
+        "use crate::{run::World};",
+        "super::super::run::finish(w);",
+    ] {
         assert_eq!(forbidden_paths(line, 2, &allowed), [line]);
     }
-    let correct =
-        "use crate::base::node::NodeId;\nuse super::Plan;\n/// See [`crate::World`].\nmod tests {\nuse crate::World;";
+    let correct = "use crate::base::NodeId;\nuse crate::plan;\nuse super::Plan;\n/// See [`crate::World`].\nmod tests {\nuse crate::World;";
     assert_eq!(forbidden_paths(correct, 2, &allowed), [""; 0]);
 }
