@@ -56,6 +56,7 @@ impl Subject for Impulsive {
     }
 
     fn deadline_ns(&self) -> Option<u64> {
+        assert_eq!(self.role, Role::Follower, "a deadline is only valid between steps");
         None
     }
 

@@ -40,6 +40,9 @@ impl<S: Subject> Outputs<S> for StepOutputs<'_, S> {
     }
 
     fn show(&mut self, subject: &mut S) {
+        if !self.driver.check_claims(self.adapter, self.node, subject) {
+            return;
+        }
         let mut shown = Shown::default();
         shown.read(subject, self.driver.seen(self.node));
         let invariant = || self.adapter.invariant_with(NodeSet(u8::MAX), Some((self.node, subject)));

@@ -129,6 +129,7 @@ impl<S: Subject> AnyAdapter for Adapter<S> {
 
     fn show(&mut self, node: NodeId, seen: &Observation, into: &mut Shown) {
         if let Some(subject) = &mut self.nodes[node.index()] {
+            into.deadline_ns = S::deadline_ns(subject);
             into.read::<S>(subject, seen);
         }
     }

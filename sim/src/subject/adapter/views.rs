@@ -25,6 +25,7 @@ pub(crate) trait AnyNode {
 /// What a node shows after a step.
 #[derive(Default)]
 pub(crate) struct Shown {
+    /// Not read in the middle of a step, where a subject need not know it.
     pub(crate) deadline_ns: Option<u64>,
     /// False if the node [shows nothing now](Subject::shows_state).
     pub(crate) is_visible: bool,
@@ -35,10 +36,10 @@ pub(crate) struct Shown {
 }
 
 impl Shown {
-    /// Reads what `subject` shows now. `seen` is what it has shown before.
+    /// Reads what `subject` shows now, except its deadline. `seen` is what it has shown before.
     #[inline(always)]
     pub(super) fn read<S: Subject>(&mut self, subject: &mut S, seen: &Observation) {
-        (self.deadline_ns, self.is_visible) = (S::deadline_ns(subject), S::shows_state(subject));
+        self.is_visible = S::shows_state(subject);
         if self.is_visible
             && !S::SHOWS_DECIDED
             && let Some(now) = S::observe(subject)

@@ -58,6 +58,10 @@ impl<O: Observer> Driver for Simulator<O> {
         self.cluster.seen(node)
     }
 
+    fn check_claims(&mut self, adapter: &dyn AnyAdapter, node: NodeId, subject: &dyn AnyNode) -> bool {
+        self.judge_claims(adapter, node, subject).map_err(|violation| self.complain(violation)).is_ok()
+    }
+
     fn show(
         &mut self,
         adapter: &dyn AnyAdapter,
@@ -66,8 +70,7 @@ impl<O: Observer> Driver for Simulator<O> {
         shown: &Shown,
         invariant: Invariant<'_>,
     ) {
-        let mut result =
-            self.judge_claims(adapter, node, subject).and_then(|()| self.observe(adapter, node, subject, shown, false));
+        let mut result = self.observe(adapter, node, subject, shown, false);
         if result.is_ok() && self.cluster.subject.has_invariant {
             result = self.observer.invariant_due(invariant);
         }
