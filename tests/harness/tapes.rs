@@ -201,6 +201,11 @@ fn what_makes_no_sense_is_refused_with_its_field() {
     assert!(with("\"scenario\"", "\"scenery\"").contains("scenery"));
     assert!(with("\"loss_ppm\": ", "\"loss_ppm\": 9000000").contains("network.loss_ppm"));
     assert!(with("\"heartbeat_ms\": ", "\"heartbeat_ms\": 1000000").contains("plan.settings"));
+    let mut value: serde_json::Value = serde_json::from_str(&json).expect("JSON");
+    value["plan"]["settings"].take();
+    assert!(refused(&value.to_string()).contains("plan.settings: invalid type: null"));
+    value["plan"].as_object_mut().expect("a plan").remove("settings");
+    assert!(refused(&value.to_string()).contains("plan: missing field `settings`"));
     assert!(with("\"jitter\": \"seed\"", "\"jitter\": \"least\"").contains("jitter"));
     assert!(with("\"duration_ns\": ", "\"duration_ns\": -").contains("plan.duration_ns"));
     let decided = |decision: &str| with("\"decisions\": {}", &format!("\"decisions\": {{{decision}}}"));

@@ -14,6 +14,8 @@ enum Open<'a> {
 pub(crate) fn path_of(error: &serde_json::Error, json: &str) -> String {
     let line_start: usize = json.split_inclusive('\n').take(error.line().saturating_sub(1)).map(str::len).sum();
     let read = &json.as_bytes()[..json.len().min(line_start + error.column())];
+    // An error at the first character of an array is about the whole array.
+    let read = read.strip_suffix(b"[").unwrap_or(read);
     let (mut open, mut string_start, mut is_escaped) = (Vec::new(), None, false);
     for (place, byte) in read.iter().enumerate() {
         match (string_start, byte, open.last_mut()) {
@@ -59,6 +61,7 @@ mod tests {
         name: Option<String>,
         #[serde(default)]
         below: Vec<Tree>,
+        state: Option<Result<u8, u8>>,
     }
 
     #[test]
@@ -66,6 +69,7 @@ mod tests {
         for (json, path) in [
             (r#"{"size": 300}"#, "size"),
             (r#"{"size": [1]}"#, "size"),
+            (r#"{"state": []}"#, "state"),
             (r#"{"name": "a\"},[", "size": "x"}"#, "size"),
             (r#"{"size": 1, "below": [{"size": 1}, {"name": "é", "sise": 1}]}"#, "below[1].sise"),
             ("{\"size\": 1,\r\n \"below\": [\n{\"size\": 1},\n{\"name\": null}\n]}", "below[1]"),

@@ -204,8 +204,8 @@ impl AnyTape {
         if label.subject != subject.name {
             return wrong(format!("subject: it is for '{}', and not for '{}'", label.subject, subject.name));
         }
-        let written: Written<Option<&RawValue>> = parse(json)?;
-        let settings = read_settings(subject, without_mark(json), written.plan.settings)?;
+        let written: Written<RawSettings<'_>> = parse(json)?;
+        let settings = read_settings(subject, without_mark(json), written.plan.settings.0)?;
         let seed = parse_seed(&written.seed).map_err(|problem| TapeError(format!("seed: {problem}")))?;
         written.plan.validate().map_err(|problem| TapeError::of_plan(&problem))?;
         let setup = Setup {
@@ -285,14 +285,24 @@ fn parse<'a, T: Deserialize<'a>>(json: &'a str) -> Result<T, TapeError> {
     serde_json::from_str(json).map_err(|error| json_error(&error, json))
 }
 
-/// Reads `settings`, which is a part of `json`. `None` stands for `null`.
+/// The text of a tape's settings. `None` if the field is missing.
+struct RawSettings<'a>(Option<&'a RawValue>);
+
+impl<'a> Deserialize<'a> for RawSettings<'a> {
+    fn deserialize<D: serde::Deserializer<'a>>(deserializer: D) -> Result<Self, D::Error> {
+        // The syntax of the whole tape was checked before, so only a missing field fails here.
+        Ok(Self(Deserialize::deserialize(deserializer).ok()))
+    }
+}
+
+/// Reads `settings`, which is a part of `json`. Settings that can be `null` may be missing.
 fn read_settings(
     subject: &'static SubjectInfo,
     json: &str,
     settings: Option<&RawValue>,
 ) -> Result<AnySettings, TapeError> {
     let Some(settings) = settings.map(RawValue::get) else {
-        return subject.read_settings("null").map_err(|_| TapeError("plan.settings: they are missing".to_owned()));
+        return subject.read_settings("null").map_err(|_| TapeError("plan: missing field `settings`".to_owned()));
     };
     // Blanks take the place of the text before the settings, so that an error names its line and column in the whole
     // tape.
