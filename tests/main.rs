@@ -4,4 +4,5 @@ mod elections;
 mod engines;
 mod golden;
 mod harness;
+mod layout;
 mod subjects;
