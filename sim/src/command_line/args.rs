@@ -80,7 +80,7 @@ pub(super) struct Target {
     /// The scenario to run; `list` shows all
     #[arg(long, value_name = "NAME")]
     pub(super) scenario: Option<String>,
-    /// The protocol to test; `list` shows all
+    /// The protocol to test; `list` shows those of this build
     #[arg(long, value_name = "NAME")]
     pub(super) subject: Option<String>,
     /// Switch this checker off: runs go on where it would have ended them. Can be given several times; `list` shows all

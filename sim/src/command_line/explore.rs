@@ -33,7 +33,7 @@ pub(super) enum AllowedFault {
 
 #[derive(clap::Args, Debug)]
 pub(super) struct ExploreArgs {
-    /// The protocol to test; `list` shows all
+    /// The protocol to test; `list` shows those of this build
     #[arg(long, value_name = "NAME")]
     pub(super) subject: Option<String>,
     /// Take the settings of the protocol from this scenario, and not from its first one. Not for protocols that have
