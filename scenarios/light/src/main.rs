@@ -6,7 +6,7 @@ use std::process::ExitCode;
 
 use scenarios_light::cli;
 
-/// About 10 s on two cores of a 2 GHz Xeon.
+/// These take about 9 s of CPU time on an AMD EPYC.
 const SEEDS: u64 = 2_000;
 
 const WITH_ALL: &str = "cargo run --release -p scenarios --";

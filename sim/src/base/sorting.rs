@@ -26,15 +26,18 @@ fn sorted_places(count: usize, compare: &dyn Fn(usize, usize) -> Ordering) -> Ve
 
 #[cfg(test)]
 mod tests {
-    use proptest::prelude::*;
-
-    proptest! {
-        #[test]
-        fn the_order_is_that_of_the_standard_library(mut items in prop::collection::vec((0..8_u8, any::<u8>()), 0..60)) {
-            let mut expected = items.clone();
-            expected.sort_by_key(|item| item.0);
-            super::sort_by_key(&mut items, |item| item.0);
-            prop_assert_eq!(items, expected);
+    #[test]
+    fn the_order_is_that_of_the_standard_library() {
+        // Every list of up to six keys, which covers all permutations and all patterns of equal keys.
+        for length in 0..=6_u32 {
+            for code in 0..length.pow(length) {
+                let key = |place| code / length.pow(place) % length;
+                let mut items: Vec<(u32, u32)> = (0..length).map(|place| (key(place), place)).collect();
+                let mut expected = items.clone();
+                expected.sort_by_key(|item| item.0);
+                super::sort_by_key(&mut items, |item| item.0);
+                assert_eq!(items, expected);
+            }
         }
     }
 }

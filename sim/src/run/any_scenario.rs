@@ -33,8 +33,8 @@ pub(crate) struct RunSource {
 
 type DrawPlan = dyn Fn(&mut Choice) -> AnyPlan + Send + Sync;
 
-/// Gives nodes to a run that has not begun, and calls the first function with it. Then calls the second one with a copy
-/// of that run. It repeats this with another copy as long as the last call has returned true.
+/// Gives nodes to a run that has not begun, and calls the first function with that run. Then calls the second function
+/// with one new copy of the run after the other, as long as the latest call returns true.
 type WithCopies = fn(AnyWorld, UseWorld<'_>, UseWorld<'_>);
 type UseWorld<'a> = &'a mut dyn FnMut(&mut AnyWorld, &mut dyn AnyAdapter) -> bool;
 

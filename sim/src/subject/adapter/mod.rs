@@ -6,7 +6,7 @@
 //! | Settings | [`AnySettings`], which also names the subject |
 //! | Nodes, disks, messages, writes, commands and answers | [`Adapter`] owns them. The simulator borrows it as [`AnyAdapter`], and holds handles |
 //!
-//! The generic code here is compiled again for each subject. Keep it thin: a decision belongs into the simulator.
+//! The generic code here is compiled again for each subject. Keep it thin: decisions belong in the simulator.
 
 mod info;
 mod outputs;
@@ -73,7 +73,7 @@ pub(crate) trait AnyAdapter {
     // ---- Disks ----
 
     fn disk(&self, node: NodeId) -> &dyn AnyDisk;
-    /// Moves the index of each node in `held` up to which its disk [holds](AnyDisk::holds) `log`.
+    /// Sets `held` of each node to the last index up to which its disk [holds](AnyDisk::holds) `log`.
     fn update_held(&self, log: &[LogEntry], held: &mut PerNode<u64>);
     fn disk_mut(&mut self, node: NodeId) -> &mut dyn AnyDisk;
     /// Makes a write durable.
@@ -105,7 +105,7 @@ pub(crate) trait Driver {
     fn send(&mut self, adapter: &mut dyn AnyAdapter, from: NodeId, to: NodeId, kind: u8, message: Handle);
     /// The next message binds its sender to `claim`.
     fn claim(&mut self, claim: Claim);
-    /// The next message has more of something than the settings allow.
+    /// The next message exceeds a limit of the settings.
     fn exceed_limit(&mut self, from: NodeId, to: NodeId, excess: String);
     fn write(&mut self, adapter: &dyn AnyAdapter, node: NodeId, write: Handle);
     /// What `node` has shown last.
@@ -132,7 +132,8 @@ pub(crate) trait Driver {
 /// Checks the subject's own invariant.
 pub(crate) type Invariant<'a> = &'a dyn Fn() -> Result<(), String>;
 
-/// What a node is stepped with, apart from messages and completed writes: an [`Input`](super::Input), or a call of another function that has outputs.
+/// An [`Input`](super::Input) of a node, or another call that has outputs. Messages and completed writes have their own
+/// functions in [`AnyAdapter`].
 #[derive(Debug)]
 pub(crate) enum AnyInput {
     Request { id: RequestId, command: Handle },
