@@ -54,6 +54,16 @@ fn an_unknown_call_is_a_limit() {
 }
 
 #[test]
+fn a_server_that_cannot_do_without_a_missing_feature_is_not_blamed() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    assert_limit("optional", "needs a use of inotify_init");
+    assert_limit("ipv6", "needs a use of socket");
+    assert_limit("unix-datagram", "a Unix socket for datagrams");
+}
+
+#[test]
 fn a_32_bit_call_is_a_limit() {
     if !sim_exec::is_available() {
         return;

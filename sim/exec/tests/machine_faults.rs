@@ -33,7 +33,7 @@ fn a_power_failure_keeps_a_store_that_was_synced() {
     if !sim_exec::is_available() {
         return;
     }
-    for call in ["msync", "fsync", "syncfs", "sync"] {
+    for call in ["msync", "own-write", "fsync", "syncfs", "sync"] {
         assert_eq!(outputs(call, "crash", "1s"), ["kept"], "{call}");
     }
 }
@@ -76,4 +76,32 @@ fn the_wall_clock_jumps_and_the_monotonic_one_does_not() {
         return;
     }
     assert_eq!(outputs("clocks", "clock_forward", "55s"), ["wall 57, monotonic 2; wall 60, monotonic 5"]);
+}
+
+#[test]
+fn a_sync_of_another_page_does_not_save_a_store() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    for call in ["other-page", "other-write"] {
+        assert_eq!(outputs(call, "crash", "1s"), ["kept", "lost"], "{call}");
+    }
+}
+
+#[test]
+fn a_pause_holds_up_a_timer() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    assert_eq!(outputs("sleep", "pause", "3s"), ["4 s"]);
+}
+
+#[test]
+fn a_disk_fault_that_a_server_has_not_met_does_not_excuse_its_end() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    let run =
+        CProgram::compile("simulated/faults.c").simulate("sleep", "{ class = 'disk_full', at = '1s', for = '1s' }", 0);
+    assert_eq!(run.output().len(), 1);
 }

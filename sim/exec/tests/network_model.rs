@@ -330,3 +330,27 @@ fn a_datagram_arrives_whole_with_its_sender() {
     let from = SocketAddrV4::new(ADDRESSES[0], link.machines[0].local_address(sender).port());
     assert_eq!(link.machines[1].receive(receiver, 1, false), Ok((b"abc".to_vec(), Some(from))));
 }
+
+#[test]
+fn closing_an_idle_connection_delivers_its_last_bytes_and_its_end() {
+    let (mut link, [client, server]) = connected();
+    link.wait(100 * SECOND);
+    link.send(0, client, b"bye");
+    link.machines[0].close(client);
+    link.wait(SECOND);
+    assert_eq!([link.receive(1, server), link.receive(1, server)], [Ok(b"bye".to_vec()), Ok(Vec::new())]);
+}
+
+#[test]
+fn a_port_is_in_use_for_a_minute_after_its_server_has_closed_first() {
+    for (reuses, seconds, expected) in [(false, 1, Err(ErrorKind::AddrInUse)), (false, 61, Ok(())), (true, 1, Ok(()))] {
+        let mut link = Link::new(0);
+        link.machines[1].options(link.listener).reuses_address = reuses;
+        let [_, server] = link.connect();
+        [server, link.listener].into_iter().for_each(|socket| link.machines[1].close(socket));
+        link.wait(seconds * SECOND);
+        let again = link.machines[1].open_tcp();
+        link.machines[1].options(again).reuses_address = reuses;
+        assert_eq!(link.machines[1].bind(again, SERVICE), expected, "{reuses}, {seconds} s");
+    }
+}

@@ -8,7 +8,7 @@ use crate::plan::Fault;
 
 /// The value of [`Subject::MACHINE`].
 ///
-/// Such a node stays up when a fault kills or upgrades its processes, sets its clock or fails its writes: it is told, and
+/// Such a node stays up when a fault kills, pauses or upgrades its processes, sets its clock or fails its writes: it is told, and
 /// carries the fault out itself. Its runs are slow, so only their plans are shrunk.
 #[derive(Debug)]
 #[non_exhaustive]

@@ -244,12 +244,8 @@ impl Cluster {
         {
             timed.trigger.take_if(|_| choice.chance_ppm(500_000));
         }
-        plan.heal = Some(Heal {
-            election_timeout_ns: timeouts_ns,
-            catch_up_ns: 0,
-            outside: vec![Outside::Recovered],
-            then: None,
-        });
+        let outside = vec![Outside::Recovered];
+        plan.heal = Some(Heal { election_timeout_ns: timeouts_ns, catch_up_ns: 0, outside, then: None });
         plan
     }
 }

@@ -105,15 +105,20 @@ impl Description {
     /// installations of the programs, and those of `share`.
     pub(crate) fn shared_paths(&self) -> Vec<String> {
         let programs = self.programs.keys().filter_map(|word| self.program(word).ok()).map(PathBuf::from);
-        let folders = programs.flat_map(|path| [fs::canonicalize(&path).ok(), Some(path)]).filter_map(|path| {
-            let folder = path?.parent()?.to_owned();
+        let programs: Vec<PathBuf> =
+            programs.flat_map(|path| [fs::canonicalize(&path).ok(), Some(path)]).flatten().collect();
+        let folders = programs.iter().filter_map(|path| {
+            let folder = path.parent()?.to_owned();
             Some(if folder.ends_with("bin") { folder.parent()?.to_owned() } else { folder })
         });
         let named = self.share.iter().filter_map(|path| fs::canonicalize(Path::new(&self.dir).join(path)).ok());
         folders
             .chain(named)
+            .chain(programs.clone())
             .filter_map(|path| path.into_os_string().into_string().ok())
             .chain([self.dir.clone()])
+            // All of `/tmp` would hide names that the server wants to make.
+            .filter(|path| !crate::kernel::WRITABLE.contains(&path.as_str()))
             .collect()
     }
 }

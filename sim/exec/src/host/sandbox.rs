@@ -8,6 +8,7 @@
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
+use std::sync::LazyLock;
 
 use libc::{c_int, c_ulong};
 use nix::errno::Errno;
@@ -46,6 +47,11 @@ const NEEDS_NAMESPACES: &str = "allow unprivileged user namespaces (sysctl user.
 const NEEDS_PTRACE: &str = "allow ptrace of child processes (sysctl kernel.yama.ptrace_scope=1; in Docker, --cap-add \
                             SYS_PTRACE), and use no debugger that follows them";
 
+/// A descriptor that becomes readable when this process ends. It is -1, which `poll` ignores, if the kernel has none.
+// SAFETY: the call takes no pointer.
+static OWN_PROCESS: LazyLock<c_int> =
+    LazyLock::new(|| unsafe { libc::syscall(libc::SYS_pidfd_open, std::process::id(), 0) } as c_int);
+
 pub(crate) struct Sandbox {
     pub(crate) pages: SharedPages,
     /// It stands at the trap of its next `fork`.
@@ -56,12 +62,13 @@ pub(crate) struct Sandbox {
 impl Sandbox {
     pub(crate) fn new() -> Result<Self, Limit> {
         let (tracer, pages) = (Tracer::current()?, SharedPages::new()?);
+        let parent = *OWN_PROCESS;
         let filter = filter().map_err(Limit::of("make the seccomp filter"))?;
         let flags = libc::CLONE_NEWUSER | libc::CLONE_NEWPID | libc::CLONE_NEWIPC | libc::SIGCHLD;
         // SAFETY: this is a `fork`. The child makes only system calls, and never returns.
         let first =
             match Errno::result(unsafe { libc::syscall(libc::SYS_clone, flags, 0_usize, 0_usize, 0_usize, 0_usize) }) {
-                Ok(0) => be_first_process(pages.descriptor(), &filter),
+                Ok(0) => be_first_process(pages.descriptor(), parent, &filter),
                 Ok(first) => Tracee(Pid::from_raw(first as i32)),
                 Err(error) => {
                     return Err(Limit(format!("cannot make a user namespace ({}): {NEEDS_NAMESPACES}", error.desc())));
@@ -93,6 +100,7 @@ impl Sandbox {
         let child = caller.child.ok_or_else(|| Limit(format!("cannot fork: {}", Errno::from_raw(-id as i32))))?;
         self.first.run_until(Stop::Trap)?;
         child.run_until(Stop::Trap)?;
+        child.set_signal_mask(0)?;
         Ok((child, id as i32, Registers { orig_rax: Sysno::execve.id() as u64, rdi, rsi, rdx, ..child.registers()? }))
     }
 }
@@ -100,7 +108,7 @@ impl Sandbox {
 impl Drop for Sandbox {
     /// All other tracees must be collected before.
     fn drop(&mut self) {
-        self.first.signal(libc::SIGKILL);
+        self.first.kill();
         self.first.collect();
     }
 }
@@ -117,7 +125,7 @@ fn filter() -> Result<BpfProgram, BackendError> {
 
 /// Drops what it has inherited from the user's process, stops for its tracer, and then forks for ever. The tracer decides when
 /// each fork happens, and turns the first call of each child into an `execve`.
-fn be_first_process(pages: c_int, filter: &BpfProgram) -> ! {
+fn be_first_process(pages: c_int, parent: c_int, filter: &BpfProgram) -> ! {
     let program = libc::sock_fprog { len: filter.len() as u16, filter: filter.as_ptr().cast_mut().cast() };
     let limit = |bytes| libc::rlimit { rlim_cur: bytes, rlim_max: bytes };
     let none = 0 as c_ulong;
@@ -125,19 +133,24 @@ fn be_first_process(pages: c_int, filter: &BpfProgram) -> ! {
     // variables. `int3` only stops the process for its tracer.
     unsafe {
         libc::prctl(libc::PR_SET_PDEATHSIG, libc::SIGKILL as c_ulong);
+        // The user's process may have ended before that.
+        if libc::poll(&mut libc::pollfd { fd: parent, events: libc::POLLIN, revents: 0 }, 1, 0) > 0 {
+            libc::_exit(1);
+        }
         // Ctrl-C is for the user's process alone.
         libc::setsid();
         libc::dup2(pages, SHARED_FD);
         libc::fcntl(SHARED_FD, libc::F_SETFD, 0);
         libc::syscall(libc::SYS_close_range, SHARED_FD + 1, c_int::MAX, 0);
-        // `sigaction` of the kernel, with the default handler. Its first word is also an empty mask.
+        // `sigaction` of the kernel, with the default handler.
         let default = [0_u64; 4];
         for signal in 1..=64 {
             libc::syscall(libc::SYS_rt_sigaction, signal, default.as_ptr(), none, 8_usize);
         }
-        libc::syscall(libc::SYS_rt_sigprocmask, libc::SIG_SETMASK, default.as_ptr(), none, 8_usize);
-        // Ended children leave no zombies.
-        libc::signal(libc::SIGCHLD, libc::SIG_IGN);
+        // Ended children leave no zombies, and interrupt no `fork`. Unlike `SIG_IGN`, that flag ends at their `execve`.
+        let (no_zombies, blocked) = ([0, libc::SA_NOCLDWAIT as u64, 0, 0], 1_u64 << (libc::SIGCHLD - 1));
+        libc::syscall(libc::SYS_rt_sigaction, libc::SIGCHLD, no_zombies.as_ptr(), none, 8_usize);
+        libc::syscall(libc::SYS_rt_sigprocmask, libc::SIG_SETMASK, &raw const blocked, none, 8_usize);
         libc::setrlimit(libc::RLIMIT_STACK, &limit(STACK_BYTES));
         libc::setrlimit(libc::RLIMIT_CORE, &limit(0));
         libc::personality(libc::ADDR_NO_RANDOMIZE as c_ulong);

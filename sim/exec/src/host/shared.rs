@@ -215,8 +215,8 @@ fn redirect_vdso(tracee: Tracee, vdso: u64) -> Result<(), Limit> {
     }
     for (function, replacement) in jumps {
         let at = vdso + function;
-        let distance =
-            i32::try_from(replacement.wrapping_sub(at + JUMP_BYTES) as i64).map_err(Limit::of("reach the vDSO"))?;
+        let distance = i32::try_from(replacement.wrapping_sub(at + JUMP_BYTES) as i64)
+            .map_err(|_| Limit("cannot fix the layout of memory: allow the call personality".to_owned()))?;
         let [code] = tracee.memory().words(at).map_err(Limit::of("read the vDSO"))?;
         tracee.patch(at, code & u64::MAX << (8 * JUMP_BYTES) | u64::from(distance as u32) << 8 | JUMP)?;
     }

@@ -3,6 +3,7 @@
 use libc::{c_int, c_uint};
 use nix::errno::Errno;
 use nix::sys::ptrace;
+use nix::sys::wait::{Id, WaitPidFlag, waitid};
 use nix::unistd::Pid;
 use syscalls::Sysno;
 
@@ -88,6 +89,14 @@ impl Tracee {
     pub(crate) fn signal(self, signal: c_int) {
         // SAFETY: the call takes no pointer. The id is not reused before this tracer has collected the thread.
         unsafe { libc::syscall(libc::SYS_tkill, self.0, signal) };
+    }
+
+    /// Kills its process, unless it was collected already: then its id may belong to another one.
+    pub(crate) fn kill(self) {
+        let flags = WaitPidFlag::WEXITED | WaitPidFlag::WNOHANG | WaitPidFlag::WNOWAIT | WaitPidFlag::__WALL;
+        if waitid(Id::Pid(self.0), flags) != Err(Errno::ECHILD) {
+            self.signal(libc::SIGKILL);
+        }
     }
 
     /// True if an instruction has caused the signal at which it stands.

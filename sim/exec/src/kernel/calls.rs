@@ -283,7 +283,6 @@ impl Kernel {
             // Optional features of Linux, which most programs can do without.
             io_uring_setup | io_setup | memfd_create | sendfile | splice | inotify_init | inotify_init1
             | get_mempolicy | set_mempolicy | mbind | mincore | perf_event_open | sched_getattr => {
-                self.refused.insert(call.number.name());
                 Err(Errno::ENOSYS.into())
             }
             other => Err(unknown(other.name()).into()),

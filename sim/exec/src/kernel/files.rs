@@ -1,6 +1,7 @@
 //! The attributes and the lengths of files, and syncs.
 
 use std::fs;
+use std::ops::Range;
 use std::os::unix::fs::MetadataExt;
 
 use nix::errno::Errno;
@@ -133,8 +134,9 @@ impl Kernel {
     }
 
     /// `statfs` and `fstatfs`. Every path gets the answer for the simulated disk.
-    pub(super) fn stat_disk(&self, call: &Call, name: Name) -> Answer {
+    pub(super) fn stat_disk(&mut self, call: &Call, name: Name) -> Answer {
         self.status(&self.locate(call, name, true)?, true)?;
+        self.has_reported_bad_disk |= self.disk.free_bytes().is_some();
         let free = self.disk.free_bytes().unwrap_or_else(|| DISK_BYTES.saturating_sub(self.disk.used_bytes())) / BLOCK;
         let (kind, inodes, longest_name) = (libc::EXT4_SUPER_MAGIC as u64, 1 << 24, 255);
         let words =
@@ -239,19 +241,24 @@ impl Kernel {
 
     pub(super) fn sync_descriptor(&mut self, call: &Call) -> Answer {
         match self.files[&self.file_of(call, call.arguments[0])?].object {
-            Object::Disk(inode) => self.begin_sync(call, Some(inode), 0),
+            Object::Disk(inode) => self.begin_sync(call, Some((inode, None)), 0),
             Object::Real { .. } => OK,
             _ => Err(Errno::EINVAL.into()),
         }
     }
 
-    /// Lets the caller wait for a sync of `inode`, or of everything. Its call then returns `result`.
-    pub(super) fn begin_sync(&mut self, call: &Call, inode: Option<u64>, result: i64) -> Answer {
+    /// Lets the caller wait for a sync of an inode, a part of it, or everything. Its call then returns `result`.
+    pub(super) fn begin_sync(&mut self, call: &Call, of: Option<(u64, Option<Range<u64>>)>, result: i64) -> Answer {
+        let inode = of.as_ref().map(|(inode, _)| *inode);
         match inode {
             Some(inode) => self.read_back(inode, 0..u64::MAX)?,
             None => self.read_back_all()?,
         }
-        self.syncs.push_back((call.thread, self.disk.begin_sync(inode)));
+        let sync = match of {
+            Some((inode, Some(part))) if self.syncs.is_empty() => self.disk.begin_sync_of_part(inode, part),
+            _ => self.disk.begin_sync(inode),
+        };
+        self.syncs.push_back((call.thread, sync));
         let path = inode.map_or(Some("all files".to_owned()), |inode| self.disk.path_of(inode));
         self.notices.push(Notice::Sync { path: path.unwrap_or_else(|| "a removed file".to_owned()) });
         Ok(Outcome::Waits(On::Sync { result }.until(NEVER)))
@@ -260,6 +267,7 @@ impl Kernel {
     /// Ends a sync; the oldest has `place` 0. One that fails makes nothing durable, and returns `EIO`.
     pub(crate) fn end_sync(&mut self, place: usize, fails: bool) {
         let Some((id, sync)) = self.syncs.remove(place) else { return };
+        self.has_reported_bad_disk |= fails;
         if fails {
             self.disk.fail_sync(sync);
         } else {

@@ -46,15 +46,23 @@ impl Kernel {
         Ok(Outcome::Done(woken as i64))
     }
 
-    /// The threads that wait at an address. A shared futex must have the same address in all processes, as it has after a `fork`.
+    /// The threads that wait at an address. Other processes may have a shared futex at another one.
     fn waiting_at(&self, process: Id, (address, may_be_shared): (u64, bool), wanted: u32) -> Vec<Id> {
         let space = self.processes[&process].space;
-        let memory = |thread: Id| self.shared_mappings(thread, address..address + 1).pop();
-        let is_same_memory =
-            |other: Id| memory(other).is_some_and(|it| Some(it) == memory(self.threads_of(process)[0]));
+        let memory = |thread: Id, at: u64| self.shared_mappings(thread, at..at + 1).pop();
+        let own = std::cell::LazyCell::new(|| memory(*self.threads_of(process).first()?, address));
         let waiting = self.threads.iter().filter(|(id, thread)| match thread.waits_on() {
-            Some(&On::Futex { at, bits, is_shared }) if at == address && bits & wanted != 0 => {
-                self.processes[&thread.process].space == space || is_shared && may_be_shared && is_same_memory(**id)
+            Some(&On::Futex { at, bits, is_shared }) if bits & wanted != 0 => {
+                match self.processes[&thread.process].space == space {
+                    true => at == address,
+                    false => {
+                        is_shared
+                            && may_be_shared
+                            && at % 4_096 == address % 4_096
+                            && own.is_some()
+                            && memory(**id, at) == *own
+                    }
+                }
             }
             _ => false,
         });

@@ -150,7 +150,7 @@ impl Kernel {
         String::from_utf8_lossy(&maps).lines().filter_map(parse).collect()
     }
 
-    /// `msync`. It syncs the whole file, or all files if the addresses belong to several.
+    /// `msync`. It syncs all files if the addresses belong to several.
     pub(super) fn sync_mapping(&mut self, call: &Call) -> Answer {
         let [at, length, flags, ..] = call.arguments;
         if at % 4_096 != 0 {
@@ -163,9 +163,13 @@ impl Kernel {
         let is_mapped =
             |start: u64| mapped.iter().any(|(_, position)| (start..start + WINDOW_BYTES).contains(position));
         let mut inodes = self.mappings.windows.iter().filter(|(_, (start, _))| is_mapped(*start));
-        match (inodes.next(), inodes.next()) {
-            (None, _) => OK,
-            (Some((&inode, _)), second) => self.begin_sync(call, second.is_none().then_some(inode), 0),
-        }
+        let Some((&inode, &(start, _))) = inodes.next() else { return OK };
+        let part = if let [(_, from)] = mapped[..] {
+            Some(from - start..from - start + length.min(WINDOW_BYTES))
+        } else {
+            None
+        };
+        let is_one = inodes.next().is_none();
+        self.begin_sync(call, is_one.then_some((inode, part)), 0)
     }
 }

@@ -29,7 +29,7 @@ mod sockets;
 mod time;
 mod transfers;
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 use std::net::Ipv4Addr;
 
 use sim::Choice;
@@ -63,19 +63,11 @@ pub(crate) struct Hardware {
 /// What the kernel tells the owner of the machine. A job is a program that the owner has started, with all its children.
 pub(crate) enum Notice {
     /// A job has printed a line.
-    Line {
-        job: Id,
-        is_error: bool,
-        text: String,
-    },
-    Ended {
-        job: Id,
-        ending: Ending,
-    },
+    Line { job: Id, is_error: bool, text: String },
+    /// The first process of a job has ended.
+    Ended { job: Id, ending: Ending },
     /// A sync of `path` has begun. [`Kernel::end_sync`] must follow.
-    Sync {
-        path: String,
-    },
+    Sync { path: String },
 }
 
 pub(crate) struct Kernel {
@@ -111,8 +103,13 @@ pub(crate) struct Kernel {
     /// True if something has happened that may end a thread's wait for descriptors, locks or children.
     has_changed: bool,
     pub(crate) notices: Vec<Notice>,
-    /// The optional calls that programs have tried, and may not be able to do without.
-    pub(crate) refused: BTreeSet<&'static str>,
+    /// The calls that have failed because the simulator lacks a feature, and when each did so last.
+    pub(crate) refused: BTreeMap<&'static str, u64>,
+    /// A program was told that the disk has failed or is full.
+    pub(crate) has_reported_bad_disk: bool,
+    written_bytes: u64,
+    /// No thread runs, but sockets still send and receive.
+    pub(crate) is_paused: bool,
     /// Covers every call with its time and result, and all bytes that programs have written.
     pub(crate) digest: u64,
     sandbox: Sandbox,
@@ -151,7 +148,10 @@ impl Kernel {
             syncs: VecDeque::new(),
             has_changed: false,
             notices: Vec::new(),
-            refused: BTreeSet::new(),
+            refused: BTreeMap::new(),
+            has_reported_bad_disk: false,
+            written_bytes: 0,
+            is_paused: false,
             digest: 0,
         })
     }

@@ -100,6 +100,7 @@ impl Kernel {
         match flags {
             libc::RENAME_NOREPLACE if self.disk.find(&to, false).is_ok() => return Err(Errno::EEXIST.into()),
             0 | libc::RENAME_NOREPLACE => self.disk.rename(&from, &to)?,
+            libc::RENAME_EXCHANGE => return Err(super::calls::unsupported("RENAME_EXCHANGE")),
             _ => return Err(Errno::EINVAL.into()),
         }
         OK

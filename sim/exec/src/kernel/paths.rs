@@ -143,6 +143,8 @@ impl Kernel {
             (Some("exe"), _) => Place::Link(process.program.clone()),
             (Some("cwd"), _) => Place::Link(process.directory.clone()),
             (Some(name), _) => return Ok(self.process_file(call, name).map(|text| Place::Text(text.into_bytes(), 0))),
+            // `realpath` looks at each directory on its way.
+            (_, "/dev" | "/proc" | "/proc/self") => Place::Disk("/dev".to_owned()),
             (_, "/dev/null") => Place::Device(Device::Null),
             (_, "/dev/zero") => Place::Device(Device::Zero),
             (_, "/dev/random" | "/dev/urandom") => Place::Device(Device::Random),

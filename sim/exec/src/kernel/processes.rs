@@ -242,7 +242,7 @@ impl Kernel {
     /// Kills and collects the real threads of a process.
     pub(super) fn kill_threads(&mut self, process: Id) {
         let threads: Vec<Thread> = self.threads_of(process).iter().filter_map(|id| self.threads.remove(id)).collect();
-        threads.last().inspect(|first| first.tracee.signal(libc::SIGKILL));
+        threads.last().inspect(|first| first.tracee.kill());
         threads.iter().for_each(|thread| thread.tracee.collect());
     }
 

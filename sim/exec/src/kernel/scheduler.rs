@@ -1,6 +1,7 @@
 //! Which thread runs next. Threads change only at system calls, and the seed decides.
 
 use nix::errno::Errno;
+use syscalls::Sysno;
 
 use super::calls::{Call, Error, Outcome};
 use super::descriptors::FileId;
@@ -132,7 +133,7 @@ impl Kernel {
     pub(crate) fn run(&mut self, now_ns: u64) -> Result<(), Limit> {
         let mut ready = Vec::new();
         (self.has_changed, self.rested_ns) = (true, self.rested_ns.min(self.now_ns));
-        while self.now_ns < now_ns + SLICE_NS {
+        while self.now_ns < now_ns + SLICE_NS && !self.is_paused {
             self.wake_threads()?;
             ready.clear();
             ready.extend(
@@ -168,7 +169,7 @@ impl Kernel {
             on => self.has_changed && matches!(on, Some(On::Change)),
         };
         let next_ns = if self.threads.values().any(is_woken) { 0 } else { self.next_timeout_ns() };
-        let next_ns = next_ns.min(self.network.deadline_ns().unwrap_or(NEVER));
+        let next_ns = if self.is_paused { NEVER } else { next_ns }.min(self.network.deadline_ns().unwrap_or(NEVER));
         (next_ns != NEVER).then(|| next_ns.max(self.now_ns))
     }
 
@@ -256,7 +257,15 @@ impl Kernel {
                 self.interrupt_if_signalled(id)?;
             }
             Ok(Outcome::Gone) => {}
-            Err(Error::Code(code)) => self.finish(id, -(code as i64)),
+            Err(Error::Code(code)) => {
+                self.has_reported_bad_disk |= code == Errno::ENOSPC;
+                let is_refusal = matches!(code, Errno::ENOSYS | Errno::EOPNOTSUPP | Errno::EAFNOSUPPORT);
+                // The C library tries these in every program, and does without them.
+                if is_refusal && !matches!(call.number, Sysno::rseq | Sysno::clone3 | Sysno::statx) {
+                    self.refused.insert(call.number.name(), self.now_ns);
+                }
+                self.finish(id, -(code as i64));
+            }
             Err(Error::Limit(limit)) => return Err(limit),
         }
         Ok(())

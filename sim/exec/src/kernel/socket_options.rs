@@ -26,6 +26,7 @@ impl Kernel {
                 (SOL_SOCKET, libc::SO_KEEPALIVE) => options.has_keepalive = int(0)? != 0,
                 (SOL_SOCKET, libc::SO_LINGER) => options.resets_at_close = int(0)? != 0 && int(1)? == 0,
                 (SOL_SOCKET, libc::SO_REUSEPORT) => options.shares_port = int(0)? != 0,
+                (SOL_SOCKET, libc::SO_REUSEADDR) => options.reuses_address = int(0)? != 0,
                 (IPPROTO_TCP, libc::TCP_KEEPIDLE) => options.keepalive_idle_ns = positive()? * SECOND,
                 (IPPROTO_TCP, libc::TCP_KEEPINTVL) => options.keepalive_interval_ns = positive()? * SECOND,
                 (IPPROTO_TCP, libc::TCP_KEEPCNT) => options.keepalive_probes = positive()? as u32,

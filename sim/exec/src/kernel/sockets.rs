@@ -8,7 +8,7 @@ use nix::errno::Errno;
 use syscalls::Sysno;
 
 use super::Kernel;
-use super::calls::{Answer, Call, Error, OK, Outcome};
+use super::calls::{Answer, Call, Error, OK, Outcome, unsupported};
 use super::descriptors::{FileId, Object};
 use super::interfaces::netlink_address;
 use super::polling::{READABLE, WRITABLE};
@@ -61,6 +61,9 @@ fn read_unix_name(call: &Call) -> Result<Vec<u8>, Errno> {
     }
 }
 
+/// Marks a Unix socket of another type among its options. It cannot be bound.
+const NO_STREAM: (i32, i32) = (-1, 0);
+
 /// The other names of Unix sockets are abstract: they have no file.
 fn is_path(name: &[u8]) -> bool {
     name.first().is_some_and(|first| *first != 0)
@@ -86,7 +89,14 @@ impl Kernel {
             (libc::AF_NETLINK, _, libc::NETLINK_ROUTE) => Object::Netlink(Vec::new()),
             _ => return Err(Errno::EAFNOSUPPORT.into()),
         };
-        self.install(call.process, object, libc::O_RDWR | kind & !0xf)
+        let number = self.install(call.process, object, libc::O_RDWR | kind & !0xf)?;
+        if let (libc::AF_UNIX, libc::SOCK_DGRAM | libc::SOCK_SEQPACKET, &Outcome::Done(number)) =
+            (family, kind & 0xf, &number)
+        {
+            let file = self.file_of(call, number as u64)?;
+            self.file(file).options.insert(NO_STREAM, Vec::new());
+        }
+        Ok(number)
     }
 
     pub(super) fn bind(&mut self, call: &Call) -> Answer {
@@ -97,6 +107,9 @@ impl Kernel {
         }
         if let Object::Netlink(_) = self.file(file).object {
             return OK;
+        }
+        if self.file(file).options.contains_key(&NO_STREAM) {
+            return Err(unsupported("a Unix socket for datagrams or packets"));
         }
         let new = read_unix_name(call)?;
         let path = is_path(&new).then(|| self.path_to_change(call, (libc::AT_FDCWD as u64, at + 2))).transpose()?;

@@ -7,7 +7,6 @@ use nix::errno::Errno;
 use syscalls::Sysno;
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::Kernel;
 use super::calls::{Answer, Call, Error, Outcome, unsupported};
 use super::descriptors::{FileId, Object};
 use super::interfaces::netlink_address;
@@ -15,9 +14,11 @@ use super::paths::Device;
 use super::polling::{READABLE, WRITABLE};
 use super::signals::Sender;
 use super::sockets::{encode, read_address, write_address};
+use super::{Kernel, Limit};
 
 /// One read of a device returns at most this many bytes, and one write of a file takes at most this many.
 const MOST_BYTES: usize = 256 << 20;
+const MOST_WRITTEN: u64 = 4 << 30;
 /// One try of a write to a socket or a pipe looks at this many bytes, which is more than fit.
 const MOST_STREAM_BYTES: usize = 256 << 10;
 const MOST_BUFFERS: u64 = 1_024;
@@ -216,7 +217,9 @@ impl Kernel {
                 self.wait_for(call, transfer.file, WRITABLE, transfer.flags)
             }
             ref file @ super::OpenFile { object: Object::Disk(inode), .. } if file.has(libc::O_DSYNC) => {
-                self.begin_sync(call, Some(inode), count as i64)
+                let end = transfer.position.map_or(file.position, |at| at + count as u64);
+                let part = (!file.has(libc::O_APPEND)).then(|| end - count as u64..end);
+                self.begin_sync(call, Some((inode, part)), count as i64)
             }
             _ => Self::transferred(call, progress + count),
         }
@@ -241,6 +244,13 @@ impl Kernel {
                 let at = if appends { self.disk.metadata(inode).length } else { transfer.position.unwrap_or(position) };
                 let count = self.disk.write(inode, at, bytes)?;
                 self.write_through(inode, at, &bytes[..count])?;
+                self.has_reported_bad_disk |= count < bytes.len();
+                self.written_bytes += count as u64;
+                if self.written_bytes > MOST_WRITTEN {
+                    return Err(
+                        Limit("a machine has written more than 4 GiB, and its disk is in memory".to_owned()).into()
+                    );
+                }
                 if transfer.position.is_none() {
                     self.file(transfer.file).position = at + count as u64;
                 }

@@ -116,6 +116,7 @@ impl Host {
                 self.health = Health::Probing(Some(0), "it has not replied".to_owned());
             }
         }
+        self.kernel.is_paused = self.service.faults.iter().any(|fault| matches!(fault, Fault::Pause { .. }));
         self.kernel.disk.set_full(self.service.has_failing_writes(WriteError::Full));
         Ok(())
     }
@@ -181,11 +182,11 @@ impl Host {
 
     /// Adds the optional calls to the text of a failure, since their absence may be its cause.
     pub(super) fn with_refused_calls(&self, text: String) -> String {
-        let calls: Vec<&str> = self.kernel.refused.iter().copied().collect();
+        let calls: Vec<&str> = self.kernel.refused.keys().copied().collect();
         if calls.is_empty() {
             text
         } else {
-            format!("{text}\nthe simulator has answered these calls with ENOSYS: {}", calls.join(", "))
+            format!("{text}\nthe simulator has refused some uses of these calls: {}", calls.join(", "))
         }
     }
 
@@ -251,7 +252,7 @@ impl Host {
                 }
             }
             Notice::Ended { job, ending } if self.service.job == Some(job) => {
-                self.service.ended(ending, self.place.machine(), self.kernel.now_ns()).map_err(Stop::Failure)?;
+                self.service.ended(ending, self.place.machine(), &self.kernel)?;
                 if let Health::Good = self.health {
                     self.health = Health::Probing(Some(0), "it has ended".to_owned());
                 }

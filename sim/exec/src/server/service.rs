@@ -4,11 +4,14 @@ use std::collections::VecDeque;
 
 use sim::faults::{Fault, WriteError};
 
+use super::host::Stop;
 use crate::cluster::Machine;
 use crate::kernel::{Ending, Id, Kernel, Limit};
 
 /// A server that has got SIGTERM is killed after this many timeouts.
 const GRACE_IN_TIMEOUTS: u64 = 10;
+/// A server that ends this soon after a refused call, which is a few calls later, cannot do without it.
+const AT_ONCE_NS: u64 = 20_000;
 /// So many of its last lines are in the report of a server that has ended.
 const LAST_LINES: usize = 8;
 
@@ -22,8 +25,6 @@ pub(super) struct Service {
     kill_at_ns: Option<u64>,
     /// When it may start again.
     start_at_ns: u64,
-    /// True if the disk has failed since it started. It may then end by itself.
-    has_met_bad_disk: bool,
     last_lines: VecDeque<String>,
 }
 
@@ -45,7 +46,6 @@ impl Service {
                 self.kill_at_ns = Some(kernel.now_ns() + GRACE_IN_TIMEOUTS * timeout_ns);
                 kernel.signal_job(job, libc::SIGTERM)?;
             }
-            (Fault::FailWrites { .. }, _) => self.has_met_bad_disk = true,
             _ => {}
         }
         Ok(())
@@ -78,7 +78,7 @@ impl Service {
         let (command, environment) = machine.command(&format!("{command}\n{extra}")).map_err(Limit)?;
         log::info!(target: "machine", "starts {}", command.join(" "));
         self.job = Some(kernel.spawn(&command, &environment)?);
-        self.has_met_bad_disk = !self.faults.is_empty();
+        kernel.has_reported_bad_disk = false;
         self.last_lines.clear();
         Ok(true)
     }
@@ -94,8 +94,8 @@ impl Service {
         }
     }
 
-    /// Called when the server has ended, and was not killed. An error is the failure of the run.
-    pub(super) fn ended(&mut self, ending: Ending, machine: Machine<'_>, now_ns: u64) -> Result<(), String> {
+    /// Called when the server has ended, and was not killed. An error is the end of the run.
+    pub(super) fn ended(&mut self, ending: Ending, machine: Machine<'_>, kernel: &Kernel) -> Result<(), Stop> {
         log::info!(target: "machine", "the server has ended {ending}");
         self.job = None;
         let is_crash = matches!(ending, Ending::Signal(libc::SIGSEGV | libc::SIGBUS | libc::SIGILL | libc::SIGFPE));
@@ -103,12 +103,18 @@ impl Service {
         if self.kill_at_ns.take().is_some() && !is_crash && !matches!(ending, Ending::Signal(libc::SIGABRT)) {
             return Ok(());
         }
-        self.start_at_ns = now_ns + machine.cluster.timeout.0;
-        if machine.cluster.may_exit || self.has_met_bad_disk && !is_crash {
-            Ok(())
-        } else {
-            Err(self.with_last_lines(&format!("the server has ended {ending}")))
+        self.start_at_ns = kernel.now_ns() + machine.cluster.timeout.0;
+        if machine.cluster.may_exit || kernel.has_reported_bad_disk && !is_crash {
+            return Ok(());
         }
+        let text = self.with_last_lines(&format!("the server has ended {ending}"));
+        let names_refusal = ["not implemented", "not supported"].iter().any(|error| text.contains(error));
+        Err(match kernel.refused.iter().max_by_key(|(_, at_ns)| **at_ns) {
+            Some((call, at_ns)) if names_refusal || kernel.now_ns() - at_ns < AT_ONCE_NS => {
+                Limit(format!("the server needs a use of {call} that is not simulated\n{text}")).into()
+            }
+            _ => Stop::Failure(text),
+        })
     }
 
     /// `text`, followed by what the machine has printed last. The very last line is also on the first, to tell failures apart.

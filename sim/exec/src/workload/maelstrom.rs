@@ -9,7 +9,8 @@ use super::{Answer, Ended, Reply, Request};
 use crate::cluster::Operation;
 
 /// The errors after which an operation may still take effect are 0 (timeout), 13 (crash), and those that users define.
-const DEFINITE_ERRORS: [u64; 9] = [1, 10, 11, 12, 14, 20, 21, 22, 30];
+const DEFINITE_ERRORS: [u64; 8] = [1, 11, 12, 14, 20, 21, 22, 30];
+const NOT_SUPPORTED: u64 = 10;
 const KEY_DOES_NOT_EXIST: u64 = 20;
 const PRECONDITION_FAILED: u64 = 22;
 /// The client that sends `init`, and the machine's own probes.
@@ -123,6 +124,11 @@ fn reply(body: &Value, operation: Operation) -> Reply {
         (Some("write_ok"), Operation::Put, _) | (Some("cas_ok"), Operation::Cas, _) => Answer::Written,
         (Some("error"), Operation::Get, Some(KEY_DOES_NOT_EXIST)) => Answer::Found(None),
         (Some("error"), Operation::Cas, Some(KEY_DOES_NOT_EXIST | PRECONDITION_FAILED)) => Answer::Mismatch,
+        (Some("error"), _, Some(NOT_SUPPORTED)) => {
+            return Reply::Invalid(format!(
+                "says that it is not supported: see workload.operations\nthe reply: {body}"
+            ));
+        }
         (Some("error"), ..) => {
             return Reply::Error {
                 text: body.to_string(),

@@ -15,6 +15,9 @@ static void store(char **arguments) {
     if (IS("mremap")) bytes = mremap(bytes, 4096, 8192, MREMAP_MAYMOVE | MREMAP_FIXED, (void *)0x10000000);
     bytes[0] = 'x';
     if (IS("msync") || IS("mremap")) QUIET(msync, bytes, 1, MS_SYNC);
+    if (IS("other-page")) QUIET(msync, mmap(NULL, 4096, PROT_READ, MAP_SHARED, file, 4096), 1, MS_SYNC);
+    if (IS("other-write")) QUIET(pwrite64, QUIET(open, "f", O_WRONLY | O_DSYNC), "y", 1, 4096);
+    if (IS("own-write")) QUIET(pwrite64, QUIET(open, "f", O_WRONLY | O_DSYNC), "y", 1, 1);
     if (IS("fsync")) QUIET(fsync, file);
     if (IS("syncfs")) QUIET(syncfs, file);
     if (IS("sync")) QUIET(sync);
@@ -42,4 +45,12 @@ static void watch_clocks(void) {
     }
 }
 
-int main(int count, char **arguments) { IS("append") ? append() : IS("clocks") ? watch_clocks() : store(arguments); }
+int main(int count, char **arguments) {
+    if (IS("sleep")) {
+        long began_us = clock_us(CLOCK_MONOTONIC);
+        nap(1500);
+        say("%ld s", (clock_us(CLOCK_MONOTONIC) - began_us + 500000) / 1000000);
+        return 0;
+    }
+    IS("append") ? append() : IS("clocks") ? watch_clocks() : store(arguments);
+}

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::ops::Range;
 
 use super::contents::{Contents, PAGE, SECTOR};
 use super::{Body, FileSystem, NameChange, ROOT};
@@ -33,6 +34,24 @@ impl FileSystem {
             _ => None,
         });
         PendingSync { change: self.changes, inode, files: files.collect() }
+    }
+
+    /// Begins to sync a `part` of a file, as `msync` and `O_DSYNC` do. No other sync of it may be under way. If its length has
+    /// changed, the whole file is synced.
+    #[must_use]
+    pub fn begin_sync_of_part(&self, inode: u64, part: Range<u64>) -> PendingSync {
+        let mut sync = self.begin_sync(Some(inode));
+        if let (Body::File { durable, cuts, .. }, [(_, contents)]) = (&self.inodes[&inode].body, &mut sync.files[..])
+            && cuts.is_empty()
+            && durable.length() == contents.length()
+        {
+            let (mut written, from) = (durable.clone(), part.start / PAGE * PAGE);
+            written.write(from, &contents.read(from, (part.end.next_multiple_of(PAGE) - from) as usize));
+            // So it never replaces what a later sync has made durable.
+            written.version = durable.version;
+            *contents = written;
+        }
+        sync
     }
 
     /// Completes a sync. Syncs may complete in any order.

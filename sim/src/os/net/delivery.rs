@@ -89,6 +89,7 @@ impl Network {
 
     /// Handles the timers that are due, and returns the packets for other machines.
     pub fn take_packets(&mut self, now_ns: u64) -> Vec<Packet> {
+        self.now_ns = now_ns;
         self.deliver_locally(now_ns);
         self.transmit(false, now_ns);
         std::mem::take(&mut self.unsent)

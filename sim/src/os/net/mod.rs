@@ -40,6 +40,8 @@ pub struct SocketOptions {
     pub resets_at_close: bool,
     /// `SO_REUSEPORT`. The first of the sockets on a port gets everything.
     pub shares_port: bool,
+    /// `SO_REUSEADDR`. Without it, a port is in use for a minute after this side has closed a connection on it first.
+    pub reuses_address: bool,
 }
 
 /// What a socket is ready for.
@@ -95,13 +97,24 @@ pub struct Network {
     created: u64,
     unsent: Vec<Packet>,
     choice: Choice,
+    /// When TIME_WAIT ends, by port and [`reuses_address`](SocketOptions::reuses_address).
+    time_waits: BTreeMap<(u16, bool), u64>,
+    now_ns: u64,
 }
 
 impl Network {
     /// A machine with this address beside the loopback addresses.
     #[must_use]
     pub fn new(address: Ipv4Addr, choice: Choice) -> Self {
-        Self { address, sockets: BTreeMap::new(), created: 0, unsent: Vec::new(), choice }
+        Self {
+            address,
+            sockets: BTreeMap::new(),
+            created: 0,
+            unsent: Vec::new(),
+            choice,
+            time_waits: BTreeMap::new(),
+            now_ns: 0,
+        }
     }
 
     /// Makes a TCP socket.
@@ -123,6 +136,7 @@ impl Network {
             user_timeout_ns: 0,
             resets_at_close: false,
             shares_port: false,
+            reuses_address: false,
         };
         self.add(Socket {
             address: SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, 0),
@@ -168,12 +182,15 @@ impl Network {
             other.is_udp() == own.is_udp()
                 && !matches!(other.role, Role::Stream(_))
                 && !(other.options.shares_port && own.options.shares_port)
+                && !(own.is_udp() && other.options.reuses_address && own.options.reuses_address)
                 && other.address.port() == address.port()
                 && (address.ip().is_unspecified() || other.takes(address))
         };
+        let waits = |reuses| self.time_waits.get(&(address.port(), reuses)).is_some_and(|end_ns| *end_ns > self.now_ns);
+        let is_waiting = !own.is_udp() && (waits(false) || waits(true) && !own.options.reuses_address);
         if address.port() == 0 {
             address.set_port(self.free_port()?);
-        } else if self.sockets.values().any(is_in_the_way) {
+        } else if is_waiting || self.sockets.values().any(is_in_the_way) {
             return Err(ErrorKind::AddrInUse);
         }
         self.socket(id).address = address;
@@ -325,11 +342,15 @@ impl Network {
 
     /// Closes a socket. Bytes that were sent are still delivered, unless some that arrived were never read.
     pub fn close(&mut self, id: SocketId) {
-        let socket = self.socket(id);
-        let resets = socket.options.resets_at_close;
+        let socket = self.sockets.get_mut(&id).expect("the socket is not closed");
+        let (resets, port) = (socket.options.resets_at_close, socket.address.port());
         match &mut socket.role {
             Role::Stream(connection) if connection.state == State::Open && connection.unread() == 0 && !resets => {
                 connection.is_orphan = true;
+                // A server would be blamed if a client had happened to get its port.
+                if !connection.has_peer_ended && u64::from(port) < FREE_PORTS.0 {
+                    self.time_waits.insert((port, socket.options.reuses_address), self.now_ns + 60 * SECOND);
+                }
                 return connection.shut_down(true, true);
             }
             Role::Stream(connection) => {

@@ -67,7 +67,7 @@ pub(super) struct Connection {
     /// Segments behind a gap, by position, and whether each ends the stream.
     early: BTreeMap<u64, (Vec<u8>, bool)>,
     announced_window_end: u64,
-    has_peer_ended: bool,
+    pub(super) has_peer_ended: bool,
     has_stopped_reading: bool,
 
     ack_at_ns: Option<u64>,
@@ -300,7 +300,7 @@ impl Connection {
     fn gives_up_at_ns(&self, options: &SocketOptions) -> Option<u64> {
         match self.repeat_at_ns {
             Some(_) => (options.user_timeout_ns > 0).then(|| self.stuck_since_ns + options.user_timeout_ns),
-            None => self.is_orphan.then(|| self.heard_at_ns + ORPHAN_NS),
+            None => (self.is_orphan && self.acknowledged >= self.stream_end()).then(|| self.heard_at_ns + ORPHAN_NS),
         }
     }
 

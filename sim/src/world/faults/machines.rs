@@ -3,7 +3,7 @@
 use crate::base::NodeSet;
 use crate::plan::{Fault, FaultClass, WriteError};
 use crate::subject::{AnyAdapter, AnyInput, MachineEvent};
-use crate::world::{Checked, NEVER, Observer, Simulator};
+use crate::world::{Checked, Observer, Simulator};
 
 impl<O: Observer> Simulator<O> {
     /// The nodes that carry out `fault` themselves, and its class. `None` if the simulator carries it out.
@@ -11,6 +11,7 @@ impl<O: Observer> Simulator<O> {
         Some(match fault {
             _ if !self.cluster.subject.is_machine => return None,
             Fault::ProcessCrash { nodes, .. } => (nodes, FaultClass::ProcessCrash),
+            Fault::Pause { nodes, .. } => (nodes, FaultClass::Pause),
             Fault::Upgrade { nodes, .. } => (nodes, FaultClass::RollingUpgrade),
             Fault::StepClock { nodes, by_ns: ..0 } => (nodes, FaultClass::ClockBackward),
             Fault::StepClock { nodes, .. } => (nodes, FaultClass::ClockForward),
@@ -30,9 +31,6 @@ impl<O: Observer> Simulator<O> {
     ) -> Checked {
         for node in self.cluster.members(nodes) {
             self.step_node(adapter, node, AnyInput::Machine(Box::new(event)))?;
-            if self.paused.contains(node) {
-                self.alarms.set(node, NEVER);
-            }
         }
         Ok(())
     }
