@@ -12,3 +12,6 @@ mod recovery;
 mod small_raft;
 #[cfg(feature = "proptest")]
 mod strategies;
+
+#[global_allocator]
+static ALLOCATOR: sim::CountingAllocator = sim::CountingAllocator::new(std::alloc::System);

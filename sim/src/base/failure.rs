@@ -9,6 +9,18 @@ use super::wrapping::{WIDTH, wrapped};
 /// Stands for the checker in a failure that is no fault of the subject: the simulator cannot run it.
 pub(crate) const LIMIT: &str = "simulator_limit";
 
+/// The checker of long runs.
+pub(crate) const GROWTH: &str = "growth";
+
+/// A checker's name and the property it holds a run to.
+#[derive(Clone, Copy, Debug)]
+pub struct About {
+    /// The name in reports.
+    pub name: &'static str,
+    /// The property, in a sentence.
+    pub property: &'static str,
+}
+
 /// A property that does not hold.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Violation {
@@ -84,6 +96,12 @@ impl Failure {
         Self { kind, checker: checker.to_owned(), signature, detail, event, virtual_ms: at_ns / 1_000_000 }
     }
 
+    /// True if the failure has this signature, or had it when its check was still a call of `Outputs::stop`.
+    pub(crate) fn has_signature(&self, signature: &str) -> bool {
+        let reason = self.signature.strip_prefix(&self.checker).and_then(|rest| rest.strip_prefix(": n#: "));
+        self.signature == signature || reason.is_some() && reason == signature.strip_prefix("crash: n# stops: ")
+    }
+
     /// The kind as reports name it.
     pub(crate) fn kind_in_words(&self) -> String {
         if self.checker == LIMIT { "no fault of the server".to_owned() } else { self.kind.to_string() }
@@ -141,6 +159,14 @@ mod tests {
     #[test]
     fn a_signature_has_no_numbers() {
         assert_eq!(without_numbers("n1 and n23 lead term 7 (0x1f)"), "n# and n# lead term # (#)");
+    }
+
+    #[test]
+    fn a_check_that_was_a_stop_keeps_its_old_signature() {
+        let failure = Failure::new(FailureKind::Safety, "windows", "n2: it sends 5 appends".to_owned(), 1, 0);
+        assert!(failure.has_signature("windows: n#: it sends # appends"));
+        assert!(failure.has_signature("crash: n# stops: it sends # appends"));
+        assert!(!failure.has_signature("crash: n# stops: it sends # votes") && !failure.has_signature("clean"));
     }
 
     #[test]

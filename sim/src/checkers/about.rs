@@ -1,20 +1,18 @@
 //! What each checker is called, and what it holds a run to.
 
-use crate::base::Failure;
+use crate::base::{About, Failure, GROWTH};
+use crate::subject::SubjectInfo;
 use crate::world::is_failure_to_recover;
 
-/// A checker's name and the property it holds a run to.
-#[derive(Clone, Copy, Debug)]
-pub struct About {
-    /// The name in reports.
-    pub name: &'static str,
-    /// The property, in a sentence.
-    pub property: &'static str,
+/// The checkers of `sim`, and then those of `subject` itself.
+pub(crate) fn all_of(subject: &SubjectInfo) -> impl Iterator<Item = &'static About> + use<> {
+    let is_own = |own: &&About| super::ALL.iter().all(|about| about.name != own.name);
+    super::ALL.iter().chain(subject.checkers.iter().filter(is_own))
 }
 
 /// The property that `failure` violates. `None` if no checker has found it.
-pub(crate) fn rule_of(failure: &Failure) -> Option<&'static str> {
-    let property = super::ALL.iter().find(|about| about.name == failure.checker)?.property;
+pub(crate) fn rule_of(subject: &SubjectInfo, failure: &Failure) -> Option<&'static str> {
+    let property = all_of(subject).find(|about| about.name == failure.checker)?.property;
     // The rules for any protocol come first in that of `liveness`.
     if is_failure_to_recover(failure) { property.split("; a Raft").next() } else { Some(property) }
 }
@@ -28,6 +26,10 @@ pub(super) const OF_SIMULATOR: &[About] = &[
     About {
         name: "liveness",
         property: "after the faults, clients get replies and the protocol's own condition becomes true; a Raft quorum also elects a leader, commits, and stays stable",
+    },
+    About {
+        name: GROWTH,
+        property: "under steady load on a fixed set of keys, the memory and the disk of a node level off",
     },
     About { name: "limits", property: "no message is larger than the settings of its sender allow" },
     About { name: "honest_peers", property: "no server rejects a message from a peer as invalid" },

@@ -20,9 +20,11 @@ pub mod election_restriction;
 pub mod election_safety;
 pub mod election_timeout;
 pub mod handovers;
+mod heartbeats;
 mod invariant;
 pub mod leader_append_only;
 pub mod leader_completeness;
+mod leader_duties;
 pub mod leader_hints;
 pub mod leases;
 mod linearizability;
@@ -42,13 +44,19 @@ pub mod silence;
 pub mod snapshots;
 pub mod state_machine_safety;
 pub mod steady_leader;
+mod stranded_requests;
 
-pub use about::About;
-pub(crate) use about::rule_of;
+pub use crate::base::failure::About;
+pub(crate) use about::{all_of, rule_of};
+pub use leader_duties::LEADER_DUTIES;
+pub use stranded_requests::STRANDED_REQUESTS;
 
 use crate::base::{NodeId, Violation};
 use crate::plan::PlanError;
-use crate::subject::{AnyAdapter, AnyDisk, AnyNode, Claim, DiskChange, Invariant, LogEntry, Observation, TermAndVote};
+use crate::subject::{
+    AnyAdapter, AnyDisk, AnyNode, Claim, DiskChange, Invariant, LogEntry, Observation, RequestId, SubjectInfo,
+    TermAndVote,
+};
 use crate::trace::{History, MarkCounts, Stamp};
 use crate::world::facts::Change;
 use crate::world::facts::with_facts;
@@ -149,6 +157,9 @@ checkers! {
     check_quorum
     steady_leader
     election_timeout
+    heartbeats
+    leader_duties
+    stranded_requests
     invariant
 }
 
@@ -162,14 +173,16 @@ const RUNAWAY: &str = "runaway";
 ///
 /// # Errors
 /// Where there is no such checker, or it cannot be switched off.
-pub(crate) fn to_switch_off(names: &[&str]) -> Result<Vec<&'static str>, PlanError> {
+pub(crate) fn to_switch_off(subject: &SubjectInfo, names: &[&str]) -> Result<Vec<&'static str>, PlanError> {
     let problem = |problem: String| PlanError { field: "without", problem };
-    let find = |name: &&str| match ALL.iter().find(|about| about.name == *name) {
+    let find = |name: &&str| match all_of(subject).find(|about| about.name == *name) {
         Some(About { name: RUNAWAY, .. }) => {
             Err(problem(format!("the checker {RUNAWAY} cannot be switched off: a run might never end")))
         }
         Some(about) => Ok(about.name),
-        None => Err(problem(format!("there is no checker '{name}'; the list is in `sim::checkers::ALL`"))),
+        None => Err(problem(format!(
+            "there is no checker '{name}' in `sim::checkers::ALL` or in `CHECKERS` of the subject"
+        ))),
     };
     names.iter().map(find).collect()
 }

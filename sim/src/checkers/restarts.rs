@@ -73,7 +73,13 @@ impl Observer for Checker {
 
 /// True if a node that this fault strikes starts again from its disk.
 fn loses_memory(fault: &Fault) -> bool {
-    matches!(fault, Fault::Crash { .. } | Fault::CrashTogether { .. } | Fault::ProcessCrash { .. })
+    matches!(
+        fault,
+        Fault::Crash { .. }
+            | Fault::CrashInCompoundWrite { .. }
+            | Fault::CrashTogether { .. }
+            | Fault::ProcessCrash { .. }
+    )
 }
 
 /// What a node would know if it had crashed just now.

@@ -92,6 +92,8 @@ pub(crate) struct Checker {
     answers: Option<Box<Answers>>,
     /// Nodes whose disk or clock may give them another reason to step down.
     excused: NodeSet,
+    /// The highest term that any node has shown.
+    highest_term: u64,
     /// By leader: the candidate that it has told in this step that it would vote for it.
     would_vote_for: PerNode<Option<NodeId>>,
     is_prepared: bool,
@@ -155,7 +157,10 @@ impl Observer for Checker {
     fn role_changed(&mut self, cluster: &Cluster, change: &Change) -> Checked {
         let (node, before, now) = (change.node, change.before, change.now);
         self.would_vote_for[node] = None;
-        let steps_down = before.role == Role::Leader && now.role != Role::Leader && !change.is_new_term();
+        // No other node can have told the leader of a term that none has had.
+        let is_deposed = change.is_new_term() && change.term() <= self.highest_term;
+        self.highest_term = self.highest_term.max(change.term());
+        let steps_down = before.role == Role::Leader && now.role != Role::Leader && !is_deposed;
         let Some(answers) = self.answers.as_deref().filter(|_| steps_down && !self.excused.contains(node)) else {
             return Ok(());
         };
@@ -170,6 +175,7 @@ impl Observer for Checker {
             return Ok(());
         }
         let Some(since_ns) = cluster.local_ns(node).checked_sub(check_quorum_ns / 2) else { return Ok(()) };
-        answers.steps_down(node, change.term(), cluster.membership_of(node), cluster.clocks[node].world_ns(since_ns))
+        let term = before.term_and_vote.term;
+        answers.steps_down(node, term, cluster.membership_of(node), cluster.clocks[node].world_ns(since_ns))
     }
 }

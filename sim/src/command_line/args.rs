@@ -8,8 +8,10 @@ use clap::{Args as ClapArgs, Parser, Subcommand, ValueEnum};
 use super::engine::EngineArgs;
 use super::explore::ExploreArgs;
 use super::fuzz::{FuzzArgs, MergeArgs};
+use crate::base::one_line;
 use crate::base::parse_seed;
-use crate::checkers;
+use crate::checkers::{all_of, to_switch_off};
+use crate::subject::SubjectInfo;
 
 /// The commands that every program has. [`Program`](super::Program) adds its own, and the name of the program.
 #[derive(Parser, Debug)]
@@ -86,22 +88,18 @@ pub(super) struct Target {
     #[arg(long, value_name = "NAME")]
     pub(super) subject: Option<String>,
     /// Switch this checker off: runs go on where it would have ended them. Can be given several times; `list` shows all
-    #[arg(long, value_name = "CHECKER", value_parser = parse_checker)]
+    #[arg(long, value_name = "CHECKER")]
     pub(super) without: Vec<String>,
-}
-
-/// A checker that can be switched off.
-fn parse_checker(name: &str) -> Result<String, String> {
-    if checkers::ALL.iter().all(|checker| checker.name != name) {
-        return Err("there is no such checker; `list` shows all".to_owned());
-    }
-    checkers::to_switch_off(&[name]).map(|_| name.to_owned()).map_err(|error| error.problem)
 }
 
 impl Target {
     /// The checkers that are switched off.
-    pub(super) fn off(&self) -> Vec<&str> {
-        self.without.iter().map(String::as_str).collect()
+    pub(super) fn off(&self, subject: &SubjectInfo) -> Result<Vec<&'static str>, String> {
+        let names: Vec<&str> = self.without.iter().map(String::as_str).collect();
+        if let Some(name) = names.iter().find(|name| all_of(subject).all(|about| about.name != **name)) {
+            return Err(format!("--without: there is no such checker as '{}'; `list` shows all", one_line(name)));
+        }
+        to_switch_off(subject, &names).map_err(|error| format!("--without: {}", error.problem))
     }
 }
 

@@ -34,7 +34,7 @@ pub(super) fn of_seed(session: &Session, args: &ExplainArgs, found: Found, seed:
         decisions: Decisions::default(),
     };
     let replay = session.replay(seed, &session.options(&args.target, &args.engine));
-    let run = Run { tape: tape.without(&args.target.off()), replay };
+    let run = Run { tape: tape.without(&args.target.off(scenario.subject())?), replay };
     show(session, args, &run, &report, || scenario.record(seed))
 }
 
@@ -44,7 +44,7 @@ pub(super) fn of_tape(
     args: &ExplainArgs,
     file: &TapeFile<'_>,
 ) -> Outcome {
-    let tape = file.tape(subject)?.without(&args.target.off());
+    let tape = file.tape(subject)?.without(&args.target.off(subject)?);
     let report = tape.run().map_err(|problem| problem.to_string())?;
     let run = Run { tape, replay: session.replay_tape(&args.seed_or_tape) };
     show(session, args, &run, &report, || run.tape.record())
@@ -113,7 +113,7 @@ fn page(
     let Tape { scenario, seed, plan, decisions, .. } = &run.tape;
     let mut text =
         format!("{}: {} in the scenario {scenario}, seed {seed:#x}\n\n", session.title, run.tape.subject().name);
-    text += &violation(failure);
+    text += &violation(run.tape.subject(), failure);
     text.push('\n');
     // A tape may name everything that happens. Then there is nothing to randomise, and the run is short already.
     let is_scripted = decisions.otherwise == Otherwise::Nothing;
@@ -140,10 +140,10 @@ fn page(
 }
 
 /// What went wrong, and which rule that breaks.
-fn violation(failure: &Failure) -> String {
+fn violation(subject: &SubjectInfo, failure: &Failure) -> String {
     let Failure { checker, event, virtual_ms, .. } = failure;
     let (kind, detail) = (failure.kind_in_words(), failure.indented_detail(2));
-    let rule = checkers::rule_of(failure);
+    let rule = checkers::rule_of(subject, failure);
     let rule = rule.map_or(String::new(), |rule| format!("  {}\n", wrapped(&format!("The rule: {rule}."), 2)));
     format!("{checker} ({kind}), after event {event}, at {virtual_ms} ms:\n  {detail}\n{rule}")
 }

@@ -32,6 +32,18 @@ struct Named {
     about: String,
 }
 
+/// The checkers of `sim`, and then those that only one subject has.
+fn all_checkers(protocols: &[AnyProtocol]) -> Vec<Named> {
+    let mut all = Vec::new();
+    all.extend(checkers::ALL.iter().map(|about| Named { name: about.name, about: about.property.to_owned() }));
+    for protocol in protocols {
+        for own in checkers::all_of(protocol.subject).skip(checkers::ALL.len()) {
+            all.push(Named { name: own.name, about: format!("{} (only {})", own.property, protocol.name()) });
+        }
+    }
+    all
+}
+
 pub(super) fn run(args: &ListArgs, protocols: &[AnyProtocol]) -> Outcome {
     let named = |name, about: &str| Named { name, about: about.to_owned() };
     let scenarios = all_scenarios(protocols);
@@ -44,7 +56,7 @@ pub(super) fn run(args: &ListArgs, protocols: &[AnyProtocol]) -> Outcome {
         faults: FaultClass::ALL.iter().map(|class| named(class.name(), class.about())).collect(),
         features: protocols.iter().flat_map(features).collect(),
         marks: marks(protocols),
-        checkers: checkers::ALL.iter().map(|checker| named(checker.name, checker.property)).collect(),
+        checkers: all_checkers(protocols),
         engines: engine::ALL.iter().map(|(name, about)| named(name, about)).collect(),
     };
     let default = scenarios.first().map_or("", |scenario| scenario.name);

@@ -165,7 +165,7 @@ impl AnyProtocol {
                 })?
             }
         };
-        Ok(Found { scenario: scenario.without(&target.off()), note })
+        Ok(Found { scenario: scenario.without(&target.off(self.subject)?), note })
     }
 
     pub(super) fn name(&self) -> &'static str {

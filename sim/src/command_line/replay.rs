@@ -48,7 +48,7 @@ pub(super) fn of_tape(
     args: &ReplayArgs,
     file: &TapeFile<'_>,
 ) -> Outcome {
-    let tape = file.tape(subject)?.without(&args.target.off());
+    let tape = file.tape(subject)?.without(&args.target.off(subject)?);
     let path = file.path.to_string_lossy();
     let doubts = Doubts::of(&tape).map_err(|problem| format!("{path}: {problem}"))?.unwrap_or_default();
     if let Some(nearby) = &doubts.nearby {

@@ -54,7 +54,7 @@ pub(super) fn of_tape(
     file: &TapeFile<'_>,
     scenarios: &[AnyScenario],
 ) -> Outcome {
-    let tape = file.tape(subject)?.without(&args.target.off());
+    let tape = file.tape(subject)?.without(&args.target.off(subject)?);
     // This refuses a tape of which nothing happens.
     tape.run().map_err(|problem| format!("{}: {problem}", file.path.display()))?;
     let scenario = scenarios.iter().find(|scenario| scenario.name == tape.scenario_name());

@@ -43,7 +43,9 @@ impl Fault {
                 let (kind, after, until) = (kind_in_words(kind, kinds), ms(after_ns), until.in_words(kinds));
                 format!("for {}, up to {room} lost {kind} on each link arrive {after} after {until}", ms(for_ns))
             }
-            Self::Crash { nodes, down_ns } => format!("crash of {nodes:?}, down for {}", ms(down_ns)),
+            Self::Crash { nodes, down_ns } | Self::CrashInCompoundWrite { nodes, down_ns } => {
+                format!("crash of {nodes:?}, down for {}", ms(down_ns))
+            }
             Self::ProcessCrash { nodes, down_ns } => {
                 format!("crash of the processes of {nodes:?}, down for {}", ms(down_ns))
             }
@@ -60,6 +62,7 @@ impl Fault {
             }
             Self::Wipe { node, .. } => format!("the disk of {node} is destroyed"),
             Self::Buggify { .. } => "fault points (`buggify`) may return true".to_owned(),
+            Self::MeasureGrowth {} => "memory and disks must level off".to_owned(),
             Self::Redraw { .. } => "other random numbers from here on".to_owned(),
             Self::StepClock { nodes, by_ns } => {
                 let direction = if by_ns < 0 { "back" } else { "forward" };

@@ -267,7 +267,7 @@ use std::fmt::Debug;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::base::{Choice, Fingerprint, NodeId};
+use crate::base::{About, Choice, Fingerprint, NodeId};
 use crate::linearizability::{Access, Op, Outcome, Verdict};
 use crate::subject::{
     Claim, ClusterState, Disk, LeadershipMessage, Silence, kind_of, no_command, note_default_invariant,
@@ -506,6 +506,16 @@ pub trait Program: Sized + 'static {
         Vec::new()
     }
 
+    /// Further checkers. [`Node::violate`] reports one of the program's own. See
+    /// [`Subject::CHECKERS`](crate::Subject::CHECKERS).
+    const CHECKERS: &'static [About] = &[];
+
+    /// False if nodes with these settings grow by design. See [`Subject::is_bounded`](crate::Subject::is_bounded).
+    fn is_bounded(settings: &Self::Settings) -> bool {
+        let _ = settings;
+        true
+    }
+
     /// The names of things that a run may exercise in the program. [`Node::exercised`] reports one.
     const FEATURES: &'static [&'static str] = &[];
 
@@ -523,6 +533,7 @@ pub trait Program: Sized + 'static {
             "observe_progress",
             "lease_vouchers",
             "decided",
+            "sizes",
         ];
         Some(match item.split_once("::") {
             Some(("Subject", function)) if IN_VIEW.contains(&function) => format!("View::{function}"),
@@ -555,6 +566,12 @@ pub trait Program: Sized + 'static {
     /// [`Subject::patience_ns`](crate::Subject::patience_ns).
     #[doc(alias = "CheckQuorum timeout")]
     fn patience_ns(settings: &Self::Settings, node: NodeId) -> Option<u64> {
+        let _ = (settings, node);
+        None
+    }
+
+    /// The longest time that a leader may send a member nothing. See [`Subject::heartbeat_ns`](crate::Subject::heartbeat_ns).
+    fn heartbeat_ns(settings: &Self::Settings, node: NodeId) -> Option<u64> {
         let _ = (settings, node);
         None
     }

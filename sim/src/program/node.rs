@@ -52,6 +52,7 @@ pub(super) enum Ask<P: Program> {
     Exercised(u8),
     Refuse(String),
     Stop(String),
+    Violate(&'static str, String),
     Show(Change<P>),
 }
 
@@ -290,6 +291,12 @@ impl<P: Program> Node<P> {
     /// returned this error.
     pub fn stop(&self, reason: impl Into<String>) {
         self.ask("stops", Ask::Stop(reason.into()));
+    }
+
+    /// Reports that the rule of one of the program's own [`CHECKERS`](Program::CHECKERS) is broken. The run fails, unless that
+    /// checker is switched off.
+    pub fn violate(&self, checker: &'static str, detail: impl Into<String>) {
+        self.ask("reports a violation", Ask::Violate(checker, detail.into()));
     }
 
     // ---- Inside this module ----

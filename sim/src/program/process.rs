@@ -4,7 +4,7 @@ use std::fmt;
 
 use super::node::{Ask, Node};
 use super::{Packet, Process, Program, Says, View};
-use crate::base::{Choice, Membership, NodeId, NodeSet};
+use crate::base::{About, Choice, Membership, NodeId, NodeSet};
 use crate::linearizability::{Access, Op, Outcome, Verdict};
 use crate::plan::WriteError;
 use crate::subject::{
@@ -76,6 +76,7 @@ impl<P: Program> Process<P> {
                 Ask::EndOperation => out.end_operation(),
                 Ask::Exercised(feature) => out.exercised(feature),
                 Ask::Refuse(reason) => out.refuse(reason),
+                Ask::Violate(checker, detail) => out.violate(checker, detail),
                 Ask::Stop(reason) => {
                     has_stopped = true;
                     out.stop(reason);
@@ -122,6 +123,7 @@ impl<P: Program> Subject for Process<P> {
     const MARKS: &'static [&'static str] = P::MARKS;
     const HAS_INVARIANT: bool = P::HAS_INVARIANT;
     conditions_of!(P, Self::view);
+    const CHECKERS: &'static [About] = P::CHECKERS;
     const SHOWS_DECIDED: bool = P::View::SHOWS_DECIDED;
     const WRITES_MAY_OVERTAKE: bool = P::FILES > 1;
     const APPLIES_ONLY_DURABLE: bool = P::APPLIES_ONLY_DURABLE;
@@ -257,6 +259,10 @@ impl<P: Program> Subject for Process<P> {
         self.view.decided(from)
     }
 
+    fn sizes(&self) -> Vec<(&'static str, u64)> {
+        self.view.sizes()
+    }
+
     fn status(&self) -> Option<String> {
         self.node.state().status()
     }
@@ -290,6 +296,14 @@ impl<P: Program> Subject for Process<P> {
 
     fn trusts_clocks(settings: &P::Settings) -> bool {
         P::trusts_clocks(settings)
+    }
+
+    fn is_bounded(settings: &P::Settings) -> bool {
+        P::is_bounded(settings)
+    }
+
+    fn heartbeat_ns(settings: &P::Settings, node: NodeId) -> Option<u64> {
+        P::heartbeat_ns(settings, node)
     }
 
     fn silence(settings: &P::Settings, node: NodeId) -> Option<Silence> {

@@ -72,6 +72,11 @@ pub trait View: Default + fmt::Debug + 'static {
         let _ = from;
         std::iter::empty()
     }
+
+    /// Sizes that must level off in [long runs](crate::Scenario::with_long_runs).
+    fn sizes(&self) -> Vec<(&'static str, u64)> {
+        Vec::new()
+    }
 }
 
 /// For programs that show nothing.

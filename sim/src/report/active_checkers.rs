@@ -9,9 +9,10 @@ use std::sync::{Mutex, PoisonError};
 use litemap::LiteMap;
 
 use super::adapter_hints::{hints_at, hints_in};
-use crate::base::{Choices, NodeId, PerNode, WIDTH, wrapped};
-use crate::checkers::ALL;
+use crate::base::{Choices, GROWTH, NodeId, PerNode, WIDTH, wrapped};
+use crate::checkers::{LEADER_DUTIES, STRANDED_REQUESTS, all_of};
 use crate::plan::{Engine, PlanError};
+use crate::run::growth::counts_memory;
 use crate::run::{AnyScenario, AnyWorld, NOT_AVAILABLE};
 use crate::subject::{AnyAdapter, RequestId, SubjectInfo, has_own_invariant};
 use crate::world::Suspicion;
@@ -42,6 +43,11 @@ enum Part {
     Once,
     ConfirmedReads,
     Heal,
+    Heartbeats,
+    LeaderDuties,
+    StrandedRequests,
+    LongRuns,
+    Sizes,
 }
 
 impl Part {
@@ -53,13 +59,25 @@ impl Part {
             Self::Access => name? + " and outcome",
             Self::ReadsByState if (subject.name_in_hints)(Self::State.item()).is_some() => name? + ", with observe",
             Self::Heal => "Scenario::with_liveness".to_owned(),
+            Self::LongRuns => "Scenario::with_long_runs".to_owned(),
+            Self::Sizes => "sim::CountingAllocator".to_owned(),
             _ => name?,
         })
     }
 
     /// True if only a Raft can show it.
     fn is_of_raft(self) -> bool {
-        !matches!(self, Self::Decided | Self::Invariant | Self::Limits | Self::Access | Self::Once | Self::Heal)
+        !matches!(
+            self,
+            Self::Decided
+                | Self::Invariant
+                | Self::Limits
+                | Self::Access
+                | Self::Once
+                | Self::Heal
+                | Self::LongRuns
+                | Self::Sizes
+        )
     }
 
     /// True if only a protocol with clients can show it.
@@ -89,6 +107,9 @@ impl Part {
             Self::Access | Self::ReadsByState => "Subject::access",
             Self::Once => "Subject::takes_effect_once",
             Self::ConfirmedReads => "Subject::is_confirmed_read",
+            Self::Heartbeats => "Subject::heartbeat_ns",
+            Self::LeaderDuties | Self::StrandedRequests => "Subject::CHECKERS",
+            Self::LongRuns | Self::Sizes => "Subject::sizes",
         }
     }
 }
@@ -133,6 +154,11 @@ const NEEDS: &[(Part, &[&str])] = &[
     (Part::Once, &["exactly_once"]),
     (Part::ConfirmedReads, &["read_confirmation"]),
     (Part::Heal, &["liveness"]),
+    (Part::Heartbeats, &["heartbeats"]),
+    (Part::LeaderDuties, &[LEADER_DUTIES.name]),
+    (Part::StrandedRequests, &[STRANDED_REQUESTS.name]),
+    (Part::LongRuns, &[GROWTH]),
+    (Part::Sizes, &[GROWTH]),
 ];
 
 /// The checkers of a campaign: those that judged its runs, and those that could not.
@@ -208,7 +234,7 @@ impl ActiveCheckers {
             let mut world = AnyWorld::new(scenario.plan(seed), seed)?;
             world.with_nodes(|world, adapter| {
                 world.finish(adapter);
-                look_at(world, adapter, seed, &mut shown);
+                look_at(world, adapter, seed, scenario.source.has_long_runs(), &mut shown);
                 if hints.is_empty() && world.failure().is_none() {
                     hints = hints_in(world, adapter);
                 }
@@ -249,7 +275,7 @@ impl ActiveCheckers {
             |checker| NEEDS.iter().find(|(part, checkers)| !shown.contains(part) && checkers.contains(&checker));
         let mut idle: LiteMap<Part, Vec<&'static str>> = LiteMap::new();
         let mut active = Vec::new();
-        for checker in ALL.iter().map(|about| about.name).filter(|name| !off.contains(name)) {
+        for checker in all_of(subject).map(|about| about.name).filter(|name| !off.contains(name)) {
             match missing(checker).map(|(part, _)| part) {
                 None => active.push(checker),
                 Some(Part::Decided | Part::Invariant) if has_log => {}
@@ -342,9 +368,12 @@ fn why_progress_is_unchecked(scenario: &AnyScenario, is_raft: bool, off: &[&str]
 /// Says for each missing part how to show it. The checkers that the author of `subject` cannot enable come last,
 /// together.
 fn advice(subject: &SubjectInfo, idle: LiteMap<Part, Vec<&'static str>>) -> Vec<(String, Vec<&'static str>)> {
-    let (mut rows, mut unavailable) = (Vec::new(), Vec::new());
+    let (mut rows, mut unavailable): (Vec<(String, Vec<_>)>, _) = (Vec::new(), Vec::new());
     for (part, checkers) in idle {
         match part.how(subject) {
+            Some(how) if let Some((_, same)) = rows.last_mut().filter(|(last, _)| *last == how) => {
+                same.extend(checkers)
+            }
             Some(how) => rows.push((how, checkers)),
             None => unavailable.extend(checkers),
         }
@@ -356,7 +385,7 @@ fn advice(subject: &SubjectInfo, idle: LiteMap<Part, Vec<&'static str>>) -> Vec<
 }
 
 /// Adds what the nodes of a run have shown.
-fn look_at(world: &AnyWorld, adapter: &mut dyn AnyAdapter, seed: u64, shown: &mut Vec<Part>) {
+fn look_at(world: &AnyWorld, adapter: &mut dyn AnyAdapter, seed: u64, has_long_runs: bool, shown: &mut Vec<Part>) {
     let cluster = world.cluster();
     let (subject, plan, view) = (cluster.subject, &cluster.plan, &cluster.view);
     let mut add = |part, is_shown: bool| {
@@ -372,6 +401,10 @@ fn look_at(world: &AnyWorld, adapter: &mut dyn AnyAdapter, seed: u64, shown: &mu
     add(Part::Following, view.shows_followers);
     add(Part::Limits, subject.has_limits);
     add(Part::Leadership, view.leader_contacts.has_any());
+    add(Part::LeaderDuties, view.shows_roles && subject.has_checker(LEADER_DUTIES.name));
+    add(Part::StrandedRequests, view.shows_roles && subject.has_checker(STRANDED_REQUESTS.name));
+    add(Part::LongRuns, has_long_runs);
+    add(Part::Sizes, counts_memory());
     add(Part::Heal, world.checks_progress());
     for node in NodeId::all(plan.nodes) {
         let rules = cluster.rules[node];
@@ -379,8 +412,11 @@ fn look_at(world: &AnyWorld, adapter: &mut dyn AnyAdapter, seed: u64, shown: &mu
         add(Part::PreVote, rules.has_pre_vote);
         add(Part::CheckQuorum, rules.check_quorum_ns.is_some());
         add(Part::Timeout, rules.election_timeout_ns.is_some());
+        add(Part::Heartbeats, view.shows_roles && rules.heartbeat_ns.is_some());
+        add(Part::Sizes, !adapter.disk(node).named_sizes().is_empty());
         add(Part::Snapshots, cluster.seen(node).snapshot_index > 0);
         if let Some(subject) = cluster.node(adapter, node) {
+            add(Part::Sizes, !subject.sizes().is_empty());
             add(Part::Digest, subject.state_digest().is_some());
             add(Part::Progress, !subject.observe_progress(&PerNode::default(), &mut Vec::new()).is_empty());
             add(Part::Leases, !subject.lease_vouchers(cluster.local_ns(node)).is_empty());
@@ -415,15 +451,17 @@ fn check_constants(world: &AnyWorld, adapter: &dyn AnyAdapter, shown: &[Part]) -
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::checkers::ALL;
 
     /// These have no part in [`NEEDS`]: the simulator itself checks them, or what they need is always there.
     const ALWAYS: &[&str] = &["acknowledged", "runaway", "honest_peers"];
 
     #[test]
-    fn every_checker_is_known_here_once() {
+    fn every_checker_is_known_here() {
         let mut named: Vec<&str> = NEEDS.iter().flat_map(|(_, checkers)| checkers.iter().copied()).collect();
         named.extend(ALWAYS);
         named.sort_unstable();
+        named.dedup();
         let mut all: Vec<&str> = ALL.iter().map(|about| about.name).collect();
         all.sort_unstable();
         assert_eq!(named, all);
@@ -461,7 +499,10 @@ mod tests {
                 Some(("Observation", _)) => continue,
                 _ => panic!("a program has no {name}"),
             };
-            assert!(source.contains(&format!("fn {function}(")), "a program has no {name}");
+            assert!(
+                [format!("fn {function}("), format!("const {function}:")].iter().any(|it| source.contains(it)),
+                "a program has no {name}"
+            );
         }
     }
 

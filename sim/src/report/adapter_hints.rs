@@ -4,7 +4,7 @@
 use litemap::LiteMap;
 
 use crate::base::{Choices, Failure, NodeId, catch_panic};
-use crate::checkers::ALL;
+use crate::checkers::all_of;
 use crate::run::AnyWorld;
 use crate::subject::{AnyAdapter, AnyNode, Command, LogEntry, RequestId, SubjectInfo};
 
@@ -47,7 +47,7 @@ fn renamed(subject: &SubjectInfo, hint: String) -> String {
 /// be recorded. Returns nothing if the run fails for another reason, for example because a node cannot start. A panic
 /// does not count as such a failure.
 pub(crate) fn hints_at(world: AnyWorld, failure: &Failure) -> Vec<String> {
-    let checkers: Vec<&'static str> = ALL.iter().map(|about| about.name).collect();
+    let checkers: Vec<&'static str> = all_of(world.subject()).map(|about| about.name).collect();
     world.without(&checkers).with_nodes(|world, adapter| {
         let _ = catch_panic(|| while world.events() < failure.event && world.step(adapter) {});
         if world.failure().is_some() {

@@ -6,7 +6,8 @@ use super::any_world::AnyWorld;
 use crate::base::{Choice, Choices, WITHOUT};
 use crate::checkers::to_switch_off;
 use crate::plan::{
-    Decisions, Engine, FaultClass, Moment, Nemesis, Plan, PlanError, TimedFault, add_fault_points, add_holds,
+    Decisions, Engine, FaultClass, Moment, Nemesis, Plan, PlanError, TimedFault, add_compound_crashes,
+    add_fault_points, add_holds, lengthen,
 };
 use crate::subject::{AnyAdapter, AnyPlan, AnySettings, SubjectInfo};
 use crate::tape::{AnyTape, CLEAN, Tape};
@@ -34,6 +35,10 @@ pub(crate) struct RunSource {
     /// True if all plans get a healed phase, and the bound in ns that the user has set for it.
     pub(crate) liveness: (bool, Option<u64>),
     pub(crate) has_fault_points: bool,
+    /// About one in so many plans is [long](crate::Scenario::with_long_runs), or none if this is 0.
+    pub(crate) long_one_in: u64,
+    /// True if the scenario has crashes.
+    may_crash: bool,
     /// True if even a short campaign must exercise all features.
     pub(crate) needs_all_features: bool,
     /// `None` unless the user has said that runs [can be copied](crate::Scenario::with_copies).
@@ -68,6 +73,8 @@ impl AnyScenario {
                 timeout_ns: None,
                 liveness: (false, None),
                 has_fault_points: false,
+                long_one_in: 0,
+                may_crash: faults.contains(&FaultClass::Crash),
                 needs_all_features: subject.is_machine,
                 with_copies: None,
             },
@@ -114,7 +121,7 @@ impl AnyScenario {
     }
 
     pub(crate) fn without(mut self, checkers: &[&str]) -> Self {
-        let more = to_switch_off(checkers);
+        let more = to_switch_off(self.subject(), checkers);
         self.source.off = self.source.off.and_then(|off| Ok([off, more?].concat()));
         self
     }
@@ -174,9 +181,16 @@ impl AnyScenario {
 }
 
 impl RunSource {
+    pub(crate) fn has_long_runs(&self) -> bool {
+        self.long_one_in > 0 && self.engine == Engine::Time && !self.subject.is_machine
+    }
+
     pub(crate) fn plan(&self, seed: u64) -> AnyPlan {
         let mut choice = Choices::new(seed).plan();
         let mut plan = Plan { engine: self.engine, ..(self.draw)(&mut choice) };
+        if self.subject.has_compound_writes && self.may_crash {
+            add_compound_crashes(&mut plan, &mut choice);
+        }
         if let Engine::Pct(pct) = self.engine {
             thin(&mut plan.faults, pct.events / EVENTS_A_FAULT, &mut choice);
         }
@@ -186,6 +200,12 @@ impl RunSource {
         match self.liveness {
             (true, bound_ns) => plan.check_liveness(self.timeout_ns, bound_ns),
             (false, _) => plan.check_conditions(self.timeout_ns),
+        }
+        // This is drawn last, so that the other plans do not depend on it.
+        if self.has_long_runs() && choice.below(self.long_one_in) == 0 && plan.settings.is_bounded() {
+            let timeouts_ns = self.timeout_ns.or(plan.heal.as_ref().map(|heal| heal.election_timeout_ns));
+            let timeout_ns = timeouts_ns.map_or(plan.duration_ns / 10, |(_, longest_ns)| longest_ns);
+            lengthen(&mut plan, timeout_ns, self.may_crash, &mut choice);
         }
         plan.remove_needless_clients();
         plan

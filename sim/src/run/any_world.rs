@@ -112,13 +112,16 @@ impl AnyWorld {
 
     /// Makes the whole run, which has not begun.
     pub(crate) fn finished(mut self) -> Self {
-        self.with_nodes(Self::finish);
+        self.with_nodes(|world, adapter| {
+            world.catching_panics_unsettled(&mut |world| world.0.run(adapter));
+            world.settle(Some(adapter));
+        });
         self
     }
 
     /// Runs to the end. If a node panics, the run ends with a failure.
     pub(crate) fn finish(&mut self, adapter: &mut dyn AnyAdapter) {
-        self.catching_panics(&mut |world| world.run(adapter));
+        self.catching_panics(&mut |world| world.0.run(adapter));
     }
 
     /// Like [`finish`](Self::finish), but stops once there were so many `events`.
@@ -128,24 +131,34 @@ impl AnyWorld {
 
     /// Calls `action`. If a node panics, the run ends with a failure.
     pub(crate) fn catching_panics(&mut self, action: &mut dyn FnMut(&mut Self)) {
+        self.catching_panics_unsettled(action);
+        self.settle(None);
+    }
+
+    /// Makes the checks that need further runs, if this one is over. They may drop the nodes of `adapter`.
+    fn settle(&mut self, adapter: Option<&mut dyn AnyAdapter>) {
+        self.settle_suspicions();
+        self.settle_growth(adapter);
+    }
+
+    fn catching_panics_unsettled(&mut self, action: &mut dyn FnMut(&mut Self)) {
         let _scope = self.enter();
         if let Err(message) = catch_panic(|| action(self)) {
             self.0.fail_with_panic(message);
         }
-        self.settle_suspicions();
     }
 
     /// Executes events until the plan's end or the first failure.
     pub(crate) fn run(&mut self, adapter: &mut dyn AnyAdapter) {
         self.0.run(adapter);
-        self.settle_suspicions();
+        self.settle(None);
     }
 
     /// Executes the next event. Returns whether the run may go on after it.
     pub(crate) fn step(&mut self, adapter: &mut dyn AnyAdapter) -> bool {
         let goes_on = self.0.step(adapter);
         if !goes_on {
-            self.settle_suspicions();
+            self.settle(None);
         }
         goes_on
     }

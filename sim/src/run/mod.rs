@@ -8,6 +8,7 @@ pub(crate) mod any_world;
 #[doc(hidden)]
 pub mod campaign;
 pub(crate) mod goals;
+pub(crate) mod growth;
 mod log_lines;
 mod repeating;
 pub(crate) mod scenario;
@@ -26,6 +27,7 @@ use std::sync::Arc;
 use self::repeating::repeated;
 use crate::base::IS_HERMETIC;
 use crate::base::logs::SingleRun;
+use crate::checkers;
 use crate::plan::Plan;
 use crate::plan::decisions::Decisions;
 use crate::plan::error::PlanError;
@@ -81,6 +83,20 @@ pub fn finish<S: Subject>(world: &mut World<S>) {
 pub fn run_plan<S: Subject>(plan: &Plan<S::Settings>, seed: u64) -> Result<RunReport, PlanError> {
     let _single = SingleRun::begin();
     run_plan_without(AnyPlan::of::<S>(plan), seed, &[])
+}
+
+/// Like [`run_plan`], with only the checkers that every subject has. For comparisons of speed.
+///
+/// # Errors
+/// Where the plan makes no sense.
+#[doc(hidden)]
+pub fn run_plan_with_general_checkers<S: Subject>(plan: &Plan<S::Settings>, seed: u64) -> Result<RunReport, PlanError> {
+    let _single = SingleRun::begin();
+    run_plan_without(AnyPlan::of::<S>(plan), seed, &own_checkers(SubjectInfo::of::<S>()))
+}
+
+fn own_checkers(subject: &SubjectInfo) -> Vec<&'static str> {
+    checkers::all_of(subject).skip(checkers::ALL.len()).map(|about| about.name).collect()
 }
 
 /// Runs `plan` with `seed`, with the checkers in `off` switched off.

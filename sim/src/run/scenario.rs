@@ -102,6 +102,27 @@ impl<S: Subject> Scenario<S> {
         self
     }
 
+    /// The same scenario, in which about one run in `one_in` is long. The memory and the disk of each node must level off in
+    /// it (checker `growth`). 0 stands for no such runs.
+    ///
+    /// A long run lasts 800 of the protocol's longest timeouts. Two clients send requests all the time, so their commands must
+    /// use a fixed set of keys. If the scenario has crashes, nodes crash again and again in half of these runs. There are no
+    /// other faults. Anything that is bounded must have reached its bound after a quarter of the run.
+    ///
+    /// The checker measures [`Subject::sizes`] and [`Disk::sizes`](crate::Disk::sizes). With this allocator, it also measures
+    /// all memory that a node or a disk frees when it is dropped:
+    ///
+    /// ```
+    /// #[global_allocator]
+    /// static ALLOCATOR: sim::CountingAllocator = sim::CountingAllocator::new(std::alloc::System);
+    /// # fn main() {}
+    /// ```
+    #[must_use]
+    pub fn with_long_runs(mut self, one_in: u64) -> Self {
+        self.source.long_one_in = one_in;
+        self
+    }
+
     /// The same scenario, in which [fault points](crate::buggify) return true in some runs.
     #[must_use]
     pub fn with_buggify(mut self) -> Self {

@@ -25,7 +25,7 @@ use std::sync::Arc;
 pub(crate) use self::tries::Sizes;
 
 use self::tries::{FailingRun, Tries};
-use crate::base::{Choices, Failure, FailureKind};
+use crate::base::{Choices, Failure, FailureKind, GROWTH};
 use crate::plan::{Decisions, Engine, Otherwise, PlanError};
 use crate::run;
 use crate::run::{AnyScenario, Scenario};
@@ -159,6 +159,7 @@ fn shrink_any(
     let (failure, steps_before) = (original.failure.clone(), original.before_heal());
     let has_others = tape.decisions.otherwise != Otherwise::Nothing
         && failure.kind != FailureKind::Divergence
+        && failure.checker != GROWTH
         && !tape.subject().is_machine;
     let mut work = Work { events_left: how.most_events, runs: 0 };
     // Each try on a long run is slow, so an earlier failure is shrunk first.

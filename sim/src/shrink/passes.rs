@@ -4,9 +4,9 @@ use super::starts::{self, SHORT};
 use super::steps::{self, Effects};
 use super::tries::{Candidate, FailingRun, Tries};
 use super::{plans, times};
-use crate::base::FailureKind;
+use crate::base::{FailureKind, GROWTH};
 use crate::checkers::durability;
-use crate::plan::{Decision, Jitter, Plan};
+use crate::plan::{Decision, Fault, Jitter, Plan};
 use crate::subject::AnyPlan;
 use crate::world::{Recording, Undelivered, is_failure_to_recover};
 
@@ -21,6 +21,12 @@ const SECOND_ORDER: &[Effects] =
 
 /// Returns the shortest run that was found.
 pub(super) fn shrink(tries: &mut Tries<'_>, failing: FailingRun) -> FailingRun {
+    if failing.failure.checker == GROWTH {
+        // Growth needs a long run. It may not need the crashes.
+        let mut plan = failing.plan.clone();
+        plan.faults.retain(|timed| matches!(timed.fault, Fault::MeasureGrowth {}));
+        return tries.first(vec![Candidate::new(plan, failing.decisions.clone())]).unwrap_or(failing);
+    }
     let failing = match is_failure_to_recover(&failing.failure) {
         true => plans::shrink(tries, failing),
         false if failing.plan.subject().is_machine => {

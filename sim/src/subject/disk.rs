@@ -23,6 +23,16 @@ pub trait Disk: Clone + Default + Debug {
     /// [`lose_cache`](Disk::lose_cache). By default a killed process leaves the same as a power failure.
     const HAS_CACHE: bool = false;
 
+    /// True if some writes are [compound](Disk::is_compound).
+    const HAS_COMPOUND_WRITES: bool = false;
+
+    /// True if `write` takes several steps, such as creating, filling and removing files. Such writes are rare, so runs with
+    /// torn writes aim crashes at them, and at the recovery afterwards. [`torn`](Disk::torn) should then end after any step.
+    fn is_compound(write: &Self::Write) -> bool {
+        let _ = write;
+        false
+    }
+
     /// Applies a write, which is durable from now on.
     fn write(&mut self, write: &Self::Write);
 
@@ -58,6 +68,11 @@ pub trait Disk: Clone + Default + Debug {
     fn rot(&mut self, choice: &mut Choice) -> bool {
         let _ = choice;
         false
+    }
+
+    /// Sizes that must level off in [long runs](crate::Scenario::with_long_runs), such as `("snapshot files", 2)`.
+    fn sizes(&self) -> Vec<(&'static str, u64)> {
+        Vec::new()
     }
 
     /// The term and vote of a Raft that are durable.

@@ -28,7 +28,7 @@ use std::fmt::Debug;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::base::{Choice, Fingerprint};
+use crate::base::{About, Choice, Fingerprint};
 use crate::linearizability::{Access, Op, Outcome, Verdict};
 use crate::plan::faults::WriteError;
 
@@ -114,6 +114,8 @@ pub use crate::base::node::{MAX_NODES, NodeId, NodeSet};
 /// | [`invariant`](Self::invariant), with [`HAS_INVARIANT`](Self::HAS_INVARIANT) | your own condition on all nodes and all disks (`invariant`) |
 /// | [`EVENTUALLY`](Self::EVENTUALLY) | your own condition on all nodes becomes true after the faults, and stays true (`liveness`) |
 /// | [`AT_END`](Self::AT_END) | your own condition on all nodes, once, at the end of the run (`invariant`) |
+/// | [`CHECKERS`](Self::CHECKERS), [`Outputs::violate`] | your own rules for single steps, each under its own name |
+/// | [`sizes`](Self::sizes), [`Disk::sizes`], [`is_bounded`](Self::is_bounded) | memory and disk level off in [long runs](crate::Scenario::with_long_runs) (`growth`) |
 /// | [`decided`](Self::decided), with [`SHOWS_DECIDED`](Self::SHOWS_DECIDED) | all nodes decide the same commands in the same order, and only commands that a client sent (`decided`). Clients are told the truth about them (`acknowledged`) |
 ///
 /// ## What messages promise, and when a node campaigns
@@ -125,6 +127,7 @@ pub use crate::base::node::{MAX_NODES, NodeId, NodeSet};
 /// | [`asks_first`](Self::asks_first), `claim` | a node begins a term only if a quorum would vote for it in that term (`pre_vote`) |
 /// | [`patience_ns`](Self::patience_ns) | a leader that has not heard from a quorum for this long steps down (`check_quorum`) |
 /// | [`follows_leader_of`](Self::follows_leader_of), `patience_ns`, `silence`, `claim` | a leader that hears from a quorum stays in office, and refuses pre-votes (`steady_leader`) |
+/// | [`heartbeat_ns`](Self::heartbeat_ns) | a leader sends each member a message in each heartbeat interval (`heartbeats`) |
 /// | [`over_limit`](Self::over_limit), with [`HAS_LIMITS`](Self::HAS_LIMITS) | no message is larger than the settings of its sender allow (`limits`) |
 /// | [`election_timeout_ns`](Self::election_timeout_ns), `says_of_leader` | a voter that hears from no leader campaigns after its election timeout, not earlier and not later (`election_timeout`) |
 ///
@@ -385,6 +388,23 @@ pub trait Subject: Sized {
     /// gets the whole bound to settle.
     const AT_END: Option<Condition<Self>> = None;
 
+    /// Further checkers for this subject: its own, which a step reports with [`Outputs::violate`], and those of
+    /// [`checkers`](crate::checkers) that a subject must ask for. Users can switch each of them off.
+    const CHECKERS: &'static [About] = &[];
+
+    /// Sizes that must level off in [long runs](crate::Scenario::with_long_runs), such as `("open sessions", 12)`. A failure
+    /// names the one that grew. [`Disk::sizes`] has those of the disk.
+    fn sizes(&self) -> Vec<(&'static str, u64)> {
+        Vec::new()
+    }
+
+    /// False if nodes with these settings grow by design, for example because they never compact their log. Such settings get
+    /// no [long runs](crate::Scenario::with_long_runs).
+    fn is_bounded(settings: &Self::Settings) -> bool {
+        let _ = settings;
+        true
+    }
+
     /// Where the tasks of the node were spawned, for the report of a stalled node. Only programs have tasks. A
     /// [machine](Self::MACHINE) says what its server has printed last.
     #[doc(hidden)]
@@ -490,6 +510,13 @@ pub trait Subject: Sized {
     ///
     /// Needs [`says_of_leader`](Self::says_of_leader) for messages of leaders and of candidates.
     fn election_timeout_ns(settings: &Self::Settings, node: NodeId) -> Option<(u64, u64)> {
+        let _ = (settings, node);
+        None
+    }
+
+    /// The longest time in nanoseconds that `node`, with these settings, may lead without sending a message to some member.
+    /// `None` if it is not known.
+    fn heartbeat_ns(settings: &Self::Settings, node: NodeId) -> Option<u64> {
         let _ = (settings, node);
         None
     }

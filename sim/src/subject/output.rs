@@ -44,6 +44,19 @@ pub trait Outputs<S: Subject> {
 
     /// Stops the node because it found itself in an impossible state. The run fails, as for a crash.
     fn stop(&mut self, reason: String);
+
+    /// Reports that this step breaks the rule of one of the subject's own [`CHECKERS`](Subject::CHECKERS). The run fails,
+    /// unless that checker is switched off.
+    fn violate(&mut self, checker: &'static str, detail: String) {
+        self.stop(format!("{checker}: {detail}"));
+    }
+
+    /// False if the node may skip the costly work of this checker: it is switched off, or an [exhaustive
+    /// search](crate::engine::explore) makes the run. What the node does must not depend on the result.
+    fn is_checked(&self, checker: &str) -> bool {
+        let _ = checker;
+        true
+    }
 }
 
 /// The answer to a client's request. A request whose outcome is unknown gets no answer.

@@ -42,6 +42,7 @@ enum Effect<S: Subject> {
     Exercised(u8),
     Refuse(String),
     Stop(String),
+    Violate(&'static str, String),
 }
 
 /// Collects the outputs of a step.
@@ -79,6 +80,10 @@ impl<S: Subject> Outputs<S> for CollectedOutputs<S> {
     fn stop(&mut self, reason: String) {
         self.0.push_back(Effect::Stop(reason));
     }
+
+    fn violate(&mut self, checker: &'static str, detail: String) {
+        self.0.push_back(Effect::Violate(checker, detail));
+    }
 }
 
 impl<S: Subject> Synchronous<S> {
@@ -102,6 +107,7 @@ impl<S: Subject> Synchronous<S> {
                 Effect::Exercised(feature) => out.exercised(feature),
                 Effect::Refuse(reason) => out.refuse(reason),
                 Effect::Stop(reason) => out.stop(reason),
+                Effect::Violate(checker, detail) => out.violate(checker, detail),
                 Effect::Write(write) => {
                     self.is_writing = true;
                     if has_answered {

@@ -57,6 +57,14 @@ where
     fn stop(&mut self, reason: String) {
         self.outputs.stop(reason);
     }
+
+    fn violate(&mut self, checker: &'static str, detail: String) {
+        self.outputs.violate(checker, detail);
+    }
+
+    fn is_checked(&self, checker: &str) -> bool {
+        self.outputs.is_checked(checker)
+    }
 }
 
 /// Expands to the part of `impl Subject` that a wrapper takes over from the wrapped subject `$S`: everything about
@@ -79,6 +87,7 @@ macro_rules! delegate_to_inner {
         const MARKS: &'static [&'static str] = $S::MARKS;
         const HAS_INVARIANT: bool = $S::HAS_INVARIANT;
         $crate::subject::conditions_of!($S, Self::inner);
+        const CHECKERS: &'static [$crate::base::About] = $S::CHECKERS;
         const SHOWS_DECIDED: bool = $S::SHOWS_DECIDED;
         const APPLIES_ONLY_DURABLE: bool = $S::APPLIES_ONLY_DURABLE;
         const ONLY_MEMBERS_CAMPAIGN: bool = $S::ONLY_MEMBERS_CAMPAIGN;
@@ -109,6 +118,14 @@ macro_rules! delegate_to_inner {
 
         fn trusts_clocks(settings: &$S::Settings) -> bool {
             $S::trusts_clocks(settings)
+        }
+
+        fn is_bounded(settings: &$S::Settings) -> bool {
+            $S::is_bounded(settings)
+        }
+
+        fn sizes(&self) -> Vec<(&'static str, u64)> {
+            self.inner().sizes()
         }
 
         fn asks_first(settings: &$S::Settings, node: $crate::subject::NodeId) -> bool {

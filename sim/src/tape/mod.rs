@@ -208,7 +208,7 @@ impl AnyTape {
 
     /// The checkers that are switched off.
     pub(crate) fn off(&self) -> Result<Vec<&'static str>, PlanError> {
-        to_switch_off(&self.scenario.split(WITHOUT).skip(1).collect::<Vec<_>>())
+        to_switch_off(self.subject(), &self.scenario.split(WITHOUT).skip(1).collect::<Vec<_>>())
     }
 
     /// See [`Tape::read`].
@@ -261,7 +261,7 @@ impl AnyTape {
             return wrong(format!("decisions: the clients count {requests} requests; the limit is {MOST_REQUESTS}"));
         }
         let off: Vec<&str> = written.without.iter().map(String::as_str).collect();
-        to_switch_off(&off).map_err(|problem| TapeError::of_plan(&problem))?;
+        to_switch_off(subject, &off).map_err(|problem| TapeError::of_plan(&problem))?;
         let tape = Self {
             scenario: written.scenario,
             seed,

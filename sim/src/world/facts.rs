@@ -29,6 +29,8 @@ macro_rules! with_facts {
         ended(cluster: &Cluster, node: NodeId, subject: &dyn AnyNode) -> Checked;
 
         // ---- Messages ----
+        /// A node sends a message, whatever the network does with it.
+        #[inline(always)] speaks(cluster: &Cluster, from: NodeId, to: NodeId);
         /// A copy of a message is sent. `event` is the number of the event in which this happens.
         #[inline(always)] sent(cluster: &Cluster, envelope: &Envelope, event: u64);
         /// A message arrives at a node, which is about to be stepped with it.
@@ -73,6 +75,8 @@ macro_rules! with_facts {
         invariant_due(invariant: Invariant<'_>) -> Checked;
         /// A node has been stepped, and asks to be woken at `deadline_ns` on its own clock.
         #[inline] step_ended(cluster: &Cluster, node: NodeId, deadline_ns: Option<u64>) -> Checked;
+        /// A node has been stepped, and has neither a deadline nor an unfinished write. It has not answered the `open` requests.
+        waits_for_peers(cluster: &Cluster, node: NodeId, open: &[(RequestId, bool)]) -> Checked;
         /// A node is about to be stepped because its deadline has come.
         #[inline] woken(cluster: &Cluster, node: NodeId);
         /// A node has been stepped because its deadline had come.
@@ -247,6 +251,8 @@ pub(crate) struct Appended {
     /// The configuration that the entry holds, as the node says. Not asked for where another log had the entry without
     /// one.
     pub(crate) membership: Option<Membership>,
+    /// True if the node is carrying out a request of an operator.
+    pub(crate) is_operated: bool,
 }
 
 /// A client asks for a command.

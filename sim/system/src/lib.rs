@@ -4,10 +4,12 @@
 //! |---|---|
 //! | `machine.rs` | the clocks and the entropy that a thread sees instead of the real ones |
 //! | `hermetic/` | the functions of libc that read them, and the keys of `HashMap`. Only the feature `hermetic` has these |
+//! | `allocator.rs` | counts the memory that a destructor frees |
 //! | `endings.rs` | notices that a thread ends the process |
 //! | `process.rs` | writes and exits without locks, and looks at threads and debuggers |
 #![warn(clippy::undocumented_unsafe_blocks)]
 
+mod allocator;
 mod endings;
 mod machine;
 mod process;
@@ -29,6 +31,7 @@ mod hermetic;
 /// True if a [`Machine`] has an effect: the feature `hermetic` is on, and the platform supports it.
 pub const IS_HERMETIC: bool = hermetic::IS_ON;
 
+pub use allocator::{CountingAllocator, Freed, count_freed};
 pub use endings::{Ending, watch_endings};
 pub use machine::{Machine, Refused, take_refused};
 pub use process::{Activity, ThreadId, exit_at_once, is_debugged, write_to_stderr};

@@ -12,6 +12,7 @@ mod configurations;
 mod decided;
 mod disks;
 mod durability;
+mod duties;
 mod election_quorum;
 mod election_restriction;
 mod election_safety;

@@ -2,6 +2,7 @@
 
 use std::cell::{Cell, RefCell};
 
+use sim::checkers::{About, LEADER_DUTIES, STRANDED_REQUESTS};
 use sim::linearizability::{Access, Outcome, Value};
 use sim::{
     Choice, Claim, Clients, Disk, DiskPlan, Failure, Fault, FaultClass, Input, LeadershipMessage, LogEntry, MarkCounts,
@@ -63,6 +64,7 @@ pub(crate) struct Shown {
     configurations: Vec<(u64, Membership)>,
     snapshot_term: Option<u64>,
     state: Option<u64>,
+    vouchers: NodeSet,
 }
 
 /// A follower in `term`.
@@ -133,6 +135,12 @@ impl Shown {
         self
     }
 
+    /// It holds a lease on the word of this server.
+    pub(crate) fn leases(mut self, voucher: NodeId) -> Self {
+        self.vouchers = self.vouchers.with(voucher);
+        self
+    }
+
     /// Its state machine was given these.
     pub(crate) fn given(mut self, entries: &[LogEntry]) -> Self {
         self.seen.applied = Some(given(entries));
@@ -148,7 +156,7 @@ thread_local! {
     static ACCESS: Cell<Option<Access>> = const { Cell::new(None) };
     static FIRST: Cell<Option<Membership>> = const { Cell::new(None) };
     static MANNERS: Cell<Manners> = const {
-        Cell::new(Manners { asks_first: false, patience_ns: None, silence_ns: None, election_timeout_ns: None })
+        Cell::new(Manners { asks_first: false, patience_ns: None, silence_ns: None, election_timeout_ns: None, heartbeat_ns: None })
     };
 }
 
@@ -159,6 +167,7 @@ pub(crate) struct Manners {
     pub(crate) patience_ns: Option<u64>,
     pub(crate) silence_ns: Option<u64>,
     pub(crate) election_timeout_ns: Option<(u64, u64)>,
+    pub(crate) heartbeat_ns: Option<u64>,
 }
 
 pub(crate) const ACT_NS: u64 = 1_000_000;
@@ -196,29 +205,37 @@ pub(crate) fn play_with(manners: Manners, script: Script) -> Option<Failure> {
 
 /// Three servers act the script, and the cluster starts with this configuration.
 pub(crate) fn play_from(first: Option<Membership>, script: Script) -> Option<Failure> {
-    run_script::<false>(first, script).failure
+    run_script::<false, false>(first, script).failure
 }
 
 /// A lawful run of the same, and the states that it reached.
 pub(crate) fn marks(first: Option<Membership>, script: Script) -> MarkCounts {
-    let report = run_script::<false>(first, script);
+    let report = run_script::<false, false>(first, script);
     assert_eq!(report.failure, None);
     report.totals.marks
 }
 
 /// The number of disks that were destroyed, in a lawful run of the same.
 pub(crate) fn wipes(first: Membership, script: Script) -> u64 {
-    let report = run_script::<false>(Some(first), script);
+    let report = run_script::<false, false>(Some(first), script);
     assert_eq!(report.failure, None);
     report.totals.faults[FaultClass::Wipe]
 }
 
 /// Like [`play`], with servers that set `LEARNS_COMMITS_WHILE_LEADING`.
 pub(crate) fn play_learning_commits(script: Script) -> Option<Failure> {
-    run_script::<true>(None, script).failure
+    run_script::<true, false>(None, script).failure
 }
 
-fn run_script<const LEARNS_COMMITS: bool>(first: Option<Membership>, script: Script) -> RunReport {
+/// Like [`play_from`], with servers that ask for the optional checkers.
+pub(crate) fn play_with_duties(first: Membership, script: Script) -> Option<Failure> {
+    run_script::<false, true>(Some(first), script).failure
+}
+
+fn run_script<const LEARNS_COMMITS: bool, const HAS_DUTIES: bool>(
+    first: Option<Membership>,
+    script: Script,
+) -> RunReport {
     FIRST.set(first);
     let strikes = |(act, (node, what)): (usize, &(NodeId, Act))| {
         let fault = match what {
@@ -256,19 +273,19 @@ fn run_script<const LEARNS_COMMITS: bool>(first: Option<Membership>, script: Scr
         engine: sim::Engine::Time,
     };
     SCRIPT.set(script);
-    run_plan::<Puppet<LEARNS_COMMITS>>(&plan, 1).expect("a plan that makes sense")
+    run_plan::<Puppet<LEARNS_COMMITS, HAS_DUTIES>>(&plan, 1).expect("a plan that makes sense")
 }
 
 /// A server that acts.
 #[derive(Clone, Debug)]
-struct Puppet<const LEARNS_COMMITS: bool> {
+struct Puppet<const LEARNS_COMMITS: bool, const HAS_DUTIES: bool> {
     node: NodeId,
     shown: Shown,
     next_act: Option<usize>,
     follower: Option<(NodeId, u64, u64)>,
 }
 
-impl<const LEARNS_COMMITS: bool> Puppet<LEARNS_COMMITS> {
+impl<const LEARNS_COMMITS: bool, const HAS_DUTIES: bool> Puppet<LEARNS_COMMITS, HAS_DUTIES> {
     fn next_act(node: NodeId, now_ns: u64) -> Option<usize> {
         SCRIPT.with_borrow(|script| {
             let mut acts = script.iter().enumerate();
@@ -319,7 +336,7 @@ impl<const LEARNS_COMMITS: bool> Puppet<LEARNS_COMMITS> {
     }
 }
 
-impl<const LEARNS_COMMITS: bool> Subject for Puppet<LEARNS_COMMITS> {
+impl<const LEARNS_COMMITS: bool, const HAS_DUTIES: bool> Subject for Puppet<LEARNS_COMMITS, HAS_DUTIES> {
     type Settings = ();
     type Message = Claim;
     type Command = u64;
@@ -327,6 +344,7 @@ impl<const LEARNS_COMMITS: bool> Subject for Puppet<LEARNS_COMMITS> {
     type Disk = PaperDisk;
 
     const LEARNS_COMMITS_WHILE_LEADING: bool = LEARNS_COMMITS;
+    const CHECKERS: &'static [About] = if HAS_DUTIES { &[LEADER_DUTIES, STRANDED_REQUESTS] } else { &[] };
     const NAME: &'static str = "puppet";
     const MESSAGE_KINDS: &'static [&'static str] = &["claim"];
 
@@ -426,6 +444,14 @@ impl<const LEARNS_COMMITS: bool> Subject for Puppet<LEARNS_COMMITS> {
 
     fn election_timeout_ns((): &(), _: NodeId) -> Option<(u64, u64)> {
         MANNERS.get().election_timeout_ns
+    }
+
+    fn heartbeat_ns((): &(), _: NodeId) -> Option<u64> {
+        MANNERS.get().heartbeat_ns
+    }
+
+    fn lease_vouchers(&self, _: u64) -> NodeSet {
+        self.shown.vouchers
     }
 
     fn says_of_leader(message: &Claim) -> Option<LeadershipMessage> {

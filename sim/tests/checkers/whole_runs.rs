@@ -688,6 +688,12 @@ fn steady_leader_is_told_of_answers_and_of_leaders_that_step_down() {
     assert_eq!(play_with(patient, then(then(led(), waits()), steps_down())), None);
     let failure = play_with(patient, then(then(then(led(), waits()), answers()), steps_down())).expect("n2 answers");
     assert_eq!(failure.checker, "steady_leader", "{}", failure.detail);
+
+    let enters_term_2 = |before: Vec<_>| {
+        play_with(patient, then(then(then(then(led(), waits()), answers()), before), [(N1, Shows(shows(2)))]))
+    };
+    assert_eq!(enters_term_2(vec![(N3, Shows(shows(2)))]), None, "it may have heard of n3's term");
+    assert_eq!(enters_term_2(Vec::new()).expect("no other server is in term 2").checker, "steady_leader");
 }
 
 #[test]

@@ -8,6 +8,7 @@ mod crowds;
 mod disks;
 mod healed;
 mod healed_plans;
+mod hoarder;
 mod in_step;
 mod limits;
 mod misspelled;

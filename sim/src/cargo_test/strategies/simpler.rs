@@ -156,6 +156,7 @@ fn strikes_nobody(fault: &Fault) -> bool {
         Fault::Partition { side: nodes, .. }
         | Fault::ClientPartition { nodes, .. }
         | Fault::Crash { nodes, .. }
+        | Fault::CrashInCompoundWrite { nodes, .. }
         | Fault::ProcessCrash { nodes, .. }
         | Fault::CrashTogether { nodes, .. }
         | Fault::Upgrade { nodes, .. }
@@ -168,7 +169,7 @@ fn strikes_nobody(fault: &Fault) -> bool {
         Fault::OneWayPartition { from, to, .. } | Fault::Clog { from, to, .. } => from.is_empty() || to.is_empty(),
         Fault::Cut { deaf, .. } => deaf.iter().all(|deaf| deaf.is_empty()),
         Fault::Wipe { .. } | Fault::LyingSync { .. } | Fault::BitRot { .. } | Fault::LoseLog { .. } => false,
-        Fault::Redraw { .. } | Fault::Buggify { .. } | Fault::Hold { .. } => false,
+        Fault::Redraw { .. } | Fault::Buggify { .. } | Fault::Hold { .. } | Fault::MeasureGrowth {} => false,
     }
 }
 

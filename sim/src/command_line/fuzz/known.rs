@@ -67,15 +67,15 @@ fn read(path: &Path) -> Result<Vec<String>, String> {
 
 /// True for a line such as `commit_rule: n# leads term # ...`.
 fn is_signature(line: &str) -> bool {
-    let checker = line.split_once(": ").map(|(checker, _)| checker);
-    let is_known = |name: &str| checkers::ALL.iter().any(|about| about.name == name);
-    checker.is_some_and(|name| is_known(name) || ["crash", "replay"].contains(&name))
+    let Some((name, rest)) = line.split_once(": ") else { return false };
+    let is_of_subject = rest.starts_with("n#: ");
+    is_of_subject || checkers::ALL.iter().any(|about| about.name == name) || ["crash", "replay"].contains(&name)
 }
 
 impl Known {
     /// Whether the failure is a known one.
     pub(super) fn has(&self, failure: &Failure) -> bool {
-        self.signatures.contains(&failure.signature)
+        self.signatures.iter().any(|signature| failure.has_signature(signature))
     }
 
     /// The number of known signatures.

@@ -299,6 +299,17 @@ pub enum Fault {
         /// One bit for each of the next 64 calls in a group, the lowest first: 1 if the call returns true.
         calls: u64,
     },
+    /// Nothing breaks, but this is a [long run](crate::Scenario::with_long_runs): the memory and the disk of each node must
+    /// level off between its start and its end. The time of this fault has no meaning.
+    MeasureGrowth {},
+    /// A [`Crash`](Fault::Crash) whose trigger counts only [compound writes](crate::Disk::is_compound), if it waits for
+    /// [`Moment::WriteStarts`].
+    CrashInCompoundWrite {
+        /// The nodes.
+        nodes: NodeSet,
+        /// How long they are down.
+        down_ns: u64,
+    },
 }
 
 /// The error of a failed write.
@@ -364,6 +375,7 @@ impl Fault {
             | Self::LyingSync { for_ns, .. }
             | Self::SlowDisk { for_ns, .. } => for_ns,
             Self::Crash { down_ns, .. }
+            | Self::CrashInCompoundWrite { down_ns, .. }
             | Self::ProcessCrash { down_ns, .. }
             | Self::CrashTogether { down_ns, .. }
             | Self::Upgrade { down_ns, .. }
@@ -377,7 +389,9 @@ impl Fault {
                 least_ns = 1;
                 ask_every_ns
             }
-            Self::StepClock { .. } | Self::Redraw { .. } | Self::Buggify { .. } => return None,
+            Self::StepClock { .. } | Self::Redraw { .. } | Self::Buggify { .. } | Self::MeasureGrowth {} => {
+                return None;
+            }
         };
         Some(Time { ns, after_ns, least_ns })
     }
@@ -403,6 +417,7 @@ impl Fault {
             }
             Self::ClientPartition { nodes, .. }
             | Self::Crash { nodes, .. }
+            | Self::CrashInCompoundWrite { nodes, .. }
             | Self::ProcessCrash { nodes, .. }
             | Self::Pause { nodes, .. }
             | Self::Upgrade { nodes, .. }
@@ -420,7 +435,7 @@ impl Fault {
             | Self::Wipe { node, .. }
             | Self::LyingSync { node, .. }
             | Self::BitRot { node, .. } => *node = one(*node),
-            Self::Redraw { .. } | Self::Buggify { .. } | Self::Hold { .. } => {}
+            Self::Redraw { .. } | Self::Buggify { .. } | Self::Hold { .. } | Self::MeasureGrowth {} => {}
         }
     }
 
@@ -448,9 +463,13 @@ impl Fault {
                 let (from, to) = if from.len() <= to.len() { (nodes, others) } else { (others, nodes) };
                 Self::Clog { from, to, room, is_swizzled, for_ns }
             }
-            Self::Crash { down_ns, .. } => Self::Crash { nodes, down_ns },
+            Self::Crash { down_ns, .. } | Self::CrashInCompoundWrite { down_ns, .. } => Self::Crash { nodes, down_ns },
             Self::ProcessCrash { down_ns, .. } => Self::ProcessCrash { nodes, down_ns },
-            Self::CrashTogether { .. } | Self::Redraw { .. } | Self::Buggify { .. } | Self::Hold { .. } => self,
+            Self::CrashTogether { .. }
+            | Self::Redraw { .. }
+            | Self::Buggify { .. }
+            | Self::Hold { .. }
+            | Self::MeasureGrowth {} => self,
             Self::Upgrade { down_ns, .. } => Self::Upgrade { nodes, down_ns },
             Self::Wipe { ask_every_ns, .. } => Self::Wipe { node: first, ask_every_ns },
             Self::StepClock { by_ns, .. } => Self::StepClock { nodes, by_ns },

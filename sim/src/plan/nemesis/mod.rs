@@ -3,16 +3,20 @@
 //! It uses swarm testing (Groce et al., ISSTA 2012): each class of faults is on or off for a whole run. So some runs
 //! have only one class of faults, and others have combinations that would be lost in a run with all classes on.
 
+mod compound_writes;
 mod fault_points;
 mod faults;
 mod holds;
+mod long_runs;
 mod operations;
 mod ready_made;
 mod surroundings;
 
+pub(crate) use compound_writes::add_compound_crashes;
 pub(crate) use fault_points::add_fault_points;
 use faults::{Draw, draw_faults, is_frequent};
 pub(crate) use holds::add_holds;
+pub(crate) use long_runs::lengthen;
 use operations::{draw_members, draw_operations};
 use surroundings::{draw_disk, draw_drift, draw_links, draw_network};
 

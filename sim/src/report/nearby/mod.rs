@@ -7,7 +7,7 @@ mod variation;
 
 use self::variation::Variation;
 use crate::base::{Failure, one_line};
-use crate::checkers::ALL;
+use crate::checkers::all_of;
 use crate::plan::{Decision, PlanError};
 use crate::run::AnyWorld;
 use crate::tape::{AnyTape, CLEAN, distance, nearest};
@@ -63,7 +63,7 @@ impl Doubts {
         if let Some(similar) = self.similar.as_ref().filter(|_| self.nearby.is_none()) {
             return Some(format!("{head}. A nearby run fails with almost the same: \"{}\"", one_line(similar)));
         }
-        let names = || ALL.iter().map(|about| about.name).chain(["crash", "replay", CLEAN]);
+        let names = || all_of(tape.subject()).map(|about| about.name).chain(["crash", "replay", CLEAN]);
         if expects.is_empty() || expects == CLEAN || checker != expects && names().any(|name| name == checker) {
             return None;
         }
@@ -120,7 +120,7 @@ fn search(tape: &AnyTape, similar: &mut Option<String>) -> Option<Nearby> {
         let Ok(world) = variation.world().map(AnyWorld::finished) else { continue };
         events += world.events() + tape.decisions.values.len() as u64;
         let Some(failure) = world.failure() else { continue };
-        if failure.signature != tape.expects {
+        if !failure.has_signature(&tape.expects) {
             if similar.is_none() && distance(&failure.signature, &tape.expects) <= MOST_TYPOS {
                 *similar = Some(failure.signature.clone());
             }

@@ -114,7 +114,7 @@ fn page_of(world: &AnyWorld, failure: Option<&Failure>, title: Title<'_>, kept: 
             .collect(),
         failure: failure.map(|failure| Violated {
             failure,
-            rule: checkers::rule_of(failure).unwrap_or_default(),
+            rule: checkers::rule_of(world.subject(), failure).unwrap_or_default(),
             reference: references::of(&failure.checker),
         }),
         slice: slice

@@ -24,7 +24,8 @@ pub(super) fn of(checker: &str) -> &'static str {
         "silence" => "Raft paper, section 6; dissertation, section 4.2.3",
         "pre_vote" | "steady_leader" => "Raft dissertation, section 9.6",
         "handovers" => "Raft dissertation, section 3.10",
-        "election_timeout" => "Raft paper, section 5.2",
+        "leader_duties" => "Raft dissertation, sections 4.2.1, 4.3 and 6.4.1",
+        "election_timeout" | "heartbeats" => "Raft paper, section 5.2",
         _ => "",
     }
 }
@@ -35,8 +36,18 @@ mod tests {
     use crate::checkers::ALL;
 
     /// These are rules of the harness, or of the protocol under test.
-    const OWN: &[&str] =
-        &["runaway", "liveness", "limits", "honest_peers", "invariant", "decided", "leader_hints", "restarts"];
+    const OWN: &[&str] = &[
+        "runaway",
+        "liveness",
+        "limits",
+        "honest_peers",
+        "invariant",
+        "decided",
+        "leader_hints",
+        "restarts",
+        "growth",
+        "stranded_requests",
+    ];
 
     #[test]
     fn every_rule_has_a_reference_or_is_our_own() {

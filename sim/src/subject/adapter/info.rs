@@ -8,6 +8,7 @@ use std::sync::Arc;
 use serde::Serialize;
 
 use super::{Adapter, AnyAdapter};
+use crate::base::About;
 use crate::base::logs::Route;
 use crate::linearizability::{Op, Verdict};
 use crate::subject::{Disk, Subject, has_values};
@@ -19,6 +20,7 @@ pub(crate) struct SubjectInfo {
     pub(crate) message_kinds: &'static [&'static str],
     pub(crate) features: &'static [&'static str],
     pub(crate) marks: &'static [&'static str],
+    pub(crate) checkers: &'static [About],
     pub(crate) only_members_campaign: bool,
     pub(crate) leads_without_vote: bool,
     pub(crate) redirects_joint_changes: bool,
@@ -40,6 +42,8 @@ pub(crate) struct SubjectInfo {
     pub(crate) has_disk: bool,
     /// [`Disk::HAS_CACHE`].
     pub(crate) has_cache: bool,
+    /// [`Disk::HAS_COMPOUND_WRITES`].
+    pub(crate) has_compound_writes: bool,
     /// False if the commands are [`NoClients`](crate::NoClients).
     pub(crate) has_clients: bool,
     /// False if commands have no contents, as `()` has none.
@@ -49,6 +53,7 @@ pub(crate) struct SubjectInfo {
     pub(crate) check_model: fn(&[Op<String, String>]) -> Verdict,
     read_settings: fn(&'static Self, &str) -> serde_json::Result<AnySettings>,
     trusts_clocks: fn(&AnySettings) -> bool,
+    is_bounded: fn(&AnySettings) -> bool,
     simpler_settings: fn(&AnySettings, &mut dyn FnMut(AnySettings)),
     with_adapter: fn(&AnySettings, u8, UseAdapter<'_>),
 }
@@ -63,6 +68,7 @@ impl SubjectInfo {
                 message_kinds: S::MESSAGE_KINDS,
                 features: S::FEATURES,
                 marks: S::MARKS,
+                checkers: S::CHECKERS,
                 only_members_campaign: S::ONLY_MEMBERS_CAMPAIGN,
                 leads_without_vote: S::LEADS_WITHOUT_VOTE,
                 redirects_joint_changes: S::REDIRECTS_JOINT_CHANGES,
@@ -81,6 +87,7 @@ impl SubjectInfo {
                 is_machine: S::MACHINE.is_some(),
                 has_disk: size_of::<S::Disk>() > 0,
                 has_cache: S::Disk::HAS_CACHE,
+                has_compound_writes: S::Disk::HAS_COMPOUND_WRITES,
                 has_clients: has_values::<S::Command>(),
                 has_commands: size_of::<S::Command>() > 0,
                 type_name: type_name::<S>,
@@ -90,6 +97,7 @@ impl SubjectInfo {
                     Ok(AnySettings::new(subject, serde_json::from_str::<S::Settings>(json)?))
                 },
                 trusts_clocks: |settings| S::trusts_clocks(settings.get()),
+                is_bounded: |settings| S::is_bounded(settings.get()),
                 simpler_settings: |settings, each| {
                     for simpler in S::simpler_settings(settings.get()) {
                         each(AnySettings::new(settings.subject, simpler));
@@ -107,6 +115,11 @@ impl SubjectInfo {
 
     pub(crate) fn has_conditions(&self) -> bool {
         self.has_eventually || self.has_at_end
+    }
+
+    /// True if [`Subject::CHECKERS`] has a checker of this name.
+    pub(crate) fn has_checker(&self, name: &str) -> bool {
+        self.checkers.iter().any(|about| about.name == name)
     }
 
     /// The name of a message type.
@@ -167,6 +180,10 @@ impl AnySettings {
 
     pub(crate) fn trusts_clocks(&self) -> bool {
         (self.subject.trusts_clocks)(self)
+    }
+
+    pub(crate) fn is_bounded(&self) -> bool {
+        (self.subject.is_bounded)(self)
     }
 
     /// The settings that shrinking tries instead of these.

@@ -91,6 +91,7 @@ pub(crate) trait AnyAdapter {
     fn tear(&mut self, write: &Handle, choice: &mut Choice) -> Option<Handle>;
     fn drop_write(&mut self, write: Handle);
     fn file(&self, write: &Handle) -> Option<u8>;
+    fn is_compound(&self, write: &Handle) -> bool;
 
     // ---- Commands and answers ----
 
@@ -136,6 +137,8 @@ pub(crate) trait Driver {
     fn exercised(&mut self, feature: u8);
     fn refuse(&mut self, node: NodeId, reason: String);
     fn stop(&mut self, node: NodeId, reason: String);
+    fn violate(&mut self, node: NodeId, checker: &'static str, detail: &str);
+    fn is_checked(&self, checker: &str) -> bool;
     /// Takes the report of a [machine](super::Machine) after its step.
     fn machine_stepped(&mut self, node: NodeId, digest: u64, limit: Option<String>);
 }
@@ -196,4 +199,5 @@ pub(crate) struct ElectionRules {
     pub(crate) has_pre_vote: bool,
     pub(crate) check_quorum_ns: Option<u64>,
     pub(crate) election_timeout_ns: Option<(u64, u64)>,
+    pub(crate) heartbeat_ns: Option<u64>,
 }

@@ -74,4 +74,12 @@ impl<S: Subject> Outputs<S> for StepOutputs<'_, S> {
     fn stop(&mut self, reason: String) {
         self.driver.stop(self.node, reason);
     }
+
+    fn violate(&mut self, checker: &'static str, detail: String) {
+        self.driver.violate(self.node, checker, &detail);
+    }
+
+    fn is_checked(&self, checker: &str) -> bool {
+        self.driver.is_checked(checker)
+    }
 }

@@ -212,6 +212,7 @@ impl<S: Subject> AnyAdapter for Adapter<S> {
             has_pre_vote: S::asks_first(settings, node),
             check_quorum_ns: S::patience_ns(settings, node),
             election_timeout_ns: S::election_timeout_ns(settings, node),
+            heartbeat_ns: S::heartbeat_ns(settings, node),
         }
     }
 
@@ -288,6 +289,10 @@ impl<S: Subject> AnyAdapter for Adapter<S> {
 
     fn file(&self, write: &Handle) -> Option<u8> {
         S::file(self.writes.get(write))
+    }
+
+    fn is_compound(&self, write: &Handle) -> bool {
+        S::Disk::HAS_COMPOUND_WRITES && S::Disk::is_compound(self.writes.get(write))
     }
 
     fn draw_command(&mut self, id: RequestId, choice: &mut Choice) -> Command {

@@ -19,6 +19,7 @@ pub(crate) trait AnyNode {
     fn observe_progress(&self, known: &PerNode<(u64, u64)>, changed: &mut Vec<(NodeId, u64, u64)>) -> NodeSet;
     fn lease_vouchers(&self, now_ns: u64) -> NodeSet;
     fn decided(&self, from: u64) -> Box<dyn Iterator<Item = u64> + '_>;
+    fn sizes(&self) -> Vec<(&'static str, u64)>;
     fn status(&self) -> Option<String>;
     fn waiting_tasks(&self) -> Vec<String>;
     fn busy_tasks(&self, now_ns: u64) -> Option<(u64, u32, Vec<String>)>;
@@ -117,6 +118,10 @@ impl<S: Subject> AnyNode for S {
         Box::new(S::decided(self, from))
     }
 
+    fn sizes(&self) -> Vec<(&'static str, u64)> {
+        S::sizes(self)
+    }
+
     fn status(&self) -> Option<String> {
         S::status(self)
     }
@@ -137,6 +142,7 @@ pub(crate) trait AnyDisk {
     /// The last index up to which the disk has `log`, given that it has it up to `held`. A snapshot counts as its
     /// entries.
     fn holds(&self, log: &[LogEntry], held: u64) -> u64;
+    fn named_sizes(&self) -> Vec<(&'static str, u64)>;
     fn has_cached_writes(&self) -> bool;
     fn lose_cached_writes(&mut self);
     fn lose_entries_after(&mut self, kept: u64) -> bool;
@@ -181,6 +187,10 @@ impl<D: Disk> AnyDisk for D {
             held += 1;
         }
         held
+    }
+
+    fn named_sizes(&self) -> Vec<(&'static str, u64)> {
+        self.sizes()
     }
 
     fn has_cached_writes(&self) -> bool {

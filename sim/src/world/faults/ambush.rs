@@ -3,7 +3,7 @@
 
 use crate::base::{NodeId, NodeSet};
 use crate::plan::{Aim, Moment, Trigger};
-use crate::subject::Role;
+use crate::subject::{AnyAdapter, Handle, Role};
 use crate::trace::Source;
 use crate::world::{Event, Observer, Simulator};
 
@@ -15,6 +15,8 @@ pub(crate) struct Ambushes {
     awaited: u32,
     /// Those of the bits that would release held messages.
     releasing: u32,
+    /// The write that starts now is [compound](crate::Disk::is_compound).
+    is_compound: bool,
 }
 
 /// A fault that waits for its moment.
@@ -25,12 +27,15 @@ struct WaitingFault {
     trigger: Trigger,
     /// How often the moment must still come before the fault strikes.
     remaining: u32,
+    /// Of all writes, only compound ones count.
+    needs_compound: bool,
 }
 
 impl Ambushes {
     /// Lets the fault with this number wait for its trigger.
-    pub(crate) fn add(&mut self, number: usize, trigger: Trigger) {
-        self.waiting.push(WaitingFault { number, trigger, remaining: trigger.nth });
+    pub(crate) fn add(&mut self, number: usize, trigger: Trigger, needs_compound: bool) {
+        let needs_compound = needs_compound && trigger.moment == Moment::WriteStarts;
+        self.waiting.push(WaitingFault { number, trigger, remaining: trigger.nth, needs_compound });
         self.awaited |= trigger.moment.bit();
     }
 
@@ -53,7 +58,7 @@ impl Ambushes {
     fn take_triggered(&mut self, moment: Moment) -> Vec<WaitingFault> {
         let mut triggered = Vec::new();
         self.waiting.retain_mut(|fault| {
-            if fault.trigger.moment != moment {
+            if fault.trigger.moment != moment || fault.needs_compound && !self.is_compound {
                 return true;
             }
             fault.remaining -= 1;
@@ -84,6 +89,15 @@ impl<O: Observer> Simulator<O> {
     pub(crate) fn notice(&mut self, moment: Moment, node: NodeId, peer: NodeId) {
         if self.ambushes.awaited != 0 && self.ambushes.awaited & moment.bit() != 0 {
             self.trigger_faults(moment, node, peer);
+        }
+    }
+
+    /// Like [`notice`](Self::notice), for the start of `write`.
+    #[inline]
+    pub(crate) fn notice_write(&mut self, adapter: &dyn AnyAdapter, node: NodeId, write: &Handle) {
+        if self.ambushes.awaited & Moment::WriteStarts.bit() != 0 {
+            self.ambushes.is_compound = adapter.is_compound(write);
+            self.trigger_faults(Moment::WriteStarts, node, node);
         }
     }
 

@@ -17,7 +17,7 @@ impl<O: Observer> Simulator<O> {
         let Some(trigger) = self.cluster.plan.faults[number].trigger else { return self.strike(adapter, number) };
         let waits = || What::FaultWaits { number, says: trigger.in_words(self.cluster.subject.message_kinds) };
         self.trace.note(self.cluster.now_ns, None, Source::Plan, waits);
-        self.ambushes.add(number, trigger);
+        self.ambushes.add(number, trigger, matches!(self.faults[number], Fault::CrashInCompoundWrite { .. }));
         Ok(())
     }
 
@@ -79,7 +79,7 @@ impl<O: Observer> Simulator<O> {
                 self.holds.push(Hold::new(number, kind, room, until, after_ns));
                 Ok(Some(for_ns))
             }
-            Fault::Crash { nodes, down_ns } => {
+            Fault::Crash { nodes, down_ns } | Fault::CrashInCompoundWrite { nodes, down_ns } => {
                 for node in self.cluster.members(nodes) {
                     self.crash(adapter, node, number)?;
                 }
@@ -136,6 +136,7 @@ impl<O: Observer> Simulator<O> {
                 Points::enable(groups, calls);
                 Ok(None)
             }
+            Fault::MeasureGrowth {} => Ok(None),
             Fault::Redraw { salt } => {
                 self.redraw(salt);
                 Ok(None)
@@ -189,7 +190,10 @@ impl<O: Observer> Simulator<O> {
                 self.release_held_messages();
             }
             Fault::Hold { .. } => self.end_holds(adapter, |fault| fault == number),
-            Fault::Crash { nodes, .. } | Fault::ProcessCrash { nodes, .. } | Fault::Upgrade { nodes, .. } => {
+            Fault::Crash { nodes, .. }
+            | Fault::CrashInCompoundWrite { nodes, .. }
+            | Fault::ProcessCrash { nodes, .. }
+            | Fault::Upgrade { nodes, .. } => {
                 for node in self.cluster.members(nodes) {
                     self.restart(adapter, node, number)?;
                 }
@@ -218,6 +222,7 @@ impl<O: Observer> Simulator<O> {
             | Fault::StepClock { .. }
             | Fault::Redraw { .. }
             | Fault::Buggify { .. }
+            | Fault::MeasureGrowth {}
             | Fault::CrashTogether { .. } => {}
         }
         Ok(())

@@ -4,7 +4,7 @@
 use std::collections::VecDeque;
 
 use crate::base::NodeId;
-use crate::plan::{FaultClass, Moment, WriteError};
+use crate::plan::{FaultClass, WriteError};
 use crate::subject::{AnyAdapter, AnyInput, Handle};
 use crate::trace::{STALLED_WRITE, Source, What};
 use crate::world::{Checked, Observer, Simulator};
@@ -15,7 +15,7 @@ impl<O: Observer> Simulator<O> {
     /// Starts a write that `node` asks for in the current step.
     #[inline(always)]
     pub(crate) fn start_write(&mut self, adapter: &dyn AnyAdapter, node: NodeId, write: Handle) {
-        self.notice(Moment::WriteStarts, node, node);
+        self.notice_write(adapter, node, &write);
         let mut delay_ns = self.draw_write_ns(node);
         let host = &mut self.hosts[node];
         if host.stalled_until_ns > self.cluster.now_ns {

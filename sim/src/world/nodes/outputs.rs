@@ -26,7 +26,7 @@ pub(crate) struct Unfinished {
 struct Complaints {
     /// The first rule that the node has broken.
     violation: Option<Box<Violation>>,
-    /// Why the node refuses its input.
+    /// Why the node refuses its input, or which of its own rules it has broken. The other checkers see the step first.
     refused: Option<Box<Violation>>,
     /// Why the node stops.
     stopped: Option<Box<Violation>>,
@@ -40,6 +40,7 @@ impl<O: Observer> Driver for Simulator<O> {
         if usize::from(kind) >= self.cluster.subject.message_kinds.len() {
             return self.has_no_such_kind(adapter, kind, &message);
         }
+        self.observer.speaks(&self.cluster, from, to);
         self.route(adapter, from, to, kind, message);
     }
 
@@ -120,6 +121,18 @@ impl<O: Observer> Driver for Simulator<O> {
     fn stop(&mut self, node: NodeId, reason: String) {
         self.observer.stopped(&self.cluster, node);
         self.complaints().stopped = Some(Violation::new("crash", format!("{node} stops: {reason}")));
+    }
+
+    fn violate(&mut self, node: NodeId, checker: &'static str, detail: &str) {
+        if !self.cluster.subject.has_checker(checker) {
+            self.stop(node, format!("it reports the checker `{checker}`, which is not in CHECKERS: {detail}"));
+        } else if !self.observer.ignores(checker) {
+            self.complaints().refused.get_or_insert_with(|| Violation::new(checker, format!("{node}: {detail}")));
+        }
+    }
+
+    fn is_checked(&self, checker: &str) -> bool {
+        !self.cluster.is_searched && !self.observer.ignores(checker)
     }
 
     fn machine_stepped(&mut self, node: NodeId, digest: u64, limit: Option<String>) {

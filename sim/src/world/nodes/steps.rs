@@ -4,7 +4,7 @@ use crate::base::logs::OutsideNodes;
 use crate::base::{Aside, FailureKind, NodeId, NodeSet, Violation};
 use crate::plan::Operation;
 use crate::subject::{AnyAdapter, AnyInput, Driver, Shown};
-use crate::world::{Arrival, Checked, ClientRequest, NEVER, Observer, Simulator};
+use crate::world::{Arrival, Checked, ClientRequest, Host, NEVER, Observer, Simulator};
 
 type Step<'a> = &'a mut dyn FnMut(&mut dyn Driver, &mut dyn AnyAdapter, u64);
 
@@ -104,6 +104,14 @@ impl<O: Observer> Simulator<O> {
         let is_new_alarm = self.set_alarm_of(node, deadline_ns);
         self.observe(adapter, node, subject, &shown, is_new_alarm)?;
         self.observer.step_ended(&self.cluster, node, deadline_ns)?;
+        // The checkers hear of this step's answers only afterwards.
+        if deadline_ns.is_none() && self.unfinished.responses.is_empty() {
+            let Host { requests, writes, failing, .. } = &self.hosts[node];
+            // A node whose write has failed may be about to stop.
+            if !requests.is_empty() && writes.is_empty() && failing.is_none() {
+                self.observer.waits_for_peers(&self.cluster, node, requests)?;
+            }
+        }
         self.check_invariant(adapter, self.cluster.running.with(node))
     }
 

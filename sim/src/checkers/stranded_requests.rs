@@ -1,0 +1,74 @@
+//! A node keeps a timer for each request whose outcome it may never hear of. Otherwise its client waits for ever.
+//!
+//! A leader may never answer a request that a follower has forwarded. And no leader sends the log to a node that is no member.
+//! `liveness` notices such requests only if the node is among those that recover.
+
+use std::hash::{Hash, Hasher};
+
+use super::About;
+use crate::base::{NodeId, Violation};
+use crate::subject::{RequestId, Role};
+use crate::world::{Answered, Arrival, Checked, Cluster, Observer};
+
+/// A checker for [`Subject::CHECKERS`](crate::Subject::CHECKERS). It needs `observe`.
+pub const STRANDED_REQUESTS: About = About {
+    name: "stranded_requests",
+    property: "a server keeps a timer while it waits for a request that it has forwarded, or for any request after its removal",
+};
+
+pub(super) const ABOUT: &[About] = &[STRANDED_REQUESTS];
+
+/// Requests that are given up leave no fact, so only the latest are remembered.
+const REMEMBERED: usize = 32;
+
+/// The checker.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Checker {
+    /// The requests that nodes got while they did not lead, and have not answered.
+    forwarded: Vec<(NodeId, RequestId)>,
+}
+
+/// The hash ignores how a request has arrived, so that this does not add to the states of a search.
+impl Hash for Checker {
+    fn hash<H: Hasher>(&self, _: &mut H) {}
+}
+
+impl Observer for Checker {
+    fn arrived(&mut self, cluster: &Cluster, &Arrival { node, id, .. }: &Arrival) {
+        self.forwarded.retain(|known| *known != (node, id));
+        if cluster.seen(node).role != Role::Leader && !cluster.subject.checkers.is_empty() {
+            if self.forwarded.len() == REMEMBERED {
+                self.forwarded.remove(0);
+            }
+            self.forwarded.push((node, id));
+        }
+    }
+
+    #[inline]
+    fn answered(&mut self, _: &Cluster, answered: &Answered<'_>) -> Checked {
+        self.forwarded.retain(|known| *known != (answered.node, answered.id));
+        Ok(())
+    }
+
+    fn waits_for_peers(&mut self, cluster: &Cluster, node: NodeId, open: &[(RequestId, bool)]) -> Checked {
+        // A node whose disk has lost a part of the log may have to stop for ever.
+        if !cluster.subject.has_checker(STRANDED_REQUESTS.name)
+            || !cluster.view.shows_roles
+            || cluster.seen(node).role == Role::Leader
+            || cluster.view.nodes[node].lost_log_in.is_some()
+        {
+            return Ok(());
+        }
+        let what = match open.iter().find(|(id, _)| self.forwarded.contains(&(node, *id))) {
+            Some((_, is_read)) => {
+                let request = if *is_read { "read" } else { "command" };
+                format!("it has no timer left, but a {request} that it has forwarded has no outcome")
+            }
+            None if cluster.membership_of(node).members().contains(node) => return Ok(()),
+            None => {
+                format!("it is no member and has no timer left, but {} of its proposals have no outcome", open.len())
+            }
+        };
+        Err(Violation::new(STRANDED_REQUESTS.name, format!("{node}: {what}")))
+    }
+}
