@@ -6,7 +6,7 @@ use crate::bytes::Bytes;
 use crate::codec::{Malformed, Reader, Write};
 
 /// What the state machine says to a command.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub enum Answer {
     /// The value is set.
     Done,

@@ -18,7 +18,7 @@ pub struct Command {
     /// What makes it take effect once however often it is sent; `None`: each time that it is in the log.
     pub stamp: Option<Stamp>,
     /// The clock of the server that took it, in milliseconds since 1970. The latest of all commands so far is the log's
-    /// own time, by which sessions expire.
+    /// own time, by which sessions expire. Only a correction after a wrong clock sets it back.
     pub time_ms: u64,
     /// A number by which those who watch tell commands apart; 0: none. It changes nothing.
     pub trace: u64,
@@ -100,7 +100,8 @@ pub enum Operation {
     OpenSession {
         /// Whatever the client calls itself.
         client: u64,
-        /// The session ends when nothing is heard from it for so long.
+        /// The session ends when nothing is heard from it for so long. At 100,000 open sessions, a new one also ends the one
+        /// that would expire first.
         expires_after_ms: u64,
     },
     /// Ends the session of the command's stamp.

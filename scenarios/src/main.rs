@@ -4,9 +4,9 @@
 
 use std::process::ExitCode;
 
-/// Keeps the memory that a run has freed for the next run, which needs as much again.
+/// mimalloc keeps the memory that a run has freed for the next run, which needs as much again.
 #[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+static ALLOCATOR: sim::CountingAllocator<mimalloc::MiMalloc> = sim::CountingAllocator::new(mimalloc::MiMalloc);
 
 fn main() -> ExitCode {
     scenarios::cli::program().run(std::env::args_os())

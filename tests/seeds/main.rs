@@ -5,6 +5,9 @@ use scenarios::subjects::raft_core_subject::RaftCore;
 use sim::environment::Environment;
 use sim::{CampaignReport, FaultClass, Scenario};
 
+#[global_allocator]
+static ALLOCATOR: sim::CountingAllocator = sim::CountingAllocator::new(std::alloc::System);
+
 fn scenario(name: &str) -> Scenario<RaftCore> {
     catalogue::find(name, None).expect("the catalogue has it")
 }

@@ -47,7 +47,7 @@ impl Correction {
 
 /// A recent correction that has set the time back. It was wrong if the clocks were behind, as after a boot with an empty battery.
 /// Once they are put right, the time jumps forward, and that must not end all keys.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(super) struct Setback {
     by_ms: u64,
     until_ms: u64,

@@ -69,6 +69,11 @@ impl Call {
         Ok(call)
     }
 
+    /// The names of all commands on keys, in lower case.
+    pub fn names() -> impl ExactSizeIterator<Item = &'static str> {
+        table::COMMANDS.iter().map(|command| command.name)
+    }
+
     /// The command's name, in lower case.
     #[must_use]
     pub fn name(&self) -> &'static str {

@@ -3,6 +3,7 @@
 //! The functions for one subject are not generic, so the subject is compiled here, and not again in `scenarios`.
 
 use sim::command_line::{Files, Program, Protocol, Scenarios};
+use sim::run::run_plan_with_general_checkers;
 use sim::{Explorable, Plan, PlanError, RunReport, Scenario, run_plan};
 
 use crate::subjects::CatalogueSubject;
@@ -34,7 +35,13 @@ pub fn with_kvstore_go(program: Program) -> Program {
     program.with(protocol::<KvstoreGo, KvstoreGo>(Scenario::with_copies, kvstore_go::explored_settings))
 }
 
-/// Runs a plan of `raft-core`, for `bench`.
+/// Runs a plan of `raft-core` without the subject's own checkers, for `bench`.
+#[inline(never)]
+pub fn bench_raft_core(plan: &Plan<raft_core_subject::Settings>, seed: u64) -> Result<RunReport, PlanError> {
+    run_plan_with_general_checkers::<RaftCore>(plan, seed)
+}
+
+/// Runs a plan of `raft-core` with all checkers.
 #[inline(never)]
 pub fn run_raft_core(plan: &Plan<raft_core_subject::Settings>, seed: u64) -> Result<RunReport, PlanError> {
     run_plan::<RaftCore>(plan, seed)

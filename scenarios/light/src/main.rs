@@ -6,6 +6,9 @@ use std::process::ExitCode;
 
 use scenarios_light::cli;
 
+#[global_allocator]
+static ALLOCATOR: sim::CountingAllocator = sim::CountingAllocator::new(std::alloc::System);
+
 /// These take about 9 s of CPU time on an AMD EPYC.
 const SEEDS: u64 = 2_000;
 

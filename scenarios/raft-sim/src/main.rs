@@ -9,9 +9,9 @@ mod subjects {
 
 use std::process::ExitCode;
 
-/// Keeps the memory that a run has freed for the next run, which needs as much again.
+/// mimalloc keeps the memory that a run has freed for the next run, which needs as much again.
 #[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+static ALLOCATOR: sim::CountingAllocator<mimalloc::MiMalloc> = sim::CountingAllocator::new(mimalloc::MiMalloc);
 
 fn main() -> ExitCode {
     let program = scenarios::cli::program();

@@ -10,7 +10,7 @@ use crate::subjects::tikv_raft::TikvRaft;
 use crate::subjects::{CatalogueSubject, SubjectName};
 use crate::subjects::{kvstore_go::KvstoreGo, kvstore_subject::Kvstore, raft_core_subject::RaftCore};
 use clap::Parser;
-use scenarios_light::cli::run_raft_core;
+use scenarios_light::cli::{bench_raft_core, run_raft_core};
 use serde::Serialize;
 use sim::choices::Choices;
 use sim::command_line::numbers::{counted, grouped, per_second};
@@ -67,24 +67,25 @@ struct Document {
 pub(super) fn run(arguments: Vec<OsString>) -> Result<ExitCode, String> {
     let Some(args) = parsed::<Args>(arguments)? else { return Ok(ExitCode::SUCCESS) };
     match args.subject {
-        SubjectName::RaftCore => measure::<RaftCore>(&args, run_raft_core),
-        SubjectName::Kvstore => measure::<Kvstore>(&args, run_plan::<Kvstore>),
-        SubjectName::KvstoreGo => measure::<KvstoreGo>(&args, run_plan::<KvstoreGo>),
+        SubjectName::RaftCore => measure::<RaftCore>(&args, [bench_raft_core, run_raft_core]),
+        SubjectName::Kvstore => measure::<Kvstore>(&args, [run_plan::<Kvstore>; 2]),
+        SubjectName::KvstoreGo => measure::<KvstoreGo>(&args, [run_plan::<KvstoreGo>; 2]),
         #[cfg(feature = "tikv-raft")]
-        SubjectName::TikvRaft => measure::<TikvRaft>(&args, run_plan::<TikvRaft>),
+        SubjectName::TikvRaft => measure::<TikvRaft>(&args, [run_plan::<TikvRaft>; 2]),
     }
 }
 
 /// [`run_plan`] for the subject `S`.
 pub(super) type RunPlan<S> = fn(&Plan<<S as Subject>::Settings>, u64) -> Result<RunReport, PlanError>;
 
-fn measure<S: CatalogueSubject>(args: &Args, run_plan: RunPlan<S>) -> Result<ExitCode, String> {
+/// `run_workload` makes the runs of the fixed workload, and `run_swarm` those of the swarm.
+fn measure<S: CatalogueSubject>(args: &Args, [run_workload, run_swarm]: [RunPlan<S>; 2]) -> Result<ExitCode, String> {
     let mut report = CampaignReport::default();
     let mut wall = Duration::ZERO;
     for seed in 0..args.count {
         let plan = bench_plan::<S>(&mut Choices::new(seed).plan(), args.virtual_seconds * 1_000);
         let started = Instant::now();
-        let run = run_plan(&plan, seed).map_err(|problem| problem.to_string())?;
+        let run = run_workload(&plan, seed).map_err(|problem| problem.to_string())?;
         wall += started.elapsed();
         report.add(run);
     }
@@ -106,7 +107,7 @@ fn measure<S: CatalogueSubject>(args: &Args, run_plan: RunPlan<S>) -> Result<Exi
         peak_memory_kib: peak_memory_kib(),
         trace_hash: hex(report.trace_hash),
         failures: report.failures.len(),
-        swarm: (args.swarm_count > 0).then(|| bench_swarm::measure::<S>(args.swarm_count, run_plan)).transpose()?,
+        swarm: (args.swarm_count > 0).then(|| bench_swarm::measure::<S>(args.swarm_count, run_swarm)).transpose()?,
         version: VERSION,
     };
     if args.json {

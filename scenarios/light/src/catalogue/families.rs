@@ -80,7 +80,7 @@ pub(super) fn families() -> Vec<Family> {
                     DiskFull,
                     Ambush,
                 ]),
-                duration: (17, 34),
+                duration: (20, 40),
                 clients: (30, 70),
                 quiet_ppm: 0,
                 ..usual()

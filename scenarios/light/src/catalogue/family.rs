@@ -51,6 +51,9 @@ impl Family {
             draw_plan::<S>(&nemesis, choice, nodes, settings)
         })
         .with_late_messages(&S::late_messages());
+        if features.is_none() {
+            scenario = scenario.with_long_runs(S::LONG_ONE_IN);
+        }
         // A scenario reaches all rare states only if it tests all features and draws the cluster size.
         if features.is_none() && draws_cluster {
             let of_any_raft = S::REACHES.iter().map(|mark| mark.name());

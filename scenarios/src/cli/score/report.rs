@@ -66,6 +66,11 @@ pub(super) struct Row {
     is_no_program: bool,
 }
 
+/// False for a subject's own checkers, and for those that only pass on what its code reports, as `crash` does.
+fn is_general(checker: &str) -> bool {
+    sim::checkers::ALL.iter().any(|about| about.name == checker) && !matches!(checker, "honest_peers" | "limits")
+}
+
 impl Control {
     pub(super) fn new(outcome: &Outcome) -> Self {
         Self { runs: outcome.runs, events: outcome.events, failures: outcome.detections.len() as u64 }
@@ -118,6 +123,11 @@ impl Row {
         }
     }
 
+    /// Whether a checker that any subject can get has reported the bug in some run.
+    fn is_general(&self) -> bool {
+        self.checkers.iter().any(|(checker, _)| is_general(checker))
+    }
+
     /// Whether half of all searches find the bug within its target.
     fn is_on_target(&self) -> bool {
         self.target_events.is_none_or(|target| self.median_events.is_some_and(|median| median <= target))
@@ -158,7 +168,9 @@ impl Document {
         };
         let missed = names(|row| !row.detected && !row.is_no_program);
         let broken = names(|row| row.is_no_program);
-        let mut text = format!("{} of {} bugs found", self.found(), self.bugs.len());
+        let general = self.bugs.iter().filter(|row| row.is_general()).count();
+        let mut text =
+            format!("{} of {} bugs found, {general} of them by a general checker", self.found(), self.bugs.len());
         if !broken.is_empty() {
             let _ = write!(text, "; BROKEN PATCH, does not apply or build: {}", broken.join(", "));
         }
@@ -218,7 +230,11 @@ impl Document {
                 },
                 if row.detected && !row.is_on_target() { format!("{median} (late)") } else { median },
                 number(row.p95_events),
-                row.checker.clone().unwrap_or_else(|| "-".to_owned()),
+                match &row.checker {
+                    Some(checker) if row.is_general() => checker.clone(),
+                    Some(checker) => format!("{checker} (own)"),
+                    None => "-".to_owned(),
+                },
                 row.steps(),
                 row.shrink_seconds.map_or_else(|| "-".to_owned(), |seconds| format!("{seconds} s")),
                 row.seconds.to_string(),
@@ -277,7 +293,7 @@ pub(super) fn markdown(document: &Document) -> String {
          - *found in*: the share of the seeds that fail.\n\
          - *median events*, *95 % within*: a search starts at any seed, and runs seeds in order until one fails.\n  \
            Half of all searches, and 95 % of them, take at most this many events.\n\
-         - *checker*: the one that reported the most failures.\n\
+         - *checker*: the one that reported the most failures. *own*: only the subject's own checks found the bug.\n\
          - *steps*: deliveries, timeouts, faults and client requests of the shortest failing run, once shrunk. If\n  \
            these are more than {READABLE_STEPS}, the {MOST_SHRUNK} shortest runs are shrunk, and the best counts.\n  \
            *d*: the steps of the shortest run that a breadth-first model checker found.\n\
@@ -340,7 +356,8 @@ pub(super) fn regressions(earlier: &Document, now: &Document) -> Vec<Regression>
     let mut regressions = Vec::new();
     for row in &now.bugs {
         let Some(old) = earlier.bugs.iter().find(|old| old.name == row.name && old.detected) else { continue };
-        let is_noticed = |checker: &String| row.checkers.iter().any(|(name, _)| name == checker);
+        // As in signatures, `crash` also stands for the checkers that were once reported under that name.
+        let is_noticed = |checker: &String| checker == "crash" || row.checkers.iter().any(|(name, _)| name == checker);
         let how = if row.is_no_program {
             "has a patch that no longer applies or builds".to_owned()
         } else if !row.detected {
@@ -391,6 +408,11 @@ mod tests {
     }
 
     #[test]
+    fn a_crash_that_a_checker_reports_now_is_no_regression() {
+        assert_eq!(regressions(&document(&[("crash", 5)], 6_000), &document(&[("heartbeats", 5)], 6_000)), []);
+    }
+
+    #[test]
     fn a_bug_that_was_not_found_before_is_no_regression() {
         let before = document(&[], 0);
         assert_eq!(regressions(&before, &document(&[], 0)), []);
@@ -401,7 +423,7 @@ mod tests {
         let (before, mut document) = (document(&[("one_vote", 5)], 6_000), document(&[], 0));
         document.bugs[0].is_no_program = true;
         assert!(!document.is_all_found());
-        let expected = "0 of 1 bugs found; BROKEN PATCH, does not apply or build: E1-x. Without any bug: 0 of 10 runs \
+        let expected = "0 of 1 bugs found, 0 of them by a general checker; BROKEN PATCH, does not apply or build: E1-x. Without any bug: 0 of 10 runs \
                         failed (100 events)";
         assert_eq!(document.conclusion(), expected);
         assert_eq!(document.table()[1][2], "BROKEN PATCH");

@@ -6,7 +6,7 @@ use kvstore::{Answer, Bytes, Condition, Operation};
 use sim::linearizability::{Access, Outcome, Value as InHistory, Verb};
 use sim::{Choice, RequestId};
 
-use super::script;
+use super::{drill, script};
 use crate::kv::{ReadPath, Value};
 use crate::subjects::raft_core_subject::Settings;
 
@@ -63,6 +63,14 @@ impl Asked {
     pub(super) fn draw(settings: &Settings, request: RequestId, choice: &mut Choice) -> Self {
         if settings.sessions {
             return Self::draw_in_session(settings, request, choice);
+        }
+        if drill::has_drills(settings) {
+            // A drill removes all keys. So the only other request reads a key that nobody writes.
+            let view = || Wish::Operate { operation: Operation::View { key: name(0) }, place: Place::Outside };
+            return Self {
+                request,
+                wish: if choice.below(4) == 0 { view() } else { script::wish(&drill::draw(choice)) },
+            };
         }
         if script::is_upgraded(settings) && choice.below(2) == 0 {
             return Self { request, wish: script::draw(request, choice) };

@@ -9,6 +9,7 @@ use kvstore::storage::{
 use raft_core::{Entries, Entry, LogIndex, LogWrite, Payload, Persist, Sequence};
 use sim::{Choice, Disk, LogEntry, TermAndVote};
 
+use super::greetings::REGISTRY_FILE;
 use super::{SEGMENT_BYTES, is_snapshot};
 use crate::subjects::raft_core_subject::sim_id;
 
@@ -65,15 +66,25 @@ pub struct ByteDisk {
     /// The disk has lost entries that it had reported as durable.
     has_lost_entries: bool,
     server: u64,
+    /// The content of `server.json`.
+    registry: Option<Arc<[u8]>>,
 }
 
 impl ByteDisk {
+    pub(super) fn registry(&self) -> Option<&[u8]> {
+        self.registry.as_deref()
+    }
+
     /// The files that a starting server reads: those in the page cache if it differs from the disk.
     pub(super) fn found(&self) -> &MemoryFiles {
         self.cached.as_ref().unwrap_or(&self.files)
     }
 
     fn carry_out(&mut self, operation: &FileOperation) {
+        if let FileOperation::Write { file: REGISTRY_FILE, data, .. } = operation {
+            self.registry = Some(data.clone());
+            return;
+        }
         // A server that was started again may write to a file that exists only in the page cache. By then the name of
         // the file is durable, though its content is not: the server synced its directory when it started.
         if let (FileOperation::Write { file, .. }, Some(cached)) = (operation, &self.cached)
@@ -98,6 +109,22 @@ impl Disk for ByteDisk {
     type Write = Write;
 
     const HAS_CACHE: bool = true;
+    const HAS_COMPOUND_WRITES: bool = true;
+
+    /// A batch that begins a segment or ends a snapshot from the leader, or removes a segment.
+    fn is_compound(write: &Write) -> bool {
+        let Write::Batch { batch, records, .. } = write else { return false };
+        let removes_segment =
+            |step: &FileOperation| matches!(step, FileOperation::Remove { file: FileName::Segment(_) });
+        batch.log.len() > 1
+            || records.iter().any(|record| matches!(record, Record::SnapshotInstalled(_)))
+            || batch.cleanup.iter().any(removes_segment)
+    }
+
+    fn sizes(&self) -> Vec<(&'static str, u64)> {
+        let snapshots = self.files.iter().filter(|(file, _)| is_snapshot(*file)).count() as u64;
+        vec![("snapshot files", snapshots), ("segments", self.files.iter().count() as u64 - snapshots)]
+    }
 
     fn write(&mut self, write: &Write) {
         match write {
@@ -130,7 +157,9 @@ impl Disk for ByteDisk {
         let operations: Vec<FileOperation> = match write {
             Write::Batch { batch, .. } => batch.files.iter().chain(&batch.log).cloned().collect(),
             Write::Snapshot { file, bytes } => whole_file(*file, bytes).to_vec(),
-            Write::Torn { pieces, .. } => pieces.clone(),
+            Write::Torn { pieces, .. } => {
+                pieces.iter().filter(|piece| piece.file() != REGISTRY_FILE).cloned().collect()
+            }
         };
         // The server syncs the snapshots of a batch before it writes the log, so these are durable.
         let is_of_log = |operation: &FileOperation| !is_snapshot(operation.file());
@@ -148,18 +177,16 @@ impl Disk for ByteDisk {
         self.cached = None;
     }
 
-    /// A crash leaves any of the sectors. But the log is written only after all files of the batch, so none of its
-    /// sectors is left unless those files are whole.
+    /// A batch has three steps: its files, its log, and its removals. A crash leaves all of the steps before some step, and any
+    /// part of that one.
     fn torn(write: &Write, choice: &mut Choice) -> Option<Write> {
         match write {
             Write::Batch { server, batch, .. } => {
-                let mut pieces = Vec::new();
-                if batch.files.is_empty() || choice.chance_ppm(500_000) {
-                    pieces.extend(batch.files.iter().cloned());
-                    pieces.extend(some_sectors(&batch.log, choice));
-                } else {
-                    pieces.extend(some_sectors(&batch.files, choice));
-                }
+                let steps: Vec<_> =
+                    [&batch.files, &batch.log, &batch.cleanup].into_iter().filter(|step| !step.is_empty()).collect();
+                let (whole, rest) = steps.split_at(choice.below(steps.len().max(1) as u64) as usize);
+                let mut pieces: Vec<_> = whole.iter().flat_map(|step| step.iter().cloned()).collect();
+                pieces.extend(some_sectors(rest.first()?, choice));
                 (!pieces.is_empty()).then_some(Write::Torn { server: Some(*server), pieces })
             }
             Write::Snapshot { file, bytes } => {
@@ -238,7 +265,9 @@ impl Disk for ByteDisk {
             // If all of the batch was written after all, it changes the log as the batch does.
             Write::Torn { pieces, .. } => {
                 let bodies = pieces.iter().filter_map(|piece| match piece {
-                    FileOperation::Write { data, .. } => Some(data),
+                    FileOperation::Write { file, data, .. } if !is_snapshot(*file) && *file != REGISTRY_FILE => {
+                        Some(data)
+                    }
                     _ => None,
                 });
                 let all: Vec<u8> = bodies.flat_map(|data| data.iter().copied()).collect();
@@ -261,6 +290,9 @@ fn some_sectors(operations: &[FileOperation], choice: &mut Choice) -> Vec<FileOp
     let mut pieces = Vec::new();
     for operation in operations {
         match operation {
+            FileOperation::Remove { .. } | FileOperation::Write { file: REGISTRY_FILE, .. } => {
+                pieces.extend(choice.chance_ppm(likelihood_ppm).then(|| operation.clone()));
+            }
             FileOperation::Write { file, offset, data } => {
                 for (place, sector) in data.chunks(SECTOR).enumerate() {
                     if choice.chance_ppm(likelihood_ppm) {
@@ -272,7 +304,6 @@ fn some_sectors(operations: &[FileOperation], choice: &mut Choice) -> Vec<FileOp
             // If a file was not created, nothing can be written to it.
             FileOperation::Create { .. } if choice.chance_ppm(likelihood_ppm) => pieces.push(operation.clone()),
             FileOperation::Create { .. } => return pieces,
-            FileOperation::Remove { .. } => {}
         }
     }
     pieces

@@ -12,11 +12,15 @@ use super::envelope::Envelope;
 use super::script::{self, Next};
 use super::session_audit::SessionAudit;
 use super::threads::Begun;
-use super::{FORWARDED, Feature, Kvstore, OPERATION, is_snapshot};
+use super::{FORWARDED, Feature, Kvstore, OPERATION, checkers, is_snapshot};
 use crate::subjects::raft_core_subject::{changes_between, core_id, membership, read_mode, sim_id};
 
 /// The number of answers that a client confirms together.
 const CONFIRMED_TOGETHER: u64 = 2;
+
+/// After so many requests, a client that has a session opens only short ones.
+const EARLY_REQUESTS: u64 = 60;
+const SHORT_SESSION_MS: u64 = 2_000;
 
 /// The replica's id for a client's request.
 fn number(id: RequestId) -> u64 {
@@ -52,6 +56,11 @@ impl Kvstore {
                 if let Some(ReplicaInput::SnapshotStored { last, size, checksum }) = first {
                     self.check_snapshot(FileName::of_snapshot(SnapshotId { last, size, checksum }), last, out);
                 }
+                if let Some(greetings) = &mut self.greetings
+                    && [&first, &second].iter().any(|input| matches!(input, Some(ReplicaInput::Written)))
+                {
+                    greetings.stored();
+                }
                 let Some(second) = second else { return first };
                 self.replica.step(clock, first?, &mut self.outputs);
                 second
@@ -68,6 +77,12 @@ impl Kvstore {
         envelope: &Envelope<'_>,
         out: &mut impl Outputs<Self>,
     ) -> Option<ReplicaInput> {
+        if let Some(greetings) = self.greetings.as_mut().filter(|_| !envelope.greeting.is_empty()) {
+            out.exercised(Feature::Greeting as u8);
+            if let Err(problem) = greetings.receive(core_id(from).0, envelope.greeting) {
+                out.violate(checkers::REGISTRY.name, problem);
+            }
+        }
         if !envelope.report.is_empty() {
             self.replica.receive_forwarded(clock, core_id(from), envelope.report, &mut self.outputs);
             if envelope.is_clock_wrong {
@@ -83,10 +98,11 @@ impl Kvstore {
         Some(ReplicaInput::Receive { from: core_id(from), message })
     }
 
-    fn send(&self, to: raft_core::NodeId, message: &[u8], out: &mut impl Outputs<Self>) {
+    fn send(&mut self, to: raft_core::NodeId, message: &[u8], out: &mut impl Outputs<Self>) {
         let report = self.is_upgraded.then(|| self.replica.report_for(self.clock, to));
         let report = report.as_deref().unwrap_or_default();
-        out.send(sim_id(to), Envelope { message, report, is_clock_wrong: self.is_clock_wrong }.seal());
+        let greeting = self.greetings.as_mut().map_or(&[][..], |greetings| greetings.for_peer(sim_id(to)));
+        out.send(sim_id(to), Envelope { message, greeting, report, is_clock_wrong: self.is_clock_wrong }.seal());
     }
 
     /// Submits a client's request as a task, or returns it as an input.
@@ -165,7 +181,14 @@ impl Kvstore {
         let (client, sequence) = (asked.request.client, u64::from(asked.request.number) + 1);
         Some(match asked.wish {
             Wish::Read { key, path } => Request::Read { query: Query::Get(command::name(key)), mode: read_mode(path) },
-            Wish::Operate { operation, place } => {
+            Wish::Operate { mut operation, place } => {
+                // Long sessions would pile up in a long run.
+                if let Verb::OpenSession { client: name, expires_after_ms } = &mut operation
+                    && sequence > EARLY_REQUESTS
+                    && self.replica.machine().session_of(*name).is_some()
+                {
+                    (*name, *expires_after_ms) = (client.into(), SHORT_SESSION_MS.min(*expires_after_ms));
+                }
                 let is_followed = matches!(operation, Verb::Insert { .. });
                 let is_lasting = is_followed || place == Place::Inside;
                 let name = if is_lasting { command::lasting(client) } else { client.into() };
@@ -230,7 +253,7 @@ impl Kvstore {
         }
     }
 
-    fn write(&mut self, batch: Batch, out: &mut impl Outputs<Self>) {
+    fn write(&mut self, mut batch: Batch, out: &mut impl Outputs<Self>) {
         // The server can read a snapshot at once, before it is durable.
         for operation in batch.files.iter().chain(&batch.cleanup) {
             match operation {
@@ -245,6 +268,7 @@ impl Kvstore {
             }
         }
         self.threads.begin_batch(&batch);
+        batch.cleanup.extend(self.greetings.as_mut().and_then(|greetings| greetings.store()));
         out.write(Write::of_batch(self.replica.raft().id().0, batch));
     }
 
@@ -260,7 +284,8 @@ impl Kvstore {
     fn check_snapshot(&mut self, file: FileName, last: LogPosition, out: &mut impl Outputs<Self>) {
         let is_new = self.replica.raft().snapshot().is_none_or(|latest| latest.last.index < last.index);
         if is_new && self.replica.files_mut().size(file).is_err() {
-            out.stop(format!("it has removed its new snapshot of entry {}", last.index));
+            let problem = format!("it has removed its new snapshot of entry {}", last.index);
+            out.violate(checkers::SNAPSHOT_FILES.name, problem);
         }
     }
 }

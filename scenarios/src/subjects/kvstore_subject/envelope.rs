@@ -6,6 +6,8 @@ use std::sync::Arc;
 pub(super) struct Envelope<'a> {
     /// A message of Raft, or of forwarding.
     pub(super) message: &'a [u8],
+    /// Mostly empty.
+    pub(super) greeting: &'a [u8],
     /// Empty if the sender is of an older version.
     pub(super) report: &'a [u8],
     /// Only for the audit: the sender's clock was far off.
@@ -15,17 +17,19 @@ pub(super) struct Envelope<'a> {
 impl<'a> Envelope<'a> {
     /// The message comes first, since its first byte is its kind.
     pub(super) fn seal(&self) -> Arc<[u8]> {
-        [self.message, self.report, &[self.report.len() as u8, self.is_clock_wrong.into()]].concat().into()
+        let [a, b, c, _] = (self.greeting.len() as u32).to_le_bytes();
+        let lengths = [a, b, c, self.report.len() as u8, self.is_clock_wrong.into()];
+        [self.message, self.greeting, self.report, &lengths].concat().into()
     }
 
     /// Bytes that [`seal`](Self::seal) has not made count as a bare message.
     pub(super) fn open(bytes: &'a [u8]) -> Self {
-        match bytes.split_last_chunk() {
-            Some((rest, &[length, is_wrong])) if usize::from(length) <= rest.len() => {
-                let (message, report) = rest.split_at(rest.len() - usize::from(length));
-                Self { message, report, is_clock_wrong: is_wrong != 0 }
-            }
-            _ => Self { message: bytes, report: &[], is_clock_wrong: false },
-        }
+        let sealed = || {
+            let (rest, &[a, b, c, length, is_wrong]) = bytes.split_last_chunk()?;
+            let (rest, report) = rest.split_at(rest.len().checked_sub(length.into())?);
+            let (message, greeting) = rest.split_at(rest.len().checked_sub(u32::from_le_bytes([a, b, c, 0]) as usize)?);
+            Some(Self { message, greeting, report, is_clock_wrong: is_wrong != 0 })
+        };
+        sealed().unwrap_or(Self { message: bytes, greeting: &[], report: &[], is_clock_wrong: false })
     }
 }

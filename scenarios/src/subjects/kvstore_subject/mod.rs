@@ -2,10 +2,14 @@
 //! files lie on a simulated disk of sectors.
 
 mod addresses;
+mod checkers;
 mod command;
 mod disk;
+mod drill;
+mod drill_model;
 mod driver;
 mod envelope;
+mod greetings;
 mod leftovers;
 mod plans;
 mod restore_test;
@@ -18,6 +22,7 @@ mod threads;
 mod time_audit;
 mod wall_clock;
 
+use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -26,6 +31,8 @@ use kvstore::replica::{Clock, Output, Replica, SnapshotPolicy};
 use kvstore::storage::{FileName, FileOperation, MemoryFiles, recover};
 use kvstore::{Answer, Bytes, Operation as Verb, StateMachine, decode_message};
 use raft_core::{LogIndex, Message, Payload, RoleName, Time};
+use sim::checkers::About;
+use sim::engine::Fingerprint;
 use sim::linearizability::{self, Access, Op, Verdict};
 use sim::{
     AppliedDigest, Choice, Claim, Input, LogEntry, Membership, NodeId, NodeSet, Observation, Outputs, RequestId, Setup,
@@ -37,6 +44,7 @@ pub use self::command::{Asked, Place, Wish};
 use self::disk::identify;
 pub use self::disk::{ByteDisk, Write};
 use self::envelope::Envelope;
+use self::greetings::Greetings;
 use self::script::Scripts;
 use self::session_audit::SessionAudit;
 use self::short_reads::ShortReads;
@@ -49,6 +57,8 @@ use crate::subjects::raft_core_subject::{
 
 /// The size of a log segment. It holds a few dozen batches, so runs often begin and drop segments.
 const SEGMENT_BYTES: u64 = 16 << 10;
+/// The numbers of batches and segments of a new log begin just below one of these, or as usual.
+const FILE_LIMITS: [u64; 5] = [0, 1 << 8, 1 << 16, 1 << 32, 10_000_000_000];
 /// The id of requests that come from an operator. No client waits for their answer.
 const OPERATION: u64 = 1 << 62;
 /// The first byte of a forwarded task or its result. Smaller ones are the kinds of Raft's messages.
@@ -91,6 +101,7 @@ features! {
     KeyExpired "keys_expired",
     WrongClock "steps_with_wrong_clocks",
     TimeSetBack "times_set_back",
+    Greeting "greetings",
 }
 
 /// A simulated server.
@@ -110,8 +121,10 @@ pub struct Kvstore {
     segments: usize,
     membership: Membership,
     addresses: KnownAddresses,
-    /// When it started, the server's disk was backed up and restored to a new cluster, as a test.
-    has_restored: bool,
+    /// `None` in most runs, since greetings are costly.
+    greetings: Option<Box<Greetings>>,
+    /// The result of backing up the server's disk and restoring it to a new cluster, if that was tested at its start.
+    restore: Option<Result<(), String>>,
     /// The cluster has an identity in the part of the log that this node has applied.
     is_named: bool,
     /// The last index that this node had applied when it last proposed an identity.
@@ -139,6 +152,7 @@ impl Subject for Kvstore {
     const NAME: &'static str = "kvstore";
     const MESSAGE_KINDS: &'static [&'static str] = &MESSAGE_KINDS;
     const FEATURES: &'static [&'static str] = Feature::NAMES;
+    const CHECKERS: &'static [About] = checkers::ALL;
     const ENDS_REQUESTS: bool = true;
     const APPLIES_ONLY_DURABLE: bool = true;
     const ONLY_MEMBERS_CAMPAIGN: bool = true;
@@ -150,16 +164,24 @@ impl Subject for Kvstore {
             recover(&ShortReads::of(disk.found()), config.id.0, SEGMENT_BYTES).map_err(|error| error.to_string())?;
         let (torn_tail, segments) = (recovered.report.torn.is_some(), recovered.report.segments);
         // Backups are tested only in some starts, because that takes longer than the start itself.
-        let has_restored = recovered.report.batches % 8 == 1;
-        if has_restored {
+        let mut restore = None;
+        if recovered.report.batches % 8 == 1 {
             let recovered = recover(disk.found(), config.id.0, SEGMENT_BYTES).map_err(|error| error.to_string())?;
-            restore_test::test_restore(recovered)?;
+            restore = Some(restore_test::test_restore(recovered));
         }
         let snapshots = setup.settings.snapshots;
         if snapshots.is_some() && recovered.report.batches % 4 == 2 {
             let files = leftovers::added_to(disk.found(), recovered);
             recovered = recover(&files, config.id.0, SEGMENT_BYTES).map_err(|error| error.to_string())?;
         }
+        // A run is too short to count so far.
+        if let Some(limit) = FILE_LIMITS.get(setup.jitter.clone().below(u64::MAX) as usize % 8) {
+            recovered.log.begin_numbers_at(
+                limit.saturating_sub(1 + config.id.0 * 9).max(1),
+                limit.saturating_sub(config.id.0).max(1),
+            );
+        }
+        let greetings = Greetings::start(&setup, disk.registry(), &recovered)?;
         let policy = SnapshotPolicy { entries: snapshots.map(|(every, _)| every), growth_percent: 0 };
         // What the running server can read. It reads snapshots again, but not the log.
         let mut cache = MemoryFiles::default();
@@ -189,7 +211,8 @@ impl Subject for Kvstore {
             session_audit: SessionAudit::default(),
             membership: membership(replica.raft().membership()),
             addresses: KnownAddresses::of(config.id.0, replica.raft().last_applied().0, replica.machine()),
-            has_restored,
+            greetings,
+            restore,
             is_named: false,
             named_at: None,
             replica,
@@ -213,6 +236,18 @@ impl Subject for Kvstore {
         settings.check_quorum_timeout_ns(node)
     }
 
+    fn heartbeat_ns(settings: &Settings, _: NodeId) -> Option<u64> {
+        Some(settings.heartbeat_ms * 1_000_000)
+    }
+
+    fn is_bounded(settings: &Settings) -> bool {
+        settings.snapshots.is_some()
+    }
+
+    fn sizes(&self) -> Vec<(&'static str, u64)> {
+        vec![("sessions", self.machine().open_sessions() as u64), ("keys", self.machine().len() as u64)]
+    }
+
     fn trusts_clocks(settings: &Settings) -> bool {
         settings.lease_clock_drift_ppm.is_some()
     }
@@ -227,8 +262,10 @@ impl Subject for Kvstore {
         if std::mem::take(&mut self.segments) > 1 {
             out.exercised(Feature::ManySegments as u8);
         }
-        if std::mem::take(&mut self.has_restored) {
-            out.exercised(Feature::Restore as u8);
+        match self.restore.take() {
+            Some(Ok(())) => out.exercised(Feature::Restore as u8),
+            Some(Err(problem)) => out.violate(checkers::BACKUPS.name, problem),
+            None => {}
         }
         // Not in the step that applied the last entry: the checkers must see an entry before compaction removes it.
         if !matches!(input, Input::Written) {
@@ -259,7 +296,7 @@ impl Subject for Kvstore {
         self.follow_cluster(out);
         let raft = self.replica.raft();
         if let Err(problem) = self.session_audit.follow(raft.log(), raft.last_applied().0, self.replica.machine()) {
-            out.stop(problem);
+            out.violate(checkers::SESSIONS.name, problem);
         }
     }
 
@@ -292,11 +329,17 @@ impl Subject for Kvstore {
     }
 
     fn model_output(answer: &Answer) -> Option<String> {
-        Some(answer.to_string())
+        Some(match answer {
+            Answer::Value(text) => String::from_utf8_lossy(text).into_owned(),
+            other => other.to_string(),
+        })
     }
 
     fn check_model(history: &[Op<String, String>]) -> Verdict {
-        script_model::check_scripts(history)
+        match history.first() {
+            Some(op) if drill::is_drill(&op.input) => drill_model::check_drills(history),
+            _ => script_model::check_scripts(history),
+        }
     }
 
     fn takes_effect_once(command: &Asked) -> bool {
@@ -322,7 +365,9 @@ impl Subject for Kvstore {
     }
 
     fn state_digest(&self) -> Option<u64> {
-        Some(kvstore::checksum(&self.replica.machine().snapshot()))
+        let mut digest = Fingerprint::default();
+        self.replica.machine().hash(&mut digest);
+        Some(digest.finish())
     }
 
     fn observe(&mut self) -> Option<Observation> {
@@ -392,13 +437,16 @@ impl Kvstore {
         if let Err(problem) =
             self.time_audit.follow(&Moment { raft, machine, time_ms, right_ms, was_wrong_at_start, may_correct })
         {
-            out.stop(problem);
+            out.violate(checkers::WALL_CLOCKS.name, problem);
         }
     }
 
     /// Called after each step. Updates what the server keeps outside its log from the entries that have been applied:
     /// that the cluster has an identity, and the addresses of its servers.
     fn follow_cluster(&mut self, out: &mut impl Outputs<Self>) {
+        if let Some(greetings) = &mut self.greetings {
+            greetings.follow(self.replica.raft(), self.replica.machine());
+        }
         if !self.is_named && self.replica.machine().cluster().is_some() {
             self.is_named = true;
             out.exercised(Feature::ClusterNamed as u8);
@@ -406,7 +454,7 @@ impl Kvstore {
         match self.addresses.follow(self.replica.machine()) {
             Ok(true) => out.exercised(Feature::AddressChanged as u8),
             Ok(false) => {}
-            Err(problem) => out.stop(problem),
+            Err(problem) => out.violate(checkers::REGISTRY.name, problem),
         }
     }
 

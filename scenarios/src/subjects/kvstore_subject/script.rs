@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use kvstore::Operation;
 use kvstore::replica::Task;
 use kvstore::transaction::{Call, Reply, Transaction, Watch};
-use kvstore::{Bytes, Operation};
 use sim::{Choice, RequestId};
 
 use super::command::{Place, Wish};
@@ -41,10 +41,12 @@ pub(super) fn draw(request: RequestId, choice: &mut Choice) -> Wish {
         7 | 8 => format!("WATCH {key}; GET {key}; GET {key}; SET {other} {value}"),
         _ => format!("GET {key}; PTTL {key}; GET {other}"),
     };
-    Wish::Operate {
-        operation: Operation::Update { key: CARRIER.into(), value: script.as_str().into() },
-        place: Place::Outside,
-    }
+    wish(&script)
+}
+
+/// The wish that carries `script`.
+pub(super) fn wish(script: &str) -> Wish {
+    Wish::Operate { operation: Operation::Update { key: CARRIER.into(), value: script.into() }, place: Place::Outside }
 }
 
 /// The script that a wish carries, if any.
@@ -74,6 +76,14 @@ pub(super) enum Next {
     Answer(String),
 }
 
+/// The bytes that a word of a script stands for: `@N` for so many letters, and any other word for itself.
+pub(super) fn argument(word: &str) -> Vec<u8> {
+    match word.strip_prefix('@').and_then(|length| length.parse().ok()) {
+        Some(length) => vec![b'z'; length],
+        None => word.into(),
+    }
+}
+
 fn submit(trace: u64, watches: Vec<Watch>, calls: &[Call]) -> Next {
     Next::Submit(trace, Task::Transaction(Transaction::new(watches, calls.to_vec()).into()))
 }
@@ -82,7 +92,7 @@ impl Scripts {
     pub(super) fn begin(&mut self, id: u64, trace: u64, script: &str) -> Next {
         let call = |line: &str| {
             let mut words = line.split(' ');
-            Call::new(words.next().unwrap_or_default().as_bytes(), words.map(Bytes::from).collect())
+            Call::new(words.next().unwrap_or_default().as_bytes(), words.map(|word| argument(word).into()).collect())
         };
         match script.split("; ").map(call).collect::<Result<Vec<_>, _>>() {
             Err(error) => Next::Answer(text(&error)),
@@ -123,6 +133,9 @@ fn text(reply: &Reply) -> String {
         Reply::Integer(number) => number.to_string(),
         Reply::Bulk(value) => value.display().to_string(),
         Reply::Nil => "nil".to_owned(),
+        Reply::Error(text) => text.replace(';', ","),
+        Reply::Array(all) => format!("[{}]", all.iter().map(text).collect::<Vec<_>>().join(", ")),
+        Reply::Listing(listing) => text(&listing.compute()),
         other => format!("{other:?}"),
     }
 }

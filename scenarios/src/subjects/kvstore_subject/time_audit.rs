@@ -8,7 +8,7 @@ use kvstore::{Bytes, StateMachine};
 use raft_core::{Raft, RoleName};
 use sim::{Choice, NodeId, NodeSet};
 
-use super::script::LASTING_MS;
+use super::drill::AGE_MS;
 
 /// Right clocks differ by less than this, and wrong ones are off by much more.
 const HOUR_MS: u64 = 3_600_000;
@@ -80,7 +80,7 @@ impl TimeAudit {
 /// Checks the keys that exist, and tries two new ones on a copy of the state machine.
 fn try_deadlines(at: &Moment<'_>, knows_the_date: bool) -> Result<(), String> {
     let left_ms = at.machine.next_expiry_ms().map_or(0, |deadline| deadline.saturating_sub(at.time_ms));
-    if (SHORT_MS..LASTING_MS / 2).contains(&left_ms) {
+    if (SHORT_MS..AGE_MS.unsigned_abs() / 2).contains(&left_ms) {
         return Err(format!("all clocks are right, but a short-lived key has {left_ms} ms left"));
     }
     let mut copy = at.machine.clone();

@@ -20,6 +20,7 @@ use std::sync::Arc;
 
 use raft::eraftpb::{ConfState, Entry, Message, MessageType};
 use raft::{RawNode, StateRole};
+use sim::checkers::{About, LEADER_DUTIES, STRANDED_REQUESTS};
 use sim::linearizability::{Access, Outcome};
 use sim::{
     AppliedDigest, Choice, Claim, Input, LogEntry, Membership, NodeId, NodeSet, Observation, Operation, Outputs,
@@ -107,6 +108,7 @@ impl Subject for TikvRaft {
     ];
     /// As the only voter, a node leads within the step in which it votes for itself.
     const LEADS_ONLY_BY_DURABLE_VOTES: bool = false;
+    const CHECKERS: &'static [About] = &[LEADER_DUTIES, STRANDED_REQUESTS];
     const FEATURES: &'static [&'static str] = &[
         "pre_votes",
         "transfers",
@@ -288,6 +290,10 @@ impl Subject for TikvRaft {
             _ => return None,
         };
         Some(Claim::Promises(promise))
+    }
+
+    fn heartbeat_ns(settings: &Settings, _: NodeId) -> Option<u64> {
+        Some(settings.tick_ms * MS * settings.heartbeat_ticks as u64)
     }
 
     fn observe(&mut self) -> Option<Observation> {

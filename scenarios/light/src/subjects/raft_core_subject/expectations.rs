@@ -1,6 +1,8 @@
 //! What must hold after certain inputs of a leader. A breach is frequent, but it does harm only in rare runs.
 
-use raft_core::{AppendOutcome, Input, MemberRole, Message, NodeId, Progress, Raft, RoleName, SnapshotId, Time};
+use raft_core::{
+    AppendOutcome, Effect, Flow, Input, MemberRole, Message, NodeId, Progress, Raft, RoleName, SnapshotId, Time,
+};
 use sim::Choice;
 
 use crate::kv::Command;
@@ -14,8 +16,12 @@ pub(super) enum Expectation {
     Contact { from: NodeId, is_acknowledgement: bool },
     /// A leader ignores a reply of an earlier term.
     NoContact { from: NodeId, heard_at: Option<Time> },
+    /// A leader counts a follower that is not among these as heard. Otherwise it may step down before that one can answer.
+    NewFollowers(Vec<NodeId>),
     /// A leader goes on with the snapshots that it is sending. Under load, there is always a newer one.
     SameSnapshots(Vec<SnapshotId>),
+    /// A leader ignores a chunk or a reply that belongs to another snapshot than the one that `to` gets now.
+    OtherSnapshot { to: NodeId, transfer: (SnapshotId, u64), is_reply: bool },
 }
 
 impl Expectation {
@@ -25,13 +31,29 @@ impl Expectation {
         if raft.role() != RoleName::Leader {
             return None;
         }
+        let other = |to: NodeId, snapshot: SnapshotId, is_reply| {
+            let transfer = transfer_to(raft, to).filter(|(current, _)| *current != snapshot)?;
+            Some(Self::OtherSnapshot { to, transfer, is_reply })
+        };
         let (from, term, outcome) = match input {
+            Input::Receive { from, message: Message::InstallSnapshotReply(reply) }
+                if reply.term == raft.term()
+                    && let Some(late) = other(*from, reply.snapshot, true) =>
+            {
+                return Some(late);
+            }
+            Input::SnapshotChunkLoaded { to, snapshot, .. } if let Some(late) = other(*to, *snapshot, false) => {
+                return Some(late);
+            }
             Input::Receive { from, message: Message::AppendEntriesReply(reply) } => (*from, reply.term, reply.outcome),
             Input::Receive { from, message: Message::InstallSnapshotReply(reply) } => {
                 (*from, reply.term, AppendOutcome::Heard)
             }
             Input::SnapshotTaken { .. } | Input::SnapshotChunkLoaded { data: Some(_), .. } => {
                 return Some(Self::SameSnapshots(raft.snapshots_in_use().collect()));
+            }
+            Input::ChangeMembership { .. } => {
+                return Some(Self::NewFollowers(raft.progress().map(|(id, _)| id).collect()));
             }
             _ => return None,
         };
@@ -46,7 +68,9 @@ impl Expectation {
     ///
     /// # Errors
     /// What it has done instead.
-    pub(super) fn check(self, raft: &Core, now: Time) -> Result<(), String> {
+    pub(super) fn check(self, raft: &Core, now: Time, effects: &[Effect<Command>]) -> Result<(), String> {
+        let is_part =
+            |effect: &Effect<Command>| matches!(effect, Effect::Send { message: Message::InstallSnapshot(_), .. });
         Err(match self {
             Self::Contact { from, .. } if last_contact(raft, from).is_some_and(|at| at < now) => {
                 format!("it leads, and does not count a reply of {from:?} as contact")
@@ -57,8 +81,20 @@ impl Expectation {
             Self::NoContact { from, heard_at } if last_contact(raft, from) != heard_at => {
                 format!("it leads, and counts a reply of {from:?} from an earlier term as contact")
             }
+            Self::NewFollowers(before) => {
+                let is_silent =
+                    |(id, progress): &(NodeId, &Progress)| !before.contains(id) && progress.heard_at() < now;
+                let Some((id, _)) = raft.progress().find(is_silent) else { return Ok(()) };
+                format!("it leads, and counts {id:?} as silent before it has sent it anything")
+            }
             Self::SameSnapshots(before) if !raft.snapshots_in_use().eq(before.iter().copied()) => {
                 "it stops sending a snapshot that it can still read".to_owned()
+            }
+            Self::OtherSnapshot { to, is_reply: false, .. } if effects.iter().any(is_part) => {
+                format!("it would send {to:?} a chunk of an earlier snapshot that is loaded late")
+            }
+            Self::OtherSnapshot { to, transfer, .. } if transfer_to(raft, to) != Some(transfer) => {
+                format!("it would count a late reply of {to:?} about an earlier snapshot")
             }
             _ => return Ok(()),
         })
@@ -67,6 +103,12 @@ impl Expectation {
 
 pub(super) fn progress_of(raft: &Core, follower: NodeId) -> Option<&Progress> {
     raft.progress().find_map(|(id, progress)| (id == follower).then_some(progress))
+}
+
+/// The snapshot that `to` is getting, and how many of its bytes are acknowledged.
+pub(super) fn transfer_to(raft: &Core, to: NodeId) -> Option<(SnapshotId, u64)> {
+    let Flow::Snapshot(transfer) = progress_of(raft, to)?.flow() else { return None };
+    Some((transfer.snapshot().id(), transfer.acknowledged_bytes()))
 }
 
 fn last_contact(raft: &Core, follower: NodeId) -> Option<Time> {
@@ -85,7 +127,7 @@ fn is_promotion_due(raft: &Core, node: NodeId) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use raft_core::{Config, Effect, RequestVoteReply, Restored, Term};
+    use raft_core::{Config, RequestVoteReply, Restored, Term};
     use sim::choices::Choices;
 
     use super::*;
@@ -115,8 +157,8 @@ mod tests {
     #[test]
     fn contact_must_be_noted_exactly_when_it_is_expected() {
         let (raft, elected) = leader();
-        let contact = |now| Expectation::Contact { from: FOLLOWER, is_acknowledgement: true }.check(&raft, now);
-        let none = |at| Expectation::NoContact { from: FOLLOWER, heard_at: Some(at) }.check(&raft, elected);
+        let contact = |now| Expectation::Contact { from: FOLLOWER, is_acknowledgement: true }.check(&raft, now, &[]);
+        let none = |at| Expectation::NoContact { from: FOLLOWER, heard_at: Some(at) }.check(&raft, elected, &[]);
         assert_eq!((contact(elected), none(elected)), (Ok(()), Ok(())));
         assert!(contact(Time(elected.0 + 1)).unwrap_err().contains("does not count"));
         assert!(none(Time(0)).unwrap_err().contains("earlier term"));

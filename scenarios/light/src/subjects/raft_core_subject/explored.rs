@@ -37,6 +37,8 @@ impl Explorable for RaftCore {
             log_changed_from: _,
             // The same as in the core.
             membership: _,
+            // Only clusters with snapshots have any.
+            habits: _,
             // These only count and check what happened.
             features: _,
             audit: _,

@@ -9,7 +9,7 @@ use raft_core::{
 };
 use sim::Choice;
 
-use super::expectations::progress_of;
+use super::expectations::{progress_of, transfer_to};
 use crate::kv::Command;
 
 type Core = Raft<Command, Choice>;
@@ -70,7 +70,7 @@ impl Limits {
             }
         }
         match input {
-            Input::Propose { .. } => self.check_uncommitted(raft, effects),
+            Input::Propose { .. } | Input::ProposeAll { .. } => self.check_uncommitted(raft, effects),
             Input::SnapshotTaken { last_index, .. } => self.check_compaction(*last_index, raft.log().base().index),
             Input::ChangeMembership { .. } => check_change(effects),
             Input::Receive { from, message } => self.check_priority(raft, *from, message, effects),
@@ -115,7 +115,10 @@ impl Limits {
     }
 
     fn check_uncommitted(&self, raft: &Core, effects: &[Effect<Command>]) -> Result<(), String> {
-        if matches!(effects, [Effect::ProposalOutcome { outcome: ProposalOutcome::Rejected(_), .. }]) {
+        let is_refusal = |effect: &Effect<Command>| {
+            matches!(effect, Effect::ProposalOutcome { outcome: ProposalOutcome::Rejected(_), .. })
+        };
+        if !effects.is_empty() && effects.iter().all(is_refusal) {
             return Ok(());
         }
         let uncommitted = raft.log().slice(raft.commit_index().next()..=raft.log().last_index());
@@ -182,8 +185,9 @@ fn check_change(effects: &[Effect<Command>]) -> Result<(), String> {
 
 /// The bytes of `snapshot` up to `end` that `to` has not acknowledged. `None` if the same step has ended this transfer.
 fn unacknowledged(raft: &Core, to: NodeId, snapshot: SnapshotId, end: u64) -> Option<u64> {
-    let Flow::Snapshot(transfer) = progress_of(raft, to)?.flow() else { return None };
-    (transfer.snapshot().id() == snapshot).then(|| end.saturating_sub(transfer.acknowledged_bytes()))
+    transfer_to(raft, to)
+        .filter(|(sent, _)| *sent == snapshot)
+        .map(|(_, acknowledged)| end.saturating_sub(acknowledged))
 }
 
 fn size_bytes(entries: &[Entry<Command>]) -> u64 {

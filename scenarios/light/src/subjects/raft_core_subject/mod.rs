@@ -6,10 +6,8 @@ mod disk_handovers;
 mod expectations;
 mod explored;
 mod features;
-mod forwarded_reads;
-mod heartbeats;
+mod habits;
 mod ids;
-mod leader_duties;
 mod limits;
 mod members;
 mod messages;
@@ -19,7 +17,6 @@ mod settings;
 mod shadow;
 mod snapshot;
 mod snapshot_rate;
-mod trials;
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -28,6 +25,7 @@ use raft_core::{
     Effect, FatalError, Input as CoreInput, LogIndex, Message, Payload, Persist, ProposalOutcome, Raft, ReadMode,
     ReadOutcome, RejectReason, RoleName, Sequence, Snapshot, SnapshotWrite, Time,
 };
+use sim::checkers::About;
 use sim::linearizability::{Access, Outcome};
 use sim::{
     AppliedDigest, Choice, Claim, Input, LeadershipMessage, LogEntry, Membership, NodeId, NodeSet, Observation,
@@ -38,6 +36,7 @@ use self::audit::Audit;
 use self::disk::identify;
 pub use self::disk::{RaftDisk, Write};
 use self::features::Feature;
+use self::habits::Habits;
 use self::ids::{OPERATION, proposal_id, read_id, request_id};
 use self::messages::{follows_leader_of, over_limit};
 pub use self::settings::Settings;
@@ -90,6 +89,7 @@ pub struct RaftCore {
     /// The core's membership, in the simulator's type.
     membership: Membership,
     features: features::FeatureTracker,
+    habits: Habits,
     audit: Option<Box<Audit>>,
     /// Effects of the current step that are still to be carried out, the next one last.
     effects: Vec<Effect<Command>>,
@@ -120,14 +120,16 @@ impl Subject for RaftCore {
     const READS_WHEN_IDLE: bool = true;
     const PROGRESSES_UNDER_LOAD: bool = true;
     const HAS_LIMITS: bool = true;
+    const CHECKERS: &'static [About] = audit::CHECKERS;
 
     fn start(setup: Setup<'_, Settings>, disk: &RaftDisk) -> Result<Self, String> {
         super::check_timeouts(setup.settings.election_timeout_ms, setup.settings.heartbeat_ms)?;
         disk.check()?;
         let config = setup.settings.config(&setup);
-        let audit = Audit::draw(&setup, &config, disk);
-        let raft =
-            Raft::new(&config, disk.restored(), Time(setup.now_ns), setup.jitter).map_err(|error| error.to_string())?;
+        let mut restored = disk.restored();
+        let habits = Habits::draw(&setup, &mut restored);
+        let audit = Audit::draw(&setup, &config, &restored);
+        let raft = Raft::new(&config, restored, Time(setup.now_ns), setup.jitter).map_err(|error| error.to_string())?;
         let mut snapshots = SnapshotStore::default();
         let (mut map, mut applied) = Default::default();
         if let Some((snapshot, bytes)) = disk.snapshot() {
@@ -154,10 +156,15 @@ impl Subject for RaftCore {
             has_lost_entries: disk.has_lost_entries(),
             has_stopped: false,
             log_changed_from: None,
-            audit: audit?,
+            habits,
+            audit: Some(audit?),
             effects: Vec::new(),
             inputs: VecDeque::new(),
         })
+    }
+
+    fn after_start(&mut self, _: u64, out: &mut impl Outputs<Self>) {
+        self.audit.take_if(|_| !Audit::is_needed(out));
     }
 
     #[inline(always)]
@@ -172,8 +179,17 @@ impl Subject for RaftCore {
         // Most inputs are messages. The `Option` of `core_input` would make the compiler copy them field by field.
         if let Input::Receive { from, message } = input {
             self.step_core(Time(now_ns), CoreInput::Receive { from: core_id(from), message }, out);
-        } else if let Some(input) = self.core_input(input) {
-            self.step_core(Time(now_ns), input, out);
+            return;
+        }
+        if matches!(input, Input::Written | Input::DeadlineReached) {
+            self.inputs.extend(self.habits.take_batch());
+        }
+        if matches!(input, Input::DeadlineReached) {
+            self.habits.hint(&self.raft, self.last_durable, &mut self.inputs);
+        }
+        match self.core_input(input) {
+            Some(input) => self.step_core(Time(now_ns), input, out),
+            None => self.step_again(Time(now_ns), out),
         }
     }
 
@@ -259,6 +275,14 @@ impl Subject for RaftCore {
         Some((shortest_ms * 1_000_000, longest_ms * 1_000_000))
     }
 
+    fn heartbeat_ns(settings: &Settings, _: NodeId) -> Option<u64> {
+        Some(settings.heartbeat_ms * 1_000_000)
+    }
+
+    fn is_bounded(settings: &Settings) -> bool {
+        settings.snapshots.is_some()
+    }
+
     #[inline]
     fn says_of_leader(message: &Self::Message) -> Option<LeadershipMessage> {
         says_of_leader(message)
@@ -333,7 +357,7 @@ impl RaftCore {
                     self.reads.push((id, command.key));
                     CoreInput::Read { id: read_id(id), mode: read_mode(path) }
                 }
-                _ => CoreInput::Propose { id: proposal_id(id), command },
+                _ => return self.habits.propose(proposal_id(id), command, self.last_durable < self.last_asked),
             },
             Input::Operate { operation: Operation::TransferLeadership { to } } => {
                 CoreInput::TransferLeadership { to: core_id(to) }
@@ -405,7 +429,7 @@ impl RaftCore {
     /// Gives the core an input that resulted from carrying out an effect.
     #[cold]
     fn step_again(&mut self, now: Time, out: &mut impl Outputs<Self>) {
-        let Some(input) = self.inputs.pop_front() else { return };
+        let Some(input) = self.inputs.pop_front().filter(|_| !self.has_stopped) else { return };
         self.step_core(now, input, out);
     }
 
@@ -416,8 +440,12 @@ impl RaftCore {
             Effect::Send { .. } | Effect::Persist(_) | Effect::Apply { .. } => {}
             Effect::RestoreSnapshot(snapshot) => self.restore(&snapshot, out),
             Effect::LoadSnapshotChunk { to, snapshot, offset, length } => {
-                let data = self.snapshots.read(snapshot, offset, length);
-                self.inputs.push_back(CoreInput::SnapshotChunkLoaded { to, snapshot, offset, data });
+                let data = self
+                    .snapshots
+                    .read(snapshot, offset, length)
+                    .filter(|_| !self.habits.has_lost(&self.raft, snapshot));
+                let loaded = CoreInput::SnapshotChunkLoaded { to, snapshot, offset, data };
+                self.inputs.extend(self.habits.load(to, snapshot, loaded).into_iter().flatten());
             }
             Effect::ProposalOutcome { id: OPERATION, .. } | Effect::TransferOutcome { .. } => out.end_operation(),
             Effect::ProposalOutcome { id, outcome } => match self.response(outcome) {

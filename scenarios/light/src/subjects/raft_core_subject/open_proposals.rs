@@ -1,4 +1,4 @@
-//! Checks that a removed server ends its proposals. No leader sends it the log, so it cannot wait for their outcome.
+//! Checks that a removed leader ends its proposals at once. No leader sends it the log, so it cannot wait for their outcome.
 
 use raft_core::{Effect, Input, Message, Raft, RoleName};
 use sim::Choice;
@@ -23,12 +23,11 @@ impl OpenProposals {
     /// Checks the step that `raft` has just made.
     ///
     /// # Errors
-    /// If the server is no member and still has open proposals, although it has just left office or has no timer left.
+    /// If the server is no member and still has open proposals, although it has just left office.
     #[inline]
     pub(super) fn after_step(
         &mut self,
         raft: &Raft<Command, Choice>,
-        is_timer: bool,
         effects: &[Effect<Command>],
     ) -> Result<(), String> {
         if self.0 == 0 {
@@ -36,14 +35,7 @@ impl OpenProposals {
         }
         let ended = effects.iter().filter(|effect| matches!(effect, Effect::ProposalOutcome { .. })).count();
         self.0 = self.0.saturating_sub(ended);
-        let is_idle = || raft.role() != RoleName::Leader && raft.next_deadline().is_none();
         let is_removed = || raft.membership().role_of(raft.id()).is_none();
-        if is_timer && self.0 > 0 && is_idle() && is_removed() {
-            return Err(format!(
-                "it is no member and has no timer left, but {} of its proposals have no outcome",
-                self.0
-            ));
-        }
         // A removed leader names its successor. A deposed one does not, and may still hear from the next leader.
         let names_successor =
             |effect: &Effect<Command>| matches!(effect, Effect::Send { message: Message::TimeoutNow(_), .. });
@@ -61,28 +53,12 @@ mod tests {
 
     use super::*;
 
-    /// Checks a timeout of server 1, which has `open` proposals.
-    fn checked(open: usize, voters: &[NodeId]) -> Result<(), String> {
-        let config = Config::new(NodeId(1), voters.to_vec());
-        let mut raft = Raft::new(&config, Restored::default(), Time(0), Choices::new(0).plan()).unwrap();
-        let mut effects = Vec::new();
-        raft.step(raft.next_deadline().unwrap_or(Time(0)), Input::DeadlineReached, &mut effects).unwrap();
-        OpenProposals(open).after_step(&raft, true, &effects)
-    }
-
     #[test]
     fn a_removed_leader_must_end_its_proposals_when_it_names_a_successor() {
         let config = Config::new(NodeId(1), Vec::new());
         let raft = Raft::new(&config, Restored::default(), Time(0), Choices::new(0).plan()).unwrap();
         let successor = [Effect::Send { to: NodeId(2), message: Message::TimeoutNow(TimeoutNow { term: Term(1) }) }];
-        assert_eq!(OpenProposals(1).after_step(&raft, false, &[]), Ok(()));
-        assert!(OpenProposals(1).after_step(&raft, false, &successor).unwrap_err().contains("leaves office"));
-    }
-
-    #[test]
-    fn only_a_member_may_keep_proposals_open_after_its_timeout() {
-        assert_eq!(checked(2, &[NodeId(1), NodeId(2)]), Ok(()));
-        assert_eq!(checked(0, &[]), Ok(()));
-        assert!(checked(2, &[]).unwrap_err().contains("2 of its proposals"));
+        assert_eq!(OpenProposals(1).after_step(&raft, &[]), Ok(()));
+        assert!(OpenProposals(1).after_step(&raft, &successor).unwrap_err().contains("leaves office"));
     }
 }
