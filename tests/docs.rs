@@ -1,9 +1,11 @@
-//! The Markdown files: their links lead somewhere, and their lists are those of `raft-sim list`.
+//! The Markdown files: their links lead somewhere, and their lists are those of `raft-sim list`. Also `promises.txt`.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use sim::FaultClass;
+use scenarios::subjects::kvstore_subject::Kvstore;
+use scenarios::subjects::raft_core_subject::RaftCore;
+use sim::{FaultClass, Subject};
 
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
@@ -91,4 +93,21 @@ fn the_page_of_checkers_has_every_checker_with_its_rule() {
 #[test]
 fn the_page_of_faults_has_every_class_with_its_description() {
     assert_eq!(rows("docs/faults.md"), sorted(FaultClass::ALL.iter().map(|class| (class.name(), class.about()))));
+}
+
+#[test]
+fn every_promise_is_held_by_checkers_and_tests_that_exist() {
+    let checkers = [sim::checkers::ALL, RaftCore::CHECKERS, Kvstore::CHECKERS].concat();
+    let exists = |holder: &str| match holder.split_once(' ') {
+        Some(("checker", name)) => checkers.iter().any(|about| about.name == name),
+        Some(("test", test)) => {
+            test.split_once("::").is_some_and(|(path, name)| read(&root().join(path)).contains(&format!("fn {name}(")))
+        }
+        _ => false,
+    };
+    let text = read(&root().join("tests/promises.txt"));
+    for line in text.lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
+        let holders = line.rsplit_once(" | ").map_or("", |(_, holders)| holders);
+        assert!(holders.split(", ").all(exists), "{line}");
+    }
 }

@@ -40,7 +40,8 @@ pub struct Config {
     /// elected meanwhile.
     pub lease_clock_drift_ppm: Option<u32>,
     /// Which of several servers with equally long logs should rather lead: the higher. A server refuses to vote for one
-    /// of lower priority, unless that one's log is further. 0 for all: no preference.
+    /// of lower priority, unless that one's log is further. Transfers and servers without a vote ignore this.
+    /// 0 for all: no preference.
     pub priority: u32,
     /// Whether a follower asks its leader on behalf of its clients' reads, or refuses them.
     pub forward_reads: bool,
@@ -158,7 +159,7 @@ pub struct Restored<P> {
     pub base: LogPosition,
     /// The durable log after `base`.
     pub entries: Vec<Entry<P>>,
-    /// A snapshot that was on its way from a leader, and how many of its bytes are there.
+    /// A snapshot that was on its way from a leader, and how many of its bytes are there. The driver may drop some or all.
     pub staged: Option<(Arc<Snapshot>, u64)>,
 }
 

@@ -40,7 +40,7 @@
 //!   driver cannot get the order of writing and sending wrong.
 //! - **Writes complete in order**, each whole. `Persisted` is cumulative, so that one fsync may cover many.
 //! - **Messages** may be lost, delayed, duplicated and reordered, never forged: the driver vouches for the sender.
-//! - **Every proposal, read and transfer ends in exactly one outcome** while the process lives.
+//! - **Every proposal, read and transfer ends in exactly one outcome** while the process lives, or until [`Effect::Fatal`].
 //! - **No input panics.** Nonsense is refused with an [`InputError`] and changes nothing.
 //!
 //! # Restarts

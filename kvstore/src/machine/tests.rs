@@ -178,3 +178,13 @@ fn bytes_that_are_no_command_change_nothing_but_the_history() {
     assert_eq!(log.machine.apply(2, Some(b"nonsense")), Answer::Malformed);
     assert_eq!(log.machine.view(b"k"), Answer::Value("v".into()));
 }
+
+#[test]
+fn an_append_beyond_the_longest_value_changes_nothing() {
+    let mut log = Log::default();
+    log.ask(Operation::Insert { key: "k".into(), value: vec![0; LONGEST_VALUE - 1].into() });
+    let more = Command::new(Operation::Append { key: "k".into(), value: "x".into() });
+    assert_eq!(log.apply(&more), Answer::Length(LONGEST_VALUE as u64));
+    assert_eq!(log.apply(&more), Answer::TooLong);
+    assert_eq!(log.machine.get(b"k").map(|value| value.len()), Some(LONGEST_VALUE));
+}

@@ -220,4 +220,16 @@ mod tests {
         }
         std::fs::remove_file(&path).expect("the file");
     }
+
+    #[test]
+    fn only_loopback_addresses_may_do_without_a_secret() {
+        for address in ["127.0.0.1:1", "127.0.0.2:1", "[::1]:1"] {
+            assert_eq!(check_loopback(address), Ok(()), "{address}");
+        }
+        for address in ["0.0.0.0:1", "[::]:1", "192.0.2.1:1"] {
+            assert!(check_loopback(address).is_err_and(|why| why.contains("no loopback address")), "{address}");
+        }
+        let mixed = ["127.0.0.1:1", "192.0.2.1:1"].map(|address| address.parse::<SocketAddr>().unwrap());
+        assert!(check_resolved_to_loopback("name:1", &mixed).is_err());
+    }
 }

@@ -150,3 +150,13 @@ fn short_commands_cannot_make_a_transaction_take_much_memory() {
     assert_eq!(errors(run(&mut machine, 0, &"DEL k; SETRANGE k 4000000 x; ".repeat(20))), 4);
     assert_eq!(errors(run(&mut after("SETRANGE k 4000000 x"), 0, &"GETRANGE k 1 -1; ".repeat(20))), 4);
 }
+
+#[test]
+fn a_pattern_has_at_most_4_kib() {
+    for command in ["KEYS", "SCAN 0 MATCH"] {
+        for (length, is_refused) in [(4_096, false), (4_097, true)] {
+            let replies = run(&mut after(""), 0, &format!("{command} {}", "a".repeat(length)));
+            assert_eq!(matches!(replies[0], Reply::Error(_)), is_refused, "{command}, {length} bytes");
+        }
+    }
+}

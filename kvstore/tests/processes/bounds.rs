@@ -313,3 +313,26 @@ fn a_client_may_send_a_long_pipeline_before_it_reads_and_gets_an_error_beyond_th
     let (answered, error) = echo(250).expect("an error");
     assert!(answered >= 127 && error.contains("before their replies were read"), "{answered}: {error}");
 }
+
+#[test]
+fn a_transaction_has_at_most_1024_commands_without_keys() {
+    let cluster = Cluster::start_with(1, Timing::STEADY, &["--insecure"]);
+    let mut client = Client::connect(&cluster, 1);
+    assert_eq!(["MULTI", "SET a 1"].map(|line| client.ask(line)), ["+OK", "+QUEUED"]);
+    (0..1_024).for_each(|_| assert_eq!(client.ask("PING"), "+QUEUED"));
+    assert_eq!(client.ask("PING"), "-ERR the transaction has more than 1024 commands without keys");
+    assert!(client.ask("EXEC").starts_with("-EXECABORT"));
+    assert_eq!(client.ask("EXISTS a"), ":0");
+}
+
+#[test]
+fn a_page_of_a_scan_has_at_most_10000_keys() {
+    let cluster = Cluster::start_with(1, Timing::STEADY, &["--insecure"]);
+    let mut client = Client::connect(&cluster, 1);
+    let keys: Vec<String> = (0..10_500).map(|number| format!("key{number}")).collect();
+    let pairs = keys.iter().flat_map(|key| [key.as_bytes(), &b"1"[..]]);
+    client.expect(&std::iter::once(&b"MSET"[..]).chain(pairs).collect::<Vec<_>>(), "+OK\r\n");
+    let page = client.ask("SCAN 0 COUNT 20000");
+    assert!((1..=10_000).contains(&page.matches("|key").count()));
+    assert_ne!(page.split('|').nth(2), Some("0"), "the cursor goes on");
+}

@@ -441,3 +441,15 @@ fn an_acknowledgement_from_an_earlier_term_says_nothing() {
     assert_eq!(leader.receive(2, snapshot_received(1, id, 4)).0, []);
     assert_eq!(leader.portrait(), before);
 }
+
+#[test]
+fn reachable_followers_count_with_the_snapshot_on_its_way_and_silent_ones_not_at_all() {
+    let positions = |node: &LoneNode| node.raft.positions_of_reachable_followers().map(|at| at.0).collect::<Vec<_>>();
+    assert!(positions(&with_snapshot(8).follower()).is_empty());
+    let mut leader = with_snapshot(8).leader();
+    send_to_2(&mut leader);
+    assert_eq!(positions(&leader), [10, 0]);
+    leader.wait_ms(300);
+    leader.receive(3, accepted(2, 11));
+    assert_eq!(positions(&leader), [11]);
+}

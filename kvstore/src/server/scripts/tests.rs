@@ -281,3 +281,21 @@ fn the_cache_drops_the_scripts_that_were_not_used_for_longest() {
     }
     assert!(cache.get(unused.sha.as_bytes()).is_none());
 }
+
+#[test]
+fn the_text_of_a_script_and_its_json_have_limits() {
+    let is_taken = |length: usize| Script::new(vec![b' '; length].into()).is_ok();
+    assert!(is_taken(256 << 10) && !is_taken((256 << 10) + 1));
+    let (budget, text) = (Budget { time: SMALL.time, ..Budget::FULL }, "return cjson.decode((' '):rep(2^20) .. '1')");
+    let replies = format!("{:?}", run_all(&mut draft_at(&mut after(""), 0), budget, &[text]));
+    assert!(replies.contains("longer than 1 MiB"), "{replies}");
+}
+
+#[test]
+fn the_cache_holds_at_most_16_mib() {
+    let mut cache = Cache::default();
+    let scripts: Vec<_> =
+        (0..65).map(|number| script(&format!("--{number:02}{}", " ".repeat((256 << 10) - 4)))).collect();
+    scripts.iter().for_each(|script| cache.insert(script.clone()));
+    assert!(cache.get(scripts[0].sha.as_bytes()).is_none() && cache.get(scripts[1].sha.as_bytes()).is_some());
+}
