@@ -15,8 +15,8 @@ use crate::world::facts::Change;
 use crate::world::{Appended, Checked, Cluster, Observer};
 
 /// A checker for [`Subject::CHECKERS`](crate::Subject::CHECKERS). Its rules need `claim`, `log_membership` and
-/// `lease_vouchers`. A subject whose operators end joint configurations sets
-/// [`REDIRECTS_JOINT_CHANGES`](crate::Subject::REDIRECTS_JOINT_CHANGES).
+/// `lease_vouchers`. Promotions are not judged while an operation is open, so call `end_operation`. A subject whose
+/// operators end joint configurations sets [`REDIRECTS_JOINT_CHANGES`](crate::Subject::REDIRECTS_JOINT_CHANGES).
 pub const LEADER_DUTIES: About = About {
     name: "leader_duties",
     property: "a leader promotes only learners that have caught up, leaves a committed joint configuration, and holds no lease after a handover",
@@ -99,7 +99,7 @@ impl Observer for Checker {
         let (node, now) = (change.node, change.now);
         // A step that has appended other entries may leave the joint configuration to the next commit.
         if change.moves_commit
-            && now.membership.is_some_and(|membership| membership.is_joint())
+            && now.membership.is_some_and(Membership::is_joint)
             && now.role == Role::Leader
             && now.last_index == change.before.last_index
             && !cluster.subject.redirects_joint_changes

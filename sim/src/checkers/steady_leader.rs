@@ -157,8 +157,8 @@ impl Observer for Checker {
     fn role_changed(&mut self, cluster: &Cluster, change: &Change) -> Checked {
         let (node, before, now) = (change.node, change.before, change.now);
         self.would_vote_for[node] = None;
-        // No other node can have told the leader of a term that none has had.
-        let is_deposed = change.is_new_term() && change.term() <= self.highest_term;
+        // Only a node that has had a later term can have told the leader of one.
+        let is_deposed = change.is_new_term() && self.highest_term > before.term_and_vote.term;
         self.highest_term = self.highest_term.max(change.term());
         let steps_down = before.role == Role::Leader && now.role != Role::Leader && !is_deposed;
         let Some(answers) = self.answers.as_deref().filter(|_| steps_down && !self.excused.contains(node)) else {

@@ -372,7 +372,7 @@ fn advice(subject: &SubjectInfo, idle: LiteMap<Part, Vec<&'static str>>) -> Vec<
     for (part, checkers) in idle {
         match part.how(subject) {
             Some(how) if let Some((_, same)) = rows.last_mut().filter(|(last, _)| *last == how) => {
-                same.extend(checkers)
+                same.extend(checkers);
             }
             Some(how) => rows.push((how, checkers)),
             None => unavailable.extend(checkers),

@@ -12,7 +12,7 @@ use sim_system::count_freed;
 use super::AnyWorld;
 use crate::base::{FailureKind, GROWTH, NodeId, Violation, catch_panic};
 use crate::plan::Fault;
-use crate::subject::AnyAdapter;
+use crate::subject::{AnyAdapter, AnyNode};
 
 /// The run is measured after so many 128ths of its events, and at its end. Each stage ends before half of the next one.
 const PARTS: u64 = 128;
@@ -125,7 +125,7 @@ impl AnyWorld {
     fn take_sizes(&mut self, adapter: &mut dyn AnyAdapter) -> Vec<(Size, u64)> {
         let (mut sizes, nodes) = (Vec::new(), self.plan().nodes);
         for node in NodeId::all(nodes) {
-            let in_memory = adapter.node(node).map(|subject| subject.sizes()).unwrap_or_default();
+            let in_memory = adapter.node(node).map(AnyNode::sizes).unwrap_or_default();
             for (place, named) in [("memory", in_memory), ("disk", adapter.disk(node).named_sizes())] {
                 sizes.extend(named.into_iter().map(|(unit, value)| (Size { node, place, unit, slack: 4 }, value)));
             }

@@ -1,7 +1,7 @@
 //! Makes a run again, to check that its seed or tape always gives the same run.
 
 use super::{AnyWorld, RunReport};
-use crate::base::{Caller, Failure, FailureKind, IS_HERMETIC, LIMIT};
+use crate::base::{Caller, Failure, FailureKind, GROWTH, IS_HERMETIC, LIMIT};
 use crate::plan::PlanError;
 use crate::trace::Divergence;
 use crate::trace::divergence::USUAL_CAUSES;
@@ -22,7 +22,9 @@ pub(super) fn repeated(first: RunReport, is_sampled: bool, world: NewWorld<'_>) 
     }
     let again = world()?.finished();
     let second = RunReport::of(&again, seed);
-    if second == first {
+    // Sizes of memory may differ between equal runs, for example with the random keys of a hash map.
+    let grows = first.failure.as_ref().is_some_and(|failure| failure.checker == GROWTH);
+    if second == first || grows && second.trace_hash == first.trace_hash {
         return Ok(first);
     }
     // A static that is initialised on first use may draw entropy or keys for a hash map, and so change what its node

@@ -105,7 +105,8 @@ impl<S: Subject> Scenario<S> {
     /// The same scenario, in which about one run in `one_in` is long. The memory and the disk of each node must level off in
     /// it (checker `growth`). 0 stands for no such runs.
     ///
-    /// A long run lasts 800 of the protocol's longest timeouts. Two clients send requests all the time, so their commands must
+    /// A long run lasts 800 of the protocol's longest timeouts, or 80 times as long as its plan if the scenario has no timeouts.
+    /// Two clients send requests all the time, so their commands must
     /// use a fixed set of keys. If the scenario has crashes, nodes crash again and again in half of these runs. There are no
     /// other faults. Anything that is bounded must have reached its bound after a quarter of the run.
     ///

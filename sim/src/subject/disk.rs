@@ -28,6 +28,8 @@ pub trait Disk: Clone + Default + Debug {
 
     /// True if `write` takes several steps, such as creating, filling and removing files. Such writes are rare, so runs with
     /// torn writes aim crashes at them, and at the recovery afterwards. [`torn`](Disk::torn) should then end after any step.
+    ///
+    /// It is called only if [`HAS_COMPOUND_WRITES`](Disk::HAS_COMPOUND_WRITES) is true.
     fn is_compound(write: &Self::Write) -> bool {
         let _ = write;
         false

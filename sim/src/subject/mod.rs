@@ -515,7 +515,7 @@ pub trait Subject: Sized {
     }
 
     /// The longest time in nanoseconds that `node`, with these settings, may lead without sending a message to some member.
-    /// `None` if it is not known.
+    /// `None` if it is not known. Otherwise a leader must always have a deadline, also while it waits for a write.
     fn heartbeat_ns(settings: &Self::Settings, node: NodeId) -> Option<u64> {
         let _ = (settings, node);
         None

@@ -132,8 +132,8 @@ impl<S: Subject> Synchronous<S> {
 
 /// Leaves out the functions that judge a node by when a message arrived ([`silence`](Subject::silence),
 /// [`says_of_leader`](Subject::says_of_leader), [`is_confirmed_read`](Subject::is_confirmed_read),
-/// [`patience_ns`](Subject::patience_ns), [`election_timeout_ns`](Subject::election_timeout_ns)): a node that waits for
-/// its write handles a message later.
+/// [`patience_ns`](Subject::patience_ns), [`election_timeout_ns`](Subject::election_timeout_ns),
+/// [`heartbeat_ns`](Subject::heartbeat_ns)): a node that waits for its write handles a message later.
 impl<S: Subject> Subject for Synchronous<S> {
     delegate_to_inner!(S);
 

@@ -694,6 +694,8 @@ fn steady_leader_is_told_of_answers_and_of_leaders_that_step_down() {
     };
     assert_eq!(enters_term_2(vec![(N3, Shows(shows(2)))]), None, "it may have heard of n3's term");
     assert_eq!(enters_term_2(Vec::new()).expect("no other server is in term 2").checker, "steady_leader");
+    let hears_and_campaigns = [(N3, Shows(shows(2))), (N1, Shows(shows(3)))];
+    assert_eq!(play_with(patient, then(then(then(led(), waits()), answers()), hears_and_campaigns)), None);
 }
 
 #[test]

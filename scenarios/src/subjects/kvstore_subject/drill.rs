@@ -79,7 +79,7 @@ fn draw_command(name: &str, choice: &mut Choice) -> String {
     for part in choice.pick(forms(name).unwrap_or(&["-"])).split(' ') {
         let ages = choice.within((1, 4)).cast_signed();
         let (seconds, ms) = ((ages * AGE_MS / 1_000).to_string(), (ages * AGE_MS).to_string());
-        let word: &str = match *choice.pick(&part.split('|').collect::<Vec<_>>()) {
+        let word = match *choice.pick(&part.split('|').collect::<Vec<_>>()) {
             "-" => continue,
             "k" => *choice.pick(&["x", "x", "y", "z"]),
             "v" => *choice.pick(&["@0", "0", "7", "7", "-3", MOST, LEAST, "1.5", "abc", "007", "@40"]),

@@ -22,7 +22,8 @@ enum Expected {
 /// `None` for an error, which changes nothing.
 type Replied = Option<Expected>;
 
-fn text(value: impl ToString) -> Replied {
+#[expect(clippy::unnecessary_wraps, reason = "it is the result of commands that can also fail")]
+fn text(value: impl std::fmt::Display) -> Replied {
     Some(Expected::Text(value.to_string()))
 }
 

@@ -158,7 +158,7 @@ impl Triage {
         };
         let way_of = |group: &&Group| {
             let mut ways = earlier.iter().flat_map(|earlier| &earlier.ways);
-            let before = ways.find(|way| way.signature == group.failure.signature);
+            let before = ways.find(|way| group.failure.has_signature(&way.signature));
             let state = state_after(before, true);
             // An endless campaign shrinks each example once.
             let folder =
@@ -175,12 +175,15 @@ impl Triage {
             }
         };
         let (known, others) = reporter.known_and_others(tally);
+        let failures: Vec<_> = known.iter().chain(&others).map(|group| group.failure.clone()).collect();
         let known: Vec<_> = known.iter().map(way_of).collect();
         let mut ways: Vec<_> = others.iter().map(way_of).collect();
         let mut problems = write_folders(reporter, others.into_iter().zip(&mut ways).collect(), may_shrink);
         let (mut unfixed, mut replaced) = (Vec::new(), Vec::new());
         for way in earlier.into_iter().flat_map(|earlier| earlier.ways) {
-            if let Some(found) = ways.iter().chain(&known).find(|found| found.signature == way.signature) {
+            let renamed = failures.iter().find(|failure| failure.has_signature(&way.signature));
+            let signature = renamed.map_or(&way.signature, |failure| &failure.signature);
+            if let Some(found) = ways.iter().chain(&known).find(|found| found.signature == *signature) {
                 replaced.extend(way.folder.filter(|_| is_endless && found.folder.is_some()));
                 continue;
             }
@@ -188,7 +191,7 @@ impl Triage {
                 Some(folder) => failure_of_tape(scenario.subject(), folder),
                 None => scenario.run(way.seed).ok().and_then(|report| report.failure),
             };
-            let failure = failure.filter(|failure| failure.signature == way.signature);
+            let failure = failure.filter(|failure| failure.has_signature(&way.signature));
             ways.push(DistinctFailure { state: state_after(Some(&way), failure.is_some()), ..way });
             unfixed.extend(failure.filter(|failure| is_endless && !reporter.known.has(failure)));
         }

@@ -34,6 +34,8 @@ pub(crate) struct Host {
     pub(crate) requests: Vec<(RequestId, bool)>,
     /// The number of operations that the node was asked for since it started and has not ended.
     pub(crate) operations: u32,
+    /// True during the step in which it gets an operation, which it may end at once.
+    pub(crate) gets_operation: bool,
     /// The unfinished writes, the oldest first.
     pub(crate) writes: VecDeque<Handle>,
     /// Grows when the events of all unfinished writes become void although the node stays up: the writes have failed,
@@ -86,6 +88,7 @@ impl Host {
             backlog: Vec::new(),
             requests: Vec::new(),
             operations: 0,
+            gets_operation: false,
             writes: VecDeque::new(),
             write_schedule: 0,
             writes_end_ns: 0,

@@ -217,7 +217,7 @@ impl<O: Observer> Simulator<O> {
         // Most entries hold no configuration, and other logs have shown that they do not.
         let may_hold = known.is_none() || view.configurations.known_at(index, entry.term).is_some();
         let membership = if may_hold { subject.log_membership(index) } else { None };
-        let is_operated = membership.is_some() && self.hosts[node].operations > 0;
+        let is_operated = membership.is_some() && (self.hosts[node].operations > 0 || self.hosts[node].gets_operation);
         let appended = Appended { index, entry, previous_term, known, membership, is_operated };
         self.observer.appended(&self.cluster, change, &appended)?;
         let view = &mut self.cluster.view;

@@ -92,7 +92,10 @@ impl<O: Observer> Simulator<O> {
             self.hosts[node].operations += 1;
             self.note_large_change();
         }
-        self.step_node(adapter, node, AnyInput::Operate(operation))
+        self.hosts[node].gets_operation = true;
+        let result = self.step_node(adapter, node, AnyInput::Operate(operation));
+        self.hosts[node].gets_operation = false;
+        result
     }
 
     /// Called at the end of each step. Records what the node shows now, and when it wants to be woken.
