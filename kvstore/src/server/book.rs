@@ -46,7 +46,7 @@ struct Known {
     cluster_of_peer: Option<ClusterId>,
     /// A server that would begin a new cluster with other voters than this one, and those voters.
     other_founders: Option<(NodeId, Vec<u64>)>,
-    /// This server has voted or stored an entry.
+    /// This server has a term or an entry on its disk.
     has_data: bool,
     /// This server has worked with a leader since it started.
     has_had_leader: bool,

@@ -322,6 +322,10 @@ impl Node {
                 self.health.end_write(took, &self.links.metrics);
                 // The next batch is made when this one is durable.
                 self.links.book.set_batches(self.replica.batches());
+                // Not earlier: if a power failure took the first term back, peers would refuse this server for its empty directory.
+                if self.replica.raft().term().0 > 0 {
+                    self.links.book.set_has_data();
+                }
                 Ok(Some(Input::Written))
             }
             Done::SnapshotStored { last, size, checksum } => {
@@ -460,9 +464,6 @@ impl Node {
             Output::RoleChanged { term, role, leader } => {
                 info!(term = term.0, role = role_name(role), leader = leader.map(|id| id.0), "role");
                 self.leadership.send_replace(Leadership { is_leader: role == RoleName::Leader, leader });
-                if term.0 > 0 {
-                    self.links.book.set_has_data();
-                }
                 if matches!(self.end, Some(End::At(_))) && role != RoleName::Leader {
                     self.end = Some(End::At(now() + Duration::from_millis(20)));
                 }

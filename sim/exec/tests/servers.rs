@@ -122,7 +122,7 @@ fn the_real_kvstore_is_clean() {
         return;
     }
     sim::check(&edited(KVSTORE, &[]), 10);
-    for plan in ["clock-jump", "deleted-snapshot", "slow-return"] {
+    for plan in ["clock-jump", "deleted-snapshot", "first-vote", "slow-return"] {
         assert_clean(&edited(&format!("../../examples/real-servers/kvstore-faults/{plan}.toml"), &[]));
     }
 }
