@@ -142,7 +142,7 @@ impl<F: Files, R: Rng> Replica<F, R> {
     }
 }
 
-#[cfg(all(test, feature = "server"))]
+#[cfg(test)]
 mod tests {
     use super::*;
     use crate::replica::Input;

@@ -96,8 +96,8 @@ pub(crate) fn growth_of(call: &Call) -> u64 {
 
 impl<F: Files, R: Rng> Replica<F, R> {
     /// Tells the replica how many bytes its disk has free. Without this call, it refuses nothing.
-    #[cfg(any(test, feature = "server"))]
-    pub(crate) fn note_free_bytes(&mut self, free: u64) {
+    #[doc(hidden)]
+    pub fn note_free_bytes(&mut self, free: u64) {
         let mut limit = free.saturating_add(self.log.written_bytes());
         // The room for a snapshot is counted already. Its file must not count again until it has replaced the old files.
         let is_compacting = self.log.beside().is_some() || self.waiting.iter().any(|write| write.snapshot.is_some());

@@ -134,8 +134,8 @@ impl<F: Files, R: Rng> Replica<F, R> {
     }
 
     /// The snapshot of [`Output::StoreSnapshot`] did not fit on the disk, and has left no file. It is taken again once there is room.
-    #[cfg(feature = "server")]
-    pub(crate) fn abandon_snapshot(&mut self) {
+    #[doc(hidden)]
+    pub fn abandon_snapshot(&mut self) {
         self.log.set_beside(None);
         self.owes_snapshot = true;
     }

@@ -14,7 +14,7 @@ const LARGEST: (usize, usize) = (8 << 20, 250_000);
 const MOST_GROWTH: u64 = 64 << 20;
 
 /// A transaction in the making.
-pub(crate) struct Draft {
+pub struct Draft {
     /// The keys as the log has them.
     original: Keyspace,
     keys: Keyspace,
@@ -29,6 +29,7 @@ pub(crate) struct Draft {
 }
 
 /// The state of a draft's writes, for [`Draft::undo`].
+#[cfg(feature = "server")]
 pub(crate) struct Savepoint {
     keys: Keyspace,
     writes: usize,
@@ -37,9 +38,11 @@ pub(crate) struct Savepoint {
 
 /// Why a draft cannot go on.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Halt {
+#[non_exhaustive]
+pub enum Halt {
     /// A key has expired by this server's clock, but not by the log's time. The keys must be read through the log.
     Overdue,
+    /// The log entry or the data would be too large.
     TooLarge,
 }
 
@@ -49,12 +52,12 @@ fn list_all() -> Vec<Call> {
 
 impl Draft {
     /// A read whose reply is a copy of all keys.
-    pub(crate) fn read() -> Transaction {
+    pub fn read() -> Transaction {
         Transaction::new(Vec::new(), list_all())
     }
 
     /// Like [`read`](Self::read), but through the log, and with a claim on the keys that this draft has used.
-    pub(crate) fn claim(&self, owner: u64, duration_ms: u64) -> Transaction {
+    pub fn claim(&self, owner: u64, duration_ms: u64) -> Transaction {
         let mut calls = list_all();
         calls.extend(Call::new(b"exists", self.used.iter().cloned().collect()));
         let claim = Some(Claim { duration_ms, is_for_all_keys: self.guard.revision.is_some() });
@@ -62,18 +65,19 @@ impl Draft {
     }
 
     /// Ends the claim of `owner` without a write.
-    pub(crate) fn release(owner: u64) -> Transaction {
+    pub fn release(owner: u64) -> Transaction {
         Transaction::default().with_guard(Guard { owner, ..Guard::default() })
     }
 
     /// Takes the replies to [`read`](Self::read), or to [`claim`](Self::claim) if `is_from_log`. Time stands still in a draft, at
     /// the moment of these replies.
-    pub(crate) fn from_replies(replies: Option<Vec<Reply>>, is_from_log: bool) -> Option<Self> {
+    pub fn from_replies(replies: Option<Vec<Reply>>, is_from_log: bool) -> Option<Self> {
         let Reply::Listing(copy) = replies?.into_iter().next()? else { return None };
         Some(Self::new(copy.keys, if is_from_log { 0 } else { copy.clock_ms }))
     }
 
     /// A new draft of the same moment.
+    #[cfg(feature = "server")]
     pub(crate) fn restart(self) -> Self {
         Self::new(self.original, self.keys.now_ms())
     }
@@ -93,15 +97,16 @@ impl Draft {
     }
 
     /// Takes over a key that the client watches. Returns whether it is unchanged.
+    #[cfg(feature = "server")]
     pub(crate) fn watch(&mut self, watch: &Watch) -> Result<bool, Halt> {
         self.use_key(&watch.key)?;
         Ok(!watch.has_changed(&self.original))
     }
 
-    /// Carries out a command on the copy. After [`Halt::TooLarge`], the caller must [`undo`](Self::undo) it.
+    /// Carries out a command on the copy. After [`Halt::TooLarge`], the caller must `undo` it.
     ///
     /// `KEYS` and `SCAN` report their work to `may_spend`. If that returns false, the caller must drop the reply.
-    pub(crate) fn run(&mut self, call: Call, may_spend: &dyn Fn(u64) -> bool) -> Result<Reply, Halt> {
+    pub fn run(&mut self, call: Call, may_spend: &dyn Fn(u64) -> bool) -> Result<Reply, Halt> {
         call.keys().try_for_each(|key| self.use_key(key))?;
         let (before, clock_ms) = ((self.keys.revision(), self.keys.len()), self.now_ms());
         let reply =
@@ -165,27 +170,31 @@ impl Draft {
         Ok(())
     }
 
+    #[cfg(feature = "server")]
     pub(crate) fn savepoint(&self) -> Savepoint {
         Savepoint { keys: self.keys.clone(), writes: self.writes.len(), replies: self.guard.replies }
     }
 
     /// Takes back the writes since `savepoint`. The reads stay guarded, since they led here.
+    #[cfg(feature = "server")]
     pub(crate) fn undo(&mut self, savepoint: Savepoint) {
         (self.keys, self.guard.replies) = (savepoint.keys, savepoint.replies);
         self.writes.truncate(savepoint.writes);
     }
 
     /// The keys that commands have named or listed, in their order.
+    #[cfg(feature = "server")]
     pub(crate) fn used_keys(&self) -> impl Iterator<Item = &Bytes> {
         self.used.iter()
     }
 
-    pub(crate) fn has_writes(&self) -> bool {
+    /// Whether a command has changed something.
+    pub fn has_writes(&self) -> bool {
         !self.writes.is_empty()
     }
 
     /// The transaction of the writes. It ends the claim of `owner`.
-    pub(crate) fn commit(&self, owner: u64) -> Transaction {
+    pub fn commit(&self, owner: u64) -> Transaction {
         let revision = self.original.revision();
         let watch = |key: &Bytes| Watch { key: key.clone(), revision, existed: self.original.get(key).is_some() };
         Transaction::new(self.used.iter().map(watch).collect(), self.writes.clone())

@@ -6,7 +6,6 @@
 //! The log holds commands as clients sent them. So all servers must understand them alike: a new command, or a change to what
 //! one does, needs a new version of the entry and of the peers' handshake.
 
-#[cfg(feature = "server")]
 mod draft;
 mod expiry;
 mod guard;
@@ -21,16 +20,15 @@ pub(crate) mod table;
 #[cfg(test)]
 mod tests;
 
+// For the simulator, which runs scripts without Lua.
+#[doc(hidden)]
+pub use draft::{Draft, Halt};
 pub(crate) use guard::Guard;
 pub use listing::Listing;
 pub use reply::Reply;
 use table::DataCommand;
 #[cfg(feature = "server")]
-pub(crate) use {
-    draft::{Draft, Halt},
-    numbers::integer,
-    pattern::matches,
-};
+pub(crate) use {numbers::integer, pattern::matches};
 
 use crate::bytes::Bytes;
 use crate::codec::{Malformed, Reader, Write};
