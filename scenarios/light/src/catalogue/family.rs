@@ -53,6 +53,9 @@ impl Family {
         .with_late_messages(&S::late_messages());
         if features.is_none() {
             scenario = scenario.with_long_runs(S::LONG_ONE_IN);
+            if S::HAS_FAULT_POINTS {
+                scenario = scenario.with_buggify();
+            }
         }
         // A scenario reaches all rare states only if it tests all features and draws the cluster size.
         if features.is_none() && draws_cluster {

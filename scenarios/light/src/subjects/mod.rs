@@ -70,6 +70,9 @@ pub trait CatalogueSubject: Subject + 'static {
     /// many events as ten others.
     const LONG_ONE_IN: u64 = 0;
 
+    /// Whether the subject has [fault points](sim::buggify). Only the swarm enables them.
+    const HAS_FAULT_POINTS: bool = false;
+
     /// The focuses that the subject supports. It takes no part in scenarios that have another focus.
     const FOCUSES: &'static [Focus];
 

@@ -10,6 +10,7 @@ use super::disk_handovers::DiskHandovers;
 use super::expectations::Expectation;
 use super::limits::Limits;
 use super::open_proposals::OpenProposals;
+use super::refusals::REFUSALS;
 use super::settings::Settings;
 use super::shadow::Shadow;
 use super::snapshot_rate::SnapshotRate;
@@ -36,7 +37,7 @@ const LARGE_NUMBERS: About = About {
 
 /// Two checkers of `sim` that a subject must ask for, and then its own.
 pub(super) const CHECKERS: &[About] =
-    &[LEADER_DUTIES, STRANDED_REQUESTS, FOLLOWERS, DISK_HANDOVERS, LAST_OUTCOMES, CONFIGURED, LARGE_NUMBERS];
+    &[LEADER_DUTIES, STRANDED_REQUESTS, FOLLOWERS, DISK_HANDOVERS, LAST_OUTCOMES, CONFIGURED, LARGE_NUMBERS, REFUSALS];
 
 /// True for one start in five. `jitter` is a copy of the core's random numbers, so the core keeps them. The remainder is
 /// independent of the timeout that the core makes of the first one.

@@ -116,6 +116,14 @@ impl RaftDisk {
 impl Disk for RaftDisk {
     type Write = Write;
 
+    const HAS_COMPOUND_WRITES: bool = true;
+
+    /// A chunk that continues a snapshot from the leader.
+    fn is_compound(write: &Write) -> bool {
+        let Write::Persist(write) = write else { return false };
+        matches!(write.snapshot.as_deref(), Some(SnapshotWrite::Chunk { offset: 1.., .. }))
+    }
+
     #[inline]
     fn write(&mut self, write: &Write) {
         let write = match write {

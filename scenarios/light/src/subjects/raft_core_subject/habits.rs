@@ -14,6 +14,8 @@ const HINT_EVERY: usize = 16;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Habits {
+    /// At a fault point, it gives the core invalid settings or input.
+    may_err: bool,
     /// It collects proposals while its disk is busy, and gives them to the core together.
     batches: bool,
     batch: Vec<(ProposalId, Command)>,
@@ -46,7 +48,13 @@ impl Habits {
         if let Some((_, received)) = restored.staged.as_mut().filter(|_| loses_half) {
             *received /= 2;
         }
-        Self { batches, loads_late, loses_snapshot, hints, ..Self::default() }
+        Self { may_err: true, batches, loads_late, loses_snapshot, hints, ..Self::default() }
+    }
+
+    /// Called at the start, and at each deadline.
+    #[inline]
+    pub(super) fn errs(&self) -> bool {
+        self.may_err && sim::buggify("invalid input")
     }
 
     /// Returns the input for a proposal, or `None` if it waits for the next batch.

@@ -13,6 +13,7 @@ mod members;
 mod messages;
 mod open_proposals;
 mod plans;
+mod refusals;
 mod settings;
 mod shadow;
 mod snapshot;
@@ -128,6 +129,9 @@ impl Subject for RaftCore {
         let config = setup.settings.config(&setup);
         let mut restored = disk.restored();
         let habits = Habits::draw(&setup, &mut restored);
+        if habits.errs() {
+            refusals::check_start(&config, &restored, &setup.jitter)?;
+        }
         let audit = Audit::draw(&setup, &config, &restored);
         let raft = Raft::new(&config, restored, Time(setup.now_ns), setup.jitter).map_err(|error| error.to_string())?;
         let mut snapshots = SnapshotStore::default();
@@ -186,6 +190,9 @@ impl Subject for RaftCore {
         }
         if matches!(input, Input::DeadlineReached) {
             self.habits.hint(&self.raft, self.last_durable, &mut self.inputs);
+            if self.habits.errs() {
+                refusals::check(&mut self.raft, Time(now_ns), self.last_asked, out);
+            }
         }
         match self.core_input(input) {
             Some(input) => self.step_core(Time(now_ns), input, out),

@@ -14,6 +14,7 @@ impl CatalogueSubject for RaftCore {
     const ABOUT: &'static str = "the Raft of this project, with the key-value map on top";
     const FOCUSES: &'static [Focus] = Focus::ALL;
     const LONG_ONE_IN: u64 = 150;
+    const HAS_FAULT_POINTS: bool = true;
     const REACHES: &'static [Mark] = Mark::ALL;
 
     fn late_messages() -> Vec<(u8, Moment)> {
