@@ -37,8 +37,8 @@ pub(crate) struct RunSource {
     pub(crate) has_fault_points: bool,
     /// About one in so many plans is [long](crate::Scenario::with_long_runs), or none if this is 0.
     pub(crate) long_one_in: u64,
-    /// True if the scenario has crashes.
-    may_crash: bool,
+    /// The classes of faults that the scenario was made with.
+    faults: Vec<FaultClass>,
     /// True if even a short campaign must exercise all features.
     pub(crate) needs_all_features: bool,
     /// `None` unless the user has said that runs [can be copied](crate::Scenario::with_copies).
@@ -74,7 +74,7 @@ impl AnyScenario {
                 liveness: (false, None),
                 has_fault_points: false,
                 long_one_in: 0,
-                may_crash: faults.contains(&FaultClass::Crash),
+                faults: faults.to_vec(),
                 needs_all_features: subject.is_machine,
                 with_copies: None,
             },
@@ -188,7 +188,7 @@ impl RunSource {
     pub(crate) fn plan(&self, seed: u64) -> AnyPlan {
         let mut choice = Choices::new(seed).plan();
         let mut plan = Plan { engine: self.engine, ..(self.draw)(&mut choice) };
-        if self.subject.has_compound_writes && self.may_crash {
+        if self.subject.has_compound_writes && self.faults.contains(&FaultClass::Crash) {
             add_compound_crashes(&mut plan, &mut choice);
         }
         if let Engine::Pct(pct) = self.engine {
@@ -205,7 +205,7 @@ impl RunSource {
         if self.has_long_runs() && choice.below(self.long_one_in) == 0 && plan.settings.is_bounded() {
             let timeouts_ns = self.timeout_ns.or(plan.heal.as_ref().map(|heal| heal.election_timeout_ns));
             let timeout_ns = timeouts_ns.map_or(plan.duration_ns / 10, |(_, longest_ns)| longest_ns);
-            lengthen(&mut plan, timeout_ns, self.may_crash, &mut choice);
+            lengthen(&mut plan, timeout_ns, &self.faults, &mut choice);
         }
         plan.remove_needless_clients();
         plan
