@@ -6,7 +6,7 @@ use kvstore::{Answer, Bytes, Condition, Operation};
 use sim::linearizability::{Access, Outcome, Value as InHistory, Verb};
 use sim::{Choice, RequestId};
 
-use super::{drill, script};
+use super::{drill, operation_model, script};
 use crate::kv::{ReadPath, Value};
 use crate::subjects::raft_core_subject::Settings;
 
@@ -61,6 +61,9 @@ impl Asked {
 
     /// Draws the next request of a client.
     pub(super) fn draw(settings: &Settings, request: RequestId, choice: &mut Choice) -> Self {
+        if settings.sessions && script::is_upgraded(settings) && request.number > 1 && choice.below(4) == 0 {
+            return Self { request, wish: script::draw(request, choice) };
+        }
         if settings.sessions {
             return Self::draw_in_session(settings, request, choice);
         }
@@ -69,7 +72,7 @@ impl Asked {
             let view = || Wish::Operate { operation: Operation::View { key: name(0) }, place: Place::Outside };
             return Self {
                 request,
-                wish: if choice.below(4) == 0 { view() } else { script::wish(&drill::draw(choice)) },
+                wish: if choice.below(4) == 0 { view() } else { script::draw_wish(&drill::draw(choice), choice) },
             };
         }
         if script::is_upgraded(settings) && choice.below(2) == 0 {
@@ -79,11 +82,7 @@ impl Asked {
         let value: Bytes = Value::of_request(request).as_str().into();
         let through_log = |operation| Wish::Operate { operation, place: Place::Outside };
         let wish = match choice.below(16) {
-            // A session that does not expire during the run, so that its commands are always carried out.
-            14 => through_log(Operation::OpenSession {
-                client: lasting(request.client),
-                expires_after_ms: LASTING_SESSION_MS,
-            }),
+            14 => through_log(open_lasting(request.client)),
             15 => Wish::Operate { operation: Operation::Insert { key: name(number), value }, place: Place::IfOpen },
             12 => through_log(Operation::OpenSession {
                 client: request.client.into(),
@@ -95,8 +94,8 @@ impl Asked {
             4 => through_log(Operation::Delete { key: name(number) }),
             5 if settings.reads => Wish::Read { key: number, path: ReadPath::ReadIndex },
             6 if settings.reads => Wish::Read { key: number, path: ReadPath::Lease },
-            7 | 13 => Wish::Operate { operation: unchecked_operation(number, value, choice), place: Place::IfOpen },
-            8 => through_log(unchecked_operation(number, value, choice)),
+            7 | 13 => Wish::Operate { operation: other_operation(number, value, choice), place: Place::IfOpen },
+            8 => through_log(other_operation(number, value, choice)),
             _ => through_log(Operation::View { key: name(number) }),
         };
         Self { request, wish }
@@ -108,7 +107,7 @@ impl Asked {
         let RequestId { client, number } = request;
         let key = choice.below(settings.keys);
         let value: Bytes = Value::of_request(request).as_str().into();
-        let open = Operation::OpenSession { client: lasting(client), expires_after_ms: LASTING_SESSION_MS };
+        let open = open_lasting(client);
         let drawn = choice.below(16);
         // A recent request of this client: sometimes the key still has its value.
         let earlier = RequestId { client, number: number.saturating_sub(1 + choice.below(3) as u32) };
@@ -143,6 +142,15 @@ impl Asked {
         matches!(self.wish, Wish::Operate { place: Place::Inside, .. })
     }
 
+    /// The request as text for the subject's own models. `None` if they do not know it.
+    pub(super) fn model_input(&self) -> Option<String> {
+        match (script::of(&self.wish), &self.wish) {
+            (Some(script), _) => Some(script.trim_start_matches(script::EVAL).to_owned()),
+            (None, Wish::Operate { operation, .. }) => operation_model::input(operation),
+            (None, Wish::Read { .. }) => None,
+        }
+    }
+
     /// The request in the terms of the linearizability checker. `None` if the checker does not know the operation.
     pub(super) fn access(&self) -> Option<Access> {
         let (key, verb) = match &self.wish {
@@ -173,6 +181,11 @@ pub(super) fn lasting(client: u16) -> u64 {
     u64::from(client) + (1 << 32)
 }
 
+/// Opens a session that does not expire during the run, so that its commands are always carried out.
+pub(super) fn open_lasting(client: u16) -> Operation {
+    Operation::OpenSession { client: lasting(client), expires_after_ms: LASTING_SESSION_MS }
+}
+
 /// The server's key for the checkers' key `key`.
 pub(super) fn name(key: u64) -> Bytes {
     key.to_string().as_str().into()
@@ -183,10 +196,11 @@ fn number_of(key: &[u8]) -> u64 {
     std::str::from_utf8(key).ok().and_then(|text| text.parse().ok()).unwrap_or(u64::MAX)
 }
 
-/// Draws an operation that the checkers do not know. Its key is not used by any operation that they know.
-fn unchecked_operation(number: u64, value: Bytes, choice: &mut Choice) -> Operation {
-    let key: Bytes = format!("beside {number}").as_str().into();
-    match choice.below(6) {
+/// Draws an operation for which the simulator has no verb. Most of these have [a model of their own](operation_model).
+fn other_operation(number: u64, value: Bytes, choice: &mut Choice) -> Operation {
+    let key: Bytes = format!("{} {}", operation_model::PREFIX, number % 2).as_str().into();
+    match choice.below(10) {
+        6 => Operation::CloseSession,
         // A server gets a new address.
         5 => Operation::Introduce {
             server: 1 + number % 7,
@@ -201,7 +215,10 @@ fn unchecked_operation(number: u64, value: Bytes, choice: &mut Choice) -> Operat
         0 => Operation::Remove { keys: vec![key] },
         1 => Operation::Append { key, value },
         2 => Operation::CompareAndSet { key, expected: None, value },
-        _ => Operation::Put { key, value, condition: Condition::IfPresent, wants_old: true },
+        _ => {
+            let condition = *choice.pick(&[Condition::Always, Condition::IfAbsent, Condition::IfPresent]);
+            Operation::Put { key, value, condition, wants_old: choice.below(2) == 0 }
+        }
     }
 }
 

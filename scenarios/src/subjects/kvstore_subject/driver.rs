@@ -18,6 +18,9 @@ use crate::subjects::raft_core_subject::{changes_between, core_id, membership, r
 /// The number of answers that a client confirms together.
 const CONFIRMED_TOGETHER: u64 = 2;
 
+/// Marks the id of a request that only opens a session. No client waits for its answer.
+const OPENING: u64 = 1 << 59;
+
 /// After so many requests, a client that has a session opens only short ones.
 const EARLY_REQUESTS: u64 = 60;
 const SHORT_SESSION_MS: u64 = 2_000;
@@ -45,6 +48,7 @@ impl Kvstore {
             Input::Receive { from, message } => return self.receive(clock, from, &Envelope::open(&message), out),
             Input::Request { id, command } => return self.take_request(clock, number(id), command, out),
             Input::Operate { operation: Operation::TransferLeadership { to } } => {
+                self.asked_transfers += 1;
                 ReplicaInput::TransferLeadership { to: core_id(to) }
             }
             Input::Operate { operation: Operation::ChangeMembership { voters, learners } } => {
@@ -127,7 +131,13 @@ impl Kvstore {
                 self.replica.submit(clock, id, trace, Task::Command(stamp, operation), &mut self.outputs);
             }
             Some(request) => return Some(ReplicaInput::Request { id, request }),
-            None => out.respond(request_id(id), Response::NoEffect),
+            None => {
+                out.respond(request_id(id), Response::NoEffect);
+                // As a client library would, once it hears that.
+                let operation = command::open_lasting(request_id(id).client);
+                let request = Request::Command { stamp: None, trace: 0, operation };
+                return Some(ReplicaInput::Request { id: id | OPENING, request });
+            }
         }
         None
     }
@@ -135,6 +145,7 @@ impl Kvstore {
     fn pursue_script(&mut self, clock: Clock, id: u64, next: Next, out: &mut impl Outputs<Self>) {
         match next {
             Next::Submit(trace, task) => self.replica.submit(clock, id, trace, task, &mut self.outputs),
+            Next::NoEffect => out.respond(request_id(id), Response::NoEffect),
             Next::Answer(text) => {
                 out.exercised(
                     if text == script::CONFLICT { Feature::WatchConflict } else { Feature::Transaction } as u8
@@ -180,7 +191,11 @@ impl Kvstore {
         let trace = asked.digest();
         let (client, sequence) = (asked.request.client, u64::from(asked.request.number) + 1);
         Some(match asked.wish {
-            Wish::Read { key, path } => Request::Read { query: Query::Get(command::name(key)), mode: read_mode(path) },
+            Wish::Read { key, path } => {
+                let (key, other) = (command::name(key), command::name(key + 1));
+                let query = if sequence.is_multiple_of(4) { Query::Values(vec![other, key]) } else { Query::Get(key) };
+                Request::Read { query, mode: read_mode(path) }
+            }
             Wish::Operate { mut operation, place } => {
                 // Long sessions would pile up in a long run.
                 if let Verb::OpenSession { client: name, expires_after_ms } = &mut operation
@@ -219,6 +234,11 @@ impl Kvstore {
         match output {
             Output::Send { to, message } => self.send(to, &encode_message(&message), out),
             Output::Write(batch) => self.write(batch, out),
+            Output::StoreSnapshot { .. } if sim::buggify("snapshot does not fit") => {
+                self.free_space.fill(self.clock.now.0);
+                self.replica.abandon_snapshot();
+                self.replica.note_free_bytes(0);
+            }
             Output::StoreSnapshot { last, machine } => self.threads.store_later(last, machine),
             Output::Answer { id: OPERATION, outcome } => {
                 if outcome == Outcome::Changed {
@@ -226,10 +246,14 @@ impl Kvstore {
                 }
                 out.end_operation();
             }
+            Output::Answer { id, .. } if id & OPENING != 0 => {}
             Output::Answer { id, outcome } => {
                 self.scripts.forget(id);
                 if matches!(&outcome, Outcome::Done { answer: Answer::SessionExpired, .. }) {
                     out.exercised(Feature::SessionExpired as u8);
+                }
+                if matches!(&outcome, Outcome::Refused(reason) if reason.contains("disk is full")) {
+                    out.exercised(Feature::FullDisk as u8);
                 }
                 match response(outcome) {
                     Some(response) => out.respond(request_id(id), response),
@@ -248,8 +272,11 @@ impl Kvstore {
                 self.has_stopped = true;
             }
             Output::Stop(reason) => out.stop(reason),
-            Output::TransferEnded { .. } => out.end_operation(),
-            Output::RoleChanged { .. } | Output::FollowerLostLog { .. } => {}
+            Output::TransferEnded { .. } if self.asked_transfers > 0 => {
+                self.asked_transfers -= 1;
+                out.end_operation();
+            }
+            Output::TransferEnded { .. } | Output::RoleChanged { .. } | Output::FollowerLostLog { .. } => {}
         }
     }
 
@@ -268,7 +295,8 @@ impl Kvstore {
             }
         }
         self.threads.begin_batch(&batch);
-        batch.cleanup.extend(self.greetings.as_mut().and_then(|greetings| greetings.store()));
+        let batches = self.replica.batches();
+        batch.cleanup.extend(self.greetings.as_mut().and_then(|greetings| greetings.store(batches)));
         out.write(Write::of_batch(self.replica.raft().id().0, batch));
     }
 
@@ -296,6 +324,9 @@ fn response(outcome: Outcome) -> Option<Response<Answer>> {
         Outcome::Done { answer, index } => Response::Done { answer, index: Some(index.0) },
         Outcome::Found(QueryAnswer::Value(value)) => {
             Response::Done { answer: value.map_or(Answer::NotFound, Answer::Value), index: None }
+        }
+        Outcome::Found(QueryAnswer::Values(mut values)) => {
+            return response(Outcome::Found(QueryAnswer::Value(values.pop()?)));
         }
         Outcome::NotLeader { leader } => Response::NotLeader { leader: leader.map(sim_id) },
         Outcome::Found(_) | Outcome::Changed | Outcome::Again(_) | Outcome::Refused(_) => Response::NoEffect,

@@ -86,14 +86,15 @@ impl Greetings {
         if let Some(cluster) = machine.cluster() {
             self.is_dirty |= self.registry.set_cluster(cluster);
         }
+        self.is_dirty |= machine.has_transactions() && self.registry.set_has_transactions();
         if raft.membership_index() <= raft.last_applied() {
             let members = raft.membership().members().iter().map(|member| member.id.0).collect();
             self.is_dirty |= self.registry.follow_members(raft.membership_index().0, members);
         }
     }
 
-    /// Called for each batch. Returns the write of the registry, if that has changed.
-    pub(super) fn store(&mut self) -> Option<FileOperation> {
+    /// Called for each batch, with the number of all batches of the log. Returns the write of the registry, if that has changed.
+    pub(super) fn store(&mut self, log_batches: u64) -> Option<FileOperation> {
         self.batches += 1;
         if self.batches.is_multiple_of(RENEW_EVERY) {
             self.registry.renew();
@@ -101,6 +102,7 @@ impl Greetings {
             return None;
         }
         self.is_dirty = false;
+        self.registry.set_batches(log_batches);
         let data = self.writing.insert(self.registry.to_json().into_bytes().into()).clone();
         Some(FileOperation::Write { file: REGISTRY_FILE, offset: 0, data })
     }
@@ -159,6 +161,14 @@ impl Greetings {
                 self.registry.cluster().map(|_| Identity { cluster: Some(ClusterId(0)), ..said.clone() }),
             ),
         ];
+        // But it may come back on an empty directory, once it is removed and added again.
+        let (mut later, mut members) = (self.registry.clone(), self.registry.members().clone());
+        if members.remove(&peer) {
+            later.follow_members(u64::MAX - 1, members);
+            later.follow_members(u64::MAX, self.registry.members().clone());
+            let refused = |objection| format!("it would refuse server {peer} after its replacement: {objection:?}");
+            later.judge(peer, &started(other(), false), true).map_err(refused)?;
+        }
         let is_accepted = |impostor: &Identity| self.registry.judge(peer, impostor, true).is_ok();
         match impostors.iter().find(|(_, impostor)| impostor.as_ref().is_some_and(is_accepted)) {
             Some((place, _)) => Err(format!("it would accept server {peer} {place}")),

@@ -9,8 +9,11 @@ mod drill;
 mod drill_model;
 mod driver;
 mod envelope;
+mod eval;
+mod free_space;
 mod greetings;
 mod leftovers;
+mod operation_model;
 mod plans;
 mod restore_test;
 mod script;
@@ -44,6 +47,7 @@ pub use self::command::{Asked, Place, Wish};
 use self::disk::identify;
 pub use self::disk::{ByteDisk, Write};
 use self::envelope::Envelope;
+use self::free_space::FreeSpace;
 use self::greetings::Greetings;
 use self::script::Scripts;
 use self::session_audit::SessionAudit;
@@ -102,6 +106,7 @@ features! {
     WrongClock "steps_with_wrong_clocks",
     TimeSetBack "times_set_back",
     Greeting "greetings",
+    FullDisk "writes_refused_for_space",
 }
 
 /// A simulated server.
@@ -109,6 +114,9 @@ features! {
 pub struct Kvstore {
     replica: Replica<ShortReads<MemoryFiles>, Choice>,
     threads: Threads,
+    free_space: FreeSpace,
+    /// The transfers that operators wait for. A server with a full disk also begins some by itself.
+    asked_transfers: u32,
     /// New voters join as learners, and are promoted once they have caught up.
     promotes: bool,
     /// The disk has lost durable entries. Then the server is right to stop when the leader notices.
@@ -164,11 +172,8 @@ impl Subject for Kvstore {
             recover(&ShortReads::of(disk.found()), config.id.0, SEGMENT_BYTES).map_err(|error| error.to_string())?;
         let (torn_tail, segments) = (recovered.report.torn.is_some(), recovered.report.segments);
         // Backups are tested only in some starts, because that takes longer than the start itself.
-        let mut restore = None;
-        if recovered.report.batches % 8 == 1 {
-            let recovered = recover(disk.found(), config.id.0, SEGMENT_BYTES).map_err(|error| error.to_string())?;
-            restore = Some(restore_test::test_restore(recovered));
-        }
+        let restore =
+            (recovered.report.batches % 8 == 1).then(|| restore_test::test_restore(disk.found(), config.id.0));
         let snapshots = setup.settings.snapshots;
         if snapshots.is_some() && recovered.report.batches % 4 == 2 {
             let files = leftovers::added_to(disk.found(), recovered);
@@ -189,7 +194,8 @@ impl Subject for Kvstore {
             cache.carry_out(&FileOperation::Write { file, offset: 0, data: bytes.into() });
         }
         let run = script::is_upgraded(setup.settings).then(|| setup.jitter.below(1 << 62));
-        let wall_clock = WallClock::draw(&mut setup.jitter, run.is_some());
+        let source_errs = run.is_some() && setup.settings.election_timeout_ms.1.is_multiple_of(6);
+        let wall_clock = WallClock::draw(&mut setup.jitter, run.is_some(), source_errs);
         let mut replica =
             Replica::new(&config, policy, recovered, ShortReads::of(cache), Time(setup.now_ns), setup.jitter)
                 .map_err(|error| error.to_string())?;
@@ -217,6 +223,8 @@ impl Subject for Kvstore {
             named_at: None,
             replica,
             threads: Threads::default(),
+            asked_transfers: 0,
+            free_space: FreeSpace::new(setup.settings.election_timeout_ms.0 * 1_000_000),
             promotes: setup.settings.promotes,
             has_lost_entries: disk.has_lost_entries(),
             has_stopped: false,
@@ -267,20 +275,25 @@ impl Subject for Kvstore {
             Some(Err(problem)) => out.violate(checkers::BACKUPS.name, problem),
             None => {}
         }
+        let has_written = matches!(input, Input::Written);
+        if let Some(bytes) = self.free_space.measure(now_ns, has_written, self.replica.batches() / 8) {
+            self.replica.note_free_bytes(bytes);
+        }
         // Not in the step that applied the last entry: the checkers must see an entry before compaction removes it.
-        if !matches!(input, Input::Written) {
+        if !has_written {
             self.store_snapshot(out);
         }
         let (wall_ms, right_ms) = self.wall_clock.read(now_ns);
         let clock = Clock { now: Time(now_ns), wall_ms };
         (self.clock, self.is_clock_wrong) = (clock, wall_ms != right_ms);
         let (next_expiry_ms, log_time_ms) = (self.machine().next_expiry_ms(), self.machine().now_ms());
+        // Before the input, so that clients cannot take all room for uncommitted entries.
+        if self.is_upgraded {
+            self.replica.allow_scripts(clock);
+        }
         if let Some(input) = self.replica_input(clock, input, out) {
             self.replica.step(clock, input, &mut self.outputs);
             self.name_cluster();
-        }
-        if self.is_upgraded {
-            self.replica.allow_scripts(clock);
         }
         self.flush(clock, out);
         if self.threads.races_with_removal() {
@@ -325,20 +338,22 @@ impl Subject for Kvstore {
     }
 
     fn model_input(command: &Asked) -> Option<String> {
-        script::of(&command.wish).map(str::to_owned)
+        command.model_input()
     }
 
     fn model_output(answer: &Answer) -> Option<String> {
-        Some(match answer {
-            Answer::Value(text) => String::from_utf8_lossy(text).into_owned(),
-            other => other.to_string(),
-        })
+        Some(operation_model::output(answer))
     }
 
     fn check_model(history: &[Op<String, String>]) -> Verdict {
-        match history.first() {
-            Some(op) if drill::is_drill(&op.input) => drill_model::check_drills(history),
-            _ => script_model::check_scripts(history),
+        if history.first().is_some_and(|op| drill::is_drill(&op.input)) {
+            return drill_model::check_drills(history);
+        }
+        let is_operation = |input: &str| input.starts_with(operation_model::PREFIX);
+        let scripts = check_part(history, |input| !is_operation(input), script_model::check_scripts);
+        match (scripts, check_part(history, is_operation, operation_model::check_operations)) {
+            (scripts @ Verdict::Violated(_), _) | (scripts, Verdict::Linearizable) => scripts,
+            (_, operations) => operations,
         }
     }
 
@@ -410,6 +425,21 @@ impl Subject for Kvstore {
         let progress = self.replica.raft().progress();
         progress.map(|(id, progress)| (sim_id(id), progress.match_index().0, progress.next_index().0))
     }
+}
+
+/// Checks the requests whose input `is_part`. The verdict names them by their places in the whole `history`.
+fn check_part(
+    history: &[Op<String, String>],
+    is_part: impl Fn(&str) -> bool,
+    check: fn(&[Op<String, String>]) -> Verdict,
+) -> Verdict {
+    let (places, part): (Vec<usize>, Vec<_>) =
+        history.iter().cloned().enumerate().filter(|(_, op)| is_part(&op.input)).unzip();
+    let mut verdict = check(&part);
+    if let Verdict::Violated(stuck) = &mut verdict {
+        stuck.linearized.iter_mut().chain([&mut stuck.unplaced]).for_each(|place| *place = places[*place]);
+    }
+    verdict
 }
 
 fn is_snapshot(file: FileName) -> bool {

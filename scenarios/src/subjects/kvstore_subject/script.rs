@@ -8,10 +8,13 @@ use kvstore::transaction::{Call, Reply, Transaction, Watch};
 use sim::{Choice, RequestId};
 
 use super::command::{Place, Wish};
+use super::eval::{Eval, Step};
 use crate::subjects::raft_core_subject::Settings;
 
 /// [`Wish`] is public and cannot get another variant. So a script travels as an update of this key, which no server sees.
 const CARRIER: &str = "redis script";
+/// Begins a script that runs [like Lua](Eval). The models do not see this word.
+pub(super) const EVAL: &str = "EVAL ";
 /// The time to live of keys that outlast every run, in ms.
 pub(super) const LASTING_MS: u64 = 1 << 50;
 /// The answer to a script whose watched key has changed.
@@ -19,7 +22,7 @@ pub(super) const CONFLICT: &str = "conflict";
 /// A script that begins with `WATCH` runs this many commands first, and the others as a second transaction.
 const BEFORE_MULTI: usize = 2;
 
-/// Whether servers forward, and clients without sessions send scripts. The other runs stand for clusters that still have an
+/// Whether servers forward, and clients send scripts. The other runs stand for clusters that still have an
 /// older member.
 pub(super) fn is_upgraded(settings: &Settings) -> bool {
     settings.keys.is_multiple_of(3)
@@ -31,7 +34,7 @@ pub(super) fn draw(request: RequestId, choice: &mut Choice) -> Wish {
     let (key, other) = (format!("{one}{pair}"), format!("{other}{pair}"));
     let value = u64::from(request.number) * 100_000 + u64::from(request.client) * 1_000;
     let ms = *choice.pick(&[3, 40, 500, LASTING_MS]);
-    let script = match choice.below(12) {
+    let script = match choice.below(13) {
         0 => format!("SET {key} {value}; SET {other} {value}"),
         1 | 2 => format!("PSETEX {key} {ms} {value}"),
         3 => format!("INCRBY {key} 1; INCRBY {other} -1"),
@@ -39,13 +42,18 @@ pub(super) fn draw(request: RequestId, choice: &mut Choice) -> Wish {
         5 => format!("PERSIST {key}; GETDEL {other}"),
         6 => format!("SETNX {key} {value}; PTTL {key}"),
         7 | 8 => format!("WATCH {key}; GET {key}; GET {key}; SET {other} {value}"),
+        9 => return wish(&format!("{EVAL}KEYS [ab]{pair}; SET {key} {value}")),
         _ => format!("GET {key}; PTTL {key}; GET {other}"),
     };
-    wish(&script)
+    draw_wish(&script, choice)
 }
 
-/// The wish that carries `script`.
-pub(super) fn wish(script: &str) -> Wish {
+/// The wish that carries `script`, sometimes after [`EVAL`].
+pub(super) fn draw_wish(script: &str, choice: &mut Choice) -> Wish {
+    if !script.contains("WATCH") && choice.below(3) == 0 { wish(&format!("{EVAL}{script}")) } else { wish(script) }
+}
+
+fn wish(script: &str) -> Wish {
     Wish::Operate { operation: Operation::Update { key: CARRIER.into(), value: script.into() }, place: Place::Outside }
 }
 
@@ -59,7 +67,7 @@ pub(super) fn of(wish: &Wish) -> Option<&str> {
     }
 }
 
-/// The scripts with `WATCH` that are under way at one server, by request id. A real server keeps this in the client's connection.
+/// The scripts of several tasks that are under way at one server, by request id. A real server keeps this in the client's connection.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Scripts(BTreeMap<u64, Stage>);
 
@@ -67,6 +75,7 @@ pub(super) struct Scripts(BTreeMap<u64, Stage>);
 enum Stage {
     Watching { trace: u64, calls: Vec<Call> },
     Executing { earlier: Vec<Reply> },
+    Evaluating(Eval),
 }
 
 /// What a script needs next.
@@ -74,6 +83,7 @@ pub(super) enum Next {
     /// A task for the replica, with its trace.
     Submit(u64, Task),
     Answer(String),
+    NoEffect,
 }
 
 /// The bytes that a word of a script stands for: `@N` for so many letters, and any other word for itself.
@@ -94,8 +104,13 @@ impl Scripts {
             let mut words = line.split(' ');
             Call::new(words.next().unwrap_or_default().as_bytes(), words.map(|word| argument(word).into()).collect())
         };
-        match script.split("; ").map(call).collect::<Result<Vec<_>, _>>() {
+        let evaluated = script.strip_prefix(EVAL);
+        match evaluated.unwrap_or(script).split("; ").map(call).collect::<Result<Vec<_>, _>>() {
             Err(error) => Next::Answer(text(&error)),
+            Ok(calls) if evaluated.is_some() => {
+                let (eval, step) = Eval::begin(trace, calls);
+                self.evaluate(id, eval, step)
+            }
             Ok(calls) if calls.len() > BEFORE_MULTI && calls[0].name() == "watch" => {
                 // The read may go through the log. The checkers must not take its entry for that of the request.
                 let next = submit(trace | 1 << 62, Vec::new(), &calls[..BEFORE_MULTI]);
@@ -109,6 +124,10 @@ impl Scripts {
     /// Takes the replies to the latest task of a script.
     pub(super) fn go_on(&mut self, id: u64, replies: Option<Vec<Reply>>) -> Next {
         let all = match (self.0.remove(&id), replies) {
+            (Some(Stage::Evaluating(mut eval)), replies) => {
+                let step = eval.go_on(replies);
+                return self.evaluate(id, eval, step);
+            }
             (_, None) => return Next::Answer(CONFLICT.to_owned()),
             (Some(Stage::Watching { trace, calls }), Some(mut earlier)) => {
                 let watches = Watch::from_reply(&calls[0], &std::mem::replace(&mut earlier[0], Reply::OK));
@@ -118,13 +137,28 @@ impl Scripts {
             (Some(Stage::Executing { earlier }), Some(replies)) => [earlier, replies].concat(),
             (None, Some(replies)) => replies,
         };
-        Next::Answer(all.iter().map(text).collect::<Vec<_>>().join("; "))
+        answer(&all)
+    }
+
+    fn evaluate(&mut self, id: u64, eval: Eval, step: Step) -> Next {
+        match step {
+            Step::Submit(trace, transaction) => {
+                self.0.insert(id, Stage::Evaluating(eval));
+                Next::Submit(trace, Task::Transaction(transaction.into()))
+            }
+            Step::Answer(replies) => answer(&replies),
+            Step::NoEffect => Next::NoEffect,
+        }
     }
 
     /// Forgets a request that has ended without replies.
     pub(super) fn forget(&mut self, id: u64) {
         self.0.remove(&id);
     }
+}
+
+fn answer(replies: &[Reply]) -> Next {
+    Next::Answer(replies.iter().map(text).collect::<Vec<_>>().join("; "))
 }
 
 fn text(reply: &Reply) -> String {

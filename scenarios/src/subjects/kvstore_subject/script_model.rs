@@ -35,16 +35,16 @@ struct Step {
     numbers: Vec<i64>,
 }
 
-/// A reply as a number. `None` stands for `nil` and `OK`.
+/// A reply as a number. `None` stands for `nil` and `OK`. A list of keys has a bit for each side.
 type Said = Option<i64>;
 
 impl Step {
     /// Parses one command of a script before the history is checked: a name, a key, then numbers.
-    /// A key is a side and the number of a pair: `b3` is side 1 of pair 3, and `a3` is side 0.
+    /// A key is a side and the number of a pair: `b3` is side 1 of pair 3, and `a3` is side 0. `[ab]3` is the pattern for both.
     fn parse(line: &str) -> Self {
         let mut words = line.split(' ');
         let (name, key) = (words.next().unwrap_or_default().to_owned(), words.next().unwrap_or_default());
-        let pair = key.get(1..).and_then(|digits| digits.parse().ok()).unwrap_or(0);
+        let pair = key.chars().last().and_then(|digit| digit.to_digit(10)).map_or(0, u64::from);
         Self {
             name,
             pair,
@@ -53,11 +53,14 @@ impl Step {
         }
     }
 
-    /// Changes `slot`, and returns whether the command can have this reply. Any reply will do if it is not known.
-    fn run(&self, slot: &mut Slot, reply: Option<Said>) -> bool {
+    /// Changes `slots`, and returns whether the command can have this reply. Any reply will do if it is not known.
+    fn run(&self, slots: &mut [Slot; 2], reply: Option<Said>) -> bool {
+        let listed = i64::from(slots[0].is_some()) + 2 * i64::from(slots[1].is_some());
+        let slot = &mut slots[self.side];
         let value = slot.map(|(value, _)| value);
         let (expected, after) = match (self.name.as_str(), self.numbers.as_slice(), *slot) {
             ("WATCH", [], same) => (None, same),
+            ("KEYS", [], same) => (Some(listed), same),
             ("GET", [], same) => (value, same),
             ("GETDEL", [], _) => (value, None),
             ("SET", [new], _) => (None, Some((*new, Life::Endless))),
@@ -109,7 +112,7 @@ impl Model for Pairs {
         let before = state.iter().flat_map(|&[a, b]| fates(a).flat_map(move |a| fates(b).map(move |b| [a, b])));
         let run = |mut slots: [Slot; 2]| {
             let mut steps = script.iter().enumerate();
-            steps.all(|(index, step)| step.run(&mut slots[step.side], replies.map(|all| all[index]))).then_some(slots)
+            steps.all(|(index, step)| step.run(&mut slots, replies.map(|all| all[index]))).then_some(slots)
         };
         let mut after: Self::State = before.filter_map(run).collect();
         after.sort_unstable();
@@ -121,7 +124,11 @@ impl Model for Pairs {
 /// Checks a history of scripts and their answers.
 pub(super) fn check_scripts(history: &[Op<String, String>]) -> Verdict {
     // An error is left out, so that the number of replies does not fit.
-    let said = |word: &str| if matches!(word, "nil" | "OK") { Some(None) } else { word.parse().ok().map(Some) };
+    let said = |word: &str| match word {
+        "nil" | "OK" => Some(None),
+        _ if word.starts_with('[') => Some(Some(i64::from(word.contains('a')) + 2 * i64::from(word.contains('b')))),
+        _ => word.parse().ok().map(Some),
+    };
     let replies = |answer: &str| (answer != CONFLICT).then(|| answer.split("; ").filter_map(said).collect());
     let parse = |op: &Op<String, String>| Op {
         client: op.client,
@@ -166,5 +173,6 @@ mod tests {
         assert!(!fits(&[transfer, ("GET a0; GET b0", "2; -2")]));
         assert!(!fits(&[transfer, (watching, "OK; nil; 1; OK")]), "the watched key has changed");
         assert!(!fits(&[(watching, CONFLICT), ("GET b0", "5")]));
+        assert!(fits(&[transfer, ("KEYS [ab]0", "[a0, b0]")]) && !fits(&[transfer, ("KEYS [ab]0", "[b0]")]));
     }
 }

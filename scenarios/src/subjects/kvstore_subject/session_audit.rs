@@ -123,13 +123,16 @@ impl SessionAudit {
         }
     }
 
-    /// Renews or opens the session of `command`. Simulated clients never close a session. Their `OpenSession` has no
-    /// stamp, so it always takes effect.
+    /// Renews or opens the session of `command`, or stops following one that it may close. The `OpenSession` of simulated
+    /// clients has no stamp, so it always takes effect.
     fn note(&mut self, index: u64, command: &Command) {
         if let Some(session) = command.stamp.and_then(|stamp| self.sessions.get_mut(&stamp.session)) {
             session.heard_ms = self.log_time_ms;
             session.recent.rotate_right(1);
             session.recent[0] = command.stamp;
+        }
+        if let (Operation::CloseSession, Some(stamp)) = (&command.operation, command.stamp) {
+            self.sessions.remove(&stamp.session);
         }
         if let Operation::OpenSession { expires_after_ms, .. } = command.operation {
             let session = Session { heard_ms: self.log_time_ms, expires_after_ms, recent: [None; RETRIED] };

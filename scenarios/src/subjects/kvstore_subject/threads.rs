@@ -61,9 +61,13 @@ impl Threads {
     pub(super) fn begin_snapshot(&mut self) -> Option<Begun> {
         self.waited += u64::from(self.storing.is_some());
         // Not made from the time, which shrinking changes.
-        let random = checksum(&(self.storing.as_ref()?.0.index.0 << 32 | self.waited).to_le_bytes());
+        let index = self.storing.as_ref()?.0.index.0;
+        let random = checksum(&(index << 32 | self.waited).to_le_bytes());
         let races = self.races_with_removal();
-        let (last, machine) = self.storing.take_if(|_| races || !random.is_multiple_of(4))?;
+        // Some take so long that a snapshot from the leader may overtake them.
+        let is_very_slow = checksum(&index.to_le_bytes()).is_multiple_of(16);
+        let is_done = if is_very_slow { random.is_multiple_of(31) } else { !random.is_multiple_of(4) };
+        let (last, machine) = self.storing.take_if(|_| races || is_done)?;
         let bytes: Arc<[u8]> = machine.snapshot().into();
         let (size, checksum) = (bytes.len() as u64, checksum(&bytes));
         let file = FileName::Snapshot { index: last.index.0, term: last.term.0, size, checksum };

@@ -16,6 +16,8 @@ const HOUR_MS: u64 = 3_600_000;
 const SHORT_MS: u64 = 3_000;
 /// A leader has this many rounds of replication to correct the time. It may have to allow corrections first, or be refused one.
 const ROUNDS: u8 = 4;
+/// A round lasts at least this long, since a leader pauses after an entry of its own was refused.
+const ROUND_MS: u64 = 11;
 
 /// Follows one server from its start.
 #[derive(Clone, Debug, Default)]
@@ -27,6 +29,7 @@ pub(super) struct TimeAudit {
     /// The next trial is due once the entry after this one is applied. `None` while a clock is wrong.
     round_ends: Option<u64>,
     failed_rounds: u8,
+    tried_ms: u64,
 }
 
 /// A server after one of its steps.
@@ -69,7 +72,10 @@ impl TimeAudit {
         if !at.may_correct || members.is_joint() || at.raft.last_applied().0 <= *self.round_ends.get_or_insert(last) {
             return Ok(());
         }
-        self.round_ends = Some(last);
+        if at.right_ms.abs_diff(self.tried_ms) < ROUND_MS {
+            return Ok(());
+        }
+        (self.round_ends, self.tried_ms) = (Some(last), at.right_ms);
         // The only voter follows its clock forward after seconds, not after rounds.
         let result = try_deadlines(at, !is_alone);
         self.failed_rounds = if result.is_ok() { 0 } else { self.failed_rounds + 1 };

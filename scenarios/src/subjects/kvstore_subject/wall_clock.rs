@@ -10,11 +10,13 @@ const AHEAD_PPM: u32 = 200_000;
 /// The most that it is ahead. Short sessions and short-lived keys expire in less time.
 const MOST_AHEAD_MS: u64 = 3_000;
 /// In how many of a million starts the clock is far off at some time.
-const WRONG_PPM: u32 = 250_000;
+const WRONG_PPM: u32 = 400_000;
 /// By how much. The last one is a clock that begins in 1970.
 const ERRORS_MS: [i64; 5] = [365 * DAY_MS, 365 * DAY_MS, 30 * DAY_MS, -365 * DAY_MS, -BEGINNING_MS.cast_signed()];
 /// The clock goes wrong at most this long after the start, and for at most this long.
 const LONGEST_MS: u64 = 3_000;
+/// When a clock that follows a wrong source has its error.
+const SOURCE_WRONG_MS: std::ops::Range<u64> = 300..1_200;
 
 #[derive(Clone, Debug)]
 pub(super) struct WallClock {
@@ -27,14 +29,16 @@ pub(super) struct WallClock {
 }
 
 impl WallClock {
-    /// A server that hears no other clocks cannot notice one that is wrong from the start, so it gets none.
-    pub(super) fn draw(jitter: &mut Choice, hears_clocks: bool) -> Self {
+    /// A server that hears no other clocks cannot notice one that is wrong from the start, so it gets none. If the
+    /// `source_errs` that all servers take their time from, each clock is a year ahead for a while.
+    pub(super) fn draw(jitter: &mut Choice, hears_clocks: bool, source_errs: bool) -> Self {
         let ahead_ms = if jitter.chance_ppm(AHEAD_PPM) { jitter.below(MOST_AHEAD_MS) } else { 0 };
         // A copy, so that the election timeouts of stored runs stay as they are.
         let mut choice = jitter.clone();
         let from_ms = if hears_clocks && choice.chance_ppm(500_000) { 0 } else { choice.within((1, LONGEST_MS)) };
         let wrong_ms = from_ms..from_ms + choice.within((1, LONGEST_MS));
         let error_ms = if choice.chance_ppm(WRONG_PPM) { *choice.pick(&ERRORS_MS) } else { 0 };
+        let (error_ms, wrong_ms) = if source_errs { (ERRORS_MS[0], SOURCE_WRONG_MS) } else { (error_ms, wrong_ms) };
         Self { beginning_ms: BEGINNING_MS + ahead_ms, error_ms, wrong_ms, first_step_ms: None }
     }
 
