@@ -205,7 +205,7 @@ impl RunSource {
         if self.has_long_runs() && choice.below(self.long_one_in) == 0 && plan.settings.is_bounded() {
             let timeouts_ns = self.timeout_ns.or(plan.heal.as_ref().map(|heal| heal.election_timeout_ns));
             let timeout_ns = timeouts_ns.map_or(plan.duration_ns / 10, |(_, longest_ns)| longest_ns);
-            lengthen(&mut plan, timeout_ns, &self.faults, &mut choice);
+            lengthen(&mut plan, timeout_ns, &self.faults, self.subject.has_compound_writes, &mut choice);
         }
         plan.remove_needless_clients();
         plan

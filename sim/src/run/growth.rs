@@ -108,6 +108,7 @@ impl AnyWorld {
         for line in suspects.iter().filter_map(Suspect::describe) {
             detail += &format!("\n{line}");
         }
+        detail += "\nif it has a bound that a few hundred requests do not reach, test with fewer keys or a lower bound";
         self.fail(FailureKind::Safety, &Violation::new(GROWTH, detail));
     }
 

@@ -107,8 +107,9 @@ impl<S: Subject> Scenario<S> {
     ///
     /// A long run lasts 800 of the protocol's longest timeouts, or 80 times as long as its plan if the scenario has no timeouts.
     /// Two clients send requests all the time, so their commands must
-    /// use a fixed set of keys. If the scenario has crashes, nodes crash again and again in half of these runs. If it has
-    /// partitions, one node at a time is cut off in half of the others. There are no other faults. Anything that is bounded must have reached its bound after a quarter of the run.
+    /// use a fixed set of keys. If the scenario has crashes, nodes crash again and again in half of these runs. In the others,
+    /// each node restarts at most once, and partitions or isolations may cut off one node at a time. There are no other faults, so
+    /// `one_in` should be at least 2. Anything that is bounded must have reached its bound after a quarter of the run.
     ///
     /// The checker measures [`Subject::sizes`] and [`Disk::sizes`](crate::Disk::sizes). With this allocator, it also measures
     /// all memory that a node or a disk frees when it is dropped:

@@ -1,15 +1,15 @@
 //! Turns a plan into that of a long run, in which memory and disks must level off.
 
 use crate::base::{Choice, NodeId, NodeSet};
-use crate::plan::{Aim, Clients, Fault, FaultClass, LONGEST_NS, Moment, Plan, TimedFault, Trigger};
+use crate::plan::{Aim, Clients, Fault, FaultClass, LONGEST_NS, Moment, Plan, Shape, TimedFault, Trigger, split};
 
 /// The length of the run, and the average time between two faults, in timeouts.
 const LENGTH: u64 = 800;
 const BETWEEN_FAULTS: u64 = 5;
 const CLIENTS: u16 = 2;
 
-/// Gives `plan` a steady load and a calm network. It keeps its cluster, settings, disks and clocks. As far as `classes`
-/// allow, half of the plans keep crashing nodes. The others have no crashes, since a restart also ends the growth of memory. Half
+/// Gives `plan` a steady load and a calm network. It keeps its cluster, settings, disks and clocks. As far as `classes` allow, half of
+/// the plans keep crashing nodes. The others restart each node at most once, since a restart also ends the growth of memory. A third
 /// of those keep cutting off one node, so that requests time out and nodes must catch up.
 ///
 /// `timeout_ns` is the longest timeout of the protocol.
@@ -17,6 +17,7 @@ pub(crate) fn lengthen<Settings>(
     plan: &mut Plan<Settings>,
     timeout_ns: u64,
     classes: &[FaultClass],
+    has_compound_writes: bool,
     choice: &mut Choice,
 ) {
     let timeout_ns = timeout_ns.clamp(4, LONGEST_NS / LENGTH);
@@ -28,25 +29,55 @@ pub(crate) fn lengthen<Settings>(
     plan.heal = None;
     plan.clients = Clients::Closed { count: CLIENTS, think_ns: (0, timeout_ns), timeout_ns: 2 * timeout_ns };
     plan.faults.clear();
-    if classes.contains(&FaultClass::Crash) && choice.chance_ppm(500_000) {
-        for number in 0..LENGTH / BETWEEN_FAULTS {
-            let at_ns = number * BETWEEN_FAULTS * timeout_ns;
-            let nodes = NodeSet::default().with(NodeId(choice.below(plan.nodes.into()) as u8));
-            // A crash within or right after a write is the one that leaves files behind.
-            let (nth, after_ns) = (choice.within((1, 8)) as u32, choice.within((0, plan.disk.write_ns.1)));
-            let trigger = Trigger { moment: Moment::WriteStarts, nth, after_ns, aim: Aim::There };
-            let fault = Fault::Crash { nodes, down_ns: choice.within((1, timeout_ns / 2)) };
-            match choice.chance_ppm(750_000) {
-                true => plan.faults.push(TimedFault { at_ns, trigger: Some(trigger), fault }),
-                false => plan.faults.push(TimedFault::at(at_ns, fault)),
+    let has = |class| classes.contains(&class);
+    if has(FaultClass::Crash) && choice.chance_ppm(500_000) {
+        let aims = has_compound_writes && has(FaultClass::TornWrite);
+        plan.disk.loses |= aims;
+        plan.disk.tears |= aims;
+        add_crashes(plan, timeout_ns, aims, choice);
+    } else {
+        if has(FaultClass::Crash) && choice.chance_ppm(500_000) {
+            for (number, node) in (3..).zip(NodeId::all(plan.nodes)) {
+                let fault = Fault::Crash { nodes: NodeSet::default().with(node), down_ns: timeout_ns / 4 };
+                plan.faults.push(TimedFault::at(2 * number * timeout_ns, fault));
             }
         }
-    } else if classes.contains(&FaultClass::Partition) && plan.nodes > 1 && choice.chance_ppm(500_000) {
-        for number in 0..LENGTH / BETWEEN_FAULTS {
-            let side = NodeSet::default().with(NodeId(choice.below(plan.nodes.into()) as u8));
-            let fault = Fault::Partition { side, for_ns: choice.within((timeout_ns / 4, 2 * timeout_ns)) };
-            plan.faults.push(TimedFault::at(number * BETWEEN_FAULTS * timeout_ns, fault));
+        if (has(FaultClass::Partition) || has(FaultClass::Isolation)) && plan.nodes > 1 && choice.chance_ppm(333_333) {
+            add_cuts(plan, timeout_ns, has(FaultClass::Partition), choice);
         }
     }
     plan.faults.push(TimedFault::at(0, Fault::MeasureGrowth {}));
+}
+
+/// The times of faults, each with the node that it strikes.
+fn draw_targets(nodes: u8, timeout_ns: u64, choice: &mut Choice) -> Vec<(u64, NodeSet)> {
+    let mut node = || NodeSet::default().with(NodeId(choice.below(nodes.into()) as u8));
+    (0..LENGTH / BETWEEN_FAULTS).map(|number| (number * BETWEEN_FAULTS * timeout_ns, node())).collect()
+}
+
+/// A crash within or right after a write is the one that leaves files behind. If it `aims`, some wait for a compound write.
+fn add_crashes<Settings>(plan: &mut Plan<Settings>, timeout_ns: u64, aims: bool, choice: &mut Choice) {
+    for (at_ns, nodes) in draw_targets(plan.nodes, timeout_ns, choice) {
+        let (nth, after_ns) = (choice.within((1, 8)) as u32, choice.within((0, plan.disk.write_ns.1)));
+        let trigger = Trigger { moment: Moment::WriteStarts, nth, after_ns, aim: Aim::There };
+        let down_ns = choice.within((1, timeout_ns / 2));
+        let (trigger, fault) = match choice.below(4) {
+            0 => (None, Fault::Crash { nodes, down_ns }),
+            1 | 2 if aims => {
+                (Some(Trigger { nth: 1, after_ns: 0, ..trigger }), Fault::CrashInCompoundWrite { nodes, down_ns })
+            }
+            _ => (Some(trigger), Fault::Crash { nodes, down_ns }),
+        };
+        plan.faults.push(TimedFault { at_ns, trigger, fault });
+    }
+}
+
+/// The cuts count as partitions, or else as isolations.
+fn add_cuts<Settings>(plan: &mut Plan<Settings>, timeout_ns: u64, as_partitions: bool, choice: &mut Choice) {
+    for (at_ns, side) in draw_targets(plan.nodes, timeout_ns, choice) {
+        let for_ns = choice.within((timeout_ns / 4, 2 * timeout_ns));
+        let isolation = Fault::Cut { shape: Shape::Isolated, deaf: split(side, NodeSet::all(plan.nodes)), for_ns };
+        plan.faults
+            .push(TimedFault::at(at_ns, if as_partitions { Fault::Partition { side, for_ns } } else { isolation }));
+    }
 }
