@@ -245,6 +245,7 @@ impl Map {
 
     /// Appends the encoded map to `bytes`: the number of keys, the keys with their values, and the sessions.
     pub fn encode(&self, bytes: &mut Vec<u8>) {
+        bytes.reserve(size_of::<u32>() + self.values.len() * Self::RECORD + self.sessions.len() * Self::SESSION);
         bytes.extend((self.values.len() as u32).to_le_bytes());
         for (key, value) in &self.values {
             bytes.extend(key.to_le_bytes());

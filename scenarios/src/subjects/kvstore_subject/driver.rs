@@ -325,8 +325,9 @@ fn response(outcome: Outcome) -> Option<Response<Answer>> {
         Outcome::Found(QueryAnswer::Value(value)) => {
             Response::Done { answer: value.map_or(Answer::NotFound, Answer::Value), index: None }
         }
-        Outcome::Found(QueryAnswer::Values(mut values)) => {
-            return response(Outcome::Found(QueryAnswer::Value(values.pop()?)));
+        Outcome::Found(QueryAnswer::Values(values)) => {
+            let value = values.get(1).cloned().unwrap_or_else(|| Some("too few values".into()));
+            return response(Outcome::Found(QueryAnswer::Value(value)));
         }
         Outcome::NotLeader { leader } => Response::NotLeader { leader: leader.map(sim_id) },
         Outcome::Found(_) | Outcome::Changed | Outcome::Again(_) | Outcome::Refused(_) => Response::NoEffect,

@@ -14,6 +14,7 @@ const WRONG_PPM: u32 = 400_000;
 /// By how much. The last one is a clock that begins in 1970.
 const ERRORS_MS: [i64; 5] = [365 * DAY_MS, 365 * DAY_MS, 30 * DAY_MS, -365 * DAY_MS, -BEGINNING_MS.cast_signed()];
 /// The clock goes wrong at most this long after the start, and for at most this long.
+const LATEST_MS: u64 = 1_200;
 const LONGEST_MS: u64 = 3_000;
 /// When a clock that follows a wrong source has its error.
 const SOURCE_WRONG_MS: std::ops::Range<u64> = 300..1_200;
@@ -35,7 +36,7 @@ impl WallClock {
         let ahead_ms = if jitter.chance_ppm(AHEAD_PPM) { jitter.below(MOST_AHEAD_MS) } else { 0 };
         // A copy, so that the election timeouts of stored runs stay as they are.
         let mut choice = jitter.clone();
-        let from_ms = if hears_clocks && choice.chance_ppm(500_000) { 0 } else { choice.within((1, LONGEST_MS)) };
+        let from_ms = if hears_clocks && choice.chance_ppm(500_000) { 0 } else { choice.within((1, LATEST_MS)) };
         let wrong_ms = from_ms..from_ms + choice.within((1, LONGEST_MS));
         let error_ms = if choice.chance_ppm(WRONG_PPM) { *choice.pick(&ERRORS_MS) } else { 0 };
         let (error_ms, wrong_ms) = if source_errs { (ERRORS_MS[0], SOURCE_WRONG_MS) } else { (error_ms, wrong_ms) };

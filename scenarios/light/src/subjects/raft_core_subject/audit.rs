@@ -1,7 +1,7 @@
 //! The subject's own checkers. They need the core's inputs and effects, which the simulator does not see. Some take time, so
 //! only some starts of a server have them. They never change what a server does.
 
-use raft_core::{Config, Effect, Input, InputError, Raft, Restored, Time};
+use raft_core::{Config, Effect, Input, InputError, Raft, Restored, RoleName, Time};
 use sim::checkers::{About, LEADER_DUTIES, STRANDED_REQUESTS};
 use sim::{Choice, Outputs, Setup};
 
@@ -103,7 +103,7 @@ impl Audit {
         effects: &mut Vec<Effect<Command>>,
         out: &mut impl Outputs<RaftCore>,
     ) -> Result<(), InputError> {
-        let expectation = Expectation::of(raft, &input);
+        let expectation = if raft.role() == RoleName::Leader { Expectation::of(raft, &input) } else { None };
         self.handovers.before_step(raft, &input);
         self.proposals.before_step(&input);
         if self.costly.is_none() && self.shadow.is_none() {
@@ -111,7 +111,9 @@ impl Audit {
         } else {
             self.costly_step(raft, now, input, effects, out)?;
         }
-        report(FOLLOWERS, expectation.map_or(Ok(()), |expectation| expectation.check(raft, now, effects)), out);
+        if let Some(expectation) = expectation {
+            report(FOLLOWERS, expectation.check(raft, now, effects), out);
+        }
         report(DISK_HANDOVERS, self.handovers.after_step(raft, now, effects), out);
         report(LAST_OUTCOMES, self.proposals.after_step(raft, effects), out);
         Ok(())
@@ -141,7 +143,7 @@ impl Audit {
         }
         // A wrong comparison of indexes shows only while the limit lies between them, which is brief. So every restart
         // has a shadow for that time.
-        self.shadow.take_if(|shadow| self.costly.is_none() && shadow.has_applied_index_limit());
+        self.shadow.take_if(|shadow| shadow.is_done() || self.costly.is_none() && shadow.has_applied_index_limit());
         Ok(())
     }
 }

@@ -25,6 +25,11 @@ pub(super) struct DiskHandovers {
     last: Option<(Term, Sequence)>,
 }
 
+#[cold]
+fn is_transferring(raft: &Core) -> bool {
+    raft.status().transfer_to.is_some()
+}
+
 impl DiskHandovers {
     pub(super) fn new(config: &Config, now: Time) -> Self {
         let disk_timeout_ns = config.election_timeout.end.as_nanos() as u64;
@@ -32,14 +37,14 @@ impl DiskHandovers {
     }
 
     /// Called before `raft` gets `input`.
-    #[inline]
+    #[inline(always)]
     pub(super) fn before_step(&mut self, raft: &Core, input: &Input<Command>) {
         match input {
             Input::Persisted { sequence } => {
                 while self.writes.pop_front_if(|(open, _)| *open <= *sequence).is_some() {}
             }
             Input::DeadlineReached if raft.role() == RoleName::Leader && !self.writes.is_empty() => {
-                self.may_begin = raft.status().transfer_to.is_none();
+                self.may_begin = !is_transferring(raft);
             }
             _ => {}
         }
@@ -49,7 +54,7 @@ impl DiskHandovers {
     ///
     /// # Errors
     /// If it has begun a transfer too early, or a second one for the same write.
-    #[inline]
+    #[inline(always)]
     pub(super) fn after_step(&mut self, raft: &Core, now: Time, effects: &[Effect<Command>]) -> Result<(), String> {
         self.now_ns = self.now_ns.max(now.0);
         for effect in effects {
@@ -57,8 +62,11 @@ impl DiskHandovers {
                 self.writes.push_back((write.sequence, self.now_ns));
             }
         }
-        let has_begun = std::mem::take(&mut self.may_begin) && raft.status().transfer_to.is_some();
-        if has_begun { self.check_handover(raft.term()) } else { Ok(()) }
+        if std::mem::take(&mut self.may_begin) && is_transferring(raft) {
+            self.check_handover(raft.term())
+        } else {
+            Ok(())
+        }
     }
 
     #[cold]

@@ -1,8 +1,6 @@
 //! What must hold after certain inputs of a leader. A breach is frequent, but it does harm only in rare runs.
 
-use raft_core::{
-    AppendOutcome, Effect, Flow, Input, MemberRole, Message, NodeId, Progress, Raft, RoleName, SnapshotId, Time,
-};
+use raft_core::{AppendOutcome, Effect, Flow, Input, MemberRole, Message, NodeId, Progress, Raft, SnapshotId, Time};
 use sim::Choice;
 
 use crate::kv::Command;
@@ -25,12 +23,9 @@ pub(super) enum Expectation {
 }
 
 impl Expectation {
-    /// Called before `raft` gets `input`.
+    /// Called before the leader `raft` gets `input`.
     #[inline]
     pub(super) fn of(raft: &Core, input: &Input<Command>) -> Option<Self> {
-        if raft.role() != RoleName::Leader {
-            return None;
-        }
         let other = |to: NodeId, snapshot: SnapshotId, is_reply| {
             let transfer = transfer_to(raft, to).filter(|(current, _)| *current != snapshot)?;
             Some(Self::OtherSnapshot { to, transfer, is_reply })

@@ -42,6 +42,7 @@ impl Explorable for RaftCore {
             // These only count and check what happened.
             features: _,
             audit: _,
+            wrong_start: _,
             effects: _,
             inputs: _,
         } = self;

@@ -14,7 +14,7 @@ const HINT_EVERY: usize = 16;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Habits {
-    /// At a fault point, it gives the core invalid settings or input.
+    /// Once, at a fault point, it gives the core invalid settings or input.
     may_err: bool,
     /// It collects proposals while its disk is busy, and gives them to the core together.
     batches: bool,
@@ -53,8 +53,10 @@ impl Habits {
 
     /// Called at the start, and at each deadline.
     #[inline]
-    pub(super) fn errs(&self) -> bool {
-        self.may_err && sim::buggify("invalid input")
+    pub(super) fn errs(&mut self) -> bool {
+        let errs = self.may_err && sim::buggify("invalid input");
+        self.may_err &= !errs;
+        errs
     }
 
     /// Returns the input for a proposal, or `None` if it waits for the next batch.

@@ -91,6 +91,8 @@ pub struct RaftCore {
     membership: Membership,
     features: features::FeatureTracker,
     habits: Habits,
+    /// The invalid settings that the core has accepted at its start, until they are reported.
+    wrong_start: Option<String>,
     audit: Option<Box<Audit>>,
     /// Effects of the current step that are still to be carried out, the next one last.
     effects: Vec<Effect<Command>>,
@@ -128,10 +130,8 @@ impl Subject for RaftCore {
         disk.check()?;
         let config = setup.settings.config(&setup);
         let mut restored = disk.restored();
-        let habits = Habits::draw(&setup, &mut restored);
-        if habits.errs() {
-            refusals::check_start(&config, &restored, &setup.jitter)?;
-        }
+        let mut habits = Habits::draw(&setup, &mut restored);
+        let wrong_start = habits.errs().then(|| refusals::check_start(&config, &restored, &setup.jitter)).flatten();
         let audit = Audit::draw(&setup, &config, &restored);
         let raft = Raft::new(&config, restored, Time(setup.now_ns), setup.jitter).map_err(|error| error.to_string())?;
         let mut snapshots = SnapshotStore::default();
@@ -161,6 +161,7 @@ impl Subject for RaftCore {
             has_stopped: false,
             log_changed_from: None,
             habits,
+            wrong_start,
             audit: Some(audit?),
             effects: Vec::new(),
             inputs: VecDeque::new(),
@@ -169,6 +170,9 @@ impl Subject for RaftCore {
 
     fn after_start(&mut self, _: u64, out: &mut impl Outputs<Self>) {
         self.audit.take_if(|_| !Audit::is_needed(out));
+        if let Some(problem) = self.wrong_start.take() {
+            out.violate(refusals::REFUSALS.name, problem);
+        }
     }
 
     #[inline(always)]

@@ -25,12 +25,9 @@ fn snapshot_at(last: LogPosition) -> Arc<Snapshot> {
     Arc::new(Snapshot { last, membership: Arc::default(), size: 1, checksum: 0 })
 }
 
-/// Tries to start with one mistake at a time.
-///
-/// # Errors
-/// If the core starts.
+/// Tries to start with one mistake at a time. Describes the first one with which the core starts.
 #[cold]
-pub(super) fn check_start(config: &Config, restored: &Restored<Command>, jitter: &Choice) -> Result<(), String> {
+pub(super) fn check_start(config: &Config, restored: &Restored<Command>, jitter: &Choice) -> Option<String> {
     type Mistake = fn(&mut Config, &mut Restored<Command>);
     let mistakes: [Mistake; 11] = [
         |config, _| config.voters = vec![STRANGER; 2],
@@ -50,10 +47,10 @@ pub(super) fn check_start(config: &Config, restored: &Restored<Command>, jitter:
         mistake(&mut config, &mut disk);
         if !Raft::new(&config, disk.clone(), Time(0), jitter.clone()).is_err_and(|error| !error.to_string().is_empty())
         {
-            return Err(format!("the core would start with invalid {config:?} and {disk:?}"));
+            return Some(format!("it would start with invalid {config:?} and {disk:?}"));
         }
     }
-    Ok(())
+    None
 }
 
 /// Gives the core inputs that are invalid in its state. `last_write` is the last one that it has requested.

@@ -21,6 +21,9 @@ const LIMITS: [u64; 6] = [1 << 15, 1 << 16, 1 << 31, 1 << 32, 1 << 53, Term::LIM
 const CLOCK_LIMITS_NS: [u64; 7] =
     [1_000_000 << 16, 1_000_000 << 31, 1_000_000 << 32, 1_000 << 32, 1_000_000_000 << 31, 1 << 53, 1 << 63];
 
+/// Most limits are passed within so many steps.
+const MOST_STEPS: u32 = 200;
+
 /// A second core that follows a server with large numbers.
 #[derive(Clone, Debug)]
 pub(super) struct Shadow {
@@ -32,6 +35,7 @@ pub(super) struct Shadow {
     index_limit: LogIndex,
     /// The core has reached [`Term::LIMIT`] or [`LogIndex::LIMIT`], beyond which it refuses to go.
     is_exhausted: bool,
+    steps: u32,
     effects: Vec<Effect<Command>>,
 }
 
@@ -68,7 +72,21 @@ impl Shadow {
         raft.skip_write_numbers(writes);
         let limits = [term_limit, index_limit, round_limit, clock_limit].map(Some);
         let index_limit = LogIndex(index_limit);
-        Ok(Self { raft, shift, clock_shift_ns, limits, index_limit, is_exhausted: false, effects: Vec::new() })
+        Ok(Self {
+            raft,
+            shift,
+            clock_shift_ns,
+            limits,
+            index_limit,
+            is_exhausted: false,
+            steps: 0,
+            effects: Vec::new(),
+        })
+    }
+
+    /// True once further steps are unlikely to show anything.
+    pub(super) fn is_done(&self) -> bool {
+        self.steps >= MOST_STEPS
     }
 
     /// True once the entry at the limit of indexes is applied, or if the shadow cannot get there.
@@ -92,6 +110,7 @@ impl Shadow {
         if self.is_exhausted || self.raft.term() >= Term::LIMIT {
             return Ok(());
         }
+        self.steps += 1;
         let now = Time(now.0.saturating_add(self.clock_shift_ns));
         self.shift.input(&mut input);
         self.count_limits(now, &input, count);
