@@ -36,6 +36,7 @@ impl<S: Service> Program for Server<S> {
 
     const NAME: &'static str = S::NAME;
     const MESSAGE_KINDS: &'static [&'static str] = Message::<S::Types, Image<DataOf<S>>>::KINDS;
+    const CHECKERS: &'static [sim::checkers::About] = S::CHECKERS;
     const LEADS_WITHOUT_VOTE: bool = true;
     const REDIRECTS_JOINT_CHANGES: bool = true;
     const LEARNS_COMMITS_WHILE_LEADING: bool = true;
@@ -112,6 +113,8 @@ impl<S: Service> Program for Server<S> {
 
     fn name_in_hints(item: &str) -> Option<String> {
         let name = match item {
+            "Subject::CHECKERS" => "Service::CHECKERS",
+            "Subject::heartbeat_ns" => "Service::longest_heartbeat_pause",
             "Subject::access" => "Service::access",
             "Subject::command_digest" => "Service::digest",
             "Subject::draw_command" => "Service::draw_request",
@@ -123,6 +126,10 @@ impl<S: Service> Program for Server<S> {
             _ => return None,
         };
         Some(name.to_owned())
+    }
+
+    fn heartbeat_ns(settings: &S::Settings, _: NodeId) -> Option<u64> {
+        S::longest_heartbeat_pause(settings).map(|pause| u64::try_from(pause.as_nanos()).unwrap_or(u64::MAX))
     }
 
     fn trusts_clocks(settings: &S::Settings) -> bool {

@@ -46,6 +46,9 @@ pub trait Service: Sized + 'static {
     /// The name of the service, as tapes and reports show it.
     const NAME: &'static str;
 
+    /// The checkers that apply only on request: [`sim::checkers::LEADER_DUTIES`] and [`sim::checkers::STRANDED_REQUESTS`].
+    const CHECKERS: &'static [sim::checkers::About] = &[];
+
     /// True if [`start`](Self::start) calls [`Node::own_log_store`] instead of [`Node::log_store`].
     const HAS_OWN_LOG_STORE: bool = false;
 
@@ -141,6 +144,13 @@ pub trait Service: Sized + 'static {
     fn trusts_clocks(settings: &Self::Settings) -> bool {
         let _ = settings;
         false
+    }
+
+    /// The longest time that a leader may send a member nothing at all (checker `heartbeats`). openraft looks at its timers only
+    /// every one and a half heartbeat intervals, and first waits for the previous heartbeat. `None` checks nothing.
+    fn longest_heartbeat_pause(settings: &Self::Settings) -> Option<Duration> {
+        let _ = settings;
+        None
     }
 
     /// The longest time that an idle leader may send only heartbeats to a follower that answers them and lacks entries. A run

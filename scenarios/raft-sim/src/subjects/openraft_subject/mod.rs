@@ -14,6 +14,7 @@ use openraft::raft::SnapshotResponse;
 use openraft::type_config::alias::VoteOf;
 use openraft::{Config, ReadPolicy, SnapshotPolicy};
 use serde::{Deserialize, Serialize};
+use sim::checkers::{About, LEADER_DUTIES, STRANDED_REQUESTS};
 use sim::linearizability::{Access, Outcome};
 use sim::{Choice, RequestId};
 use sim_openraft::{LogStore, Node, Raft, ReadResult, Request, Service, Simulated, Snapshot};
@@ -83,6 +84,7 @@ impl Service for Server {
     type Settings = Settings;
 
     const NAME: &'static str = "openraft";
+    const CHECKERS: &'static [About] = &[LEADER_DUTIES, STRANDED_REQUESTS];
 
     async fn start(node: Node<Self>) -> Result<Self, Box<dyn Error>> {
         let (config, machine) = (Arc::new(node.settings().config().validate()?), Machine::default());
@@ -147,6 +149,10 @@ impl Service for Server {
 
     fn trusts_clocks(settings: &Settings) -> bool {
         settings.reads.1
+    }
+
+    fn longest_heartbeat_pause(settings: &Settings) -> Option<Duration> {
+        Some(Duration::from_millis(3 * settings.heartbeat_ms))
     }
 
     /// A request times out after 200 ms at most, and the default backoff grows to 1 s.
