@@ -2,6 +2,7 @@
 
 use raft_core::{AppendOutcome, Effect, Flow, Input, MemberRole, Message, NodeId, Progress, Raft, SnapshotId, Time};
 use sim::Choice;
+use sim::engine::Fingerprint;
 
 use crate::kv::Command;
 
@@ -16,8 +17,9 @@ pub(super) enum Expectation {
     NoContact { from: NodeId, heard_at: Option<Time> },
     /// A leader counts a follower that is not among these as heard. Otherwise it may step down before that one can answer.
     NewFollowers(Vec<NodeId>),
-    /// A leader goes on with the snapshots that it is sending. Under load, there is always a newer one.
-    SameSnapshots(Vec<SnapshotId>),
+    /// A leader goes on with the snapshots that it is sending. Under load, there is always a newer one. This is
+    /// their hash.
+    SameSnapshots(u64),
     /// A leader ignores a chunk or a reply that belongs to another snapshot than the one that `to` gets now.
     OtherSnapshot { to: NodeId, transfer: (SnapshotId, u64), is_reply: bool },
 }
@@ -45,7 +47,7 @@ impl Expectation {
                 (*from, reply.term, AppendOutcome::Heard)
             }
             Input::SnapshotTaken { .. } | Input::SnapshotChunkLoaded { data: Some(_), .. } => {
-                return Some(Self::SameSnapshots(raft.snapshots_in_use().collect()));
+                return Some(Self::SameSnapshots(snapshots_hash(raft)));
             }
             Input::ChangeMembership { .. } => {
                 return Some(Self::NewFollowers(raft.progress().map(|(id, _)| id).collect()));
@@ -82,7 +84,7 @@ impl Expectation {
                 let Some((id, _)) = raft.progress().find(is_silent) else { return Ok(()) };
                 format!("it leads, and counts {id:?} as silent before it has sent it anything")
             }
-            Self::SameSnapshots(before) if !raft.snapshots_in_use().eq(before.iter().copied()) => {
+            Self::SameSnapshots(before) if snapshots_hash(raft) != before => {
                 "it stops sending a snapshot that it can still read".to_owned()
             }
             Self::OtherSnapshot { to, is_reply: false, .. } if effects.iter().any(is_part) => {
@@ -104,6 +106,10 @@ pub(super) fn progress_of(raft: &Core, follower: NodeId) -> Option<&Progress> {
 pub(super) fn transfer_to(raft: &Core, to: NodeId) -> Option<(SnapshotId, u64)> {
     let Flow::Snapshot(transfer) = progress_of(raft, to)?.flow() else { return None };
     Some((transfer.snapshot().id(), transfer.acknowledged_bytes()))
+}
+
+fn snapshots_hash(raft: &Core) -> u64 {
+    raft.snapshots_in_use().fold(0, |hash, id| Fingerprint::of(&(hash, id)))
 }
 
 fn last_contact(raft: &Core, follower: NodeId) -> Option<Time> {
