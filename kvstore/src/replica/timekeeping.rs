@@ -93,8 +93,9 @@ impl<F: Files, R: Rng> Replica<F, R> {
             _ => {
                 let of_log = offset(self.machine.now_ms(), clock.now);
                 let mut agreement = keeping.clocks.agree(now_ms, (self.raft.id(), own), of_log, self.raft.membership());
-                // The state machine keeps all keys through such a jump, so there is no reason to wait.
-                if agreement.is_alone && self.machine.undoes_setback(clock.wall_ms) {
+                // The state machine keeps all keys through such a jump, so there is no reason to wait. But entries that it has
+                // not applied yet may replace the setback.
+                if agreement.is_alone && self.has_applied_own_term() && self.machine.undoes_setback(clock.wall_ms) {
                     keeping.clocks.confirm(own);
                     agreement.offset = own;
                 }
