@@ -34,9 +34,10 @@ impl Hash for Checker {
 }
 
 impl Observer for Checker {
-    fn arrived(&mut self, cluster: &Cluster, &Arrival { node, id, .. }: &Arrival) {
+    fn arrived(&mut self, cluster: &Cluster, &Arrival { node, id, is_open_here, .. }: &Arrival) {
         self.forwarded.retain(|known| *known != (node, id));
-        if cluster.seen(node).role != Role::Leader && !cluster.subject.checkers.is_empty() {
+        // The earlier attempt may be a proposal, which waits for the next leader without a timer.
+        if cluster.seen(node).role != Role::Leader && !is_open_here && !cluster.subject.checkers.is_empty() {
             if self.forwarded.len() == REMEMBERED {
                 self.forwarded.remove(0);
             }

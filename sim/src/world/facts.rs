@@ -279,6 +279,8 @@ pub(crate) struct Arrival {
     pub(crate) is_read: bool,
     /// Whether a leader must [confirm](crate::Subject::is_confirmed_read) that it leads before it answers.
     pub(crate) is_confirmed_read: bool,
+    /// Whether it is a retry, and the node has not ended an earlier attempt.
+    pub(crate) is_open_here: bool,
 }
 
 /// A node answers a request.

@@ -3,10 +3,10 @@
 
 use kvstore::transaction::{Call, Draft, Reply, Transaction};
 
-/// A script is refused after so many conflicts.
-const MOST_CONFLICTS: u64 = 3;
-/// As long as the claim of a quick script in a real server.
-const CLAIM_MS: u64 = 200;
+/// A script runs again after so many conflicts, and is refused at the next. More would overload slow clusters.
+const MOST_CONFLICTS: u64 = 1;
+/// As in a real server, a claim is short beside an election timeout. Otherwise requests would wait beyond the end of a run.
+const CLAIM_MS: u64 = 20;
 
 #[derive(Clone, Debug)]
 pub(super) struct Eval {

@@ -25,8 +25,8 @@ const RETRIED: usize = 3;
 
 /// The first byte of an entry that corrects the log's time.
 const CORRECTION: u8 = 12;
-/// Only a wrong clock advances the log's time by this much at once.
-const JUMP_MS: u64 = 86_400_000;
+/// A jump of the log's time by more than this may undo a correction. Clocks that drift for minutes are so far apart.
+const JUMP_MS: u64 = 57_000;
 
 /// Follows the entries that one server applies. It knows only the sessions opened since the server started, or since it last
 /// installed a snapshot or moved the time.

@@ -16,8 +16,8 @@ const HOUR_MS: u64 = 3_600_000;
 const SHORT_MS: u64 = 3_000;
 /// A leader has this many rounds of replication to correct the time. It may have to allow corrections first, or be refused one.
 const ROUNDS: u8 = 4;
-/// A round lasts at least this long, since a leader pauses after an entry of its own was refused.
-const ROUND_MS: u64 = 11;
+/// A round lasts at least this long, since a leader compares the clocks only every 100 ms.
+const ROUND_MS: u64 = 40;
 
 /// Follows one server from its start.
 #[derive(Clone, Debug, Default)]

@@ -69,7 +69,8 @@ impl<O: Observer> Simulator<O> {
     ) -> Checked {
         let ClientRequest { id, command } = request;
         let (is_read, is_confirmed_read) = (command.is_read(), command.is_confirmed_read);
-        let arrival = Arrival { node, id, at: self.stamp(), is_read, is_confirmed_read };
+        let is_open_here = self.hosts[node].requests.iter().any(|(open, _)| *open == id);
+        let arrival = Arrival { node, id, at: self.stamp(), is_read, is_confirmed_read, is_open_here };
         self.observer.arrived(&self.cluster, &arrival);
         self.note_arrival(adapter, id, &command);
         if let Some(taped) = &mut self.taped {
