@@ -52,6 +52,9 @@ pub struct Settings {
     /// Whether a follower delays its reply to a snapshot until all entries that the snapshot covers are durable.
     #[serde(default)]
     pub durable_snapshots: bool,
+    /// Whether the checker `heartbeats` applies. openraft sends none during a transfer, so the run must have no transfers.
+    #[serde(default)]
+    pub checks_heartbeats: bool,
     /// The number of keys that clients use.
     pub keys: u64,
     /// Whether clients also read without writing to the log: by read index, and by lease.
@@ -152,7 +155,7 @@ impl Service for Server {
     }
 
     fn longest_heartbeat_pause(settings: &Settings) -> Option<Duration> {
-        Some(Duration::from_millis(3 * settings.heartbeat_ms))
+        settings.checks_heartbeats.then(|| Duration::from_millis(3 * settings.heartbeat_ms))
     }
 
     /// A request times out after 200 ms at most, and the default backoff grows to 1 s.

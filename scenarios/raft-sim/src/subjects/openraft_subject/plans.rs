@@ -46,6 +46,12 @@ fn scenarios() -> Vec<Scenario<Openraft>> {
                 ..draw_settings(choice)
             },
         ),
+        scenario(
+            "openraft-heartbeats",
+            "network faults and changes of members; a leader must send each member a message every three heartbeat intervals",
+            Nemesis { operations: vec![OperationClass::ChangeMembership], ..Nemesis::network() },
+            |choice| Settings { checks_heartbeats: true, ..draw_settings(choice) },
+        ),
         idle(),
         promotions(),
     ]
@@ -125,6 +131,7 @@ fn default_settings() -> Settings {
         snapshots: None,
         saves_committed: true,
         durable_snapshots: false,
+        checks_heartbeats: false,
         // With few keys, a lost write is overwritten before a client can miss it.
         keys: 16,
         reads: (false, false),
@@ -144,6 +151,7 @@ fn draw_settings(choice: &mut Choice) -> Settings {
         },
         saves_committed: choice.chance_ppm(700_000),
         durable_snapshots: true,
+        checks_heartbeats: false,
         keys: choice.within((1, 8)),
         reads: (choice.chance_ppm(700_000), choice.chance_ppm(300_000)),
     }
