@@ -58,8 +58,7 @@ fn the_fixed_workload_allocates_at_most_once_in_three_deliveries() {
     assert!(percent <= 33, "{allocations} allocations for {deliveries} deliveries: {percent} per 100");
 }
 
-/// With all features and faults on, requests and answers are boxed, snapshots are copied, and nodes restart. Measured:
-/// 64 per 100 events.
+/// With all features and faults on, requests and answers are boxed, snapshots are copied, and nodes restart.
 #[test]
 fn the_default_scenario_allocates_at_most_twice_in_three_events() {
     let swarm = catalogue::find::<RaftCore>(catalogue::DEFAULT, None).expect("it is there");
