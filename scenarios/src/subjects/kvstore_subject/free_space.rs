@@ -19,7 +19,7 @@ impl FreeSpace {
         Self { lasts_ns, short_until_ns: Some(0) }
     }
 
-    /// Called before each step, with a number that differs between most calls. Returns the free bytes if they have changed.
+    /// Called before each step. `number` chooses how short of space the disk gets. Returns the free bytes if they have changed.
     pub(super) fn measure(&mut self, now_ns: u64, has_written: bool, number: u64) -> Option<u64> {
         if has_written && sim::buggify("disk short of space") {
             self.fill(now_ns);

@@ -30,8 +30,8 @@ pub(super) struct WallClock {
 }
 
 impl WallClock {
-    /// A server that hears no other clocks cannot notice one that is wrong from the start, so it gets none. If the
-    /// `source_errs` that all servers take their time from, each clock is a year ahead for a while.
+    /// A server that hears no other clocks cannot notice one that is wrong from the start, so it gets none.
+    /// With `source_errs`, all servers have a wrong time source: each clock is a year ahead for a while.
     pub(super) fn draw(jitter: &mut Choice, hears_clocks: bool, source_errs: bool) -> Self {
         let ahead_ms = if jitter.chance_ppm(AHEAD_PPM) { jitter.below(MOST_AHEAD_MS) } else { 0 };
         // A copy, so that the election timeouts of stored runs stay as they are.
