@@ -26,6 +26,8 @@ pub(super) struct TimeAudit {
     wrong: NodeSet,
     /// The log's time was far ahead, or this server had only a wrong clock to go by.
     is_excused: bool,
+    /// It was the only voter before this step. A step reads the clock first, and may then add voters.
+    was_alone: bool,
     /// The next trial is due once the entry after this one is applied. `None` while a clock is wrong.
     round_ends: Option<u64>,
     failed_rounds: u8,
@@ -60,7 +62,8 @@ impl TimeAudit {
         let is_alone = members.voters().count() == 1;
         self.is_excused |= at.machine.now_ms() > at.right_ms + HOUR_MS || is_alone && at.was_wrong_at_start;
         // The only voter returns to a time that the log has had before its last correction. No key expires by that.
-        self.is_excused |= is_alone && at.time_ms > at.right_ms + HOUR_MS && at.machine.undoes_setback(at.time_ms);
+        let was_alone = std::mem::replace(&mut self.was_alone, is_alone) || is_alone;
+        self.is_excused |= was_alone && at.time_ms > at.right_ms + HOUR_MS && at.machine.undoes_setback(at.time_ms);
         if at.raft.role() != RoleName::Leader {
             (self.round_ends, self.failed_rounds) = (None, 0);
             return Ok(());
