@@ -23,8 +23,9 @@ const CROWD_EVERY: u64 = 2_048;
 /// How many of the last commands of a session it retries.
 const RETRIED: usize = 3;
 
-/// The first byte of an entry that corrects the log's time.
+/// The first byte of an entry that corrects the log's time, and what stands for its time here.
 const CORRECTION: u8 = 12;
+const CORRECTED: u64 = u64::MAX;
 /// A jump of the log's time by more than this may undo a correction. Clocks that drift for minutes are so far apart.
 const JUMP_MS: u64 = 57_000;
 
@@ -54,24 +55,20 @@ impl SessionAudit {
     /// # Errors
     /// If a session has ended too early, is open for too long, or would carry out a command again.
     pub(super) fn follow(&mut self, log: &Log<Bytes>, applied: u64, machine: &StateMachine) -> Result<(), String> {
-        let Some(followed) =
-            self.followed.replace(applied).filter(|followed| !self.moves_time(log, *followed, applied))
-        else {
+        let followed = self.followed.replace(applied);
+        let entries: Vec<_> =
+            (followed.unwrap_or(applied) + 1..=applied).filter_map(|index| read(log, index)).collect();
+        if followed.is_none() || self.moves_time(entries.iter().map(|(_, time_ms, _)| *time_ms)) {
             (self.log_time_ms, self.open) = (machine.now_ms(), machine.open_sessions());
             self.sessions.clear();
             return Ok(());
-        };
+        }
         let mut on_trial = None;
-        for index in followed + 1..=applied {
-            let Some(Payload::Command(command)) = log.entry(LogIndex(index)).map(|entry| &entry.payload) else {
-                continue;
-            };
-            if let Ok(command) = Command::decode(command) {
-                self.advance(command.time_ms, machine)?;
+        for (index, time_ms, command) in entries {
+            self.advance(time_ms, machine)?;
+            if let Some(command) = command {
                 self.note(index, &command);
                 on_trial = command.stamp.filter(|_| index.is_multiple_of(TRIAL_EVERY)).or(on_trial);
-            } else if let Ok((_, time_ms)) = Transaction::decode(command) {
-                self.advance(time_ms, machine)?;
             }
         }
         if let Some((id, session)) = on_trial.and_then(|stamp| self.sessions.get_key_value(&stamp.session)) {
@@ -95,21 +92,10 @@ impl SessionAudit {
         }
     }
 
-    /// Whether an entry after `followed` may move the deadlines of all sessions: a correction, or a jump that undoes one.
-    fn moves_time(&self, log: &Log<Bytes>, followed: u64, applied: u64) -> bool {
-        let mut before_ms = self.log_time_ms;
-        (followed + 1..=applied).any(|index| {
-            let Some(Payload::Command(command)) = log.entry(LogIndex(index)).map(|entry| &entry.payload) else {
-                return false;
-            };
-            let of_transaction = |_| Transaction::decode(command).map(|(_, time_ms)| time_ms);
-            let Ok(time_ms) = Command::decode(command).map(|command| command.time_ms).or_else(of_transaction) else {
-                return command.first() == Some(&CORRECTION);
-            };
-            let is_jump = before_ms > 0 && time_ms > before_ms + JUMP_MS;
-            before_ms = before_ms.max(time_ms);
-            is_jump
-        })
+    /// Whether entries with these times may move the deadlines of all sessions: a correction, or a jump that undoes one.
+    fn moves_time(&self, mut times_ms: impl Iterator<Item = u64>) -> bool {
+        let is_jump = |before_ms: u64, time_ms| time_ms == CORRECTED || before_ms > 0 && time_ms > before_ms + JUMP_MS;
+        times_ms.try_fold(self.log_time_ms, |before, time| (!is_jump(before, time)).then(|| before.max(time))).is_none()
     }
 
     /// Moves the log's time on, and checks the sessions that expire by that.
@@ -173,6 +159,16 @@ impl Session {
         format!(
             "session {id} {what} after {silent_ms} ms of silence, but may be silent for up to {expires_after_ms} ms"
         )
+    }
+}
+
+/// The index, the time and the command of an entry that has a time.
+fn read(log: &Log<Bytes>, index: u64) -> Option<(u64, u64, Option<Command>)> {
+    let Payload::Command(bytes) = &log.entry(LogIndex(index))?.payload else { return None };
+    match Command::decode(bytes) {
+        Ok(command) => Some((index, command.time_ms, Some(command))),
+        Err(_) if bytes.first() == Some(&CORRECTION) => Some((index, CORRECTED, None)),
+        Err(_) => Some((index, Transaction::decode(bytes).ok()?.1, None)),
     }
 }
 
