@@ -17,6 +17,8 @@ pub(crate) struct Ambushes {
     releasing: u32,
     /// The write that starts now is [compound](crate::Disk::is_compound).
     is_compound: bool,
+    /// Something waits for the start of any write.
+    awaits_any_write: bool,
 }
 
 /// A fault that waits for its moment.
@@ -36,7 +38,7 @@ impl Ambushes {
     pub(crate) fn add(&mut self, number: usize, trigger: Trigger, needs_compound: bool) {
         let needs_compound = needs_compound && trigger.moment == Moment::WriteStarts;
         self.waiting.push(WaitingFault { number, trigger, remaining: trigger.nth, needs_compound });
-        self.awaited |= trigger.moment.bit();
+        self.update_awaited();
     }
 
     /// Removes all faults. They never strike.
@@ -67,7 +69,9 @@ impl Ambushes {
             }
             fault.remaining > 0
         });
-        self.update_awaited();
+        if !triggered.is_empty() {
+            self.update_awaited();
+        }
         triggered
     }
 
@@ -79,6 +83,8 @@ impl Ambushes {
 
     fn update_awaited(&mut self) {
         self.awaited = self.waiting.iter().fold(self.releasing, |bits, fault| bits | fault.trigger.moment.bit());
+        let is_met = |fault: &WaitingFault| fault.trigger.moment == Moment::WriteStarts && !fault.needs_compound;
+        self.awaits_any_write = self.releasing & Moment::WriteStarts.bit() != 0 || self.waiting.iter().any(is_met);
     }
 }
 
@@ -97,7 +103,9 @@ impl<O: Observer> Simulator<O> {
     pub(crate) fn notice_write(&mut self, adapter: &dyn AnyAdapter, node: NodeId, write: &Handle) {
         if self.ambushes.awaited & Moment::WriteStarts.bit() != 0 {
             self.ambushes.is_compound = adapter.is_compound(write);
-            self.trigger_faults(Moment::WriteStarts, node, node);
+            if self.ambushes.is_compound || self.ambushes.awaits_any_write {
+                self.trigger_faults(Moment::WriteStarts, node, node);
+            }
         }
     }
 
