@@ -24,7 +24,9 @@ pub(crate) use self::faults::{
     Aim, Fault, FaultClass, FaultCounts, MOST_KINDS, Moment, Shape, TimedFault, Trigger, WriteError, class_of, link,
     split,
 };
-pub(crate) use self::nemesis::{Nemesis, add_compound_crashes, add_fault_points, add_holds, lengthen};
+pub(crate) use self::nemesis::{
+    Nemesis, PROLONGED, add_compound_crashes, add_fault_points, add_holds, lengthen, prolong,
+};
 pub(crate) use self::order::{Engine, Pct};
 
 use serde::{Deserialize, Serialize};

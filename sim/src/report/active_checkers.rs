@@ -12,7 +12,7 @@ use super::adapter_hints::{hints_at, hints_in};
 use crate::base::{Choices, GROWTH, NodeId, PerNode, WIDTH, wrapped};
 use crate::checkers::{LEADER_DUTIES, STRANDED_REQUESTS, all_of};
 use crate::plan::{Engine, PlanError};
-use crate::run::growth::counts_memory;
+use crate::run::growth::{counts_memory, is_long};
 use crate::run::{AnyScenario, AnyWorld, NOT_AVAILABLE};
 use crate::subject::{AnyAdapter, RequestId, SubjectInfo, has_own_invariant};
 use crate::world::Suspicion;
@@ -47,6 +47,8 @@ enum Part {
     LeaderDuties,
     StrandedRequests,
     LongRuns,
+    /// The scenario has long runs, but these seeds have none.
+    MoreSeeds,
     Sizes,
 }
 
@@ -60,6 +62,7 @@ impl Part {
             Self::ReadsByState if (subject.name_in_hints)(Self::State.item()).is_some() => name? + ", with observe",
             Self::Heal => "Scenario::with_liveness".to_owned(),
             Self::LongRuns => "Scenario::with_long_runs".to_owned(),
+            Self::MoreSeeds => "more seeds, for a long run".to_owned(),
             Self::Sizes => "sim::CountingAllocator".to_owned(),
             _ => name?,
         })
@@ -109,7 +112,7 @@ impl Part {
             Self::ConfirmedReads => "Subject::is_confirmed_read",
             Self::Heartbeats => "Subject::heartbeat_ns",
             Self::LeaderDuties | Self::StrandedRequests => "Subject::CHECKERS",
-            Self::LongRuns | Self::Sizes => "Subject::sizes",
+            Self::LongRuns | Self::MoreSeeds | Self::Sizes => "Subject::sizes",
         }
     }
 }
@@ -219,7 +222,7 @@ impl ActiveCheckers {
     /// Where the plan makes no sense, or the subject has an invariant that is never asked.
     pub(crate) fn of(
         scenario: &AnyScenario,
-        seeds: impl Iterator<Item = u64>,
+        mut seeds: impl Iterator<Item = u64>,
         suspicions: Suspicions,
     ) -> Result<Self, PlanError> {
         let (subject, mut shown) = (scenario.subject(), Vec::new());
@@ -227,14 +230,14 @@ impl ActiveCheckers {
         let (mut asked, mut answered, mut has_fault_points) = (0, 0, false);
         // Runs of real servers are slow, all show the same parts, and their trace hashes cover the contents of messages.
         let (sample, compared) = if subject.is_machine { (1, 0) } else { (SAMPLE as usize, COMPARED) };
-        for (place, seed) in seeds.take(sample).enumerate() {
+        for (place, seed) in seeds.by_ref().take(sample).enumerate() {
             if place < compared && unrepeatable.is_none() {
                 unrepeatable = second_run::warning(scenario, seed)?;
             }
             let mut world = AnyWorld::new(scenario.plan(seed), seed)?;
             world.with_nodes(|world, adapter| {
                 world.finish(adapter);
-                look_at(world, adapter, seed, scenario.source.has_long_runs(), &mut shown);
+                look_at(world, adapter, seed, &mut shown);
                 if hints.is_empty() && world.failure().is_none() {
                     hints = hints_in(world, adapter);
                 }
@@ -250,6 +253,11 @@ impl ActiveCheckers {
             if shown.len() == NEEDS.len() {
                 break;
             }
+        }
+        // Long runs are too rare for the sample.
+        let mut others = seeds.take(scenario.source.long_one_in.saturating_mul(20) as usize);
+        if scenario.source.has_long_runs() && others.any(|seed| is_long(&scenario.plan(seed))) {
+            shown.push(Part::LongRuns);
         }
         let unanswered = (asked >= FEW_REQUESTS && answered == 0).then(|| {
             let how = (subject.name_in_hints)("Outputs::respond")
@@ -282,6 +290,9 @@ impl ActiveCheckers {
                 // A real server cannot show more.
                 Some(part) if subject.is_machine && *part != Part::Heal => {}
                 Some(part) if part.is_of_raft() && !may_be_raft || part.needs_clients() && !subject.has_clients => {}
+                Some(Part::LongRuns) if scenario.source.has_long_runs() => {
+                    idle.entry(Part::MoreSeeds).or_default().push(checker);
+                }
                 // The advice for progress is in `without_progress`.
                 Some(Part::Heal) if scenario.source.liveness.0 || subject.has_conditions() => {}
                 Some(part) => idle.entry(*part).or_default().push(checker),
@@ -385,7 +396,7 @@ fn advice(subject: &SubjectInfo, idle: LiteMap<Part, Vec<&'static str>>) -> Vec<
 }
 
 /// Adds what the nodes of a run have shown.
-fn look_at(world: &AnyWorld, adapter: &mut dyn AnyAdapter, seed: u64, has_long_runs: bool, shown: &mut Vec<Part>) {
+fn look_at(world: &AnyWorld, adapter: &mut dyn AnyAdapter, seed: u64, shown: &mut Vec<Part>) {
     let cluster = world.cluster();
     let (subject, plan, view) = (cluster.subject, &cluster.plan, &cluster.view);
     let mut add = |part, is_shown: bool| {
@@ -403,7 +414,7 @@ fn look_at(world: &AnyWorld, adapter: &mut dyn AnyAdapter, seed: u64, has_long_r
     add(Part::Leadership, view.leader_contacts.has_any());
     add(Part::LeaderDuties, view.shows_roles && subject.has_checker(LEADER_DUTIES.name));
     add(Part::StrandedRequests, view.shows_roles && subject.has_checker(STRANDED_REQUESTS.name));
-    add(Part::LongRuns, has_long_runs);
+    add(Part::LongRuns, is_long(plan));
     add(Part::Sizes, counts_memory());
     add(Part::Heal, world.checks_progress());
     for node in NodeId::all(plan.nodes) {

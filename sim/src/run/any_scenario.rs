@@ -35,7 +35,7 @@ pub(crate) struct RunSource {
     /// True if all plans get a healed phase, and the bound in ns that the user has set for it.
     pub(crate) liveness: (bool, Option<u64>),
     pub(crate) has_fault_points: bool,
-    /// About one in so many plans is [long](crate::Scenario::with_long_runs), or none if this is 0.
+    /// One in so many plans is [long](crate::Scenario::with_long_runs), or none if this is 0.
     pub(crate) long_one_in: u64,
     /// The classes of faults that the scenario was made with.
     faults: Vec<FaultClass>,
@@ -187,30 +187,53 @@ impl RunSource {
 
     pub(crate) fn plan(&self, seed: u64) -> AnyPlan {
         let mut choice = Choices::new(seed).plan();
-        let mut plan = Plan { engine: self.engine, ..(self.draw)(&mut choice) };
+        let mut plan = self.usual_plan(&mut choice);
+        // Long runs are rare and costly. So chance does not decide how many a campaign has.
+        if self.has_long_runs() && seed % self.long_one_in == self.long_one_in - 1 {
+            plan = self.long_plan(plan, &mut choice);
+        }
+        plan.remove_needless_clients();
+        plan
+    }
+
+    fn usual_plan(&self, choice: &mut Choice) -> AnyPlan {
+        let mut plan = Plan { engine: self.engine, ..(self.draw)(choice) };
         if self.subject.has_compound_writes && self.faults.contains(&FaultClass::Crash) {
-            add_compound_crashes(&mut plan, &mut choice);
+            add_compound_crashes(&mut plan, choice);
         }
         if let Engine::Pct(pct) = self.engine {
-            thin(&mut plan.faults, pct.events / EVENTS_A_FAULT, &mut choice);
+            thin(&mut plan.faults, pct.events / EVENTS_A_FAULT, choice);
         }
         if self.has_fault_points {
-            add_fault_points(&mut plan, &mut choice);
+            add_fault_points(&mut plan, choice);
         }
         match self.liveness {
             (true, bound_ns) => plan.check_liveness(self.timeout_ns, bound_ns),
             (false, _) => plan.check_conditions(self.timeout_ns),
         }
-        // This is drawn last, so that the other plans do not depend on it.
-        if self.has_long_runs() && choice.below(self.long_one_in) == 0 && plan.settings.is_bounded() {
+        plan
+    }
+
+    /// Lengthens the best of a few plans. Its settings must be bounded. More than three nodes cost time, and seldom show more growth.
+    fn long_plan(&self, mut plan: AnyPlan, choice: &mut Choice) -> AnyPlan {
+        let rank = |plan: &AnyPlan| (!plan.settings.is_bounded(), plan.nodes.abs_diff(3));
+        for _ in 1..LONG_CANDIDATES {
+            let other = self.usual_plan(choice);
+            if rank(&other) < rank(&plan) {
+                plan = other;
+            }
+        }
+        if plan.settings.is_bounded() {
             let timeouts_ns = self.timeout_ns.or(plan.heal.as_ref().map(|heal| heal.election_timeout_ns));
             let timeout_ns = timeouts_ns.map_or(plan.duration_ns / 10, |(_, longest_ns)| longest_ns);
-            lengthen(&mut plan, timeout_ns, &self.faults, self.subject.has_compound_writes, &mut choice);
+            lengthen(&mut plan, timeout_ns, &self.faults, self.subject.has_compound_writes, choice);
         }
-        plan.remove_needless_clients();
         plan
     }
 }
+
+/// From how many plans that of a long run is chosen.
+const LONG_CANDIDATES: u8 = 6;
 
 /// Under random priorities there is at most one fault for this many events. Such a run has few events, and an election
 /// and a first commit take some dozens of them: with the faults of a run in order of time, hardly anything else would

@@ -128,7 +128,9 @@ pub(crate) fn check_faults(scenario: &AnyScenario) -> Result<(), String> {
         return Ok(());
     }
     let names = missing.into_iter().map(FaultClass::name).collect::<Vec<_>>().join(", ");
-    Err(format!("scenario {}: it names the faults {names}, but none of its plans contains them", scenario.name))
+    let why =
+        if scenario.source.long_one_in == 1 { ". All its runs are long: give `with_long_runs` 2 or more" } else { "" };
+    Err(format!("scenario {}: it names the faults {names}, but none of its plans contains them{why}", scenario.name))
 }
 
 /// True if faults of this class may happen in a run of `plan`.

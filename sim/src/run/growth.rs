@@ -4,21 +4,24 @@
 //! from running the same seed again. None of this touches the run itself, or its hash.
 //!
 //! Sizes go up and down, as logs are compacted, and a vector grows in rare steps. So a size counts as growing only if all
-//! its early values are below all middle ones, those are below all late ones, and it has grown by half. Most sizes are cleared
-//! by the first, cheap measurement.
+//! its early values are below all middle ones, those are below all late ones, and it has grown by half. It must then grow by half
+//! again in a run that is four times as long. Most sizes are cleared by the first, cheap measurement.
 
 use sim_system::count_freed;
 
 use super::AnyWorld;
 use crate::base::{FailureKind, GROWTH, NodeId, Violation, catch_panic};
-use crate::plan::Fault;
-use crate::subject::{AnyAdapter, AnyNode};
+use crate::plan::{Fault, PROLONGED, prolong};
+use crate::subject::{AnyAdapter, AnyNode, AnyPlan};
 
 /// The run is measured after so many 128ths of its events, and at its end. Each stage ends before half of the next one.
 const PARTS: u64 = 128;
 const EARLY: [u64; 12] = [16, 9, 12, 14, 10, 15, 8, 11, 13, 7, 6, 5];
 const MIDDLE: [u64; 6] = [32, 48, 39, 35, 45, 42];
 const LATE: [u64; 5] = [96, 115, 103, 109, 122];
+/// These are measured in the prolonged run.
+const BEYOND: [u64; 2] = [(PROLONGED - 1) * PARTS, PROLONGED * PARTS];
+const STAGES: [&[u64]; 4] = [&EARLY, &MIDDLE, &LATE, &BEYOND];
 
 /// One size of a node or of its disk.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -34,7 +37,7 @@ struct Size {
 /// A size that may be growing, with its lowest and highest value in each stage.
 struct Suspect {
     size: Size,
-    ranges: [Option<(u64, u64)>; 3],
+    ranges: [Option<(u64, u64)>; STAGES.len()],
 }
 
 impl Suspect {
@@ -51,20 +54,28 @@ impl Suspect {
                 .is_none_or(|((_, highest), (lowest, _))| least(highest) < lowest)
         };
         let by_half = |value: u64| value.saturating_add(value / 2).saturating_add(self.size.slack);
-        is_below(0, 2, &by_half) && is_below(0, 1, &|value| value) && is_below(1, 2, &|value| value)
+        let rises = is_below(0, 1, &|value| value) && is_below(1, 2, &|value| value);
+        rises && is_below(0, 2, &by_half) && is_below(2, 3, &by_half)
     }
 
     /// `None` if the size was missing in some stage, as when its node was down.
     fn describe(&self) -> Option<String> {
         let Size { node, place, unit, .. } = self.size;
-        let [(_, early), (middle, _), (late, _)] = [self.ranges[0]?, self.ranges[1]?, self.ranges[2]?];
-        Some(format!("{unit} in the {place} of {node}: {early}, then {middle}, then {late}"))
+        let [Some((_, early)), Some((middle, _)), Some((late, _)), Some((beyond, _))] = self.ranges else {
+            return None;
+        };
+        Some(format!("{unit} in the {place} of {node}: {early}, then {middle}, then {late}, then {beyond}"))
     }
 }
 
 /// True if a [`CountingAllocator`](crate::CountingAllocator) is the global allocator.
 pub(crate) fn counts_memory() -> bool {
     count_freed(&mut || drop(std::hint::black_box(Box::new(0_u8)))).blocks > 0
+}
+
+/// True for the plan of a long run.
+pub(crate) fn is_long(plan: &AnyPlan) -> bool {
+    plan.faults.iter().any(|timed| matches!(timed.fault, Fault::MeasureGrowth {}))
 }
 
 impl AnyWorld {
@@ -74,7 +85,7 @@ impl AnyWorld {
         let plan = self.plan();
         if self.failure().is_some()
             || self.now_ns() < plan.duration_ns
-            || !plan.faults.iter().any(|timed| matches!(timed.fault, Fault::MeasureGrowth {}))
+            || !is_long(plan)
             || self.observer.off().contains(&GROWTH)
             || !plan.settings.is_bounded()
         {
@@ -86,9 +97,9 @@ impl AnyWorld {
         };
         let mut suspects = Vec::new();
         for (size, value) in last {
-            suspects.push(Suspect { size, ranges: [None, None, Some((value, value))] });
+            suspects.push(Suspect { size, ranges: [None, None, Some((value, value)), None] });
         }
-        for (stage, parts) in [&EARLY[..], &MIDDLE, &LATE].into_iter().enumerate() {
+        for (stage, parts) in STAGES.into_iter().enumerate() {
             for part in parts {
                 if suspects.is_empty() {
                     return;
@@ -103,18 +114,23 @@ impl AnyWorld {
         let Size { node, place, .. } = first.size;
         let mut detail = format!(
             "the {place} of {node} does not level off\nthe most in the first eighth of the run, then the least after a quarter, \
-             then the least in the last quarter:"
+             in the last quarter, and after three times its length:"
         );
         for line in suspects.iter().filter_map(Suspect::describe) {
             detail += &format!("\n{line}");
         }
-        detail += "\nif it has a bound that a few hundred requests do not reach, test with fewer keys or a lower bound";
+        detail +=
+            "\nif it has a bound that a few thousand requests do not reach, test with fewer keys or a lower bound";
         self.fail(FailureKind::Safety, &Violation::new(GROWTH, detail));
     }
 
-    /// The sizes in a new run of the same plan and seed, after so many `events`.
+    /// The sizes in a new run of the same plan and seed, after so many `events`. These may be more than this run has.
     fn sizes_after(&self, events: u64) -> Vec<(Size, u64)> {
-        let Ok(mut world) = Self::new(self.plan().clone(), self.first_seed()) else { return Vec::new() };
+        let mut plan = self.plan().clone();
+        if events > self.events() {
+            prolong(&mut plan);
+        }
+        let Ok(mut world) = Self::new(plan, self.first_seed()) else { return Vec::new() };
         world = world.without(self.observer.off());
         world.with_nodes(|world, adapter| {
             let run = || while world.events() < events && world.run_until(adapter, events) {};
@@ -161,8 +177,8 @@ mod tests {
     /// Whether a size grows that has the value `at(part)` after each part of the run.
     fn grows(at: impl Fn(u64) -> u64) -> bool {
         let size = Size { node: NodeId(0), place: "memory", unit: "bytes", slack: 4 };
-        let mut suspect = Suspect { size, ranges: [None; 3] };
-        for (stage, parts) in [&EARLY[..], &MIDDLE, &LATE].into_iter().enumerate() {
+        let mut suspect = Suspect { size, ranges: [None; 4] };
+        for (stage, parts) in STAGES.into_iter().enumerate() {
             parts.iter().for_each(|part| suspect.add(stage, at(*part)));
         }
         suspect.may_grow()
@@ -177,7 +193,9 @@ mod tests {
     #[test]
     fn compaction_a_cache_that_fills_and_a_single_step_are_no_growth() {
         assert!((2..=32).all(|period| !grows(|part| 1_000 * (part % period))));
-        assert!((1..=32).all(|full| !grows(|part| 1_000 * part.min(full))));
+        assert!((1..=3 * PARTS / 2).all(|full| !grows(|part| 1_000 * part.min(full))));
         assert!((1..PARTS).all(|when| !grows(|part| if part < when { 10 } else { 1_000 })));
+        // Buffers keep the size of their rare peaks.
+        assert!(!grows(|part| 5_000 + 10 * u64::from(part.ilog2()) + if part < 90 { 0 } else { 4_000 }));
     }
 }

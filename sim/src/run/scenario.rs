@@ -102,14 +102,15 @@ impl<S: Subject> Scenario<S> {
         self
     }
 
-    /// The same scenario, in which about one run in `one_in` is long. The memory and the disk of each node must level off in
+    /// The same scenario, in which the last of every `one_in` seeds has a long run. The memory and the disk of each node must level off in
     /// it (checker `growth`). 0 stands for no such runs.
     ///
     /// A long run lasts 800 of the protocol's longest timeouts, or 80 times as long as its plan if the scenario has no timeouts.
     /// Two clients send requests all the time, so their commands must
     /// use a fixed set of keys. If the scenario has crashes, nodes crash again and again in half of these runs. In the others,
     /// each node restarts at most once, and partitions or isolations may cut off one node at a time. There are no other faults, so
-    /// `one_in` should be at least 2. Anything that is bounded must have reached its bound after a quarter of the run.
+    /// `one_in` should be at least 2. Of the scenario's clusters, those with three nodes are preferred. Anything that is bounded must
+    /// have reached its bound at the end of the run.
     ///
     /// The checker measures [`Subject::sizes`] and [`Disk::sizes`](crate::Disk::sizes). With this allocator, it also measures
     /// all memory that a node or a disk frees when it is dropped:

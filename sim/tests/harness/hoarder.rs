@@ -13,6 +13,8 @@ const MS: u64 = 1_000_000;
 enum Flaw {
     /// It keeps up to 40 requests, and then forgets all of them.
     None,
+    /// It keeps the first 1,500 requests. That takes about half of a long run.
+    FillsCache,
     KeepsRequests,
     /// It keeps them too, and says that it does.
     IsUnbounded,
@@ -101,6 +103,7 @@ impl Subject for Hoarder {
         match self.flaw {
             Flaw::ForgetsRequests => return,
             Flaw::KeepsRequests | Flaw::IsUnbounded => {}
+            Flaw::FillsCache => self.requests.truncate(1_500),
             Flaw::BreaksOwnRule if self.requests.len() == 3 => out.violate("modest", "it keeps 3 requests".to_owned()),
             Flaw::NamesUnknownChecker => out.violate("humble", "it keeps a request".to_owned()),
             _ if self.requests.len() == 40 => self.requests = Vec::new(),
@@ -140,6 +143,11 @@ fn failures(scenario: &Scenario<Hoarder>, seeds: u64) -> Vec<(u64, String)> {
 #[test]
 fn sizes_that_go_up_and_down_level_off() {
     assert_eq!(failures(&scenario(Flaw::None, &[FaultClass::Crash]).with_long_runs(1), 12), []);
+}
+
+#[test]
+fn a_cache_that_fills_late_levels_off() {
+    assert_eq!(failures(&scenario(Flaw::FillsCache, &[]).with_long_runs(1), 4), []);
 }
 
 #[test]

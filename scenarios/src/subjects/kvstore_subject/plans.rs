@@ -10,7 +10,7 @@ use crate::subjects::{CatalogueSubject, Focus};
 impl CatalogueSubject for Kvstore {
     const ABOUT: &'static str =
         "the server of this project, with its real encoding of messages and files, on a disk of sectors";
-    const LONG_ONE_IN: u64 = 75;
+    const LONG_ONE_IN: u64 = 100;
     const HAS_FAULT_POINTS: bool = true;
     const FOCUSES: &'static [Focus] = Focus::ALL;
 

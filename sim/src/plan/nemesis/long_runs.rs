@@ -7,6 +7,8 @@ use crate::plan::{Aim, Clients, Fault, FaultClass, LONGEST_NS, Moment, Plan, Sha
 const LENGTH: u64 = 800;
 const BETWEEN_FAULTS: u64 = 5;
 const CLIENTS: u16 = 2;
+/// How many times as long a run is that confirms growth.
+pub(crate) const PROLONGED: u64 = 4;
 
 /// Gives `plan` a steady load and a calm network. It keeps its cluster, settings, disks and clocks. As far as `classes` allow, half of
 /// the plans keep crashing nodes. The others restart each node at most once, since a restart also ends the growth of memory. A third
@@ -20,7 +22,7 @@ pub(crate) fn lengthen<Settings>(
     has_compound_writes: bool,
     choice: &mut Choice,
 ) {
-    let timeout_ns = timeout_ns.clamp(4, LONGEST_NS / LENGTH);
+    let timeout_ns = timeout_ns.clamp(4, LONGEST_NS / LENGTH / PROLONGED);
     plan.duration_ns = LENGTH * timeout_ns;
     plan.members = NodeSet::all(plan.nodes);
     plan.network = plan.network.calm();
@@ -49,10 +51,27 @@ pub(crate) fn lengthen<Settings>(
     plan.faults.push(TimedFault::at(0, Fault::MeasureGrowth {}));
 }
 
-/// The times of faults, each with the node that it strikes.
+/// Makes a long run [`PROLONGED`] times as long, by repeating the faults of its second half.
+pub(crate) fn prolong<Settings>(plan: &mut Plan<Settings>) {
+    let half_ns = plan.duration_ns / 2;
+    for number in 0..plan.faults.len() {
+        for round in 1..2 * PROLONGED - 1 {
+            let timed = &plan.faults[number];
+            if timed.at_ns >= half_ns {
+                plan.faults.push(TimedFault { at_ns: timed.at_ns.saturating_add(round * half_ns), ..timed.clone() });
+            }
+        }
+    }
+    plan.duration_ns = plan.duration_ns.saturating_mul(PROLONGED);
+}
+
+/// The times of faults, each with the node that it strikes. Half of the time that is always the same one, so that rare leaks add up.
 fn draw_targets(nodes: u8, timeout_ns: u64, choice: &mut Choice) -> Vec<(u64, NodeSet)> {
+    let has_victim = choice.chance_ppm(500_000);
     let mut node = || NodeSet::default().with(NodeId(choice.below(nodes.into()) as u8));
-    (0..LENGTH / BETWEEN_FAULTS).map(|number| (number * BETWEEN_FAULTS * timeout_ns, node())).collect()
+    let times_ns = (0..LENGTH / BETWEEN_FAULTS).map(|number| number * BETWEEN_FAULTS * timeout_ns);
+    let victim = has_victim.then(&mut node);
+    times_ns.map(|at_ns| (at_ns, victim.unwrap_or_else(&mut node))).collect()
 }
 
 /// A crash within or right after a write is the one that leaves files behind. If it `aims`, some wait for a compound write.

@@ -16,7 +16,7 @@ pub(crate) use compound_writes::add_compound_crashes;
 pub(crate) use fault_points::add_fault_points;
 use faults::{Draw, draw_faults, is_frequent};
 pub(crate) use holds::add_holds;
-pub(crate) use long_runs::lengthen;
+pub(crate) use long_runs::{PROLONGED, lengthen, prolong};
 use operations::{draw_members, draw_operations};
 use surroundings::{draw_disk, draw_drift, draw_links, draw_network};
 

@@ -10,6 +10,7 @@ use crate::base::{Failure, one_line};
 use crate::checkers::all_of;
 use crate::plan::{Decision, PlanError};
 use crate::run::AnyWorld;
+use crate::run::growth::counts_memory;
 use crate::tape::{AnyTape, CLEAN, distance, nearest};
 use crate::world::is_failure_to_recover;
 
@@ -53,7 +54,10 @@ impl Doubts {
     /// The warning for a tape that does not fit its protocol, in what it expects or in what it decides. `None` if it fits.
     pub(crate) fn misfit(&self, tape: &AnyTape) -> Option<String> {
         let warnings = self.misspelling(tape).into_iter().chain(self.unused_decisions(tape));
-        warnings.reduce(|first, second| format!("{first}. Also, {second}"))
+        let is_blind = tape.expects.starts_with("growth: the memory") && !counts_memory();
+        let blind =
+            "the tape expects memory to grow, but without `sim::CountingAllocator` only named sizes are measured";
+        warnings.chain(is_blind.then(|| blind.to_owned())).reduce(|first, second| format!("{first}. Also, {second}"))
     }
 
     /// The warning for a value of `expects` that no run can have, or that a nearby run almost has.

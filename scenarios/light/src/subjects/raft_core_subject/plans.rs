@@ -13,7 +13,7 @@ const MS: u64 = 1_000_000;
 impl CatalogueSubject for RaftCore {
     const ABOUT: &'static str = "the Raft of this project, with the key-value map on top";
     const FOCUSES: &'static [Focus] = Focus::ALL;
-    const LONG_ONE_IN: u64 = 250;
+    const LONG_ONE_IN: u64 = 500;
     const HAS_FAULT_POINTS: bool = true;
     const REACHES: &'static [Mark] = Mark::ALL;
 
