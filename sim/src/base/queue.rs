@@ -251,16 +251,16 @@ mod tests {
     use super::*;
     use proptest::prelude::*;
 
-    proptest! {
-        // The model to compare with is a sorted list.
-        #[test]
+    #[test]
     fn equal_times_keep_their_order_when_the_counter_runs_out() {
         let mut queue = Queue { pushed_far: u32::MAX - 2, ..Queue::new() };
         (0..6).for_each(|item| queue.push(1 << 40, item));
         assert!(std::iter::from_fn(|| queue.pop()).map(|(_, item)| item).eq(0..6));
     }
 
-    #[test]
+    proptest! {
+        // The model to compare with is a sorted list.
+        #[test]
         fn pops_by_time_then_insertion_like_a_sorted_list(
             steps in prop::collection::vec((0u8..5, 0u64..200_000_000, any::<bool>()), 1..400)
         ) {

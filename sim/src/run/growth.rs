@@ -177,7 +177,7 @@ mod tests {
     /// Whether a size grows that has the value `at(part)` after each part of the run.
     fn grows(at: impl Fn(u64) -> u64) -> bool {
         let size = Size { node: NodeId(0), place: "memory", unit: "bytes", slack: 4 };
-        let mut suspect = Suspect { size, ranges: [None; 4] };
+        let mut suspect = Suspect { size, ranges: [None, None, Some((at(PARTS), at(PARTS))), None] };
         for (stage, parts) in STAGES.into_iter().enumerate() {
             parts.iter().for_each(|part| suspect.add(stage, at(*part)));
         }
