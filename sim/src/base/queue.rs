@@ -29,13 +29,12 @@ pub struct Queue<T> {
     /// The bucket of the last event that was taken out. The calendar covers `BUCKETS` buckets from here on.
     base: u64,
     near: usize,
-    /// Each key has the time in its upper half, then the value of `pushed_far`, and the slot in its lowest 32 bits.
-    far: BinaryHeap<Reverse<u128>>,
+    far: BinaryHeap<Reverse<(u64, u64, u32)>>,
     /// The earliest time in the heap. `u64::MAX` if it is empty.
     far_ns: u64,
-    /// The number of events that were put into the heap. It orders events with equal times, which the heap itself
+    /// The number of events that were ever put into the heap. It orders events with equal times, which the heap itself
     /// does not.
-    pushed_far: u32,
+    pushed_far: u64,
 }
 
 #[derive(Clone, Debug)]
@@ -101,22 +100,9 @@ impl<T> Queue<T> {
     /// Adds a slot to the heap, because the calendar does not cover its time.
     #[inline(never)]
     fn push_far(&mut self, at_ns: u64, slot: u32) {
-        if self.pushed_far == u32::MAX {
-            self.renumber();
-        }
         self.pushed_far += 1;
-        self.far.push(Reverse(u128::from(at_ns) << 64 | u128::from(self.pushed_far) << 32 | u128::from(slot)));
+        self.far.push(Reverse((at_ns, self.pushed_far, slot)));
         self.far_ns = self.far_ns.min(at_ns);
-    }
-
-    /// Numbers the events of the heap from 1 again, in the same order.
-    #[cold]
-    fn renumber(&mut self) {
-        let mut before = std::mem::take(&mut self.far);
-        self.pushed_far = 0;
-        while let Some(Reverse(key)) = before.pop() {
-            self.push_far((key >> 64) as u64, key as u32);
-        }
     }
 
     /// The time of the next event. `None` if the queue is empty.
@@ -182,8 +168,7 @@ impl<T> Queue<T> {
     #[cold]
     fn move_in(&mut self) {
         self.far_ns = u64::MAX;
-        while let Some(Reverse(key)) = self.far.peek().copied() {
-            let (at_ns, slot) = ((key >> 64) as u64, key as u32);
+        while let Some(Reverse((at_ns, _, slot))) = self.far.peek().copied() {
             let bucket = at_ns >> BUCKET_BITS;
             if bucket >= self.base + BUCKETS {
                 self.far_ns = at_ns;
@@ -250,13 +235,6 @@ impl<T> Queue<T> {
 mod tests {
     use super::*;
     use proptest::prelude::*;
-
-    #[test]
-    fn equal_times_keep_their_order_when_the_counter_runs_out() {
-        let mut queue = Queue { pushed_far: u32::MAX - 2, ..Queue::new() };
-        (0..6).for_each(|item| queue.push(1 << 40, item));
-        assert!(std::iter::from_fn(|| queue.pop()).map(|(_, item)| item).eq(0..6));
-    }
 
     proptest! {
         // The model to compare with is a sorted list.
