@@ -214,7 +214,7 @@ impl RunSource {
         plan
     }
 
-    /// Lengthens the best of a few plans. Its settings must be bounded. More than three nodes cost time, and seldom show more growth.
+    /// Lengthens the best of a few plans. Its settings must be bounded. Three nodes are preferred, since more cost time.
     fn long_plan(&self, mut plan: AnyPlan, choice: &mut Choice) -> AnyPlan {
         let rank = |plan: &AnyPlan| (!plan.settings.is_bounded(), plan.nodes.abs_diff(3));
         for _ in 1..LONG_CANDIDATES {
@@ -232,7 +232,7 @@ impl RunSource {
     }
 }
 
-/// From how many plans that of a long run is chosen.
+/// A long run takes the best of so many plans.
 const LONG_CANDIDATES: u8 = 6;
 
 /// Under random priorities there is at most one fault for this many events. Such a run has few events, and an election

@@ -13,7 +13,7 @@ const MS: u64 = 1_000_000;
 enum Flaw {
     /// It keeps up to 40 requests, and then forgets all of them.
     None,
-    /// It keeps the first 1,500 requests. That takes about half of a long run.
+    /// It keeps the first 2,500 requests. That takes most of a long run.
     FillsCache,
     KeepsRequests,
     /// It keeps them too, and says that it does.
@@ -103,7 +103,7 @@ impl Subject for Hoarder {
         match self.flaw {
             Flaw::ForgetsRequests => return,
             Flaw::KeepsRequests | Flaw::IsUnbounded => {}
-            Flaw::FillsCache => self.requests.truncate(1_500),
+            Flaw::FillsCache => self.requests.truncate(2_500),
             Flaw::BreaksOwnRule if self.requests.len() == 3 => out.violate("modest", "it keeps 3 requests".to_owned()),
             Flaw::NamesUnknownChecker => out.violate("humble", "it keeps a request".to_owned()),
             _ if self.requests.len() == 40 => self.requests = Vec::new(),
