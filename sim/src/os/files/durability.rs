@@ -5,7 +5,7 @@ use std::fmt;
 use std::ops::Range;
 
 use super::contents::{Contents, PAGE, SECTOR};
-use super::{Body, FileSystem, NameChange, ROOT};
+use super::{Body, FileSystem, NameChange, ROOT, Resize};
 use crate::base::Choice;
 
 /// A sync that has begun. It covers what was written before then.
@@ -41,8 +41,8 @@ impl FileSystem {
     #[must_use]
     pub fn begin_sync_of_part(&self, inode: u64, part: Range<u64>) -> PendingSync {
         let mut sync = self.begin_sync(Some(inode));
-        if let (Body::File { durable, cuts, .. }, [(_, contents)]) = (&self.inodes[&inode].body, &mut sync.files[..])
-            && cuts.is_empty()
+        if let (Body::File { durable, resizes, .. }, [(_, contents)]) = (&self.inodes[&inode].body, &mut sync.files[..])
+            && resizes.is_empty()
             && durable.length() == contents.length()
         {
             let (mut written, from) = (durable.clone(), part.start / PAGE * PAGE);
@@ -57,11 +57,11 @@ impl FileSystem {
     /// Completes a sync. Syncs may complete in any order.
     pub fn end_sync(&mut self, sync: PendingSync) {
         for (number, contents) in sync.files {
-            if let Some(Body::File { durable, cuts, .. }) = self.inodes.get_mut(&number).map(|inode| &mut inode.body)
+            if let Some(Body::File { durable, resizes, .. }) = self.inodes.get_mut(&number).map(|inode| &mut inode.body)
                 && contents.version >= durable.version
             {
                 *durable = contents;
-                cuts.retain(|(change, _)| *change > sync.change);
+                resizes.retain(|(change, ..)| *change > sync.change);
             }
         }
         // A journal is committed as a whole.
@@ -134,9 +134,9 @@ impl FileSystem {
             let inode = self.inode(number);
             inode.holders = 0;
             match &mut inode.body {
-                Body::File { cached, durable, cuts } => {
-                    let shortest = cuts.drain(..).map(|(_, length)| length).min();
-                    *durable = survivor(durable, &cached.written_over(durable), shortest, is_posix, choice);
+                Body::File { cached, durable, resizes } => {
+                    *durable = survivor(durable, &cached.written_over(durable), resizes, is_posix, choice);
+                    resizes.clear();
                     if durable.length() != cached.length() || !durable.changed_sectors(cached).is_empty() {
                         damaged.push(path);
                     }
@@ -169,14 +169,14 @@ impl FileSystem {
     }
 }
 
-/// What a power failure leaves of a file. `shortest` is the shortest length to which it was cut since its last sync.
+/// What a power failure leaves of a file. Each of its `resizes` has happened completely or not at all.
 ///
 /// Any of the changed sectors may have reached the disk. A journalling file system makes a file longer only after the new
 /// sectors are written, so of those it keeps a prefix.
 fn survivor(
     durable: &Contents,
     cached: &Contents,
-    shortest: Option<u64>,
+    resizes: &[Resize],
     is_posix: bool,
     choice: &mut Choice,
 ) -> Contents {
@@ -184,11 +184,15 @@ fn survivor(
     if choice.chance_ppm(500_000) {
         return left;
     }
-    left.set_length(shortest.unwrap_or(u64::MAX).min(left.length()));
+    left.set_length(resizes.iter().map(|(_, _, new)| *new).fold(left.length(), u64::min));
+    let before_resize = |length: u64, &(_, old, new): &Resize| if (old..new).contains(&length) { old } else { length };
     let (old_length, sectors) = (left.length(), left.changed_sectors(cached));
     let length = match choice.chance_ppm(500_000) {
         true => cached.length(),
-        false => old_length.max(choice.within((old_length, cached.length())) / SECTOR * SECTOR),
+        false => {
+            let drawn = choice.within((old_length, cached.length())) / SECTOR * SECTOR;
+            old_length.max(resizes.iter().rev().fold(drawn, before_resize))
+        }
     };
     let kept_ppm = *choice.pick(&[200_000, 500_000, 900_000, 1_000_000]);
     for at in sectors {

@@ -60,11 +60,11 @@ struct Inode {
 
 #[derive(Clone)]
 enum Body {
-    /// `cuts` are the truncations that are not durable, each with the number of its change and the new length.
+    /// `resizes` are the calls of [`FileSystem::set_length`] that are not durable.
     File {
         cached: Contents,
         durable: Contents,
-        cuts: Vec<(u64, u64)>,
+        resizes: Vec<Resize>,
     },
     /// A `durable` entry has the number of the change that made it, and no inode if that change removed the name.
     Directory {
@@ -74,6 +74,9 @@ enum Body {
     Symlink(String),
     Socket,
 }
+
+/// The number of its change, the old length, and the new one.
+type Resize = (u64, u64, u64);
 
 /// Edits of directories that become durable together, as the two of a rename do.
 #[derive(Clone)]
@@ -105,7 +108,7 @@ pub struct FileSystem {
     inodes: BTreeMap<u64, Inode>,
     /// The changes of names that are not durable, the oldest first.
     journal: Vec<NameChange>,
-    /// Numbers the changes of names, the truncations and the inodes.
+    /// Numbers the changes of names, the resizes and the inodes.
     changes: u64,
     is_posix: bool,
     /// The most pages that all files may have together. `None` unless the disk is full.
@@ -232,10 +235,8 @@ impl FileSystem {
         }
         self.changes += 1;
         let change = self.changes;
-        self.change_file(inode, |cached, cuts| {
-            if length < cached.length() {
-                cuts.push((change, length));
-            }
+        self.change_file(inode, |cached, resizes| {
+            resizes.extend((length != cached.length()).then_some((change, cached.length(), length)));
             cached.set_length(length);
         })
     }
@@ -249,12 +250,12 @@ impl FileSystem {
     fn change_file(
         &mut self,
         inode: u64,
-        change: impl FnOnce(&mut Contents, &mut Vec<(u64, u64)>),
+        change: impl FnOnce(&mut Contents, &mut Vec<Resize>),
     ) -> Result<(), ErrorKind> {
         let now_ns = self.now_ns;
         let inode = self.inode(inode);
-        let Body::File { cached, cuts, .. } = &mut inode.body else { return Err(ErrorKind::IsADirectory) };
-        change(cached, cuts);
+        let Body::File { cached, resizes, .. } = &mut inode.body else { return Err(ErrorKind::IsADirectory) };
+        change(cached, resizes);
         inode.modified_ns = now_ns;
         Ok(())
     }

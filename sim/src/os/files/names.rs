@@ -84,7 +84,7 @@ impl FileSystem {
         self.create(
             path,
             mode,
-            Body::File { cached: Contents::default(), durable: Contents::default(), cuts: Vec::new() },
+            Body::File { cached: Contents::default(), durable: Contents::default(), resizes: Vec::new() },
         )
     }
 
