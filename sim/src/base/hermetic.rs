@@ -109,11 +109,11 @@ pub(crate) fn describe(refused: Refused) -> &'static str {
     match refused {
         Refused::Thread => {
             "starts a real thread, as `thread::spawn`, `spawn_blocking` or `tokio::fs` do. The simulator cannot \
-             control it: use `Node::spawn` or `tokio::spawn`, and `Node::write` for files"
+             control it: use `Node::spawn` or `tokio::spawn`, and `sim::fs` or `Node::write` for files"
         }
         Refused::Socket => {
             "opens a real socket, or looks up a host. The simulator cannot control that: use `node.send` and \
-             `node.recv` of its `Node`, or `Outputs::send`"
+             `node.recv` of its `Node`, `sim::net`, or `Outputs::send`"
         }
         Refused::Sleep => {
             "blocks its thread, as `thread::sleep` or `recv_timeout` do. No other task runs meanwhile: use \

@@ -88,10 +88,10 @@ impl<T> IndexMut<NodeId> for PerNode<T> {
 pub struct NodeSet(pub u8);
 
 impl NodeSet {
-    /// All nodes of a cluster of `nodes`, 1 to 7.
+    /// All nodes of a cluster of `nodes`, at most 7.
     #[must_use]
     pub fn all(nodes: u8) -> Self {
-        Self(u8::MAX >> (8 - nodes))
+        Self((0xFF_u16 >> (8 - nodes)) as u8)
     }
 
     /// True if `node` is in the set.

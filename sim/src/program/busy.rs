@@ -120,6 +120,12 @@ pub(super) struct Turn {
 }
 
 impl Turn {
+    #[cfg(feature = "io")]
+    pub(super) async fn wait() {
+        let mut turn = Self::default();
+        std::future::poll_fn(|context| turn.poll(context)).await;
+    }
+
     /// Pending at most once.
     pub(super) fn poll(&mut self, context: &Context<'_>) -> Poll<()> {
         if std::mem::replace(&mut self.is_counted, true) {

@@ -10,6 +10,7 @@ use std::time::Duration;
 use super::Program;
 use super::busy::Turn;
 use super::executor::Sleep;
+use super::io::Segment;
 use super::local::Local;
 use super::node::Node;
 use super::promise::Promise;
@@ -35,13 +36,15 @@ pub(super) enum Says<M> {
     /// The sender handles no call with this number. It has replied to it, dropped it or restarted since, or the request
     /// was lost.
     Reset(u64),
+    /// A part of a TCP connection.
+    Segment(Segment),
 }
 
 impl<M> Packet<M> {
     pub(super) fn message(&self) -> Option<&M> {
         match &self.says {
             Says::Plain(message) | Says::Call(_, message) | Says::Reply(_, message) => Some(message),
-            Says::Probe(_) | Says::Reset(_) => None,
+            Says::Probe(_) | Says::Reset(_) | Says::Segment(_) => None,
         }
     }
 }

@@ -1,6 +1,6 @@
 //! The executor of one node: tasks on a single thread, and timers in virtual time.
 
-use std::cell::{Cell, RefCell, RefMut};
+use std::cell::{Cell, OnceCell, RefCell, RefMut};
 use std::collections::VecDeque;
 use std::convert::Infallible;
 use std::fmt;
@@ -16,6 +16,7 @@ use std::time::Duration;
 use rand::TryRng;
 
 use super::busy::{self, Budget, Busy, Turn};
+use super::io::Io;
 use super::local::Local;
 use super::origin::{self, Origin};
 use super::promise::Promise;
@@ -26,6 +27,10 @@ use crate::base::{Choice, NodeId};
 /// The order of ready tasks changes once in this period, about 134 ms. The period is long, so that a step keeps its order when
 /// a tape moves it by nanoseconds. It is no round number, because timers are often due at round times.
 const ORDER_PERIOD_NS: u64 = 1 << 27;
+
+/// In one of so many [periods](ORDER_PERIOD_NS), blocking work begins only after [`SLOW_THREAD`].
+const SLOW_THREADS_ONE_IN: u64 = 4;
+const SLOW_THREAD: Duration = Duration::from_millis(1);
 
 /// Each step allows this number of polls, even if the tasks of tokio have used up its budget.
 const FEWEST_POLLS: u32 = 16;
@@ -59,6 +64,8 @@ struct State {
     is_ahead: Cell<bool>,
     /// The runtime of a program that uses tokio.
     tokio: RefCell<Option<tokio::Runtime>>,
+    /// The sockets and files of a program that uses some.
+    io: OnceCell<Io>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -142,6 +149,7 @@ impl Executor {
             busy: Busy::default(),
             is_ahead: Cell::new(false),
             tokio: RefCell::new(tokio),
+            io: OnceCell::new(),
         }))
     }
 
@@ -154,6 +162,21 @@ impl Executor {
     pub fn current() -> Self {
         let current = CURRENT.with_borrow(Clone::clone);
         current.expect("no task of a simulated node is running here")
+    }
+
+    /// `None` outside the tasks of a node.
+    #[cfg(feature = "io")]
+    pub(super) fn try_current() -> Option<Self> {
+        CURRENT.try_with(|current| current.borrow().clone()).ok()?
+    }
+
+    #[inline]
+    pub(super) fn io(&self) -> Option<&Io> {
+        self.0.io.get()
+    }
+
+    pub(super) fn start_io(&self, setup: super::IoSetup<'_>) {
+        self.0.io.get_or_init(|| Io::new(setup));
     }
 
     pub(super) fn node(&self) -> NodeId {
@@ -276,6 +299,30 @@ impl Executor {
     #[track_caller]
     pub fn spawn<F: Future<Output: 'static> + 'static>(&self, future: F) -> Task<F::Output> {
         self.spawn_boxed(Box::pin(future))
+    }
+
+    /// Starts a task that calls `work`. See [`Node::spawn_blocking`](super::Node::spawn_blocking).
+    #[track_caller]
+    pub fn spawn_blocking<T: 'static>(&self, work: impl FnOnce() -> T + 'static) -> Task<T> {
+        let executor = self.clone();
+        self.spawn(async move {
+            executor.wait_for_thread().await;
+            let output = work();
+            executor.wait_for_blocking_sync().await;
+            output
+        })
+    }
+
+    /// Now and then a thread is slow to start, so that other things happen first.
+    async fn wait_for_thread(&self) {
+        let drawn = self.0.random.borrow().turned(self.0.order ^ !(self.now_ns() / ORDER_PERIOD_NS));
+        if drawn.is_multiple_of(SLOW_THREADS_ONE_IN) {
+            self.sleep(SLOW_THREAD).await;
+        }
+    }
+
+    async fn wait_for_blocking_sync(&self) {
+        poll_fn(|context| self.io().map_or(Poll::Ready(()), |io| io.poll_unblocked(context))).await;
     }
 
     /// Compiled once for each type of output. A program has far fewer of them than types of futures.

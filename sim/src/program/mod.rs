@@ -172,6 +172,7 @@
 //! | store something | [`write`](Node::write), and read it with [`disk`](Node::disk) after a crash |
 //! | wait | [`sleep`](Node::sleep), [`timeout`](Node::timeout) |
 //! | do several things at once | [`spawn`](Node::spawn) |
+//! | use TCP and files | the modules `sim::net` and `sim::fs`, with the feature `io` |
 //! | draw a random number | [`random`](Node::random) |
 //! | show the checkers more than the clients see | [`show`](Node::show), see [`View`] |
 //!
@@ -209,7 +210,7 @@
 //! If the environment variable `RUSTFLAGS` is set, as it often is in CI, cargo ignores these lines. Then add the flag to the
 //! variable.
 //!
-//! - Sockets, files and `spawn_blocking` do not work: a run that uses them fails. Use the functions of the [`Node`].
+//! - A run fails if it uses `tokio::net`, `tokio::fs` or tokio's `spawn_blocking`. `sim::net` and `sim::fs` take their place.
 //! - If any task panics, the run fails, even if the program expects the panic as a `JoinError`.
 //! - Tasks of `tokio::spawn` run in the order in which they were woken. The seed decides the order of those that were started
 //!   with [`Node::spawn`].
@@ -246,10 +247,15 @@
 
 mod busy;
 mod calls;
+mod clients;
 mod executor;
 mod inbox;
+#[cfg(feature = "io")]
+pub(crate) mod io;
+#[cfg(not(feature = "io"))]
+#[path = "no_io.rs"]
+mod io;
 mod local;
-
 mod node;
 mod origin;
 mod process;
@@ -262,6 +268,7 @@ mod tokio;
 mod tokio;
 mod view;
 
+use std::any::Any;
 use std::fmt::Debug;
 
 use serde::Serialize;
@@ -298,7 +305,8 @@ pub trait Program: Sized + 'static {
     type Command: Clone + Debug + 'static;
     /// What the service returns for a command.
     type Answer: Clone + Debug + 'static;
-    /// What a node still has after a crash. A `Vec<Record>` is a list of records, to which each write adds one.
+    /// What a node still has after a crash. A `Vec<Record>` is a list of records, to which each write adds one. A `sim::fs::Drive`
+    /// has files.
     type Disk: Disk<Write: 'static> + 'static;
     /// What the program [shows](Node::show) the checkers. Use `()` to have only the clients' view checked.
     type View: View;
@@ -330,6 +338,34 @@ pub trait Program: Sized + 'static {
     /// True if the program uses tasks or timers of tokio, such as `tokio::spawn` and `tokio::time::sleep`. This needs the
     /// feature `tokio` of this crate: see [tokio](self#tokio).
     const USES_TOKIO: bool = false;
+
+    // ---- TCP, and clients that are programs ----
+
+    /// True if the program uses `sim::net`. This needs the feature `io` of this crate.
+    const USES_TCP: bool = Self::CLIENT_HOSTS > 0;
+
+    /// The number of further nodes on which [`run_client`](Self::run_client) runs instead of [`run`](Self::run). They get all
+    /// commands, and reach the servers as real clients do. Faults strike them too.
+    ///
+    /// They come after the servers: with three servers, `n4` is the first. A nemesis adds them to each of its clusters, and drops the
+    /// clusters that then have more than seven nodes. In a plan that you write yourself, `nodes` includes them.
+    const CLIENT_HOSTS: u8 = 0;
+
+    /// The program of a [client host](Self::CLIENT_HOSTS). Most make the service's own client, and end with
+    /// [`Node::for_each_command`]. It starts again after each crash.
+    ///
+    /// # Errors
+    /// Where the client cannot go on. The run then fails.
+    fn run_client(node: Node<Self>) -> impl Future<Output = Result<(), String>> + 'static {
+        let _ = node;
+        std::future::ready(Err("Program::CLIENT_HOSTS is set, but `run_client` is not implemented".to_owned()))
+    }
+
+    /// The node that has this host name in `sim::net`, beside the names `n1`, `n2` and so on.
+    fn node_of_host(name: &str) -> Option<NodeId> {
+        let _ = name;
+        None
+    }
 
     // ---- Messages ----
 
@@ -617,4 +653,30 @@ pub struct Process<P: Program> {
     stepped_ns: u64,
     /// An empty list, kept for its memory.
     spare: Vec<node::Ask<P>>,
+    /// True while the node waits for a blocking sync. Its tasks do not run, and what they have asked for since the sync waits.
+    is_blocked: bool,
+}
+
+/// What the sockets and files of a node start with.
+#[cfg_attr(not(feature = "io"), expect(dead_code))]
+struct IoSetup<'a> {
+    node: NodeId,
+    /// With the client hosts.
+    nodes: u8,
+    uses_tcp: bool,
+    disk: &'a dyn Any,
+    seed: u64,
+    node_of_host: fn(&str) -> Option<NodeId>,
+    /// Adds to what the program has asked for.
+    ask: Box<dyn Fn(IoAsk)>,
+}
+
+/// What sockets and files ask the simulator for.
+#[cfg_attr(not(feature = "io"), expect(dead_code))]
+enum IoAsk {
+    Send(NodeId, io::Segment),
+    /// A write of the program's disk.
+    Write(Box<dyn Any>),
+    /// Everything later waits for the last write.
+    Block,
 }

@@ -5,16 +5,18 @@ use std::cell::{Cell, RefCell};
 use std::fmt;
 use std::future::poll_fn;
 use std::ops::Range;
+use std::rc::Rc;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
-use super::Program;
 use super::calls::{Call, CallError, CallPromise, Packet, Replies, Says};
 use super::executor::{Elapsed, Executor, NodeRng, Sleep, Task};
 use super::inbox::{Client, Inbox, Incoming, Operator, OperatorRequest, Received, Reply, Request};
+use super::io::Io;
 use super::local::Local;
 use super::state::{NodeState, WriteResult};
 use super::view::Decided;
+use super::{IoAsk, IoSetup, Program};
 use crate::base::{NodeId, NodeSet};
 use crate::plan::WriteError;
 use crate::subject::{Disk, LogEntry, RequestId, Response, Setup};
@@ -35,7 +37,7 @@ struct Shared<P: Program> {
     disk: P::Disk,
     state: NodeState,
     /// What the program has asked for since the step began, in order.
-    asked: RefCell<Vec<Ask<P>>>,
+    asked: Rc<RefCell<Vec<Ask<P>>>>,
     messages: Inbox<(NodeId, Option<u64>, P::Message)>,
     requests: Inbox<(RequestId, P::Command)>,
     /// The number of commands that the node has decided.
@@ -54,6 +56,8 @@ pub(super) enum Ask<P: Program> {
     Stop(String),
     Violate(&'static str, String),
     Show(Change<P>),
+    /// Everything later waits until a blocking sync is complete.
+    Block,
 }
 
 /// Changes what the checkers see.
@@ -71,13 +75,13 @@ impl<P: Program> Node<P> {
         self.0.id
     }
 
-    /// The number of nodes in the cluster, with this one.
+    /// The number of nodes in the cluster, without [client hosts](Program::CLIENT_HOSTS).
     #[must_use]
     pub fn nodes(&self) -> u8 {
         self.0.nodes
     }
 
-    /// All other nodes of the cluster.
+    /// All other nodes of the cluster, without client hosts.
     pub fn peers(&self) -> impl Iterator<Item = NodeId> + use<P> {
         let id = self.0.id;
         NodeId::all(self.0.nodes).filter(move |node| *node != id)
@@ -181,6 +185,15 @@ impl<P: Program> Node<P> {
     #[track_caller]
     pub fn spawn<F: Future<Output: 'static> + 'static>(&self, future: F) -> Task<F::Output> {
         self.executor().spawn(future)
+    }
+
+    /// Starts a task that calls `work`, which may use `sim::fs::blocking`. The task ends when the syncs of `work` are durable.
+    ///
+    /// There is no other thread. So `work` runs without a break, the whole node waits for its syncs, and it must not wait for a lock
+    /// or a channel.
+    #[track_caller]
+    pub fn spawn_blocking<T: 'static>(&self, work: impl FnOnce() -> T + 'static) -> Task<T> {
+        self.executor().spawn_blocking(work)
     }
 
     // ---- Other nodes ----
@@ -316,9 +329,13 @@ impl<P: Program> Node<P> {
     }
 
     fn add(&self, ask: Ask<P>) {
-        let mut asked = self.0.asked.borrow_mut();
-        assert!(asked.len() < MOST_ASKED, "{} sends, writes or shows without end in one step", self.0.id);
-        asked.push(ask);
+        add(&self.0.asked, self.0.id, ask);
+    }
+
+    /// `None` unless the program uses TCP or files.
+    #[inline]
+    pub(super) fn io(&self) -> Option<&Io> {
+        if const { P::USES_TCP || P::Disk::HAS_FILES } { self.executor().io() } else { None }
     }
 
     pub(super) fn send_packet(&self, to: NodeId, kind: u8, says: Says<P::Message>) {
@@ -360,18 +377,29 @@ impl<P: Program<View = Decided>> Node<P> {
 impl<P: Program> Node<P> {
     pub(super) fn new(setup: Setup<'_, P::Settings>, disk: &P::Disk) -> Self {
         let Setup { node, nodes, members, now_ns, settings, jitter } = setup;
-        Self(Local::new(Shared {
+        // This takes none of the program's random numbers.
+        let seed = const { P::USES_TCP || P::Disk::HAS_FILES }.then(|| jitter.clone().below(u64::MAX));
+        let made = Self(Local::new(Shared {
             id: node,
-            nodes,
+            nodes: nodes.saturating_sub(P::CLIENT_HOSTS),
             members,
             settings: settings.clone(),
             disk: disk.clone(),
             state: NodeState::new(node, now_ns, jitter, P::USES_TOKIO),
-            asked: RefCell::default(),
+            asked: Rc::default(),
             messages: Inbox::new(),
             requests: Inbox::new(),
             decided: Cell::new(0),
-        }))
+        }));
+        if const { P::USES_TCP || P::Disk::HAS_FILES }
+            && let Some(seed) = seed
+        {
+            let asked = Rc::clone(&made.0.asked);
+            let ask = Box::new(move |ask| add(&asked, node, Ask::from_io(ask)));
+            let (uses_tcp, node_of_host) = (P::USES_TCP, P::node_of_host);
+            made.executor().start_io(IoSetup { node, nodes, uses_tcp, disk, seed, node_of_host, ask });
+        }
+        made
     }
 
     /// Starts the program. It runs when the executor does.
@@ -380,7 +408,11 @@ impl<P: Program> Node<P> {
         self.executor().add(
             None,
             Box::pin(async move {
-                if let Err(reason) = P::run(node.clone()).await {
+                let result = match const { P::CLIENT_HOSTS > 0 } && node.id().0 >= node.nodes() {
+                    true => P::run_client(node.clone()).await,
+                    false => P::run(node.clone()).await,
+                };
+                if let Err(reason) = result {
                     node.add(Ask::Stop(reason));
                 }
             }),
@@ -405,6 +437,7 @@ impl<P: Program> Node<P> {
                 messages.push(state.next_arrival(), (from, Some(call), message));
             }
             Says::Reply(call, message) => self.end_call(call, Ok(message)),
+            Says::Segment(segment) => self.io().expect("all nodes use TCP").receive(segment, state.executor.now_ns()),
             Says::Reset(call) => self.end_call(call, Err(CallError::Broken)),
             Says::Probe(call) if state.handles(from, call) => {}
             Says::Probe(call) => self.add(Ask::Send(from, Packet { kind, says: Says::Reset(call) })),
@@ -424,6 +457,30 @@ impl<P: Program> Node<P> {
     /// Exchanges what the program has asked for with an empty list.
     pub(super) fn take_asked(&self, empty: &mut Vec<Ask<P>>) {
         std::mem::swap(&mut *self.0.asked.borrow_mut(), empty);
+    }
+
+    /// True if the program has asked to be stopped, and that is not carried out yet.
+    pub(super) fn asks_to_stop(&self) -> bool {
+        self.0.asked.borrow().iter().any(|ask| matches!(ask, Ask::Stop(_)))
+    }
+}
+
+fn add<P: Program>(asked: &RefCell<Vec<Ask<P>>>, node: NodeId, ask: Ask<P>) {
+    let mut asked = asked.borrow_mut();
+    assert!(asked.len() < MOST_ASKED, "{node} sends, writes or shows without end in one step");
+    asked.push(ask);
+}
+
+impl<P: Program> Ask<P> {
+    fn from_io(ask: IoAsk) -> Self {
+        match ask {
+            IoAsk::Send(to, segment) => Self::Send(
+                to,
+                Packet { kind: P::MESSAGE_KINDS.len() as u8 + segment.kind(), says: Says::Segment(segment) },
+            ),
+            IoAsk::Write(write) => Self::Write(*write.downcast().expect("only a program with a drive has files")),
+            IoAsk::Block => Self::Block,
+        }
     }
 }
 

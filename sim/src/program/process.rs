@@ -4,7 +4,7 @@ use std::fmt;
 
 use super::node::{Ask, Node};
 use super::{Packet, Process, Program, Says, View};
-use crate::base::{About, Choice, Membership, NodeId, NodeSet};
+use crate::base::{About, Choice, Membership, NodeId, NodeSet, catch_panic};
 use crate::linearizability::{Access, Op, Outcome, Verdict};
 use crate::plan::WriteError;
 use crate::subject::{
@@ -16,7 +16,22 @@ use crate::subject::{
 /// A tape delays steps by nanoseconds. That delay could decide whether the time between two ticks exceeds a round timeout.
 const ON_TIME_NS: u64 = 10_000;
 
+/// The types of TCP segments. They follow those of the program's messages.
+const SEGMENT_KINDS: [&str; 5] = ["Syn", "Data", "Ack", "Fin", "Reset"];
+
+/// The names of a program's `own` types of messages, then the [`SEGMENT_KINDS`], then empty names.
+const fn with_segment_kinds(own: &[&'static str]) -> [&'static str; 256] {
+    let mut kinds = [""; 256];
+    let (first, rest) = kinds.split_at_mut(own.len());
+    first.copy_from_slice(own);
+    rest.split_at_mut(SEGMENT_KINDS.len()).0.copy_from_slice(&SEGMENT_KINDS);
+    kinds
+}
+
 impl<P: Program> Process<P> {
+    const KINDS_WITH_SEGMENTS: &'static [&'static str] =
+        &with_segment_kinds(if P::USES_TCP { P::MESSAGE_KINDS } else { &[] });
+
     /// What the node shows the checkers.
     #[must_use]
     pub fn view(&self) -> &P::View {
@@ -35,8 +50,36 @@ impl<P: Program> Process<P> {
 
     /// Lets all tasks run until they wait, and carries out what they ask for.
     fn run(&mut self, out: &mut impl Outputs<Self>) {
-        self.node.executor().run();
-        self.end_step(false, out);
+        if !self.is_blocked {
+            self.run_tasks();
+            self.end_step(false, out);
+        }
+    }
+
+    fn run_tasks(&self) {
+        let executor = self.node.executor();
+        self.node.io().inspect(|io| io.begin_step(executor.now_ns()));
+        executor.run();
+    }
+
+    /// The write at `place` among the unfinished ones is durable. After a blocking sync, what has waited for it goes first.
+    fn written(&mut self, place: usize, out: &mut impl Outputs<Self>) {
+        self.node.state().written(place);
+        if self.node.io().is_some_and(|io| io.synced(place)) {
+            self.is_blocked = false;
+            self.carry_out(false, out);
+        }
+    }
+
+    /// Tells the program that its syncs have failed. Returns false if it stops, by a panic or an error, as a server should that
+    /// cannot sync.
+    fn survives_failed_syncs(&mut self, out: &mut impl Outputs<Self>) -> bool {
+        let survives =
+            catch_panic(|| self.run_tasks()).is_ok() && !self.node.asks_to_stop() && self.node.executor().tasks() > 0;
+        if survives {
+            self.end_step(false, out);
+        }
+        survives
     }
 
     /// Called after the tasks have run. For `has_news`, see [`carry_out`](Self::carry_out).
@@ -45,7 +88,7 @@ impl<P: Program> Process<P> {
             return;
         }
         self.carry_out(has_news, out);
-        if self.node.executor().is_busy() {
+        if self.node.executor().is_busy() && !self.is_blocked {
             self.node.run_ahead();
             if !self.node.executor().is_ahead() {
                 self.carry_out(true, out);
@@ -58,8 +101,14 @@ impl<P: Program> Process<P> {
     ///
     /// `has_news` is true if the checkers have not yet seen the state that the node shows.
     fn carry_out(&mut self, mut has_news: bool, out: &mut impl Outputs<Self>) {
+        self.node.io().inspect(|io| io.transmit(self.node.executor().now_ns()));
         let mut asked = std::mem::take(&mut self.spare);
         self.node.take_asked(&mut asked);
+        if const { P::Disk::HAS_FILES }
+            && let Some(place) = asked.iter().position(|ask| matches!(ask, Ask::Block))
+        {
+            self.node.take_asked(&mut asked.split_off(place + 1));
+        }
         let mut has_stopped = false;
         for ask in asked.drain(..) {
             match ask {
@@ -77,6 +126,7 @@ impl<P: Program> Process<P> {
                 Ask::Exercised(feature) => out.exercised(feature),
                 Ask::Refuse(reason) => out.refuse(reason),
                 Ask::Violate(checker, detail) => out.violate(checker, detail),
+                Ask::Block => self.is_blocked = true,
                 Ask::Stop(reason) => {
                     has_stopped = true;
                     out.stop(reason);
@@ -85,7 +135,7 @@ impl<P: Program> Process<P> {
             has_news = true;
         }
         self.spare = asked;
-        if self.node.executor().tasks() == 0 && !has_stopped {
+        if self.node.executor().tasks() == 0 && !has_stopped && !self.is_blocked {
             out.stop("its program has ended, and no task is left, so it would never do anything again".to_owned());
         }
     }
@@ -118,14 +168,19 @@ impl<P: Program> Subject for Process<P> {
     type Disk = P::Disk;
 
     const NAME: &'static str = P::NAME;
-    const MESSAGE_KINDS: &'static [&'static str] = P::MESSAGE_KINDS;
+    const MESSAGE_KINDS: &'static [&'static str] = match P::USES_TCP {
+        true => Self::KINDS_WITH_SEGMENTS.split_at(P::MESSAGE_KINDS.len() + SEGMENT_KINDS.len()).0,
+        false => P::MESSAGE_KINDS,
+    };
+    const USES_TCP: bool = P::USES_TCP;
+    const CLIENT_HOSTS: u8 = P::CLIENT_HOSTS;
     const FEATURES: &'static [&'static str] = P::FEATURES;
     const MARKS: &'static [&'static str] = P::MARKS;
     const HAS_INVARIANT: bool = P::HAS_INVARIANT;
     conditions_of!(P, Self::view);
     const CHECKERS: &'static [About] = P::CHECKERS;
     const SHOWS_DECIDED: bool = P::View::SHOWS_DECIDED;
-    const WRITES_MAY_OVERTAKE: bool = P::FILES > 1;
+    const WRITES_MAY_OVERTAKE: bool = P::FILES > 1 || P::Disk::HAS_FILES;
     const APPLIES_ONLY_DURABLE: bool = P::APPLIES_ONLY_DURABLE;
     const ONLY_MEMBERS_CAMPAIGN: bool = P::ONLY_MEMBERS_CAMPAIGN;
     const LEADS_WITHOUT_VOTE: bool = P::LEADS_WITHOUT_VOTE;
@@ -141,10 +196,15 @@ impl<P: Program> Subject for Process<P> {
 
     fn start(setup: Setup<'_, P::Settings>, disk: &P::Disk) -> Result<Self, String> {
         let stepped_ns = setup.now_ns;
-        let mut process =
-            Self { node: Node::new(setup, disk), view: P::View::default(), stepped_ns, spare: Vec::new() };
+        let mut process = Self {
+            node: Node::new(setup, disk),
+            view: P::View::default(),
+            stepped_ns,
+            spare: Vec::new(),
+            is_blocked: false,
+        };
         process.node.start_program();
-        process.node.executor().run();
+        process.run_tasks();
         process.show_found_state()?;
         Ok(process)
     }
@@ -160,18 +220,25 @@ impl<P: Program> Subject for Process<P> {
             Input::Receive { from, message } => self.node.receive(from, message),
             Input::Request { id, command } => self.node.receive_request(id, command),
             Input::Operate { operation } => self.node.state().receive_operation(operation),
-            Input::Written => self.node.state().written(0),
+            Input::Written => self.written(0, out),
             Input::DeadlineReached => {}
         }
         self.run(out);
     }
 
     fn deadline_ns(&self) -> Option<u64> {
-        self.node.executor().deadline_ns()
+        let (executor, Some(io)) = (self.node.executor(), self.node.io()) else {
+            return self.node.executor().deadline_ns();
+        };
+        let sockets_ns = io.deadline_ns().filter(|_| !executor.is_ahead());
+        executor.deadline_ns().into_iter().chain(sockets_ns).min().filter(|_| !self.is_blocked)
     }
 
     fn write_failed(&mut self, now_ns: u64, error: WriteError, out: &mut impl Outputs<Self>) -> bool {
         self.node.executor().set_time(now_ns);
+        if const { P::Disk::HAS_FILES } {
+            return self.node.io().is_some_and(|io| io.syncs_failed(error)) && self.survives_failed_syncs(out);
+        }
         let goes_on = self.node.state().writes_failed(error);
         if goes_on {
             self.run(out);
@@ -181,12 +248,12 @@ impl<P: Program> Subject for Process<P> {
 
     fn overtaken(&mut self, now_ns: u64, place: usize, out: &mut impl Outputs<Self>) {
         self.node.executor().set_time(now_ns);
-        self.node.state().written(place);
+        self.written(place, out);
         self.run(out);
     }
 
     fn file(write: &<P::Disk as Disk>::Write) -> Option<u8> {
-        Some(P::file(write))
+        (!P::Disk::HAS_FILES).then(|| P::file(write))
     }
 
     // ---- Messages ----
@@ -202,6 +269,7 @@ impl<P: Program> Subject for Process<P> {
             Says::Reply(_, message) => format!("reply: {}", P::describe(message)),
             Says::Probe(_) => "is the call still handled?".to_owned(),
             Says::Reset(_) => "no, the connection is broken".to_owned(),
+            Says::Segment(segment) => format!("{segment:?}"),
         }
     }
 
@@ -268,7 +336,7 @@ impl<P: Program> Subject for Process<P> {
     }
 
     fn waiting_tasks(&self) -> Vec<String> {
-        self.node.executor().waiting_tasks()
+        self.node.state().waiting_tasks()
     }
 
     fn busy_tasks(&self, now_ns: u64) -> Option<(u64, u32, Vec<String>)> {

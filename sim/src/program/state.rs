@@ -4,6 +4,7 @@ use std::any::Any;
 use std::borrow::Cow;
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, VecDeque};
+use std::error::Error;
 use std::rc::Rc;
 use std::task::{Context, Poll};
 
@@ -11,13 +12,18 @@ use rand::TryRng;
 
 use super::executor::Executor;
 use super::inbox::Inbox;
+use super::io::Io;
 use super::local::Local;
 use super::promise::Promise;
 use crate::base::{Choice, NodeId};
 use crate::plan::{Operation, WriteError};
+use crate::subject::RequestId;
 
 /// The largest number of writes that may complete at one instant. Correct programs stay far below it.
 const MOST_WRITES_AT_ONCE: u32 = 100_000;
+
+/// Reports show so many characters of a client's error.
+const LONGEST_ERROR: usize = 300;
 
 pub(super) struct NodeState {
     pub(super) executor: Executor,
@@ -34,6 +40,8 @@ pub(super) struct NodeState {
     /// The time in ns and the number of arrivals at the last write that completed, and how many have completed at both.
     writes_at_once: Cell<((u64, u64), u32)>,
     status: RefCell<Cow<'static, str>>,
+    /// Why a command of a client host has failed last.
+    last_error: RefCell<Option<String>>,
 }
 
 /// An unfinished write.
@@ -59,6 +67,7 @@ impl NodeState {
             writes: RefCell::default(),
             writes_at_once: Cell::default(),
             status: RefCell::default(),
+            last_error: RefCell::default(),
         }
     }
 
@@ -137,7 +146,10 @@ impl NodeState {
 
     /// True if a task waits for an operation, a reply or a write.
     pub(super) fn awaits_input(&self) -> bool {
-        self.operations.is_awaited() || !self.calls.borrow().is_empty() || !self.writes.borrow().is_empty()
+        self.executor.io().is_some_and(Io::is_awaited)
+            || self.operations.is_awaited()
+            || !self.calls.borrow().is_empty()
+            || !self.writes.borrow().is_empty()
     }
 
     /// All unfinished writes have failed. Returns false if the program cannot go on.
@@ -152,6 +164,24 @@ impl NodeState {
 
     pub(super) fn set_status(&self, text: Cow<'static, str>) {
         self.status.replace(text);
+    }
+
+    /// A client host gives up the request `id`.
+    pub(super) fn note_failed_command(&self, id: RequestId, error: &dyn Error) {
+        let causes: Vec<String> =
+            std::iter::successors(Some(error), |error| (*error).source()).map(<_>::to_string).collect();
+        let text = format!("{:.LONGEST_ERROR$}", causes.join(": ").replace(char::is_control, " "));
+        self.set_status(format!("{} fails: {text}", id.name()).into());
+        self.last_error.replace(Some(text));
+    }
+
+    /// The tasks of the node, for the report of a stalled cluster. On a client host, also the last error.
+    pub(super) fn waiting_tasks(&self) -> Vec<String> {
+        let mut tasks = self.executor.waiting_tasks();
+        if let (Some(last), Some(error)) = (tasks.last_mut(), &*self.last_error.borrow()) {
+            *last = format!("{last}. Its last command that failed has the error: {error}");
+        }
+        tasks
     }
 
     pub(super) fn status(&self) -> Option<String> {

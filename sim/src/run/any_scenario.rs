@@ -7,7 +7,7 @@ use crate::base::{Choice, Choices, WITHOUT};
 use crate::checkers::to_switch_off;
 use crate::plan::{
     Decisions, Engine, FaultClass, Moment, Nemesis, Plan, PlanError, TimedFault, add_compound_crashes,
-    add_fault_points, add_holds, lengthen,
+    add_fault_points, add_holds, add_sync_crashes, lengthen,
 };
 use crate::subject::{AnyAdapter, AnyPlan, AnySettings, SubjectInfo};
 use crate::tape::{AnyTape, CLEAN, Tape};
@@ -83,12 +83,13 @@ impl AnyScenario {
 
     pub(crate) fn from_nemesis(
         name: &'static str,
-        nemesis: Nemesis,
+        mut nemesis: Nemesis,
         settings: AnySettings,
         election_timeout_ns: (u64, u64),
     ) -> Self {
         let subject = settings.subject;
-        let problem = nemesis.validate(election_timeout_ns).err();
+        let problem =
+            nemesis.validate(election_timeout_ns).and_then(|()| nemesis.add_client_hosts(subject.client_hosts)).err();
         let (nemesis, election_timeout_ns) = match problem {
             None => (nemesis, election_timeout_ns),
             // The runs end with the error, and until then their plans must make sense.
@@ -201,6 +202,11 @@ impl RunSource {
         if self.subject.has_compound_writes && self.faults.contains(&FaultClass::Crash) {
             add_compound_crashes(&mut plan, choice);
         }
+        if self.subject.has_files
+            && [FaultClass::Crash, FaultClass::LostWrite].iter().all(|class| self.faults.contains(class))
+        {
+            add_sync_crashes(&mut plan, choice);
+        }
         if let Engine::Pct(pct) = self.engine {
             thin(&mut plan.faults, pct.events / EVENTS_A_FAULT, choice);
         }
@@ -216,7 +222,7 @@ impl RunSource {
 
     /// Lengthens the best of a few plans. Its settings must be bounded. Three nodes are preferred, since more cost time.
     fn long_plan(&self, mut plan: AnyPlan, choice: &mut Choice) -> AnyPlan {
-        let rank = |plan: &AnyPlan| (!plan.settings.is_bounded(), plan.nodes.abs_diff(3));
+        let rank = |plan: &AnyPlan| (!plan.settings.is_bounded(), plan.nodes.abs_diff(3 + self.subject.client_hosts));
         for _ in 1..LONG_CANDIDATES {
             let other = self.usual_plan(choice);
             if rank(&other) < rank(&plan) {

@@ -17,6 +17,7 @@ mod plans;
 mod recording;
 mod starts;
 mod steps;
+mod streams;
 mod times;
 mod tries;
 
@@ -71,7 +72,8 @@ pub struct Shrunk<Settings> {
     /// How the shrunk run fails.
     pub failure: Failure,
     /// The number of steps before and after shrinking. Steps are deliveries, deadlines, faults and requests until the
-    /// failure. For a run that fails in the healed phase, only those before that phase count.
+    /// failure. For a run that fails in the healed phase, only those before that phase count, except in a safety failure of a
+    /// program that uses TCP.
     pub steps: (usize, usize),
     /// The number of runs that were tried.
     pub tries: u64,
@@ -163,14 +165,17 @@ fn shrink_any(
         && !tape.subject().is_machine;
     let mut work = Work { events_left: how.most_events, runs: 0 };
     // Each try on a long run is slow, so an earlier failure is shrunk first.
-    let sooner = if has_others { starts::find_sooner(&failure, &mut work, how, &others)? } else { None };
+    let is_over_tcp = original.is_unsafe_over_tcp();
+    let sooner =
+        if has_others && !is_over_tcp { starts::find_sooner(&failure, &mut work, how, &others)? } else { None };
     let sooner = match &sooner {
         Some(sooner) => shrink_other(sooner, &failure, sizes, how, &mut work)?,
         None => None,
     };
-    let goes_on = |best: &Shrunk<AnySettings>, work: &Work| {
-        best.steps.1 > starts::SHORT && work.events_left > 0 && (how.may_go_on)()
-    };
+    // Handshakes alone take some steps.
+    let short = if is_over_tcp { passes::READABLE } else { starts::SHORT };
+    let goes_on =
+        |best: &Shrunk<AnySettings>, work: &Work| best.steps.1 > short && work.events_left > 0 && (how.may_go_on)();
     let mut best = match sooner {
         Some(best) if !goes_on(&best, &work) => best,
         Some(best) => shorter(shrink_one(tape, original, sizes, how, &mut work)?, best),

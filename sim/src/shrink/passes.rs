@@ -3,7 +3,7 @@
 use super::starts::{self, SHORT};
 use super::steps::{self, Effects};
 use super::tries::{Candidate, FailingRun, Tries};
-use super::{plans, times};
+use super::{plans, streams, times};
 use crate::base::{FailureKind, GROWTH};
 use crate::checkers::durability;
 use crate::plan::{Decision, Fault, Jitter, Plan};
@@ -11,7 +11,7 @@ use crate::subject::AnyPlan;
 use crate::world::{Recording, Undelivered, is_failure_to_recover};
 
 /// A run of more steps is hard to read. It is worth a second attempt.
-const READABLE: usize = 30;
+pub(super) const READABLE: usize = 30;
 
 /// The ways to remove steps, in the order of each attempt.
 const FIRST_ORDER: &[Effects] =
@@ -40,6 +40,7 @@ pub(super) fn shrink(tries: &mut Tries<'_>, failing: FailingRun) -> FailingRun {
 
 fn shrink_steps(tries: &mut Tries<'_>, failing: FailingRun) -> FailingRun {
     let failing = end_at_failure(tries, failing);
+    let failing = if failing.is_unsafe_over_tcp() { streams::shrink(tries, failing) } else { failing };
     let failing = starts::end_faults_earlier(tries, failing);
     let Some(taped) = replay_recording_alone(tries, &failing) else {
         // The recording alone does not repeat the failure, so the seed is still needed. Then only the plan can be made

@@ -36,10 +36,17 @@ impl FailingRun {
         }
     }
 
+    /// True for any other failure than one of liveness, in a program that uses TCP.
+    pub(super) fn is_unsafe_over_tcp(&self) -> bool {
+        self.plan.subject().uses_tcp && self.failure.kind != FailureKind::Liveness
+    }
+
     /// The number of steps up to the end of the faults.
+    ///
+    /// TCP sends lost segments again. So a run without any delivery could still fail, in a long healed phase. There all steps count.
     pub(super) fn before_heal(&self) -> usize {
-        let until =
-            self.recording.until_healed.filter(|_| self.plan.heal.is_some()).unwrap_or(self.recording.steps.len());
+        let ends_count = self.plan.heal.is_some() && !self.is_unsafe_over_tcp();
+        let until = self.recording.until_healed.filter(|_| ends_count).unwrap_or(self.recording.steps.len());
         self.recording.steps[..until].iter().filter(|step| step.counts()).count()
     }
 }
@@ -74,6 +81,13 @@ impl Candidate {
         let (plan, recording) = recording.in_order(plan);
         let timetable = Some(Timetable::of(&recording, undelivered, &is_kept));
         let (plan, recording) = recording.keep(&plan, is_kept);
+        Self { decisions: recording.decisions(&plan), plan, timetable }
+    }
+
+    /// The steps of `recording` for which `is_kept` is true, and all deliveries and deadlines that follow from them.
+    pub(super) fn lenient(plan: &AnyPlan, recording: &Recording, is_kept: impl Fn(usize) -> bool) -> Self {
+        let timetable = Some(Timetable::lenient(recording));
+        let (plan, recording) = recording.keep(plan, is_kept);
         Self { decisions: recording.decisions(&plan), plan, timetable }
     }
 }

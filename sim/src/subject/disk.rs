@@ -23,6 +23,10 @@ pub trait Disk: Clone + Default + Debug {
     /// [`lose_cache`](Disk::lose_cache). By default a killed process leaves the same as a power failure.
     const HAS_CACHE: bool = false;
 
+    /// True only for the drive of `sim::fs`, which its node changes directly.
+    #[doc(hidden)]
+    const HAS_FILES: bool = false;
+
     /// True if some writes are [compound](Disk::is_compound).
     const HAS_COMPOUND_WRITES: bool = false;
 

@@ -424,6 +424,14 @@ pub trait Subject: Sized {
     #[doc(hidden)]
     const MACHINE: Option<Machine<Self>> = None;
 
+    /// Only for programs: see [`Program::USES_TCP`](crate::Program::USES_TCP).
+    #[doc(hidden)]
+    const USES_TCP: bool = false;
+
+    /// Only for programs: see [`Program::CLIENT_HOSTS`](crate::Program::CLIENT_HOSTS).
+    #[doc(hidden)]
+    const CLIENT_HOSTS: u8 = 0;
+
     /// True if the simulator is to call [`decided`](Self::decided). It then does not call [`observe`](Self::observe)
     /// after steps, but only when a node starts.
     const SHOWS_DECIDED: bool = false;

@@ -83,6 +83,9 @@ impl<S: Subject> Subject for Replayed<S> {
     delegate_to_inner!(S);
 
     fn start(setup: Setup<'_, S::Settings>, disk: &S::Disk) -> Result<Self, String> {
+        if const { S::USES_TCP || <S::Disk as super::Disk>::HAS_FILES } {
+            return Err("an exhaustive search cannot run a program that uses `sim::net` or `sim::fs`".to_owned());
+        }
         let Setup { node, nodes, members, now_ns, settings, jitter } = setup;
         let fingerprint = Fingerprint::of_words(&(&jitter, disk));
         let (settings, disk) = (settings.clone(), disk.clone());

@@ -98,6 +98,8 @@ macro_rules! delegate_to_inner {
         const READS_WHEN_IDLE: bool = $S::READS_WHEN_IDLE;
         const PROGRESSES_UNDER_LOAD: bool = $S::PROGRESSES_UNDER_LOAD;
         const HAS_LIMITS: bool = $S::HAS_LIMITS;
+        const USES_TCP: bool = $S::USES_TCP;
+        const CLIENT_HOSTS: u8 = $S::CLIENT_HOSTS;
         const LEADS_ONLY_BY_DURABLE_VOTES: bool = $S::LEADS_ONLY_BY_DURABLE_VOTES;
 
         fn name_in_hints(item: &str) -> Option<String> {

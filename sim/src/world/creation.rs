@@ -31,6 +31,7 @@ impl<O: Observer> Simulator<O> {
         check_against_subject(&plan)?;
         plan.remove_needless_clients();
         let nodes = plan.nodes;
+        plan.members = plan.members.intersection(plan.subject().servers(nodes));
         let mut simulator = Self {
             choices,
             queue: Queue::new(),
@@ -143,6 +144,14 @@ fn check_against_subject(plan: &AnyPlan) -> Result<(), PlanError> {
     }
     if plan.subject().is_machine && plan.engine != Engine::Time {
         return Err(PlanError { field: "engine", problem: "real servers run only in the order of time".to_owned() });
+    }
+    if plan.nodes <= plan.subject().client_hosts {
+        let problem = format!(
+            "{} nodes leave no server, since the last {} are client hosts",
+            plan.nodes,
+            plan.subject().client_hosts
+        );
+        return Err(PlanError { field: "nodes", problem });
     }
     if plan.disk.overtakes && !plan.subject().writes_may_overtake {
         let problem = format!("writes that overtake each other, which {} does not allow", plan.subject().name);

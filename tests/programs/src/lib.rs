@@ -17,6 +17,12 @@ mod busy_tasks;
 mod log_lines;
 mod timers;
 
+// ---- Sockets and files ----
+
+mod files;
+mod service;
+mod streams;
+
 // ---- Liveness ----
 
 mod liveness;

@@ -91,6 +91,15 @@ impl FileSystem {
         }
     }
 
+    /// True if a power failure could lose something.
+    #[cfg(feature = "io")]
+    pub(crate) fn is_dirty(&self) -> bool {
+        let differs =
+            |cached: &Contents, durable: &Contents| cached.version != durable.version || !cached.unwritten.is_empty();
+        let is_dirty = |body: &Body| matches!(body, Body::File { cached, durable, .. } if differs(cached, durable));
+        !self.journal.is_empty() || self.inodes.values().any(|inode| is_dirty(&inode.body))
+    }
+
     fn make_durable(&mut self, change: &NameChange) {
         for edit in &change.edits {
             if let Some(Body::Directory { durable, .. }) =

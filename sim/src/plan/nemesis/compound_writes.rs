@@ -1,10 +1,28 @@
-//! Draws crashes inside [compound writes](crate::Disk::is_compound), and inside the recovery after them.
+//! Draws crashes inside [compound writes](crate::Disk::is_compound), and inside the recovery after them. Also draws crashes
+//! during the syncs of files.
 
 use crate::base::{Choice, NodeSet};
 use crate::plan::{Aim, Fault, Moment, Plan, TimedFault, Trigger};
 
 /// The smallest and the largest number of such crashes in a run.
 const CRASHES: (u64, u64) = (2, 6);
+
+/// The same for a program with files, in the runs that have such crashes. Few of them lose something that a client can notice.
+const CRASHES_IN_SYNCS: (u64, u64) = (4, 16);
+
+/// Lets the power fail during some syncs, in half of the plans whose syncs take time.
+pub(crate) fn add_sync_crashes<Settings>(plan: &mut Plan<Settings>, choice: &mut Choice) {
+    if plan.disk.write_ns.1 == 0 || choice.chance_ppm(500_000) {
+        return;
+    }
+    plan.disk.loses = true;
+    for _ in 0..choice.within(CRASHES_IN_SYNCS) {
+        let (at_ns, down_ns) = (choice.below(plan.duration_ns.max(1)), choice.within((0, plan.duration_ns / 100)));
+        let (nth, after_ns) = (choice.within((1, 4)) as u32, choice.within((0, plan.disk.write_ns.0)));
+        let trigger = Some(Trigger { moment: Moment::WriteStarts, nth, after_ns, aim: Aim::There });
+        plan.faults.push(TimedFault { at_ns, trigger, fault: Fault::Crash { nodes: NodeSet::all(1), down_ns } });
+    }
+}
 
 /// Adds nothing unless crashes of the plan can tear writes.
 pub(crate) fn add_compound_crashes<Settings>(plan: &mut Plan<Settings>, choice: &mut Choice) {

@@ -12,7 +12,7 @@ mod operations;
 mod ready_made;
 mod surroundings;
 
-pub(crate) use compound_writes::add_compound_crashes;
+pub(crate) use compound_writes::{add_compound_crashes, add_sync_crashes};
 pub(crate) use fault_points::add_fault_points;
 use faults::{Draw, draw_faults, is_frequent};
 pub(crate) use holds::add_holds;
@@ -141,6 +141,21 @@ impl Nemesis {
                 "nemesis.duration",
                 format!("{most} times {longest_ns} ns; the longest run has {LONGEST_NS}"),
             );
+        }
+        Ok(())
+    }
+
+    /// Makes each cluster larger by `hosts` nodes, and drops those that become too large.
+    ///
+    /// # Errors
+    /// If none is left.
+    pub(crate) fn add_client_hosts(&mut self, hosts: u8) -> Result<(), PlanError> {
+        self.nodes.iter_mut().for_each(|(nodes, _)| *nodes = nodes.saturating_add(hosts));
+        self.nodes.retain(|(nodes, _)| usize::from(*nodes) <= MAX_NODES);
+        if self.nodes.iter().all(|(_, weight)| *weight == 0) {
+            let problem =
+                format!("with {hosts} client hosts, each cluster has more than the limit of {MAX_NODES} nodes");
+            return Err(PlanError { field: "nemesis.nodes", problem });
         }
         Ok(())
     }

@@ -115,7 +115,10 @@ impl Runtime {
         let mut timers = self.timers.borrow_mut();
         repeat_caught_panic(|| timers.watch(now_ns, || self.runtime.block_on(run_all)));
         let threads = self.runtime.handle().metrics().num_blocking_threads();
-        assert!(threads == 0, "a task uses `spawn_blocking` or `tokio::fs`, so that the run depends on real threads");
+        assert!(
+            threads == 0,
+            "a task uses `spawn_blocking` or `tokio::fs`, so that the run depends on real threads. Use `sim::fs`"
+        );
     }
 
     /// When the next timer is due, in ns on the node's clock.

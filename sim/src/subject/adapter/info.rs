@@ -8,8 +8,8 @@ use std::sync::Arc;
 use serde::Serialize;
 
 use super::{Adapter, AnyAdapter};
-use crate::base::About;
 use crate::base::logs::Route;
+use crate::base::{About, NodeId, NodeSet};
 use crate::linearizability::{Op, Verdict};
 use crate::subject::{Disk, Subject, has_values};
 
@@ -38,10 +38,14 @@ pub(crate) struct SubjectInfo {
     pub(crate) leads_only_by_durable_votes: bool,
     /// True if it has a [`Subject::MACHINE`].
     pub(crate) is_machine: bool,
+    pub(crate) uses_tcp: bool,
+    pub(crate) client_hosts: u8,
     /// False if the disk holds nothing, as `()` does.
     pub(crate) has_disk: bool,
     /// [`Disk::HAS_CACHE`].
     pub(crate) has_cache: bool,
+    /// [`Disk::HAS_FILES`].
+    pub(crate) has_files: bool,
     /// [`Disk::HAS_COMPOUND_WRITES`].
     pub(crate) has_compound_writes: bool,
     /// False if the commands are [`NoClients`](crate::NoClients).
@@ -85,8 +89,11 @@ impl SubjectInfo {
                 applies_only_durable: S::APPLIES_ONLY_DURABLE,
                 leads_only_by_durable_votes: S::LEADS_ONLY_BY_DURABLE_VOTES,
                 is_machine: S::MACHINE.is_some(),
+                uses_tcp: S::USES_TCP,
+                client_hosts: S::CLIENT_HOSTS,
                 has_disk: size_of::<S::Disk>() > 0,
                 has_cache: S::Disk::HAS_CACHE,
+                has_files: S::Disk::HAS_FILES,
                 has_compound_writes: S::Disk::HAS_COMPOUND_WRITES,
                 has_clients: has_values::<S::Command>(),
                 has_commands: size_of::<S::Command>() > 0,
@@ -111,6 +118,16 @@ impl SubjectInfo {
     /// Reads settings of this subject from JSON.
     pub(crate) fn read_settings(&'static self, json: &str) -> serde_json::Result<AnySettings> {
         (self.read_settings)(self, json)
+    }
+
+    /// The nodes of a cluster of this size that are no client hosts.
+    pub(crate) fn servers(&self, nodes: u8) -> NodeSet {
+        NodeSet::all(nodes.saturating_sub(self.client_hosts))
+    }
+
+    /// The first of the nodes that get the requests of clients. All later nodes get them too.
+    pub(crate) fn first_asked(&self, nodes: u8) -> NodeId {
+        NodeId(if self.client_hosts == 0 { 0 } else { nodes - self.client_hosts })
     }
 
     pub(crate) fn has_conditions(&self) -> bool {

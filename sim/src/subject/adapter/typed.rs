@@ -97,7 +97,13 @@ impl<S: Subject> Adapter<S> {
     /// Checks the subject's invariant. `stepped` is the node of the current step.
     pub(super) fn invariant_with(&self, visible: NodeSet, stepped: Option<(NodeId, &S)>) -> Result<(), String> {
         let _aside = Aside::new();
-        S::invariant(&self.visible_nodes(visible, stepped)[..self.disks.len()], &self.disks)
+        let disks = self.disks_of_servers();
+        S::invariant(&self.visible_nodes(visible, stepped)[..disks.len()], disks)
+    }
+
+    /// Conditions are not about client hosts.
+    fn disks_of_servers(&self) -> &[S::Disk] {
+        &self.disks[..self.disks.len().saturating_sub(S::CLIENT_HOSTS.into())]
     }
 
     fn visible_nodes<'a>(&'a self, visible: NodeSet, stepped: Option<(NodeId, &'a S)>) -> [Option<&'a S>; MAX_NODES] {
@@ -195,7 +201,8 @@ impl<S: Subject> AnyAdapter for Adapter<S> {
         };
         let Some(condition) = condition else { return Ok(()) };
         let _aside = Aside::new();
-        let (nodes, disks) = (&self.visible_nodes(visible, None)[..self.disks.len()], &self.disks[..]);
+        let disks = self.disks_of_servers();
+        let nodes = &self.visible_nodes(visible, None)[..disks.len()];
         condition(&ClusterState { nodes, disks, settings: &self.settings, now: Duration::from_nanos(now_ns) })
     }
 

@@ -15,7 +15,9 @@ impl<O: Observer> Simulator<O> {
             return Ok(());
         }
         let planned = self.cluster.plan.operations[number].operation;
-        let operation = without_gone(planned, self.damage_budget.gone());
+        let nodes = self.cluster.plan.nodes;
+        let client_hosts = NodeSet::all(nodes).difference(self.cluster.subject.servers(nodes));
+        let operation = without_gone(planned, self.damage_budget.gone().union(client_hosts));
         let leader = self.current_leader();
         let asks = || {
             let says = leader.map_or(String::new(), |leader| format!("──▶ {leader}  "));

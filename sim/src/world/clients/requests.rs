@@ -42,7 +42,7 @@ impl<O: Observer> Simulator<O> {
         if !self.has_taped_requests() {
             self.queue.push(self.cluster.now_ns + every_ns, Event::ClientWakes { client });
         }
-        let Some(leader) = self.current_leader() else { return Ok(()) };
+        let Some(leader) = self.host_of(client).or_else(|| self.current_leader()) else { return Ok(()) };
         let request = self.new_request(adapter, client);
         self.trace_request(adapter, leader, &request, false);
         self.step_with_request(adapter, leader, 0, request)
@@ -117,6 +117,12 @@ impl<O: Observer> Simulator<O> {
         if is_read { state.target_of_read(nodes) } else { state.target(nodes) }
     }
 
+    /// The node that gets all requests of `client`, if the subject has client hosts.
+    fn host_of(&self, client: u16) -> Option<NodeId> {
+        let place = client.checked_rem(self.cluster.subject.client_hosts.into())?;
+        Some(NodeId(self.cluster.subject.first_asked(self.cluster.plan.nodes).0 + place as u8))
+    }
+
     /// The node that leads the latest term, as far as the running nodes know. Operators ask this node. `None` if no
     /// node leads. A node that is down, paused, or in the middle of a step does not count.
     pub(crate) fn current_leader(&self) -> Option<NodeId> {
@@ -136,7 +142,7 @@ impl<O: Observer> Simulator<O> {
     /// Sends a request, or an attempt to repeat it, over the network.
     fn send_request(&mut self, adapter: &mut dyn AnyAdapter, mut to: NodeId, request: ClientRequest) {
         let id = request.id;
-        let network = self.cluster.plan.network;
+        let (network, host) = (self.cluster.plan.network, self.host_of(id.client));
         let state = &mut self.clients[usize::from(id.client)];
         let attempt = u16::try_from(state.attempts.saturating_sub(1)).unwrap_or(u16::MAX);
         let mut delay_ns = state.delay_ns(&network);
@@ -154,6 +160,7 @@ impl<O: Observer> Simulator<O> {
             to = taped.asks(self.cluster.now_ns, id, attempt, to, self.cluster.plan.nodes);
             delay_ns = taped.request_ns(id, attempt, delay_ns, network.median_ns());
         }
+        let to = host.unwrap_or(to);
         self.trace_request(adapter, to, &request, delay_ns.is_none());
         if let Some(delay_ns) = delay_ns {
             let arrives = Event::Request { to, attempt, request: Box::new(request) };

@@ -52,7 +52,7 @@ impl<O: Observer> Simulator<O> {
 
     /// True if a healed phase of this run is that of a Raft. It needs nodes that show who leads, and commands to commit.
     pub(crate) fn heals_as_raft(&self) -> bool {
-        self.cluster.view.shows_roles && self.cluster.subject.has_clients
+        self.cluster.view.shows_roles && self.cluster.subject.has_clients && self.cluster.subject.client_hosts == 0
     }
 
     /// Ends the faults, chooses the healed set, and lets it begin to recover.

@@ -40,6 +40,8 @@ const MOST_DELAYS: u8 = 100;
 pub(crate) struct Recovery {
     /// The nodes that work normally.
     nodes: NodeSet,
+    /// Those of them that get probes: the client hosts, if there are any.
+    probed: NodeSet,
     /// The bound that the user has set, or the default.
     bound_ns: u64,
     /// When the service must have made progress, or the condition must be true.
@@ -114,6 +116,7 @@ impl<O: Observer> Simulator<O> {
         let problem = Some("some node is always in the middle of a step".to_owned());
         self.recovery = Some(Box::new(Recovery {
             nodes,
+            probed: nodes.difference(NodeSet::all(subject.first_asked(self.cluster.plan.nodes).0)),
             bound_ns,
             deadline_ns: 0,
             probes,

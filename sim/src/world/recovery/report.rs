@@ -35,7 +35,7 @@ impl<O: Observer> Simulator<O> {
             if let Err(problem) = adapter.condition(ConditionKind::Eventually, nodes, self.cluster.now_ns) {
                 let _ = write!(detail, "\n{problem}");
             }
-        } else if probes.responded.is_empty() {
+        } else if probes.responded.is_empty() && self.cluster.subject.client_hosts == 0 {
             detail += " If the protocol has no clients, write `type Command = sim::NoClients`.";
         }
         self.fail_with_tasks(adapter, detail, probes.silent());

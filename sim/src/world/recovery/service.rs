@@ -213,7 +213,7 @@ impl<O: Observer> Simulator<O> {
             longest_response_ns: 0,
             watch: None,
             has_served: false,
-            turn: (NodeId(0), 0),
+            turn: (self.cluster.subject.first_asked(self.cluster.plan.nodes), 0),
             patience: PerNode::from_fn(|_| (patience_ns, 0)),
             timeout_ns,
             responded: NodeSet::default(),
@@ -225,7 +225,7 @@ impl<O: Observer> Simulator<O> {
     /// Called when `client` wakes in this phase. The first probing client sends the next probes of all.
     pub(crate) fn continue_probes(&mut self, adapter: &mut dyn AnyAdapter, client: u16) {
         let Some(recovery) = &mut self.recovery else { return };
-        let (nodes, bound_ns) = (recovery.nodes, recovery.bound_ns);
+        let (nodes, bound_ns) = (recovery.probed, recovery.bound_ns);
         let Some(mut probes) = recovery.probes.take_if(|probes| probes.first_client == client) else { return };
         if probes.watch.is_none() && !probes.is_served() {
             self.take_turn(adapter, &mut probes, nodes);
@@ -253,8 +253,9 @@ impl<O: Observer> Simulator<O> {
 
     /// Sends a probe to the node whose turn it is, unless its client still waits for a response.
     fn take_turn(&mut self, adapter: &mut dyn AnyAdapter, probes: &mut Probes, nodes: NodeSet) {
-        let ((node, turns), size) = (probes.turn, self.cluster.plan.nodes);
-        probes.turn.0 = NodeId((node.0 + 1) % size);
+        let ((node, turns), first) = (probes.turn, self.cluster.subject.first_asked(self.cluster.plan.nodes).0);
+        let size = self.cluster.plan.nodes - first;
+        probes.turn.0 = NodeId(first + (node.0 - first + 1) % size);
         // Every third round has random commands. One of them may be what the goal waits for, as a pop waits for a push.
         let round = turns / u64::from(size);
         let is_random = round % 3 == 2;
@@ -420,7 +421,7 @@ impl<O: Observer> Simulator<O> {
     /// if the run goes on.
     pub(super) fn end_probes(&mut self, adapter: &mut dyn AnyAdapter) -> bool {
         let Some(recovery) = &mut self.recovery else { return false };
-        let (nodes, bound_ns) = (recovery.nodes, recovery.bound_ns);
+        let (nodes, bound_ns) = (recovery.probed, recovery.bound_ns);
         let Some(mut probes) = recovery.probes.take() else { return false };
         let (now_ns, mut goes_on) = (self.cluster.now_ns, !probes.has_had_last_chance);
         if goes_on {

@@ -66,7 +66,7 @@ impl<O: Observer> Simulator<O> {
     /// Called after the roll call, and then after each pause. Sends a round of probes, and returns the next pause in ns.
     /// `None` if the probes are over.
     pub(super) fn continue_watch(&mut self, adapter: &mut dyn AnyAdapter, probes: &mut Probes) -> Option<u64> {
-        let (nodes, bound_ns) = self.recovery.as_ref().map(|recovery| (recovery.nodes, recovery.bound_ns))?;
+        let (nodes, bound_ns) = self.recovery.as_ref().map(|recovery| (recovery.probed, recovery.bound_ns))?;
         let now_ns = self.cluster.now_ns;
         let Watch { began_ns, rounds } = probes.begin_watch(now_ns);
         probes.watch = Some(Watch { began_ns, rounds: rounds + 1 });
@@ -102,7 +102,7 @@ impl<O: Observer> Simulator<O> {
         let skipped =
             probes.without_response().find(|probe| skipping.contains(probe.node) && sent_ns.contains(&probe.sent_ns));
         recovery.suspicions.extend(skipped.map(|probe| Suspicion::Skips(probe.node, probe.kind.example.clone())));
-        let silent = recovery.nodes.difference(probes.responded);
+        let silent = recovery.probed.difference(probes.responded);
         if probes.responded.len() > 1 && !silent.is_empty() {
             recovery.suspicions.push(Suspicion::Silent(silent));
         }

@@ -66,7 +66,8 @@ impl TapedRun {
 
     #[cold]
     pub(super) fn alarm_ns(&self, node: NodeId, now_ns: u64, due_ns: u64) -> u64 {
-        self.player.alarm_ns(node, now_ns, due_ns)
+        let is_lenient = self.timetable.as_ref().is_some_and(|timetable| timetable.is_lenient);
+        if is_lenient { due_ns } else { self.player.alarm_ns(node, now_ns, due_ns) }
     }
 
     #[cold]
@@ -81,8 +82,13 @@ impl TapedRun {
     pub(super) fn sent(&mut self, message: (NodeId, NodeId, u8), drawn: Arrivals, median_ns: u64) -> Arrivals {
         if let Some(step) = self.recorder.step() {
             step.sent.push((message.1, message.2));
-            if let Some(timetable) = &mut self.timetable {
-                return timetable.arrivals(message, step.at_ns);
+            match &mut self.timetable {
+                Some(timetable) if timetable.is_lenient => {
+                    let usual = Arrivals { first_ns: Some(median_ns), ..Arrivals::default() };
+                    return timetable.recorded_arrivals(message, step.at_ns).unwrap_or(usual);
+                }
+                Some(timetable) => return timetable.arrivals(message, step.at_ns),
+                None => {}
             }
         }
         let arrivals = self.player.arrivals(message, drawn, median_ns);
@@ -106,8 +112,13 @@ impl TapedRun {
         let write_ns = self.player.write_ns(node, drawn_ns, disk);
         let mut write_ns = self.in_time(write_ns, disk.write_ns.1);
         if let Some(step) = self.recorder.step() {
-            if let Some(timetable) = &mut self.timetable {
-                write_ns = timetable.write_ns(node, step.at_ns);
+            match &mut self.timetable {
+                Some(timetable) if timetable.is_lenient => {
+                    let usual_ns = disk.write_ns.0.midpoint(disk.write_ns.1);
+                    write_ns = timetable.recorded_write_ns(node, step.at_ns).unwrap_or(usual_ns);
+                }
+                Some(timetable) => write_ns = timetable.write_ns(node, step.at_ns),
+                None => {}
             }
             step.writes_ns.push(write_ns);
         }

@@ -10,6 +10,9 @@ use super::recording::{Cause, Recording};
 use crate::base::NodeId;
 use crate::world::Arrivals;
 
+/// In a lenient timetable, times that differ by at most this are the same. Tapes delay steps by nanoseconds.
+const SAME_TIME_NS: u64 = 20_000;
+
 /// The sender, the receiver and the type of a message.
 type Link = (NodeId, NodeId, u8);
 
@@ -20,6 +23,7 @@ pub(crate) struct Timetable {
     messages: LiteMap<Link, Vec<Journey>>,
     /// By node, in the order in which they began.
     writes: LiteMap<NodeId, Vec<Write>>,
+    pub(super) is_lenient: bool,
 }
 
 /// What happens to a message whose delivery is removed.
@@ -74,6 +78,28 @@ impl Timetable {
             }
         }
         timetable
+    }
+
+    /// A timetable for a run in which nodes notice all deadlines when they are due. A message or a write that begins at the same
+    /// time as one of `recording` ends like that one. All others take the usual time.
+    pub(crate) fn lenient(recording: &Recording) -> Self {
+        Self { is_lenient: true, ..Self::of(recording, Undelivered::IsLost, |_| true) }
+    }
+
+    /// The latencies of the message of the recording that was sent on this link at this time, if there is one.
+    pub(super) fn recorded_arrivals(&mut self, link: Link, now_ns: u64) -> Option<Arrivals> {
+        let journeys = self.messages.get_mut(&link)?;
+        let place = journeys.iter().position(|journey| journey.sent_ns.abs_diff(now_ns) <= SAME_TIME_NS)?;
+        let Journey { sent_ns, arrivals_ns } = journeys.remove(place);
+        let mut latencies_ns = arrivals_ns.into_iter().map(|at_ns| at_ns - sent_ns);
+        Some(Arrivals { first_ns: latencies_ns.next(), again_ns: latencies_ns.next(), stale_ns: latencies_ns.next() })
+    }
+
+    /// The same for the duration of a write.
+    pub(super) fn recorded_write_ns(&mut self, node: NodeId, now_ns: u64) -> Option<u64> {
+        let writes = self.writes.get_mut(&node)?;
+        let place = writes.iter().position(|write| write.began_ns.abs_diff(now_ns) <= SAME_TIME_NS)?;
+        Some(writes.remove(place).takes_ns)
     }
 
     /// Returns the latencies of a message that is sent at `now_ns`, one for each copy.

@@ -1,0 +1,32 @@
+//! What runs on [client hosts](super::Program::CLIENT_HOSTS).
+
+use std::error::Error;
+use std::rc::Rc;
+
+use super::{Node, Program, Request};
+
+impl<P: Program> Node<P> {
+    /// Carries out the commands of the simulator's clients, each in a task of its own. It never returns.
+    ///
+    /// An operation of the history begins when `call` is called, and ends when it returns an answer. After an error, the checkers
+    /// assume that the command may take effect at any later time, or never. Timelines show the error.
+    ///
+    /// # Errors
+    /// None. The type lets this be the last line of [`Program::run_client`].
+    pub async fn for_each_command(
+        &self,
+        call: impl AsyncFn(P::Command) -> Result<P::Answer, Box<dyn Error + Send + Sync>> + 'static,
+    ) -> Result<(), String> {
+        let call = Rc::new(call);
+        loop {
+            let Request { command, client } = self.recv_request().await;
+            let (node, call) = (self.clone(), Rc::clone(&call));
+            self.spawn(async move {
+                match call(command).await {
+                    Ok(answer) => client.answer(answer),
+                    Err(error) => node.state().note_failed_command(client.id(), &*error),
+                }
+            });
+        }
+    }
+}

@@ -1,0 +1,247 @@
+//! The files of a node, as a [`Disk`] of the simulator. Each sync is one write to that disk.
+//!
+//! # Blocking syncs
+//!
+//! A node has one thread, so a blocking sync cannot wait. It returns at once, and the drive keeps a copy of the files from
+//! before it. Nothing that the node does from then on leaves it until the simulator has completed the write. If the node
+//! crashes earlier, the files go back to that copy. So for all others, the node has stood still during the sync.
+
+use std::cell::{Cell, RefCell, RefMut};
+use std::collections::VecDeque;
+use std::fmt;
+use std::path::Path;
+use std::rc::Rc;
+use std::task::{Context, Poll, Waker};
+
+use super::fs::absolute;
+use crate::base::Choice;
+use crate::os::{FileSystem, PendingSync};
+use crate::plan::WriteError;
+use crate::program::local::Local;
+use crate::program::promise::Promise;
+use crate::program::state::WriteResult;
+use crate::subject::Disk;
+
+/// The [`Disk`](crate::Program::Disk) of a program that uses [files](super::fs). It starts as an empty directory `/`.
+pub struct Drive(Rc<RefCell<Stored>>);
+
+#[derive(Clone)]
+struct Stored {
+    /// What the node sees.
+    current: Version,
+    /// The files before each blocking sync that is unfinished, the oldest first.
+    earlier: VecDeque<Version>,
+    /// True from a power failure until the next start, which decides what is left.
+    has_lost_power: bool,
+}
+
+#[derive(Clone)]
+struct Version {
+    system: FileSystem,
+    /// The inode of each open file.
+    open: Vec<u64>,
+}
+
+/// A sync of a file or a directory: the only kind of write to a [`Drive`].
+#[derive(Clone)]
+pub struct Sync {
+    path: String,
+    /// `None` for a blocking sync.
+    pending: Option<PendingSync>,
+}
+
+impl Drive {
+    /// The bytes of a file, for an [invariant](crate::Program::invariant). They need not be durable. `None` if there is no such
+    /// file.
+    #[must_use]
+    pub fn read(&self, path: impl AsRef<Path>) -> Option<Vec<u8>> {
+        let stored = self.0.borrow();
+        let system = &stored.reached().system;
+        system.read(system.find(&absolute(path.as_ref()).ok()?, true).ok()?, 0, usize::MAX).ok()
+    }
+
+    /// Called when the node starts. `choice` decides what a power failure has left.
+    pub(super) fn mount(&self, mut choice: Choice) -> Files {
+        let stored = &mut *self.0.borrow_mut();
+        if let Some(reached) = std::mem::take(&mut stored.earlier).pop_front() {
+            stored.current = reached;
+        }
+        let Version { system, open } = &mut stored.current;
+        open.drain(..).for_each(|inode| system.release(inode));
+        if std::mem::take(&mut stored.has_lost_power) {
+            for _path in system.fail_power(&mut choice) {
+                #[cfg(feature = "logs")]
+                log::info!(target: "disk", "the power failure has lost writes to {_path}");
+            }
+        }
+        Files {
+            stored: Rc::clone(&self.0),
+            syncs: RefCell::default(),
+            blocked: RefCell::default(),
+            yields: Cell::new(0),
+            order: choice.below(u64::MAX),
+        }
+    }
+}
+
+impl Stored {
+    /// The files as far as the node has really come.
+    fn reached(&self) -> &Version {
+        self.earlier.front().unwrap_or(&self.current)
+    }
+}
+
+impl Disk for Drive {
+    type Write = Sync;
+
+    const HAS_CACHE: bool = true;
+    const HAS_FILES: bool = true;
+
+    fn write(&mut self, sync: &Sync) {
+        let Stored { current, earlier, .. } = &mut *self.0.borrow_mut();
+        match &sync.pending {
+            Some(pending) => {
+                earlier.iter_mut().chain([current]).for_each(|files| files.system.end_sync(pending.clone()))
+            }
+            None => drop(earlier.pop_front()),
+        }
+    }
+
+    fn has_cached(&self) -> bool {
+        let stored = self.0.borrow();
+        // If a blocking sync survives the crash, later versions count.
+        !stored.has_lost_power && stored.earlier.iter().chain([&stored.current]).any(|files| files.system.is_dirty())
+    }
+
+    fn lose_cache(&mut self) {
+        self.0.borrow_mut().has_lost_power = true;
+    }
+
+    fn sizes(&self) -> Vec<(&'static str, u64)> {
+        vec![("bytes in files", self.0.borrow().reached().system.used_bytes())]
+    }
+}
+
+impl Default for Drive {
+    fn default() -> Self {
+        let current = Version { system: FileSystem::posix(), open: Vec::new() };
+        Self(Rc::new(RefCell::new(Stored { current, earlier: VecDeque::new(), has_lost_power: false })))
+    }
+}
+
+/// A copy of the files, which no node changes.
+impl Clone for Drive {
+    fn clone(&self) -> Self {
+        Self(Rc::new(RefCell::new(self.0.borrow().clone())))
+    }
+}
+
+impl fmt::Debug for Drive {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Drive").finish_non_exhaustive()
+    }
+}
+
+impl fmt::Debug for Sync {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "sync of {}", self.path)
+    }
+}
+
+/// So many async operations of one step let other tasks run first. More would make the node count as busy.
+const MOST_YIELDS: u8 = 64;
+
+/// A [`Drive`] as the running node has it.
+pub(super) struct Files {
+    stored: Rc<RefCell<Stored>>,
+    /// The unfinished syncs, the oldest first.
+    syncs: RefCell<VecDeque<(Option<PendingSync>, WriteResult)>>,
+    /// The tasks that wait until no blocking sync is unfinished.
+    blocked: RefCell<Vec<Waker>>,
+    /// How many async operations of this step have yielded.
+    yields: Cell<u8>,
+    /// Decides the order in which directories are listed.
+    pub(super) order: u64,
+}
+
+impl Files {
+    pub(super) fn system(&self) -> RefMut<'_, FileSystem> {
+        RefMut::map(self.stored.borrow_mut(), |stored| &mut stored.current.system)
+    }
+
+    pub(super) fn begin_step(&self, now_ns: u64) {
+        self.system().set_time(now_ns);
+        self.yields.set(0);
+    }
+
+    /// True if the next async operation is to let other tasks run first, as those of tokio do.
+    pub(super) fn takes_yield(&self) -> bool {
+        let is_left = self.yields.get() < MOST_YIELDS;
+        self.yields.set(self.yields.get() + u8::from(is_left));
+        is_left
+    }
+
+    pub(super) fn hold(&self, inode: u64) {
+        let current = &mut self.stored.borrow_mut().current;
+        current.system.hold(inode);
+        current.open.push(inode);
+    }
+
+    pub(super) fn release(&self, inode: u64) {
+        let current = &mut self.stored.borrow_mut().current;
+        if let Some(place) = current.open.iter().rposition(|open| *open == inode) {
+            current.system.release(current.open.swap_remove(place));
+        }
+    }
+
+    /// Returns the write that the simulator must carry out, and its result.
+    pub(super) fn begin_sync(&self, inode: u64, is_blocking: bool) -> (Sync, WriteResult) {
+        let stored = &mut *self.stored.borrow_mut();
+        let path = stored.current.system.path_of(inode).unwrap_or_else(|| "a file without a name".to_owned());
+        let mut pending = Some(stored.current.system.begin_sync(Some(inode)));
+        if let Some(pending) = pending.take_if(|_| is_blocking) {
+            stored.earlier.push_back(stored.current.clone());
+            stored.current.system.end_sync(pending);
+        }
+        let result = Local::new(Promise::new());
+        self.syncs.borrow_mut().push_back((pending.clone(), result.clone()));
+        (Sync { path, pending }, result)
+    }
+
+    /// See [`Io::synced`](super::Io::synced).
+    pub(super) fn synced(&self, place: usize) -> bool {
+        let Some((pending, result)) = self.syncs.borrow_mut().remove(place) else { return false };
+        result.keep(Ok(()));
+        self.blocked.take().into_iter().for_each(Waker::wake);
+        pending.is_none()
+    }
+
+    /// See [`Io::syncs_failed`](super::Io::syncs_failed).
+    pub(super) fn syncs_failed(&self, error: WriteError) -> bool {
+        if self.is_blocked() {
+            return false;
+        }
+        for (pending, result) in self.syncs.take() {
+            pending.into_iter().for_each(|pending| self.system().fail_sync(pending));
+            result.keep(Err(error));
+        }
+        true
+    }
+
+    fn is_blocked(&self) -> bool {
+        self.syncs.borrow().iter().any(|(pending, _)| pending.is_none())
+    }
+
+    /// See [`Io::poll_unblocked`](super::Io::poll_unblocked).
+    pub(super) fn poll_unblocked(&self, context: &Context<'_>) -> Poll<()> {
+        if !self.is_blocked() {
+            return Poll::Ready(());
+        }
+        self.blocked.borrow_mut().push(context.waker().clone());
+        Poll::Pending
+    }
+
+    pub(super) fn is_syncing(&self) -> bool {
+        !self.syncs.borrow().is_empty()
+    }
+}

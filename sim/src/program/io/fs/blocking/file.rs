@@ -1,0 +1,201 @@
+//! Open files.
+
+use std::io::{self, ErrorKind, Read, Seek, SeekFrom, Write};
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use super::{Metadata, OpenOptions};
+use crate::os::{FileKind, FileSystem};
+use crate::program::IoAsk;
+use crate::program::io::fs::absolute;
+use crate::program::io::fs::options::Flags;
+use crate::program::io::{NEEDS_DRIVE, Running};
+use crate::program::state::WriteResult;
+
+/// A simulated `std::fs::File`. On Unix it implements `FileExt`, for reads and writes at a position.
+///
+/// # Errors
+/// Its methods return the errors that Linux returns.
+#[derive(Debug)]
+pub struct File(Arc<Description>);
+
+/// What the [clones](File::try_clone) of a file share.
+#[derive(Debug)]
+struct Description {
+    process: u64,
+    inode: u64,
+    flags: Flags,
+    position: AtomicU64,
+}
+
+impl File {
+    /// Opens a file or a directory for reading.
+    pub fn open(path: impl AsRef<Path>) -> io::Result<Self> {
+        Self::options().read(true).open(path)
+    }
+
+    /// Creates or truncates a file, and opens it for writing.
+    pub fn create(path: impl AsRef<Path>) -> io::Result<Self> {
+        Self::options().write(true).create(true).truncate(true).open(path)
+    }
+
+    /// Creates a file that does not exist, and opens it for reading and writing.
+    pub fn create_new(path: impl AsRef<Path>) -> io::Result<Self> {
+        Self::options().read(true).write(true).create_new(true).open(path)
+    }
+
+    /// The same as [`OpenOptions::new`].
+    #[must_use]
+    pub fn options() -> OpenOptions {
+        OpenOptions::new()
+    }
+
+    pub(in crate::program::io::fs) fn open_with(path: &Path, flags: Flags) -> io::Result<Self> {
+        let (running, path) = (Running::node(NEEDS_DRIVE)?, absolute(path)?);
+        let inode = find_or_create(&mut running.io().files().system(), &path, flags)?;
+        running.io().files().hold(inode);
+        Ok(Self(Arc::new(Description { process: running.io().process, inode, flags, position: 0.into() })))
+    }
+
+    /// Another handle of the same open file. The two share their position.
+    pub fn try_clone(&self) -> io::Result<Self> {
+        Ok(Self(Arc::clone(&self.0)))
+    }
+
+    /// The kind and the length of the file.
+    pub fn metadata(&self) -> io::Result<Metadata> {
+        self.call(|system, inode| Ok(Metadata(system.metadata(inode))))
+    }
+
+    /// Cuts the file, or makes it longer with zeros.
+    pub fn set_len(&self, size: u64) -> io::Result<()> {
+        check_mode(self.0.flags.writes(), "writing")?;
+        self.call(|system, inode| system.set_length(inode, size))
+    }
+
+    /// Makes the bytes and the length of a file durable, or the names in a directory. The whole node waits for that.
+    pub fn sync_all(&self) -> io::Result<()> {
+        self.begin_sync(true).map(drop)
+    }
+
+    /// The same as [`sync_all`](Self::sync_all).
+    pub fn sync_data(&self) -> io::Result<()> {
+        self.sync_all()
+    }
+
+    pub(in crate::program::io::fs) fn begin_sync(&self, is_blocking: bool) -> io::Result<WriteResult> {
+        let running = Running::owner(self.0.process)?;
+        let io = running.io();
+        let (sync, result) = io.files().begin_sync(self.0.inode, is_blocking);
+        io.write(sync);
+        if is_blocking {
+            // What was written to sockets before the sync does not wait for it.
+            io.transmit(running.0.now_ns());
+            (io.ask)(IoAsk::Block);
+        }
+        Ok(result)
+    }
+
+    fn call<T>(&self, call: impl FnOnce(&mut FileSystem, u64) -> Result<T, ErrorKind>) -> io::Result<T> {
+        let running = Running::owner(self.0.process)?;
+        Ok(call(&mut running.io().files().system(), self.0.inode)?)
+    }
+
+    fn read_from(&self, at: u64, buf: &mut [u8]) -> io::Result<usize> {
+        check_mode(self.0.flags.read, "reading")?;
+        self.call(|system, inode| system.read(inode, at, buf.len()))?.as_slice().read(buf)
+    }
+
+    /// Returns where the bytes begin, and their number. As on Linux, a file that is open for appending ignores `at`.
+    fn write_to(&self, at: u64, buf: &[u8]) -> io::Result<(u64, usize)> {
+        check_mode(self.0.flags.writes(), "writing")?;
+        self.call(|system, inode| {
+            let at = if self.0.flags.append { system.metadata(inode).length } else { at };
+            Ok((at, system.write(inode, at, buf)?))
+        })
+    }
+
+    fn position(&self) -> u64 {
+        self.0.position.load(Ordering::Relaxed)
+    }
+
+    fn move_to(&self, position: u64) {
+        self.0.position.store(position, Ordering::Relaxed);
+    }
+}
+
+fn check_mode(is_open: bool, mode: &str) -> io::Result<()> {
+    if is_open { Ok(()) } else { Err(io::Error::other(format!("the file is not open for {mode}"))) }
+}
+
+fn find_or_create(system: &mut FileSystem, path: &str, flags: Flags) -> Result<u64, ErrorKind> {
+    flags.validate()?;
+    let inode = match system.find(path, true) {
+        Ok(_) if flags.create_new => return Err(ErrorKind::AlreadyExists),
+        Err(ErrorKind::NotFound) if flags.create || flags.create_new => return system.create_file(path, 0o644),
+        found => found?,
+    };
+    if flags.writes() && system.metadata(inode).kind == FileKind::Directory {
+        return Err(ErrorKind::IsADirectory);
+    }
+    if flags.truncate {
+        system.set_length(inode, 0)?;
+    }
+    Ok(inode)
+}
+
+impl Drop for Description {
+    fn drop(&mut self) {
+        if let Some(running) = Running::closing(self.process) {
+            running.io().files().release(self.inode);
+        }
+    }
+}
+
+/// Implements the traits of `std::io` for a file, and for a reference to one.
+macro_rules! has_position {
+    ($($File:ty),*) => {$(
+        impl Read for $File {
+            fn read(&mut self, buf: &mut [u8]) -> io::Result<usize> {
+                self.read_from(self.position(), buf).inspect(|count| self.move_to(self.position() + *count as u64))
+            }
+        }
+
+        impl Write for $File {
+            fn write(&mut self, buf: &[u8]) -> io::Result<usize> {
+                let (at, count) = self.write_to(self.position(), buf)?;
+                self.move_to(at + count as u64);
+                Ok(count)
+            }
+
+            fn flush(&mut self) -> io::Result<()> {
+                Ok(())
+            }
+        }
+
+        impl Seek for $File {
+            fn seek(&mut self, pos: SeekFrom) -> io::Result<u64> {
+                let position = match pos {
+                    SeekFrom::Start(position) => Some(position),
+                    SeekFrom::Current(by) => self.position().checked_add_signed(by),
+                    SeekFrom::End(by) => self.metadata()?.len().checked_add_signed(by),
+                };
+                Ok(position.inspect(|position| self.move_to(*position)).ok_or(ErrorKind::InvalidInput)?)
+            }
+        }
+    )*};
+}
+
+has_position!(File, &File);
+
+#[cfg(unix)]
+impl std::os::unix::fs::FileExt for File {
+    fn read_at(&self, buf: &mut [u8], offset: u64) -> io::Result<usize> {
+        self.read_from(offset, buf)
+    }
+
+    fn write_at(&self, buf: &[u8], offset: u64) -> io::Result<usize> {
+        self.write_to(offset, buf).map(|(_, count)| count)
+    }
+}

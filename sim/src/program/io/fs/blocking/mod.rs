@@ -1,0 +1,111 @@
+//! The types and functions of `std::fs`, for code that is not async, such as the storage backend of a database.
+//!
+//! Call them from [`Node::spawn_blocking`](crate::program::Node::spawn_blocking), or from any task. A sync makes the whole node
+//! wait: until it is durable, no message and no answer leaves the node, and its tasks get no further turn.
+//!
+//! # Errors
+//! The functions return the errors that Linux returns.
+
+mod file;
+
+use std::io::{self, ErrorKind, Read, Write};
+use std::path::Path;
+
+pub use self::file::File;
+use super::absolute;
+pub use super::entries::{BlockingDirEntry as DirEntry, BlockingReadDir as ReadDir, FileType, Metadata};
+pub use super::options::BlockingOpenOptions as OpenOptions;
+use crate::os::FileSystem;
+use crate::program::io::{NEEDS_DRIVE, Running};
+
+/// Calls `call` with the files of the running node, and with `path` as they take it.
+fn at<T>(path: &Path, call: impl FnOnce(&mut FileSystem, &str) -> Result<T, ErrorKind>) -> io::Result<T> {
+    let running = Running::node(NEEDS_DRIVE)?;
+    Ok(call(&mut running.io().files().system(), &absolute(path)?)?)
+}
+
+/// Returns all bytes of a file.
+pub fn read(path: impl AsRef<Path>) -> io::Result<Vec<u8>> {
+    at(path.as_ref(), |system, path| system.read(system.find(path, true)?, 0, usize::MAX))
+}
+
+/// Returns all of a file, which must be UTF-8.
+pub fn read_to_string(path: impl AsRef<Path>) -> io::Result<String> {
+    let mut text = String::new();
+    read(path)?.as_slice().read_to_string(&mut text).map(|_| text)
+}
+
+/// Creates or truncates a file, and writes to it. It does not sync.
+pub fn write(path: impl AsRef<Path>, contents: impl AsRef<[u8]>) -> io::Result<()> {
+    File::create(path)?.write_all(contents.as_ref())
+}
+
+/// [Writes](write()) the bytes of one file to another, and returns their number.
+pub fn copy(from: impl AsRef<Path>, to: impl AsRef<Path>) -> io::Result<u64> {
+    let bytes = read(from)?;
+    write(to, &bytes).map(|()| bytes.len() as u64)
+}
+
+/// Moves a name, and replaces what `to` was.
+pub fn rename(from: impl AsRef<Path>, to: impl AsRef<Path>) -> io::Result<()> {
+    let to = absolute(to.as_ref())?;
+    at(from.as_ref(), |system, from| system.rename(from, &to))
+}
+
+/// Gives a file a further name.
+pub fn hard_link(original: impl AsRef<Path>, link: impl AsRef<Path>) -> io::Result<()> {
+    let link = absolute(link.as_ref())?;
+    at(original.as_ref(), |system, original| system.link(system.find(original, false)?, &link))
+}
+
+/// Removes the name of a file. Those who have it open can still use it.
+pub fn remove_file(path: impl AsRef<Path>) -> io::Result<()> {
+    at(path.as_ref(), |system, path| system.remove(path, false))
+}
+
+/// Makes a directory in one that exists.
+pub fn create_dir(path: impl AsRef<Path>) -> io::Result<()> {
+    at(path.as_ref(), |system, path| match system.find(path, false) {
+        Ok(_) => Err(ErrorKind::AlreadyExists),
+        Err(_) => system.create_directory(path, 0o755).map(drop),
+    })
+}
+
+/// Makes a directory and those above it, as far as they are missing.
+pub fn create_dir_all(path: impl AsRef<Path>) -> io::Result<()> {
+    let is_missing = |path: &&Path| !path.as_os_str().is_empty() && !metadata(path).is_ok_and(|found| found.is_dir());
+    let ancestors: Vec<&Path> = path.as_ref().ancestors().collect();
+    ancestors.into_iter().rev().filter(is_missing).try_for_each(create_dir)
+}
+
+/// Removes an empty directory.
+pub fn remove_dir(path: impl AsRef<Path>) -> io::Result<()> {
+    at(path.as_ref(), |system, path| system.remove(path, true))
+}
+
+/// Removes a directory with all that is in it.
+pub fn remove_dir_all(path: impl AsRef<Path>) -> io::Result<()> {
+    for entry in read_dir(&path)? {
+        let entry = entry?;
+        if entry.file_type()?.is_dir() { remove_dir_all(entry.path())? } else { remove_file(entry.path())? }
+    }
+    remove_dir(path)
+}
+
+/// The kind and the length of what `path` names.
+pub fn metadata(path: impl AsRef<Path>) -> io::Result<Metadata> {
+    at(path.as_ref(), |system, path| Ok(Metadata(system.metadata(system.find(path, true)?))))
+}
+
+/// True if `path` names something. `Path::exists` would look at the real disk.
+pub fn exists(path: impl AsRef<Path>) -> io::Result<bool> {
+    match metadata(path) {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(false),
+        result => result.map(|_| true),
+    }
+}
+
+/// Lists a directory, in an order that the seed chooses.
+pub fn read_dir(path: impl AsRef<Path>) -> io::Result<ReadDir> {
+    ReadDir::of(path.as_ref())
+}

@@ -1,0 +1,72 @@
+//! Sockets that accept connections.
+
+use std::future::poll_fn;
+use std::io;
+use std::net::SocketAddr;
+use std::task::{Context, Poll};
+
+use super::address::{ToSocketAddrs, no_address, to_v4};
+use super::socket::Socket;
+use super::stream::TcpStream;
+use crate::program::io::sockets::Direction;
+
+/// The backlog that tokio asks for.
+const BACKLOG: usize = 128;
+
+/// A simulated `tokio::net::TcpListener`.
+///
+/// # Errors
+/// Its methods return the errors that Linux returns.
+#[derive(Debug)]
+pub struct TcpListener(Socket);
+
+impl TcpListener {
+    /// Listens on the first of these addresses that is free. Port 0 stands for any free port. Other nodes reach the listener only if
+    /// the address is 0.0.0.0 or that of the node.
+    pub async fn bind<A: ToSocketAddrs>(addr: A) -> io::Result<Self> {
+        addr.resolve()?
+            .into_iter()
+            .fold(Err(no_address()), |result, address| result.or_else(|_| Self::bind_to(address)))
+    }
+
+    fn bind_to(address: SocketAddr) -> io::Result<Self> {
+        let (socket, address) = (Socket::open()?, to_v4(address)?);
+        socket.call(|sockets, id, _| {
+            sockets.network.options(id).reuses_address = true;
+            sockets.network.bind(id, address)?;
+            sockets.network.listen(id, BACKLOG)
+        })?;
+        Ok(Self(socket))
+    }
+
+    /// Waits for a connection, and returns it with the address of its peer. This is cancel safe.
+    pub async fn accept(&self) -> io::Result<(TcpStream, SocketAddr)> {
+        poll_fn(|context| self.poll_accept(context)).await
+    }
+
+    /// The same as [`accept`](Self::accept), for a future that is written by hand.
+    pub fn poll_accept(&self, cx: &mut Context<'_>) -> Poll<io::Result<(TcpStream, SocketAddr)>> {
+        let accepted = self.0.poll(cx, Direction::Read, |sockets, id, _| sockets.network.accept(id));
+        accepted.map_ok(|(id, peer)| (TcpStream::new(self.0.accepted(id)), peer.into()))
+    }
+
+    /// The address that it listens on.
+    pub fn local_addr(&self) -> io::Result<SocketAddr> {
+        self.0.local_addr()
+    }
+
+    /// The option `IP_TTL`. It has no effect.
+    pub fn ttl(&self) -> io::Result<u32> {
+        Ok(self.0.ttl())
+    }
+
+    /// Sets the [`ttl`](Self::ttl).
+    pub fn set_ttl(&self, ttl: u32) -> io::Result<()> {
+        self.0.set_ttl(ttl)
+    }
+
+    /// The option `SO_ERROR`.
+    pub fn take_error(&self) -> io::Result<Option<io::Error>> {
+        self.0.take_error()
+    }
+}

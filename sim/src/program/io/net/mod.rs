@@ -1,0 +1,58 @@
+//! TCP for [programs](crate::Program), with the types and methods of `tokio::net`. This needs the feature `io`, and
+//! [`Program::USES_TCP`](crate::Program::USES_TCP).
+//!
+//! ```
+//! use sim::net::{TcpListener, TcpStream}; // In production: `tokio::net`.
+//!
+//! async fn serve() -> std::io::Result<()> {
+//!     let listener = TcpListener::bind("0.0.0.0:3000").await?;
+//!     let backup = TcpStream::connect("n2:3000").await?;
+//!     let (client, address) = listener.accept().await?;
+//!     # Ok(())
+//! }
+//! ```
+//!
+//! Each segment is a message of the simulator, so all faults of the network reach it. Lost segments are sent again, with the
+//! timeouts of Linux. Reads return the bytes in pieces that the seed chooses.
+//!
+//! # Addresses
+//!
+//! The node `n1` has the host name `n1` and the address 10.0.0.1, and so on. `localhost` and 127.0.0.1 are the node itself.
+//! [`Program::node_of_host`](crate::Program::node_of_host) adds names of your own. `[::]` and `[::1]` stand for 0.0.0.0 and
+//! 127.0.0.1; there are no other IPv6 addresses.
+//!
+//! # Crashes
+//!
+//! A node that crashes closes nothing, as in a power failure. Its peers notice that only when they send something after it has
+//! restarted. A task that only reads then waits for ever, unless it has a timeout.
+//!
+//! # Libraries
+//!
+//! | Feature | What it adds |
+//! |---|---|
+//! | `hyper` | `Connector`, for the client of `hyper-util` |
+//! | `axum` | `axum::serve` takes a [`TcpListener`] |
+//! | `tonic` | `Server::serve_with_incoming` takes a [`TcpListener`], and `Endpoint::connect_with_connector` a `Connector` |
+//!
+//! # Panics
+//!
+//! Everything here panics outside the tasks of a node.
+
+#[cfg(feature = "hyper")]
+mod adapters;
+mod address;
+mod halves;
+mod listener;
+mod socket;
+mod stream;
+
+#[cfg(feature = "hyper")]
+pub use self::adapters::Connector;
+pub use self::address::{ToSocketAddrs, lookup_host};
+pub use self::listener::TcpListener;
+pub use self::stream::TcpStream;
+
+/// The halves of a [`TcpStream`].
+pub mod tcp {
+    pub use super::halves::{OwnedReadHalf, OwnedWriteHalf, ReadHalf, ReuniteError, WriteHalf};
+}

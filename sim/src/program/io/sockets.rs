@@ -1,0 +1,114 @@
+//! The sockets of one node, and the tasks that wait for them.
+
+use std::io::ErrorKind;
+use std::net::Ipv4Addr;
+use std::task::Waker;
+
+use crate::base::{Choice, NodeId};
+use crate::os::{Network, Packet, Readiness, SocketId};
+
+/// How long a task takes to notice what another socket of the same node has sent.
+const LOOPBACK_NS: u64 = 50_000;
+/// So many of a million reads return only a part of what has arrived. Each start of a node has one of these rates.
+const SHORT_READS_PPM: [u32; 3] = [0, 100_000, 600_000];
+
+/// The address of a node: 10.0.0.1 for `n1`.
+pub(super) fn address_of(node: NodeId) -> Ipv4Addr {
+    Ipv4Addr::new(10, 0, 0, node.0.wrapping_add(1))
+}
+
+pub(super) fn node_at(address: Ipv4Addr) -> Option<NodeId> {
+    let [10, 0, 0, number] = address.octets() else { return None };
+    number.checked_sub(1).map(NodeId)
+}
+
+/// What a task waits for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Direction {
+    Read,
+    Write,
+}
+
+impl Direction {
+    pub(super) fn is_in(self, readiness: Readiness) -> bool {
+        match self {
+            Self::Read => readiness.can_read,
+            Self::Write => readiness.can_write,
+        }
+    }
+}
+
+pub(super) struct Sockets {
+    pub(super) network: Network,
+    waiting: Vec<(SocketId, Direction, Waker)>,
+    /// Decides how many bytes each read returns.
+    reads: Choice,
+    short_reads_ppm: u32,
+    /// When the tasks must run that were woken after their step.
+    woken_ns: Option<u64>,
+    /// That of the network, as of the last [`transmit`](Self::transmit).
+    timer_ns: Option<u64>,
+}
+
+impl Sockets {
+    pub(super) fn new(node: NodeId, segments: Choice, mut reads: Choice) -> Self {
+        let (network, short_reads_ppm) = (Network::new(address_of(node), segments), *reads.pick(&SHORT_READS_PPM));
+        Self { network, waiting: Vec::new(), reads, short_reads_ppm, woken_ns: None, timer_ns: None }
+    }
+
+    pub(super) fn receive(&mut self, packet: Packet, now_ns: u64) {
+        self.network.deliver(packet, now_ns);
+        self.wake();
+    }
+
+    /// The tasks that were woken are about to run.
+    pub(super) fn begin_step(&mut self) {
+        self.woken_ns = None;
+    }
+
+    /// Handles the timers that are due, and returns the packets for other machines.
+    pub(super) fn transmit(&mut self, now_ns: u64) -> Vec<Packet> {
+        let packets = self.network.take_packets(now_ns);
+        if self.wake() {
+            self.woken_ns.get_or_insert(now_ns + LOOPBACK_NS);
+        }
+        self.timer_ns = self.network.deadline_ns();
+        packets
+    }
+
+    pub(super) fn deadline_ns(&self) -> Option<u64> {
+        self.woken_ns.into_iter().chain(self.timer_ns).min()
+    }
+
+    /// Wakes the tasks whose sockets are ready. Returns true if there was one.
+    fn wake(&mut self) -> bool {
+        let ready = self.waiting.extract_if(.., |(id, direction, _)| direction.is_in(self.network.readiness(*id)));
+        ready.map(|(_, _, waker)| waker.wake()).count() > 0
+    }
+
+    pub(super) fn wait(&mut self, id: SocketId, direction: Direction, waker: &Waker) {
+        if !self.waiting.iter().any(|known| (known.0, known.1) == (id, direction) && known.2.will_wake(waker)) {
+            self.waiting.push((id, direction, waker.clone()));
+        }
+    }
+
+    pub(super) fn is_awaited(&self) -> bool {
+        !self.waiting.is_empty()
+    }
+
+    /// Returns at most `most` bytes. The seed decides how many.
+    pub(super) fn read(&mut self, id: SocketId, most: usize) -> Result<Vec<u8>, ErrorKind> {
+        let there = self.network.unread(id).min(most) as u64;
+        let is_short = there > 1 && self.reads.chance_ppm(self.short_reads_ppm);
+        // Half of the short reads end within the first bytes, where most protocols have a length or a type.
+        let longest = if is_short && self.reads.chance_ppm(500_000) { there.min(9) } else { there };
+        let most = if is_short { self.reads.within((1, longest - 1)) as usize } else { most };
+        Ok(self.network.receive(id, most, false)?.0)
+    }
+
+    /// Returns the wakers of the socket. Dropping one may drop a task, so do that after the borrow has ended.
+    pub(super) fn close(&mut self, id: SocketId) -> Vec<Waker> {
+        self.network.close(id);
+        self.waiting.extract_if(.., |(known, ..)| *known == id).map(|(_, _, waker)| waker).collect()
+    }
+}
