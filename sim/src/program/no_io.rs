@@ -27,7 +27,7 @@ impl Io {
         match *self {}
     }
 
-    pub(super) fn begin_step(&self, _: u64) {
+    pub(super) fn begin_step(&self, _: u64) -> bool {
         match *self {}
     }
 

@@ -56,9 +56,23 @@ impl<P: Program> Process<P> {
         }
     }
 
+    /// Like [`run`](Self::run), after a segment or a deadline. Many of these concern only TCP, and wake no task.
+    fn run_if_woken(&mut self, out: &mut impl Outputs<Self>) {
+        if let (executor, Some(io), false) = (self.node.executor(), self.node.io(), self.is_blocked) {
+            let now_ns = executor.now_ns();
+            if io.begin_step(now_ns)
+                || executor.is_busy()
+                || executor.deadline_ns().is_some_and(|due_ns| due_ns <= now_ns)
+            {
+                executor.run();
+            }
+            self.end_step(false, out);
+        }
+    }
+
     fn run_tasks(&self) {
         let executor = self.node.executor();
-        self.node.io().inspect(|io| io.begin_step(executor.now_ns()));
+        self.node.io().inspect(|io| _ = io.begin_step(executor.now_ns()));
         executor.run();
     }
 
@@ -216,6 +230,11 @@ impl<P: Program> Subject for Process<P> {
     fn step(&mut self, now_ns: u64, input: Input<Self>, out: &mut impl Outputs<Self>) {
         let due_ns = if matches!(input, Input::DeadlineReached) { self.deadline_ns() } else { None };
         self.set_clock(now_ns, due_ns);
+        let may_be_idle = const { P::USES_TCP }
+            && matches!(
+                input,
+                Input::DeadlineReached | Input::Receive { message: Packet { says: Says::Segment(_), .. }, .. }
+            );
         match input {
             Input::Receive { from, message } => self.node.receive(from, message),
             Input::Request { id, command } => self.node.receive_request(id, command),
@@ -223,7 +242,7 @@ impl<P: Program> Subject for Process<P> {
             Input::Written => self.written(0, out),
             Input::DeadlineReached => {}
         }
-        self.run(out);
+        if may_be_idle { self.run_if_woken(out) } else { self.run(out) }
     }
 
     fn deadline_ns(&self) -> Option<u64> {

@@ -51,13 +51,14 @@ impl Io {
         self.sockets().receive(segment, now_ns);
     }
 
-    /// Called before the tasks run.
-    pub(super) fn begin_step(&self, now_ns: u64) {
-        if self.deadline_ns().is_some_and(|due_ns| due_ns <= now_ns) {
-            self.transmit(now_ns);
-            self.sockets().begin_step();
-        }
+    /// Called before the tasks run. Returns true if a socket has woken one.
+    pub(super) fn begin_step(&self, now_ns: u64) -> bool {
         self.files.iter().for_each(|files| files.begin_step(now_ns));
+        let Some(sockets) = &self.sockets else { return false };
+        if sockets.borrow().is_timer_due(now_ns) {
+            self.transmit(now_ns);
+        }
+        sockets.borrow_mut().take_woken()
     }
 
     /// Sends what the tasks have written to sockets, and handles the timers of TCP.

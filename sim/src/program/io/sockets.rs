@@ -44,7 +44,7 @@ pub(super) struct Sockets {
     /// Decides how many bytes each read returns.
     reads: Choice,
     short_reads_ppm: u32,
-    /// When the tasks must run that were woken after their step.
+    /// When the tasks must run that were woken.
     woken_ns: Option<u64>,
     /// That of the network, as of the last [`transmit`](Self::transmit).
     timer_ns: Option<u64>,
@@ -58,12 +58,14 @@ impl Sockets {
 
     pub(super) fn receive(&mut self, packet: Packet, now_ns: u64) {
         self.network.deliver(packet, now_ns);
-        self.wake();
+        if self.wake() {
+            self.woken_ns = Some(now_ns);
+        }
     }
 
-    /// The tasks that were woken are about to run.
-    pub(super) fn begin_step(&mut self) {
-        self.woken_ns = None;
+    /// Returns true if a task was woken since the last call.
+    pub(super) fn take_woken(&mut self) -> bool {
+        self.woken_ns.take().is_some()
     }
 
     /// Handles the timers that are due, and returns the packets for other machines.
@@ -74,6 +76,10 @@ impl Sockets {
         }
         self.timer_ns = self.network.deadline_ns();
         packets
+    }
+
+    pub(super) fn is_timer_due(&self, now_ns: u64) -> bool {
+        self.timer_ns.is_some_and(|due_ns| due_ns <= now_ns)
     }
 
     pub(super) fn deadline_ns(&self) -> Option<u64> {

@@ -86,6 +86,10 @@ impl Runtime {
         POLLS.set(0);
         LAST_POLLED.set(None);
         let is_timer_due = self.deadline_ns().is_some_and(|due_ns| due_ns <= now_ns);
+        let is_idle = || {
+            let metrics = self.runtime.handle().metrics();
+            ready_tasks() == 0 && metrics.worker_local_queue_depth(0) + metrics.global_queue_depth() == 0
+        };
         let run_all = async {
             if !passed.is_zero() {
                 let ready = ready_tasks();
@@ -106,7 +110,7 @@ impl Runtime {
                 }
                 at_rest().await;
                 // A task may have woken others, or have started a timer that is due at once.
-                if !has_polled && POLLS.get() == before {
+                if !has_polled && POLLS.get() == before || !busy::is_busy() && !busy::is_spent() && is_idle() {
                     break;
                 }
                 busy::count_yield();
