@@ -139,6 +139,12 @@ impl<P: PartialEq> PartialEq for Entries<P> {
     }
 }
 
+impl<P: core::hash::Hash> core::hash::Hash for Entries<P> {
+    fn hash<H: core::hash::Hasher>(&self, hasher: &mut H) {
+        (**self).hash(hasher);
+    }
+}
+
 impl<P: fmt::Debug> fmt::Debug for Entries<P> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_list().entries(self.iter()).finish()

@@ -1,5 +1,6 @@
 //! A list that never moves its items when it grows.
 
+use std::hash::{Hash, Hasher};
 use std::ops::Index;
 
 /// The number of items in a block.
@@ -130,6 +131,13 @@ impl<T> Index<usize> for Blocks<T> {
     fn index(&self, place: usize) -> &T {
         let place = place + self.dropped;
         &self.blocks[place / BLOCK][place % BLOCK]
+    }
+}
+
+impl<T: Hash> Hash for Blocks<T> {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        self.len.hash(hasher);
+        self.iter().for_each(|item| item.hash(hasher));
     }
 }
 

@@ -11,4 +11,14 @@ pub trait Explorable: Subject + Clone {
     /// may fire, and only then does the node's clock move. If something important is missing, the search misses states.
     /// If something unimportant is included, it searches states twice.
     fn fingerprint(&self, into: &mut Fingerprint);
+
+    /// Adds the contents of a disk. The default adds its `Debug` text, which is several times slower than `Hash`.
+    fn fingerprint_disk(disk: &Self::Disk, into: &mut Fingerprint) {
+        into.words(disk);
+    }
+
+    /// The same for a message.
+    fn fingerprint_message(message: &Self::Message, into: &mut Fingerprint) {
+        into.words(message);
+    }
 }

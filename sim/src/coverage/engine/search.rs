@@ -9,13 +9,13 @@ use std::sync::OnceLock;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use super::explore::{Exploration, Verdict};
-use crate::base::{Failure, MAX_NODES, NodeId, Seen};
+use crate::base::{Failure, NodeId, Seen};
 use crate::checkers::Checkers;
 use crate::coverage::states::State;
 use crate::plan::PlanError;
 use crate::subject::{AnyPlan, SearchedSubject};
 use crate::world;
-use crate::world::{Bounds, Move};
+use crate::world::{Bounds, Move, Undo};
 
 /// A state of a search, judged by all checkers.
 type Position<'a> = world::Position<'a, Checkers>;
@@ -94,7 +94,7 @@ impl Search<'_> {
         if let Some(failure) = start.failure() {
             return Ok(Verdict::Violated(failure.clone(), Vec::new()));
         }
-        let first = NewState::of(&start, start.fingerprint(&[0; MAX_NODES], None));
+        let first = NewState::of(&start, start.fingerprint());
         if !self.remember(Branch { parent: 0, chosen: Move::Operate }, &first) {
             return Ok(Verdict::Unknown);
         }
@@ -156,50 +156,46 @@ impl Search<'_> {
         parts.into_iter().filter_map(|(_, result)| result.into_inner()).collect()
     }
 
+    /// Tries all moves from the states of `part`, up to the first that fails.
     fn expand_part(&self, part: Range<usize>) -> Result<Vec<Tried>, PlanError> {
-        let start = Box::new(Position::start(self.plan, self.subject, false)?);
-        // The positions on the way to the current state, each with its place. Neighbours share most of them.
-        let mut trail: Vec<(usize, Box<Position<'_>>)> = Vec::new();
+        let mut position = Position::start(self.plan, self.subject, false)?;
+        // The moves to the current state, each with the place of the state that it leads to. Neighbours share most of them.
+        let mut trail: Vec<(usize, Undo<Checkers>)> = Vec::new();
         let mut tried = Vec::new();
         for place in part {
             let path = self.path_to(place);
-            trail.truncate(trail.iter().zip(&path).take_while(|((known, _), place)| known == *place).count());
+            let shared = trail.iter().zip(&path).take_while(|((known, _), place)| known == *place).count();
+            trail.drain(shared..).rev().for_each(|(_, undo)| position.undo(undo));
             let mut on = None;
-            for &place in &path[trail.len()..] {
-                let mut next = trail.last().map_or(&start, |(_, position)| position).clone();
-                on = next.node_of(self.branches[place].chosen).map(|(node, _)| node);
-                next.make(self.branches[place].chosen);
-                trail.push((place, next));
+            for &place in &path[shared..] {
+                on = position.node_of(self.branches[place].chosen).map(|(node, _)| node);
+                trail.push((place, position.try_move(self.branches[place].chosen)));
             }
-            let mut position = trail.pop().map_or_else(|| start.clone(), |(_, position)| position);
             self.expand(place as u32, &mut position, on, &mut tried);
+            if position.failure().is_some() {
+                break;
+            }
         }
         Ok(tried)
     }
 
-    /// Tries all moves from `position`, which this uses up. `on` is the node of the move to it, if it had a single one.
+    /// Tries all moves from `position`, up to the first that fails. `on` is the node of the move to it, if it had a single one.
     fn expand(&self, parent: u32, position: &mut Position<'_>, on: Option<NodeId>, tried: &mut Vec<Tried>) {
         let mut moves = Vec::new();
         position.moves(self.bounds, &mut moves);
         if let Some(last) = on.filter(|_| self.bounds.reduction) {
             moves.retain(|chosen| !matches!(position.node_of(*chosen), Some((node, true)) if node < last));
         }
-        let Some((last, others)) = moves.split_last() else { return };
-        let nodes = position.node_fingerprints();
-        let mut try_move = |next: &mut Position<'_>, chosen| {
-            let on = next.node_of(chosen).map(|(node, _)| node);
-            next.make(chosen);
-            let result = match next.failure() {
-                Some(failure) => Err(Box::new(failure.clone())),
-                None => {
-                    let fingerprint = next.fingerprint(&nodes, on);
-                    Ok((!self.seen.contains(fingerprint)).then(|| NewState::of(next, fingerprint)))
-                }
-            };
-            tried.push(Tried { branch: Branch { parent, chosen }, result });
-        };
-        others.iter().for_each(|chosen| try_move(&mut position.clone(), *chosen));
-        try_move(position, *last);
+        for chosen in moves {
+            let (branch, undo) = (Branch { parent, chosen }, position.try_move(chosen));
+            if let Some(failure) = position.failure() {
+                return tried.push(Tried { branch, result: Err(Box::new(failure.clone())) });
+            }
+            let fingerprint = position.fingerprint();
+            let state = (!self.seen.contains(fingerprint)).then(|| NewState::of(position, fingerprint));
+            tried.push(Tried { branch, result: Ok(state) });
+            position.undo(undo);
+        }
     }
 
     /// The places of the states from the start to `place`, without the start.

@@ -1,10 +1,12 @@
-//! What an exhaustive search needs of an adapter: copies and fingerprints.
+//! What an exhaustive search needs of an adapter: steps that can be taken back, and fingerprints.
 
 use std::marker::PhantomData;
+use std::mem;
 
+use super::slots::Slots;
 use super::{Adapter, AnyAdapter, AnySettings, Handle};
-use crate::base::{Fingerprint, NodeId};
-use crate::subject::Explorable;
+use crate::base::{Fingerprint, NodeId, ignore_panic};
+use crate::subject::{Disk, Explorable, Subject};
 
 /// Makes the adapters of a search, on any thread.
 pub(crate) trait SearchedSubject: Sync {
@@ -13,13 +15,24 @@ pub(crate) trait SearchedSubject: Sync {
 
 /// The adapter of an [`Explorable`] subject.
 pub(crate) trait SearchedAdapter: AnyAdapter {
-    fn copy<'a>(&self) -> Box<dyn SearchedAdapter + 'a>
-    where
-        Self: 'a;
+    /// Keeps everything that an event on `node` may change.
+    fn save(&mut self, node: NodeId);
+    /// Goes back to the latest [`save`](Self::save) that is not restored yet. Returns false if there is none.
+    fn restore(&mut self) -> bool;
     /// Adds the node, if it is up, and its disk.
     fn fingerprint_node(&self, node: NodeId, into: &mut Fingerprint);
     fn fingerprint_message(&self, message: &Handle, into: &mut Fingerprint);
     fn fingerprint_write(&self, write: &Handle, into: &mut Fingerprint);
+}
+
+/// What an adapter had before an event on one node. Commands and answers do not outlast the event.
+#[derive(Clone, Debug)]
+pub(super) struct Saved<S: Subject> {
+    node: NodeId,
+    subject: Option<Box<S>>,
+    disk: S::Disk,
+    messages: Slots<S::Message>,
+    writes: Slots<<S::Disk as Disk>::Write>,
 }
 
 /// The subject `S` as a value.
@@ -32,22 +45,33 @@ impl<S: Explorable> SearchedSubject for Searched<S> {
 }
 
 impl<S: Explorable> SearchedAdapter for Adapter<S> {
-    fn copy<'a>(&self) -> Box<dyn SearchedAdapter + 'a>
-    where
-        Self: 'a,
-    {
-        Box::new(self.clone())
+    fn save(&mut self, node: NodeId) {
+        self.saved.push(Saved {
+            node,
+            subject: self.nodes[node.index()].clone(),
+            disk: self.disks[node.index()].clone(),
+            messages: self.messages.clone(),
+            writes: self.writes.clone(),
+        });
+    }
+
+    fn restore(&mut self) -> bool {
+        let Some(Saved { node, subject, disk, messages, writes }) = self.saved.pop() else { return false };
+        let mut changed = mem::replace(&mut self.nodes[node.index()], subject);
+        ignore_panic(&mut || changed = None);
+        (self.disks[node.index()], self.messages, self.writes) = (disk, messages, writes);
+        true
     }
 
     fn fingerprint_node(&self, node: NodeId, into: &mut Fingerprint) {
         if let Some(subject) = &self.nodes[node.index()] {
             subject.fingerprint(into);
         }
-        into.words(&self.disks[node.index()]);
+        S::fingerprint_disk(&self.disks[node.index()], into);
     }
 
     fn fingerprint_message(&self, message: &Handle, into: &mut Fingerprint) {
-        into.words(self.messages.get(message));
+        S::fingerprint_message(self.messages.get(message), into);
     }
 
     fn fingerprint_write(&self, write: &Handle, into: &mut Fingerprint) {

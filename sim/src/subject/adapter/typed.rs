@@ -28,6 +28,8 @@ pub(crate) struct Adapter<S: Subject> {
     pub(super) writes: Slots<<S::Disk as Disk>::Write>,
     commands: Slots<S::Command>,
     pub(super) answers: Slots<S::Answer>,
+    /// Empty unless a search makes the run.
+    pub(super) saved: Vec<super::searched::Saved<S>>,
 }
 
 /// A node during its step.
@@ -64,6 +66,7 @@ impl<S: Subject> Adapter<S> {
             writes: Slots::new(),
             commands: Slots::new(),
             answers: Slots::new(),
+            saved: Vec::new(),
         }
     }
 

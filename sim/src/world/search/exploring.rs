@@ -8,6 +8,7 @@
 use std::hash::{Hash, Hasher};
 
 use super::abstraction::State;
+use super::undo::SimulatorBefore;
 use crate::base::logs::Route;
 use crate::base::{Failure, FailureKind, Fingerprint, MAX_NODES, NodeId, catch_panic, unordered};
 use crate::plan::{FaultClass, PlanError};
@@ -30,8 +31,20 @@ pub(crate) struct Position<'a, O> {
     /// node.
     times_ns: [u64; MAX_NODES],
     used: Used,
+    /// The fingerprint of each node, with its disk and what it has shown.
+    fingerprints: [u64; MAX_NODES],
     /// True if the subject shows the role of its nodes.
     shows_roles: bool,
+}
+
+/// What is needed to [take a move back](Position::undo), beside what the adapter keeps.
+pub(crate) struct Undo<O> {
+    simulator: SimulatorBefore<O>,
+    pending: Vec<Pending>,
+    new_from: usize,
+    times_ns: [u64; MAX_NODES],
+    used: Used,
+    fingerprints: [u64; MAX_NODES],
 }
 
 /// How much of what is [limited](Bounds) has happened so far.
@@ -53,14 +66,9 @@ struct Pending {
     event: Event,
 }
 
-impl<O: Clone> Clone for Position<'_, O> {
-    fn clone(&self) -> Self {
-        Self { simulator: self.simulator.clone(), adapter: self.adapter.copy(), pending: self.pending.clone(), ..*self }
-    }
-}
-
 impl<O> Drop for Position<'_, O> {
     fn drop(&mut self) {
+        while self.adapter.restore() {}
         crate::world::nodes::machines::drop_copies(&mut *self.adapter);
     }
 }
@@ -86,12 +94,9 @@ impl<'a, O: Observer + Clone + Default + Hash> Position<'a, O> {
         if let Err(message) = catch_panic(|| simulator.start_all(&mut *adapter)) {
             simulator.fail_with_panic(message);
         }
-        let shows_roles = {
-            let mut copy = adapter.copy();
-            let shown = copy.observe(NodeId(0));
-            crate::world::nodes::machines::drop_copies(&mut *copy);
-            shown.is_some()
-        };
+        adapter.save(NodeId(0));
+        let shows_roles = adapter.observe(NodeId(0)).is_some();
+        adapter.restore();
         let mut position = Self {
             simulator,
             adapter,
@@ -99,9 +104,11 @@ impl<'a, O: Observer + Clone + Default + Hash> Position<'a, O> {
             new_from: 0,
             times_ns: [0; MAX_NODES],
             used: Used::default(),
+            fingerprints: [0; MAX_NODES],
             shows_roles,
         };
         position.collect_pending();
+        NodeId::all(plan.nodes).for_each(|node| position.take_fingerprint(node));
         Ok(position)
     }
 
@@ -196,23 +203,54 @@ impl<'a, O: Observer + Clone + Default + Hash> Position<'a, O> {
 
     // ---- Making a move ----
 
-    /// Makes a move. Returns false if the run has failed.
-    pub(crate) fn make(&mut self, chosen: Move) -> bool {
+    /// The only node that a move changes.
+    fn changed_by(&self, chosen: Move) -> NodeId {
+        match chosen {
+            Move::Happen(place) | Move::HappenTwice(place) => self.pending[usize::from(place)].node,
+            Move::Timer(node) | Move::Crash(node, _) | Move::Restart(node) | Move::Ask(node) => node,
+            Move::Operate => self.simulator.current_leader().unwrap_or(NodeId(0)),
+        }
+    }
+
+    /// Makes a move that can be taken back, unless the run fails.
+    #[inline(always)]
+    pub(crate) fn try_move(&mut self, chosen: Move) -> Undo<O> {
+        let node = self.changed_by(chosen);
+        self.adapter.save(node);
+        let Self { new_from, times_ns, used, fingerprints, .. } = *self;
+        let (simulator, pending) = (self.simulator.save(node, matches!(chosen, Move::Ask(_))), self.pending.clone());
+        self.make(chosen);
+        Undo { simulator, pending, new_from, times_ns, used, fingerprints }
+    }
+
+    /// Takes the latest move back.
+    #[inline(always)]
+    pub(crate) fn undo(&mut self, undo: Undo<O>) {
+        self.adapter.restore();
+        self.simulator.restore(undo.simulator);
+        (self.pending, self.new_from, self.times_ns) = (undo.pending, undo.new_from, undo.times_ns);
+        (self.used, self.fingerprints) = (undo.used, undo.fingerprints);
+    }
+
+    /// Makes a move.
+    pub(crate) fn make(&mut self, chosen: Move) {
+        let node = self.changed_by(chosen);
         let _log_route = Route::Nowhere.open();
         let _scope = self.simulator.enter();
         self.simulator.trace.events += 1;
         self.new_from = self.pending.len();
         let mut result = Ok(());
         if let Err(message) = catch_panic(|| result = self.execute(chosen)) {
-            self.simulator.fail_with_panic(message);
-            return false;
+            return self.simulator.fail_with_panic(message);
         }
         self.simulator.trace.end_event(self.simulator.cluster.now_ns);
         if let Err(violation) = result {
             self.simulator.fail(FailureKind::Safety, &violation);
         }
         self.collect_pending();
-        self.simulator.failure.is_none()
+        if self.failure().is_none() {
+            self.take_fingerprint(node);
+        }
     }
 
     fn execute(&mut self, chosen: Move) -> Checked {
@@ -316,16 +354,8 @@ impl<'a, O: Observer + Clone + Default + Hash> Position<'a, O> {
 
     // ---- Recognising a state ----
 
-    /// The fingerprint of each node, with its disk.
-    pub(crate) fn node_fingerprints(&self) -> [u64; MAX_NODES] {
-        let mut nodes = [0; MAX_NODES];
-        for node in NodeId::all(self.simulator.cluster.plan.nodes) {
-            nodes[node.index()] = self.node_fingerprint(node);
-        }
-        nodes
-    }
-
-    fn node_fingerprint(&self, node: NodeId) -> u64 {
+    /// Called when `node` has changed.
+    fn take_fingerprint(&mut self, node: NodeId) {
         let mut fingerprint = Fingerprint::default();
         let place = node.index();
         self.adapter.fingerprint_node(node, &mut fingerprint);
@@ -336,23 +366,17 @@ impl<'a, O: Observer + Clone + Default + Hash> Position<'a, O> {
         let host = &self.simulator.hosts[node];
         host.writes.len().hash(&mut fingerprint);
         host.writes.iter().for_each(|write| self.adapter.fingerprint_write(write, &mut fingerprint));
-        (&host.requests, host.operations).hash(&mut fingerprint);
-        fingerprint.finish()
+        (&host.requests, host.operations, &self.simulator.cluster.view.nodes[node]).hash(&mut fingerprint);
+        self.fingerprints[place] = fingerprint.finish();
     }
 
-    /// The fingerprint of the whole state. `before` are the [fingerprints](Self::node_fingerprints) of the nodes before
-    /// the last move. `on` is the only node that the move has changed. `None` if it may have changed several.
-    pub(crate) fn fingerprint(&self, before: &[u64; MAX_NODES], on: Option<NodeId>) -> u64 {
-        let mut nodes = *before;
-        match on {
-            Some(node) => nodes[node.index()] = self.node_fingerprint(node),
-            None => nodes = self.node_fingerprints(),
-        }
+    /// The fingerprint of the whole state.
+    pub(crate) fn fingerprint(&self) -> u64 {
         let messages = self.pending.iter().filter(|pending| matches!(pending.event, Event::Deliver { .. }));
         // The history of the clients is left out. It is judged at the end of a run, which a search does not have, and
         // in a search no client repeats a request.
         Fingerprint::of((
-            nodes,
+            self.fingerprints,
             unordered(messages.map(|pending| pending.digest)),
             &self.simulator.cluster.view,
             &self.simulator.observer,

@@ -6,3 +6,4 @@ pub(crate) mod by_priority;
 pub(crate) mod exploring;
 pub(crate) mod moves;
 pub(crate) mod priorities;
+mod undo;

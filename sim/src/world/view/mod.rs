@@ -137,12 +137,69 @@ pub(crate) struct View {
     pub(crate) vote_request: Option<Box<VoteRequest>>,
 }
 
-/// A search compares states by this hash. It leaves out times, which a search does not have, and the vote request,
-/// which is `None` between two events.
+/// What a step of one node may change of a [`View`].
+pub(crate) struct ViewBefore {
+    node: NodeView,
+    committed: CommittedLog,
+    links: LogLinks,
+    configurations: Configurations,
+    leaders: BTreeMap<u64, NodeId>,
+    latest_led: u64,
+    shows: [bool; 4],
+    leader_contacts: LeaderContacts,
+}
+
+impl View {
+    /// Called before a search steps `node`.
+    pub(crate) fn save(&self, node: NodeId) -> ViewBefore {
+        let Self {
+            size: _,
+            everyone: _,
+            vote_request: _,
+            nodes,
+            committed,
+            links,
+            configurations,
+            leaders,
+            latest_led,
+            makes_promises,
+            shows_followers,
+            shows_roles,
+            shows_log,
+            leader_contacts,
+        } = self;
+        ViewBefore {
+            node: nodes[node].clone(),
+            committed: committed.clone(),
+            links: links.clone(),
+            configurations: configurations.clone(),
+            leaders: leaders.clone(),
+            latest_led: *latest_led,
+            shows: [*makes_promises, *shows_followers, *shows_roles, *shows_log],
+            leader_contacts: leader_contacts.clone(),
+        }
+    }
+
+    pub(crate) fn restore(&mut self, node: NodeId, before: ViewBefore) {
+        ViewBefore {
+            node: self.nodes[node],
+            committed: self.committed,
+            links: self.links,
+            configurations: self.configurations,
+            leaders: self.leaders,
+            latest_led: self.latest_led,
+            shows: [self.makes_promises, self.shows_followers, self.shows_roles, self.shows_log],
+            leader_contacts: self.leader_contacts,
+        } = before;
+    }
+}
+
+/// A search compares states by this hash. It leaves out the nodes, which the search hashes one by one; times, which a search does
+/// not have; and the vote request, which is `None` between two events.
 impl Hash for View {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
-        let Self { nodes, committed, links, configurations, leaders, latest_led, makes_promises, shows_log, .. } = self;
-        (nodes, committed, links, configurations, leaders, latest_led, makes_promises, shows_log).hash(hasher);
+        let Self { committed, links, configurations, leaders, latest_led, makes_promises, shows_log, .. } = self;
+        (committed, links, configurations, leaders, latest_led, makes_promises, shows_log).hash(hasher);
     }
 }
 

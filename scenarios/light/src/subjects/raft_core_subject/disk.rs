@@ -19,7 +19,7 @@ pub enum Write {
 }
 
 /// The content of a server's disk.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Hash, Debug, Default)]
 pub struct RaftDisk {
     term_and_vote: raft_core::TermAndVote,
     /// The position right before the first entry in `entries`.
@@ -38,7 +38,7 @@ pub struct RaftDisk {
 }
 
 /// A part of the disk that has its own checksum.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Hash, Debug)]
 enum Record {
     TermAndVote,
     Snapshot,

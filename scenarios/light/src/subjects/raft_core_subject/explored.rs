@@ -50,6 +50,14 @@ impl Explorable for RaftCore {
         (applied, reads, staged, has_lost_entries, has_stopped).hash(into);
         // Only the distance between the write numbers matters, and not how many writes there were before.
         (last_asked.0 - last_durable.0, write_before_snapshot.map(|before| before.0 - last_durable.0)).hash(into);
-        into.words(&(snapshots, new_snapshot));
+        (snapshots, new_snapshot).hash(into);
+    }
+
+    fn fingerprint_disk(disk: &Self::Disk, into: &mut Fingerprint) {
+        disk.hash(into);
+    }
+
+    fn fingerprint_message(message: &Self::Message, into: &mut Fingerprint) {
+        message.hash(into);
     }
 }

@@ -10,7 +10,7 @@ use super::{RaftCore, Write};
 use crate::kv::Map;
 
 /// A snapshot that the application took, and the core has not recorded yet.
-#[derive(Clone, PartialEq, Debug)]
+#[derive(Clone, PartialEq, Hash, Debug)]
 pub struct TakenSnapshot {
     pub(super) last_index: LogIndex,
     pub(super) bytes: Arc<[u8]>,
@@ -40,7 +40,7 @@ pub(super) fn checksum(bytes: &[u8]) -> u64 {
 }
 
 /// The snapshots whose bytes a node keeps: the latest, and those that it is still sending to followers.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Hash, Debug, Default)]
 pub(super) struct SnapshotStore(Vec<(SnapshotId, Arc<[u8]>)>);
 
 impl SnapshotStore {
