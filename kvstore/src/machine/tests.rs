@@ -100,6 +100,7 @@ fn what_a_client_has_marked_as_answered_is_forgotten_and_not_done_again() {
     let session = log.open(0);
     log.apply(&append(session, 1, 1, 0));
     log.apply(&append(session, 2, 2, 0));
+    assert_eq!(log.machine.kept_answers(), 1);
     assert_eq!(log.apply(&append(session, 1, 1, 0)), Answer::AnsweredBefore);
     assert_eq!(log.machine.view(b"k"), Answer::Value("xx".into()));
 }
@@ -124,6 +125,7 @@ fn a_session_keeps_so_many_answers_and_no_more() {
         log.apply(&append(session, sequence, 1, 0));
     }
     assert_eq!(log.apply(&append(session, 1_025, 1, 0)), Answer::TooManyUnanswered);
+    assert_eq!(log.machine.kept_answers(), 1_024);
     assert_eq!(log.apply(&append(session, 1_025, 1_025, 0)), Answer::Length(1_025));
 }
 

@@ -21,7 +21,8 @@ const CONFIRMED_TOGETHER: u64 = 2;
 /// Marks the id of a request that only opens a session. No client waits for its answer.
 const OPENING: u64 = 1 << 59;
 
-/// After so many requests, a client that has a session opens only short ones.
+/// After so many requests, a client no longer adds to the state of sessions for good. If it has a session, it opens only short
+/// ones. And it sends no command in a session whose answers it never confirms.
 const EARLY_REQUESTS: u64 = 60;
 const SHORT_SESSION_MS: u64 = 2_000;
 
@@ -207,7 +208,13 @@ impl Kvstore {
                 let is_followed = matches!(operation, Verb::Insert { .. });
                 let is_lasting = is_followed || place == Place::Inside;
                 let name = if is_lasting { command::lasting(client) } else { client.into() };
-                let session = (place != Place::Outside).then(|| self.replica.machine().session_of(name)).flatten();
+                // A client sends one command at a time, so it has the answers to all earlier ones or has given up on
+                // them. But if it says so, the server skips an earlier command that arrives late. The checkers do not
+                // expect that of a command that they follow, unless they know that the client may retry it.
+                let never_confirms = is_followed && place == Place::IfOpen;
+                // Unconfirmed answers would pile up too.
+                let is_outside = place == Place::Outside || never_confirms && sequence > EARLY_REQUESTS;
+                let session = (!is_outside).then(|| self.replica.machine().session_of(name)).flatten();
                 match session {
                     Some(_) => out.exercised(Feature::SessionUsed as u8),
                     None if place == Place::Inside && self.replica.raft().role() == raft_core::RoleName::Leader => {
@@ -215,10 +222,7 @@ impl Kvstore {
                     }
                     None => {}
                 }
-                // A client sends one command at a time, so it has the answers to all earlier ones or has given up on
-                // them. But if it says so, the server skips an earlier command that arrives late. The checkers do not
-                // expect that of a command that they follow, unless they know that the client may retry it.
-                let unanswered_from = match is_followed && place == Place::IfOpen {
+                let unanswered_from = match never_confirms {
                     true => 1,
                     // Like a client with several requests under way, it confirms several answers at a time.
                     false => ((sequence - 1) / CONFIRMED_TOGETHER * CONFIRMED_TOGETHER).max(1),

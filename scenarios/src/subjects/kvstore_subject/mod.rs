@@ -253,7 +253,10 @@ impl Subject for Kvstore {
     }
 
     fn sizes(&self) -> Vec<(&'static str, u64)> {
-        vec![("sessions", self.machine().open_sessions() as u64), ("keys", self.machine().len() as u64)]
+        let machine = self.machine();
+        [("sessions", machine.open_sessions()), ("kept answers", machine.kept_answers()), ("keys", machine.len())]
+            .map(|(name, size)| (name, size as u64))
+            .into()
     }
 
     fn trusts_clocks(settings: &Settings) -> bool {
