@@ -54,7 +54,7 @@ use self::session_audit::SessionAudit;
 use self::short_reads::ShortReads;
 use self::threads::Threads;
 use self::time_audit::{Moment, TimeAudit};
-use self::wall_clock::WallClock;
+use self::wall_clock::{WallClock, WrongClocks};
 use crate::subjects::raft_core_subject::{
     Settings, claim_in, describe_message, membership, sim_id, sim_role, term_and_vote,
 };
@@ -194,8 +194,7 @@ impl Subject for Kvstore {
             cache.carry_out(&FileOperation::Write { file, offset: 0, data: bytes.into() });
         }
         let run = script::is_upgraded(setup.settings).then(|| setup.jitter.below(1 << 62));
-        let source_errs = run.is_some() && setup.settings.election_timeout_ms.1.is_multiple_of(6);
-        let wall_clock = WallClock::draw(&mut setup.jitter, run.is_some(), source_errs);
+        let wall_clock = WallClock::draw(&mut setup.jitter, run.is_some(), WrongClocks::of(setup.settings));
         let mut replica =
             Replica::new(&config, policy, recovered, ShortReads::of(cache), Time(setup.now_ns), setup.jitter)
                 .map_err(|error| error.to_string())?;
@@ -286,7 +285,7 @@ impl Subject for Kvstore {
         if !has_written {
             self.store_snapshot(out);
         }
-        let (wall_ms, right_ms) = self.wall_clock.read(now_ns);
+        let (wall_ms, right_ms) = self.wall_clock.read(now_ns, self.replica.raft().role() == RoleName::Leader);
         let clock = Clock { now: Time(now_ns), wall_ms };
         (self.clock, self.is_clock_wrong) = (clock, wall_ms != right_ms);
         let (next_expiry_ms, log_time_ms) = (self.machine().next_expiry_ms(), self.machine().now_ms());

@@ -2,6 +2,9 @@
 
 use sim::Choice;
 
+use super::script::is_upgraded;
+use crate::subjects::raft_core_subject::Settings;
+
 /// The wall-clock time at which every run begins, in ms since 1970.
 const BEGINNING_MS: u64 = 1_700_000_000_000;
 const DAY_MS: i64 = 86_400_000;
@@ -18,40 +21,98 @@ const LATEST_MS: u64 = 1_200;
 const LONGEST_MS: u64 = 3_000;
 /// When a clock that follows a wrong source has its error.
 const SOURCE_WRONG_MS: std::ops::Range<u64> = 300..1_200;
+/// A clock that is aimed at a leader goes wrong at most this long after its server first leads.
+const LATEST_AS_LEADER_MS: u64 = 200;
+
+/// Which clocks of a run go wrong.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum WrongClocks {
+    /// Some, at any time and in either direction.
+    Random,
+    /// All servers have a wrong time source: each clock is a year ahead for a while.
+    All,
+    /// A clock jumps a year ahead soon after its server first leads. So the first leader has the only wrong clock.
+    OfLeaders,
+}
+
+impl WrongClocks {
+    /// Follows from the settings, so that all servers of a run agree on it.
+    pub(super) fn of(settings: &Settings) -> Self {
+        match settings.election_timeout_ms.1 % 6 {
+            0 if is_upgraded(settings) => Self::All,
+            2 | 5 if is_upgraded(settings) => Self::OfLeaders,
+            _ => Self::Random,
+        }
+    }
+}
 
 #[derive(Clone, Debug)]
 pub(super) struct WallClock {
     /// What the clock showed when the run began, in ms since 1970.
     beginning_ms: u64,
     error_ms: i64,
-    /// When it has the error, in ms since the server's first step.
+    /// When it has the error, in ms since the server's first step that counts.
     wrong_ms: std::ops::Range<u64>,
     first_step_ms: Option<u64>,
+    /// Steps count only once the server has led.
+    waits_to_lead: bool,
 }
 
 impl WallClock {
     /// A server that hears no other clocks cannot notice one that is wrong from the start, so it gets none.
-    /// With `source_errs`, all servers have a wrong time source: each clock is a year ahead for a while.
-    pub(super) fn draw(jitter: &mut Choice, hears_clocks: bool, source_errs: bool) -> Self {
+    pub(super) fn draw(jitter: &mut Choice, hears_clocks: bool, wrong: WrongClocks) -> Self {
         let ahead_ms = if jitter.chance_ppm(AHEAD_PPM) { jitter.below(MOST_AHEAD_MS) } else { 0 };
         // A copy, so that the election timeouts of stored runs stay as they are.
         let mut choice = jitter.clone();
         let from_ms = if hears_clocks && choice.chance_ppm(500_000) { 0 } else { choice.within((1, LATEST_MS)) };
         let wrong_ms = from_ms..from_ms + choice.within((1, LONGEST_MS));
         let error_ms = if choice.chance_ppm(WRONG_PPM) { *choice.pick(&ERRORS_MS) } else { 0 };
-        let (error_ms, wrong_ms) = if source_errs { (ERRORS_MS[0], SOURCE_WRONG_MS) } else { (error_ms, wrong_ms) };
-        Self { beginning_ms: BEGINNING_MS + ahead_ms, error_ms, wrong_ms, first_step_ms: None }
+        let (error_ms, wrong_ms) = match wrong {
+            WrongClocks::Random => (error_ms, wrong_ms),
+            WrongClocks::All => (ERRORS_MS[0], SOURCE_WRONG_MS),
+            WrongClocks::OfLeaders => {
+                let from_ms = choice.within((1, LATEST_AS_LEADER_MS));
+                (ERRORS_MS[0], from_ms..from_ms + choice.within((1, LONGEST_MS)))
+            }
+        };
+        let waits_to_lead = wrong == WrongClocks::OfLeaders;
+        Self { beginning_ms: BEGINNING_MS + ahead_ms, error_ms, wrong_ms, first_step_ms: None, waits_to_lead }
     }
 
     /// What the clock shows at a step, and what it would show without its error.
-    pub(super) fn read(&mut self, now_ns: u64) -> (u64, u64) {
+    pub(super) fn read(&mut self, now_ns: u64, is_leader: bool) -> (u64, u64) {
         let now_ms = now_ns / 1_000_000;
-        let (right_ms, first_ms) = (self.beginning_ms + now_ms, *self.first_step_ms.get_or_insert(now_ms));
+        let right_ms = self.beginning_ms + now_ms;
+        self.waits_to_lead &= !is_leader;
+        if self.waits_to_lead {
+            return (right_ms, right_ms);
+        }
+        let first_ms = *self.first_step_ms.get_or_insert(now_ms);
         let error_ms = if self.wrong_ms.contains(&now_ms.saturating_sub(first_ms)) { self.error_ms } else { 0 };
         (right_ms.saturating_add_signed(error_ms), right_ms)
     }
 
     pub(super) fn is_wrong_at_start(&self) -> bool {
         self.error_ms != 0 && self.wrong_ms.start == 0
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use sim::choices::Choices;
+
+    use super::*;
+
+    #[test]
+    fn a_clock_that_is_aimed_at_a_leader_is_wrong_only_for_a_while_after_it_leads() {
+        let mut clock = WallClock::draw(&mut Choices::new(0).plan(), true, WrongClocks::OfLeaders);
+        let mut is_wrong = |now_ms: u64, is_leader| {
+            let (shown_ms, right_ms) = clock.read(now_ms * 1_000_000, is_leader);
+            shown_ms != right_ms
+        };
+        assert!(!(0..10_000).any(|now_ms| is_wrong(now_ms, false)));
+        assert!(!is_wrong(10_000, true));
+        assert!((1..=LATEST_AS_LEADER_MS).any(|after_ms| is_wrong(10_000 + after_ms, false)));
+        assert!(!is_wrong(10_000 + LATEST_AS_LEADER_MS + LONGEST_MS, true));
     }
 }
