@@ -454,3 +454,17 @@ fn an_unknown_fault_of_explore_is_refused() {
     assert_eq!(refused.status.code(), Some(2));
     assert!(String::from_utf8_lossy(&refused.stderr).contains("gremlins"));
 }
+
+#[test]
+fn growth_counts_as_active_only_if_a_run_was_long() {
+    let checkers = |seeds: &str| {
+        let report = output(&format!("fuzz --subject kvstore --jobs 1 --seeds {seeds}")).stdout;
+        let report = String::from_utf8(report).expect("text");
+        let (active, idle) = report.split_once("The others need more").expect("some checkers are idle");
+        (active.contains("growth"), idle.contains("more seeds, for a long run     growth"))
+    };
+    // Seed 99 is the first long run. The report takes a close look at only the first 20 seeds.
+    assert_eq!(checkers("78..99"), (false, true));
+    assert_eq!(checkers("78..100"), (true, false));
+    assert_eq!(checkers("99..100"), (true, false));
+}

@@ -160,3 +160,13 @@ fn a_wrong_earlier_campaign_is_refused_before_the_next_one_starts() {
     raft_sim(&["fuzz", "--count", "1", "--jobs", "1", "--out", text(&other)]);
     assert!(against(&other, "elections").contains("of raft-core in the scenario swarm"));
 }
+
+#[test]
+fn a_tape_of_growing_memory_gets_no_warning_with_the_counting_allocator() {
+    let (path, tape) = (place("growth.json"), fs::read_to_string(KEPT).expect("a tape"));
+    let tape = edited(&tape, "/expects", "growth: the memory of n# does not level off");
+    fs::write(&path, tape).expect("the test's folder can be written to");
+    let output = raft_sim(&["replay", "--tape", text(&path)]);
+    let warnings = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success() && !warnings.contains("CountingAllocator"), "{warnings}");
+}

@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::path::Path;
+use std::process::Command;
 
 use scenarios::catalogue;
 use scenarios::subjects::kvstore_subject::Kvstore;
@@ -257,4 +258,33 @@ fn play<S: Subject>(path: &Path, json: &str) {
     let (world, report) = record_tape::<S>(&tape).expect("a tape has a plan that makes sense");
     let ended = report.failure.map_or(CLEAN.to_owned(), |failure| failure.signature);
     assert_eq!(ended, tape.expects, "{} after {} events", path.display(), world.events());
+}
+
+/// Checks a tape whose run is clean, as if it had been recorded for the failure `expects`.
+fn check_tape_that_expects(expects: &str) {
+    let tape = Tape::read::<RaftCore>(include_str!("../tapes/E3-counts-replies.json")).expect("a tape");
+    sim::check_tape::<RaftCore>(&Tape { expects: expects.to_owned(), ..tape }.write::<RaftCore>());
+}
+
+#[test]
+fn a_tape_of_growing_memory_passes() {
+    check_tape_that_expects("growth: the memory of n# does not level off");
+}
+
+#[test]
+fn a_tape_of_a_growing_disk_passes() {
+    check_tape_that_expects("growth: the disk of n# does not level off");
+}
+
+/// This executable has no counting allocator. Warnings bypass the capture of output, so each test gets its own process.
+#[test]
+fn a_tape_of_growing_memory_warns_without_the_counting_allocator() {
+    let warns = |test: &str| {
+        let mut tests = Command::new(std::env::current_exe().expect("this program"));
+        let output = tests.args(["--exact", &format!("harness::tapes::{test}")]).output().expect("it starts");
+        assert!(String::from_utf8_lossy(&output.stdout).contains("ok. 1 passed"), "{output:?}");
+        String::from_utf8_lossy(&output.stderr).contains("`sim::CountingAllocator`")
+    };
+    assert!(warns("a_tape_of_growing_memory_passes"));
+    assert!(!warns("a_tape_of_a_growing_disk_passes"));
 }

@@ -183,6 +183,18 @@ fn growth_that_needs_no_crash_is_shrunk_to_a_run_without_any() {
 }
 
 #[test]
+fn a_scenario_whose_faults_no_long_run_has_needs_short_runs_too() {
+    let slow = |one_in| scenario(Flaw::None, &[FaultClass::SlowDisk]).with_long_runs(one_in);
+    let panic = std::panic::catch_unwind(|| sim::check(&slow(1), 2)).expect_err("no long run has a slow disk");
+    let text = panic.downcast_ref::<String>().expect("a text");
+    assert!(
+        text.contains("slow_disk") && text.contains("All its runs are long: give `with_long_runs` 2 or more"),
+        "{text}"
+    );
+    assert_eq!(sim::check(&slow(2), 2).runs, 2);
+}
+
+#[test]
 fn a_subjects_own_checker_has_a_name_and_can_be_switched_off() {
     let broken = || scenario(Flaw::BreaksOwnRule, &[]);
     assert_eq!(failures(&broken(), 1), [(0, "modest: n#: it keeps # requests".to_owned())]);
