@@ -163,3 +163,24 @@ fn a_socket_of_tokio_fails_with_what_to_use_instead() {
     });
     assert!(detail(&scenario).contains("node.send"));
 }
+
+#[test]
+fn a_panic_is_reported_although_the_destructors_of_other_tasks_wake_tasks() {
+    let scenario = crate::case::case("wakes in drop", async |_: crate::case::Tokio| {
+        for _ in 0..20 {
+            let ((one, first), (other, second)) =
+                (tokio::sync::oneshot::channel::<()>(), tokio::sync::oneshot::channel::<()>());
+            tokio::spawn(async move {
+                let _senders = (one, other);
+                std::future::pending::<()>().await;
+            });
+            drop((tokio::spawn(first), tokio::spawn(second)));
+        }
+        tokio::spawn(async {
+            tokio::time::sleep(std::time::Duration::from_millis(5)).await;
+            panic!("the assertion of the user");
+        });
+        Ok(())
+    });
+    crate::service::assert_fails(&scenario, 1, &["the assertion of the user"]);
+}

@@ -1,20 +1,22 @@
 //! Tells a panic that ends a task of tokio from one that the task catches itself.
 //!
-//! The runtime is configured to shut down when a task panics. It then drops all other tasks, whose destructors may
-//! panic too, and at last panics with a text of its own.
+//! tokio catches the first kind, and tells only the `JoinHandle`. Its option to shut down instead is of no use: it drops the other tasks
+//! while its queue is borrowed, so a destructor that wakes a task can abort the process.
 
 use std::backtrace::Backtrace;
 use std::cell::Cell;
-use std::panic::{self, AssertUnwindSafe};
+use std::panic;
 
 use tokio::task::{Id, try_id};
 
-use super::{PANICS, Panic, text_of};
+use super::{PANICS, Panic};
 use crate::base::pulse::Scope;
 
 thread_local! {
-    /// The task that tokio has polled last.
-    static POLLED: Cell<Option<Id>> = const { Cell::new(None) };
+    /// True if a task has ended in the current poll.
+    static HAS_ENDED: Cell<bool> = const { Cell::new(false) };
+    /// Whether the thread was unwinding when it last left the span of a task. `None` if it has left none in the current poll.
+    static WAS_UNWINDING: Cell<Option<bool>> = const { Cell::new(None) };
 }
 
 /// Where in the runtime a panic has begun.
@@ -33,46 +35,61 @@ impl Task {
     /// True if tokio has caught the panic, and goes on. It does so in the destructors of a task that is aborted, and in
     /// the tasks of a `LocalSet`. Only the backtrace shows that.
     fn is_swallowed(&mut self) -> bool {
-        let Some(backtrace) = self.backtrace.take() else { return false };
+        self.frames_of_catcher().is_some_and(|in_tokio| {
+            let is_dropped = in_tokio.starts_with("core::Stage") || in_tokio.contains("harness::cancel_task");
+            is_dropped || in_tokio.contains("tokio::task::local::LocalSet")
+        })
+    }
+
+    /// The frames of tokio in the backtrace. `None` if the task catches the panic itself.
+    fn frames_of_catcher(&mut self) -> Option<String> {
+        let backtrace = self.backtrace.take()?;
         let _outside = Scope::outside();
         let frames = backtrace.to_string();
-        let Some((in_task, in_tokio)) = frames.split_once("tokio::runtime::task::") else { return false };
-        let is_dropped = in_tokio.starts_with("core::Stage") || in_tokio.contains("harness::cancel_task");
-        !in_task.contains("catch_unwind") && (is_dropped || in_tokio.contains("tokio::task::local::LocalSet"))
+        let (in_task, in_tokio) = frames.split_once("tokio::runtime::task::")?;
+        (!in_task.contains("catch_unwind")).then(|| in_tokio.to_owned())
     }
 }
 
-/// Called for each poll of a task by tokio, before or after it.
-pub(crate) fn note_poll(task: Id) {
-    POLLED.set(Some(task));
+/// Called before tokio polls a task.
+pub(crate) fn begin_poll() {
+    HAS_ENDED.set(false);
+    WAS_UNWINDING.set(None);
 }
 
-/// Runs `action`, which runs tasks of tokio. If a panic ends one of them, this panics with the same message.
-pub(crate) fn repeat_caught_panic(action: impl FnOnce()) {
-    let text = match panic::catch_unwind(AssertUnwindSafe(action)) {
-        Ok(()) => match PANICS.with_borrow_mut(|panics| keep_until(swallowed(panics), panics)) {
-            Some(text) => text,
-            None => return,
-        },
-        Err(payload) if text_of(&payload).starts_with("a spawned task panicked") => {
-            match PANICS.with_borrow_mut(|panics| keep_until(cause_of_shutdown(panics), panics)) {
-                Some(text) => text,
-                None => panic::resume_unwind(payload),
-            }
-        }
-        Err(payload) => panic::resume_unwind(payload),
-    };
-    panic::resume_unwind(Box::new(text));
+/// Called when the thread leaves the span that tokio puts around the future of a task.
+pub(crate) fn leave_span_of_task() {
+    WAS_UNWINDING.set(Some(std::thread::panicking()));
 }
 
-fn swallowed(panics: &mut [Panic]) -> Option<usize> {
-    panics.iter_mut().position(|panic| panic.task.is_swallowed())
+pub(crate) fn note_end_of_task() {
+    HAS_ENDED.set(true);
 }
 
-/// The last panic of the task that was polled last.
-fn cause_of_shutdown(panics: &[Panic]) -> Option<usize> {
-    let polled = POLLED.get()?;
-    panics.iter().rposition(|panic| panic.task.id == Some(polled))
+/// Called after tokio has polled `task`. If a panic has ended the task, this panics with the same message.
+pub(crate) fn end_poll(task: Id) {
+    if !HAS_ENDED.get() || WAS_UNWINDING.get() == Some(false) {
+        return;
+    }
+    let text = PANICS.with_borrow_mut(|panics| {
+        let last = panics.iter().rposition(|panic| panic.task.id == Some(task));
+        // Without spans, only the backtrace tells. In an optimised build it may lack a `catch_unwind` of the task.
+        let has_escaped =
+            |place: &usize| WAS_UNWINDING.get().is_some() || panics[*place].task.frames_of_catcher().is_some();
+        keep_until(last.filter(has_escaped), panics)
+    });
+    // If the user has set another hook, no panic is known.
+    if let Some(text) = text.or_else(|| WAS_UNWINDING.get().map(|_| "a spawned task panicked".to_owned())) {
+        panic::resume_unwind(Box::new(text));
+    }
+}
+
+/// Called after the tasks of tokio have run. If tokio has [swallowed](Task::is_swallowed) a panic, this panics with the same message.
+pub(crate) fn repeat_swallowed_panic() {
+    let swallowed = |panics: &mut [Panic]| panics.iter_mut().position(|panic| panic.task.is_swallowed());
+    if let Some(text) = PANICS.with_borrow_mut(|panics| keep_until(swallowed(panics), panics)) {
+        panic::resume_unwind(Box::new(text));
+    }
 }
 
 /// Forgets the panics after the one at `place`, and returns its text.

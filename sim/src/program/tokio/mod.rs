@@ -18,7 +18,7 @@ use tokio::task::{Id, coop};
 
 use super::busy;
 use super::origin::Origin;
-use crate::base::panics::tokio_tasks::{note_poll, repeat_caught_panic};
+use crate::base::panics::tokio_tasks::{begin_poll, end_poll, repeat_swallowed_panic};
 use tasks::LiveTasks;
 use timers::Timers;
 pub(super) use watcher::check_subscriber;
@@ -65,9 +65,8 @@ impl Runtime {
         let runtime = builder
             .enable_time()
             .start_paused(true)
-            .unhandled_panic(tokio::runtime::UnhandledPanic::ShutdownRuntime)
             .rng_seed(RngSeed::from_bytes(&seed.to_le_bytes()))
-            .on_before_task_poll(|task| note_poll(task.id()))
+            .on_before_task_poll(|_| begin_poll())
             .on_after_task_poll(count_poll)
             .on_thread_park(end_wait)
             .build_local(Default::default());
@@ -117,7 +116,8 @@ impl Runtime {
             }
         };
         let mut timers = self.timers.borrow_mut();
-        repeat_caught_panic(|| timers.watch(now_ns, || self.runtime.block_on(run_all)));
+        timers.watch(now_ns, || self.runtime.block_on(run_all));
+        repeat_swallowed_panic();
         let threads = self.runtime.handle().metrics().num_blocking_threads();
         assert!(
             threads == 0,
@@ -193,6 +193,7 @@ fn first_use_aside() -> crate::base::Aside {
 
 /// Called after tokio has polled a task.
 fn count_poll(task: &TaskMeta<'_>) {
+    end_poll(task.id());
     POLLS.set(POLLS.get() + 1);
     check_subscriber();
     let is_full = !coop::has_budget_remaining();

@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio::runtime::Builder;
 
+use crate::base::panics::tokio_tasks::note_end_of_task;
 use crate::program::origin::Origin;
 
 /// The number of live tasks for each call that spawns some. A program has few such calls.
@@ -20,7 +21,10 @@ impl LiveTasks {
         let tasks = Self::default();
         let (spawned, ended) = (tasks.clone(), tasks.clone());
         builder.on_task_spawn(move |task| spawned.count(task.spawned_at(), 1));
-        builder.on_task_terminate(move |task| ended.count(task.spawned_at(), -1));
+        builder.on_task_terminate(move |task| {
+            note_end_of_task();
+            ended.count(task.spawned_at(), -1);
+        });
         tasks
     }
 

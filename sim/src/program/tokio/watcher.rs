@@ -16,6 +16,7 @@ use tracing_core::span::{Attributes, Current, Id, Record};
 use tracing_core::subscriber::NoSubscriber;
 use tracing_core::{Event, Interest, LevelFilter, Metadata, Subscriber};
 
+use crate::base::panics::tokio_tasks::leave_span_of_task;
 use crate::program::busy;
 
 thread_local! {
@@ -98,12 +99,24 @@ impl Visit for DueAfter {
     fn record_debug(&mut self, _: &Field, _: &dyn Debug) {}
 }
 
-/// Receives the events about timers. Everything else goes to the subscriber that it has replaced.
+/// The id of all spans that tokio puts around tasks.
+const TASK: u64 = u64::MAX;
+
+/// Receives the events about timers, and the spans of tasks. Everything else goes to the subscriber that it has replaced.
 struct Watcher;
 
 impl Watcher {
     fn is_timer(metadata: &Metadata<'_>) -> bool {
         metadata.target() == "runtime::resource::state_update" && metadata.fields().field("duration").is_some()
+    }
+
+    fn is_task(metadata: &Metadata<'_>) -> bool {
+        metadata.is_span() && metadata.target() == "tokio::task"
+    }
+
+    /// The other subscriber, unless `span` is that of a task.
+    fn owner(span: &Id) -> Option<Dispatch> {
+        (span.into_u64() != TASK).then(Self::other)
     }
 
     fn other() -> Dispatch {
@@ -112,9 +125,9 @@ impl Watcher {
 }
 
 impl Subscriber for Watcher {
-    /// For everything that is no timer, the answer of the other subscriber counts.
+    /// For everything that is no timer and no task, the answer of the other subscriber counts.
     fn register_callsite(&self, metadata: &'static Metadata<'static>) -> Interest {
-        if Self::is_timer(metadata) { Interest::always() } else { Interest::never() }
+        if Self::is_timer(metadata) || Self::is_task(metadata) { Interest::always() } else { Interest::never() }
     }
 
     /// `tracing` asks all subscribers for this when another one is created, on the thread that creates it.
@@ -124,7 +137,7 @@ impl Subscriber for Watcher {
     }
 
     fn enabled(&self, metadata: &Metadata<'_>) -> bool {
-        Self::is_timer(metadata) || Self::other().enabled(metadata)
+        Self::is_timer(metadata) || Self::is_task(metadata) || Self::other().enabled(metadata)
     }
 
     fn event(&self, event: &Event<'_>) {
@@ -138,31 +151,31 @@ impl Subscriber for Watcher {
     }
 
     fn new_span(&self, span: &Attributes<'_>) -> Id {
-        Self::other().new_span(span)
+        if Self::is_task(span.metadata()) { Id::from_u64(TASK) } else { Self::other().new_span(span) }
     }
 
     fn record(&self, span: &Id, values: &Record<'_>) {
-        Self::other().record(span, values);
+        Self::owner(span).inspect(|other| other.record(span, values));
     }
 
     fn record_follows_from(&self, span: &Id, follows: &Id) {
-        Self::other().record_follows_from(span, follows);
+        Self::owner(span).and(Self::owner(follows)).inspect(|other| other.record_follows_from(span, follows));
     }
 
     fn enter(&self, span: &Id) {
-        Self::other().enter(span);
+        Self::owner(span).inspect(|other| other.enter(span));
     }
 
     fn exit(&self, span: &Id) {
-        Self::other().exit(span);
+        Self::owner(span).map_or_else(leave_span_of_task, |other| other.exit(span));
     }
 
     fn clone_span(&self, span: &Id) -> Id {
-        Self::other().clone_span(span)
+        Self::owner(span).map_or_else(|| span.clone(), |other| other.clone_span(span))
     }
 
     fn try_close(&self, span: Id) -> bool {
-        Self::other().try_close(span)
+        Self::owner(&span).is_some_and(|other| other.try_close(span))
     }
 
     fn current_span(&self) -> Current {
