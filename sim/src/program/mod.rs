@@ -256,6 +256,8 @@ pub(crate) mod io;
 #[path = "no_io.rs"]
 mod io;
 mod local;
+#[cfg(all(feature = "io", feature = "tokio"))]
+pub mod map;
 mod node;
 mod origin;
 mod process;
@@ -655,6 +657,7 @@ pub struct Process<P: Program> {
     spare: Vec<node::Ask<P>>,
     /// True while the node waits for a blocking sync. Its tasks do not run, and what they have asked for since the sync waits.
     is_blocked: bool,
+    has_had_failed_sync: bool,
 }
 
 /// What the sockets and files of a node start with.

@@ -16,6 +16,9 @@ use crate::subject::{
 /// A tape delays steps by nanoseconds. That delay could decide whether the time between two ticks exceeds a round timeout.
 const ON_TIME_NS: u64 = 10_000;
 
+const LATE_STOP: &str =
+    "\nA sync has failed earlier. A program may stop for that only at once, before any time has passed";
+
 /// The types of TCP segments. They follow those of the program's messages.
 const SEGMENT_KINDS: [&str; 5] = ["Syn", "Data", "Ack", "Fin", "Reset"];
 
@@ -91,6 +94,7 @@ impl<P: Program> Process<P> {
         let survives =
             catch_panic(|| self.run_tasks()).is_ok() && !self.node.asks_to_stop() && self.node.executor().tasks() > 0;
         if survives {
+            self.has_had_failed_sync = true;
             self.end_step(false, out);
         }
         survives
@@ -143,7 +147,7 @@ impl<P: Program> Process<P> {
                 Ask::Block => self.is_blocked = true,
                 Ask::Stop(reason) => {
                     has_stopped = true;
-                    out.stop(reason);
+                    out.stop(if self.has_had_failed_sync { reason + LATE_STOP } else { reason });
                 }
             }
             has_news = true;
@@ -216,6 +220,7 @@ impl<P: Program> Subject for Process<P> {
             stepped_ns,
             spare: Vec::new(),
             is_blocked: false,
+            has_had_failed_sync: false,
         };
         process.node.start_program();
         process.run_tasks();

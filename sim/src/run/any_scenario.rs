@@ -205,7 +205,7 @@ impl RunSource {
         if self.subject.has_files
             && [FaultClass::Crash, FaultClass::LostWrite].iter().all(|class| self.faults.contains(class))
         {
-            add_sync_crashes(&mut plan, choice);
+            add_sync_crashes(&mut plan, self.faults.contains(&FaultClass::DiskStall), choice);
         }
         if let Engine::Pct(pct) = self.engine {
             thin(&mut plan.faults, pct.events / EVENTS_A_FAULT, choice);

@@ -10,6 +10,8 @@ pub mod campaign;
 pub(crate) mod goals;
 pub(crate) mod growth;
 mod log_lines;
+#[cfg(all(feature = "io", feature = "tokio"))]
+mod map;
 mod repeating;
 pub(crate) mod scenario;
 mod suspicions;

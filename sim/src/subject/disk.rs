@@ -55,6 +55,12 @@ pub trait Disk: Clone + Default + Debug {
     /// The power fails: drop everything that is not durable.
     fn lose_cache(&mut self) {}
 
+    /// Takes the place of [`lose_cache`](Disk::lose_cache) for a disk that [has files](Disk::HAS_FILES). `seed` decides what is left.
+    #[doc(hidden)]
+    fn lose_power(&mut self, seed: u64) {
+        let _ = seed;
+    }
+
     /// The part that is left of a write when a crash cuts it in the middle. `choice` decides where. `None` where
     /// nothing is left.
     fn torn(write: &Self::Write, choice: &mut Choice) -> Option<Self::Write> {

@@ -58,6 +58,7 @@ macro_rules! script {
         note!(lines, fs::rename(at("c"), at("d/e"))$($wait)*);
         note!(lines, fs::rename(at("c"), at("d/a"))$($wait)*);
         note!(lines, fs::metadata(at("d/a"))$($wait)*.map(|found| found.len()));
+        note!(lines, fs::canonicalize(at("d/e/../a"))$($wait)*.map(|found| found.ends_with("d/a")));
         note!(lines, fs::remove_dir(at("d"))$($wait)*);
         note!(lines, fs::remove_file(at("d"))$($wait)*);
         note!(lines, fs::remove_dir_all(at("d"))$($wait)*);
@@ -268,7 +269,7 @@ fn an_error_long_after_a_failed_sync_fails_the_run() {
         node.sleep(Duration::from_millis(1)).await;
         Err("it stops later".into())
     });
-    assert_fails(&scenario, 20, &["it stops later"]);
+    assert_fails(&scenario, 20, &["it stops later", "A sync has failed earlier"]);
 }
 
 #[test]

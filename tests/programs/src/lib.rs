@@ -20,6 +20,7 @@ mod timers;
 // ---- Sockets and files ----
 
 mod files;
+mod map;
 mod service;
 mod streams;
 

@@ -300,3 +300,18 @@ fn a_cluster_without_room_for_its_client_hosts_is_refused() {
     let error = sim::run::run_seed(&service::<1, _>(calm(7), (), async |_| Ok(())), 0).unwrap_err();
     assert!(error.to_string().contains("with 1 client hosts, each cluster has more than the limit of 7"), "{error}");
 }
+
+#[test]
+fn a_long_write_may_be_short() {
+    let counts = transcripts(|| async {
+        let listener = TcpListener::bind("127.0.0.1:80").await.unwrap();
+        let (mut stream, mut counts) = (connect("localhost:80").await, Vec::new());
+        for _ in 0..20 {
+            assert_eq!(stream.write(&[0; 1_000]).await.unwrap(), 1_000);
+            counts.push(stream.write(&[0; 5_000]).await.unwrap().to_string());
+        }
+        drop(listener);
+        counts
+    });
+    assert!(counts.concat().iter().any(|count| count != "5000"));
+}

@@ -97,7 +97,12 @@ impl FileSystem {
         let differs =
             |cached: &Contents, durable: &Contents| cached.version != durable.version || !cached.unwritten.is_empty();
         let is_dirty = |body: &Body| matches!(body, Body::File { cached, durable, .. } if differs(cached, durable));
-        !self.journal.is_empty() || self.inodes.values().any(|inode| is_dirty(&inode.body))
+        self.has_dirty_names() || self.inodes.values().any(|inode| is_dirty(&inode.body))
+    }
+
+    #[cfg(feature = "io")]
+    pub(crate) fn has_dirty_names(&self) -> bool {
+        !self.journal.is_empty()
     }
 
     fn make_durable(&mut self, change: &NameChange) {

@@ -10,17 +10,30 @@ const CRASHES: (u64, u64) = (2, 6);
 /// The same for a program with files, in the runs that have such crashes. Few of them lose something that a client can notice.
 const CRASHES_IN_SYNCS: (u64, u64) = (4, 16);
 
-/// Lets the power fail during some syncs, in half of the plans whose syncs take time.
-pub(crate) fn add_sync_crashes<Settings>(plan: &mut Plan<Settings>, choice: &mut Choice) {
+/// Lets the power fail during some syncs, in half of the plans whose syncs take time. A third of these crashes wait for a compound
+/// write. If a disk `may_stall`, it does so before another third, so that clients can see what is not durable.
+pub(crate) fn add_sync_crashes<Settings>(plan: &mut Plan<Settings>, may_stall: bool, choice: &mut Choice) {
     if plan.disk.write_ns.1 == 0 || choice.chance_ppm(500_000) {
         return;
     }
     plan.disk.loses = true;
+    let (nodes, longest_ns) = (NodeSet::all(1), plan.duration_ns / 100);
     for _ in 0..choice.within(CRASHES_IN_SYNCS) {
-        let (at_ns, down_ns) = (choice.below(plan.duration_ns.max(1)), choice.within((0, plan.duration_ns / 100)));
-        let (nth, after_ns) = (choice.within((1, 4)) as u32, choice.within((0, plan.disk.write_ns.0)));
-        let trigger = Some(Trigger { moment: Moment::WriteStarts, nth, after_ns, aim: Aim::There });
-        plan.faults.push(TimedFault { at_ns, trigger, fault: Fault::Crash { nodes: NodeSet::all(1), down_ns } });
+        let (at_ns, down_ns) = (choice.below(plan.duration_ns.max(1)), choice.within((0, longest_ns)));
+        let (nth, mut after_ns) = (choice.within((1, 4)) as u32, choice.within((0, plan.disk.write_ns.0)));
+        let mut add = |after_ns, fault| {
+            let trigger = Some(Trigger { moment: Moment::WriteStarts, nth, after_ns, aim: Aim::There });
+            plan.faults.push(TimedFault { at_ns, trigger, fault });
+        };
+        let kind = choice.below(3);
+        if kind == 1 && may_stall {
+            after_ns += choice.within((0, 2 * longest_ns));
+            add(0, Fault::StallDisk { nodes, for_ns: after_ns + 1 });
+        }
+        add(
+            after_ns,
+            if kind == 0 { Fault::CrashInCompoundWrite { nodes, down_ns } } else { Fault::Crash { nodes, down_ns } },
+        );
     }
 }
 

@@ -14,7 +14,7 @@ use std::rc::Rc;
 use std::task::{Context, Poll, Waker};
 
 use super::fs::absolute;
-use crate::base::Choice;
+use crate::base::{Choice, Choices};
 use crate::os::{FileSystem, PendingSync};
 use crate::plan::WriteError;
 use crate::program::local::Local;
@@ -31,8 +31,8 @@ struct Stored {
     current: Version,
     /// The files before each blocking sync that is unfinished, the oldest first.
     earlier: VecDeque<Version>,
-    /// True from a power failure until the next start, which decides what is left.
-    has_lost_power: bool,
+    /// Decides what a power failure has left. `None` again once the node has started.
+    power_failure: Option<u64>,
 }
 
 #[derive(Clone)]
@@ -46,6 +46,8 @@ struct Version {
 #[derive(Clone)]
 pub struct Sync {
     path: String,
+    /// True if names have changed, and are not durable. Such syncs are rare, and a crash between them is dangerous.
+    follows_new_names: bool,
     /// `None` for a blocking sync.
     pending: Option<PendingSync>,
 }
@@ -60,7 +62,7 @@ impl Drive {
         system.read(system.find(&absolute(path.as_ref()).ok()?, true).ok()?, 0, usize::MAX).ok()
     }
 
-    /// Called when the node starts. `choice` decides what a power failure has left.
+    /// Called when the node starts.
     pub(super) fn mount(&self, mut choice: Choice) -> Files {
         let stored = &mut *self.0.borrow_mut();
         if let Some(reached) = std::mem::take(&mut stored.earlier).pop_front() {
@@ -68,10 +70,9 @@ impl Drive {
         }
         let Version { system, open } = &mut stored.current;
         open.drain(..).for_each(|inode| system.release(inode));
-        if std::mem::take(&mut stored.has_lost_power) {
-            for _path in system.fail_power(&mut choice) {
-                #[cfg(feature = "logs")]
-                log::info!(target: "disk", "the power failure has lost writes to {_path}");
+        if let Some(seed) = stored.power_failure.take() {
+            for path in system.fail_power(&mut Choices::new(seed).plan()) {
+                note(format_args!("the power failure has lost writes to {path}"));
             }
         }
         Files {
@@ -82,6 +83,12 @@ impl Drive {
             order: choice.below(u64::MAX),
         }
     }
+}
+
+/// Adds a line to timelines.
+fn note(_line: fmt::Arguments<'_>) {
+    #[cfg(feature = "logs")]
+    log::info!(target: "disk", "{_line}");
 }
 
 impl Stored {
@@ -96,6 +103,11 @@ impl Disk for Drive {
 
     const HAS_CACHE: bool = true;
     const HAS_FILES: bool = true;
+    const HAS_COMPOUND_WRITES: bool = true;
+
+    fn is_compound(sync: &Sync) -> bool {
+        sync.follows_new_names
+    }
 
     fn write(&mut self, sync: &Sync) {
         let Stored { current, earlier, .. } = &mut *self.0.borrow_mut();
@@ -110,11 +122,12 @@ impl Disk for Drive {
     fn has_cached(&self) -> bool {
         let stored = self.0.borrow();
         // If a blocking sync survives the crash, later versions count.
-        !stored.has_lost_power && stored.earlier.iter().chain([&stored.current]).any(|files| files.system.is_dirty())
+        stored.power_failure.is_none()
+            && stored.earlier.iter().chain([&stored.current]).any(|files| files.system.is_dirty())
     }
 
-    fn lose_cache(&mut self) {
-        self.0.borrow_mut().has_lost_power = true;
+    fn lose_power(&mut self, seed: u64) {
+        self.0.borrow_mut().power_failure = Some(seed);
     }
 
     fn sizes(&self) -> Vec<(&'static str, u64)> {
@@ -125,7 +138,7 @@ impl Disk for Drive {
 impl Default for Drive {
     fn default() -> Self {
         let current = Version { system: FileSystem::posix(), open: Vec::new() };
-        Self(Rc::new(RefCell::new(Stored { current, earlier: VecDeque::new(), has_lost_power: false })))
+        Self(Rc::new(RefCell::new(Stored { current, earlier: VecDeque::new(), power_failure: None })))
     }
 }
 
@@ -198,6 +211,8 @@ impl Files {
     pub(super) fn begin_sync(&self, inode: u64, is_blocking: bool) -> (Sync, WriteResult) {
         let stored = &mut *self.stored.borrow_mut();
         let path = stored.current.system.path_of(inode).unwrap_or_else(|| "a file without a name".to_owned());
+        note(format_args!("syncs {path}"));
+        let follows_new_names = stored.current.system.has_dirty_names();
         let mut pending = Some(stored.current.system.begin_sync(Some(inode)));
         if let Some(pending) = pending.take_if(|_| is_blocking) {
             stored.earlier.push_back(stored.current.clone());
@@ -205,7 +220,7 @@ impl Files {
         }
         let result = Local::new(Promise::new());
         self.syncs.borrow_mut().push_back((pending.clone(), result.clone()));
-        (Sync { path, pending }, result)
+        (Sync { path, follows_new_names, pending }, result)
     }
 
     /// See [`Io::synced`](super::Io::synced).
@@ -222,7 +237,12 @@ impl Files {
             return false;
         }
         for (pending, result) in self.syncs.take() {
-            pending.into_iter().for_each(|pending| self.system().fail_sync(pending));
+            if let Some(pending) = pending.filter(|_| error == WriteError::Io) {
+                note(format_args!(
+                    "the pages of this sync stay readable, but no sync stores them unless they are written again"
+                ));
+                self.system().fail_sync(pending);
+            }
             result.keep(Err(error));
         }
         true

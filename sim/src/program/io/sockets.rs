@@ -9,8 +9,10 @@ use crate::os::{Network, Packet, Readiness, SocketId};
 
 /// How long a task takes to notice what another socket of the same node has sent.
 const LOOPBACK_NS: u64 = 50_000;
-/// So many of a million reads return only a part of what has arrived. Each start of a node has one of these rates.
-const SHORT_READS_PPM: [u32; 3] = [0, 100_000, 600_000];
+/// A write of at most so many bytes is whole if there is room. It is the usual size of a segment on Ethernet.
+const SEGMENT_BYTES: usize = 1_448;
+/// So many of a million reads and long writes move only a part of the bytes. Each start of a node has one of these rates.
+const PIECES_PPM: [u32; 3] = [0, 100_000, 600_000];
 
 /// The address of a node: 10.0.0.1 for `n1`.
 pub(super) fn address_of(node: NodeId) -> Ipv4Addr {
@@ -41,9 +43,9 @@ impl Direction {
 pub(super) struct Sockets {
     pub(super) network: Network,
     waiting: Vec<(SocketId, Direction, Waker)>,
-    /// Decides how many bytes each read returns.
-    reads: Choice,
-    short_reads_ppm: u32,
+    /// Decides how many bytes each read or write moves.
+    pieces: Choice,
+    pieces_ppm: u32,
     /// When the tasks must run that were woken.
     woken_ns: Option<u64>,
     /// That of the network, as of the last [`transmit`](Self::transmit).
@@ -51,9 +53,9 @@ pub(super) struct Sockets {
 }
 
 impl Sockets {
-    pub(super) fn new(node: NodeId, segments: Choice, mut reads: Choice) -> Self {
-        let (network, short_reads_ppm) = (Network::new(address_of(node), segments), *reads.pick(&SHORT_READS_PPM));
-        Self { network, waiting: Vec::new(), reads, short_reads_ppm, woken_ns: None, timer_ns: None }
+    pub(super) fn new(node: NodeId, segments: Choice, mut pieces: Choice) -> Self {
+        let (network, pieces_ppm) = (Network::new(address_of(node), segments), *pieces.pick(&PIECES_PPM));
+        Self { network, waiting: Vec::new(), pieces, pieces_ppm, woken_ns: None, timer_ns: None }
     }
 
     pub(super) fn receive(&mut self, packet: Packet, now_ns: u64) {
@@ -105,11 +107,22 @@ impl Sockets {
     /// Returns at most `most` bytes. The seed decides how many.
     pub(super) fn read(&mut self, id: SocketId, most: usize) -> Result<Vec<u8>, ErrorKind> {
         let there = self.network.unread(id).min(most) as u64;
-        let is_short = there > 1 && self.reads.chance_ppm(self.short_reads_ppm);
+        let is_short = there > 1 && self.pieces.chance_ppm(self.pieces_ppm);
         // Half of the short reads end within the first bytes, where most protocols have a length or a type.
-        let longest = if is_short && self.reads.chance_ppm(500_000) { there.min(9) } else { there };
-        let most = if is_short { self.reads.within((1, longest - 1)) as usize } else { most };
+        let longest = if is_short && self.pieces.chance_ppm(500_000) { there.min(9) } else { there };
+        let most = if is_short { self.pieces.within((1, longest - 1)) as usize } else { most };
         Ok(self.network.receive(id, most, false)?.0)
+    }
+
+    /// Sends a first part of `bytes`. The seed decides how much, as if the send buffer were nearly full.
+    pub(super) fn write(&mut self, id: SocketId, bytes: &[u8]) -> Result<usize, ErrorKind> {
+        let is_short = bytes.len() > SEGMENT_BYTES && self.pieces.chance_ppm(self.pieces_ppm);
+        let most = if is_short {
+            self.pieces.within((SEGMENT_BYTES as u64, bytes.len() as u64 - 1)) as usize
+        } else {
+            bytes.len()
+        };
+        self.network.send(id, &bytes[..most], None)
     }
 
     /// Returns the wakers of the socket. Dropping one may drop a task, so do that after the borrow has ended.

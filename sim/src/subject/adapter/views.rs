@@ -144,7 +144,8 @@ pub(crate) trait AnyDisk {
     fn holds(&self, log: &[LogEntry], held: u64) -> u64;
     fn named_sizes(&self) -> Vec<(&'static str, u64)>;
     fn has_cached_writes(&self) -> bool;
-    fn lose_cached_writes(&mut self);
+    /// `seed` is for a disk with files.
+    fn lose_cached_writes(&mut self, seed: Option<u64>);
     fn lose_entries_after(&mut self, kept: u64) -> bool;
     fn damage_record(&mut self, choice: &mut Choice) -> bool;
     fn erase(&mut self);
@@ -197,8 +198,11 @@ impl<D: Disk> AnyDisk for D {
         self.has_cached()
     }
 
-    fn lose_cached_writes(&mut self) {
-        self.lose_cache();
+    fn lose_cached_writes(&mut self, seed: Option<u64>) {
+        match seed {
+            Some(seed) => self.lose_power(seed),
+            None => self.lose_cache(),
+        }
     }
 
     fn lose_entries_after(&mut self, kept: u64) -> bool {

@@ -191,7 +191,8 @@ impl<O: Observer> Simulator<O> {
     /// the node has written them again since.
     pub(crate) fn lose_cache(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) {
         if self.cluster.subject.has_cache && adapter.disk(node).has_cached_writes() {
-            adapter.disk_mut(node).lose_cached_writes();
+            let seed = self.cluster.subject.has_files.then(|| self.draw_damage(node, |choice| choice.below(u64::MAX)));
+            adapter.disk_mut(node).lose_cached_writes(seed);
             self.counts[FaultClass::LostWrite] += 1;
             self.trace.remark(|| format!("{node} loses what was in its page cache only"));
         }

@@ -12,10 +12,13 @@ use super::{Metadata, OpenOptions, Pause, blocking, pause};
 use crate::plan::WriteError;
 use crate::program::busy::Turn;
 
+/// One read or write of tokio moves at most so many bytes.
+const MOST_BYTES: usize = 2 << 20;
+
 /// A simulated `tokio::fs::File`. Other tasks go on while it syncs.
 ///
 /// # Errors
-/// Its methods return the errors that Linux returns.
+/// Its methods return the kinds of errors that they return on Linux.
 #[derive(Debug)]
 pub struct File {
     file: blocking::File,
@@ -96,7 +99,7 @@ impl From<blocking::File> for File {
 impl AsyncRead for File {
     fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         ready!(self.pause.poll(cx));
-        let count = self.file.read(buf.initialize_unfilled())?;
+        let count = self.file.read(buf.initialize_unfilled_to(buf.remaining().min(MOST_BYTES)))?;
         buf.advance(count);
         // A loop that ignores the end of the file must yield, so that the run can report it.
         if count == 0 { Turn::default().poll(cx).map(Ok) } else { Poll::Ready(Ok(())) }
@@ -106,7 +109,7 @@ impl AsyncRead for File {
 impl AsyncWrite for File {
     fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {
         ready!(self.pause.poll(cx));
-        Poll::Ready(self.file.write(buf))
+        Poll::Ready(self.file.write(&buf[..buf.len().min(MOST_BYTES)]))
     }
 
     fn poll_flush(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {

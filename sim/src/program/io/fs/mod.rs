@@ -28,7 +28,8 @@
 //!
 //! # Disks that fail
 //!
-//! Only syncs take time, and only syncs fail. As on Linux, a later sync does not write the pages of one that has failed. If the
+//! Only syncs take time, and only syncs fail. As on Linux, the pages of a sync that has failed with an I/O error stay readable, also
+//! after a restart, but no later sync stores them. If the
 //! program panics or returns an error as soon as it learns of the failure, the node restarts later, and the run goes on. A
 //! [blocking] sync that fails stops the node in the same way.
 //!
@@ -43,7 +44,7 @@ mod options;
 
 use std::future::poll_fn;
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::task::{Context, Poll};
 
 pub use self::entries::{DirEntry, FileType, Metadata, ReadDir};
@@ -121,6 +122,7 @@ async_forms! {
     remove_dir(path: Path) -> ();
     remove_dir_all(path: Path) -> ();
     metadata(path: Path) -> Metadata;
+    canonicalize(path: Path) -> PathBuf;
 }
 
 /// The async form of [`blocking::exists`].

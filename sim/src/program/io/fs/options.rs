@@ -79,6 +79,11 @@ macro_rules! has_flags {
                 Self::default()
             }
 
+            /// Sets the permissions of a new file. They have no effect.
+            pub fn mode(&mut self, _mode: u32) -> &mut Self {
+                self
+            }
+
             $(
                 #[doc = $doc]
                 pub fn $flag(&mut self, $flag: bool) -> &mut Self {

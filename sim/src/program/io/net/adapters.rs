@@ -3,6 +3,7 @@
 use std::io;
 use std::pin::Pin;
 use std::task::{Context, Poll};
+use std::time::Duration;
 
 use http::Uri;
 use hyper_util::client::legacy::connect::{Connected, Connection};
@@ -15,14 +16,24 @@ use super::TcpStream;
 /// Pass it to `Client::builder(..).build` of `hyper-util`, or to `Endpoint::connect_with_connector` of tonic.
 #[derive(Clone, Copy, Debug, Default)]
 #[non_exhaustive]
-pub struct Connector;
+pub struct Connector {
+    timeout: Option<Duration>,
+}
 
 impl Connector {
     /// A connector without a timeout of its own.
     #[must_use]
     pub fn new() -> Self {
-        Self
+        Self::default()
     }
+
+    /// Sets the time after which an attempt to connect fails.
+    pub fn set_connect_timeout(&mut self, dur: Option<Duration>) {
+        self.timeout = dur;
+    }
+
+    /// Has no effect: see [`TcpStream::nodelay`].
+    pub fn set_nodelay(&mut self, _nodelay: bool) {}
 }
 
 impl tower_service::Service<Uri> for Connector {
@@ -35,11 +46,17 @@ impl tower_service::Service<Uri> for Connector {
     }
 
     fn call(&mut self, uri: Uri) -> Self::Future {
+        let timeout = self.timeout;
         Box::pin(async move {
             let host =
                 uri.host().ok_or_else(|| io::Error::new(io::ErrorKind::InvalidInput, format!("{uri} has no host")))?;
             let port = uri.port_u16().unwrap_or(if uri.scheme_str() == Some("https") { 443 } else { 80 });
-            TcpStream::connect((host, port)).await.map(TokioIo::new)
+            let stream = TcpStream::connect((host, port));
+            match timeout {
+                Some(timeout) => tokio::time::timeout(timeout, stream).await?,
+                None => stream.await,
+            }
+            .map(TokioIo::new)
         })
     }
 }

@@ -16,7 +16,7 @@ const BACKLOG: usize = 128;
 /// A simulated `tokio::net::TcpListener`.
 ///
 /// # Errors
-/// Its methods return the errors that Linux returns.
+/// Its methods return the kinds of errors that they return on Linux.
 #[derive(Debug)]
 pub struct TcpListener(Socket);
 

@@ -13,7 +13,7 @@
 //! ```
 //!
 //! Each segment is a message of the simulator, so all faults of the network reach it. Lost segments are sent again, with the
-//! timeouts of Linux. Reads return the bytes in pieces that the seed chooses.
+//! timeouts of Linux. Reads, and writes of more than 1,448 bytes, move pieces that the seed chooses.
 //!
 //! # Addresses
 //!

@@ -21,7 +21,7 @@ use crate::program::io::sockets::{Direction, Sockets};
 /// A simulated `tokio::net::TcpStream`. Dropping it closes the connection.
 ///
 /// # Errors
-/// Its methods return the errors that Linux returns.
+/// Its methods return the kinds of errors that they return on Linux.
 #[derive(Debug)]
 pub struct TcpStream {
     socket: Socket,
@@ -256,7 +256,7 @@ impl TcpStream {
 fn send(sockets: &mut Sockets, id: SocketId, bufs: &[IoSlice<'_>]) -> Result<usize, ErrorKind> {
     let mut sent = 0;
     for buf in bufs {
-        match sockets.network.send(id, buf, None) {
+        match sockets.write(id, buf) {
             Ok(count) if count == buf.len() => sent += count,
             Ok(count) => return Ok(sent + count),
             Err(_) if sent > 0 => break,

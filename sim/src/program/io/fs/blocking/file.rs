@@ -16,7 +16,7 @@ use crate::program::state::WriteResult;
 /// A simulated `std::fs::File`. On Unix it implements `FileExt`, for reads and writes at a position.
 ///
 /// # Errors
-/// Its methods return the errors that Linux returns.
+/// Its methods return the kinds of errors that they return on Linux.
 #[derive(Debug)]
 pub struct File(Arc<Description>);
 

@@ -4,12 +4,12 @@
 //! wait: until it is durable, no message and no answer leaves the node, and its tasks get no further turn.
 //!
 //! # Errors
-//! The functions return the errors that Linux returns.
+//! The functions return the kinds of errors that they return on Linux, without `raw_os_error`.
 
 mod file;
 
 use std::io::{self, ErrorKind, Read, Write};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 pub use self::file::File;
 use super::absolute;
@@ -95,6 +95,13 @@ pub fn remove_dir_all(path: impl AsRef<Path>) -> io::Result<()> {
 /// The kind and the length of what `path` names.
 pub fn metadata(path: impl AsRef<Path>) -> io::Result<Metadata> {
     at(path.as_ref(), |system, path| Ok(Metadata(system.metadata(system.find(path, true)?))))
+}
+
+/// The absolute form of `path`, which must exist.
+pub fn canonicalize(path: impl AsRef<Path>) -> io::Result<PathBuf> {
+    at(path.as_ref(), |system, path| {
+        system.path_of(system.find(path, true)?).map(PathBuf::from).ok_or(ErrorKind::NotFound)
+    })
 }
 
 /// True if `path` names something. `Path::exists` would look at the real disk.
