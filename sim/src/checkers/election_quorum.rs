@@ -50,7 +50,7 @@ impl Observer for Checker {
 
     fn role_changed(&mut self, cluster: &Cluster, change: &Change) -> Checked {
         // Where no vote was ever seen, the subject does not say what its messages promise.
-        if !change.is_elected || self.sent.is_empty() {
+        if !change.is_elected || change.resumes || self.sent.is_empty() {
             return Ok(());
         }
         let (node, term) = (change.node, change.term());

@@ -185,7 +185,8 @@ impl Observer for ElectionSafety {
     }
 
     fn role_changed(&mut self, cluster: &Cluster, change: &Change) -> Checked {
-        if !change.is_elected {
+        // The votes of a leader that resumes were counted when it won, by the configuration of that time.
+        if !change.is_elected || change.resumes {
             return Ok(());
         }
         let (node, term, membership) = (change.node, change.term(), cluster.view.won_by(change));

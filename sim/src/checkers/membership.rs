@@ -296,7 +296,8 @@ impl Observer for Checker {
     fn log_recorded(&mut self, cluster: &Cluster, change: &Change) -> Checked {
         let Some(membership) = change.now.membership else { return Ok(()) };
         let (node, configurations) = (change.node, &cluster.view.configurations);
-        let stands = change.is_elected || matches!(change.now.role, Role::PreCandidate | Role::Candidate);
+        let stands =
+            change.is_elected && !change.resumes || matches!(change.now.role, Role::PreCandidate | Role::Candidate);
         if stands && !configurations.may_be_needed(node, change.now.commit_index) {
             self::stands(node, membership, cluster.subject.only_members_campaign)?;
         }

@@ -171,6 +171,8 @@ pub(crate) struct Change<'a> {
     pub(crate) now: &'a Observation,
     /// Whether the node leads, and did not lead this term before.
     pub(crate) is_elected: bool,
+    /// Whether the node goes on leading a term that it has won earlier, without a campaign. openraft does so after a restart.
+    pub(crate) resumes: bool,
     /// Whether the node's commit index is another than before.
     pub(crate) moves_commit: bool,
     /// Whether the node shows another configuration than before.
@@ -195,6 +197,7 @@ impl<'a> Change<'a> {
             adapter,
             node,
             is_elected: now.role == Role::Leader && (before.role != Role::Leader || is_new_term),
+            resumes: false,
             moves_commit: before.commit_index != now.commit_index,
             applies: applied(before) != applied(now),
             reconfigures: before.membership != now.membership,

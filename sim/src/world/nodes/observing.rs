@@ -113,6 +113,9 @@ impl<O: Observer> Simulator<O> {
         let before = std::mem::replace(seen, Observation { log_changed_from: None, ..*now });
         let mut change = Change::new(adapter, node, &before, now);
         if (before.role, before.term_and_vote) != (now.role, now.term_and_vote) {
+            change.resumes = change.is_elected
+                && (before.role, before.term_and_vote) == (Role::Follower, now.term_and_vote)
+                && self.cluster.view.leaders.get(&change.term()) == Some(&node);
             self.observe_role(&change)?;
         }
         let has_same_log = (before.last_index, before.snapshot_index) == (now.last_index, now.snapshot_index);
