@@ -7,10 +7,10 @@ use openraft_kv::{Command, Store, TypeConfig};
 use sim::{Choice, Nemesis, Scenario};
 use sim_openraft::{Node, Raft, ReadResult, Request, Service, Simulated};
 
-/// One server of the store. `raft` must not be the last field: see the documentation of `Service`.
+/// One server of the store.
 struct Kv {
-    raft: Raft<Self>,
     store: Store,
+    raft: Raft<Self>,
 }
 
 impl Service for Kv {
@@ -27,7 +27,7 @@ impl Service for Kv {
         let store = Store::default();
         let machine = node.state_machine(store.clone());
         let raft = Raft::<Self>::new(node.id(), config.into(), node.network(), node.log_store(), machine).await?;
-        Ok(Self { raft, store })
+        Ok(Self { store, raft })
     }
 
     fn raft(&self) -> &Raft<Self> {

@@ -3,15 +3,16 @@
 use std::fmt::Debug;
 use std::rc::Rc;
 
-use openraft::type_config::alias::LeaderIdOf;
-use openraft::vote::RaftLeaderId;
-use openraft::{EntryPayload, LogId};
+use openraft::EntryPayload;
 use sim::{AppliedDigest, Choice, Disk, LogEntry, Membership, NodeSet, TermAndVote};
 
 use crate::directory::{self, Change, Directory};
 use crate::log::Log;
-use crate::service::{DataOf, Service};
-use crate::types::{EntryOf, LogIdOf, SnapshotMetaOf, Types, VoteOf, creator, ids, index, membership, number, to_sim};
+use crate::service::Service;
+use crate::types::{
+    DataOf, EntryOf, LogIdOf, SnapshotMetaOf, Types, VoteOf, candidate, creator, founding_entry, index, membership,
+    number, to_sim,
+};
 
 /// The disk of a node of the service `S`. With a log store of its own, the service has its vote and its log in `directory`,
 /// where the checkers cannot read them.
@@ -88,13 +89,6 @@ impl<C: Types, D> Clone for Write<C, D> {
     }
 }
 
-/// The entry at index 0, as `Raft::initialize` would write it.
-pub(crate) fn founding_entry<C: Types>(members: NodeSet) -> EntryOf<C> {
-    let founder = LeaderIdOf::<C>::new(0, 0).to_committed();
-    let config = openraft::Membership::new_with_defaults(vec![ids(members)], []);
-    openraft::Entry { log_id: LogId::new(founder, 0), payload: EntryPayload::Membership(config) }
-}
-
 impl<C: Types> Record<C> {
     /// `digest` identifies a command.
     pub(crate) fn new(entry: EntryOf<C>, digest: impl FnOnce(&C::D) -> u64) -> Rc<Self> {
@@ -166,7 +160,7 @@ impl<C: Types, D> Stored<C, D> {
         match write {
             Write::Vote(vote) => {
                 if !vote.committed {
-                    self.given = Some((number::<C>(vote), *vote.leader_id.node_id()));
+                    self.given = Some((number::<C>(vote), candidate::<C>(vote)));
                 }
                 self.vote = Some(vote.clone());
             }

@@ -4,17 +4,19 @@ use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 
 use futures_util::future::Either;
-use openraft::metrics::RaftServerMetrics;
-use openraft::vote::RaftLeaderId;
 use openraft::{RaftTypeConfig, ServerState};
 use sim::program::Node;
 use sim::{AppliedDigest, Role};
 
 use crate::disk::{Record, Snapshot, Stored, Write};
+use crate::files::Written;
 use crate::program::Server;
-use crate::service::{DataOf, Service};
+use crate::service::Service;
 use crate::stalls::Replication;
-use crate::types::{EntryOf, LogIdOf, SnapshotMetaOf, VoteOf, creator, index, membership, number, to_openraft};
+use crate::state_machine::MachineHost;
+use crate::types::{
+    DataOf, EntryOf, LogIdOf, SnapshotMetaOf, VoteOf, candidate, creator, index, membership, number, to_openraft,
+};
 use crate::view::{Applied, Entries, Shown};
 
 /// What all parts of a running node share.
@@ -34,6 +36,8 @@ pub(crate) struct Host<S: Service> {
     applied: Applied,
     /// The snapshots that other nodes have sent.
     received: RefCell<Vec<SnapshotMetaOf<S::Types>>>,
+    #[cfg(openraft_09)]
+    pub(crate) notes: crate::version::Notes,
 }
 
 impl<S: Service> Host<S> {
@@ -46,6 +50,8 @@ impl<S: Service> Host<S> {
             reported_commit: RefCell::default(),
             applied: Applied::default(),
             received: RefCell::default(),
+            #[cfg(openraft_09)]
+            notes: crate::version::Notes::default(),
             replications: RefCell::default(),
             stored: RefCell::new(stored),
             node,
@@ -102,7 +108,7 @@ impl<S: Service> Host<S> {
     pub(crate) fn save_vote(&self, vote: &VoteOf<S::Types>) -> impl Future<Output = ()> + Unpin + use<S> {
         let written = self.write(Write::Vote(vote.clone()));
         let term_and_vote = self.stored.borrow().term_and_vote();
-        let is_own = *vote.leader_id.node_id() == to_openraft(self.node.id());
+        let is_own = candidate::<S::Types>(vote) == to_openraft(self.node.id());
         let role = match (is_own, vote.committed) {
             (true, true) => Role::Leader,
             (true, false) => Role::Candidate,
@@ -119,14 +125,14 @@ impl<S: Service> Host<S> {
     ///
     /// The role of a node follows from the vote that it writes, in all cases but two: openraft may go on leading after a
     /// restart, and a leader steps down once it is removed from the cluster.
-    pub(crate) fn reported(&self, metrics: &RaftServerMetrics<S::Types>) {
+    pub(crate) fn reported(&self, state: ServerState, vote: &VoteOf<S::Types>) {
         let (term, role) = self.role.get();
-        let now = match metrics.state {
-            ServerState::Leader if metrics.vote.committed => Role::Leader,
+        let now = match state {
+            ServerState::Leader if vote.committed => Role::Leader,
             ServerState::Leader | ServerState::Candidate => role,
             ServerState::Follower | ServerState::Learner | ServerState::Shutdown => Role::Follower,
         };
-        if number::<S::Types>(&metrics.vote) == term && now != role {
+        if number::<S::Types>(vote) == term && now != role {
             self.role.set((term, now));
             self.show(move |shown| shown.raft.state.role = now);
         }
@@ -143,6 +149,12 @@ impl<S: Service> Host<S> {
         }
         let entries = Entries::of(&records);
         let written = self.write(Write::Append(records));
+        // See `version::show_durable`.
+        #[cfg(openraft_09)]
+        if self.role.get().1 == Role::Leader {
+            self.notes.unshown.set(Some((first, entries)));
+            return written;
+        }
         self.show(move |shown| shown.set_log(first.max(1), entries));
         written
     }
@@ -156,9 +168,18 @@ impl<S: Service> Host<S> {
         });
     }
 
-    pub(crate) fn purge(&self, id: LogIdOf<S::Types>) {
-        let (index, term) = (id.index, creator::<S::Types>(&id));
-        let _written = self.write(Write::Purge(id));
+    pub(crate) fn purge(&self, id: &LogIdOf<S::Types>) {
+        let _written = self.write(Write::Purge(id.clone()));
+        self.show_purged(id);
+    }
+
+    fn show_purged(&self, id: &LogIdOf<S::Types>) {
+        // openraft 0.9 purges entries before it has installed their snapshot. That does harm only with a crash in between,
+        // so the checkers see the purge after the installation.
+        if cfg!(openraft_09) && !self.has_applied(id) {
+            return;
+        }
+        let (index, term) = (id.index, creator::<S::Types>(id));
         self.show(move |shown| {
             if index > shown.raft.state.snapshot_index {
                 (shown.raft.state.snapshot_index, shown.snapshot_term) = (index, term);
@@ -166,12 +187,18 @@ impl<S: Service> Host<S> {
         });
     }
 
+    /// True if the state machine has applied this entry, or has installed a durable snapshot with it.
+    pub(crate) fn has_applied(&self, id: &LogIdOf<S::Types>) -> bool {
+        self.applied.last().is_some_and(|(applied, _)| applied >= id.index)
+    }
+
     pub(crate) fn save_committed(&self, id: &LogIdOf<S::Types>) {
         let index = id.index;
         self.show(move |shown| shown.raft.state.commit_index = index.max(shown.raft.state.commit_index));
     }
 
-    /// openraft reports that the entry with this id is committed.
+    /// openraft reports that the entry with this id is committed. 0.9 does not, and calls `save_committed` in time.
+    #[cfg(not(openraft_09))]
     pub(crate) fn reported_committed(&self, id: &LogIdOf<S::Types>) {
         self.reported_commit.replace(Some(id.clone()));
         self.show_commit_of_candidate();
@@ -187,10 +214,38 @@ impl<S: Service> Host<S> {
         }
     }
 
-    // ---- The state machine ----
+    // ---- Snapshots from other nodes ----
 
-    /// The state machine is given `entry`.
-    pub(crate) fn applies(&self, entry: &EntryOf<S::Types>) {
+    /// A snapshot has arrived, and openraft may install it.
+    pub(crate) fn received(&self, meta: &SnapshotMetaOf<S::Types>) {
+        self.received.borrow_mut().push(meta.clone());
+    }
+
+    /// openraft continues a log behind a snapshot that the state machine has not installed yet.
+    pub(crate) fn show_received_before(&self, first: u64) {
+        let is_before = |meta: &&SnapshotMetaOf<S::Types>| index::<S::Types>(meta.last_log_id.as_ref()) + 1 == first;
+        let meta = self.received.borrow().iter().find(is_before).cloned();
+        if let Some(meta) = meta {
+            self.show_log_after(&meta);
+        }
+    }
+}
+
+impl<S: Service> MachineHost<S::Types, DataOf<S>> for Host<S> {
+    fn snapshot(&self) -> Option<Rc<Snapshot<S::Types, DataOf<S>>>> {
+        self.stored.borrow().snapshot.clone()
+    }
+
+    fn store(&self, snapshot: Rc<Snapshot<S::Types, DataOf<S>>>) -> Written {
+        Box::new(self.write(Write::Snapshot(snapshot)))
+    }
+
+    #[cfg(openraft_09)]
+    fn notes(&self) -> &crate::version::Notes {
+        &self.notes
+    }
+
+    fn applies(&self, entry: &EntryOf<S::Types>) {
         let index = entry.log_id.index;
         // The checkers count entries from 1.
         if index == 0 {
@@ -203,8 +258,7 @@ impl<S: Service> Host<S> {
         self.applied.push(index, digest);
     }
 
-    /// Shows what the state machine has applied, and the digest of its state after that.
-    pub(crate) fn show_applied(&self, state_digest: Option<u64>) {
+    fn show_applied(&self, state_digest: Option<u64>) {
         let Some((index, applied)) = self.applied.last() else { return };
         self.show(move |shown| {
             let state = &mut shown.raft.state;
@@ -214,29 +268,11 @@ impl<S: Service> Host<S> {
         });
     }
 
-    /// The digest of everything that the state machine had applied when it had applied the entry with this id.
-    pub(crate) fn applied_at(&self, id: Option<&LogIdOf<S::Types>>) -> AppliedDigest {
+    fn applied_at(&self, id: Option<&LogIdOf<S::Types>>) -> AppliedDigest {
         self.applied.at(index::<S::Types>(id))
     }
 
-    // ---- Snapshots from other nodes ----
-
-    /// A snapshot has arrived, and openraft may install it.
-    pub(crate) fn received(&self, meta: &SnapshotMetaOf<S::Types>) {
-        self.received.borrow_mut().push(meta.clone());
-    }
-
-    /// openraft continues a log behind a snapshot that the state machine has not installed yet.
-    fn show_received_before(&self, first: u64) {
-        let is_before = |meta: &&SnapshotMetaOf<S::Types>| index::<S::Types>(meta.last_log_id.as_ref()) + 1 == first;
-        let meta = self.received.borrow().iter().find(is_before).cloned();
-        if let Some(meta) = meta {
-            self.show_log_after(&meta);
-        }
-    }
-
-    /// Shows that the log continues after a snapshot from another node.
-    pub(crate) fn show_log_after(&self, meta: &SnapshotMetaOf<S::Types>) {
+    fn show_log_after(&self, meta: &SnapshotMetaOf<S::Types>) {
         let Some(last) = &meta.last_log_id else { return };
         let (index, term, config) =
             (last.index, creator::<S::Types>(last), membership(meta.last_membership.membership()));
@@ -252,11 +288,12 @@ impl<S: Service> Host<S> {
         });
     }
 
-    /// The state machine has installed a snapshot.
-    pub(crate) fn installed(&self, snapshot: &Snapshot<S::Types, DataOf<S>>, state_digest: Option<u64>) {
+    fn installed(&self, snapshot: &Snapshot<S::Types, DataOf<S>>, state_digest: Option<u64>) {
         let index = index::<S::Types>(snapshot.meta.last_log_id.as_ref());
         self.applied.reset(index, snapshot.image.applied);
         self.show_applied(state_digest);
+        #[cfg(openraft_09)]
+        self.stored.borrow().purged.iter().for_each(|id| self.show_purged(id));
         self.received.borrow_mut().retain(|meta| meta.last_log_id > snapshot.meta.last_log_id);
     }
 }

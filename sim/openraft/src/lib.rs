@@ -3,6 +3,8 @@
 //! The application keeps its types and its state machine. The simulator brings the network, the disks, the clocks and the
 //! faults, as for every protocol that the crate `sim` tests. One seed is one run, and the same on every machine.
 //!
+//! This crate is for openraft 0.10.0-alpha.37. `sim-openraft-09` is the same for openraft 0.9.
+//!
 //! # What you change
 //!
 //! One line of `declare_raft_types!` names the runtime:
@@ -40,6 +42,10 @@
 //!
 //! Then a scenario takes [`Simulated<MyService>`](Simulated), and [`sim::check`] runs its seeds. `examples/openraft-kv` is a
 //! whole application with its test.
+//!
+//! # tokio
+//!
+//! If the application calls `tokio::spawn` or `tokio::time`, set [`Service::USES_TOKIO`].
 //!
 //! # Your own log store
 //!
@@ -83,6 +89,7 @@ mod service;
 mod stalls;
 mod state_machine;
 mod types;
+mod version;
 mod view;
 
 pub use files::{File, Files};
@@ -91,9 +98,9 @@ pub use network::{Network, Peer};
 pub use own_log_store::OwnLogStore;
 pub use program::Server;
 pub use runtime::Runtime;
-pub use service::{AnswerOf, CommandOf, Node, Raft, ReadResult, Request, Service, Snapshot};
+pub use service::{AnswerOf, CommandOf, Node, ReadResult, Request, Service};
 pub use state_machine::{SnapshotBuilder, StateMachine};
-pub use types::{LeaderNumber, Types};
+pub use version::types::{LeaderNumber, Raft, Snapshot, Types};
 
 /// A running node of the service `S`, as the simulator takes it: `Scenario<Simulated<MyService>>`.
 pub type Simulated<S> = sim::program::Process<Server<S>>;

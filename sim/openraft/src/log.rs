@@ -73,7 +73,7 @@ impl<C: Types> fmt::Debug for Log<C> {
     }
 }
 
-#[cfg(test)]
+#[cfg(all(test, not(openraft_09)))]
 mod tests {
     use std::collections::BTreeMap;
 

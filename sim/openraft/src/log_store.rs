@@ -1,13 +1,11 @@
 //! openraft's log storage on a simulated disk.
 
 use std::fmt::Debug;
-use std::io;
 use std::ops::RangeBounds;
 use std::rc::Rc;
 
 use fragile::Fragile;
-use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
-use openraft::{OptionalSend, RaftLogReader};
+use openraft::storage::LogState;
 
 use crate::disk::Write;
 use crate::host::Host;
@@ -26,45 +24,27 @@ impl<S: Service> LogStore<S> {
         done(written).await;
     }
 
-    fn host(&self) -> &Host<S> {
+    pub(crate) fn host(&self) -> &Host<S> {
         self.0.get()
     }
-}
 
-impl<S: Service> RaftLogReader<S::Types> for LogStore<S> {
-    async fn try_get_log_entries<R: RangeBounds<u64> + Clone + Debug + OptionalSend>(
-        &mut self,
-        range: R,
-    ) -> Result<Vec<EntryOf<S::Types>>, io::Error> {
+    pub(crate) fn entries(&self, range: &impl RangeBounds<u64>) -> Vec<EntryOf<S::Types>> {
         let range = (range.start_bound().cloned(), range.end_bound().cloned());
-        Ok(self.host().stored.borrow().log.range(range).iter().map(|record| record.entry.clone()).collect())
+        self.host().stored.borrow().log.range(range).iter().map(|record| record.entry.clone()).collect()
     }
 
-    async fn read_vote(&mut self) -> Result<Option<VoteOf<S::Types>>, io::Error> {
-        Ok(self.host().durable_vote.borrow().clone())
-    }
-}
-
-impl<S: Service> RaftLogStorage<S::Types> for LogStore<S> {
-    type LogReader = Self;
-
-    async fn get_log_state(&mut self) -> Result<LogState<S::Types>, io::Error> {
+    pub(crate) fn state(&self) -> LogState<S::Types> {
         let stored = self.host().stored.borrow();
-        Ok(LogState { last_purged_log_id: stored.purged.clone(), last_log_id: stored.last().cloned() })
+        LogState { last_purged_log_id: stored.purged.clone(), last_log_id: stored.last().cloned() }
     }
 
-    async fn get_log_reader(&mut self) -> Self {
-        self.clone()
-    }
-
-    async fn save_vote(&mut self, vote: &VoteOf<S::Types>) -> Result<(), io::Error> {
+    pub(crate) async fn write_vote(&self, vote: &VoteOf<S::Types>) {
         let written = Fragile::new(self.host().save_vote(vote));
         done(written).await;
         self.host().durable_vote.replace(Some(vote.clone()));
-        Ok(())
     }
 
-    async fn save_committed(&mut self, committed: Option<LogIdOf<S::Types>>) -> Result<(), io::Error> {
+    pub(crate) async fn write_committed(&self, committed: Option<LogIdOf<S::Types>>) {
         if let Some(id) = &committed {
             self.host().save_committed(id);
         }
@@ -72,35 +52,15 @@ impl<S: Service> RaftLogStorage<S::Types> for LogStore<S> {
             let written = Fragile::new(self.host().write(Write::Committed(committed)));
             done(written).await;
         }
-        Ok(())
     }
 
-    async fn read_committed(&mut self) -> Result<Option<LogIdOf<S::Types>>, io::Error> {
-        Ok(self.host().stored.borrow().committed.clone())
-    }
-
-    async fn append<I>(&mut self, entries: I, callback: IOFlushed<S::Types>) -> Result<(), io::Error>
-    where
-        I: IntoIterator<Item = EntryOf<S::Types>> + OptionalSend,
-        I::IntoIter: OptionalSend,
-    {
-        let written = self.host().append(entries.into_iter().collect());
+    /// Calls `report` when the entries are durable.
+    pub(crate) fn write_entries(&self, entries: Vec<EntryOf<S::Types>>, report: impl FnOnce() + 'static) {
+        let written = self.host().append(entries);
         self.host().node.spawn(async move {
             written.await;
-            callback.io_completed(Ok(()));
+            report();
         });
-        Ok(())
-    }
-
-    /// Writes become durable in order, so nothing has to wait for this one.
-    async fn truncate_after(&mut self, last: Option<LogIdOf<S::Types>>) -> Result<(), io::Error> {
-        self.host().truncate(last.map_or(0, |last| last.index + 1));
-        Ok(())
-    }
-
-    async fn purge(&mut self, id: LogIdOf<S::Types>) -> Result<(), io::Error> {
-        self.host().purge(id);
-        Ok(())
     }
 }
 

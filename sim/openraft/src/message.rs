@@ -2,36 +2,43 @@
 
 use std::fmt::Debug;
 
-use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse,
-    VoteRequest, VoteResponse,
-};
+use openraft::raft::AppendEntriesRequest;
+#[cfg(not(openraft_09))]
+use openraft::raft::{TransferLeaderRequest, TransferLeaderResponse};
 use sim::{Claim, NodeId, Promise};
 
-use crate::types::{SnapshotMetaOf, Types, VoteOf, number};
+use crate::types::{
+    AppendResponseOf, SnapshotMetaOf, SnapshotResponseOf, Types, VoteOf, VoteRequestOf, VoteResponseOf, number,
+};
+use crate::version::network::{KINDS, describe_append};
 
 /// A request of openraft to another node, or the reply to one. `D` is the data of a snapshot.
-#[derive(Clone, Debug)]
+#[derive(Debug)]
+#[cfg_attr(not(openraft_09), derive(Clone))]
 pub enum Message<C: Types, D> {
     /// Log entries, or a heartbeat.
     Append(AppendEntriesRequest<C>),
     /// The reply to `Append`.
-    Appended(AppendEntriesResponse<C>, Acknowledged),
+    Appended(AppendResponseOf<C>, Acknowledged),
     /// A candidate asks for a vote.
-    Vote(VoteRequest<C>),
+    Vote(VoteRequestOf<C>),
     /// The reply to `Vote`.
-    Voted(VoteResponse<C>),
+    Voted(VoteResponseOf<C>),
     /// A node asks whether it would get a vote.
-    PreVote(VoteRequest<C>),
+    #[cfg(not(openraft_09))]
+    PreVote(VoteRequestOf<C>),
     /// The reply to `PreVote`.
-    PreVoted(VoteResponse<C>),
+    #[cfg(not(openraft_09))]
+    PreVoted(VoteResponseOf<C>),
     /// A whole snapshot, from the leader with this vote.
     Snapshot(VoteOf<C>, SnapshotMetaOf<C>, D),
     /// The reply to `Snapshot`.
-    Installed(SnapshotResponse<C>, Acknowledged),
+    Installed(SnapshotResponseOf<C>, Acknowledged),
     /// The leader hands over.
+    #[cfg(not(openraft_09))]
     Transfer(TransferLeaderRequest<C>),
     /// The reply to `Transfer`.
+    #[cfg(not(openraft_09))]
     Transferred(TransferLeaderResponse<C>),
 }
 
@@ -46,46 +53,45 @@ pub struct Acknowledged {
 }
 
 impl<C: Types, D> Message<C, D> {
-    pub(crate) const KINDS: &'static [&'static str] = &[
-        "Append",
-        "Appended",
-        "Vote",
-        "Voted",
-        "PreVote",
-        "PreVoted",
-        "Snapshot",
-        "Installed",
-        "Transfer",
-        "Transferred",
-    ];
-
+    /// The index into [`KINDS`].
     pub(crate) fn kind(&self) -> u8 {
+        let snapshot = if cfg!(openraft_09) { 4 } else { 6 };
         match self {
             Self::Append(_) => 0,
             Self::Appended(..) => 1,
             Self::Vote(_) => 2,
             Self::Voted(_) => 3,
+            #[cfg(not(openraft_09))]
             Self::PreVote(_) => 4,
+            #[cfg(not(openraft_09))]
             Self::PreVoted(_) => 5,
-            Self::Snapshot(..) => 6,
-            Self::Installed(..) => 7,
+            Self::Snapshot(..) => snapshot,
+            Self::Installed(..) => snapshot + 1,
+            #[cfg(not(openraft_09))]
             Self::Transfer(_) => 8,
+            #[cfg(not(openraft_09))]
             Self::Transferred(_) => 9,
         }
     }
 
     /// The text that timelines show.
     pub(crate) fn describe(&self) -> String {
-        let granted = |response: &VoteResponse<C>| if response.vote_granted { "granted" } else { "refused" };
-        let kind = Self::KINDS[usize::from(self.kind())];
+        let granted = |response: &VoteResponseOf<C>| if response.vote_granted { "granted" } else { "refused" };
+        let kind = KINDS[usize::from(self.kind())];
         match self {
-            Self::Append(request) => format!("{kind} {request}"),
+            Self::Append(request) => format!("{kind} {}", describe_append(request)),
             Self::Appended(response, acknowledged) => format!("{kind} {response} up to {}", acknowledged.index),
-            Self::Vote(request) | Self::PreVote(request) => format!("{kind} {request}"),
-            Self::Voted(response) | Self::PreVoted(response) => format!("{kind} {} {response}", granted(response)),
+            Self::Vote(request) => format!("{kind} {request}"),
+            Self::Voted(response) => format!("{kind} {} {response}", granted(response)),
+            #[cfg(not(openraft_09))]
+            Self::PreVote(request) => format!("{kind} {request}"),
+            #[cfg(not(openraft_09))]
+            Self::PreVoted(response) => format!("{kind} {} {response}", granted(response)),
             Self::Snapshot(vote, meta, _) => format!("{kind} {vote} {meta}"),
             Self::Installed(response, _) => format!("{kind} {response}"),
+            #[cfg(not(openraft_09))]
             Self::Transfer(request) => format!("{kind} {request}"),
+            #[cfg(not(openraft_09))]
             Self::Transferred(response) => format!("{kind} {response:?}"),
         }
     }

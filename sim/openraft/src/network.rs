@@ -6,30 +6,23 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use fragile::Fragile;
-use openraft::async_runtime::Select2;
-use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError};
-use openraft::network::{RPCOption, RaftNetworkFactory, RaftNetworkV2};
-use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse,
-    VoteRequest, VoteResponse,
-};
-use openraft::{AsyncRuntime, OptionalSend};
+use openraft::network::RaftNetworkFactory;
 use sim::NodeId;
 
 use crate::disk::Image;
 use crate::host::{Host, PeerOf};
 use crate::log_store::done;
 use crate::message::Message;
-use crate::runtime::Runtime;
-use crate::service::{DataOf, Service};
-use crate::types::{VoteOf, index, to_sim};
+use crate::service::Service;
+use crate::types::{DataOf, index, to_sim};
+use crate::version::errors::NetworkError;
 
 /// Connects a node to all others. [`Node::network`](crate::Node::network) makes it.
 pub struct Network<S: Service>(pub(crate) Fragile<Rc<Host<S>>>);
 
 /// The connection to one node.
 pub struct Peer<S: Service> {
-    host: Fragile<Rc<Host<S>>>,
+    pub(crate) host: Fragile<Rc<Host<S>>>,
     to: NodeId,
 }
 
@@ -41,11 +34,15 @@ impl<S: Service> RaftNetworkFactory<S::Types> for Network<S> {
     }
 }
 
+#[cfg(not(openraft_09))]
+type CallResult<S> = Result<MessageOf<S>, NetworkError<<S as Service>::Types>>;
+#[cfg(openraft_09)]
+type CallResult<S> = Result<MessageOf<S>, NetworkError>;
 type MessageOf<S> = Message<<S as Service>::Types, Image<DataOf<S>>>;
 
 /// Another node has replied to something else than it was asked.
 #[derive(Debug)]
-struct WrongReply;
+pub(crate) struct WrongReply;
 
 impl fmt::Display for WrongReply {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -57,7 +54,7 @@ impl Error for WrongReply {}
 
 impl<S: Service> Peer<S> {
     /// Sends a request, and returns the reply.
-    async fn call(&self, request: MessageOf<S>, within: Duration) -> Result<MessageOf<S>, NetworkError<S::Types>> {
+    pub(crate) async fn call(&self, request: MessageOf<S>, within: Duration) -> CallResult<S> {
         self.note_request(&request);
         let call = Fragile::new(self.host.get().node.call(self.to, request, within));
         // The reply need not be `Send`, and nothing else is awaited while it exists.
@@ -90,71 +87,6 @@ impl<S: Service> Peer<S> {
         if replication.replied((acknowledged.leader, acknowledged.index), last, host.node.now(), limit) {
             let ms = limit.as_millis();
             host.node.stop(format!("{to} lacks entry {last} and answers, but was sent only heartbeats for {ms} ms"));
-        }
-    }
-}
-
-impl<S: Service> RaftNetworkV2<S::Types> for Peer<S> {
-    type SnapshotData = Image<DataOf<S>>;
-
-    async fn append_entries(
-        &mut self,
-        request: AppendEntriesRequest<S::Types>,
-        option: RPCOption,
-    ) -> Result<AppendEntriesResponse<S::Types>, RPCError<S::Types>> {
-        match self.call(Message::Append(request), option.hard_ttl()).await? {
-            Message::Appended(response, _) => Ok(response),
-            _ => Err(NetworkError::new(&WrongReply).into()),
-        }
-    }
-
-    async fn vote(
-        &mut self,
-        request: VoteRequest<S::Types>,
-        option: RPCOption,
-    ) -> Result<VoteResponse<S::Types>, RPCError<S::Types>> {
-        match self.call(Message::Vote(request), option.hard_ttl()).await? {
-            Message::Voted(response) => Ok(response),
-            _ => Err(NetworkError::new(&WrongReply).into()),
-        }
-    }
-
-    async fn pre_vote(
-        &mut self,
-        request: VoteRequest<S::Types>,
-        option: RPCOption,
-    ) -> Result<VoteResponse<S::Types>, RPCError<S::Types>> {
-        match self.call(Message::PreVote(request), option.hard_ttl()).await? {
-            Message::PreVoted(response) => Ok(response),
-            _ => Err(NetworkError::new(&WrongReply).into()),
-        }
-    }
-
-    async fn full_snapshot(
-        &mut self,
-        vote: VoteOf<S::Types>,
-        snapshot: openraft::type_config::alias::SnapshotOf<S::Types, Self::SnapshotData>,
-        cancel: impl Future<Output = ReplicationClosed> + OptionalSend + 'static,
-        option: RPCOption,
-    ) -> Result<SnapshotResponse<S::Types>, StreamingError<S::Types>> {
-        let request = Message::Snapshot(vote, snapshot.meta, snapshot.snapshot);
-        match Runtime::select2(cancel, self.call(request, option.hard_ttl())).await {
-            Select2::First(closed) => Err(closed.into()),
-            Select2::Second(reply) => match reply? {
-                Message::Installed(response, _) => Ok(response),
-                _ => Err(NetworkError::new(&WrongReply).into()),
-            },
-        }
-    }
-
-    async fn transfer_leader(
-        &mut self,
-        request: TransferLeaderRequest<S::Types>,
-        option: RPCOption,
-    ) -> Result<TransferLeaderResponse<S::Types>, RPCError<S::Types>> {
-        match self.call(Message::Transfer(request), option.hard_ttl()).await? {
-            Message::Transferred(response) => Ok(response),
-            _ => Err(NetworkError::new(&WrongReply).into()),
         }
     }
 }

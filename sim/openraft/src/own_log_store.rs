@@ -6,20 +6,21 @@ use std::rc::Rc;
 
 use fragile::Fragile;
 use futures_util::FutureExt;
-use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
-use openraft::{OptionalSend, RaftLogReader};
+use openraft::RaftLogReader;
+use openraft::storage::{LogState, RaftLogStorage};
 
-use crate::disk::{Record, Write, founding_entry};
+use crate::disk::{Record, Write};
 use crate::files::Files;
 use crate::host::Host;
 use crate::service::Service;
-use crate::types::{EntryOf, LogIdOf, VoteOf};
+use crate::types::{LogIdOf, founding_entry};
+use crate::version::own_log_store::{found, io_error, read_vote};
 
 /// Passes each call on to the log store `L`, and tells the checkers of it.
 /// [`Node::own_log_store`](crate::Node::own_log_store) makes it.
 pub struct OwnLogStore<S: Service, L> {
-    host: Fragile<Rc<Host<S>>>,
-    inner: L,
+    pub(crate) host: Fragile<Rc<Host<S>>>,
+    pub(crate) inner: L,
 }
 
 impl<S: Service, L: RaftLogStorage<S::Types>> OwnLogStore<S, L> {
@@ -34,74 +35,35 @@ impl<S: Service, L: RaftLogStorage<S::Types>> OwnLogStore<S, L> {
         files.connect(move |changes| Box::new(node.write(Write::Files(changes.into()))));
         Ok(Self { host: Fragile::new(Rc::clone(host)), inner })
     }
+
+    /// Called before the store is asked to save the commit index.
+    pub(crate) fn show_committed(&self, committed: Option<&LogIdOf<S::Types>>) {
+        if let Some(id) = committed {
+            self.host.get().save_committed(id);
+        }
+        drop(self.host.get().write(Write::Committed(committed.cloned())));
+    }
 }
 
 /// Copies the vote and the log of `store` to `host`. The empty log of a first member gets the founding entry.
 async fn recover<S: Service, L: RaftLogStorage<S::Types>>(host: &Host<S>, mut store: L) -> io::Result<L> {
-    let LogState { last_purged_log_id: purged, last_log_id: last } = store.get_log_state().await?;
-    let mut reader = store.get_log_reader().await;
+    let LogState { last_purged_log_id: purged, last_log_id: last } = store.get_log_state().await.map_err(io_error)?;
     let entries = match last {
-        Some(last) => reader.try_get_log_entries(purged.as_ref().map_or(0, |id| id.index + 1)..last.index + 1).await?,
+        Some(last) => {
+            let range = purged.as_ref().map_or(0, |id| id.index + 1)..last.index + 1;
+            store.get_log_reader().await.try_get_log_entries(range).await.map_err(io_error)?
+        }
         None if host.node.members().contains(host.node.id()) => {
             let first = founding_entry::<S::Types>(host.node.members());
-            store.append([first.clone()], IOFlushed::noop()).await?;
+            found(&mut store, first.clone()).await?;
             vec![first]
         }
         None => Vec::new(),
     };
     let log = Write::Append(entries.into_iter().map(|entry| Record::new(entry, S::digest)).collect());
-    let found = [reader.read_vote().await?.map(Write::Vote), purged.map(Write::Purge), Some(log)];
-    found.iter().flatten().for_each(|write| host.stored.borrow_mut().write(write));
+    let writes = [read_vote(&mut store).await?.map(Write::Vote), purged.map(Write::Purge), Some(log)];
+    writes.iter().flatten().for_each(|write| host.stored.borrow_mut().write(write));
     Ok(store)
-}
-
-impl<S: Service, L: RaftLogStorage<S::Types>> RaftLogStorage<S::Types> for OwnLogStore<S, L> {
-    type LogReader = L::LogReader;
-
-    async fn get_log_state(&mut self) -> io::Result<LogState<S::Types>> {
-        self.inner.get_log_state().await
-    }
-
-    async fn get_log_reader(&mut self) -> L::LogReader {
-        self.inner.get_log_reader().await
-    }
-
-    async fn save_vote(&mut self, vote: &VoteOf<S::Types>) -> io::Result<()> {
-        drop(self.host.get().save_vote(vote));
-        self.inner.save_vote(vote).await
-    }
-
-    async fn save_committed(&mut self, committed: Option<LogIdOf<S::Types>>) -> io::Result<()> {
-        if let Some(id) = &committed {
-            self.host.get().save_committed(id);
-        }
-        drop(self.host.get().write(Write::Committed(committed.clone())));
-        self.inner.save_committed(committed).await
-    }
-
-    async fn read_committed(&mut self) -> io::Result<Option<LogIdOf<S::Types>>> {
-        self.inner.read_committed().await
-    }
-
-    async fn append<I>(&mut self, entries: I, callback: IOFlushed<S::Types>) -> io::Result<()>
-    where
-        I: IntoIterator<Item = EntryOf<S::Types>> + OptionalSend,
-        I::IntoIter: OptionalSend,
-    {
-        let entries: Vec<_> = entries.into_iter().collect();
-        drop(self.host.get().append(entries.clone()));
-        self.inner.append(entries, callback).await
-    }
-
-    async fn truncate_after(&mut self, last: Option<LogIdOf<S::Types>>) -> io::Result<()> {
-        self.host.get().truncate(last.as_ref().map_or(0, |last| last.index + 1));
-        self.inner.truncate_after(last).await
-    }
-
-    async fn purge(&mut self, id: LogIdOf<S::Types>) -> io::Result<()> {
-        self.host.get().purge(id.clone());
-        self.inner.purge(id).await
-    }
 }
 
 impl<S: Service, L> fmt::Debug for OwnLogStore<S, L> {

@@ -5,8 +5,8 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use fragile::Fragile;
+#[cfg(not(openraft_09))]
 use openraft::async_runtime::WatchReceiver;
-use openraft::errors::{ClientWriteError, ForwardToLeader, LinearizableReadError, RaftError};
 use openraft::raft::AppendEntriesResponse;
 use openraft::{AsyncRuntime, ChangeMembers};
 use sim::engine::Fingerprint;
@@ -18,8 +18,10 @@ use crate::disk::{Image, NodeDisk};
 use crate::host::{Host, PeerOf};
 use crate::message::{Acknowledged, Message};
 use crate::runtime::Runtime;
-use crate::service::{self, AnswerOf, DataOf, Raft, Request, Service};
-use crate::types::{ids, index, membership, number, to_openraft, to_sim};
+use crate::service::{self, AnswerOf, Request, Service};
+use crate::types::{DataOf, ForwardOf, Raft, WriteErrorOf, ids, index, membership, number, to_sim};
+use crate::version::errors::{ClientWriteError, RaftError};
+use crate::version::{self, ReadError};
 use crate::view::Shown;
 
 /// A [`Service`] as a program of the simulator.
@@ -35,8 +37,13 @@ impl<S: Service> Program for Server<S> {
     type View = Shown;
 
     const NAME: &'static str = S::NAME;
-    const MESSAGE_KINDS: &'static [&'static str] = Message::<S::Types, Image<DataOf<S>>>::KINDS;
+    const MESSAGE_KINDS: &'static [&'static str] = version::network::KINDS;
     const CHECKERS: &'static [sim::checkers::About] = S::CHECKERS;
+    #[cfg(not(openraft_09))]
+    const USES_TOKIO: bool = S::USES_TOKIO;
+    // The channels and the `select!` of openraft 0.9 are tokio's, whose random choices must come from the seed.
+    #[cfg(openraft_09)]
+    const USES_TOKIO: bool = true;
     const LEADS_WITHOUT_VOTE: bool = true;
     const REDIRECTS_JOINT_CHANGES: bool = true;
     const LEARNS_COMMITS_WHILE_LEADING: bool = true;
@@ -45,24 +52,13 @@ impl<S: Service> Program for Server<S> {
         let host = Host::new(node.clone());
         let service = S::start(service::Node(Fragile::new(Rc::clone(&host)))).await;
         let service = Rc::new(service.map_err(|error| error.to_string())?);
-        let reporting = Rc::downgrade(&host);
-        service.raft().server_metrics().observe(move |metrics| {
-            if let Some(host) = reporting.upgrade() {
-                host.reported(metrics);
-            }
-        });
-        let reporting = Rc::downgrade(&host);
-        service.raft().metrics().observe(move |metrics| {
-            if let (Some(host), Some(id)) = (reporting.upgrade(), &metrics.local_committed) {
-                host.reported_committed(id);
-            }
-        });
+        version::watch(&host, service.raft());
         node.spawn(finish_changes(Rc::clone(&service)));
         loop {
             let (host, service) = (Rc::clone(&host), Rc::clone(&service));
             match node.recv_any().await {
                 Incoming::Message(received) => drop(node.spawn(handle(host, service, received))),
-                Incoming::Request(request) => drop(node.spawn(answer(service, request.command, request.client))),
+                Incoming::Request(request) => drop(node.spawn(answer(host, service, request.command, request.client))),
                 Incoming::Operation(request) => drop(node.spawn(operate(host, service, request))),
             }
         }
@@ -155,17 +151,19 @@ async fn handle<S: Service>(host: Rc<Host<S>>, service: Rc<S>, received: Receive
             })
         }
         Message::Vote(request) => raft.vote(request).await.ok().map(Message::Voted),
+        #[cfg(not(openraft_09))]
         Message::PreVote(request) => raft.pre_vote(request).await.ok().map(Message::PreVoted),
         Message::Snapshot(vote, meta, image) => {
             host.received(&meta);
             let (leader, last) = (number::<S::Types>(&vote), index::<S::Types>(meta.last_log_id.as_ref()));
-            let snapshot = openraft::Snapshot { meta, snapshot: image };
+            let snapshot = version::network::arrived(&host, meta, image);
             service.install_snapshot(vote, snapshot).await.ok().map(|response| {
                 let is_accepted = number::<S::Types>(&response.vote) == leader;
                 let acknowledged = Acknowledged { leader, index: if is_accepted { last } else { 0 } };
                 Message::Installed(response, acknowledged)
             })
         }
+        #[cfg(not(openraft_09))]
         Message::Transfer(request) => raft.handle_transfer_leader(request).await.ok().map(Message::Transferred),
         // Replies come with the calls that they answer.
         _ => None,
@@ -176,20 +174,23 @@ async fn handle<S: Service>(host: Rc<Host<S>>, service: Rc<S>, received: Receive
 }
 
 /// Answers the request of a client.
-async fn answer<S: Service>(service: Rc<S>, request: Request<S>, client: Client<Server<S>>) {
-    let redirect = |client: Client<Server<S>>, forward: ForwardToLeader<S::Types>| {
+async fn answer<S: Service>(host: Rc<Host<S>>, service: Rc<S>, request: Request<S>, client: Client<Server<S>>) {
+    let redirect = |client: Client<Server<S>>, forward: ForwardOf<S::Types>| {
         client.redirect(forward.leader_id.map(to_sim));
     };
+    let is_refused = version::redirect_is_refusal(&host);
     match request {
         Request::Write(command) => match service.raft().client_write(command).await {
             Ok(written) => client.answer_at(written.log_id.index, written.data),
-            Err(RaftError::APIError(ClientWriteError::ForwardToLeader(forward))) => redirect(client, forward),
+            Err(RaftError::APIError(ClientWriteError::ForwardToLeader(forward))) if is_refused() => {
+                redirect(client, forward);
+            }
             // Nobody knows whether the command will take effect.
             Err(_) => drop(client),
         },
         Request::Read(query) => match service.read(query).await {
             Ok(answer) => client.answer(answer),
-            Err(RaftError::APIError(LinearizableReadError::ForwardToLeader(forward))) => redirect(client, forward),
+            Err(RaftError::APIError(ReadError::ForwardToLeader(forward))) => redirect(client, forward),
             Err(_) => client.refuse(),
         },
     }
@@ -202,13 +203,17 @@ async fn operate<S: Service>(
     OperatorRequest { operation, operator }: OperatorRequest<Server<S>>,
 ) {
     match operation {
+        // openraft 0.9 has no transfers.
+        #[cfg(openraft_09)]
+        Operation::TransferLeadership { .. } => {}
+        #[cfg(not(openraft_09))]
         Operation::TransferLeadership { to } => {
-            let _ = service.raft().trigger().transfer_leader(to_openraft(to)).await;
+            let _ = service.raft().trigger().transfer_leader(crate::types::to_openraft(to)).await;
         }
         Operation::ChangeMembership { voters, learners } => {
             let requested = Membership { voters, learners, ..Membership::default() };
             host.node.show(move |shown| shown.requested.push(requested));
-            let _ = change_members(service.raft(), voters, learners).await;
+            let _ = change_members::<S>(service.raft(), voters, learners).await;
             host.node.show(move |shown| {
                 if let Some(place) = shown.requested.iter().position(|other| *other == requested) {
                     shown.requested.remove(place);
@@ -248,8 +253,8 @@ async fn change_members<S: Service>(
     raft: &Raft<S>,
     voters: sim::NodeSet,
     learners: sim::NodeSet,
-) -> Result<(), RaftError<S::Types, ClientWriteError<S::Types>>> {
-    let current = || membership(raft.server_metrics().borrow_watched().membership_config.membership());
+) -> Result<(), WriteErrorOf<S::Types>> {
+    let current = || membership(raft.server_metrics().borrow_and_update().membership_config.membership());
     let known = current();
     for node in ids(voters.union(learners).difference(known.voters.union(known.outgoing).union(known.learners))) {
         raft.add_learner(node, PeerOf::<S>::default(), false).await?;

@@ -8,36 +8,33 @@ use std::time::Duration;
 
 use fragile::Fragile;
 use openraft::RaftTypeConfig;
-use openraft::errors::{Fatal, LinearizableReadError, RaftError};
-use openraft::raft::SnapshotResponse;
 use openraft::storage::{RaftLogStorage, RaftStateMachine};
-use openraft::type_config::alias::{SnapshotOf, VoteOf};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use sim::Choice;
 use sim::engine::Fingerprint;
 use sim::linearizability::{Access, Op, Outcome, Verdict};
 
-use crate::disk::Image;
 use crate::files::Files;
 use crate::host::Host;
 use crate::log_store::LogStore;
 use crate::network::Network;
 use crate::own_log_store::OwnLogStore;
-use crate::state_machine::StateMachine;
-use crate::types::{Types, to_openraft};
+use crate::state_machine::{self, StateMachine};
+use crate::types::{FatalOf, Raft, ReadErrorOf, Snapshot, SnapshotResponseOf, Types, VoteOf, to_openraft};
 
 /// An openraft application. One value is one running node. The [front page](crate) has an example.
 ///
 /// A scenario takes it as [`Simulated<MyService>`](crate::Simulated).
-///
-/// A `Raft<Self>` must not be the last field of your struct. The compiler would report `overflow evaluating the requirement`,
-/// because the sizes of the two types then depend on each other. Put another field after it, or put it in a `Box`.
 pub trait Service: Sized + 'static {
     /// The types that `declare_raft_types!` makes.
     type Types: Types;
     /// The application's state machine. Its snapshots must be `Clone`, such as a `Vec<u8>` or a `Cursor<Vec<u8>>`.
+    #[cfg(not(openraft_09))]
     type StateMachine: RaftStateMachine<Self::Types, SnapshotData: Clone + Debug>;
+    /// The application's state machine.
+    #[cfg(openraft_09)]
+    type StateMachine: RaftStateMachine<Self::Types>;
     /// What a client asks for when it reads. `()` where clients only write.
     type Query: Clone + Debug + 'static;
     /// What a scenario may configure. It is part of the plan of a run, so it must be plain data. `()` for nothing.
@@ -51,6 +48,12 @@ pub trait Service: Sized + 'static {
 
     /// True if [`start`](Self::start) calls [`Node::own_log_store`] instead of [`Node::log_store`].
     const HAS_OWN_LOG_STORE: bool = false;
+
+    /// True if the application calls `tokio::spawn` or `tokio::time`. Each node then has a tokio runtime in virtual time, as
+    /// for [`Program::USES_TOKIO`](sim::Program::USES_TOKIO). This needs the feature `tokio` of this crate, and
+    /// `--cfg tokio_unstable` in `RUSTFLAGS`.
+    #[cfg(not(openraft_09))]
+    const USES_TOKIO: bool = false;
 
     /// Starts the service on `node`, at the beginning of a run and again after each crash.
     ///
@@ -79,7 +82,7 @@ pub trait Service: Sized + 'static {
         &self,
         vote: VoteOf<Self::Types>,
         snapshot: Snapshot<Self>,
-    ) -> impl Future<Output = Result<SnapshotResponse<Self::Types>, Fatal<Self::Types>>> {
+    ) -> impl Future<Output = Result<SnapshotResponseOf<Self::Types>, FatalOf<Self::Types>>> {
         self.raft().install_full_snapshot(vote, snapshot)
     }
 
@@ -166,6 +169,30 @@ pub trait Service: Sized + 'static {
         let _ = settings;
         true
     }
+
+    /// True if [`Node::log_store`] purges entries only after it has the snapshot that replaces them. openraft 0.9 asks for
+    /// the purge earlier, and a crash in between destroys the node. Your real store must wait too.
+    #[cfg(openraft_09)]
+    fn delays_purge(settings: &Self::Settings) -> bool {
+        let _ = settings;
+        true
+    }
+
+    /// True if [`Node::log_store`] lets a restarted leader go on leading, as usual stores do. That leader may serve stale
+    /// reads. With false, `read_vote` clears `committed` in the node's vote for itself, so that it must win a new term.
+    #[cfg(openraft_09)]
+    fn resumes_leadership(settings: &Self::Settings) -> bool {
+        let _ = settings;
+        false
+    }
+
+    /// True if clients conclude from `ForwardToLeader` that their write has no effect. openraft 0.9 also returns this error
+    /// when it truncates the entry, which another node may still commit. With false, such a write has an unknown outcome.
+    #[cfg(openraft_09)]
+    fn trusts_redirects(settings: &Self::Settings) -> bool {
+        let _ = settings;
+        false
+    }
 }
 
 /// What a simulated client asks for.
@@ -176,23 +203,14 @@ pub enum Request<S: Service> {
     Read(S::Query),
 }
 
-/// openraft's handle of a node of the service `S`.
-pub type Raft<S> = openraft::Raft<<S as Service>::Types, StateMachine<S>>;
-
 /// A command in the log: the type `D` of `declare_raft_types!`.
 pub type CommandOf<S> = <<S as Service>::Types as RaftTypeConfig>::D;
 
 /// What the state machine returns: the type `R` of `declare_raft_types!`.
 pub type AnswerOf<S> = <<S as Service>::Types as RaftTypeConfig>::R;
 
-/// A snapshot as nodes send it to each other.
-pub type Snapshot<S> = SnapshotOf<<S as Service>::Types, Image<DataOf<S>>>;
-
 /// The result of [`Service::read`].
-pub type ReadResult<S> =
-    Result<AnswerOf<S>, RaftError<<S as Service>::Types, LinearizableReadError<<S as Service>::Types>>>;
-
-pub(crate) type DataOf<S> = <<S as Service>::StateMachine as RaftStateMachine<<S as Service>::Types>>::SnapshotData;
+pub type ReadResult<S> = Result<AnswerOf<S>, ReadErrorOf<<S as Service>::Types>>;
 
 /// The simulated node that a [`Service`] starts on.
 pub struct Node<S: Service>(pub(crate) Fragile<Rc<Host<S>>>);
@@ -249,7 +267,7 @@ impl<S: Service> Node<S> {
     /// Keeps the snapshots of `state_machine` on the node's disk.
     #[must_use]
     pub fn state_machine(&self, state_machine: S::StateMachine) -> StateMachine<S> {
-        StateMachine { host: self.0.clone(), inner: state_machine }
+        state_machine::wrap(Rc::clone(self.0.get()), state_machine)
     }
 }
 

@@ -5,6 +5,9 @@ use std::time::Duration;
 
 use sim::program::Executor;
 
+/// The instant at which a node's clock shows 0. openraft 0.9 subtracts timeouts from the current instant.
+const BEGAN_NS: u64 = if cfg!(openraft_09) { 1 << 50 } else { 0 };
+
 /// A time on the clock of the node that is running.
 // In nanoseconds: openraft copies and compares many instants, and a `Duration` is twice as large.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -13,14 +16,14 @@ pub struct Instant(u64);
 impl Instant {
     /// The time as [`Executor::now_ns`] returns it.
     pub(super) fn ns(self) -> u64 {
-        self.0
+        self.0.saturating_sub(BEGAN_NS)
     }
 }
 
 impl openraft::Instant for Instant {
     #[inline]
     fn now() -> Self {
-        Self(Executor::current().now_ns())
+        Self(Executor::current().now_ns().saturating_add(BEGAN_NS))
     }
 }
 

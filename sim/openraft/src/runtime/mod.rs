@@ -4,6 +4,7 @@
 //! thread that simulates a run. openraft asks for values that can be sent to other threads, so they are wrapped in
 //! [`Fragile`], which panics if that ever happens.
 
+mod futures;
 mod instant;
 mod mpsc;
 mod mutex;
@@ -15,15 +16,14 @@ use std::convert::Infallible;
 use std::fmt;
 use std::future::ready;
 use std::io;
-use std::pin::Pin;
-use std::task::{Context, Poll};
 use std::time::Duration;
 
 use fragile::Fragile;
 use openraft::{AsyncRuntime, OptionalSend};
 use rand::TryRng;
-use sim::program::{Elapsed, Executor, Sleep as NodeSleep, Task};
+use sim::program::{Elapsed, Executor};
 
+pub use futures::{JoinHandle, Sleep, Timeout};
 pub use instant::Instant;
 pub use mpsc::{Mpsc, MpscReceiver, MpscSender, WeakMpscSender};
 pub use mutex::{Guard, Mutex};
@@ -99,53 +99,6 @@ impl AsyncRuntime for Runtime {
         T: Send + 'static,
     {
         ready(Ok(action()))
-    }
-}
-
-/// A task that was spawned. Await it for its output.
-#[derive(Debug)]
-pub struct JoinHandle<T>(Fragile<Task<T>>);
-
-impl<T> Future for JoinHandle<T> {
-    type Output = Result<T, Infallible>;
-
-    fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
-        Pin::new(self.0.get_mut()).poll(context).map(Ok)
-    }
-}
-
-/// Completes at a certain time on the node's clock.
-#[derive(Debug)]
-pub struct Sleep(Fragile<NodeSleep>);
-
-impl Future for Sleep {
-    type Output = ();
-
-    fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<()> {
-        Pin::new(self.0.get_mut()).poll(context)
-    }
-}
-
-pin_project_lite::pin_project! {
-    /// A future that ends with an error if it is not ready in time.
-    #[derive(Debug)]
-    pub struct Timeout<F> {
-        #[pin]
-        future: F,
-        #[pin]
-        sleep: Sleep,
-    }
-}
-
-impl<F: Future> Future for Timeout<F> {
-    type Output = Result<F::Output, Elapsed>;
-
-    fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
-        let this = self.project();
-        match this.future.poll(context) {
-            Poll::Ready(output) => Poll::Ready(Ok(output)),
-            Poll::Pending => this.sleep.poll(context).map(|()| Err(Elapsed)),
-        }
     }
 }
 
