@@ -190,3 +190,19 @@ fn an_append_beyond_the_longest_value_changes_nothing() {
     assert_eq!(log.apply(&more), Answer::TooLong);
     assert_eq!(log.machine.get(b"k").map(|value| value.len()), Some(LONGEST_VALUE));
 }
+
+#[test]
+fn at_100000_sessions_a_new_one_ends_the_one_that_would_expire_first() {
+    let mut log = Log::default();
+    let oldest = log.open(0);
+    let short = log.apply(&Command::new(Operation::OpenSession { client: 6, expires_after_ms: 999 }));
+    let Answer::Session(short) = short else { panic!("{short:?}") };
+    for _ in 2..100_000 {
+        log.open(0);
+    }
+    assert_eq!(log.machine.open_sessions(), 100_000);
+    let newest = log.open(0);
+    assert_eq!(log.machine.open_sessions(), 100_000);
+    let answers = [short, oldest, newest].map(|session| log.apply(&append(session, 1, 1, 0)));
+    assert_eq!(answers, [Answer::SessionExpired, Answer::Length(1), Answer::Length(2)]);
+}

@@ -158,3 +158,25 @@ fn a_follower_with_a_slow_disk_catches_up_while_clients_write() {
     assert!(behind < 10 && received <= 2, "{behind} entries behind, after {received} snapshots");
     assert!(cluster.log_entries(leader) < 16, "{}", cluster.log_entries(leader));
 }
+
+#[test]
+fn up_to_16_mib_of_log_stay_for_a_follower_that_then_gets_a_snapshot() {
+    let mut cluster = Cluster::start();
+    cluster.pass_ms(10);
+    let leader = cluster.leader().expect("a leader");
+    let slow = (leader + 1) % 3;
+    cluster.servers[slow].disk_ms = 15;
+    // No time passes, so the follower stays reachable and stores nothing.
+    let write_and_compact = |id| {
+        let request = Request::Command { stamp: None, trace: 0, operation: put(1, MIB - 100) };
+        for input in [Input::Request { id, request }, Input::TakeSnapshot] {
+            cluster.step(leader, input);
+            cluster.settle();
+        }
+        cluster.log_entries(leader)
+    };
+    let kept: Vec<u64> = (1..=18).map(write_and_compact).collect();
+    assert_eq!(kept[15..], [16, 2, 2], "{kept:?}");
+    cluster.pass_ms(1_000);
+    assert_eq!((cluster.applied(slow), cluster.servers[slow].snapshots_received), (cluster.applied(leader), 1));
+}

@@ -308,6 +308,18 @@ pub(super) mod tests {
     }
 
     #[test]
+    fn the_log_behind_a_snapshot_has_2_mib_or_a_quarter_of_the_snapshot() {
+        const VALUE: u64 = MIB / 16;
+        for (state_mib, limit) in [(0, 2 * MIB), (12, 3 * MIB)] {
+            let mut alone = Alone::start();
+            (1..=state_mib).for_each(|key| alone.put(key, MIB));
+            (0..60).for_each(|_| alone.put(0, VALUE));
+            alone.step(Input::TakeSnapshot);
+            assert!((limit - VALUE..=limit + VALUE / 4).contains(&alone.log_bytes()), "{}", alone.log_bytes());
+        }
+    }
+
+    #[test]
     fn deleted_values_leave_the_disk_without_further_writes() {
         let mut alone = Alone::start();
         (0..40).for_each(|key| alone.put(key, MIB));

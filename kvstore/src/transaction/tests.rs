@@ -160,3 +160,15 @@ fn a_pattern_has_at_most_4_kib() {
         }
     }
 }
+
+#[test]
+fn append_and_setrange_copy_at_most_4_gib_in_a_transaction() {
+    let mut keys = Keyspace::default();
+    // Copying that much would take seconds, so the transaction begins five bytes before its limit.
+    let mut totals = Totals { copied_bytes: (4 << 30) - 5, ..Totals::since(&keys) };
+    let mut context = Context { keys: &mut keys, name: "", clock_ms: 0, has_guard: true, totals: &mut totals };
+    let calls = calls("APPEND k ab; SETRANGE k 2 c; APPEND other d; SETRANGE k 0 e; GET k");
+    let replies: Vec<Reply> = calls.iter().map(|call| context.run(call)).collect();
+    let error = Reply::error("ERR the transaction appends too often to large values");
+    assert_eq!(replies, [Reply::Integer(2), Reply::Integer(3), error.clone(), error, Reply::bulk("abc")]);
+}

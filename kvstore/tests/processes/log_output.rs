@@ -7,6 +7,7 @@ use std::thread;
 
 use super::cluster::{Cluster, Timing, until};
 use super::load::Load;
+use super::wire::Client;
 
 /// A pipe whose reader is gone.
 fn closed_pipe() -> Stdio {
@@ -146,4 +147,30 @@ fn commands_end_well_when_nobody_reads_what_they_print() {
         assert!(output.status.code() == Some(1) && is_told, "{command:?}: {:?} {errors}", output.status);
     }
     cluster.stop_all();
+}
+
+#[test]
+fn kvstore_log_chooses_what_is_logged() {
+    let mut cluster = Cluster::without_proxies(&[1], Timing::QUICK, &[]);
+    for (filter, has_info, has_debug) in
+        [(None, true, false), (Some("debug"), true, true), (Some("warn"), false, false)]
+    {
+        cluster.kill(1);
+        let log = File::create(cluster.directory.join("log-1")).expect("a file");
+        cluster.spawn_server(1, &["--insecure"], |command| {
+            command.env_remove("KVSTORE_LOG").envs(filter.map(|filter| ("KVSTORE_LOG", filter))).stderr(log).spawn()
+        });
+        until("it listens", || cluster.is_up(1));
+        let mut client = Client::connect(&cluster, 1);
+        until("a script logs", || client.ask("EVAL \"redis.log(redis.LOG_WARNING, 'hello') return 1\" 0") == ":1");
+        // This causes a warning. Lines keep their order, so all earlier ones are written before it.
+        client.ask("*x");
+        until("it warns", || cluster.log(1).contains("client's connection closed"));
+        let log = cluster.log(1);
+        assert_eq!(
+            (log.contains("listening"), log.contains("a script logs")),
+            (has_info, has_debug),
+            "{filter:?}: {log}"
+        );
+    }
 }

@@ -27,6 +27,7 @@ mod readiness;
 mod readme;
 mod recovery;
 mod redis;
+mod retries;
 mod rounds;
 mod same_as_redis;
 mod scripts;

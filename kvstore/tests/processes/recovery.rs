@@ -6,7 +6,9 @@ use std::net::TcpStream;
 use std::os::unix::fs::MetadataExt;
 use std::process::{Command, Stdio};
 
-use super::cluster::{Cluster, Timing, until};
+use kvstore::client::{Client, Patience};
+
+use super::cluster::{Cluster, SOON, Timing, is_within, until};
 
 pub(super) const JOIN: [&str; 2] = ["--insecure", "--join"];
 
@@ -382,5 +384,54 @@ fn what_one_server_has_outlives_the_loss_of_the_majority() {
     grow(&mut cluster, 3, &[1, 2]);
     assert_has(&cluster, 50);
     put(&cluster, 51);
+    cluster.stop_all();
+}
+
+#[test]
+fn a_restore_leaves_the_old_directory_unchanged() {
+    let mut cluster = start(&[1]);
+    put(&cluster, 5);
+    cluster.kill(1);
+    let old = cluster.data(1);
+    let contents = || {
+        let mut names = super::mishaps::files(&cluster, 1, "");
+        names.sort();
+        let modified = |path: &std::path::Path| fs::metadata(path).and_then(|data| data.modified()).expect("a time");
+        let file = |name: &String| (modified(&old.join(name)), fs::read(old.join(name)).expect("a file"));
+        (modified(&old), names.iter().map(file).collect::<Vec<_>>(), names)
+    };
+    let before = contents();
+    let (is_done, text) = restore(&old, 1, &cluster.directory.join("new"));
+    assert!(is_done && text.contains(" 5 keys"), "{text}");
+    assert!(contents() == before, "the directory has changed; it had {:?}", before.2);
+}
+
+#[test]
+#[ignore = "takes several seconds: a new cluster waits for its paused server"]
+fn a_new_cluster_and_a_paused_server_of_the_old_one_refuse_each_other_and_go_on() {
+    let mut cluster = start(&[1, 2, 3]);
+    put(&cluster, 20);
+    cluster.all_apply_the_same(&[1, 2, 3]);
+    let old = identity(&cluster, 3);
+    cluster.pause(3);
+    for id in [1, 2] {
+        cluster.kill(id);
+        fs::remove_dir_all(cluster.data(id)).expect("its files");
+    }
+    cluster.start_servers(&[1, 2]);
+    let mut client = Client::new(cluster.addresses()[..2].to_vec(), 1, Patience::default());
+    client.command("put", &[b"new", b"1"]).expect("a write");
+    until_equal(&cluster, &[1, 2]);
+    cluster.resume(3);
+    let is_refused = |id| cluster.log(id).contains("it refuses this server");
+    assert!(is_within(SOON, || [1, 2, 3].into_iter().all(is_refused)), "{}", cluster.all_logs());
+
+    // A server that gives up does so after two election timeouts.
+    let has_ended = || [1, 2, 3].into_iter().any(|id| cluster.has_ended(id).is_some());
+    assert!(!is_within(3 * Timing::USUAL.longest_election(), has_ended), "{}", cluster.all_logs());
+    assert_eq!(client.raw(&[b"KEYS", b"*"]).as_deref(), Ok("new"));
+    until("the old server keeps its cluster and its keys", || {
+        identity(&cluster, 3) == old && cluster.status(3).is_some_and(|status| status["keys"] == 20)
+    });
     cluster.stop_all();
 }

@@ -4,8 +4,11 @@ use std::io::{BufRead, BufReader, Write};
 use std::net::TcpStream;
 use std::path::Path;
 use std::process::{Command, Stdio};
+use std::time::{Duration, Instant};
 
-use super::cluster::{Cluster, Timing, until};
+use kvstore::client::Patience;
+
+use super::cluster::{Cluster, SOON, Timing, is_within, until};
 use super::ports::Ports;
 use super::recovery::{last_words, start};
 use super::redis::follower_and_leader;
@@ -28,6 +31,33 @@ fn a_local_cluster_serves_clients_and_leaves_nothing_behind() {
     assert!(!again.status.success() && String::from_utf8_lossy(&again.stderr).contains("choose another --port"));
     let (_, folder) = lines.iter().find_map(|line| line.split_once(" are in ")).expect("the folder");
     assert!(!Path::new(folder).exists() && TcpStream::connect(("127.0.0.1", port)).is_err());
+}
+
+#[test]
+#[ignore = "waits ten seconds"]
+fn a_local_cluster_restarts_a_killed_server_after_10_s() {
+    let port = Ports::free().clients;
+    let mut command = Command::new(env!("CARGO_BIN_EXE_kvstore"));
+    command.args(["local", "1", "--port", &port.to_string()]).stdout(Stdio::piped());
+    let mut local = command.spawn().expect("the program");
+    let mut lines = BufReader::new(local.stdout.take().expect("a pipe")).lines().map_while(Result::ok);
+    let table: Vec<String> = lines.by_ref().take_while(|line| !line.contains("is ready")).collect();
+    let row = table.iter().find(|line| line.contains(&format!(":{port}")));
+    let server = row.and_then(|row| row.split_whitespace().last()).expect("a process id");
+    let mut client = kvstore::client::Client::new(vec![format!("127.0.0.1:{port}")], 1, Patience::default());
+    let written = client.command("put", &[b"k", b"1"]);
+
+    let killed_at = Instant::now();
+    let is_killed = Command::new("kill").args(["-KILL", server]).status().expect("kill").success();
+    let is_up = || TcpStream::connect(("127.0.0.1", port)).is_ok();
+    let is_back = is_within(SOON, || !is_up()) && is_within(SOON, is_up);
+    let (downtime, read) = (killed_at.elapsed(), client.get(b"k"));
+    assert!(Command::new("kill").args(["-INT", &local.id().to_string()]).status().expect("kill").success());
+    let lines: Vec<String> = lines.collect();
+    assert!(local.wait().expect("a process").success());
+    assert!(is_killed && is_back && downtime >= Duration::from_secs(10), "{downtime:?}: {lines:?}");
+    assert!(lines[0].ends_with("starts again in 10 s."), "{lines:?}");
+    assert_eq!(read, Ok(Some(b"1".to_vec())), "{written:?}");
 }
 
 #[test]

@@ -23,6 +23,8 @@ mod profile;
 mod relay;
 mod replies;
 mod scripting;
+#[cfg(test)]
+mod tests;
 mod topology;
 
 use std::convert::Infallible;

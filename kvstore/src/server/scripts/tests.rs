@@ -299,3 +299,16 @@ fn the_cache_holds_at_most_16_mib() {
     scripts.iter().for_each(|script| cache.insert(script.clone()));
     assert!(cache.get(scripts[0].sha.as_bytes()).is_none() && cache.get(scripts[1].sha.as_bytes()).is_some());
 }
+
+#[test]
+fn a_script_makes_at_most_64_mib_of_new_data() {
+    let budget = Budget { time: SMALL.time, ..Budget::FULL };
+    // The writes have less than 8 MiB, and the gaps less than 64 MiB, so no other limit applies.
+    let text = |last_mib| {
+        format!(
+            "for i = 1, 15 do redis.call('setrange', i, 2^22 - 1, 'x') end redis.call('set', 'last', ('x'):rep({last_mib} * 2^20))"
+        )
+    };
+    assert_eq!(run_all(&mut draft_at(&mut after(""), 0), budget, &[&text(3)]), Ok(vec![Reply::Nil]));
+    assert_stopped(budget, "64 MiB of new data", &text(4));
+}
