@@ -50,4 +50,6 @@ pub enum Bug {
     LogWithoutSync,
     /// `install_snapshot` does not replace the values that the store already has.
     WrongInstall,
+    /// `save_vote` returns without a sync.
+    VoteWithoutSync,
 }

@@ -107,6 +107,10 @@ impl RaftLogStorage<TypeConfig> for FileLog {
     }
 
     async fn save_vote(&mut self, vote: &Vote<u64>) -> StorageResult<()> {
+        if self.bug == Some(Bug::VoteWithoutSync) {
+            self.write(Record::Vote(*vote));
+            return Ok(());
+        }
         self.write_and_sync(Record::Vote(*vote)).await
     }
 

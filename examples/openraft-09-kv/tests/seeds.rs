@@ -117,6 +117,11 @@ fn a_log_that_does_not_wait_for_its_sync_is_caught() {
 }
 
 #[test]
+fn a_vote_without_a_sync_is_caught() {
+    assert_caught_by("promises", Bug::VoteWithoutSync);
+}
+
+#[test]
 fn a_wrong_install_snapshot_is_caught() {
     assert_caught_by("same_state", Bug::WrongInstall);
 }

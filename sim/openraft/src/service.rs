@@ -58,7 +58,8 @@ pub trait Service: Sized + 'static {
     /// Starts the service on `node`, at the beginning of a run and again after each crash.
     ///
     /// Call [`Raft::new`](openraft::Raft::new) with the network, the log store and the state machine that `node` makes. Do not
-    /// call `Raft::initialize`: the log of each member starts with the entry that it would write.
+    /// call `Raft::initialize`: the log of each member starts with the entry that it would write. The node gets no
+    /// message until this has returned.
     ///
     /// # Errors
     /// Where the service cannot start. The run then fails.

@@ -6,7 +6,7 @@ use crate::base::{NodeId, Violation};
 use crate::subject::{AnyAdapter, AnyDisk, AnyNode, Claim, Disk, DiskState, LogEntry, Promise, TermAndVote};
 use crate::world::{Checked, Cluster, Observer};
 
-const NAME: &str = "promises";
+pub(super) const NAME: &str = "promises";
 
 pub(super) const ABOUT: &[About] = &[About {
     name: NAME,

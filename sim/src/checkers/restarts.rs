@@ -2,7 +2,8 @@
 //! does not show its log ([`Disk::log_entry`](crate::Disk::log_entry)).
 //!
 //! Only the protocol itself can read such a disk. So the checker starts a copy of each node from its disk, as after a
-//! crash at this moment, and reads the log of the copy.
+//! crash at this moment, and reads the log of the copy. In the same way, a node that [promises](super::promises) its vote must
+//! still know the term.
 
 use super::About;
 use super::durability::NAME;
@@ -11,7 +12,7 @@ use crate::base::{Aside, ignore_panic};
 use crate::base::{Choices, NodeId, NodeSet, PerNode, Violation};
 use crate::plan::Fault;
 use crate::subject::AnyNode;
-use crate::subject::{AnyAdapter, Role};
+use crate::subject::{AnyAdapter, Claim, Promise, Role};
 use crate::world::facts::Change;
 use crate::world::{Checked, Cluster, Observer};
 
@@ -31,11 +32,7 @@ impl Observer for Checker {
     fn stepped(&mut self, cluster: &Cluster, change: &Change) -> Checked {
         let Change { before, now, .. } = change;
         let is_claimed = change.moves_commit && (change.commits_first || now.role == Role::Leader);
-        let is_judged = is_claimed
-            && !cluster.is_searched
-            && !cluster.shows_disks(change.adapter)
-            && (cluster.plan.disk.loses || cluster.plan.faults.iter().any(|timed| loses_memory(&timed.fault)));
-        if !is_judged {
+        if !is_claimed || !applies(cluster, change.adapter) {
             return Ok(());
         }
         let latest = now.membership.unwrap_or(cluster.view.everyone);
@@ -69,6 +66,25 @@ impl Observer for Checker {
             format!("entry {index} is committed, and after a crash only {known} of {voters} voters would still have it")
         }))
     }
+
+    fn claimed(&mut self, cluster: &Cluster, node: NodeId, claim: Claim, adapter: &dyn AnyAdapter) -> Checked {
+        let Claim::Promises(Promise::Vote { term, candidate }) = claim else { return Ok(()) };
+        let copy = applies(cluster, adapter).then(|| Copy::of(cluster, adapter, node)).flatten();
+        // Without any log, the protocol may have no disk.
+        let Some(Copy { term: known, .. }) = copy.filter(|copy| copy.last_index > 0 && copy.term < term) else {
+            return Ok(());
+        };
+        Err(Violation::found(super::promises::NAME, move || {
+            format!("{node} gives {candidate} its vote in term {term}, and after a crash it would be in term {known}")
+        }))
+    }
+}
+
+/// True if nodes may restart, and only a copy of a node can read its disk.
+fn applies(cluster: &Cluster, adapter: &dyn AnyAdapter) -> bool {
+    !cluster.is_searched
+        && !cluster.shows_disks(adapter)
+        && (cluster.plan.disk.loses || cluster.plan.faults.iter().any(|timed| loses_memory(&timed.fault)))
 }
 
 /// True if a node that this fault strikes starts again from its disk.
@@ -84,6 +100,7 @@ fn loses_memory(fault: &Fault) -> bool {
 
 /// What a node would know if it had crashed just now.
 struct Copy {
+    term: u64,
     /// The last index of its log.
     last_index: u64,
     /// The last index up to which its log is the committed one.
@@ -111,6 +128,6 @@ impl Copy {
         {
             held += 1;
         }
-        Some(Self { last_index: shown.last_index, held })
+        Some(Self { term: shown.term_and_vote.term, last_index: shown.last_index, held })
     }
 }
