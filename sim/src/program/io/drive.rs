@@ -113,7 +113,7 @@ impl Disk for Drive {
         let Stored { current, earlier, .. } = &mut *self.0.borrow_mut();
         match &sync.pending {
             Some(pending) => {
-                earlier.iter_mut().chain([current]).for_each(|files| files.system.end_sync(pending.clone()))
+                earlier.iter_mut().chain([current]).for_each(|files| files.system.end_sync(pending.clone()));
             }
             None => drop(earlier.pop_front()),
         }

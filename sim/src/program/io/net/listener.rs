@@ -24,9 +24,11 @@ impl TcpListener {
     /// Listens on the first of these addresses that is free. Port 0 stands for any free port. Other nodes reach the listener only if
     /// the address is 0.0.0.0 or that of the node.
     pub async fn bind<A: ToSocketAddrs>(addr: A) -> io::Result<Self> {
-        addr.resolve()?
-            .into_iter()
-            .fold(Err(no_address()), |result, address| result.or_else(|_| Self::bind_to(address)))
+        let mut result = Err(no_address());
+        for address in addr.resolve()? {
+            result = result.or_else(|_| Self::bind_to(address));
+        }
+        result
     }
 
     fn bind_to(address: SocketAddr) -> io::Result<Self> {
