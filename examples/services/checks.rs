@@ -7,7 +7,7 @@ use sim::shrink::{Shrinking, shrink_seed};
 use sim::{Campaign, Scenario, Subject};
 
 fn number(variable: &str, default: u64) -> u64 {
-    env::var(variable).map_or(default, |text| text.parse().expect("a number"))
+    env::var_os(variable).map_or(default, |text| text.to_string_lossy().parse().expect("a number"))
 }
 
 /// The first seed that fails is not linearizable, and shrinks to at most 30 steps. `SHRUNK_SEEDS=10` tries the first ten.
