@@ -185,27 +185,31 @@ impl TryRng for Choice {
     }
 }
 
-/// A stream of a node that is made when it is first used. A stream has 300 bytes, and a search copies each state.
+/// A stream that is made when it is first used. A stream has 300 bytes, and a run never uses most of those that it could have.
 #[derive(Clone, Debug)]
 pub(crate) struct LazyChoice {
-    choices: Choices,
+    seed: u64,
     kind: Kind,
-    node: NodeId,
+    place: [u16; 3],
     stream: Option<Box<Choice>>,
 }
 
 impl LazyChoice {
     pub(crate) fn new(choices: Choices, kind: Kind, node: NodeId) -> Self {
-        Self { choices, kind, node, stream: None }
+        Self { seed: choices.seed, kind, place: [node.into(), 0, 0], stream: None }
+    }
+
+    pub(crate) fn of_link(choices: Choices, kind: Kind, from: NodeId, to: NodeId, message_kind: u8) -> Self {
+        Self { seed: choices.seed, kind, place: [from.into(), to.into(), message_kind.into()], stream: None }
     }
 
     #[inline]
     pub(crate) fn stream(&mut self) -> &mut Choice {
         #[cold]
-        fn make(choices: Choices, kind: Kind, node: NodeId) -> Box<Choice> {
-            Box::new(choices.of_node(kind, node))
+        fn make(seed: u64, kind: Kind, place: [u16; 3]) -> Box<Choice> {
+            Box::new(Choice::new(seed, kind, place))
         }
-        self.stream.get_or_insert_with(|| make(self.choices, self.kind, self.node))
+        self.stream.get_or_insert_with(|| make(self.seed, self.kind, self.place))
     }
 }
 

@@ -1,7 +1,7 @@
 //! The links between nodes: the latency of each message, whether it is lost, and which nodes are cut off from each
 //! other.
 
-use crate::base::{Choice, Choices, Kind, MAX_NODES, NodeId, NodeSet};
+use crate::base::{Choice, Choices, Kind, LazyChoice, MAX_NODES, NodeId, NodeSet};
 use crate::plan::{Fault, FaultClass, FaultCounts, LinkLatency, Network, split};
 
 /// The number of messages of each type on each link that count as the first ones.
@@ -36,10 +36,12 @@ pub(crate) struct Links {
 #[derive(Clone, Debug)]
 struct Link {
     latency: Choice,
-    loss: Choice,
-    duplication: Choice,
-    reordering: Choice,
-    stale: Choice,
+    /// False once the link has carried its [first](FIRST) messages.
+    is_new: bool,
+    loss: LazyChoice,
+    duplication: LazyChoice,
+    reordering: LazyChoice,
+    stale: LazyChoice,
 }
 
 /// When the copies of a message arrive, in nanoseconds from now. `None` for a copy that does not.
@@ -66,9 +68,10 @@ pub(crate) enum Passage {
 impl Link {
     #[cold]
     fn new(choices: Choices, from: NodeId, to: NodeId, message_kind: u8) -> Box<Self> {
-        let choice = |kind| choices.of_link(kind, from, to, message_kind);
+        let choice = |kind| LazyChoice::of_link(choices, kind, from, to, message_kind);
         Box::new(Self {
-            latency: choice(Kind::Latency),
+            latency: choices.of_link(Kind::Latency, from, to, message_kind),
+            is_new: true,
             loss: choice(Kind::Loss),
             duplication: choice(Kind::Duplication),
             reordering: choice(Kind::Reordering),
@@ -137,8 +140,8 @@ impl Links {
         let Some(link) = self.link_unless_lost(from, to, message_kind, network.loss_ppm, counts) else {
             return Arrivals::default();
         };
-        let is_early = first_ppm > 0 && link.latency.drawn() < FIRST;
-        let network = if is_early { network.at_first() } else { network };
+        link.is_new = link.is_new && first_ppm > 0 && link.latency.drawn() < FIRST;
+        let network = if link.is_new { network.at_first() } else { network };
         let Network { latency_ns, duplication_ppm, reordering_ppm, reordering_ns, stale_ppm, stale_ns, .. } = network;
         let mut travel_ns = |latencies: &mut Choice| match latency {
             None => latencies.within(latency_ns),
@@ -149,14 +152,14 @@ impl Links {
             }
         };
         let mut delay_ns = travel_ns(&mut link.latency);
-        let is_held_back = reordering_ppm > 0 && link.reordering.chance_ppm(reordering_ppm);
+        let is_held_back = reordering_ppm > 0 && link.reordering.stream().chance_ppm(reordering_ppm);
         if is_held_back {
-            delay_ns += link.reordering.within((0, reordering_ns));
+            delay_ns += link.reordering.stream().within((0, reordering_ns));
         }
-        let is_double = duplication_ppm > 0 && link.duplication.chance_ppm(duplication_ppm);
+        let is_double = duplication_ppm > 0 && link.duplication.stream().chance_ppm(duplication_ppm);
         let again_ns = is_double.then(|| travel_ns(&mut link.latency));
-        let is_stale = stale_ppm > 0 && link.stale.chance_ppm(stale_ppm);
-        let stale_ns = is_stale.then(|| delay_ns + link.stale.within((stale_ns / 8, stale_ns)));
+        let is_stale = stale_ppm > 0 && link.stale.stream().chance_ppm(stale_ppm);
+        let stale_ns = is_stale.then(|| delay_ns + link.stale.stream().within((stale_ns / 8, stale_ns)));
         counts[FaultClass::Reordering] += u64::from(is_held_back);
         counts[FaultClass::Duplication] += u64::from(is_double);
         Arrivals { first_ns: Some(delay_ns), again_ns, stale_ns }
@@ -175,7 +178,7 @@ impl Links {
         let place = (from.index() * self.nodes + to.index()) * self.message_kinds + usize::from(message_kind);
         let choices = self.choices;
         let link = self.links[place].get_or_insert_with(move || Link::new(choices, from, to, message_kind));
-        let is_lost = loss_ppm > 0 && link.loss.chance_ppm(loss_ppm);
+        let is_lost = loss_ppm > 0 && link.loss.stream().chance_ppm(loss_ppm);
         counts[FaultClass::Loss] += u64::from(is_lost);
         (!is_lost).then_some(link)
     }
