@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use raft_core::{Membership, NodeId};
+use raft_core::{Member, MemberRole, Membership, NodeId};
 
 /// Clocks that differ by no more than this agree.
 pub(super) const TOLERANCE_MS: i64 = 500;
@@ -57,6 +57,7 @@ impl Clocks {
     }
 
     /// Notes the offset of this server's clock. Returns whether it has jumped.
+    #[inline]
     pub(super) fn note_own(&mut self, now_ms: i64, own: i64) -> bool {
         let has_jumped = self.own.is_none_or(|(before, _)| (own - before).abs() > TOLERANCE_MS);
         if has_jumped {
@@ -89,13 +90,14 @@ impl Clocks {
         members: &Membership,
     ) -> Agreement {
         let anchor = *self.anchor.get_or_insert(own);
-        let others = members.members().iter().filter(|member| member.id != id && members.is_voter(member.id)).count();
+        let is_other_voter = |member: &&Member| member.id != id && !matches!(member.role, MemberRole::Learner { .. });
+        let others = members.members().iter().filter(is_other_voter).count();
         if others == 0 && members.is_voter(id) {
             return Agreement { offset: self.agree_alone(now_ms, own, anchor), latest: Some(own), is_alone: true };
         }
-        let of_own = (id, Reading { earliest: own, latest: own, at_ms: now_ms });
-        let all = self.fresh(now_ms).filter(|(id, _)| members.is_voter(*id)).chain([of_own]);
-        let mut readings: Vec<Reading> = all.map(|(_, reading)| reading).collect();
+        let mut readings = Vec::with_capacity(others + 1);
+        self.fresh(now_ms).filter(|(id, _)| members.is_voter(*id)).for_each(|(_, reading)| readings.push(reading));
+        readings.push(Reading { earliest: own, latest: own, at_ms: now_ms });
         let closest_to_log = |a: i64, b: i64| if (a - of_log).abs() <= (b - of_log).abs() { a } else { b };
         // This clock counts even if this server has no vote, so that no single other clock decides.
         let majority = others.max(1).div_ceil(2) + 1;

@@ -104,8 +104,8 @@ pub struct Replica<F, R> {
     written_at_snapshot: u64,
     /// `None` if the driver does not measure the disk.
     space: Option<Space>,
-    /// `None` if the wall clock is taken as it is.
-    timekeeping: Option<Timekeeping>,
+    /// `None` if the wall clock is taken as it is. Boxed, because every input takes it out and puts it back.
+    timekeeping: Option<Box<Timekeeping>>,
     echoes: Echoes,
     results: Results,
     /// The reads under way, by request id.
@@ -352,7 +352,7 @@ impl<F: Files, R: Rng> Replica<F, R> {
             _ => None,
         };
         let changed = write.log.as_ref().map(|log| log.first);
-        self.log_changed_from = [self.log_changed_from, installed, changed].into_iter().flatten().min();
+        self.log_changed_from = earlier(self.log_changed_from, earlier(installed, changed));
     }
 
     fn stop(&mut self, reason: String, outputs: &mut Vec<Output>) {
@@ -368,10 +368,8 @@ impl<F: Files, R: Rng> Replica<F, R> {
             Repeat::Done if self.is_stopped => self.raft.next_deadline(),
             Repeat::Done => {
                 let of_outbox = self.outbox.as_ref().and_then(Outbox::next_deadline);
-                [self.raft.next_deadline(), of_outbox, self.ticks.due, self.claims.next_deadline()]
-                    .into_iter()
-                    .flatten()
-                    .min()
+                let of_tasks = earlier(of_outbox, self.claims.next_deadline());
+                earlier(earlier(self.raft.next_deadline(), self.ticks.due), of_tasks)
             }
         }
     }
@@ -410,6 +408,14 @@ impl<F: Files, R: Rng> Replica<F, R> {
     /// Whether anything waits for the disk, or is under way to it.
     pub fn is_writing(&self) -> bool {
         !matches!(self.repeat, Repeat::Done) || self.writing.is_some() || !self.waiting.is_empty()
+    }
+}
+
+/// The lower of two values, or the only one.
+fn earlier<T: Ord>(a: Option<T>, b: Option<T>) -> Option<T> {
+    match (a, b) {
+        (Some(a), Some(b)) => Some(a.min(b)),
+        (a, b) => a.or(b),
     }
 }
 

@@ -142,10 +142,10 @@ impl<F: Files, R: Rng> Replica<F, R> {
 
     /// Whether a snapshot would free more than the room that is left.
     pub(super) fn needs_snapshot_for_room(&self) -> bool {
-        let Some(room) = self.room_bytes() else { return false };
         let state_bytes = self.machine.size_bytes();
         let on_disk = self.snapshot_state_bytes + self.log.written_bytes() - self.written_at_snapshot;
-        on_disk.saturating_sub(state_bytes) >= room.max(LEAST_FREED_BYTES + state_bytes / 16)
+        let freed = on_disk.saturating_sub(state_bytes);
+        freed >= LEAST_FREED_BYTES + state_bytes / 16 && self.room_bytes().is_some_and(|room| freed >= room)
     }
 
     /// Returns by how many bytes a task may grow the data.

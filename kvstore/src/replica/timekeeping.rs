@@ -31,15 +31,18 @@ pub(super) struct Timekeeping {
     corrected_ms: Option<i64>,
 }
 
+#[inline]
 pub(super) fn millis(time: Time) -> i64 {
     (time.0 / 1_000_000).cast_signed()
 }
 
 /// The offset of a clock that shows `wall_ms` now. The limit keeps sums from overflowing.
+#[inline]
 pub(super) fn offset(wall_ms: u64, now: Time) -> i64 {
     wall_ms.min(1 << 60).cast_signed() - millis(now)
 }
 
+#[inline]
 fn wall_ms(offset: i64, now: Time) -> u64 {
     (offset + millis(now)).max(0).cast_unsigned()
 }

@@ -72,7 +72,7 @@ impl<F: Files, R: Rng> Replica<F, R> {
 
     /// Sends the tasks that are due, and reports those that have ended. [`flush`](Self::flush) calls this.
     pub(super) fn flush_outbox(&mut self, outputs: &mut Vec<Output>) {
-        let Some(outbox) = &mut self.outbox else { return };
+        let Some(outbox) = self.outbox.as_mut().filter(|outbox| !outbox.is_idle()) else { return };
         for (id, completion) in outbox.flush(self.clock.now, &mut self.notices) {
             self.end(id, completion, outputs);
         }

@@ -89,6 +89,11 @@ impl Outbox {
         (self.unsent, self.sent_bytes, self.resend_at) = (self.first_of_term, 0, None);
     }
 
+    /// Whether [`flush`](Self::flush) has nothing to do.
+    pub(super) fn is_idle(&self) -> bool {
+        self.open.is_empty() && self.ended.is_empty() && self.resend_at.is_none()
+    }
+
     /// Gives up late tasks, and sends those that are due. Returns the requests that have ended.
     pub(super) fn flush(&mut self, now: Time, notices: &mut Vec<Notice>) -> Vec<(u64, Completion)> {
         if self.resend_at.is_some_and(|at| at <= now) {
