@@ -104,19 +104,27 @@ impl<'a> Reader<'a> {
         Ok(byte)
     }
 
+    /// Most integers have one byte. Only that case is inlined.
+    #[inline]
     pub(crate) fn integer(&mut self) -> Result<u64, Malformed> {
-        let mut value = 0;
-        for shift in (0..64).step_by(7) {
-            let byte = self.byte()?;
-            let group = u64::from(byte & 0x7F);
-            if shift == 63 && group > 1 || shift > 0 && byte == 0 {
-                return Err(Malformed::Integer);
-            }
-            value |= group << shift;
-            if byte & 0x80 == 0 {
-                return Ok(value);
+        let [byte @ ..0x80, rest @ ..] = self.0 else { return self.any_integer() };
+        self.0 = rest;
+        Ok(u64::from(*byte))
+    }
+
+    #[inline(never)]
+    fn any_integer(&mut self) -> Result<u64, Malformed> {
+        let (bytes, mut value) = (std::mem::take(&mut self.0), 0);
+        for place in 0..10 {
+            let byte = *bytes.get(place).ok_or(Malformed::CutShort)?;
+            value |= u64::from(byte & 0x7F) << (7 * place);
+            if byte < 0x80 {
+                self.0 = &bytes[place + 1..];
+                let is_malformed = place == 9 && byte > 1 || place > 0 && byte == 0;
+                return if is_malformed { Err(Malformed::Integer) } else { Ok(value) };
             }
         }
+        self.0 = &bytes[10..];
         Err(Malformed::Integer)
     }
 
@@ -164,7 +172,22 @@ impl<'a> Reader<'a> {
 
     /// A count, and then that many items.
     pub(crate) fn list<T>(&mut self, read: impl Fn(&mut Self) -> Result<T, Malformed>) -> Result<Vec<T>, Malformed> {
-        (0..self.count()?).map(|_| read(self)).collect()
+        let count = self.count()?;
+        self.items(count, read)
+    }
+
+    /// The items after a [`count`](Self::count).
+    pub(crate) fn items<T>(
+        &mut self,
+        count: usize,
+        read: impl Fn(&mut Self) -> Result<T, Malformed>,
+    ) -> Result<Vec<T>, Malformed> {
+        // A damaged count must not cause a large allocation.
+        let mut items = Vec::with_capacity(count.min(8));
+        for _ in 0..count {
+            items.push(read(self)?);
+        }
+        Ok(items)
     }
 
     /// All that follows.
@@ -199,6 +222,18 @@ mod tests {
         assert_eq!(Reader::new(&[0x80, 0x00]).integer(), Err(Malformed::Integer), "longer than needed");
         assert_eq!(Reader::new(&[0xFF; 10]).integer(), Err(Malformed::Integer), "more than 64 bits");
         assert_eq!(Reader::new(&[0x80]).integer(), Err(Malformed::CutShort));
+    }
+
+    /// `Command::digest` reads on after an error, and snapshots hold its result.
+    #[test]
+    fn a_malformed_integer_is_consumed_up_to_its_last_byte() {
+        let too_large = [[0xFF; 9].as_slice(), &[2, 7]].concat();
+        let too_long = [[0x80; 10].as_slice(), &[7]].concat();
+        for (bytes, rest) in [(&[0x80, 0, 7][..], &[7][..]), (&too_large, &[7]), (&too_long, &[7]), (&[0x80; 9], &[])] {
+            let mut reader = Reader::new(bytes);
+            assert!(reader.integer().is_err());
+            assert_eq!(reader.rest(), rest);
+        }
     }
 
     #[test]

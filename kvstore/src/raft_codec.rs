@@ -149,12 +149,12 @@ impl Coded for Entries<Bytes> {
     }
 
     fn decode(reader: &mut Reader<'_>) -> Result<Self, Malformed> {
-        let count = reader.count()?;
-        if count == 0 {
-            return Ok(Self::empty());
-        }
-        let entries = (0..count).map(|_| Entry::decode(reader)).collect::<Result<Vec<_>, _>>()?;
-        Ok(entries.into_iter().collect())
+        Ok(match reader.count()? {
+            0 => Self::empty(),
+            // The most frequent case needs no vector.
+            1 => Self::from_iter([Entry::decode(reader)?]),
+            count => Self::from_iter(reader.items(count, Entry::decode)?),
+        })
     }
 }
 
@@ -203,8 +203,7 @@ impl Coded for Membership {
     }
 
     fn decode(reader: &mut Reader<'_>) -> Result<Self, Malformed> {
-        let mut members = Vec::new();
-        for _ in 0..reader.count()? {
+        let members = reader.list(|reader| {
             let id = Coded::decode(reader)?;
             let role = match reader.integer()? {
                 0 => MemberRole::Voter,
@@ -215,8 +214,8 @@ impl Coded for Membership {
                 5 => MemberRole::Learner { is_promoted: true },
                 number => return Err(Malformed::Unknown { what: "role of a member", number }),
             };
-            members.push(Member { id, role });
-        }
+            Ok(Member { id, role })
+        })?;
         Self::try_from(members).map_err(|_| Malformed::Nonsense("a member is named twice"))
     }
 }
@@ -283,7 +282,8 @@ messages!(
 /// The bytes of a message between servers.
 #[must_use]
 pub fn encode_message(message: &Message<Bytes>) -> Vec<u8> {
-    let mut bytes = Vec::new();
+    // Enough for most messages.
+    let mut bytes = Vec::with_capacity(128);
     message.encode(&mut bytes);
     bytes
 }

@@ -127,10 +127,7 @@ impl Record {
     /// Where one is none.
     pub fn all_in(body: &[u8]) -> Result<Vec<Self>, Malformed> {
         let mut reader = Reader::new(body);
-        let mut records = Vec::new();
-        for _ in 0..reader.count()? {
-            records.push(Self::decode(&mut reader)?);
-        }
+        let records = reader.list(Self::decode)?;
         reader.end()?;
         Ok(records)
     }

@@ -37,7 +37,9 @@ pub(crate) struct Header {
 
 impl Header {
     pub(crate) fn encode(self) -> Vec<u8> {
-        let mut bytes = HEADER_TAG.to_le_bytes().to_vec();
+        // With room for a first batch of one sector.
+        let mut bytes = Vec::with_capacity(2 * SECTOR);
+        bytes.extend(HEADER_TAG.to_le_bytes());
         bytes.extend(MAGIC);
         for field in [self.segment, self.server, self.first_batch, self.previous, self.previous_end] {
             bytes.extend(field.to_le_bytes());
@@ -189,11 +191,14 @@ pub fn batch_in(data: &[u8]) -> Option<Vec<u8>> {
     if !tags(sectors).all(|found| found == tag(batch)) {
         return None;
     }
-    let mut body = Vec::with_capacity(sectors.len());
-    sectors.chunks(SECTOR).for_each(|sector| body.extend_from_slice(&sector[TAG..]));
-    body.drain(..BATCH_HEADER);
-    body.truncate(length);
+    let mut body = Vec::with_capacity(length);
+    for (place, sector) in sectors.chunks(SECTOR).enumerate() {
+        let content = &sector[if place == 0 { TAG + BATCH_HEADER } else { TAG }..];
+        body.extend_from_slice(&content[..content.len().min(length - body.len())]);
+    }
     let segment = (sum ^ checksum(&body)).rotate_right(32);
-    (look(segment, sectors, 0, batch) == Ok(BatchLookup::Batch { body: body.clone(), end: sectors.len() }))
-        .then_some(body)
+    match look(segment, sectors, 0, batch) {
+        Ok(BatchLookup::Batch { body: found, end }) if found == body && end == sectors.len() => Some(body),
+        _ => None,
+    }
 }
