@@ -9,7 +9,7 @@ use std::sync::Arc;
 use kvstore::registry::{ClusterId, DirectoryId, Identity, Objection, Registry, RunId};
 use kvstore::storage::{FileName, FileOperation, Recovered};
 use kvstore::{Bytes, StateMachine};
-use raft_core::Raft;
+use raft_core::{LogIndex, Raft};
 use sim::{Choice, NodeId, NodeSet, Setup};
 
 use crate::subjects::raft_core_subject::{Settings, core_id};
@@ -26,6 +26,8 @@ pub(super) struct Greetings {
     /// The registry has changed since it was last written.
     is_dirty: bool,
     batches: u64,
+    /// The index of the members that the registry was given last.
+    members_index: Option<LogIndex>,
     /// The registry that the disk is writing.
     writing: Option<Arc<[u8]>>,
     /// What the server says of itself: whether it has data, and its durable registry. Empty until this start is durable.
@@ -41,7 +43,7 @@ fn identity(registry: &Registry, has_data: bool) -> Identity {
 }
 
 fn read(server: u64, json: &[u8]) -> Result<Registry, String> {
-    Registry::from_json(server, &String::from_utf8_lossy(json))
+    Registry::from_json(server, str::from_utf8(json).map_err(|error| error.to_string())?)
 }
 
 impl Greetings {
@@ -74,6 +76,7 @@ impl Greetings {
             has_data,
             is_dirty: true,
             batches: 0,
+            members_index: None,
             writing: None,
             greeting,
             greeted,
@@ -87,9 +90,10 @@ impl Greetings {
             self.is_dirty |= self.registry.set_cluster(cluster);
         }
         self.is_dirty |= machine.has_transactions() && self.registry.set_has_transactions();
-        if raft.membership_index() <= raft.last_applied() {
+        let index = raft.membership_index();
+        if index <= raft.last_applied() && self.members_index.replace(index) != Some(index) {
             let members = raft.membership().members().iter().map(|member| member.id.0).collect();
-            self.is_dirty |= self.registry.follow_members(raft.membership_index().0, members);
+            self.is_dirty |= self.registry.follow_members(index.0, members);
         }
     }
 

@@ -56,6 +56,10 @@ impl SessionAudit {
     /// If a session has ended too early, is open for too long, or would carry out a command again.
     pub(super) fn follow(&mut self, log: &Log<Bytes>, applied: u64, machine: &StateMachine) -> Result<(), String> {
         let followed = self.followed.replace(applied);
+        // Most steps apply nothing.
+        if followed == Some(applied) && self.open == machine.open_sessions() {
+            return Ok(());
+        }
         let entries: Vec<_> =
             (followed.unwrap_or(applied) + 1..=applied).filter_map(|index| read(log, index)).collect();
         if followed.is_none() || self.moves_time(entries.iter().map(|(_, time_ms, _)| *time_ms)) {
@@ -86,7 +90,9 @@ impl SessionAudit {
         if std::mem::replace(&mut self.open, machine.open_sessions()) == self.open {
             return Ok(());
         }
-        match self.sessions.iter().find(|(id, _)| !is_open(machine, **id, self.log_time_ms)) {
+        // All probes have the same time, and each renews only its own session. So they can share one copy.
+        let mut copy = machine.clone();
+        match self.sessions.iter().find(|(id, _)| !probe(&mut copy, **id, self.log_time_ms)) {
             Some((id, session)) => Err(session.in_words(*id, "has ended", self.log_time_ms)),
             None => Ok(()),
         }
@@ -146,8 +152,9 @@ impl Session {
         let key = Bytes::from("written by a retry");
         for stamp in self.recent.into_iter().flatten() {
             let write = Operation::Insert { key: key.clone(), value: Bytes::new() };
-            let (_, after) = try_on_copy(machine, stamp, machine.now_ms(), write);
-            if after.get(&key).is_some() {
+            let mut copy = machine.clone();
+            apply(&mut copy, stamp, machine.now_ms(), write);
+            if copy.get(&key).is_some() {
                 return Err(format!("session {} would carry out command {} again", stamp.session, stamp.sequence));
             }
         }
@@ -174,13 +181,16 @@ fn read(log: &Log<Bytes>, index: u64) -> Option<(u64, u64, Option<Command>)> {
 
 /// Whether `machine` would accept a command in `session` at `time_ms`.
 fn is_open(machine: &StateMachine, session: u64, time_ms: u64) -> bool {
-    let stamp = Stamp { session, sequence: u64::MAX, unanswered_from: 1 };
-    try_on_copy(machine, stamp, time_ms, Operation::View { key: Bytes::new() }).0 != Answer::SessionExpired
+    probe(&mut machine.clone(), session, time_ms)
 }
 
-/// Applies a command to a copy of `machine`. Returns the answer and the copy.
-fn try_on_copy(machine: &StateMachine, stamp: Stamp, time_ms: u64, operation: Operation) -> (Answer, StateMachine) {
+/// Like [`is_open`], but applies the command to `copy`.
+fn probe(copy: &mut StateMachine, session: u64, time_ms: u64) -> bool {
+    let stamp = Stamp { session, sequence: u64::MAX, unanswered_from: 1 };
+    apply(copy, stamp, time_ms, Operation::View { key: Bytes::new() }) != Answer::SessionExpired
+}
+
+fn apply(copy: &mut StateMachine, stamp: Stamp, time_ms: u64, operation: Operation) -> Answer {
     let command = Command { stamp: Some(stamp), time_ms, ..Command::new(operation) };
-    let mut copy = machine.clone();
-    (copy.apply(u64::MAX, Some(&command.encode())), copy)
+    copy.apply(u64::MAX, Some(&command.encode()))
 }

@@ -59,7 +59,7 @@ impl TimeAudit {
     /// If the server has followed a single wrong clock, or its keys would not expire on time.
     pub(super) fn follow(&mut self, at: &Moment<'_>) -> Result<(), String> {
         let members = at.raft.membership();
-        let is_alone = members.voters().count() == 1;
+        let is_alone = members.voters().take(2).count() == 1;
         self.is_excused |= at.machine.now_ms() > at.right_ms + HOUR_MS || is_alone && at.was_wrong_at_start;
         // The only voter returns to a time that the log has had before its last correction. No key expires by that.
         let was_alone = std::mem::replace(&mut self.was_alone, is_alone) || is_alone;
