@@ -75,10 +75,9 @@ fn forms(name: &str) -> Option<&'static [&'static str]> {
 }
 
 fn draw_command(name: &str, choice: &mut Choice) -> String {
-    let mut words = vec![name.to_uppercase()];
+    let mut command = name.to_ascii_uppercase();
     for part in choice.pick(forms(name).unwrap_or(&["-"])).split(' ') {
         let ages = choice.within((1, 4)).cast_signed();
-        let (seconds, ms) = ((ages * AGE_MS / 1_000).to_string(), (ages * AGE_MS).to_string());
         let word = match *choice.pick(&part.split('|').collect::<Vec<_>>()) {
             "-" => continue,
             "k" => *choice.pick(&["x", "x", "y", "z"]),
@@ -89,13 +88,13 @@ fn draw_command(name: &str, choice: &mut Choice) -> String {
             "p" => choice.pick(&PATTERNS).0,
             "s" | "m" if choice.below(4) == 0 => *choice.pick(&["0", "-1", "abc"]),
             "s" if choice.below(8) == 0 => MOST,
-            "s" => &seconds,
-            "m" => &ms,
+            "s" => &(ages * AGE_MS / 1_000).to_string(),
+            "m" => &(ages * AGE_MS).to_string(),
             word => word,
         };
-        words.push(word.to_owned());
+        command.extend([" ", word]);
     }
-    words.join(" ")
+    command
 }
 
 pub(super) fn draw(choice: &mut Choice) -> String {

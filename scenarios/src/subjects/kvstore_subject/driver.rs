@@ -103,11 +103,11 @@ impl Kvstore {
         Some(ReplicaInput::Receive { from: core_id(from), message })
     }
 
-    fn send(&mut self, to: raft_core::NodeId, message: &[u8], out: &mut impl Outputs<Self>) {
+    fn send(&mut self, to: raft_core::NodeId, message: Vec<u8>, out: &mut impl Outputs<Self>) {
         let report = self.is_upgraded.then(|| self.replica.report_for(self.clock, to));
         let report = report.as_deref().unwrap_or_default();
         let greeting = self.greetings.as_mut().map_or(&[][..], |greetings| greetings.for_peer(sim_id(to)));
-        out.send(sim_id(to), Envelope { message, greeting, report, is_clock_wrong: self.is_clock_wrong }.seal());
+        out.send(sim_id(to), Envelope::seal(message, greeting, report, self.is_clock_wrong));
     }
 
     /// Submits a client's request as a task, or returns it as an input.
@@ -162,10 +162,12 @@ impl Kvstore {
     /// Flushes the replica and carries out what it asks for, until no script goes on any more.
     pub(super) fn flush(&mut self, clock: Clock, out: &mut impl Outputs<Self>) {
         loop {
-            let mut outputs = std::mem::take(&mut self.outputs);
-            self.replica.flush(clock, &mut outputs);
-            outputs.drain(..).for_each(|output| self.carry_out(output, out));
-            self.outputs = outputs;
+            self.replica.flush(clock, &mut self.outputs);
+            if !self.outputs.is_empty() {
+                let mut outputs = std::mem::take(&mut self.outputs);
+                outputs.drain(..).for_each(|output| self.carry_out(output, out));
+                self.outputs = outputs;
+            }
             let notices = self.replica.take_notices();
             if notices.is_empty() {
                 return;
@@ -174,7 +176,7 @@ impl Kvstore {
                 match notice {
                     Notice::Send { to, message } => {
                         out.exercised(Feature::Forwarded as u8);
-                        self.send(to, &[&[FORWARDED], &*message].concat(), out);
+                        self.send(to, [&[FORWARDED], &*message].concat(), out);
                     }
                     Notice::Replied { id, replies } => {
                         let next = self.scripts.go_on(id, replies);
@@ -236,7 +238,7 @@ impl Kvstore {
     /// Carries out an output of the replica.
     fn carry_out(&mut self, output: Output, out: &mut impl Outputs<Self>) {
         match output {
-            Output::Send { to, message } => self.send(to, &encode_message(&message), out),
+            Output::Send { to, message } => self.send(to, encode_message(&message), out),
             Output::Write(batch) => self.write(batch, out),
             Output::StoreSnapshot { .. } if sim::buggify("snapshot does not fit") => {
                 self.free_space.fill(self.clock.now.0);

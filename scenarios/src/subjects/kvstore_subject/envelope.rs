@@ -15,11 +15,13 @@ pub(super) struct Envelope<'a> {
 }
 
 impl<'a> Envelope<'a> {
-    /// The message comes first, since its first byte is its kind.
-    pub(super) fn seal(&self) -> Arc<[u8]> {
-        let [a, b, c, _] = (self.greeting.len() as u32).to_le_bytes();
-        let lengths = [a, b, c, self.report.len() as u8, self.is_clock_wrong.into()];
-        [self.message, self.greeting, self.report, &lengths].concat().into()
+    /// The bytes of an envelope with these fields. The message comes first, since its first byte is its kind.
+    pub(super) fn seal(mut message: Vec<u8>, greeting: &[u8], report: &[u8], is_clock_wrong: bool) -> Arc<[u8]> {
+        let [a, b, c, _] = (greeting.len() as u32).to_le_bytes();
+        message.extend_from_slice(greeting);
+        message.extend_from_slice(report);
+        message.extend_from_slice(&[a, b, c, report.len() as u8, is_clock_wrong.into()]);
+        message.into()
     }
 
     /// Bytes that [`seal`](Self::seal) has not made count as a bare message.

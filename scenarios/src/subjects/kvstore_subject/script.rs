@@ -94,8 +94,8 @@ pub(super) fn argument(word: &str) -> Vec<u8> {
     }
 }
 
-fn submit(trace: u64, watches: Vec<Watch>, calls: &[Call]) -> Next {
-    Next::Submit(trace, Task::Transaction(Transaction::new(watches, calls.to_vec()).into()))
+fn submit(trace: u64, watches: Vec<Watch>, calls: Vec<Call>) -> Next {
+    Next::Submit(trace, Task::Transaction(Transaction::new(watches, calls).into()))
 }
 
 impl Scripts {
@@ -113,11 +113,11 @@ impl Scripts {
             }
             Ok(calls) if calls.len() > BEFORE_MULTI && calls[0].name() == "watch" => {
                 // The read may go through the log. The checkers must not take its entry for that of the request.
-                let next = submit(trace | 1 << 62, Vec::new(), &calls[..BEFORE_MULTI]);
+                let next = submit(trace | 1 << 62, Vec::new(), calls[..BEFORE_MULTI].to_vec());
                 self.0.insert(id, Stage::Watching { trace, calls });
                 next
             }
-            Ok(calls) => submit(trace, Vec::new(), &calls),
+            Ok(calls) => submit(trace, Vec::new(), calls),
         }
     }
 
@@ -132,7 +132,7 @@ impl Scripts {
             (Some(Stage::Watching { trace, calls }), Some(mut earlier)) => {
                 let watches = Watch::from_reply(&calls[0], &std::mem::replace(&mut earlier[0], Reply::OK));
                 self.0.insert(id, Stage::Executing { earlier });
-                return submit(trace, watches.unwrap_or_default(), &calls[BEFORE_MULTI..]);
+                return submit(trace, watches.unwrap_or_default(), calls[BEFORE_MULTI..].to_vec());
             }
             (Some(Stage::Executing { earlier }), Some(replies)) => [earlier, replies].concat(),
             (None, Some(replies)) => replies,
