@@ -112,11 +112,18 @@ impl AnyWorld {
 
     /// Makes the whole run, which has not begun.
     pub(crate) fn finished(mut self) -> Self {
-        self.with_nodes(|world, adapter| {
-            world.catching_panics_unsettled(&mut |world| world.0.run(adapter));
-            world.settle(Some(adapter));
-        });
+        self.with_nodes(|world, adapter| world.finish_for_good(adapter, &mut |world, adapter| world.0.run(adapter)));
         self
+    }
+
+    /// Lets `run` make the rest of the run. The nodes may be gone afterwards, so a long run is not made again to measure them.
+    pub(crate) fn finish_for_good(
+        &mut self,
+        adapter: &mut dyn AnyAdapter,
+        run: &mut dyn FnMut(&mut Self, &mut dyn AnyAdapter),
+    ) {
+        self.catching_panics_unsettled(&mut |world| run(world, adapter));
+        self.settle(Some(adapter));
     }
 
     /// Runs to the end. If a node panics, the run ends with a failure.

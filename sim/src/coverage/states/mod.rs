@@ -53,12 +53,12 @@ pub(crate) fn visits_of_seed(scenario: &AnyScenario, seed: u64) -> Result<(RunRe
     Ok((scenario.check_repeatable(report)?, visits))
 }
 
-/// Runs `world` to its end. Returns its report, and the distinct states from here on.
+/// Runs `world` to its end, after which its nodes may be gone. Returns its report, and the distinct states from here on.
 pub(crate) fn finish(world: &mut AnyWorld, adapter: &mut dyn AnyAdapter, seed: u64) -> (RunReport, Vec<Visit>) {
     let mut visits: Vec<Visit> = Vec::new();
     // A bit for each hash of a visited state. It spares most searches in `visits`.
     let mut hashes = [0_u64; 64];
-    world.catching_panics(&mut |world| {
+    world.finish_for_good(adapter, &mut |world, adapter| {
         while let Some(state) = world.run_to_next_state(adapter) {
             let hash = state.0.wrapping_mul(0x9E37_79B1) as usize >> 20;
             let (word, bit) = (&mut hashes[hash / 64], 1 << (hash % 64));
