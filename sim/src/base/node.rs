@@ -136,6 +136,16 @@ impl NodeSet {
         Self(self.0 & !other.0)
     }
 
+    /// The nodes of the set, in order.
+    #[inline]
+    pub(crate) fn iter(mut self) -> impl Iterator<Item = NodeId> {
+        std::iter::from_fn(move || {
+            let lowest = std::num::NonZero::new(self.0)?.trailing_zeros();
+            self.0 &= self.0 - 1;
+            Some(NodeId(lowest as u8))
+        })
+    }
+
     /// The number of nodes in the set.
     #[must_use]
     pub fn len(self) -> usize {

@@ -4,7 +4,7 @@
 //! writes) are a few milliseconds ahead. For them, the next event is found by scanning a bitmap, without comparing
 //! keys. The order is still exact: by time, then by insertion.
 
-use std::cmp::Reverse;
+use std::cmp::Ordering;
 use std::collections::BinaryHeap;
 
 /// log2 of the width of a bucket in nanoseconds: 524 µs. Wide enough that the calendar stays in the nearest cache, and
@@ -29,7 +29,7 @@ pub struct Queue<T> {
     /// The bucket of the last event that was taken out. The calendar covers `BUCKETS` buckets from here on.
     base: u64,
     near: usize,
-    far: BinaryHeap<Reverse<(u64, u64, u32)>>,
+    far: BinaryHeap<Far>,
     /// The earliest time in the heap. `u64::MAX` if it is empty.
     far_ns: u64,
     /// The number of events that were ever put into the heap. It orders events with equal times, which the heap itself
@@ -42,6 +42,30 @@ struct Slot<T> {
     at_ns: u64,
     next: u32,
     item: Option<T>,
+}
+
+/// An event beyond the calendar. The earliest one is the greatest.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+struct Far {
+    at_ns: u64,
+    number: u64,
+    slot: u32,
+}
+
+impl Ord for Far {
+    #[inline]
+    fn cmp(&self, other: &Self) -> Ordering {
+        // One wide number is compared without a branch.
+        let key = |far: &Self| u128::from(far.at_ns) << 64 | u128::from(far.number);
+        key(other).cmp(&key(self))
+    }
+}
+
+impl PartialOrd for Far {
+    #[inline]
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
 }
 
 impl<T> Default for Queue<T> {
@@ -101,7 +125,7 @@ impl<T> Queue<T> {
     #[inline(never)]
     fn push_far(&mut self, at_ns: u64, slot: u32) {
         self.pushed_far += 1;
-        self.far.push(Reverse((at_ns, self.pushed_far, slot)));
+        self.far.push(Far { at_ns, number: self.pushed_far, slot });
         self.far_ns = self.far_ns.min(at_ns);
     }
 
@@ -168,7 +192,7 @@ impl<T> Queue<T> {
     #[cold]
     fn move_in(&mut self) {
         self.far_ns = u64::MAX;
-        while let Some(Reverse((at_ns, _, slot))) = self.far.peek().copied() {
+        while let Some(Far { at_ns, slot, .. }) = self.far.peek().copied() {
             let bucket = at_ns >> BUCKET_BITS;
             if bucket >= self.base + BUCKETS {
                 self.far_ns = at_ns;

@@ -126,9 +126,9 @@ impl<O: Observer> Simulator<O> {
     /// The node that leads the latest term, as far as the running nodes know. Operators ask this node. `None` if no
     /// node leads. A node that is down, paused, or in the middle of a step does not count.
     pub(crate) fn current_leader(&self) -> Option<NodeId> {
-        NodeId::all(self.cluster.plan.nodes)
+        self.cluster
+            .members(self.cluster.running.difference(self.paused))
             .filter(|node| self.cluster.seen(*node).role == Role::Leader)
-            .filter(|node| self.cluster.running.contains(*node) && !self.paused.contains(*node))
             .max_by_key(|node| self.cluster.seen(*node).term_and_vote.term)
     }
 

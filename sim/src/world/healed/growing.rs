@@ -103,7 +103,8 @@ impl<O: Observer> Simulator<O> {
 
     /// Called after each event. The busy client stops once the newcomer votes.
     pub(super) fn check_newcomer(&mut self) {
-        let (Some(newcomer), Some(leader)) = (self.newcomer(), self.current_leader()) else { return };
+        let Some(newcomer) = self.newcomer() else { return };
+        let Some(leader) = self.current_leader() else { return };
         let now_ns = self.cluster.now_ns;
         let last = |node| self.cluster.seen(node).last_index;
         let next = if !self.cluster.membership_of(leader).learners.contains(newcomer.node) {

@@ -25,11 +25,13 @@ impl<O: Observer> Simulator<O> {
         self.update_healed_set(adapter)?;
         self.check_transfer();
         self.check_newcomer();
-        let Some(HealedPhase { healed, settled_under, write_index, load, .. }) = self.healed_phase else {
+        let Some(HealedPhase { healed, settled_under, write_index, load, newcomer, .. }) = self.healed_phase else {
             return Ok(());
         };
+        // `find_unsettled` would say the same, but it builds a text.
+        let may_settle = write_index.is_some() && load.is_none() && newcomer.is_none();
         match settled_under {
-            None if write_index.is_some() && load.is_none() && self.find_unsettled().is_none() => self.settle(adapter),
+            None if may_settle && self.find_unsettled().is_none() => self.settle(adapter),
             Some(before) if !self.is_led_by(healed, before) => self.leader_changed(healed, before),
             _ => {}
         }

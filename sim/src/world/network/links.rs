@@ -122,7 +122,20 @@ impl Links {
         if !self.is_plain {
             return self.route_with_faults(from, to, message_kind, counts);
         }
-        let Network { latency_ns, loss_ppm, .. } = self.network;
+        self.route_plainly(from, to, message_kind, self.network.loss_ppm, counts)
+    }
+
+    /// Like `route`, on a link that can only lose a message.
+    #[inline(always)]
+    fn route_plainly(
+        &mut self,
+        from: NodeId,
+        to: NodeId,
+        message_kind: u8,
+        loss_ppm: u32,
+        counts: &mut FaultCounts,
+    ) -> Arrivals {
+        let latency_ns = self.network.latency_ns;
         let link = self.link_unless_lost(from, to, message_kind, loss_ppm, counts);
         Arrivals { first_ns: link.map(|link| link.latency.within(latency_ns)), ..Arrivals::default() }
     }
@@ -134,13 +147,15 @@ impl Links {
             return Arrivals { first_ns: Some(0), ..Arrivals::default() };
         }
         let is_calm = self.calm.contains(from) && self.calm.contains(to);
-        let network = if is_calm { self.network.calm() } else { self.network };
-        let latency = if is_calm { None } else { self.latencies.get(from.index() * self.nodes + to.index()).copied() };
-        let first_ppm = network.first_ppm;
+        if is_calm {
+            return self.route_plainly(from, to, message_kind, 0, counts);
+        }
+        let network = self.network;
+        let latency = self.latencies.get(from.index() * self.nodes + to.index()).copied();
         let Some(link) = self.link_unless_lost(from, to, message_kind, network.loss_ppm, counts) else {
             return Arrivals::default();
         };
-        link.is_new = link.is_new && first_ppm > 0 && link.latency.drawn() < FIRST;
+        link.is_new = link.is_new && network.first_ppm > 0 && link.latency.drawn() < FIRST;
         let network = if link.is_new { network.at_first() } else { network };
         let Network { latency_ns, duplication_ppm, reordering_ppm, reordering_ns, stale_ppm, stale_ns, .. } = network;
         let mut travel_ns = |latencies: &mut Choice| match latency {

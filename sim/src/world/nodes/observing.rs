@@ -39,7 +39,7 @@ impl<O: Observer> Simulator<O> {
         shown: &Shown,
         is_new_alarm: bool,
     ) -> Checked {
-        let is_watched = self.trace.is_recording() || self.ambushes.watch_leaders();
+        let is_watched = self.trace.is_recording() || shown.changed.is_some() && self.ambushes.watch_leaders();
         let result = match is_watched {
             true => self.observe_watched(adapter, node, subject, shown, is_new_alarm),
             false => self.observe_subject(adapter, node, subject, shown),

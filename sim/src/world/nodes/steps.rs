@@ -49,14 +49,15 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// Checks the subject's own invariant with the `visible` nodes, if it has one.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn check_invariant(&mut self, adapter: &dyn AnyAdapter, visible: NodeSet) -> Checked {
-        if self.cluster.subject.has_invariant {
-            let _outside = OutsideNodes::begin();
-            self.observer.invariant_due(&|| adapter.invariant(visible))
-        } else {
-            Ok(())
-        }
+        if self.cluster.subject.has_invariant { self.call_invariant(adapter, visible) } else { Ok(()) }
+    }
+
+    #[inline(never)]
+    fn call_invariant(&mut self, adapter: &dyn AnyAdapter, visible: NodeSet) -> Checked {
+        let _outside = OutsideNodes::begin();
+        self.observer.invariant_due(&|| adapter.invariant(visible))
     }
 
     /// Steps a node with a client's request that has arrived.

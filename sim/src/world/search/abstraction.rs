@@ -78,16 +78,15 @@ impl<O: Observer> Simulator<O> {
 
     /// The state between two events.
     pub(crate) fn abstract_state(&self, adapter: &dyn AnyAdapter) -> State {
-        let (mut facts, mut up, now_ns) = (0, NodeSet::default(), self.cluster.now_ns);
+        let (mut facts, up, now_ns) = (0, self.cluster.running, self.cluster.now_ns);
         let nodes = self.cluster.plan.nodes;
-        for node in NodeId::all(nodes).filter(|node| self.cluster.running.contains(*node)) {
+        for node in self.cluster.members(up) {
             let host = &self.hosts[node];
             let is_slow = host.stalled_until_ns > now_ns || host.slow.is_some_and(|(_, until_ns)| until_ns > now_ns);
             facts |= Fact::WriteUnderWay.when(!host.writes.is_empty())
                 | Fact::OperationUnderWay.when(host.operations > 0)
                 | Fact::DiskFault.when(is_slow || host.failing.is_some() || host.disk_before_lie.is_some())
                 | Fact::LinkClosed.when(!self.links.closed_from(node).is_empty());
-            up = up.with(node);
         }
         facts |= Fact::Stopped.when(up.difference(self.paused) != NodeSet::all(nodes));
         State(
@@ -145,10 +144,8 @@ impl<O: Observer> Simulator<O> {
         let progress = |node| {
             (cluster.view.last_position(node), cluster.seen(node).commit_index, cluster.seen(node).snapshot_index)
         };
-        let order = |one: &NodeId, other: &NodeId| {
-            office(*one).cmp(&office(*other)).then_with(|| progress(*one).cmp(&progress(*other)))
-        };
-        cluster.members(up).max_by(order)
+        let highest = cluster.members(up).map(office).max()?;
+        cluster.members(up).filter(|node| office(*node) == highest).max_by_key(|node| progress(*node))
     }
 
     /// For a protocol that is no Raft, a hash takes the bits of roles, logs and configurations. It covers the kinds of

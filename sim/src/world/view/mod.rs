@@ -82,7 +82,7 @@ impl Cluster {
 
     /// Those of `nodes` that the cluster has, in ascending order.
     pub(crate) fn members(&self, nodes: NodeSet) -> impl Iterator<Item = NodeId> + use<> {
-        NodeId::all(self.plan.nodes).filter(move |node| nodes.contains(*node))
+        nodes.intersection(NodeSet::all(self.plan.nodes)).iter()
     }
 
     /// The configuration that `node` uses.

@@ -216,7 +216,7 @@ impl FeatureTracker {
         if is_equal_but_lower { Cause::LowerPriority } else { Cause::Other }
     }
 
-    /// Whether the effect belongs to normal replication, as nearly all do, and so to no feature.
+    /// Whether the effect is one of the frequent ones that belong to no feature.
     #[inline]
     pub(super) fn is_common(&self, effect: &Effect<Command>) -> bool {
         match effect {
@@ -224,6 +224,7 @@ impl FeatureTracker {
             Effect::Send { message: Message::AppendEntriesReply(reply), .. } => {
                 !matches!(reply.outcome, AppendOutcome::Conflict { .. })
             }
+            Effect::Send { message: Message::PreVote(_) | Message::RequestVote(_), .. } => true,
             Effect::Persist(write) => write.snapshot.is_none(),
             Effect::Apply { .. } => true,
             Effect::ProposalOutcome { id, outcome: ProposalOutcome::Committed { .. } } => *id != OPERATION,

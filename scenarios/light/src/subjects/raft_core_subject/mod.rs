@@ -181,16 +181,18 @@ impl Subject for RaftCore {
             return;
         }
         // Not in the step that applied the last entry: the checkers must see an entry before compaction removes it.
-        if self.snapshot_every.is_some() && !matches!(input, Input::Written) {
-            self.take_snapshot_if_due(out);
+        if !matches!(input, Input::Written) && self.is_snapshot_due() && self.new_snapshot.is_none() {
+            self.take_snapshot(out);
         }
         // Most inputs are messages. The `Option` of `core_input` would make the compiler copy them field by field.
         if let Input::Receive { from, message } = input {
             self.step_core(Time(now_ns), CoreInput::Receive { from: core_id(from), message }, out);
             return;
         }
-        if matches!(input, Input::Written | Input::DeadlineReached) {
-            self.inputs.extend(self.habits.take_batch());
+        if matches!(input, Input::Written | Input::DeadlineReached)
+            && let Some(batch) = self.habits.take_batch()
+        {
+            self.inputs.push_back(batch);
         }
         if matches!(input, Input::DeadlineReached) {
             self.habits.hint(&self.raft, self.last_durable, &mut self.inputs);

@@ -72,21 +72,21 @@ pub(super) fn restore(snapshot: &Snapshot, bytes: &[u8]) -> Result<(Map, Applied
 }
 
 impl RaftCore {
-    fn is_snapshot_due(&self) -> bool {
-        let previous = self.raft.snapshot().map_or(0, |snapshot| snapshot.last.index.0);
-        self.snapshot_every.is_some_and(|every| self.raft.last_applied().0 >= previous + every)
+    /// Whether enough entries have been applied since the last snapshot.
+    #[inline]
+    pub(super) fn is_snapshot_due(&self) -> bool {
+        let previous = || self.raft.snapshot().map_or(0, |snapshot| snapshot.last.index.0);
+        self.snapshot_every.is_some_and(|every| self.raft.last_applied().0 >= previous() + every)
     }
 
-    /// Starts to write a snapshot, if enough entries have been applied since the last one.
+    /// Starts to write a snapshot.
     #[inline(never)]
-    pub(super) fn take_snapshot_if_due(&mut self, out: &mut impl Outputs<Self>) {
-        if self.new_snapshot.is_none() && self.is_snapshot_due() {
-            let last_index = self.raft.last_applied();
-            let taken = Arc::new(TakenSnapshot { last_index, bytes: encode(&self.map, self.applied) });
-            self.new_snapshot = Some(taken.clone());
-            self.write_before_snapshot = Some(self.last_asked);
-            out.write(Write::Snapshot(taken));
-        }
+    pub(super) fn take_snapshot(&mut self, out: &mut impl Outputs<Self>) {
+        let last_index = self.raft.last_applied();
+        let taken = Arc::new(TakenSnapshot { last_index, bytes: encode(&self.map, self.applied) });
+        self.new_snapshot = Some(taken.clone());
+        self.write_before_snapshot = Some(self.last_asked);
+        out.write(Write::Snapshot(taken));
     }
 
     /// A hash of the map, whenever a snapshot is due or has been installed. `None` at other times, which need no check:
