@@ -11,7 +11,7 @@ const BLOCK: usize = 256;
 /// When a `Vec` grows, it copies its items into an allocation of twice the size. The old allocation is too small to be
 /// reused. Over a run, this would waste as much memory as the logs need. Blocks never move, and the next run can reuse
 /// their memory.
-#[derive(Clone, Debug)]
+#[derive(Clone, PartialEq, Debug)]
 pub struct Blocks<T> {
     /// All blocks are full except the last one, and none is empty.
     blocks: Vec<Vec<T>>,

@@ -45,7 +45,7 @@ impl fmt::Debug for NodeId {
 ///
 /// Every event looks up several of these. The length is a power of two, so that an index can be masked instead of
 /// checked.
-#[derive(Clone, Hash, Debug, Default)]
+#[derive(Clone, PartialEq, Hash, Debug, Default)]
 pub(crate) struct PerNode<T>([T; PER_NODE]);
 
 const PER_NODE: usize = (MAX_NODES + 1).next_power_of_two();

@@ -18,7 +18,7 @@ pub(super) const ABOUT: &[About] = &[About {
 }];
 
 /// Remembers the requests of clients and the answers to them.
-#[derive(Clone, Hash, Debug, Default)]
+#[derive(Clone, PartialEq, Hash, Debug, Default)]
 pub struct Acknowledged {
     /// By client: its requests without an answer, in the order of their numbers.
     open: Vec<VecDeque<OpenRequest>>,
@@ -29,7 +29,7 @@ pub struct Acknowledged {
 }
 
 /// A request without an answer.
-#[derive(Clone, Copy, Hash, Debug)]
+#[derive(Clone, Copy, PartialEq, Hash, Debug)]
 struct OpenRequest {
     number: u32,
     /// The digest of the command.

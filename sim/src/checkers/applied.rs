@@ -28,7 +28,7 @@ pub fn durable(node: NodeId, index: u64, last_durable: u64) -> Result<(), Box<Vi
 }
 
 /// Remembers the digest that a state machine must have after each committed entry.
-#[derive(Clone, Hash, Debug, Default)]
+#[derive(Clone, PartialEq, Hash, Debug, Default)]
 pub struct Applied {
     /// The digest after the first entry, after the second one, and so on.
     after: Vec<AppliedDigest>,

@@ -19,7 +19,7 @@ pub(super) const ABOUT: &[About] =
     &[About { name: NAME, property: "a leader steps down if no quorum replies within its CheckQuorum timeout" }];
 
 /// Remembers when each node last heard from each other node.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, PartialEq, Debug, Default)]
 pub struct Contacts {
     /// By receiver and sender: when the last message arrived, in ns.
     heard_ns: [[u64; MAX_NODES]; MAX_NODES],
@@ -28,7 +28,7 @@ pub struct Contacts {
 }
 
 /// A term and a configuration in which a node leads.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, PartialEq, Debug)]
 struct Leadership {
     term: u64,
     /// The number of the configuration among all that the node has used. Equal configurations have different numbers if
@@ -94,7 +94,7 @@ impl Contacts {
 }
 
 /// The checker.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, PartialEq, Debug, Default)]
 pub(crate) struct Checker {
     /// `None` in runs in which no leader has to stop leading.
     contacts: Option<Box<Contacts>>,

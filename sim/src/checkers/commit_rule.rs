@@ -31,7 +31,7 @@ pub fn leader_committed(node: NodeId, term: u64, index: u64, entry_term: u64) ->
 }
 
 /// The checker. It remembers nothing.
-#[derive(Clone, Hash, Debug, Default)]
+#[derive(Clone, PartialEq, Hash, Debug, Default)]
 pub(crate) struct Checker;
 
 impl Observer for Checker {

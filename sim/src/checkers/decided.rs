@@ -23,7 +23,7 @@ pub(super) const ABOUT: &[About] = &[About {
 }];
 
 /// Remembers the sequence, and how much of it each node has shown.
-#[derive(Clone, Hash, Debug, Default)]
+#[derive(Clone, PartialEq, Hash, Debug, Default)]
 pub struct Decided {
     /// For each position: the digest of the command, and the node that was the first to decide it.
     sequence: Vec<(u64, NodeId)>,

@@ -22,7 +22,7 @@ pub(crate) const NAME: &str = "durability";
 pub(super) const ABOUT: &[About] = &[About { name: NAME, property: "committed entries stay durable on a quorum" }];
 
 /// Remembers how much of the committed log each disk has.
-#[derive(Clone, Hash, Debug, Default)]
+#[derive(Clone, PartialEq, Hash, Debug, Default)]
 pub struct Durability {
     /// By node: the last index up to which its disk has the committed log.
     held: PerNode<u64>,

@@ -34,7 +34,7 @@ pub fn elected(node: NodeId, term: u64, membership: Membership, voters: NodeSet)
 }
 
 /// Remembers all votes that were sent.
-#[derive(Clone, Hash, Debug, Default)]
+#[derive(Clone, PartialEq, Hash, Debug, Default)]
 pub(crate) struct Checker {
     /// By term and voter: the candidate that was sent the vote.
     sent: LiteMap<(u64, NodeId), NodeId>,

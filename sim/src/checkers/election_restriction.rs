@@ -66,7 +66,7 @@ fn judge(
 }
 
 /// The checker. The view has the vote request that the voter is handling.
-#[derive(Clone, Hash, Debug, Default)]
+#[derive(Clone, PartialEq, Hash, Debug, Default)]
 pub(crate) struct Checker;
 
 impl Observer for Checker {

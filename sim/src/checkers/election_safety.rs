@@ -26,7 +26,7 @@ pub(super) const ABOUT: &[About] =
     &[About { name: NAME, property: "a term has at most one leader, which has the durable votes of a quorum" }];
 
 /// Remembers the leader of every term, and every vote that was made durable.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, PartialEq, Debug, Default)]
 pub struct ElectionSafety {
     /// By term: its leader.
     leaders: BTreeMap<u64, NodeId>,

@@ -25,7 +25,7 @@ pub(super) const ABOUT: &[About] = &[About {
 }];
 
 /// Remembers since when each node has waited for its election timeout.
-#[derive(Clone, Debug)]
+#[derive(Clone, PartialEq, Debug)]
 pub struct ElectionTimeouts {
     timers: PerNode<Timer>,
     /// The role in which nodes ask for pre-votes. `None` until a node has shown it.
@@ -46,7 +46,7 @@ pub enum Since {
 }
 
 /// The election timeout of one node. All times are nanoseconds on the node's own clock.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, PartialEq, Debug)]
 struct Timer {
     /// The shortest and the longest election timeout. `None` if they are not known. Then nothing is judged.
     range_ns: Option<(u64, u64)>,
@@ -253,7 +253,7 @@ fn in_ms(ns: u64) -> String {
 }
 
 /// The checker. It judges nothing in runs in which clocks are set or stopped.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, PartialEq, Debug, Default)]
 pub(crate) struct Checker {
     timeouts: ElectionTimeouts,
     /// By node: the latest term whose leader has asked it to campaign.

@@ -47,7 +47,7 @@ pub fn asked(leader: NodeId, to: NodeId, last_index: u64, acknowledged: u64) -> 
 }
 
 /// The checker. It remembers nothing.
-#[derive(Clone, Hash, Debug, Default)]
+#[derive(Clone, PartialEq, Hash, Debug, Default)]
 pub(crate) struct Checker;
 
 impl Observer for Checker {

@@ -23,7 +23,7 @@ const ON_TIME_NS: u64 = 10_000;
 const TOLERANCE: u64 = 32;
 
 /// The checker. It judges nothing in runs in which clocks are set or stopped.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, PartialEq, Debug, Default)]
 pub(crate) struct Checker {
     /// The nodes that lead, and have a heartbeat interval.
     leading: NodeSet,
@@ -31,7 +31,7 @@ pub(crate) struct Checker {
     leaders: Option<Box<PerNode<Leader>>>,
 }
 
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, PartialEq, Debug, Default)]
 struct Leader {
     /// The other members of its configuration.
     members: NodeSet,

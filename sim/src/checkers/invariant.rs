@@ -11,7 +11,7 @@ pub(super) const ABOUT: &[About] =
     &[About { name: NAME, property: "the protocol's own invariant over all nodes and disks holds" }];
 
 /// The checker. It remembers nothing.
-#[derive(Clone, Hash, Debug, Default)]
+#[derive(Clone, PartialEq, Hash, Debug, Default)]
 pub(crate) struct Checker;
 
 impl Observer for Checker {

@@ -24,7 +24,7 @@ pub fn log_changed(node: NodeId, term: u64, last_before: u64, changed_from: u64)
 }
 
 /// The checker. It remembers nothing.
-#[derive(Clone, Hash, Debug, Default)]
+#[derive(Clone, PartialEq, Hash, Debug, Default)]
 pub(crate) struct Checker;
 
 impl Observer for Checker {

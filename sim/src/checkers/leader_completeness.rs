@@ -18,7 +18,7 @@ pub(super) const ABOUT: &[About] =
     &[About { name: NAME, property: "a leader's log contains every entry that was committed in earlier terms" }];
 
 /// Remembers what was committed in each term, and where the log of each leader ended at its election.
-#[derive(Clone, Hash, Debug, Default)]
+#[derive(Clone, PartialEq, Hash, Debug, Default)]
 pub struct LeaderCompleteness {
     /// By term: the last index that was committed in this term or in an earlier one.
     committed: BTreeMap<u64, u64>,

@@ -25,7 +25,7 @@ pub const LEADER_DUTIES: About = About {
 pub(super) const ABOUT: &[About] = &[LEADER_DUTIES];
 
 /// The checker.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, PartialEq, Debug, Default)]
 pub(crate) struct Checker {
     /// By node: the last term in which it has asked another one to campaign, or 0.
     handed_over_in: PerNode<u64>,

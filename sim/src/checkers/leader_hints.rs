@@ -24,7 +24,7 @@ pub fn named(node: NodeId, role: Role, leader: NodeId) -> Result<(), Box<Violati
 }
 
 /// The checker. It remembers nothing.
-#[derive(Clone, Hash, Debug, Default)]
+#[derive(Clone, PartialEq, Hash, Debug, Default)]
 pub(crate) struct Checker;
 
 impl Observer for Checker {

@@ -51,7 +51,7 @@ pub fn outlasts(leader: NodeId, voter: NodeId, vouchers: NodeSet) -> Result<(), 
 }
 
 /// The checker. It remembers nothing.
-#[derive(Clone, Hash, Debug, Default)]
+#[derive(Clone, PartialEq, Hash, Debug, Default)]
 pub(crate) struct Checker;
 
 impl Observer for Checker {

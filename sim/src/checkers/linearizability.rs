@@ -19,7 +19,7 @@ pub(super) const ABOUT: &[About] = &[
 ];
 
 /// Remembers what clients asked for and were told.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, PartialEq, Debug, Default)]
 pub(crate) struct Checker {
     pub(crate) history: History,
     pub(crate) of_model: ModelHistory,

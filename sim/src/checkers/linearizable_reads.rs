@@ -18,14 +18,14 @@ pub(super) const ABOUT: &[About] = &[About {
 }];
 
 /// Remembers the state of the cluster at the time when each read arrived.
-#[derive(Clone, Hash, Debug, Default)]
+#[derive(Clone, PartialEq, Hash, Debug, Default)]
 pub struct LinearizableReads {
     /// The reads without an answer, sorted by request. There are few at a time, so a list is faster than a tree.
     open: Vec<(RequestId, OpenRead)>,
 }
 
 /// The state of the cluster when a read arrived at a node.
-#[derive(Clone, Copy, Hash, Debug, Default)]
+#[derive(Clone, Copy, PartialEq, Hash, Debug, Default)]
 struct OpenRead {
     /// The number of committed entries.
     committed: u64,

@@ -92,7 +92,7 @@ pub fn present(node: NodeId, index: u64, last: u64, shown: Option<LogEntry>) -> 
 }
 
 /// The checker. The view of the cluster remembers every entry that a log has had.
-#[derive(Clone, Hash, Debug, Default)]
+#[derive(Clone, PartialEq, Hash, Debug, Default)]
 pub(crate) struct Checker;
 
 impl Observer for Checker {

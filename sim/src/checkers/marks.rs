@@ -10,7 +10,7 @@ use crate::world::{Appended, Checked, Cluster, LogChange, Observer, SnapshotChan
 pub(super) const ABOUT: &[About] = &[];
 
 /// How often each state was reached.
-#[derive(Clone, Hash, Debug, Default)]
+#[derive(Clone, PartialEq, Hash, Debug, Default)]
 pub(crate) struct Checker {
     pub(crate) counts: MarkCounts,
     /// Whether the step under way commits an entry of an earlier term.

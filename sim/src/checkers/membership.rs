@@ -255,7 +255,7 @@ pub fn keeps_one_half(before: Membership, after: Membership) -> bool {
 }
 
 /// The checker.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, PartialEq, Debug, Default)]
 pub(crate) struct Checker {
     /// By node: the number of [changes](Memberships::changes) up to which the node is known to use the last
     /// configuration in its log.

@@ -73,7 +73,7 @@ pub fn applied(node: NodeId, before: u64, now: u64) -> Result<(), Box<Violation>
 }
 
 /// The checker. It remembers nothing.
-#[derive(Clone, Hash, Debug, Default)]
+#[derive(Clone, PartialEq, Hash, Debug, Default)]
 pub(crate) struct Checker;
 
 impl Observer for Checker {

@@ -14,7 +14,7 @@ pub(super) const ABOUT: &[About] =
     &[About { name: NAME, property: "a server votes for at most one candidate per term, even across a crash" }];
 
 /// Remembers every vote that was sent.
-#[derive(Clone, Hash, Debug, Default)]
+#[derive(Clone, PartialEq, Hash, Debug, Default)]
 pub struct OneVote {
     /// By term and voter: the first candidate that got the vote.
     given: LiteMap<(u64, NodeId), NodeId>,

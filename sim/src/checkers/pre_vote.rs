@@ -23,13 +23,13 @@ pub(super) const ABOUT: &[About] = &[About {
 const REMEMBERED: usize = 8;
 
 /// Remembers which nodes would vote for which candidate.
-#[derive(Clone, Hash, Debug, Default)]
+#[derive(Clone, PartialEq, Hash, Debug, Default)]
 pub struct PreVotes {
     candidates: [Support; MAX_NODES],
 }
 
 /// Why a node may campaign.
-#[derive(Clone, Hash, Debug, Default)]
+#[derive(Clone, PartialEq, Hash, Debug, Default)]
 struct Support {
     /// True if the node uses PreVote.
     has_pre_vote: bool,

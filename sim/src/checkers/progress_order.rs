@@ -37,7 +37,7 @@ impl Acknowledgements {
 }
 
 /// Remembers what one leader knows about its followers.
-#[derive(Clone, Hash, Debug, Default)]
+#[derive(Clone, PartialEq, Hash, Debug, Default)]
 pub struct ProgressOrder {
     term: u64,
     /// By follower: its match index and its next index. `(0, 0)` if nothing was observed, since a next index is at
@@ -94,7 +94,7 @@ impl ProgressOrder {
 }
 
 /// Remembers what every leader knows about its followers.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, PartialEq, Debug, Default)]
 pub(crate) struct Checker {
     leaders: PerNode<ProgressOrder>,
     /// The followers whose progress a leader has changed in a step.

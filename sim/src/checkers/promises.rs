@@ -68,7 +68,7 @@ fn check(node: NodeId, promise: Promise, entry: Option<LogEntry>, term_now: u64,
 }
 
 /// The checker. It remembers nothing.
-#[derive(Clone, Hash, Debug, Default)]
+#[derive(Clone, PartialEq, Hash, Debug, Default)]
 pub(crate) struct Checker;
 
 impl Observer for Checker {

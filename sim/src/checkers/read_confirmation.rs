@@ -22,7 +22,7 @@ pub(super) const ABOUT: &[About] = &[About {
 
 /// Remembers which messages of a node each other node has received and answered. Times are numbers that never decrease,
 /// such as event numbers. Time 0 is before all events.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, PartialEq, Debug, Default)]
 pub struct Confirmations {
     /// `received[receiver][sender]`: the send time of the latest message that `receiver` has received from `sender`.
     received: [[u64; MAX_NODES]; MAX_NODES],
@@ -36,7 +36,7 @@ pub struct Confirmations {
 }
 
 /// A read that has arrived at a leader and has no answer yet.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, PartialEq, Debug)]
 struct OpenRead {
     id: RequestId,
     leader: NodeId,
@@ -125,7 +125,7 @@ impl Confirmations {
 }
 
 /// The checker.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, PartialEq, Debug, Default)]
 pub(crate) struct Checker {
     /// `None` until the first read that needs a quorum arrives. Messages that were sent before cannot confirm it.
     confirmations: Option<Box<Confirmations>>,

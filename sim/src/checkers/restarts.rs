@@ -20,7 +20,7 @@ use crate::world::{Checked, Cluster, Observer};
 pub(super) const ABOUT: &[About] = &[];
 
 /// Remembers how much of the committed log each node would still have after a restart.
-#[derive(Clone, Hash, Debug, Default)]
+#[derive(Clone, PartialEq, Hash, Debug, Default)]
 pub(crate) struct Checker {
     /// By node: the last index up to which a copy had the committed log. A node never loses what it has of that log, so
     /// this never falls.

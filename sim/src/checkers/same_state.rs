@@ -20,7 +20,7 @@ pub(super) const ABOUT: &[About] = &[About {
 }];
 
 /// Remembers the first state that was seen after each entry.
-#[derive(Clone, Hash, Debug, Default)]
+#[derive(Clone, PartialEq, Hash, Debug, Default)]
 pub struct SameState {
     /// By index of the last applied entry: the digest of the state, and the node that showed it first.
     after: LiteMap<u64, (u64, NodeId)>,

@@ -68,7 +68,7 @@ pub fn breach(voter: NodeId, candidate: NodeId, term: u64, how: Listens, led: u6
 }
 
 /// The checker. It remembers nothing: the view of the cluster knows when each node last heard from a leader.
-#[derive(Clone, Hash, Debug, Default)]
+#[derive(Clone, PartialEq, Hash, Debug, Default)]
 pub(crate) struct Checker;
 
 impl Observer for Checker {

@@ -118,7 +118,7 @@ pub fn restarted(node: NodeId, durable: u64, found: u64) -> Result<(), Box<Viola
 }
 
 /// Remembers which nodes are installing a snapshot.
-#[derive(Clone, Hash, Debug, Default)]
+#[derive(Clone, PartialEq, Hash, Debug, Default)]
 pub(crate) struct Checker {
     /// By node: true while a snapshot from a leader is in its log, and not yet on its disk.
     is_installing: PerNode<bool>,

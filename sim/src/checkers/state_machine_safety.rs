@@ -81,7 +81,7 @@ fn agrees(node: NodeId, index: u64, entry: LogEntry, known: LogEntry) -> Result<
 }
 
 /// The checker. The view has the committed log.
-#[derive(Clone, Hash, Debug, Default)]
+#[derive(Clone, PartialEq, Hash, Debug, Default)]
 pub(crate) struct Checker;
 
 impl Observer for Checker {

@@ -21,7 +21,7 @@ pub(super) const ABOUT: &[About] = &[About {
 }];
 
 /// Remembers when the followers of each leader last answered it.
-#[derive(Clone, Debug)]
+#[derive(Clone, PartialEq, Debug)]
 pub struct Answers {
     /// By leader and follower: the term of the last answer, and when it was delivered, in ns.
     answered: [[(u64, u64); MAX_NODES]; MAX_NODES],
@@ -86,7 +86,7 @@ fn would_vote(leader: NodeId, candidate: NodeId) -> Checked {
 }
 
 /// The checker.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, PartialEq, Debug, Default)]
 pub(crate) struct Checker {
     /// `None` in runs in which no leader steps down by itself.
     answers: Option<Box<Answers>>,

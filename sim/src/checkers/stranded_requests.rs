@@ -22,7 +22,7 @@ pub(super) const ABOUT: &[About] = &[STRANDED_REQUESTS];
 const REMEMBERED: usize = 32;
 
 /// The checker.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, PartialEq, Debug, Default)]
 pub(crate) struct Checker {
     /// The requests that nodes got while they did not lead, and have not answered.
     forwarded: Vec<(NodeId, RequestId)>,

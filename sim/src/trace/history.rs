@@ -48,7 +48,7 @@ pub struct ClientOp {
 }
 
 /// The operations of clients on keys in a run, in the order in which clients first sent them.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, PartialEq, Debug, Default)]
 pub struct History {
     ops: Blocks<ClientOp>,
     /// For each client and request number, the index of the operation.

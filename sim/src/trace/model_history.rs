@@ -7,11 +7,11 @@ use crate::base::Violation;
 use crate::linearizability::{Op, Verdict};
 use crate::subject::RequestId;
 
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, PartialEq, Debug, Default)]
 pub(crate) struct ModelHistory(BTreeMap<RequestId, Request>);
 
 /// All attempts of a request, from the first arrival at a node to the first answer.
-#[derive(Clone, Debug)]
+#[derive(Clone, PartialEq, Debug)]
 struct Request {
     input: String,
     called: Option<Stamp>,

@@ -3,7 +3,7 @@
 use crate::subject::LogEntry;
 
 /// The log that nodes believe to be committed, as the first node to commit each entry had it.
-#[derive(Clone, Hash, Debug, Default)]
+#[derive(Clone, PartialEq, Hash, Debug, Default)]
 pub struct CommittedLog {
     entries: Vec<LogEntry>,
     commands: u64,

@@ -7,7 +7,7 @@ use litemap::LiteMap;
 use crate::base::{Membership, NodeId};
 
 /// The configurations in every log.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, PartialEq, Debug, Default)]
 pub struct Configurations {
     /// By index and term of an entry: the configuration that it holds.
     known: LiteMap<(u64, u64), Membership>,
@@ -22,7 +22,7 @@ pub struct Configurations {
 }
 
 /// The configurations of one node's log.
-#[derive(Clone, Hash, Debug, Default)]
+#[derive(Clone, PartialEq, Hash, Debug, Default)]
 struct NodeConfigurations {
     /// The configuration that the node used when it started for the first time.
     first: Option<Membership>,

@@ -3,12 +3,12 @@
 use crate::base::{MAX_NODES, NodeId};
 
 /// When each node last heard from a leader, and which candidates were told by a leader to campaign.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, PartialEq, Debug, Default)]
 pub struct LeaderContacts {
     voters: [Voter; MAX_NODES],
 }
 
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, PartialEq, Debug, Default)]
 struct Voter {
     /// The term of the leader that it last heard from, and when that was on its own clock.
     heard: Option<(u64, u64)>,

@@ -10,7 +10,7 @@ use crate::subject::LogEntry;
 /// Every entry that ever stood in a log.
 ///
 /// If logs match, an index and a term determine an entry and the term of the entry before it.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, PartialEq, Debug, Default)]
 pub struct LogLinks {
     /// By index, from 1: the first entry that was seen there, or one of term 0 if that entry was forgotten.
     first: Blocks<Link>,
