@@ -51,7 +51,7 @@ pub(crate) use about::{all_of, rule_of};
 pub use leader_duties::LEADER_DUTIES;
 pub use stranded_requests::STRANDED_REQUESTS;
 
-use crate::base::{NodeId, Violation};
+use crate::base::{Fingerprint, NodeId, Violation};
 use crate::plan::PlanError;
 use crate::subject::{
     AnyAdapter, AnyDisk, AnyNode, Claim, DiskChange, Invariant, LogEntry, Observation, RequestId, SubjectInfo,
@@ -61,8 +61,8 @@ use crate::trace::{History, MarkCounts, Stamp};
 use crate::world::facts::Change;
 use crate::world::facts::with_facts;
 use crate::world::{
-    Answered, Appended, Arrival, Checked, Cluster, Envelope, LogChange, Observer, Question, SnapshotChange, Start,
-    VoteRequest,
+    Answered, Appended, Arrival, Checked, Cluster, Envelope, LogChange, Observer, Parts, Question, SearchedObserver,
+    SnapshotChange, Start, VoteRequest,
 };
 
 /// Implements each fact by telling it to the `$checkers`.
@@ -96,7 +96,7 @@ macro_rules! tell {
 macro_rules! checkers {
     ($($checker:ident)*) => {
         /// All checkers of a run.
-        #[derive(Clone, Hash, Debug, Default)]
+        #[derive(Clone, Debug, Default)]
         pub(crate) struct Checkers {
             $($checker: $checker::Checker,)*
             /// The names of checkers whose violations are ignored.
@@ -119,6 +119,30 @@ macro_rules! checkers {
 
             fn ignores(&self, checker: &str) -> bool {
                 self.off.contains(&checker)
+            }
+        }
+
+        /// The number of each checker as a part of [`Checkers`].
+        #[expect(non_camel_case_types)]
+        enum Part {
+            $($checker,)*
+        }
+
+        impl SearchedObserver for Checkers {
+            fn differences(&self, other: &Self) -> Parts {
+                Parts::NONE$(.with_if(Part::$checker as u8, self.$checker != other.$checker))*
+            }
+
+            fn copy_parts(&mut self, parts: Parts, from: &Self) {
+                $(if parts.contains(Part::$checker as u8) {
+                    self.$checker.clone_from(&from.$checker);
+                })*
+            }
+
+            fn fingerprint_parts(&self, parts: Parts, into: &mut [u64; Parts::MOST]) {
+                $(if parts.contains(Part::$checker as u8) {
+                    into[Part::$checker as usize] = Fingerprint::of((Part::$checker as u8, &self.$checker));
+                })*
             }
         }
     };

@@ -169,8 +169,8 @@ pub(super) fn run(
         let (depth, states) = (counted(depth.into(), "event"), counted(states, "distinct state"));
         progress.show(|| format!("runs of {depth}, {states} so far"));
     };
-    let (found, states) =
-        explore_watched(subject, &plan, &bounds, args.jobs(), &mut watch).map_err(|problem| problem.to_string())?;
+    let (found, states) = explore_watched(subject, &plan, &bounds, args.jobs(), fuzzed.is_some(), &mut watch)
+        .map_err(|problem| problem.to_string())?;
     progress.clear();
     let wall = started.elapsed();
     let compared = fuzzed.map(|Fuzzed { runs, coverage }| {

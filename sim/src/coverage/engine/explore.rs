@@ -89,17 +89,18 @@ pub enum Verdict {
 /// # Errors
 /// Where the plan makes no sense, or has drifting clocks.
 pub fn explore<S: Explorable>(plan: &Plan<S::Settings>, bounds: &Bounds) -> Result<Exploration, PlanError> {
-    explore_watched(&Searched::<S>(PhantomData), &AnyPlan::of::<S>(plan), bounds, 1, &mut |_, _| {})
+    explore_watched(&Searched::<S>(PhantomData), &AnyPlan::of::<S>(plan), bounds, 1, false, &mut |_, _| {})
         .map(|(found, _)| found)
 }
 
-/// Like [`explore`], on `jobs` threads. Also returns the abstract states of the search. Calls `watch` again and again with
-/// the length of the runs that are being searched, and the number of states so far.
+/// Like [`explore`], on `jobs` threads. If `lists_abstract_states` is set, it also returns those of the search. Calls
+/// `watch` again and again with the length of the runs that are being searched, and the number of states so far.
 pub(crate) fn explore_watched(
     subject: &dyn SearchedSubject,
     plan: &AnyPlan,
     bounds: &Bounds,
     jobs: usize,
+    lists_abstract_states: bool,
     watch: &mut dyn FnMut(u32, u64),
 ) -> Result<(Exploration, BTreeSet<State>), PlanError> {
     if let Some(drift) = plan.clock_drift_ppm.iter().find(|drift| **drift != 0) {
@@ -108,5 +109,5 @@ pub(crate) fn explore_watched(
     }
     let clients = Clients::Open { every_ns: plan.duration_ns.max(1) };
     let plan = Plan { faults: Vec::new(), clients, heal: None, ..plan.clone() };
-    search(subject, &plan, bounds, jobs, watch)
+    search(subject, &plan, bounds, jobs, lists_abstract_states, watch)
 }

@@ -9,21 +9,22 @@ use std::sync::OnceLock;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use super::explore::{Exploration, Verdict};
+use crate::base::logs::Route;
 use crate::base::{Failure, NodeId, Seen};
 use crate::checkers::Checkers;
 use crate::coverage::states::State;
 use crate::plan::PlanError;
 use crate::subject::{AnyPlan, SearchedSubject};
 use crate::world;
-use crate::world::{Bounds, Move, Undo};
+use crate::world::{Bounds, Move};
 
 /// A state of a search, judged by all checkers.
 type Position<'a> = world::Position<'a, Checkers>;
 
 /// The number of states in a part.
-const PART: usize = 128;
+const PART: usize = 512;
 /// The number of parts that each thread expands, on average, before their successors are added.
-const PARTS_AT_A_TIME: usize = 32;
+const PARTS_AT_A_TIME: usize = 16;
 
 /// A state, stored as the move to it from an earlier state.
 #[derive(Clone, Copy)]
@@ -35,14 +36,15 @@ struct Branch {
 /// A move that was tried, and where it led.
 struct Tried {
     branch: Branch,
-    result: Result<Option<NewState>, Box<Failure>>,
+    result: Result<Reached, Box<Failure>>,
 }
 
-/// A state that was not in the tree when it was reached.
-struct NewState {
+/// The state after a move. It may be in the tree already.
+struct Reached {
     fingerprint: u64,
     elections: u64,
-    abstracted: State,
+    /// `None` if nobody has asked for abstract states, or if the state is known.
+    abstracted: Option<State>,
 }
 
 struct Search<'a> {
@@ -52,7 +54,8 @@ struct Search<'a> {
     /// All states, level by level. The first one is the start.
     branches: Vec<Branch>,
     seen: Seen,
-    abstract_states: BTreeSet<State>,
+    /// `None` if nobody has asked for them.
+    abstract_states: Option<BTreeSet<State>>,
     by_elections: Vec<u64>,
     moves: u64,
     /// All runs of up to this many events were searched.
@@ -64,6 +67,7 @@ pub(super) fn search(
     plan: &AnyPlan,
     bounds: &Bounds,
     jobs: usize,
+    lists_abstract_states: bool,
     watch: &mut dyn FnMut(u32, u64),
 ) -> Result<(Exploration, BTreeSet<State>), PlanError> {
     let mut search = Search {
@@ -72,20 +76,17 @@ pub(super) fn search(
         bounds,
         branches: Vec::new(),
         seen: Seen::new(),
-        abstract_states: BTreeSet::new(),
+        abstract_states: lists_abstract_states.then(BTreeSet::new),
         by_elections: Vec::new(),
         moves: 0,
         depth: 0,
     };
     let verdict = search.run(jobs, watch)?;
     let Search { branches, abstract_states, by_elections, moves, depth, .. } = search;
-    Ok((Exploration { depth, states: branches.len() as u64, moves, by_elections, verdict }, abstract_states))
-}
-
-impl NewState {
-    fn of(position: &Position<'_>, fingerprint: u64) -> Self {
-        Self { fingerprint, elections: position.elections(), abstracted: position.abstract_state() }
-    }
+    Ok((
+        Exploration { depth, states: branches.len() as u64, moves, by_elections, verdict },
+        abstract_states.unwrap_or_default(),
+    ))
 }
 
 impl Search<'_> {
@@ -94,7 +95,7 @@ impl Search<'_> {
         if let Some(failure) = start.failure() {
             return Ok(Verdict::Violated(failure.clone(), Vec::new()));
         }
-        let first = NewState::of(&start, start.fingerprint());
+        let first = self.reached(&start);
         if !self.remember(Branch { parent: 0, chosen: Move::Operate }, &first) {
             return Ok(Verdict::Unknown);
         }
@@ -106,7 +107,7 @@ impl Search<'_> {
                     self.moves += 1;
                     match result {
                         Err(failure) => return self.retrace(branch, *failure),
-                        Ok(Some(state)) if !self.remember(branch, &state) => return Ok(Verdict::Unknown),
+                        Ok(state) if !self.remember(branch, &state) => return Ok(Verdict::Unknown),
                         Ok(_) => {}
                     }
                 }
@@ -120,8 +121,18 @@ impl Search<'_> {
         Ok(Verdict::Clean { is_whole: false })
     }
 
+    fn reached(&self, position: &Position<'_>) -> Reached {
+        let fingerprint = position.fingerprint();
+        let is_listed = self.abstract_states.is_some() && !self.seen.contains(fingerprint);
+        Reached {
+            fingerprint,
+            elections: position.elections(),
+            abstracted: is_listed.then(|| position.abstract_state()),
+        }
+    }
+
     /// Remembers the state if it is new. Returns false if there is no room for it.
-    fn remember(&mut self, branch: Branch, state: &NewState) -> bool {
+    fn remember(&mut self, branch: Branch, state: &Reached) -> bool {
         if !self.seen.insert(state.fingerprint) {
             return true;
         }
@@ -129,7 +140,9 @@ impl Search<'_> {
             return false;
         }
         self.branches.push(branch);
-        self.abstract_states.insert(state.abstracted);
+        if let (Some(states), Some(abstracted)) = (&mut self.abstract_states, state.abstracted) {
+            states.insert(abstracted);
+        }
         let elections = state.elections as usize;
         self.by_elections.resize(self.by_elections.len().max(elections + 1), 0);
         self.by_elections[elections] += 1;
@@ -158,20 +171,24 @@ impl Search<'_> {
 
     /// Tries all moves from the states of `part`, up to the first that fails.
     fn expand_part(&self, part: Range<usize>) -> Result<Vec<Tried>, PlanError> {
+        // Each move opens this route too, which costs little once it is open.
+        let _log_route = Route::Nowhere.open();
         let mut position = Position::start(self.plan, self.subject, false)?;
-        // The moves to the current state, each with the place of the state that it leads to. Neighbours share most of them.
-        let mut trail: Vec<(usize, Undo<Checkers>)> = Vec::new();
+        // The places of the states on the way to the current one. Neighbours share most of them.
+        let (mut trail, mut path, mut moves) = (Vec::new(), Vec::new(), Vec::new());
         let mut tried = Vec::new();
         for place in part {
-            let path = self.path_to(place);
-            let shared = trail.iter().zip(&path).take_while(|((known, _), place)| known == *place).count();
-            trail.drain(shared..).rev().for_each(|(_, undo)| position.undo(undo));
+            self.path_to(place, &mut path);
+            let shared = trail.iter().zip(&path).take_while(|(known, place)| known == place).count();
+            (shared..trail.len()).for_each(|_| position.undo());
             let mut on = None;
             for &place in &path[shared..] {
                 on = position.node_of(self.branches[place].chosen).map(|(node, _)| node);
-                trail.push((place, position.try_move(self.branches[place].chosen)));
+                position.try_move(self.branches[place].chosen);
             }
-            self.expand(place as u32, &mut position, on, &mut tried);
+            std::mem::swap(&mut trail, &mut path);
+            self.moves_from(&position, on, &mut moves);
+            self.expand(place as u32, &mut position, &moves, &mut tried);
             if position.failure().is_some() {
                 break;
             }
@@ -179,37 +196,41 @@ impl Search<'_> {
         Ok(tried)
     }
 
-    /// Tries all moves from `position`, up to the first that fails. `on` is the node of the move to it, if it had a single one.
-    fn expand(&self, parent: u32, position: &mut Position<'_>, on: Option<NodeId>, tried: &mut Vec<Tried>) {
-        let mut moves = Vec::new();
-        position.moves(self.bounds, &mut moves);
+    /// Puts the moves to try from `position` into `moves`. `on` is the node of the move to it, if it had a single one.
+    fn moves_from(&self, position: &Position<'_>, on: Option<NodeId>, moves: &mut Vec<Move>) {
+        position.moves(self.bounds, moves);
         if let Some(last) = on.filter(|_| self.bounds.reduction) {
             moves.retain(|chosen| !matches!(position.node_of(*chosen), Some((node, true)) if node < last));
         }
-        for chosen in moves {
-            let (branch, undo) = (Branch { parent, chosen }, position.try_move(chosen));
+    }
+
+    /// Tries `moves` from `position`, up to the first that fails.
+    fn expand(&self, parent: u32, position: &mut Position<'_>, moves: &[Move], tried: &mut Vec<Tried>) {
+        for &chosen in moves {
+            let branch = Branch { parent, chosen };
+            position.try_move(chosen);
             if let Some(failure) = position.failure() {
                 return tried.push(Tried { branch, result: Err(Box::new(failure.clone())) });
             }
-            let fingerprint = position.fingerprint();
-            let state = (!self.seen.contains(fingerprint)).then(|| NewState::of(position, fingerprint));
-            tried.push(Tried { branch, result: Ok(state) });
-            position.undo(undo);
+            tried.push(Tried { branch, result: Ok(self.reached(position)) });
+            position.undo();
         }
     }
 
-    /// The places of the states from the start to `place`, without the start.
-    fn path_to(&self, place: usize) -> Vec<usize> {
+    /// Puts the places of the states from the start to `place` into `path`, without the start.
+    fn path_to(&self, place: usize, path: &mut Vec<usize>) {
         let ancestors = std::iter::successors(Some(place), |place| Some(self.branches[*place].parent as usize));
-        let mut path: Vec<usize> = ancestors.take_while(|place| *place > 0).collect();
+        path.clear();
+        path.extend(ancestors.take_while(|place| *place > 0));
         path.reverse();
-        path
     }
 
     /// Repeats the moves up to `last`, which fails, and records their events.
     fn retrace(&self, last: Branch, failure: Failure) -> Result<Verdict, PlanError> {
         let mut position = Position::start(self.plan, self.subject, true)?;
-        for place in self.path_to(last.parent as usize) {
+        let mut path = Vec::new();
+        self.path_to(last.parent as usize, &mut path);
+        for place in path {
             position.make(self.branches[place].chosen);
         }
         position.make(last.chosen);

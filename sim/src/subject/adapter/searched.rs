@@ -1,12 +1,13 @@
 //! What an exhaustive search needs of an adapter: steps that can be taken back, and fingerprints.
 
+use std::collections::VecDeque;
 use std::marker::PhantomData;
 use std::mem;
 
-use super::slots::Slots;
+use super::slots::Checkpoint;
 use super::{Adapter, AnyAdapter, AnySettings, Handle};
 use crate::base::{Fingerprint, NodeId, ignore_panic};
-use crate::subject::{Disk, Explorable, Subject};
+use crate::subject::{Explorable, Subject};
 
 /// Makes the adapters of a search, on any thread.
 pub(crate) trait SearchedSubject: Sync {
@@ -15,8 +16,9 @@ pub(crate) trait SearchedSubject: Sync {
 
 /// The adapter of an [`Explorable`] subject.
 pub(crate) trait SearchedAdapter: AnyAdapter {
-    /// Keeps everything that an event on `node` may change.
-    fn save(&mut self, node: NodeId);
+    /// Keeps everything that an event on `node` may change. Of all that is under way, the event may use up only
+    /// `message` and `writes`.
+    fn save(&mut self, node: NodeId, message: Option<&Handle>, writes: &VecDeque<Handle>);
     /// Goes back to the latest [`save`](Self::save) that is not restored yet. Returns false if there is none.
     fn restore(&mut self) -> bool;
     /// Adds the node, if it is up, and its disk.
@@ -31,8 +33,8 @@ pub(super) struct Saved<S: Subject> {
     node: NodeId,
     subject: Option<Box<S>>,
     disk: S::Disk,
-    messages: Slots<S::Message>,
-    writes: Slots<<S::Disk as Disk>::Write>,
+    messages: Checkpoint,
+    writes: Checkpoint,
 }
 
 /// The subject `S` as a value.
@@ -45,13 +47,13 @@ impl<S: Explorable> SearchedSubject for Searched<S> {
 }
 
 impl<S: Explorable> SearchedAdapter for Adapter<S> {
-    fn save(&mut self, node: NodeId) {
+    fn save(&mut self, node: NodeId, message: Option<&Handle>, writes: &VecDeque<Handle>) {
         self.saved.push(Saved {
             node,
             subject: self.nodes[node.index()].clone(),
             disk: self.disks[node.index()].clone(),
-            messages: self.messages.clone(),
-            writes: self.writes.clone(),
+            messages: self.messages.checkpoint(message),
+            writes: self.writes.checkpoint(writes),
         });
     }
 
@@ -59,7 +61,9 @@ impl<S: Explorable> SearchedAdapter for Adapter<S> {
         let Some(Saved { node, subject, disk, messages, writes }) = self.saved.pop() else { return false };
         let mut changed = mem::replace(&mut self.nodes[node.index()], subject);
         ignore_panic(&mut || changed = None);
-        (self.disks[node.index()], self.messages, self.writes) = (disk, messages, writes);
+        self.disks[node.index()] = disk;
+        self.messages.roll_back(messages);
+        self.writes.roll_back(writes);
         true
     }
 

@@ -20,6 +20,8 @@ pub(super) struct Slots<T> {
     /// The first free place, or the number of slots. The last place that became free is used first, because it is still in
     /// the processor's cache.
     free: u32,
+    /// Copies of the values that a search may have removed since its checkpoints.
+    copies: Vec<(Handle, T)>,
 }
 
 #[derive(Clone, Debug)]
@@ -29,9 +31,17 @@ pub(super) enum Slot<T> {
     Free(u32),
 }
 
+/// What is needed to [roll slots back](Slots::roll_back).
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Checkpoint {
+    len: usize,
+    free: u32,
+    copies_from: usize,
+}
+
 impl<T> Slots<T> {
     pub(super) fn new() -> Self {
-        Self { slots: Vec::new(), free: 0 }
+        Self { slots: Vec::new(), free: 0, copies: Vec::new() }
     }
 
     /// Returns the handle, and the value at its new place.
@@ -78,9 +88,60 @@ impl<T> Slots<T> {
     pub(super) fn all(&self) -> &[Slot<T>] {
         &self.slots
     }
+
+    /// Called before a move of a search. Of the present values, the move may remove only those in `removable`.
+    pub(super) fn checkpoint<'a>(&mut self, removable: impl IntoIterator<Item = &'a Handle>) -> Checkpoint
+    where
+        T: Clone,
+    {
+        let copies_from = self.copies.len();
+        for handle in removable {
+            self.copies.push((handle.clone(), self.get(handle).clone()));
+        }
+        // The slots that are free now stay unused. So a new value lies at the end, or in the place of a removed one.
+        let len = self.slots.len();
+        Checkpoint { len, free: mem::replace(&mut self.free, len as u32), copies_from }
+    }
+
+    /// Undoes all changes since `checkpoint`. Later checkpoints must be rolled back first.
+    pub(super) fn roll_back(&mut self, Checkpoint { len, free, copies_from }: Checkpoint) {
+        self.slots.truncate(len);
+        for (Handle(place), value) in self.copies.drain(copies_from..) {
+            self.slots[place as usize] = Slot::Used(value);
+        }
+        self.free = free;
+    }
 }
 
 #[cold]
 fn is_broken() -> ! {
     panic!("the simulator uses a handle whose value it has removed")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_roll_back_restores_values_and_free_places() {
+        let mut slots = Slots::new();
+        let [kept, freed, taken] = ["kept", "freed", "taken"].map(|value| slots.insert(value).0);
+        slots.discard(freed);
+        let before = format!("{slots:?}");
+
+        let outer = slots.checkpoint([&taken]);
+        slots.discard(taken);
+        let [first, _] = ["first", "second"].map(|value| slots.insert(value).0);
+        let between = format!("{slots:?}");
+
+        let inner = slots.checkpoint([&kept, &first]);
+        slots.discard(first);
+        slots.discard(kept);
+        slots.insert("third");
+
+        slots.roll_back(inner);
+        assert_eq!(format!("{slots:?}"), between);
+        slots.roll_back(outer);
+        assert_eq!(format!("{slots:?}"), before);
+    }
 }

@@ -5,16 +5,18 @@
 //! that are lost or cut off, and nodes that are paused, need no events: they are the moves that the search never
 //! chooses.
 
+use std::collections::VecDeque;
 use std::hash::{Hash, Hasher};
 
 use super::abstraction::State;
-use super::undo::SimulatorBefore;
+use super::parts::{Parts, SearchedObserver};
+use super::undo::Changes;
 use crate::base::logs::Route;
-use crate::base::{Failure, FailureKind, Fingerprint, MAX_NODES, NodeId, catch_panic, unordered};
+use crate::base::{Failure, FailureKind, Fingerprint, MAX_NODES, NodeId, NodeSet, catch_panic};
 use crate::plan::{FaultClass, PlanError};
-use crate::subject::{AnyPlan, Role, SearchedAdapter, SearchedSubject};
+use crate::subject::{AnyPlan, Handle, Role, SearchedAdapter, SearchedSubject};
 use crate::trace::{Record, Source, What};
-use crate::world::{Bounds, Checked, Event, Letter, Move, NEVER, Observer, Simulator};
+use crate::world::{Bounds, Checked, Event, Letter, Move, NEVER, Simulator};
 
 /// Takes the place of a fault's number for crashes that the search makes. No fault of a plan has this number.
 const CRASH: usize = usize::MAX - 1;
@@ -31,20 +33,43 @@ pub(crate) struct Position<'a, O> {
     /// node.
     times_ns: [u64; MAX_NODES],
     used: Used,
-    /// The fingerprint of each node, with its disk and what it has shown.
-    fingerprints: [u64; MAX_NODES],
+    fingerprints: Fingerprints,
     /// True if the subject shows the role of its nodes.
     shows_roles: bool,
+    /// One for each move that can be taken back, the latest last.
+    undos: Vec<Undo>,
+    /// What these moves have removed from `pending`, each with its place there.
+    removed: Vec<(usize, Pending)>,
+    /// The state before each of these moves, at the index of its `Undo`. Further copies are kept to be used again.
+    copies: Vec<StateCopy<O>>,
+    /// True if the current state is in `copies` too, because a move from it was taken back.
+    has_copy: bool,
 }
 
-/// What is needed to [take a move back](Position::undo), beside what the adapter keeps.
-pub(crate) struct Undo<O> {
-    simulator: SimulatorBefore<O>,
-    pending: Vec<Pending>,
+/// The fingerprints of the parts of a state. A move renews those of the parts that it changes.
+#[derive(Clone, Copy)]
+struct Fingerprints {
+    /// Each node, with its disk and what it has shown.
+    nodes: [u64; MAX_NODES],
+    checkers: [u64; Parts::MOST],
+    /// The view, without its nodes.
+    view: u64,
+}
+
+/// What is saved once for all moves from a state.
+struct StateCopy<O> {
+    simulator: Simulator<O>,
     new_from: usize,
     times_ns: [u64; MAX_NODES],
     used: Used,
-    fingerprints: [u64; MAX_NODES],
+    fingerprints: Fingerprints,
+}
+
+/// What is needed to [take a move back](Position::undo), beside a [`StateCopy`] and what the adapter keeps.
+struct Undo {
+    changes: Changes,
+    /// The length of [`Position::removed`] before the move.
+    removed_from: usize,
 }
 
 /// How much of what is [limited](Bounds) has happened so far.
@@ -73,7 +98,7 @@ impl<O> Drop for Position<'_, O> {
     }
 }
 
-impl<'a, O: Observer + Clone + Default + Hash> Position<'a, O> {
+impl<'a, O: SearchedObserver> Position<'a, O> {
     /// The state after the start of all nodes. `is_recorded` is true if a record of every event is kept.
     pub(crate) fn start(
         plan: &AnyPlan,
@@ -94,7 +119,7 @@ impl<'a, O: Observer + Clone + Default + Hash> Position<'a, O> {
         if let Err(message) = catch_panic(|| simulator.start_all(&mut *adapter)) {
             simulator.fail_with_panic(message);
         }
-        adapter.save(NodeId(0));
+        adapter.save(NodeId(0), None, &VecDeque::new());
         let shows_roles = adapter.observe(NodeId(0)).is_some();
         adapter.restore();
         let mut position = Self {
@@ -104,11 +129,16 @@ impl<'a, O: Observer + Clone + Default + Hash> Position<'a, O> {
             new_from: 0,
             times_ns: [0; MAX_NODES],
             used: Used::default(),
-            fingerprints: [0; MAX_NODES],
+            fingerprints: Fingerprints { nodes: [0; MAX_NODES], checkers: [0; Parts::MOST], view: 0 },
             shows_roles,
+            undos: Vec::new(),
+            removed: Vec::new(),
+            copies: Vec::new(),
+            has_copy: false,
         };
         position.collect_pending();
         NodeId::all(plan.nodes).for_each(|node| position.take_fingerprint(node));
+        position.take_shared_fingerprints(Parts::ALL, true);
         Ok(position)
     }
 
@@ -213,26 +243,69 @@ impl<'a, O: Observer + Clone + Default + Hash> Position<'a, O> {
     }
 
     /// Makes a move that can be taken back, unless the run fails.
-    #[inline(always)]
-    pub(crate) fn try_move(&mut self, chosen: Move) -> Undo<O> {
-        let node = self.changed_by(chosen);
-        self.adapter.save(node);
-        let Self { new_from, times_ns, used, fingerprints, .. } = *self;
-        let (simulator, pending) = (self.simulator.save(node, matches!(chosen, Move::Ask(_))), self.pending.clone());
+    pub(crate) fn try_move(&mut self, chosen: Move) {
+        if !std::mem::take(&mut self.has_copy) {
+            self.copy_state();
+        }
+        let (node, removed_from) = (self.changed_by(chosen), self.removed.len());
+        self.keep_removed_by(chosen);
+        let message = self.removed.get(removed_from).and_then(|(_, pending)| pending.message());
+        self.adapter.save(node, message, &self.simulator.hosts[node].writes);
+
         self.make(chosen);
-        Undo { simulator, pending, new_from, times_ns, used, fingerprints }
+        let (before, is_request) = (&self.copies[self.undos.len()].simulator, matches!(chosen, Move::Ask(_)));
+        let changes = self.simulator.changes_from(before, NodeSet::default().with(node), is_request);
+        self.take_shared_fingerprints(changes.checkers, changes.view);
+        self.undos.push(Undo { changes, removed_from });
     }
 
-    /// Takes the latest move back.
-    #[inline(always)]
-    pub(crate) fn undo(&mut self, undo: Undo<O>) {
+    /// Called before the first move from a state.
+    fn copy_state(&mut self) {
+        let Self { ref simulator, new_from, times_ns, used, fingerprints, .. } = *self;
+        let Some(copy) = self.copies.get_mut(self.undos.len()) else {
+            return self.copies.push(StateCopy {
+                simulator: simulator.clone(),
+                new_from,
+                times_ns,
+                used,
+                fingerprints,
+            });
+        };
+        // The copy mostly has a near relative of this state, so few checkers differ.
+        let changes = simulator.changes_from(&copy.simulator, NodeSet::all(simulator.cluster.plan.nodes), true);
+        copy.simulator.copy_from(simulator, changes);
+        (copy.new_from, copy.times_ns, copy.used, copy.fingerprints) = (new_from, times_ns, used, fingerprints);
+    }
+
+    /// Adds to `removed` what the move will take from `pending`, in the order that it has there.
+    fn keep_removed_by(&mut self, chosen: Move) {
+        match chosen {
+            Move::Happen(place) => self.removed.push((place.into(), self.pending[usize::from(place)].clone())),
+            Move::Crash(node, _) => {
+                let pending = self.pending.iter().cloned().enumerate();
+                self.removed.extend(pending.filter(|(_, pending)| pending.is_write_of(node)));
+            }
+            Move::HappenTwice(_) | Move::Timer(_) | Move::Restart(_) | Move::Ask(_) | Move::Operate => {}
+        }
+    }
+
+    /// Takes the latest move back, if there is one.
+    pub(crate) fn undo(&mut self) {
+        let Some(Undo { changes, removed_from }) = self.undos.pop() else { return };
         self.adapter.restore();
-        self.simulator.restore(undo.simulator);
-        (self.pending, self.new_from, self.times_ns) = (undo.pending, undo.new_from, undo.times_ns);
-        (self.used, self.fingerprints) = (undo.used, undo.fingerprints);
+        self.pending.truncate(self.new_from);
+        for (place, pending) in self.removed.drain(removed_from..) {
+            self.pending.insert(place, pending);
+        }
+
+        let copy = &self.copies[self.undos.len()];
+        self.simulator.copy_from(&copy.simulator, changes);
+        (self.new_from, self.times_ns, self.used) = (copy.new_from, copy.times_ns, copy.used);
+        self.fingerprints = copy.fingerprints;
+        self.has_copy = true;
     }
 
-    /// Makes a move.
+    /// Makes a move that cannot be taken back. Only [`try_move`](Self::try_move) keeps the fingerprint up to date.
     pub(crate) fn make(&mut self, chosen: Move) {
         let node = self.changed_by(chosen);
         let _log_route = Route::Nowhere.open();
@@ -323,7 +396,7 @@ impl<'a, O: Observer + Clone + Default + Hash> Position<'a, O> {
         for write in writes {
             simulator.store(&mut *self.adapter, node, write)?;
         }
-        self.pending.retain(|pending| pending.node != node || !pending.is_write());
+        self.pending.retain(|pending| !pending.is_write_of(node));
         self.new_from = self.pending.len();
         self.simulator.crash(&mut *self.adapter, node, CRASH)
     }
@@ -367,25 +440,39 @@ impl<'a, O: Observer + Clone + Default + Hash> Position<'a, O> {
         host.writes.len().hash(&mut fingerprint);
         host.writes.iter().for_each(|write| self.adapter.fingerprint_write(write, &mut fingerprint));
         (&host.requests, host.operations, &self.simulator.cluster.view.nodes[node]).hash(&mut fingerprint);
-        self.fingerprints[place] = fingerprint.finish();
+        self.fingerprints.nodes[place] = fingerprint.finish();
+    }
+
+    /// Called when `checkers` have changed, and perhaps the view.
+    fn take_shared_fingerprints(&mut self, checkers: Parts, has_view_changed: bool) {
+        self.simulator.observer.fingerprint_parts(checkers, &mut self.fingerprints.checkers);
+        if has_view_changed {
+            self.fingerprints.view = Fingerprint::of(&self.simulator.cluster.view);
+        }
     }
 
     /// The fingerprint of the whole state.
     pub(crate) fn fingerprint(&self) -> u64 {
-        let messages = self.pending.iter().filter(|pending| matches!(pending.event, Event::Deliver { .. }));
+        // The order of messages does not matter, and the digest of a write is 0.
+        let messages = self.pending.iter().map(|pending| pending.digest).fold(0, u64::wrapping_add);
+        let Fingerprints { nodes, checkers, view } = &self.fingerprints;
+        let checkers = checkers.iter().copied().fold(0, u64::wrapping_add);
         // The history of the clients is left out. It is judged at the end of a run, which a search does not have, and
         // in a search no client repeats a request.
-        Fingerprint::of((
-            self.fingerprints,
-            unordered(messages.map(|pending| pending.digest)),
-            &self.simulator.cluster.view,
-            &self.simulator.observer,
-            self.used,
-        ))
+        Fingerprint::of((nodes, messages, view, checkers, self.used))
     }
 }
 
 impl Pending {
+    fn message(&self) -> Option<&Handle> {
+        let Event::Deliver { letter, .. } = &self.event else { return None };
+        Some(&letter.message)
+    }
+
+    fn is_write_of(&self, node: NodeId) -> bool {
+        self.node == node && self.is_write()
+    }
+
     fn is_write(&self) -> bool {
         matches!(self.event, Event::Written { .. })
     }

@@ -5,5 +5,6 @@ pub(crate) mod branching;
 pub(crate) mod by_priority;
 pub(crate) mod exploring;
 pub(crate) mod moves;
+pub(crate) mod parts;
 pub(crate) mod priorities;
 mod undo;

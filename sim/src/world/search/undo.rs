@@ -1,35 +1,57 @@
-//! What a search keeps of the simulator before a move, so that it can take the move back.
+//! How a search takes a move back.
 //!
-//! A move changes one node. So one simulator serves for all states, and only these parts of it are copied.
+//! One simulator serves for all states. The search keeps one copy of it for all moves from a state, and copies back only
+//! what a move has changed. That is one node, and a few checkers. To find those, it compares them with the copy, which
+//! costs much less than to copy or hash them.
 
+use super::parts::{Parts, SearchedObserver};
 use crate::base::{NodeId, NodeSet};
-use crate::trace::Trace;
-use crate::world::network::connections::Connections;
-use crate::world::recovery::Responders;
-use crate::world::view::ViewBefore;
-use crate::world::{Alarms, Client, Cluster, Host, Machines, Simulator};
+use crate::world::view::NodeView;
+use crate::world::{Cluster, Host, Simulator};
 
-/// The parts of a simulator that a move on one node may change.
-pub(super) struct SimulatorBefore<O> {
-    node: NodeId,
-    now_ns: u64,
-    running: NodeSet,
-    view: ViewBefore,
-    observer: O,
-    alarms: Alarms,
-    host: Host,
-    machines: Machines,
-    connections: Option<Box<Connections>>,
-    /// `None` unless the move is a request.
-    clients: Option<Vec<Client>>,
-    responders: Responders,
-    trace: Trace,
+/// The large parts in which two simulators may differ.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Changes {
+    /// The hosts and the views of these nodes.
+    pub(super) nodes: NodeSet,
+    pub(super) clients: bool,
+    pub(super) checkers: Parts,
+    /// The parts of the view that belong to no node.
+    pub(super) view: bool,
 }
 
-impl<O: Clone> Simulator<O> {
-    /// Called before a move on `node`.
-    #[inline(always)]
-    pub(super) fn save(&self, node: NodeId, is_request: bool) -> SimulatorBefore<O> {
+/// Copies a struct field by field. Unlike the derived `clone_from`, this keeps the memory of its collections.
+macro_rules! copy_fields {
+    ($into:ident = $from:ident: $type:ident { $($field:ident),* }) => {{
+        let $type { $($field),* } = $from;
+        $($into.$field.clone_from($field);)*
+    }};
+}
+
+fn copy_host(into: &mut Host, from: &Host) {
+    copy_fields!(into = from: Host {
+        incarnation, generation, downed_by, paused_by, backlog, requests, operations, gets_operation, writes,
+        write_schedule, writes_end_ns, writes_due_ns, delay_choice, crash_choice, slow, stalled_until_ns, failing,
+        disk_before_lie, is_rotten, has_torn_write, status, shown_reached
+    });
+}
+
+fn copy_node_view(into: &mut NodeView, from: &NodeView) {
+    copy_fields!(into = from: NodeView {
+        seen, configuration, log, durable, durable_snapshot, durable_index, found_snapshot, acknowledged, lost_log_in
+    });
+}
+
+impl<O: SearchedObserver> Simulator<O> {
+    /// Compares the checkers and the view with those of `other`. The caller knows which `nodes` may differ, and whether
+    /// the `clients` may.
+    pub(super) fn changes_from(&self, other: &Self, nodes: NodeSet, clients: bool) -> Changes {
+        let view = !self.cluster.view.has_same_shared_parts(&other.cluster.view);
+        Changes { nodes, clients, checkers: self.observer.differences(&other.observer), view }
+    }
+
+    /// Takes the state of `other`, which is a simulator of the same search.
+    pub(super) fn copy_from(&mut self, other: &Self, changes: Changes) {
         // A new field does not compile until it is in one of these groups.
         let Self {
             cluster:
@@ -84,36 +106,22 @@ impl<O: Clone> Simulator<O> {
             features: _,
             deliveries: _,
             torn_writes_found: _,
-        } = self;
-        SimulatorBefore {
-            node,
-            now_ns: *now_ns,
-            running: *running,
-            view: view.save(node),
-            observer: observer.clone(),
-            alarms: alarms.clone(),
-            host: hosts[node].clone(),
-            machines: machines.clone(),
-            connections: connections.clone(),
-            clients: is_request.then(|| clients.clone()),
-            responders: *responders,
-            trace: trace.clone(),
+        } = other;
+        (self.cluster.now_ns, self.cluster.running, self.responders) = (*now_ns, *running, *responders);
+        self.alarms.clone_from(alarms);
+        self.machines.clone_from(machines);
+        self.connections.clone_from(connections);
+        self.trace.clone_from(trace);
+        for node in NodeId::all(self.cluster.plan.nodes).filter(|node| changes.nodes.contains(*node)) {
+            copy_host(&mut self.hosts[node], &hosts[node]);
+            copy_node_view(&mut self.cluster.view.nodes[node], &view.nodes[node]);
         }
-    }
-
-    #[inline(always)]
-    pub(super) fn restore(&mut self, before: SimulatorBefore<O>) {
-        (self.cluster.now_ns, self.cluster.running) = (before.now_ns, before.running);
-        self.cluster.view.restore(before.node, before.view);
-        self.observer = before.observer;
-        self.alarms = before.alarms;
-        self.hosts[before.node] = before.host;
-        self.machines = before.machines;
-        self.connections = before.connections;
-        if let Some(clients) = before.clients {
-            self.clients = clients;
+        if changes.clients {
+            self.clients.clone_from(clients);
         }
-        self.responders = before.responders;
-        self.trace = before.trace;
+        if changes.view {
+            self.cluster.view.copy_shared_parts(view);
+        }
+        self.observer.copy_parts(changes.checkers, observer);
     }
 }

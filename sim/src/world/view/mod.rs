@@ -137,26 +137,32 @@ pub(crate) struct View {
     pub(crate) vote_request: Option<Box<VoteRequest>>,
 }
 
-/// What a step of one node may change of a [`View`].
-pub(crate) struct ViewBefore {
-    node: NodeView,
-    committed: CommittedLog,
-    links: LogLinks,
-    configurations: Configurations,
-    leaders: BTreeMap<u64, NodeId>,
-    latest_led: u64,
-    shows: [bool; 4],
-    leader_contacts: LeaderContacts,
-}
-
 impl View {
-    /// Called before a search steps `node`.
-    pub(crate) fn save(&self, node: NodeId) -> ViewBefore {
+    /// True if both views have the same shared parts: all that a step may change, except the views of the nodes.
+    pub(crate) fn has_same_shared_parts(&self, other: &Self) -> bool {
+        self.committed == other.committed
+            && self.links == other.links
+            && self.configurations == other.configurations
+            && self.leaders == other.leaders
+            && self.latest_led == other.latest_led
+            && (self.makes_promises, self.shows_followers) == (other.makes_promises, other.shows_followers)
+            && (self.shows_roles, self.shows_log) == (other.shows_roles, other.shows_log)
+            && self.leader_contacts == other.leader_contacts
+    }
+
+    /// Copies the shared parts of `other` that differ. A search calls it to save a state, and to go back to it.
+    pub(crate) fn copy_shared_parts(&mut self, other: &Self) {
+        fn copy<T: Clone + PartialEq>(into: &mut T, from: &T) {
+            if into != from {
+                into.clone_from(from);
+            }
+        }
+        // A new field that a step may change belongs into `has_same_shared_parts` too.
         let Self {
             size: _,
             everyone: _,
             vote_request: _,
-            nodes,
+            nodes: _,
             committed,
             links,
             configurations,
@@ -167,30 +173,15 @@ impl View {
             shows_roles,
             shows_log,
             leader_contacts,
-        } = self;
-        ViewBefore {
-            node: nodes[node].clone(),
-            committed: committed.clone(),
-            links: links.clone(),
-            configurations: configurations.clone(),
-            leaders: leaders.clone(),
-            latest_led: *latest_led,
-            shows: [*makes_promises, *shows_followers, *shows_roles, *shows_log],
-            leader_contacts: leader_contacts.clone(),
-        }
-    }
-
-    pub(crate) fn restore(&mut self, node: NodeId, before: ViewBefore) {
-        ViewBefore {
-            node: self.nodes[node],
-            committed: self.committed,
-            links: self.links,
-            configurations: self.configurations,
-            leaders: self.leaders,
-            latest_led: self.latest_led,
-            shows: [self.makes_promises, self.shows_followers, self.shows_roles, self.shows_log],
-            leader_contacts: self.leader_contacts,
-        } = before;
+        } = other;
+        copy(&mut self.committed, committed);
+        copy(&mut self.links, links);
+        copy(&mut self.configurations, configurations);
+        copy(&mut self.leaders, leaders);
+        copy(&mut self.leader_contacts, leader_contacts);
+        self.latest_led = *latest_led;
+        (self.makes_promises, self.shows_followers) = (*makes_promises, *shows_followers);
+        (self.shows_roles, self.shows_log) = (*shows_roles, *shows_log);
     }
 }
 
