@@ -9,7 +9,7 @@ mod watcher;
 
 use std::cell::{Cell, RefCell};
 use std::future::poll_fn;
-use std::pin::Pin;
+use std::pin::{Pin, pin};
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
@@ -116,7 +116,7 @@ impl Runtime {
             }
         };
         let mut timers = self.timers.borrow_mut();
-        timers.watch(now_ns, || self.runtime.block_on(run_all));
+        timers.watch(now_ns, || watcher::block_on(&self.runtime, pin!(run_all)));
         repeat_swallowed_panic();
         let threads = self.runtime.handle().metrics().num_blocking_threads();
         assert!(
@@ -220,7 +220,7 @@ async fn at_rest() {
         if IS_AT_REST.get() {
             return Poll::Ready(());
         }
-        AT_REST.set(context.waker().clone());
+        AT_REST.with_borrow_mut(|waker| waker.clone_from(context.waker()));
         Poll::Pending
     })
     .await;

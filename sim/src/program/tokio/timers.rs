@@ -46,9 +46,13 @@ impl Timers {
     /// Lets `run` run the runtime at `now_ns`, and notes the timers that are started.
     pub(super) fn watch(&mut self, now_ns: u64, run: impl FnOnce()) {
         let now_ms = (now_ns - self.began_ns) / MS;
-        self.due_ms = self.due_ms.split_off(&(now_ms + 1));
+        while self.due_ms.first().is_some_and(|due_ms| *due_ms <= now_ms) {
+            self.due_ms.pop_first();
+        }
         let seen = self.watch.during(run);
-        self.due_ms.extend(seen.timers_ms.into_iter().map(|after_ms| now_ms.saturating_add(after_ms)));
+        for after_ms in &seen.timers_ms {
+            self.due_ms.insert(now_ms.saturating_add(*after_ms));
+        }
         self.is_polling |= seen.is_incomplete;
         if self.is_polling {
             self.due_ms.insert(now_ms + 1);

@@ -7,9 +7,12 @@
 
 use std::cell::{Cell, RefCell};
 use std::fmt::Debug;
+use std::future::poll_fn;
+use std::pin::Pin;
 use std::sync::LazyLock;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use tokio::runtime::LocalRuntime;
 use tracing_core::dispatcher::{self, Dispatch};
 use tracing_core::field::{Field, Visit};
 use tracing_core::span::{Attributes, Current, Id, Record};
@@ -28,6 +31,8 @@ thread_local! {
     static IS_CURRENT: Cell<bool> = const { Cell::new(false) };
     /// True if a subscriber was created.
     static HAS_CREATED: Cell<bool> = const { Cell::new(false) };
+    /// True from the call of `block_on` until it polls its future.
+    static IS_STARTING: Cell<bool> = const { Cell::new(false) };
 }
 
 /// True once a node has installed the global subscriber. That happens in one run only, which must be like all others. So
@@ -74,6 +79,15 @@ impl Watch {
         let is_incomplete = !IS_CURRENT.replace(false) || HAS_CREATED.get() && !NODES_INSTALL.load(Ordering::SeqCst);
         Seen { timers_ms: STARTED.take(), is_incomplete }
     }
+}
+
+/// Calls `block_on` with `future`. tokio would put the span of a task around it, which nobody needs and each step would pay for.
+pub(super) fn block_on(runtime: &LocalRuntime, mut future: Pin<&mut dyn Future<Output = ()>>) {
+    IS_STARTING.set(true);
+    runtime.block_on(poll_fn(|context| {
+        IS_STARTING.set(false);
+        future.as_mut().poll(context)
+    }));
 }
 
 /// Notes if a task has replaced the watcher.
@@ -127,7 +141,10 @@ impl Watcher {
 impl Subscriber for Watcher {
     /// For everything that is no timer and no task, the answer of the other subscriber counts.
     fn register_callsite(&self, metadata: &'static Metadata<'static>) -> Interest {
-        if Self::is_timer(metadata) || Self::is_task(metadata) { Interest::always() } else { Interest::never() }
+        if Self::is_task(metadata) {
+            return Interest::sometimes();
+        }
+        if Self::is_timer(metadata) { Interest::always() } else { Interest::never() }
     }
 
     /// `tracing` asks all subscribers for this when another one is created, on the thread that creates it.
@@ -137,15 +154,19 @@ impl Subscriber for Watcher {
     }
 
     fn enabled(&self, metadata: &Metadata<'_>) -> bool {
-        Self::is_timer(metadata) || Self::is_task(metadata) || Self::other().enabled(metadata)
+        if Self::is_task(metadata) {
+            return !IS_STARTING.get();
+        }
+        Self::is_timer(metadata) || Self::other().enabled(metadata)
     }
 
     fn event(&self, event: &Event<'_>) {
         let (metadata, other) = (event.metadata(), Self::other());
-        if Self::is_timer(metadata) {
+        let is_timer = Self::is_timer(metadata);
+        if is_timer {
             event.record(&mut DueAfter);
         }
-        if !Self::is_timer(metadata) || other.enabled(metadata) {
+        if !is_timer || other.enabled(metadata) {
             other.event(event);
         }
     }
