@@ -137,8 +137,8 @@ fn local_reads_are_caught() {
     assert_eq!(failure.checker, "linearizability");
 }
 
-fn hash(jobs: usize) -> String {
-    let report = Campaign { seeds: 0..500, jobs: jobs as _, fail_fast: false }.run(&scenario(false), |_| true);
+fn hash(seeds: u64, jobs: usize) -> String {
+    let report = Campaign { seeds: 0..seeds, jobs: jobs as _, fail_fast: false }.run(&scenario(false), |_| true);
     let report = report.expect("plans that make sense");
     assert_eq!(report.failures, []);
     format!("{} events, hash {:#x}", report.totals.events, report.trace_hash)
@@ -147,14 +147,20 @@ fn hash(jobs: usize) -> String {
 #[test]
 #[ignore = "for the test below, which calls it in another process"]
 fn the_hash_of_another_process() {
-    println!("{}", hash(1));
+    println!("{}", hash(500, 1));
+}
+
+#[test]
+#[ignore = "for the CI of the simulator, which counts its instructions"]
+fn ten_seeds_are_clean() {
+    println!("{}", hash(10, 1));
 }
 
 #[test]
 fn five_hundred_seeds_have_one_hash_with_one_thread_with_two_and_in_another_process() {
-    let expected = hash(1);
+    let expected = hash(500, 1);
     println!("{expected}");
-    assert_eq!(hash(2), expected);
+    assert_eq!(hash(500, 2), expected);
     let mut other = OtherProcess::new(std::env::current_exe().expect("this test"));
     other.args(["the_hash_of_another_process", "--exact", "--ignored", "--nocapture"]);
     let output = other.output().expect("this test runs again");
