@@ -72,7 +72,7 @@ pub(crate) struct Checker;
 impl Observer for Checker {
     fn claimed(&mut self, cluster: &Cluster, node: NodeId, claim: Claim, _: &dyn AnyAdapter) -> Checked {
         let Claim::WouldVote { term, candidate } = claim else { return Ok(()) };
-        match cluster.view.vote_request.as_deref() {
+        match cluster.view.vote_request.as_ref() {
             Some(request) if (request.voter, request.candidate, request.candidacy.term) == (node, candidate, term) => {
                 would_vote(node, candidate, request.candidacy, request.own_last)
             }

@@ -38,7 +38,7 @@ impl<O: Observer> Simulator<O> {
         };
         let (own_last, before) = (self.cluster.view.last_position(voter), self.cluster.seen(voter).term_and_vote);
         let request = VoteRequest { voter, candidate, candidacy, own_last, before, must_stick_to };
-        self.cluster.view.vote_request = Some(Box::new(request));
+        self.cluster.view.vote_request = Some(request);
     }
 
     /// Reports the vote request to the observer, after the voter was stepped with it.

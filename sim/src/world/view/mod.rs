@@ -134,7 +134,7 @@ pub(crate) struct View {
     pub(crate) shows_log: bool,
     pub(crate) leader_contacts: LeaderContacts,
     /// The vote request that the node being stepped was given, if it was given one.
-    pub(crate) vote_request: Option<Box<VoteRequest>>,
+    pub(crate) vote_request: Option<VoteRequest>,
 }
 
 impl View {

@@ -18,7 +18,9 @@ pub struct TakenSnapshot {
 
 /// Encodes the state machine: the digest of all entries that it was given, and the map.
 pub(super) fn encode(map: &Map, applied: AppliedDigest) -> Arc<[u8]> {
-    let mut bytes = applied.to_bits().to_le_bytes().to_vec();
+    // Enough for most maps.
+    let mut bytes = Vec::with_capacity(512);
+    bytes.extend(applied.to_bits().to_le_bytes());
     map.encode(&mut bytes);
     bytes.into()
 }
