@@ -15,7 +15,7 @@ const OTHER_LOAD_PPM: u32 = 333_333;
 const MOST_WRITES: (u64, u64) = (8, 400);
 /// The client waits while a healthy leader has this many uncommitted entries. The last requests of the run must not queue behind
 /// a long backlog.
-const MOST_UNCOMMITTED: u64 = 12;
+pub(super) const MOST_UNCOMMITTED: u64 = 12;
 
 /// A client that writes until the healed set has reached a goal.
 #[derive(Clone, Copy, Debug)]

@@ -90,6 +90,7 @@ impl<O: Observer> Simulator<O> {
             write_index: None,
             has_asked_again: false,
             settled_under: None,
+            backlog: 0,
             final_requests: Vec::new(),
         });
         (self.is_healed, self.ends_ns) = (true, deadline_ns);

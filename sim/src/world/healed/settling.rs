@@ -6,6 +6,7 @@
 
 use super::HealedPhase;
 use super::bound::STABLE_FOR;
+use super::load::MOST_UNCOMMITTED;
 use crate::base::{FailureKind, Kind, NodeId, NodeSet, Violation};
 use crate::plan::{Operation, OperationClass};
 use crate::subject::{AnyAdapter, Role};
@@ -54,8 +55,9 @@ impl<O: Observer> Simulator<O> {
         let Ok((leader, term)) = self.leader_of(healed) else { return };
         self.trace.remark(|| format!("SETTLED {leader} leads t{term}"));
         self.ends_ns = self.cluster.now_ns + STABLE_FOR * election_timeout_ns;
+        let backlog = self.backlog_of(leader);
         if let Some(phase) = &mut self.healed_phase {
-            phase.settled_under = Some((leader, term));
+            (phase.settled_under, phase.backlog) = (Some((leader, term)), backlog);
         }
         self.send_final_requests(adapter, leader);
     }
@@ -91,7 +93,9 @@ impl<O: Observer> Simulator<O> {
         } else {
             self.find_unsettled()
         };
-        if problem.is_some() && (self.relieve_newcomer(adapter) || self.ask_once_more(adapter)) {
+        if problem.is_some()
+            && (self.relieve_newcomer(adapter) || self.ask_once_more(adapter) || self.wait_for_backlog())
+        {
             return true;
         }
         if let Some(problem) = problem {
@@ -125,6 +129,28 @@ impl<O: Observer> Simulator<O> {
         }
         self.begin_to_settle_anew(adapter);
         true
+    }
+
+    /// The last requests may queue behind entries from the time of the faults. As long as such a backlog shrinks, the settled
+    /// set gets its time again. Returns true if it does.
+    fn wait_for_backlog(&mut self) -> bool {
+        let Some(HealedPhase { settled_under: Some((leader, _)), backlog, election_timeout_ns, .. }) =
+            self.healed_phase
+        else {
+            return false;
+        };
+        let left = self.backlog_of(leader);
+        if backlog <= MOST_UNCOMMITTED || left >= backlog {
+            return false;
+        }
+        self.healed_phase.iter_mut().for_each(|phase| phase.backlog = left);
+        self.ends_ns = self.cluster.now_ns + STABLE_FOR * election_timeout_ns;
+        true
+    }
+
+    fn backlog_of(&self, leader: NodeId) -> u64 {
+        let seen = self.cluster.seen(leader);
+        seen.last_index.saturating_sub(seen.commit_index)
     }
 
     /// Gives a healed set that has not settled its whole time again, in which it must answer another write.
