@@ -60,15 +60,15 @@ fn the_fixed_workload_allocates_at_most_once_in_three_deliveries() {
 
 /// With all features and faults on, requests and answers are boxed, snapshots are copied, and nodes restart.
 #[test]
-fn the_default_scenario_allocates_at_most_twice_in_three_events() {
+fn the_default_scenario_allocates_at_most_twice_for_each_delivery() {
     let swarm = catalogue::find::<RaftCore>(catalogue::DEFAULT, None).expect("it is there");
-    let (mut allocations, mut events) = (0, 0);
+    let (mut allocations, mut deliveries) = (0, 0);
     for seed in 0..30 {
         let plan = swarm.plan(seed);
         let (of_run, report) = counted(|| run_plan::<RaftCore>(&plan, seed).expect("the plan is valid"));
         allocations += of_run;
-        events += report.totals.events;
+        deliveries += report.totals.deliveries;
     }
-    let percent = 100 * allocations / events;
-    assert!(percent <= 66, "{allocations} allocations for {events} events: {percent} per 100");
+    let percent = 100 * allocations / deliveries;
+    assert!(percent <= 200, "{allocations} allocations for {deliveries} deliveries: {percent} per 100");
 }

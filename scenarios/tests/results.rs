@@ -159,7 +159,7 @@ fn a_leader_with_a_hung_disk_gets_a_write_even_if_the_first_probe_only_reads() {
 
 #[test]
 fn a_leader_whose_disk_hangs_in_a_snapshot_gets_a_write_too() {
-    for run in ["1670 --scenario snapshots", "0x749 --scenario check_quorum", "0x594 --scenario priorities"] {
+    for run in ["27 --scenario snapshots", "35 --scenario check_quorum", "8 --scenario priorities"] {
         let output = shell(&folder("snapshot-probe"), &format!("raft-sim replay {run} --subject kvstore"));
         let text = words(&output.stdout);
         assert!(output.status.success() && text.contains("HungDisk"), "{text}");
@@ -167,7 +167,13 @@ fn a_leader_whose_disk_hangs_in_a_snapshot_gets_a_write_too() {
 }
 
 #[test]
+fn the_last_requests_may_wait_behind_a_backlog_that_shrinks() {
+    let output = shell(&folder("backlog"), "raft-sim replay 0x14dc --scenario bit_rot --subject kvstore");
+    assert!(output.status.success(), "{}", words(&output.stdout));
+}
+
+#[test]
 fn the_only_voter_may_return_to_a_time_that_was_corrected() {
-    let output = shell(&folder("corrected-time"), "raft-sim replay 0x514 --scenario sessions --subject kvstore");
+    let output = shell(&folder("corrected-time"), "raft-sim replay 361 --scenario snapshots --subject kvstore");
     assert!(output.status.success(), "{}", words(&output.stdout));
 }

@@ -126,6 +126,7 @@ impl Subject for Flawed {
     const FEATURES: &'static [&'static str] = RaftCore::FEATURES;
     const MARKS: &'static [&'static str] = RaftCore::MARKS;
     const ENDS_REQUESTS: bool = RaftCore::ENDS_REQUESTS;
+    const PACED: bool = RaftCore::PACED;
     const READS_WHEN_IDLE: bool = RaftCore::READS_WHEN_IDLE;
 
     fn start(setup: Setup<'_, Self::Settings>, disk: &Self::Disk) -> Result<Self, String> {

@@ -39,7 +39,7 @@ fn replication() {
 fn swarm() {
     check("swarm", 400, |report| {
         assert!(report.totals.elections > 2 * report.runs, "{} elections", report.totals.elections);
-        assert!(report.totals.commits > 50 * report.runs, "{} commits", report.totals.commits);
+        assert!(report.totals.commits > report.totals.events / 85, "{} commits", report.totals.commits);
         assert_eq!(report.nodes, Some((1, 7)));
         // Its writes complete in order, by its contract with its driver, and its disk has no page cache.
         let is_known = |class| !matches!(class, FaultClass::ReorderedWrites | FaultClass::ProcessCrash);

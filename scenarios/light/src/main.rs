@@ -9,7 +9,7 @@ use scenarios_light::cli;
 #[global_allocator]
 static ALLOCATOR: sim::CountingAllocator = sim::CountingAllocator::new(std::alloc::System);
 
-/// These take about 9 s of CPU time on an AMD EPYC.
+/// These take about 7 s of CPU time on an AMD EPYC.
 const SEEDS: u64 = 2_000;
 
 const WITH_ALL: &str = "cargo run --release -p scenarios --";

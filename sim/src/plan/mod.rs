@@ -25,7 +25,7 @@ pub(crate) use self::faults::{
     split,
 };
 pub(crate) use self::nemesis::{
-    Nemesis, PROLONGED, add_compound_crashes, add_fault_points, add_holds, add_sync_crashes, lengthen, prolong,
+    Nemesis, PROLONGED, Pace, add_compound_crashes, add_fault_points, add_holds, add_sync_crashes, lengthen, prolong,
 };
 pub(crate) use self::order::{Engine, Pct};
 

@@ -485,6 +485,10 @@ pub trait Program: Sized + 'static {
     /// [`Subject::READS_WHEN_IDLE`](crate::Subject::READS_WHEN_IDLE).
     const READS_WHEN_IDLE: bool = false;
 
+    /// True if runs are to spend fewer events on a cluster that cannot make progress. See
+    /// [`Subject::PACED`](crate::Subject::PACED).
+    const PACED: bool = false;
+
     /// True if followers catch up and transfers succeed under steady writes, and promotions without any.
     const PROGRESSES_UNDER_LOAD: bool = false;
 

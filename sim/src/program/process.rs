@@ -205,6 +205,7 @@ impl<P: Program> Subject for Process<P> {
     const REDIRECTS_JOINT_CHANGES: bool = P::REDIRECTS_JOINT_CHANGES;
     const LEARNS_COMMITS_WHILE_LEADING: bool = P::LEARNS_COMMITS_WHILE_LEADING;
     const HAS_LIMITS: bool = P::HAS_LIMITS;
+    const PACED: bool = P::PACED;
     const READS_WHEN_IDLE: bool = P::READS_WHEN_IDLE;
     const PROGRESSES_UNDER_LOAD: bool = P::PROGRESSES_UNDER_LOAD;
     const ENDS_REQUESTS: bool = P::ENDS_REQUESTS;

@@ -6,7 +6,7 @@ use super::any_world::AnyWorld;
 use crate::base::{Choice, Choices, WITHOUT};
 use crate::checkers::to_switch_off;
 use crate::plan::{
-    Decisions, Engine, FaultClass, Moment, Nemesis, Plan, PlanError, TimedFault, add_compound_crashes,
+    Decisions, Engine, FaultClass, Moment, Nemesis, Pace, Plan, PlanError, TimedFault, add_compound_crashes,
     add_fault_points, add_holds, add_sync_crashes, lengthen,
 };
 use crate::subject::{AnyAdapter, AnyPlan, AnySettings, SubjectInfo};
@@ -105,7 +105,8 @@ impl AnyScenario {
             &nemesis.faults.clone(),
             Arc::new(move |choice| {
                 let nodes = nemesis.draw_nodes(choice);
-                nemesis.draw(choice, nodes, settings.clone(), election_timeout_ns)
+                let draw = if subject.is_paced { Nemesis::draw_paced } else { Nemesis::draw };
+                draw(&nemesis, choice, nodes, settings.clone(), election_timeout_ns)
             }),
         );
         scenario.source.off = problem.map_or(Ok(Vec::new()), Err);
@@ -140,7 +141,8 @@ impl AnyScenario {
         let (draw, meetings) = (self.source.draw, meetings.to_vec());
         let draw = move |choice: &mut Choice| {
             let mut plan = draw(choice);
-            add_holds(&mut plan, &meetings, may_cut, choice);
+            let pace = Pace::of(plan.subject().is_paced);
+            add_holds(&mut plan, &meetings, may_cut, pace, choice);
             plan
         };
         self.source.draw = Arc::new(draw);

@@ -601,6 +601,17 @@ pub trait Subject: Sized {
     /// begin their healed phase with reads alone.
     const READS_WHEN_IDLE: bool = false;
 
+    /// True if runs are to spend fewer events on a cluster that cannot make progress. Set it for a protocol that answers its
+    /// clients. It is off by default, because every seed then gives another run.
+    ///
+    /// - A client doubles its pause with each attempt in a row that is refused or gets no answer, up to 32 times as much.
+    /// - A scenario that is made from a [`Nemesis`](crate::Nemesis) has faults further apart, but more classes of them, more
+    ///   operations and more late messages. In your own function that draws plans, call
+    ///   [`Nemesis::draw_paced`](crate::Nemesis::draw_paced).
+    ///
+    /// It was tuned on a Raft, together with the nemesis fields `duration: (10, 25)`, `clients: (2, 6)` and `heal_ppm: 500_000`.
+    const PACED: bool = false;
+
     /// True if progress needs neither a pause between writes nor another write. In some healed phases, a client then writes
     /// all the time while followers catch up or leadership is transferred. In others, nobody writes during a promotion.
     const PROGRESSES_UNDER_LOAD: bool = false;

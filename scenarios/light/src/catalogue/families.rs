@@ -5,8 +5,9 @@ use sim::{FaultClass, Nemesis, OperationClass};
 use super::family::Family;
 use crate::subjects::Focus;
 
-/// All scenarios but the fixed workload, in the order in which `raft-sim list` shows them.
-pub(super) fn families() -> Vec<Family> {
+/// All scenarios but the fixed workload, in the order in which `raft-sim list` shows them. `is_paced` is
+/// [`Subject::PACED`](sim::Subject::PACED).
+pub(super) fn families(is_paced: bool) -> Vec<Family> {
     use FaultClass::{
         Ambush, BitRot, Bridge, ClientPartition, ClockBackward, ClockDrift, ClockForward, ClockFreeze, Clog, Crash,
         CrashInWrite, DiskFull, DiskStall, Duplication, IoError, Isolation, LinkCut, Loss, LostLog, LostWrite,
@@ -29,6 +30,7 @@ pub(super) fn families() -> Vec<Family> {
     ];
     let faults = |more: &[FaultClass]| [&network, more].concat();
     let cuts_and = |more: &[FaultClass]| [&network[..], &cuts, more].concat();
+    let usual = || usual(is_paced);
     vec![
         Family {
             name: "swarm",
@@ -224,6 +226,7 @@ pub(super) fn families() -> Vec<Family> {
 }
 
 /// What most scenarios have in common. Each overrides what makes it special.
-fn usual() -> Nemesis {
-    Nemesis { faults: Vec::new(), ..Nemesis::raft() }
+fn usual(is_paced: bool) -> Nemesis {
+    let nemesis = Nemesis { faults: Vec::new(), ..Nemesis::raft() };
+    if is_paced { Nemesis { duration: (10, 25), clients: (2, 6), heal_ppm: 500_000, ..nemesis } } else { nemesis }
 }

@@ -101,7 +101,8 @@ fn draw_plan<S: CatalogueSubject>(
     if S::trusts_clocks(&settings) {
         nemesis.faults.retain(|class| !class.breaks_clocks());
     }
-    let mut plan = nemesis.draw(choice, nodes, settings, (shortest_ms * MS, longest_ms * MS));
+    let draw = if S::PACED { Nemesis::draw_paced } else { Nemesis::draw };
+    let mut plan = draw(&nemesis, choice, nodes, settings, (shortest_ms * MS, longest_ms * MS));
     plan.heal = plan.heal.filter(|_| keeps_leaders);
     let catch_up_ns = S::catch_up_ns(&plan);
     let is_upgraded = plan.faults.iter().any(|timed| matches!(timed.fault, Fault::Upgrade { .. }));

@@ -20,7 +20,7 @@ pub const DEFAULT: &str = "swarm";
 /// With `files`, every run has the cluster size and the timeouts that the files give.
 #[must_use]
 pub fn all<S: CatalogueSubject>(files: Option<&ClusterFiles>) -> Vec<Scenario<S>> {
-    let families = families().into_iter().filter(Family::includes::<S>);
+    let families = families(S::PACED).into_iter().filter(Family::includes::<S>);
     families.map(|family| family.scenario(files)).chain([bench::scenario()]).collect()
 }
 
@@ -33,7 +33,7 @@ pub fn find<S: CatalogueSubject>(name: &str, files: Option<&ClusterFiles>) -> Re
     if name == bench::NAME {
         return Ok(bench::scenario());
     }
-    let mut families = families();
+    let mut families = families(S::PACED);
     let position = families.iter().position(|family| family.name == name);
     if let Some(position) = position.filter(|position| families[*position].includes::<S>()) {
         return Ok(families.swap_remove(position).scenario(files));

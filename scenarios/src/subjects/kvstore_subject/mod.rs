@@ -162,6 +162,7 @@ impl Subject for Kvstore {
     const FEATURES: &'static [&'static str] = Feature::NAMES;
     const CHECKERS: &'static [About] = checkers::ALL;
     const ENDS_REQUESTS: bool = true;
+    const PACED: bool = true;
     const APPLIES_ONLY_DURABLE: bool = true;
     const ONLY_MEMBERS_CAMPAIGN: bool = true;
 

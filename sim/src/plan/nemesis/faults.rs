@@ -1,6 +1,6 @@
 //! Draws the faults that strike at a certain time, or when something certain happens.
 
-use super::Nemesis;
+use super::{Nemesis, Pace};
 use crate::base::{Choice, MAX_NODES, NodeId, NodeSet};
 use crate::plan::limits::MOST_PLANNED;
 use crate::plan::{Aim, Fault, FaultClass, Moment, Shape, TimedFault, Trigger, WriteError, link, split};
@@ -45,6 +45,7 @@ pub(super) fn draw_faults(
     nemesis: &Nemesis,
     draw: &Draw,
     duration_ns: u64,
+    pace: &Pace,
 ) -> Vec<TimedFault> {
     let mut timed: Vec<FaultClass> = on.iter().copied().filter(|class| is_timed(*class)).collect();
     let has_ambushes = on.contains(&FaultClass::Ambush);
@@ -64,7 +65,7 @@ pub(super) fn draw_faults(
     let tempo_ns = draw.tempo_ns;
     // The longest gap between faults is drawn for each run, so that there are busy runs and quiet ones. It is short
     // enough that most faults strike while the previous one lasts, or before the logs have recovered from it.
-    let longest_gap_ns = choice.within((tempo_ns / 2, 2 * tempo_ns));
+    let longest_gap_ns = choice.within(pace.fault_gap_ns(tempo_ns));
     let mut at_ns = choice.within((0, longest_gap_ns));
     while at_ns < duration_ns && faults.len() <= MOST_PLANNED {
         let class = *choice.pick(&timed);

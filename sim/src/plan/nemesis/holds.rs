@@ -1,12 +1,8 @@
 //! Draws [holds](Fault::Hold), which let a late message meet the state in which it is dangerous.
 
+use super::Pace;
 use crate::base::{Choice, NodeId, NodeSet};
 use crate::plan::{Aim, Fault, MOST_KINDS, Moment, Plan, TimedFault, Trigger};
-
-/// In how many of a million plans with reordering each pair of a message type and a moment gets a hold.
-const HOLD_PPM: u32 = 400_000;
-/// How many of a million holds come with a cut that catches the next message of their type.
-const CATCH_PPM: u32 = 300_000;
 
 /// Adds holds for some of `meetings` to a plan whose network reorders messages. Each is a message type, and the moment
 /// after which such a message arrives. `may_cut` allows one-way partitions with a trigger.
@@ -14,6 +10,7 @@ pub(crate) fn add_holds<Settings>(
     plan: &mut Plan<Settings>,
     meetings: &[(u8, Moment)],
     may_cut: bool,
+    pace: &Pace,
     choice: &mut Choice,
 ) {
     if plan.network.reordering_ppm == 0 || plan.nodes < 2 {
@@ -21,7 +18,7 @@ pub(crate) fn add_holds<Settings>(
     }
     let latency_ns = plan.network.latency_ns.1;
     for &(kind, until) in meetings {
-        if !choice.chance_ppm(HOLD_PPM) {
+        if !choice.chance_ppm(pace.hold_ppm) {
             continue;
         }
         // Only a part of the run, so that the messages of the first outage do not always take all room.
@@ -32,7 +29,7 @@ pub(crate) fn add_holds<Settings>(
         let (room, after_ns) = (*choice.pick(&[1, 2, 8]), choice.within((0, most_ns)));
         plan.faults.push(TimedFault::at(at_ns, Fault::Hold { kind, room, until, after_ns, for_ns }));
         // Other faults seldom catch a message of a rare type.
-        if may_cut && kind < MOST_KINDS && choice.chance_ppm(CATCH_PPM) {
+        if may_cut && kind < MOST_KINDS && choice.chance_ppm(pace.catch_ppm) {
             let from = NodeSet::default().with(NodeId(0));
             let fault =
                 Fault::OneWayPartition { from, to: NodeSet::all(plan.nodes).difference(from), for_ns: latency_ns + 1 };

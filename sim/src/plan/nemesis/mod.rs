@@ -9,6 +9,7 @@ mod faults;
 mod holds;
 mod long_runs;
 mod operations;
+mod pace;
 mod ready_made;
 mod surroundings;
 
@@ -18,6 +19,7 @@ use faults::{Draw, draw_faults, is_frequent};
 pub(crate) use holds::add_holds;
 pub(crate) use long_runs::{PROLONGED, lengthen, prolong};
 use operations::{draw_members, draw_operations};
+pub(crate) use pace::Pace;
 use surroundings::{draw_disk, draw_drift, draw_links, draw_network};
 
 use super::error::{LONGEST_NS, PlanError};
@@ -33,9 +35,6 @@ const US: u64 = 1_000;
 const MS: u64 = 1_000_000;
 /// The smallest value for the longest election timeout.
 const SHORTEST_TIMEOUT_NS: u64 = 100_000;
-
-/// In how many of a million healed phases an operator requests an operation after the cluster has recovered.
-const THEN_PPM: u32 = 200_000;
 
 /// Draws plans from seeds: which faults a run has, how many nodes and clients, and what operators ask for.
 ///
@@ -185,13 +184,24 @@ impl Nemesis {
         settings: Settings,
         election_timeout_ns: (u64, u64),
     ) -> Plan<Settings> {
-        self.draw_plan(choice, nodes, election_timeout_ns).with_settings(settings)
+        self.draw_plan(choice, nodes, election_timeout_ns, Pace::of(false)).with_settings(settings)
     }
 
-    fn draw_plan(&self, choice: &mut Choice, nodes: u8, election_timeout_ns: (u64, u64)) -> Plan<()> {
+    /// Like [`draw`](Self::draw), for a subject that is [paced](crate::Subject::PACED).
+    pub fn draw_paced<Settings>(
+        &self,
+        choice: &mut Choice,
+        nodes: u8,
+        settings: Settings,
+        election_timeout_ns: (u64, u64),
+    ) -> Plan<Settings> {
+        self.draw_plan(choice, nodes, election_timeout_ns, Pace::of(true)).with_settings(settings)
+    }
+
+    fn draw_plan(&self, choice: &mut Choice, nodes: u8, election_timeout_ns: (u64, u64), pace: &Pace) -> Plan<()> {
         // Nothing overflows with these numbers. If they are too large, the plan is refused for its duration.
         let tempo_ns = election_timeout_ns.1.min(LONGEST_NS);
-        let on = self.draw_classes(choice, nodes);
+        let on = self.draw_classes(choice, nodes, pace);
         let is_on = |class| on.contains(&class);
         let duration_ns = choice.within(self.duration).saturating_mul(election_timeout_ns.1);
         let planned_ns = if duration_ns > LONGEST_NS { tempo_ns } else { duration_ns };
@@ -211,7 +221,7 @@ impl Nemesis {
             latency_ns: network.latency_ns.1,
             write_ns: disk.write_ns.1,
         };
-        let faults = draw_faults(choice, &on, self, &draw, planned_ns);
+        let faults = draw_faults(choice, &on, self, &draw, planned_ns, pace);
         // These come last, so that another class of operations does not change the faults of existing seeds.
         let asked: Vec<OperationClass> =
             self.operations.iter().copied().filter(|_| choice.chance_ppm(self.operations_ppm)).collect();
@@ -220,12 +230,13 @@ impl Nemesis {
         if is_on(FaultClass::Wipe) && members == NodeSet::all(nodes) {
             members = members.without(NodeId(choice.below(u64::from(nodes)) as u8));
         }
-        let operations = draw_operations(choice, &asked, nodes, members, planned_ns, tempo_ns);
+        let operations = draw_operations(choice, &asked, nodes, members, planned_ns, tempo_ns, pace);
         let mut heal =
             self.draw_heal(choice, election_timeout_ns).filter(|_| is_timely(&network, &disk, election_timeout_ns));
         if let Some(heal) = &mut heal
             && !self.operations.is_empty()
-            && choice.chance_ppm(THEN_PPM)
+            && let has_bystanders = heal.outside.contains(&Outside::Connected)
+            && choice.chance_ppm(if has_bystanders { pace.then_with_bystanders_ppm } else { pace.then_ppm })
         {
             heal.then = Some(*choice.pick(&self.operations));
         }
@@ -256,8 +267,8 @@ impl Nemesis {
 
     /// Draws which classes of faults are on. First draws the probability that a class is on. With a fixed probability
     /// and this many classes, about the same number would be on in every run.
-    fn draw_classes(&self, choice: &mut Choice, nodes: u8) -> Vec<FaultClass> {
-        let usual_ppm = *choice.pick(&[200_000, 400_000, 500_000]);
+    fn draw_classes(&self, choice: &mut Choice, nodes: u8, pace: &Pace) -> Vec<FaultClass> {
+        let usual_ppm = *choice.pick(&pace.class_ppm);
         let on_ppm = |class| match class {
             // Faults that wait for a certain moment find the most bugs, so they are on in most runs.
             FaultClass::Ambush => 950_000,

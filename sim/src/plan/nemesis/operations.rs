@@ -1,5 +1,6 @@
 //! Draws what an operator asks for during a run.
 
+use super::Pace;
 use crate::base::{Choice, NodeId, NodeSet};
 use crate::plan::limits::MOST_PLANNED;
 use crate::plan::{Operation, OperationClass, TimedOperation};
@@ -20,12 +21,13 @@ pub(super) fn draw_operations(
     members: NodeSet,
     duration_ns: u64,
     tempo_ns: u64,
+    pace: &Pace,
 ) -> Vec<TimedOperation> {
     let mut operations = Vec::new();
     if asked.is_empty() {
         return operations;
     }
-    let longest_gap_ns = choice.within((tempo_ns / 2, 4 * tempo_ns));
+    let longest_gap_ns = choice.within(pace.operation_gap_ns(tempo_ns));
     let mut voters = members;
     let mut at_ns = choice.within((0, longest_gap_ns));
     while at_ns < duration_ns && operations.len() <= MOST_PLANNED {

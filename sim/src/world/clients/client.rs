@@ -2,7 +2,7 @@
 
 use crate::base::{Choice, Choices, Kind, NodeId};
 use crate::plan::{Clients, Network};
-use crate::subject::{AnyAdapter, Command, RequestId};
+use crate::subject::{AnyAdapter, Command, RequestId, Response};
 
 /// One client. It sends one request at a time, unless it is a [`Stream`](Clients::Stream).
 #[derive(Clone, Debug)]
@@ -18,6 +18,8 @@ pub(crate) struct Client {
     pub(crate) attempts: u32,
     /// How many answers in a row were refusals that named no leader.
     refusals: u32,
+    /// How many attempts the client has made since one last took effect.
+    in_vain: u32,
     leader: Option<NodeId>,
     /// The number after that of the latest answered request. Only for a stream.
     unanswered_from: u32,
@@ -35,6 +37,8 @@ const RETRIES_PPM: u32 = 750_000;
 
 /// The waiting time of a client is doubled at most this many times.
 const MOST_DOUBLINGS: u32 = 3;
+/// The same for a subject that is [paced](crate::Subject::PACED).
+const MOST_PACED_DOUBLINGS: u32 = 5;
 
 impl Client {
     pub(crate) fn new(choices: Choices, number: u16) -> Self {
@@ -46,6 +50,7 @@ impl Client {
             is_repeatable: false,
             attempts: 0,
             refusals: 0,
+            in_vain: 0,
             leader: None,
             unanswered_from: 0,
             choice: choices.of_client(Kind::Client, number),
@@ -83,6 +88,7 @@ impl Client {
         self.requests += 1;
         self.waiting_for = Some(id);
         self.attempts = 1;
+        self.in_vain += 1;
         id
     }
 
@@ -105,6 +111,7 @@ impl Client {
             return None;
         }
         self.attempts += 1;
+        self.in_vain += 1;
         Some(adapter.copy_command(command))
     }
 
@@ -136,17 +143,19 @@ impl Client {
         self.target(nodes)
     }
 
-    /// Called for each answer, except in a stream. Counts how many answers in a row were
-    /// [`NoEffect`](crate::Response::NoEffect), or [`NotLeader`](crate::Response::NotLeader) without a leader.
-    /// `names_no_leader` is true for such an answer.
-    pub(crate) fn count_refusal(&mut self, names_no_leader: bool) {
-        self.refusals = if names_no_leader { self.refusals + 1 } else { 0 };
+    /// Called for each answer, except in a stream, even if the client no longer waits for it.
+    pub(crate) fn count_answer<Answer>(&mut self, response: &Response<Answer>) {
+        match response {
+            Response::Done { .. } => (self.refusals, self.in_vain) = (0, 0),
+            Response::NotLeader { leader: Some(_) } => self.refusals = 0,
+            Response::NotLeader { leader: None } | Response::NoEffect => self.refusals += 1,
+        }
     }
 
     /// The factor by which the client waits longer than usual before its next request or attempt. It grows with the
-    /// number of [refusals](Self::count_refusal) in a row.
-    pub(crate) fn backoff(&self) -> u64 {
-        1 << (self.refusals / 2).min(MOST_DOUBLINGS)
+    /// number of refusals in a row. If the subject `is_paced`, redirects and attempts without an answer count too.
+    pub(crate) fn backoff(&self, is_paced: bool) -> u64 {
+        1 << if is_paced { self.in_vain.min(MOST_PACED_DOUBLINGS) } else { (self.refusals / 2).min(MOST_DOUBLINGS) }
     }
 
     /// Remembers the leader that the client was told of.

@@ -63,7 +63,7 @@ impl<O: Observer> Simulator<O> {
         if is_stream {
             return client.hears_in_stream(number, leader);
         }
-        client.count_refusal(matches!(response, Response::NotLeader { leader: None } | Response::NoEffect));
+        client.count_answer(response);
         // This attempt has no effect, but an earlier attempt may have taken effect. The client must repeat the request
         // to find out.
         if !matches!(response, Response::Done { .. }) && client.is_in_doubt(id, asks_again) {
@@ -94,7 +94,7 @@ impl<O: Observer> Simulator<O> {
         match self.cluster.plan.clients {
             Clients::Closed { think_ns, .. } => {
                 let client = &mut self.clients[usize::from(client)];
-                client.retry.within(think_ns) * client.backoff()
+                client.retry.within(think_ns) * client.backoff(self.cluster.subject.is_paced)
             }
             Clients::Stream { every_ns, .. } | Clients::Open { every_ns } => every_ns,
         }
@@ -146,7 +146,7 @@ impl<O: Observer> Simulator<O> {
             && !self.has_taped_requests()
         {
             let state = &mut self.clients[usize::from(client)];
-            let think_ns = state.choice.within(think_ns) * state.backoff();
+            let think_ns = state.choice.within(think_ns) * state.backoff(self.cluster.subject.is_paced);
             self.trace.leads_to(Source::Client(client));
             self.queue.push(self.cluster.now_ns + think_ns, Event::ClientWakes { client });
         }

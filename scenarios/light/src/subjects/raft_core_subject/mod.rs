@@ -120,6 +120,7 @@ impl Subject for RaftCore {
     const APPLIES_ONLY_DURABLE: bool = true;
     const ONLY_MEMBERS_CAMPAIGN: bool = true;
     const ENDS_REQUESTS: bool = true;
+    const PACED: bool = true;
     const READS_WHEN_IDLE: bool = true;
     const PROGRESSES_UNDER_LOAD: bool = true;
     const HAS_LIMITS: bool = true;
