@@ -157,6 +157,7 @@ fn a_leader_with_a_hung_disk_gets_a_write_even_if_the_first_probe_only_reads() {
     assert!(output.status.success() && text.contains("n4 HungDisk"), "{text}");
 }
 
+/// These runs have a hung disk, but are not known to need `waits_for_log_write`. A seed that fails without it belongs here.
 #[test]
 fn a_leader_whose_disk_hangs_in_a_snapshot_gets_a_write_too() {
     for run in ["27 --scenario snapshots", "35 --scenario check_quorum", "8 --scenario priorities"] {

@@ -185,7 +185,7 @@ impl TryRng for Choice {
     }
 }
 
-/// A stream that is made when it is first used. A stream has 300 bytes, and a run never uses most of those that it could have.
+/// A stream that is made when it is first used. A stream has 300 bytes, and many are never used.
 #[derive(Clone, Debug)]
 pub(crate) struct LazyChoice {
     seed: u64,

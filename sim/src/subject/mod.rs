@@ -601,8 +601,8 @@ pub trait Subject: Sized {
     /// begin their healed phase with reads alone.
     const READS_WHEN_IDLE: bool = false;
 
-    /// True if runs are to spend fewer events on a cluster that cannot make progress. Set it for a protocol that answers its
-    /// clients. It is off by default, because every seed then gives another run.
+    /// True if runs are to spend fewer events on a cluster that cannot make progress. It suits only a protocol that answers its
+    /// clients, and need not find its bugs sooner. It is off by default, because it changes the run of every seed.
     ///
     /// - A client doubles its pause with each attempt in a row that is refused or gets no answer, up to 32 times as much.
     /// - A scenario that is made from a [`Nemesis`](crate::Nemesis) has faults further apart, but more classes of them, more
