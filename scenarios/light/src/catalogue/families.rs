@@ -36,10 +36,9 @@ pub(super) fn families(is_paced: bool) -> Vec<Family> {
             name: "swarm",
             about: "everything at once: any cluster, any settings, each fault class on or off",
             nemesis: Nemesis {
-                nodes: vec![(1, 1), (2, 1), (3, 6), (4, 3), (5, 8), (6, 2), (7, 2)],
                 faults: FaultClass::ALL.iter().copied().filter(|class| class.must_survive()).collect(),
                 operations: vec![TransferLeadership, ChangeMembership],
-                ..usual()
+                ..of_swarm(is_paced)
             },
             features: None,
             focus: Focus::Everything,
@@ -229,4 +228,14 @@ pub(super) fn families(is_paced: bool) -> Vec<Family> {
 fn usual(is_paced: bool) -> Nemesis {
     let nemesis = Nemesis { faults: Vec::new(), ..Nemesis::raft() };
     if is_paced { Nemesis { duration: (10, 25), clients: (2, 6), heal_ppm: 500_000, ..nemesis } } else { nemesis }
+}
+
+/// How often the swarm has each size of cluster, operations, and a healed phase.
+fn of_swarm(is_paced: bool) -> Nemesis {
+    if !is_paced {
+        return Nemesis { nodes: vec![(1, 1), (2, 1), (3, 6), (4, 3), (5, 8), (6, 2), (7, 2)], ..usual(false) };
+    }
+    // Clusters of three to five nodes show the most bugs for their cost.
+    let nodes = vec![(1, 3), (2, 2), (3, 30), (4, 14), (5, 26), (6, 4), (7, 3)];
+    Nemesis { nodes, operations_ppm: 930_000, heal_ppm: 600_000, ..usual(true) }
 }

@@ -35,7 +35,11 @@ impl CatalogueSubject for Kvstore {
     }
 
     fn bring_out(focus: Focus, settings: &mut Settings, choice: &mut Choice) {
-        RaftCore::bring_out(focus, settings, choice);
+        match focus {
+            // `raft-core` favours frequent snapshots. Here they cost more time than they save.
+            Focus::Everything => settings.sessions = choice.chance_ppm(600_000),
+            _ => RaftCore::bring_out(focus, settings, choice),
+        }
     }
 
     fn timeouts(settings: &Settings) -> Timeouts {

@@ -65,7 +65,7 @@ pub(super) fn draw_faults(
     let tempo_ns = draw.tempo_ns;
     // The longest gap between faults is drawn for each run, so that there are busy runs and quiet ones. It is short
     // enough that most faults strike while the previous one lasts, or before the logs have recovered from it.
-    let longest_gap_ns = choice.within(pace.fault_gap_ns(tempo_ns));
+    let longest_gap_ns = pace.draw_ns(choice, pace.fault_gap_ns(tempo_ns));
     let mut at_ns = choice.within((0, longest_gap_ns));
     while at_ns < duration_ns && faults.len() <= MOST_PLANNED {
         let class = *choice.pick(&timed);

@@ -205,12 +205,12 @@ impl Nemesis {
         let is_on = |class| on.contains(&class);
         let duration_ns = choice.within(self.duration).saturating_mul(election_timeout_ns.1);
         let planned_ns = if duration_ns > LONGEST_NS { tempo_ns } else { duration_ns };
-        let mut network = draw_network(choice, is_on, tempo_ns);
+        let mut network = draw_network(choice, is_on, tempo_ns, pace);
         let links = match is_on(FaultClass::UnevenLatency) {
             true => draw_links(choice, &network, nodes, tempo_ns),
             false => Vec::new(),
         };
-        let disk = draw_disk(choice, is_on, tempo_ns);
+        let disk = draw_disk(choice, is_on, tempo_ns, pace);
         let most_drift = if is_on(FaultClass::ClockDrift) { *choice.pick(&[500, 10_000, 100_000]) } else { 0 };
         let clock_drift_ppm = NodeId::all(nodes).map(|_| draw_drift(choice, most_drift)).collect();
         let mut clients = self.draw_clients(choice, tempo_ns);
@@ -272,6 +272,7 @@ impl Nemesis {
         let on_ppm = |class| match class {
             // Faults that wait for a certain moment find the most bugs, so they are on in most runs.
             FaultClass::Ambush => 950_000,
+            class if pace.favoured.contains(&class) => usual_ppm * 7 / 4,
             // These change which messages arrive, and in which order. So they are on more often, as crashes and
             // partitions are.
             FaultClass::Duplication | FaultClass::Reordering | FaultClass::StaleReplay => usual_ppm * 3 / 2,

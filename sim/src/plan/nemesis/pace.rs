@@ -1,9 +1,16 @@
 //! How densely the nemesis draws faults and operations.
 
+use crate::base::Choice;
+use crate::plan::FaultClass;
+
 /// Times are in halves of the longest election timeout.
 pub(crate) struct Pace {
     /// Each run draws one of these as the chance that a class of faults is on.
     pub(super) class_ppm: [u32; 3],
+    /// The chance of these classes is 7/4 of that.
+    pub(super) favoured: &'static [FaultClass],
+    /// True if [long times](Self::draw_ns) are more likely than short ones.
+    favours_long_times: bool,
     /// Each run draws its longest gap between two faults from this range.
     fault_gap: (u64, u64),
     /// The same for operations.
@@ -22,6 +29,8 @@ impl Pace {
     /// The trace hashes that users have stored depend on these numbers.
     const DENSE: Self = Self {
         class_ppm: [200_000, 400_000, 500_000],
+        favoured: &[],
+        favours_long_times: false,
         fault_gap: (1, 4),
         operation_gap: (1, 8),
         then_ppm: 200_000,
@@ -32,7 +41,9 @@ impl Pace {
 
     /// Leaves a cluster time for progress between faults, so that it gets far enough to show a bug.
     const PACED: Self = Self {
-        class_ppm: [230_000, 460_000, 575_000],
+        class_ppm: [345_000, 460_000, 550_000],
+        favoured: &[FaultClass::Reordering, FaultClass::StaleReplay, FaultClass::SlowDisk],
+        favours_long_times: true,
         fault_gap: (2, 6),
         operation_gap: (1, 5),
         then_ppm: 150_000,
@@ -44,6 +55,13 @@ impl Pace {
     /// `is_paced` is [`Subject::PACED`](crate::Subject::PACED).
     pub(crate) fn of(is_paced: bool) -> &'static Self {
         if is_paced { &Self::PACED } else { &Self::DENSE }
+    }
+
+    /// Draws a time that holds for a whole run, such as the longest latency. With long latencies and writes, more faults strike
+    /// while something is under way.
+    pub(super) fn draw_ns(&self, choice: &mut Choice, range: (u64, u64)) -> u64 {
+        let drawn_ns = choice.within(range);
+        if self.favours_long_times { drawn_ns.max(choice.within(range)) } else { drawn_ns }
     }
 
     pub(super) fn fault_gap_ns(&self, tempo_ns: u64) -> (u64, u64) {

@@ -1,14 +1,19 @@
 //! Draws how the network, the disks and the clocks behave during the whole run.
 
-use super::{MS, US};
+use super::{MS, Pace, US};
 use crate::base::Choice;
 use crate::plan::{DiskPlan, FaultClass, LatencyShape, LinkLatency, Network};
 
 /// Draws how the network behaves in a run. `tempo_ns` is the longest election timeout.
-pub(super) fn draw_network(choice: &mut Choice, is_on: impl Fn(FaultClass) -> bool, tempo_ns: u64) -> Network {
+pub(super) fn draw_network(
+    choice: &mut Choice,
+    is_on: impl Fn(FaultClass) -> bool,
+    tempo_ns: u64,
+    pace: &Pace,
+) -> Network {
     // The latency must stay far below the election timeout (§5.6), or no node could ever lead.
     let least_ns = choice.within((50 * US, 2 * MS)).min(tempo_ns / 100);
-    let most_ns = least_ns + choice.within((0, tempo_ns / 20));
+    let most_ns = least_ns + pace.draw_ns(choice, (0, tempo_ns / 20));
     // Lost messages keep things from happening, so they are rare. Doubled and late messages make things happen.
     let lost = [1_000, 10_000, 50_000, 150_000];
     let twice_or_late = [10_000, 50_000, 150_000, 400_000];
@@ -46,11 +51,16 @@ pub(super) fn draw_links(choice: &mut Choice, network: &Network, nodes: u8, temp
     (0..usize::from(nodes).pow(2)).map(|_| draw()).collect()
 }
 
-pub(super) fn draw_disk(choice: &mut Choice, is_on: impl Fn(FaultClass) -> bool, tempo_ns: u64) -> DiskPlan {
+pub(super) fn draw_disk(
+    choice: &mut Choice,
+    is_on: impl Fn(FaultClass) -> bool,
+    tempo_ns: u64,
+    pace: &Pace,
+) -> DiskPlan {
     let (loses, tears) = (is_on(FaultClass::LostWrite), is_on(FaultClass::TornWrite));
     let overtakes = is_on(FaultClass::ReorderedWrites);
     let least_ns = choice.within((10 * US, MS));
-    let most_ns = least_ns + choice.within((0, tempo_ns / 20));
+    let most_ns = least_ns + pace.draw_ns(choice, (0, tempo_ns / 20));
     let takes_time = loses
         || tears
         || overtakes

@@ -75,7 +75,10 @@ impl CatalogueSubject for RaftCore {
                     settings.snapshot_bytes = (1, choice.within((1, 64)), choice.within((16, 64)));
                 }
             }
-            Focus::Everything => settings.sessions = choice.chance_ppm(600_000),
+            Focus::Everything => {
+                settings.sessions = choice.chance_ppm(600_000);
+                favour_features(settings, choice);
+            }
             Focus::Replication | Focus::Transfers | Focus::Membership | Focus::LostLogs | Focus::SlowDisks => {}
         }
     }
@@ -138,6 +141,42 @@ impl CatalogueSubject for RaftCore {
         if let Some(trusted) = &mut settings.lease_clock_drift_ppm {
             *trusted = drift_ppm;
         }
+    }
+}
+
+/// Makes those settings more likely with which a short run executes more of the code. All others remain possible.
+fn favour_features(settings: &mut Settings, choice: &mut Choice) {
+    // Long appends need all limits to be large at once, as they are by default.
+    if choice.chance_ppm(50_000) {
+        let Settings { append, in_flight, max_uncommitted_bytes, snapshots, .. } = Settings::default();
+        *settings = Settings { append, in_flight, max_uncommitted_bytes, snapshots, ..*settings };
+        return;
+    }
+    if choice.chance_ppm(400_000) {
+        settings.pre_vote = everyone();
+    }
+    if choice.chance_ppm(400_000) {
+        (settings.check_quorum, settings.lease_clock_drift_ppm) = (everyone(), Some(0));
+    }
+    if choice.chance_ppm(150_000) {
+        settings.preferred = NodeSet(choice.below(1 << sim::MAX_NODES) as u8);
+    }
+    settings.reads |= choice.chance_ppm(500_000);
+    // A short run must compact its log early, or no follower needs a snapshot.
+    if choice.chance_ppm(550_000) {
+        settings.snapshots = Some((*choice.pick(&[1, 2, 2, 2, 5, 5]), *choice.pick(&[0, 0, 1])));
+    }
+    // Room for a few entries, so that the limit is reached.
+    if choice.chance_ppm(333_333) {
+        settings.max_uncommitted_bytes = 300;
+    }
+    // Fewer heartbeats, and timeouts that are close enough for candidates to meet.
+    let (shortest_ms, longest_ms) = &mut settings.election_timeout_ms;
+    if choice.chance_ppm(400_000) {
+        settings.heartbeat_ms = *shortest_ms / 2;
+    }
+    if choice.chance_ppm(500_000) {
+        *longest_ms = *shortest_ms + choice.within((*shortest_ms / 4, *shortest_ms));
     }
 }
 
