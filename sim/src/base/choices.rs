@@ -199,10 +199,6 @@ impl LazyChoice {
         Self { seed: choices.seed, kind, place: [node.into(), 0, 0], stream: None }
     }
 
-    pub(crate) fn of_link(choices: Choices, kind: Kind, from: NodeId, to: NodeId, message_kind: u8) -> Self {
-        Self { seed: choices.seed, kind, place: [from.into(), to.into(), message_kind.into()], stream: None }
-    }
-
     #[inline]
     pub(crate) fn stream(&mut self) -> &mut Choice {
         #[cold]

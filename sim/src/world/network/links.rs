@@ -1,7 +1,7 @@
 //! The links between nodes: the latency of each message, whether it is lost, and which nodes are cut off from each
 //! other.
 
-use crate::base::{Choice, Choices, Kind, LazyChoice, MAX_NODES, NodeId, NodeSet};
+use crate::base::{Choice, Choices, Kind, MAX_NODES, NodeId, NodeSet};
 use crate::plan::{Fault, FaultClass, FaultCounts, LinkLatency, Network, split};
 
 /// The number of messages of each type on each link that count as the first ones.
@@ -38,10 +38,11 @@ struct Link {
     latency: Choice,
     /// False once the link has carried its [first](FIRST) messages.
     is_new: bool,
-    loss: LazyChoice,
-    duplication: LazyChoice,
-    reordering: LazyChoice,
-    stale: LazyChoice,
+    /// Each of these is made when it is first used.
+    loss: Option<Choice>,
+    duplication: Option<Choice>,
+    reordering: Option<Choice>,
+    stale: Option<Choice>,
 }
 
 /// When the copies of a message arrive, in nanoseconds from now. `None` for a copy that does not.
@@ -68,16 +69,22 @@ pub(crate) enum Passage {
 impl Link {
     #[cold]
     fn new(choices: Choices, from: NodeId, to: NodeId, message_kind: u8) -> Box<Self> {
-        let choice = |kind| LazyChoice::of_link(choices, kind, from, to, message_kind);
         Box::new(Self {
             latency: choices.of_link(Kind::Latency, from, to, message_kind),
             is_new: true,
-            loss: choice(Kind::Loss),
-            duplication: choice(Kind::Duplication),
-            reordering: choice(Kind::Reordering),
-            stale: choice(Kind::StaleReplay),
+            loss: None,
+            duplication: None,
+            reordering: None,
+            stale: None,
         })
     }
+}
+
+/// Draws whether a fault with this chance strikes. If so, returns its stream, which `new` makes on first use.
+#[inline(always)]
+fn strikes(stream: &mut Option<Choice>, ppm: u32, new: impl FnOnce() -> Choice) -> Option<&mut Choice> {
+    let stream = (ppm > 0).then(|| stream.get_or_insert_with(new))?;
+    stream.chance_ppm(ppm).then_some(stream)
 }
 
 impl Links {
@@ -150,7 +157,7 @@ impl Links {
         if is_calm {
             return self.route_plainly(from, to, message_kind, 0, counts);
         }
-        let network = self.network;
+        let (network, choices) = (self.network, self.choices);
         let latency = self.latencies.get(from.index() * self.nodes + to.index()).copied();
         let Some(link) = self.link_unless_lost(from, to, message_kind, network.loss_ppm, counts) else {
             return Arrivals::default();
@@ -167,15 +174,15 @@ impl Links {
             }
         };
         let mut delay_ns = travel_ns(&mut link.latency);
-        let is_held_back = reordering_ppm > 0 && link.reordering.stream().chance_ppm(reordering_ppm);
-        if is_held_back {
-            delay_ns += link.reordering.stream().within((0, reordering_ns));
-        }
-        let is_double = duplication_ppm > 0 && link.duplication.stream().chance_ppm(duplication_ppm);
+        let stream = |kind| move || choices.of_link(kind, from, to, message_kind);
+        let held_back_ns = strikes(&mut link.reordering, reordering_ppm, stream(Kind::Reordering))
+            .map(|reordering| reordering.within((0, reordering_ns)));
+        delay_ns += held_back_ns.unwrap_or(0);
+        let is_double = strikes(&mut link.duplication, duplication_ppm, stream(Kind::Duplication)).is_some();
         let again_ns = is_double.then(|| travel_ns(&mut link.latency));
-        let is_stale = stale_ppm > 0 && link.stale.stream().chance_ppm(stale_ppm);
-        let stale_ns = is_stale.then(|| delay_ns + link.stale.stream().within((stale_ns / 8, stale_ns)));
-        counts[FaultClass::Reordering] += u64::from(is_held_back);
+        let stale_ns = strikes(&mut link.stale, stale_ppm, stream(Kind::StaleReplay))
+            .map(|stale| delay_ns + stale.within((stale_ns / 8, stale_ns)));
+        counts[FaultClass::Reordering] += u64::from(held_back_ns.is_some());
         counts[FaultClass::Duplication] += u64::from(is_double);
         Arrivals { first_ns: Some(delay_ns), again_ns, stale_ns }
     }
@@ -193,7 +200,8 @@ impl Links {
         let place = (from.index() * self.nodes + to.index()) * self.message_kinds + usize::from(message_kind);
         let choices = self.choices;
         let link = self.links[place].get_or_insert_with(move || Link::new(choices, from, to, message_kind));
-        let is_lost = loss_ppm > 0 && link.loss.stream().chance_ppm(loss_ppm);
+        let is_lost =
+            strikes(&mut link.loss, loss_ppm, || choices.of_link(Kind::Loss, from, to, message_kind)).is_some();
         counts[FaultClass::Loss] += u64::from(is_lost);
         (!is_lost).then_some(link)
     }

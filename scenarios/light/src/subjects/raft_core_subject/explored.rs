@@ -26,6 +26,7 @@ impl Explorable for RaftCore {
             reads,
             snapshots,
             staged,
+            buffer: _,
             snapshot_every: _,
             new_snapshot,
             write_before_snapshot,

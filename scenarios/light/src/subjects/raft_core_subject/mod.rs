@@ -69,6 +69,8 @@ pub struct RaftCore {
     snapshots: SnapshotStore,
     /// What has arrived so far of a snapshot from the leader.
     staged: Vec<u8>,
+    /// For encoding snapshots. Empty between steps.
+    buffer: Vec<u8>,
     /// A snapshot is taken after this many entries. `None`: never.
     snapshot_every: Option<u64>,
     /// A snapshot that this node took, until the core has recorded it.
@@ -152,6 +154,7 @@ impl Subject for RaftCore {
             reads: Vec::new(),
             snapshots,
             staged: disk.staged_bytes().to_vec(),
+            buffer: Vec::new(),
             snapshot_every: setup.settings.snapshots.map(|(every, _)| every),
             new_snapshot: None,
             write_before_snapshot: None,

@@ -16,13 +16,16 @@ pub struct TakenSnapshot {
     pub(super) bytes: Arc<[u8]>,
 }
 
-/// Encodes the state machine: the digest of all entries that it was given, and the map.
-pub(super) fn encode(map: &Map, applied: AppliedDigest) -> Arc<[u8]> {
+/// Encodes the state machine: the digest of all entries that it was given, and the map. `buffer` is left empty, and
+/// keeps its memory for the next call.
+pub(super) fn encode(map: &Map, applied: AppliedDigest, buffer: &mut Vec<u8>) -> Arc<[u8]> {
     // Enough for most maps.
-    let mut bytes = Vec::with_capacity(512);
-    bytes.extend(applied.to_bits().to_le_bytes());
-    map.encode(&mut bytes);
-    bytes.into()
+    buffer.reserve(512);
+    buffer.extend(applied.to_bits().to_le_bytes());
+    map.encode(buffer);
+    let bytes = buffer.as_slice().into();
+    buffer.clear();
+    bytes
 }
 
 /// The reverse of [`encode`]. `None` if the bytes are damaged.
@@ -53,7 +56,8 @@ impl SnapshotStore {
     /// A part of a snapshot. `None` if the snapshot is not kept, or ends before `offset + length`.
     pub(super) fn read(&self, id: SnapshotId, offset: u64, length: u64) -> Option<Arc<[u8]>> {
         let (_, bytes) = self.0.iter().find(|(held, _)| *held == id)?;
-        bytes.get(offset as usize..(offset + length) as usize).map(Arc::from)
+        let part = bytes.get(offset as usize..(offset + length) as usize)?;
+        Some(if part.len() == bytes.len() { bytes.clone() } else { part.into() })
     }
 
     /// Drops all snapshots but the latest, and those for which `is_needed` is true.
@@ -85,7 +89,7 @@ impl RaftCore {
     #[inline(never)]
     pub(super) fn take_snapshot(&mut self, out: &mut impl Outputs<Self>) {
         let last_index = self.raft.last_applied();
-        let taken = Arc::new(TakenSnapshot { last_index, bytes: encode(&self.map, self.applied) });
+        let taken = Arc::new(TakenSnapshot { last_index, bytes: encode(&self.map, self.applied, &mut self.buffer) });
         self.new_snapshot = Some(taken.clone());
         self.write_before_snapshot = Some(self.last_asked);
         out.write(Write::Snapshot(taken));
