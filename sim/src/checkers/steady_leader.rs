@@ -8,7 +8,7 @@ use std::hash::{Hash, Hasher};
 
 use super::About;
 use crate::base::{MAX_NODES, Membership, NodeId, NodeSet, PerNode, Violation};
-use crate::plan::{Fault, Heal, Outside, TimedFault};
+use crate::plan::{Engine, Fault, Heal, Outside, TimedFault};
 use crate::subject::{AnyAdapter, AnyNode, Claim, Observation, Role};
 use crate::world::facts::Change;
 use crate::world::{Checked, Cluster, Observer, Start};
@@ -170,8 +170,8 @@ impl Observer for Checker {
         if cluster.now_ns >= cluster.plan.duration_ns && cluster.plan.heal.as_ref().is_some_and(hangs) {
             return Ok(());
         }
-        // A leader whose writes take so long may take its disk for a stalled one.
-        if cluster.plan.disk.write_ns.1 >= check_quorum_ns / 2 {
+        // A leader whose writes take so long may take its disk for a stalled one. Under random priorities, a write can take any time.
+        if cluster.plan.disk.write_ns.1 >= check_quorum_ns / 2 || cluster.plan.engine != Engine::Time {
             return Ok(());
         }
         let Some(since_ns) = cluster.local_ns(node).checked_sub(check_quorum_ns / 2) else { return Ok(()) };
