@@ -151,23 +151,6 @@ fn campaigns_of_other_protocols_and_scenarios_share_a_folder_without_harm() {
 }
 
 #[test]
-fn a_leader_with_a_hung_disk_gets_a_write_even_if_the_first_probe_only_reads() {
-    let output = shell(&folder("probe"), "raft-sim replay 0x24 --subject kvstore --scenario elections");
-    let text = words(&output.stdout);
-    assert!(output.status.success() && text.contains("n4 HungDisk"), "{text}");
-}
-
-/// These runs have a hung disk, but are not known to need `waits_for_log_write`. A seed that fails without it belongs here.
-#[test]
-fn a_leader_whose_disk_hangs_in_a_snapshot_gets_a_write_too() {
-    for run in ["27 --scenario snapshots", "35 --scenario check_quorum", "8 --scenario priorities"] {
-        let output = shell(&folder("snapshot-probe"), &format!("raft-sim replay {run} --subject kvstore"));
-        let text = words(&output.stdout);
-        assert!(output.status.success() && text.contains("HungDisk"), "{text}");
-    }
-}
-
-#[test]
 fn the_last_requests_may_wait_behind_a_backlog_that_shrinks() {
     let output = shell(&folder("backlog"), "raft-sim replay 0x14dc --scenario bit_rot --subject kvstore");
     assert!(output.status.success(), "{}", words(&output.stdout));

@@ -9,6 +9,7 @@ mod hasty_reader;
 #[path = "../../sim/tests/harness/healed.rs"]
 mod healed;
 mod holds;
+mod hung_disks;
 mod idle_events;
 mod leases;
 mod liveness;
