@@ -389,12 +389,16 @@ fn ctrl_c_still_prints_the_summary_so_far() {
     use std::process::Stdio;
     use std::time::Duration;
 
-    let running = raft_sim("fuzz --count 1000000000").stdout(Stdio::piped()).spawn().expect("the command starts");
-    // The handler must be in place first: before, the signal would just end the process.
-    std::thread::sleep(Duration::from_secs(1));
-    let killed = Command::new("kill").args(["-INT", &running.id().to_string()]).status().expect("kill starts");
-    assert!(killed.success());
-    let output = running.wait_with_output().expect("it ends");
+    let interrupt_after = |seconds| {
+        let running = raft_sim("fuzz --count 1000000000").stdout(Stdio::piped()).spawn().expect("the command starts");
+        std::thread::sleep(Duration::from_secs(seconds));
+        let killed = Command::new("kill").args(["-INT", &running.id().to_string()]).status().expect("kill starts");
+        assert!(killed.success());
+        running.wait_with_output().expect("it ends")
+    };
+    // Before the campaign begins, the signal just ends the process. On a busy machine, that can take seconds.
+    let mut outputs = [1, 4, 16].into_iter().map(interrupt_after);
+    let output = outputs.find(|output| output.status.code().is_some()).expect("a campaign that has begun");
     let text = String::from_utf8(output.stdout).expect("text");
     assert_eq!(output.status.code(), Some(0));
     assert!(text.contains("interrupted") && text.contains("Nothing was violated"), "{text}");

@@ -170,7 +170,8 @@ fn a_full_disk_refuses_writes_and_serves_reads_and_deletions() {
     until("it has no room", || cluster.metric(1, "kvstore_disk_room_bytes") == Some(0));
     assert_eq!(cluster.metric(1, "kvstore_disk_full"), Some(1));
     assert_eq!(client.ask("STRLEN 0\r\nSET a 1\r\nDEL 1"), ":50000");
-    assert!(client.reply().starts_with("-ERR the disk is full"));
+    let refusal = client.reply();
+    assert!(refusal.starts_with("-ERR the disk is full"), "{refusal}");
     assert_eq!(client.reply(), ":1");
     assert_eq!(ask(&cluster, 1, "FLUSHALL"), "+OK");
     fs::remove_file(other).expect("the other file");
