@@ -606,7 +606,7 @@ pub trait Subject: Sized {
     ///
     /// - A client doubles its pause with each attempt in a row that is refused or gets no answer, up to 32 times as much.
     /// - A scenario that is made from a [`Nemesis`](crate::Nemesis) has faults further apart, but more classes of them, more
-    ///   operations and more late messages. In your own function that draws plans, call
+    ///   operations, more late messages, and longer latencies and writes. In your own function that draws plans, call
     ///   [`Nemesis::draw_paced`](crate::Nemesis::draw_paced).
     ///
     /// It was tuned on a Raft, together with the nemesis fields `duration: (10, 25)`, `clients: (2, 6)` and `heal_ppm: 500_000`.

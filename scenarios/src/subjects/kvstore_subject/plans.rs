@@ -36,7 +36,7 @@ impl CatalogueSubject for Kvstore {
 
     fn bring_out(focus: Focus, settings: &mut Settings, choice: &mut Choice) {
         match focus {
-            // `raft-core` favours frequent snapshots. Here they cost more time than they save.
+            // `raft-core` favours frequent snapshots. Those of kvstore take too much time for that.
             Focus::Everything => settings.sessions = choice.chance_ppm(600_000),
             _ => RaftCore::bring_out(focus, settings, choice),
         }
