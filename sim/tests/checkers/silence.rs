@@ -55,6 +55,16 @@ fn a_leader_that_handed_over_releases_voters_though_the_next_has_done_so_too() {
 }
 
 #[test]
+fn a_handover_releases_the_voter_that_was_told_of_it_and_no_other() {
+    let mut silences = in_touch();
+    silences.asked_on_behalf(N2, 6);
+    silences.heard(N1, 7, 1_000);
+    silences.asked_on_behalf(N1, 8);
+    silences.listens(N2, N3, 6, Votes, 1_010, SILENT_NS).expect("n2 does not know the later leader");
+    assert_rejected(silences.listens(N2, N3, 8, Votes, 1_010, SILENT_NS), NAME, &["term 8"]);
+}
+
+#[test]
 fn a_server_that_campaigns_itself_breaks_no_silence() {
     in_touch()
         .listens(N2, N2, 6, Votes, 1_010, SILENT_NS)

@@ -5,16 +5,11 @@ use crate::base::{MAX_NODES, NodeId};
 /// When each node last heard from a leader, and which candidates were told by a leader to campaign.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct LeaderContacts {
-    voters: [Voter; MAX_NODES],
-}
-
-#[derive(Clone, PartialEq, Debug, Default)]
-struct Voter {
-    /// The term of the leader that it last heard from, and when that was on its own clock.
-    heard: Option<(u64, u64)>,
-    /// The later terms in which a candidate has said that a leader asked it to campaign. All of them are kept, since a
-    /// vote request of one term may arrive after one of the next term.
-    handed_over: Vec<u64>,
+    /// By node: the term of the leader that it last heard from, and when that was on its own clock.
+    heard: [Option<(u64, u64)>; MAX_NODES],
+    /// Voters, each with a later term in which a candidate has told it that a leader asked for the election. All such terms
+    /// are kept, since a vote request of one term may arrive after one of the next term.
+    handed_over: Vec<(NodeId, u64)>,
 }
 
 impl LeaderContacts {
@@ -22,22 +17,22 @@ impl LeaderContacts {
     /// the time on the node's own clock.
     #[inline]
     pub fn heard(&mut self, node: NodeId, term: u64, local_ns: u64) {
-        if let Some(voter) = self.voters.get_mut(node.index()) {
-            voter.heard = Some((term, local_ns));
+        if let Some(heard) = self.heard.get_mut(node.index()) {
+            *heard = Some((term, local_ns));
         }
     }
 
     /// True if some node has heard from a leader.
     pub(crate) fn has_any(&self) -> bool {
-        self.voters.iter().any(|voter| voter.heard.is_some())
+        self.heard.iter().any(Option::is_some)
     }
 
     /// A candidate asks `node` for its vote in `term`, and says that a leader has asked it to campaign.
     pub fn asked_on_behalf(&mut self, node: NodeId, term: u64) {
-        if let Some(voter) = self.voters.get_mut(node.index()) {
-            let led = voter.heard.map_or(0, |(led, _)| led);
-            voter.handed_over.retain(|earlier| *earlier > led);
-            voter.handed_over.push(term);
+        if let Some(heard) = self.heard.get(node.index()) {
+            let led = heard.map_or(0, |(led, _)| led);
+            self.handed_over.retain(|(voter, earlier)| *voter != node || *earlier > led);
+            self.handed_over.push((node, term));
         }
     }
 
@@ -46,8 +41,8 @@ impl LeaderContacts {
     /// term or an earlier one. A leader of a later term never got an answer from the node, so it does not rely on the
     /// node.
     pub fn restarted(&mut self, node: NodeId, keeps_in_term: Option<u64>) {
-        if let Some(voter) = self.voters.get_mut(node.index()) {
-            voter.heard = voter.heard.filter(|(led, _)| keeps_in_term.is_some_and(|term| *led <= term));
+        if let Some(heard) = self.heard.get_mut(node.index()) {
+            *heard = heard.filter(|(led, _)| keeps_in_term.is_some_and(|term| *led <= term));
         }
     }
 
@@ -56,24 +51,22 @@ impl LeaderContacts {
     /// `stickiness_ns` after it has heard from a leader.
     #[must_use]
     pub fn broken_by(&self, voter: NodeId, term: u64, local_ns: u64, stickiness_ns: u64) -> Option<u64> {
-        let Voter { heard, handed_over } = self.voters.get(voter.index())?;
-        let (led, heard_ns) = (*heard)?;
+        let (led, heard_ns) = (*self.heard.get(voter.index())?)?;
         // If the voter has heard from the leader of the candidate's own term, that election is over, and the candidate
         // deposes nobody.
-        let is_deposing = led < term && !handed_over.contains(&term);
+        let is_deposing = led < term && !self.handed_over.contains(&(voter, term));
         (is_deposing && local_ns < heard_ns.saturating_add(stickiness_ns)).then_some(led)
     }
 
     /// When `node` last heard from a leader, on its own clock.
     #[must_use]
     pub fn heard_ns(&self, node: NodeId) -> Option<u64> {
-        self.voters.get(node.index())?.heard.map(|(_, heard_ns)| heard_ns)
+        self.heard.get(node.index())?.map(|(_, heard_ns)| heard_ns)
     }
 
     /// When `voter` stops ignoring candidates, in ns on its own clock. `None` if it has heard from no leader.
     #[must_use]
     pub fn lasts_until(&self, voter: NodeId, stickiness_ns: u64) -> Option<u64> {
-        let (_, heard_ns) = self.voters.get(voter.index())?.heard?;
-        Some(heard_ns.saturating_add(stickiness_ns))
+        Some(self.heard_ns(voter)?.saturating_add(stickiness_ns))
     }
 }
