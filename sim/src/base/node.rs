@@ -70,6 +70,7 @@ impl<T> PerNode<T> {
 impl<T> Index<NodeId> for PerNode<T> {
     type Output = T;
 
+    #[inline]
     fn index(&self, node: NodeId) -> &T {
         debug_assert!(node.index() < MAX_NODES, "{node}");
         &self.0[node.index() % PER_NODE]
@@ -77,6 +78,7 @@ impl<T> Index<NodeId> for PerNode<T> {
 }
 
 impl<T> IndexMut<NodeId> for PerNode<T> {
+    #[inline]
     fn index_mut(&mut self, node: NodeId) -> &mut T {
         debug_assert!(node.index() < MAX_NODES, "{node}");
         &mut self.0[node.index() % PER_NODE]
