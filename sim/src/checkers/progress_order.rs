@@ -96,7 +96,8 @@ impl ProgressOrder {
 /// Remembers what every leader knows about its followers.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub(crate) struct Checker {
-    leaders: PerNode<ProgressOrder>,
+    /// `None` for a node that has not led since its start, so that a search has less to compare and hash.
+    leaders: PerNode<Option<Box<ProgressOrder>>>,
     /// The followers whose progress a leader has changed in a step.
     changed: Vec<(NodeId, u64, u64)>,
     /// By leader: the nodes whose progress it follows.
@@ -111,14 +112,14 @@ impl Hash for Checker {
 
 impl Observer for Checker {
     fn started(&mut self, _: &Cluster, start: &Start) -> Checked {
-        self.leaders[start.node] = ProgressOrder::default();
+        self.leaders[start.node] = None;
         Ok(())
     }
 
     #[inline(always)]
     fn leads(&mut self, cluster: &Cluster, node: NodeId, now: &Observation, subject: &dyn AnyNode) -> Checked {
         let term = now.term_and_vote.term;
-        let order = &mut self.leaders[node];
+        let order = &mut **self.leaders[node].get_or_insert_default();
         if order.term != term {
             *order = ProgressOrder { term, ..ProgressOrder::default() };
         }
@@ -144,8 +145,10 @@ impl Observer for Checker {
 
     #[inline]
     fn log_recorded(&mut self, _: &Cluster, change: &Change) -> Checked {
-        if let Some(membership) = change.now.membership.filter(|_| change.reconfigures) {
-            self.leaders[change.node].configured(membership);
+        if let Some(membership) = change.now.membership.filter(|_| change.reconfigures)
+            && let Some(order) = &mut self.leaders[change.node]
+        {
+            order.configured(membership);
         }
         Ok(())
     }
