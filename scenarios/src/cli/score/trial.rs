@@ -9,8 +9,10 @@ use std::sync::mpsc;
 use std::time::Duration;
 
 use serde::Deserialize;
+use serde::de::DeserializeOwned;
 
 use super::bugs::Header;
+use super::show_progress;
 
 /// The most time that a program may take to answer. A bug can make the code loop for ever.
 const TIMEOUT: Duration = Duration::from_secs(15 * 60);
@@ -44,7 +46,7 @@ pub(super) struct Outcome {
     pub(super) events: u64,
     /// The failing seeds, in order.
     pub(super) detections: Vec<Detection>,
-    /// The shortest shrunk run. `None` if no run failed.
+    /// The shortest shrunk run. `None` if no run failed, or none could be shrunk.
     pub(super) shrunk: Option<Shrunk>,
 }
 
@@ -96,16 +98,14 @@ impl Trial {
         fuzz.arg("--seeds").arg(format!("{}..{}", self.seeds.start, self.seeds.end));
         fuzz.arg("--budget-events").arg(self.budget_events.to_string());
         fuzz.arg("--enough").arg(self.enough.to_string());
-        let output = output_of(&mut fuzz, TIMEOUT)?;
-        let Fuzzed { runs, events, failures } =
-            serde_json::from_slice(&output).map_err(|error| format!("the program gave no valid answer: {error}"))?;
-        let shrunk = self.shrink_shortest(program, &failures)?;
+        let Fuzzed { runs, events, failures } = answer_of(&mut fuzz)?;
+        let shrunk = self.shrink_shortest(program, &failures);
         Ok(Outcome { seeds_from: self.seeds.start, runs, events, detections: failures, shrunk })
     }
 
     /// Shrinks the shortest failing run. If the result is hard to read, also shrinks the next shortest ones, since
-    /// another run may show the bug in fewer steps.
-    fn shrink_shortest(&self, program: &Path, failures: &[Detection]) -> Result<Option<Shrunk>, String> {
+    /// another run may show the bug in fewer steps. A run that cannot be shrunk has still found the bug.
+    fn shrink_shortest(&self, program: &Path, failures: &[Detection]) -> Option<Shrunk> {
         let mut by_length: Vec<&Detection> = failures.iter().collect();
         by_length.sort_by_key(|detection| detection.event);
         let mut best: Option<Shrunk> = None;
@@ -114,18 +114,27 @@ impl Trial {
                 break;
             }
             let folder = program.with_extension(if number == 0 { "run".to_owned() } else { format!("run{number}") });
-            let shrunk = self.shrink(program, detection.seed, &folder)?;
+            let shrunk = match self.shrink(program, detection.seed, &folder) {
+                Ok(shrunk) => shrunk,
+                Err(why) => {
+                    show_progress(&format!(
+                        "warning: {} cannot shrink seed {}: {why}",
+                        program.display(),
+                        detection.seed
+                    ));
+                    continue;
+                }
+            };
             let before = best.unwrap_or(shrunk);
             best = Some(Shrunk { steps: shrunk.steps.min(before.steps), seconds: shrunk.seconds.max(before.seconds) });
         }
-        Ok(best)
+        best
     }
 
     fn shrink(&self, program: &Path, seed: u64, folder: &Path) -> Result<Shrunk, String> {
         let mut shrink = self.command(program, "shrink");
         shrink.arg(seed.to_string()).arg("--out").arg(folder);
-        let output = output_of(&mut shrink, TIMEOUT)?;
-        serde_json::from_slice(&output).map_err(|error| format!("the program cannot shrink seed {seed}: {error}"))
+        answer_of(&mut shrink)
     }
 
     /// A command of `program` with what all commands of a trial have in common. It uses one thread, because where a
@@ -139,6 +148,12 @@ impl Trial {
         }
         command
     }
+}
+
+/// Runs `command`, and reads the JSON that it prints.
+fn answer_of<T: DeserializeOwned>(command: &mut Command) -> Result<T, String> {
+    let output = output_of(command, TIMEOUT)?;
+    serde_json::from_slice(&output).map_err(|error| format!("the program gave no valid answer: {error}"))
 }
 
 /// Runs `command`, and returns what it prints. If it takes longer than `timeout`, it is killed.
@@ -281,6 +296,15 @@ mod tests {
         let killed = output_of(sleep.arg("600"), Duration::from_millis(50));
         assert_eq!(killed, Err("the program did not end within 0 s".to_owned()));
         assert_eq!(output_of(Command::new("echo").arg("x"), TIMEOUT), Ok(b"x\n".to_vec()));
+    }
+
+    #[cfg(unix)]
+    #[test]
+    fn a_run_that_cannot_be_shrunk_does_not_end_the_trial() {
+        let (subject, scenario, options) = ("raft-core".to_owned(), "swarm".to_owned(), Vec::new());
+        let trial = Trial { seeds: 50..58, budget_events: 9, enough: 9, subject, scenario, options };
+        let failures = outcome(535, &[(52, 10, 210, "a"), (53, 5, 215, "b")]).detections;
+        assert_eq!(trial.shrink_shortest(Path::new("false"), &failures), None);
     }
 
     #[test]
