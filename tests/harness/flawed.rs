@@ -33,10 +33,12 @@ pub(crate) enum Flaw {
     LosesOneRequest,
     /// No server does what an operator asks for, or reports that.
     LosesOperations,
+    /// No server listens to clients any more, and each wakes up every 50 µs.
+    Spins,
 }
 
 impl Flaw {
-    const ALL: [Self; 13] = [
+    const ALL: [Self; 14] = [
         Self::Sound,
         Self::Sleeps,
         Self::IgnoresClients,
@@ -50,6 +52,7 @@ impl Flaw {
         Self::IgnoresCandidates,
         Self::LosesOneRequest,
         Self::LosesOperations,
+        Self::Spins,
     ];
 }
 
@@ -82,8 +85,9 @@ impl Flawed {
 
     fn ignores(&self, input: &Input<Self>) -> bool {
         let Input::Receive { message, .. } = input else {
-            let is_deaf =
-                self.has(Flaw::IgnoresClients) || self.has(Flaw::IgnoresClientsOfFollowers) && !self.raft.is_leader();
+            let is_deaf = self.has(Flaw::IgnoresClients)
+                || self.has(Flaw::Spins)
+                || self.has(Flaw::IgnoresClientsOfFollowers) && !self.raft.is_leader();
             let waits = self.has(Flaw::IgnoresClientsOnceAsked) && self.was_asked;
             // It does not do what it was asked for either.
             return matches!(input, Input::Request { .. }) && (is_deaf || waits)
@@ -166,6 +170,9 @@ impl Subject for Flawed {
     }
 
     fn deadline_ns(&self) -> Option<u64> {
+        if self.has(Flaw::Spins) {
+            return Some(self.now_ns + 50_000);
+        }
         let is_due = |deadline_ns: &u64| self.flaw != Flaw::Sleeps || *deadline_ns < self.since_ns;
         self.raft.deadline_ns().filter(is_due)
     }

@@ -87,6 +87,17 @@ fn a_core_that_answers_no_client_fails() {
     assert_no_liveness(Flaw::IgnoresClients, &[], "no write that was asked for since the heal was answered");
 }
 
+/// By its deadline, the run would have 36 million events.
+#[test]
+fn a_core_in_a_livelock_fails_while_the_run_is_short_enough_for_a_tape() {
+    let mut plan = plan(3, Flawed::settings(raft_settings(), Flaw::Spins, FAULTS_END_NS), &[]);
+    plan.heal = Some(Heal { catch_up_ns: 600_000 * MS, ..heal(&[]) });
+    let failure = run_plan::<Flawed>(&plan, 1).expect("a plan that makes sense").failure.expect("a failure");
+    assert_eq!(failure.checker, "liveness");
+    assert!(failure.detail.contains("no write that was asked for since"), "{}", failure.detail);
+    assert!(failure.event < 600_000, "{}", failure.event);
+}
+
 #[test]
 fn a_core_in_which_only_the_leader_answers_fails() {
     assert_no_liveness(Flaw::IgnoresClientsOfFollowers, &[], "never answered it");

@@ -18,6 +18,9 @@ use super::{DiskPlan, LONGEST_NS, Network, Plan};
 /// when one of its nodes leads, the others agree on the term, a write that was requested since then is answered, and
 /// the whole healed set has committed that write. Until the bound is over the healed set may change again, if it
 /// recovers again in time. At the end, nothing may have changed for ten longest election timeouts.
+///
+/// A livelock ends the bound early: no node has committed anything in 250,000 events, at more than 20 in a millisecond,
+/// and at this rate the run would have more than 8,000,000 events. It could not be shrunk then.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Heal {

@@ -11,7 +11,7 @@ const NAME: &str = "too_long";
 /// The largest number of events in a run.
 const MOST_EVENTS: u64 = 100_000_000;
 /// The same for a run that plays a tape. It keeps about 250 bytes for each event.
-const MOST_TAPED: u64 = 8_000_000;
+pub(super) const MOST_TAPED: u64 = 8_000_000;
 /// The same for a run that keeps a record of each event, of about 900 bytes.
 pub(crate) const MOST_RECORDED: u64 = 2_000_000;
 

@@ -75,6 +75,7 @@ impl<O: Observer> Simulator<O> {
         }
         if self.trace.events > self.growth.next_length_check {
             self.growth.next_length_check += CHECKED_EVERY;
+            self.check_livelock(scale as u64);
             self.check_length();
         }
         self.growth.event_limit = most_events.min(self.growth.next_length_check);

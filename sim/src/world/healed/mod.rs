@@ -5,7 +5,7 @@
 //! |---|---|
 //! | The end of the faults, and the nodes outside the healed set | `mod.rs` |
 //! | Which nodes are the healed set | `quorums.rs` draws it, `members.rs` adapts it to changes of the configuration |
-//! | What the healed set must do | `settling.rs`, within the time of `bound.rs` |
+//! | What the healed set must do | `settling.rs`, within the time of `bound.rs`; `livelock.rs` ends that time early |
 //! | A new voter while clients write | `growing.rs` |
 //! | Catching up and transfers while clients write | `load.rs` |
 //! | Who asks the healed set | `probe.rs` until it has settled, `final_requests.rs` afterwards |
@@ -13,6 +13,7 @@
 mod bound;
 mod final_requests;
 mod growing;
+mod livelock;
 mod load;
 mod members;
 mod phase;
@@ -92,6 +93,7 @@ impl<O: Observer> Simulator<O> {
             settled_under: None,
             backlog: 0,
             final_requests: Vec::new(),
+            last_sample: None,
         });
         (self.is_healed, self.ends_ns) = (true, deadline_ns);
         if self.taped.is_some() {

@@ -1,6 +1,7 @@
 //! What is known of the healed phase while it lasts.
 
 use super::growing::Newcomer;
+use super::livelock::Sample;
 use super::load::Load;
 use crate::base::{NodeId, NodeSet};
 use crate::plan::OperationClass;
@@ -57,6 +58,8 @@ pub(crate) struct HealedPhase {
     pub(crate) backlog: u64,
     /// The requests that the nodes of the healed set got after it had settled. They must answer them.
     pub(crate) final_requests: Vec<FinalRequest>,
+    /// The progress at the last check for a livelock.
+    pub(super) last_sample: Option<Sample>,
 }
 
 /// A request to a node of the settled healed set.
