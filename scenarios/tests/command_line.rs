@@ -49,6 +49,17 @@ fn file(name: &str, content: &str) -> PathBuf {
 }
 
 #[test]
+fn a_clean_campaign_names_the_same_checkers_with_fail_fast() {
+    let verdict = |line| {
+        let text = String::from_utf8(output(line).stdout).expect("text");
+        text.split_once("Nothing was violated").expect("a clean campaign").1.to_owned()
+    };
+    assert_eq!(verdict("fuzz --count 20 --fail-fast"), verdict("fuzz --count 20"));
+    assert!(verdict("fuzz --count 1").contains("Subject::lease_vouchers"), "one seed shows less");
+    assert!(!verdict("fuzz --count 20").contains("Subject::lease_vouchers"));
+}
+
+#[test]
 fn wrong_usage_is_one_line_and_exit_2() {
     let lines = [
         ("fuzz --frobnicate", "--frobnicate"),

@@ -126,6 +126,15 @@ fn an_invariant_that_is_never_asked_is_an_error() {
 }
 
 #[test]
+#[cfg(feature = "command-line")]
+fn a_campaign_that_may_end_early_also_refuses_an_invariant_that_is_never_asked() {
+    let scenario = Scenario::<Clumsy>::new("notes", "", &[], |_| plan(NOTHING, 3));
+    // The campaign would not end.
+    let code = super::samples::fuzz(scenario, "--count 1000000000000 --fail-fast");
+    assert_eq!(code, std::process::ExitCode::from(2));
+}
+
+#[test]
 fn a_scenario_that_names_faults_without_having_any_is_an_error() {
     let scenario = || Scenario::new("notes", "", &[FaultClass::Partition], |_| plan(NOTHING, 3));
     let text = refusal::<Clumsy>(scenario, 5);

@@ -21,6 +21,8 @@ mod pasted;
 mod positions;
 mod program;
 mod repeats;
+#[cfg(feature = "command-line")]
+mod samples;
 mod shelves;
 mod shown;
 mod streams;

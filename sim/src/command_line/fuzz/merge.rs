@@ -12,7 +12,7 @@ use super::args::MergeArgs;
 use super::checkpoint::{Identity, PROGRESS, Progress, hash_of_plans, hash_of_program};
 use super::corpus_folder;
 use super::files::at;
-use super::report::{Missing, Reporter};
+use super::report::{Missing, Reporter, Sample};
 use super::shard_number::Shard;
 use super::tally::Tally;
 use super::triage::Triage;
@@ -93,7 +93,7 @@ impl Shards {
     pub(in crate::command_line) fn merge(self, session: &Session, args: &MergeArgs, found: Found) -> Outcome {
         let Identity { engine, ref seeds, is_guided, plans, shard, .. } = self.identity;
         let chosen = (&self.target(), &EngineArgs::of(engine));
-        let mut reporter = Reporter::new(session, &args.report, chosen, found, seeds.clone(), None)?;
+        let mut reporter = Reporter::new(session, &args.report, chosen, found, seeds.clone(), Sample::Whole(None))?;
         reporter.is_guided = is_guided;
         if plans != hash_of_plans(&reporter.scenario) {
             return Err("the shards ran other plans than this program draws; merge with their program and their files"

@@ -32,7 +32,7 @@ use std::time::Instant;
 pub(super) use self::args::{FuzzArgs, MergeArgs};
 use self::checkpoint::{Identity, hash_of_plans, hash_of_program};
 pub(super) use self::merge::Shards;
-use self::report::Reporter;
+use self::report::{Reporter, Sample};
 use self::running::Fuzzer;
 use self::tally::Tally;
 use self::triage::Triage;
@@ -44,19 +44,26 @@ pub(super) fn run(session: &Session, args: &FuzzArgs, found: Found) -> Outcome {
     // No seed repeats a run that guidance has changed.
     let options = (!args.guided).then(|| session.options(&args.target, &args.engine));
     let _called = options.map(|options| super::again::runs_seeds(session.command.clone(), options));
-    let mut reporter = Reporter::new(session, &args.report, (&args.target, &args.engine), found, seeds, args.time)?;
+    let sample = sample_of(args, &found);
+    let mut reporter = Reporter::new(session, &args.report, (&args.target, &args.engine), found, seeds, sample)?;
     reporter.is_guided = args.guided;
     let fuzzer = Fuzzer { args, reporter, started };
     match (&args.report.out, args.shard) {
         (Some(out), Some(shard)) => shard::run(&fuzzer, identity_of(&fuzzer), shard, out),
         (Some(out), None) if args.forever => forever::run(&fuzzer, identity_of(&fuzzer), out),
-        _ => run_whole(&fuzzer),
+        _ => run_whole(fuzzer, sample),
     }
 }
 
+fn sample_of(args: &FuzzArgs, found: &Found) -> Sample {
+    // The page in `--out` always lists the checkers, and the whole sample of a real server is one seed.
+    let may_wait = args.report.out.is_none() && args.time.is_none() && !found.scenario.subject().is_machine;
+    if args.fail_fast && may_wait { Sample::FirstSeed } else { Sample::Whole(args.time) }
+}
+
 /// Runs a campaign that begins and ends with this process.
-fn run_whole(fuzzer: &Fuzzer<'_>) -> Outcome {
-    let Fuzzer { args, reporter, .. } = fuzzer;
+fn run_whole(mut fuzzer: Fuzzer<'_>, sample: Sample) -> Outcome {
+    let Fuzzer { args, reporter, .. } = &fuzzer;
     let tapes = fuzzer.first_tapes(None)?;
     let earlier = Triage::earlier(&args.report, &reporter.scenario)?;
     let (mut tally, mut problems) = (Tally::new(reporter.seeds.start), Vec::new());
@@ -66,7 +73,10 @@ fn run_whole(fuzzer: &Fuzzer<'_>) -> Outcome {
         }
         Ok(())
     })?;
-    reporter.conclude(&tally, earlier, problems)
+    if matches!(sample, Sample::FirstSeed) {
+        problems.extend(fuzzer.reporter.end_sample(&tally).err());
+    }
+    fuzzer.reporter.conclude(&tally, earlier, problems)
 }
 
 fn identity_of(Fuzzer { args, reporter, .. }: &Fuzzer<'_>) -> Identity {

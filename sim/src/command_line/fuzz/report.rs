@@ -22,7 +22,8 @@ use crate::command_line::progress::Progress;
 use crate::command_line::protocol::{Found, Outcome};
 use crate::command_line::session::Session;
 use crate::report::active_checkers::{ActiveCheckers, Suspicions};
-use crate::run::{AnyScenario, check_faults, never_met_by};
+use crate::report::adapter_hints::hints_at;
+use crate::run::{AnyScenario, AnyWorld, check_faults, never_met_by};
 
 /// The file with the tape of a changed run before it is shrunk.
 pub(super) const ORIGINAL_TAPE: &str = "original.json";
@@ -55,16 +56,24 @@ pub(super) struct Missing {
     pub(super) seeds: Range<u64>,
 }
 
+/// The runs before a campaign that find the checkers that apply, and mistakes in the subject.
+#[derive(Clone, Copy)]
+pub(super) enum Sample {
+    /// A few seeds. They get a tenth of the time of the campaign, if that is limited.
+    Whole(Option<Duration>),
+    /// One seed, for a campaign that may end before a whole sample would. [`Reporter::end_sample`] must follow.
+    FirstSeed,
+}
+
 impl<'a> Reporter<'a> {
-    /// Checks the arguments and the scenario, so that a mistake is reported at once and not after hours. This takes a few
-    /// runs, which get a tenth of `time`.
+    /// Checks the arguments and the scenario, so that a mistake is reported at once and not after hours.
     pub(super) fn new(
         session: &'a Session,
         args: &'a ReportArgs,
         (target, engine): (&Target, &EngineArgs),
         Found { scenario, note }: Found,
         seeds: Range<u64>,
-        time: Option<Duration>,
+        sample: Sample,
     ) -> Result<Self, String> {
         let scenario = scenario.under(engine.engine()?);
         let known = args.known.read()?;
@@ -72,17 +81,12 @@ impl<'a> Reporter<'a> {
         if seeds.end.saturating_sub(seeds.start) > 1 {
             check_faults(&scenario)?;
         }
-        let (started, mut progress) = (Instant::now(), Progress::new());
-        let sample = seeds.clone().take_while(|seed| {
-            progress.show(|| format!("seed {seed:#x}: finding the checkers that apply"));
-            *seed == seeds.start || time.is_none_or(|time| started.elapsed() < (time / 10).max(Duration::from_secs(1)))
-        });
-        let checkers = ActiveCheckers::of(&scenario, sample, Suspicions::default());
-        progress.clear();
-        let checkers = checkers.map_err(|problem| problem.to_string())?;
-        // The text of a summary has these warnings, but its JSON does not.
-        if args.json {
-            checkers.warnings().for_each(|warning| warn(warning));
+        let checkers = match sample {
+            Sample::Whole(time) => find_checkers(&scenario, seeds.clone(), time)?,
+            Sample::FirstSeed => find_checkers(&scenario, seeds.start..seeds.start + 1, None)?,
+        };
+        if matches!(sample, Sample::Whole(_)) {
+            warn_beside_json(args, &checkers);
         }
         let (options, interrupts) = (session.options(target, engine), count_ctrl_c()?);
         Ok(Self {
@@ -99,6 +103,22 @@ impl<'a> Reporter<'a> {
             other_builds: Vec::new(),
             interrupts,
         })
+    }
+
+    /// Runs the seeds that [`Sample::FirstSeed`] has left out, unless the report does not need them: after a failure, it
+    /// does not list the checkers.
+    pub(super) fn end_sample(&mut self, tally: &Tally) -> Result<(), String> {
+        let scenario = &self.scenario;
+        match self.known_and_others(tally).1.first() {
+            // One run is too little for some warnings, so a whole sample must confirm them.
+            Some(Group { seed, failure, .. }) if self.checkers.warnings().next().is_none() => {
+                let world = AnyWorld::new(scenario.plan(*seed), *seed).map_err(|problem| problem.to_string())?;
+                self.checkers.hints = hints_at(world, failure);
+            }
+            _ => self.checkers = find_checkers(scenario, self.seeds.clone(), None)?,
+        }
+        warn_beside_json(self.args, &self.checkers);
+        Ok(())
     }
 
     /// How often the user has pressed Ctrl-C.
@@ -172,5 +192,24 @@ impl<'a> Reporter<'a> {
             code => code,
         };
         exit::conclude(code, &problems)
+    }
+}
+
+/// The checkers that apply, as the first of `seeds` show. The runs get a tenth of `time`.
+fn find_checkers(scenario: &AnyScenario, seeds: Range<u64>, time: Option<Duration>) -> Result<ActiveCheckers, String> {
+    let (started, mut progress) = (Instant::now(), Progress::new());
+    let sample = seeds.clone().take_while(|seed| {
+        progress.show(|| format!("seed {seed:#x}: finding the checkers that apply"));
+        *seed == seeds.start || time.is_none_or(|time| started.elapsed() < (time / 10).max(Duration::from_secs(1)))
+    });
+    let checkers = ActiveCheckers::of(scenario, sample, Suspicions::default());
+    progress.clear();
+    checkers.map_err(|problem| problem.to_string())
+}
+
+/// The text of a summary has the warnings, but its JSON does not.
+fn warn_beside_json(args: &ReportArgs, checkers: &ActiveCheckers) {
+    if args.json {
+        checkers.warnings().for_each(|warning| warn(warning));
     }
 }
