@@ -95,7 +95,9 @@ fn a_core_in_a_livelock_fails_while_the_run_is_short_enough_for_a_tape() {
     let failure = run_plan::<Flawed>(&plan, 1).expect("a plan that makes sense").failure.expect("a failure");
     assert_eq!(failure.checker, "liveness");
     assert!(failure.detail.contains("no write that was asked for since"), "{}", failure.detail);
-    assert!(failure.event < 600_000, "{}", failure.event);
+    assert!(failure.detail.contains("a livelock ended the time to recover early"), "{}", failure.detail);
+    assert!(failure.at_ns > FAULTS_END_NS + 40 * TIMEOUTS_MS.1 * MS, "a busy cluster keeps the usual time");
+    assert!(failure.event < 2_000_000, "{}", failure.event);
 }
 
 #[test]

@@ -19,8 +19,8 @@ use super::{DiskPlan, LONGEST_NS, Network, Plan};
 /// the whole healed set has committed that write. Until the bound is over the healed set may change again, if it
 /// recovers again in time. At the end, nothing may have changed for ten longest election timeouts.
 ///
-/// A livelock ends the bound early: no node has committed anything in 250,000 events, at more than 20 in a millisecond,
-/// and at this rate the run would have more than 8,000,000 events. It could not be shrunk then.
+/// A livelock ends the bound early: no node has committed anything for 40 longest election timeouts, with more than 20
+/// events in a millisecond, and at this rate the run would have more than 8,000,000 events. It could not be shrunk then.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Heal {

@@ -11,7 +11,7 @@ use crate::world::{Observer, Simulator};
 /// slowest run took 6 timeouts, one in 10,000 took more than 4.4, and one in 1,000 more than 3. So runs get ten times
 /// rarer for every 1.5 timeouts more. A correct Raft exceeds this bound less than once in 10^12 runs, and one that
 /// stands still always does.
-const SETTLES_WITHIN: u64 = 20;
+pub(super) const SETTLES_WITHIN: u64 = 20;
 
 /// For this many longest election timeouts, neither the leader nor its term may change once the healed set has settled.
 pub(super) const STABLE_FOR: u64 = 10;

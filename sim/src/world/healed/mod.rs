@@ -93,7 +93,8 @@ impl<O: Observer> Simulator<O> {
             settled_under: None,
             backlog: 0,
             final_requests: Vec::new(),
-            last_sample: None,
+            stalled_since: None,
+            livelock_ends_ns: None,
         });
         (self.is_healed, self.ends_ns) = (true, deadline_ns);
         if self.taped.is_some() {

@@ -58,8 +58,10 @@ pub(crate) struct HealedPhase {
     pub(crate) backlog: u64,
     /// The requests that the nodes of the healed set got after it had settled. They must answer them.
     pub(crate) final_requests: Vec<FinalRequest>,
-    /// The progress at the last check for a livelock.
-    pub(super) last_sample: Option<Sample>,
+    /// The first check for a livelock since the last commit.
+    pub(super) stalled_since: Option<Sample>,
+    /// The earlier deadline that a livelock has caused.
+    pub(super) livelock_ends_ns: Option<u64>,
 }
 
 /// A request to a node of the settled healed set.

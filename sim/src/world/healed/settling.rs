@@ -6,6 +6,7 @@
 
 use super::HealedPhase;
 use super::bound::STABLE_FOR;
+use super::livelock::TIMEOUTS_WITHOUT_COMMIT;
 use super::load::MOST_UNCOMMITTED;
 use crate::base::{FailureKind, Kind, NodeId, NodeSet, Violation};
 use crate::plan::{Operation, OperationClass};
@@ -99,7 +100,13 @@ impl<O: Observer> Simulator<O> {
             return true;
         }
         if let Some(problem) = problem {
-            let verdict = self.verdict_on_healed(adapter);
+            let mut verdict = self.verdict_on_healed(adapter);
+            if self.healed_phase.as_ref().is_some_and(|phase| phase.livelock_ends_ns == Some(self.ends_ns)) {
+                verdict += &format!(
+                    "\na livelock ended the time to recover early: the nodes were busy for \
+                     {TIMEOUTS_WITHOUT_COMMIT} election timeouts, and committed nothing"
+                );
+            }
             self.fail(FailureKind::Liveness, &Violation::new(NAME, format!("{problem}; {verdict}")));
             return false;
         }
