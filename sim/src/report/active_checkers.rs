@@ -14,7 +14,7 @@ use crate::checkers::{LEADER_DUTIES, STRANDED_REQUESTS, all_of};
 use crate::plan::{Engine, PlanError};
 use crate::run::growth::{counts_memory, is_long};
 use crate::run::{AnyScenario, AnyWorld, NOT_AVAILABLE};
-use crate::subject::{AnyAdapter, RequestId, SubjectInfo, has_own_invariant};
+use crate::subject::{AnyAdapter, RequestId, SubjectInfo, check_invariant_is_asked, has_own_invariant};
 use crate::world::Suspicion;
 
 use super::second_run;
@@ -446,10 +446,7 @@ fn look_at(world: &AnyWorld, adapter: &mut dyn AnyAdapter, seed: u64, shown: &mu
 /// Refuses a subject that implements a function, but has not set the constant that lets the simulator call it.
 fn check_constants(world: &AnyWorld, adapter: &dyn AnyAdapter, shown: &[Part]) -> Result<(), PlanError> {
     let (cluster, subject) = (world.cluster(), world.subject());
-    if !subject.has_invariant && has_own_invariant(|| adapter.invariant(cluster.running)) {
-        let problem = format!("{} has an invariant that is never asked: set HAS_INVARIANT to true", subject.name);
-        return Err(PlanError { field: "invariant", problem });
-    }
+    check_invariant_is_asked(subject, || adapter.invariant(cluster.running))?;
     let has_decided = |node| cluster.node(adapter, node).is_some_and(|node| node.decided(1).next().is_some());
     if !subject.shows_decided && !shown.contains(&Part::State) && NodeId::all(cluster.plan.nodes).any(has_decided) {
         let problem =

@@ -2,6 +2,9 @@
 
 use std::cell::Cell;
 
+use super::SubjectInfo;
+use crate::plan::PlanError;
+
 thread_local! {
     /// Whether the default of [`Subject::invariant`](super::Subject::invariant) was called.
     static WAS_CALLED: Cell<bool> = const { Cell::new(false) };
@@ -17,4 +20,16 @@ pub(crate) fn has_own_invariant(ask: impl FnOnce() -> Result<(), String>) -> boo
     // What the invariant says of the nodes does not matter here.
     let _ = ask();
     !WAS_CALLED.get()
+}
+
+/// Refuses a subject that has an invariant, but has not set the constant that lets the simulator call it.
+pub(crate) fn check_invariant_is_asked(
+    subject: &SubjectInfo,
+    ask: impl FnOnce() -> Result<(), String>,
+) -> Result<(), PlanError> {
+    if !subject.has_invariant && has_own_invariant(ask) {
+        let problem = format!("{} has an invariant that is never asked: set HAS_INVARIANT to true", subject.name);
+        return Err(PlanError { field: "invariant", problem });
+    }
+    Ok(())
 }

@@ -4,6 +4,10 @@ use super::Subject;
 use crate::base::Fingerprint;
 
 /// A subject whose states an exhaustive search can compare.
+///
+/// The search goes back to earlier states by `Clone`. So a clone of a node or of a disk must share no mutable state with
+/// the original. A derived `Clone` shares an `Rc<RefCell<_>>` or an `Arc<Mutex<_>>`, and the search then panics or gives
+/// wrong results. Copy their contents in your own `Clone`.
 pub trait Explorable: Subject + Clone {
     /// Adds to `into` everything that decides what the node does from now on, except the contents of its disk.
     ///

@@ -36,7 +36,7 @@ pub use crate::old_paths::in_subject::*;
 pub use claim::{Candidacy, Claim, LeadershipMessage, Promise, Silence};
 pub use condition::{ClusterState, Condition, NoClients};
 pub(crate) use condition::{conditions_of, has_values, no_command};
-pub(crate) use default_invariant::{has_own_invariant, was_called as note_default_invariant};
+pub(crate) use default_invariant::{check_invariant_is_asked, has_own_invariant, was_called as note_default_invariant};
 pub use disk::Disk;
 pub(crate) use input::ShownClient;
 pub use input::{Input, RequestId, Setup};

@@ -20,6 +20,7 @@ const OUTCOME: u8 = 3;
 const PANIC: u8 = 4;
 
 /// A server that stores one value. Each node has its own.
+#[derive(Clone)]
 struct Clumsy {
     mistake: u8,
     requests: u32,
@@ -91,6 +92,12 @@ impl Subject for Clumsy {
     }
 }
 
+impl sim::Explorable for Clumsy {
+    fn fingerprint(&self, into: &mut sim::engine::Fingerprint) {
+        into.words(&self.requests);
+    }
+}
+
 fn plan(mistake: u8, nodes: u8) -> Plan<u8> {
     let clients = Clients::Closed { count: 2, think_ns: (10 * MS, 20 * MS), timeout_ns: 50 * MS };
     let plan = Nemesis::plain(&[]).draw(&mut Choices::new(1).plan(), nodes, mistake, (150 * MS, 300 * MS));
@@ -122,6 +129,13 @@ fn refusal<S: Subject + 'static>(scenario: fn() -> Scenario<S>, seeds: u64) -> S
 #[test]
 fn an_invariant_that_is_never_asked_is_an_error() {
     let text = refusal::<Clumsy>(|| Scenario::new("notes", "", &[], |_| plan(NOTHING, 3)), 5);
+    assert!(text.contains("clumsy has an invariant that is never asked: set HAS_INVARIANT"), "{text}");
+}
+
+#[test]
+fn a_search_refuses_an_invariant_that_is_never_asked() {
+    let plan = sim::engine::search_plan(2, NOTHING, false);
+    let text = sim::explore::<Clumsy>(&plan, &sim::engine::Bounds::to_depth(2)).expect_err("a refusal").to_string();
     assert!(text.contains("clumsy has an invariant that is never asked: set HAS_INVARIANT"), "{text}");
 }
 

@@ -14,7 +14,7 @@ use super::undo::Changes;
 use crate::base::logs::Route;
 use crate::base::{Failure, FailureKind, Fingerprint, MAX_NODES, NodeId, NodeSet, catch_panic};
 use crate::plan::{FaultClass, PlanError};
-use crate::subject::{AnyPlan, Handle, Role, SearchedAdapter, SearchedSubject};
+use crate::subject::{AnyPlan, Handle, Role, SearchedAdapter, SearchedSubject, check_invariant_is_asked};
 use crate::trace::{Record, Source, What};
 use crate::world::{Bounds, Checked, Event, Letter, Move, NEVER, Simulator};
 
@@ -118,6 +118,9 @@ impl<'a, O: SearchedObserver> Position<'a, O> {
         simulator.links.stop_drawing();
         if let Err(message) = catch_panic(|| simulator.start_all(&mut *adapter)) {
             simulator.fail_with_panic(message);
+        }
+        if simulator.failure.is_none() {
+            check_invariant_is_asked(simulator.cluster.subject, || adapter.invariant(simulator.cluster.running))?;
         }
         adapter.save(NodeId(0), None, &VecDeque::new());
         let shows_roles = adapter.observe(NodeId(0)).is_some();
