@@ -96,7 +96,7 @@ fn a_core_in_a_livelock_fails_while_the_run_is_short_enough_for_a_tape() {
     assert_eq!(failure.checker, "liveness");
     assert!(failure.detail.contains("no write that was asked for since"), "{}", failure.detail);
     assert!(failure.detail.contains("a livelock ended the time to recover early"), "{}", failure.detail);
-    assert!(failure.at_ns > FAULTS_END_NS + 40 * TIMEOUTS_MS.1 * MS, "a busy cluster keeps the usual time");
+    assert!(failure.virtual_ms > FAULTS_END_NS / MS + 40 * TIMEOUTS_MS.1, "a busy cluster keeps the usual time");
     assert!(failure.event < 2_000_000, "{}", failure.event);
 }
 
