@@ -6,7 +6,7 @@ use crate::base::NodeSet;
 use crate::world::length::MOST_TAPED;
 use crate::world::{Observer, Simulator};
 
-/// The busiest correct runs have this many events in a millisecond. A healed set that only waits has far fewer.
+/// With more events than this in a millisecond, a healed set counts as busy.
 const BUSY_EVENTS_PER_MS: u64 = 20;
 
 /// A correct cluster may be busy too, so it keeps the usual time to settle, even by a clock that runs at half speed.
