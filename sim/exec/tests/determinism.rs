@@ -61,6 +61,7 @@ fn a_server_that_cannot_do_without_a_missing_feature_is_not_blamed() {
     assert_limit("optional", "needs a use of inotify_init");
     assert_limit("ipv6", "needs a use of socket");
     assert_limit("unix-datagram", "a Unix socket for datagrams");
+    assert_limit("unix-datagram-to-itself", "a Unix socket for datagrams");
 }
 
 #[test]

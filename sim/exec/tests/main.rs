@@ -1,9 +1,11 @@
 //! The tests of the package, in one executable.
+#![cfg(all(target_os = "linux", target_arch = "x86_64"))]
 
 mod c_program;
 mod calls;
 mod cluster_files;
 mod determinism;
+mod examples;
 mod file_model;
 mod isolation;
 mod machine_faults;

@@ -51,9 +51,8 @@ pub(super) fn write_address(call: &Call, (at, length_at): (u64, u64), address: &
     call.memory.write_int(length_at, address.len() as i32)
 }
 
-/// The name in the `sockaddr_un` of `bind` or `connect`.
-fn read_unix_name(call: &Call) -> Result<Vec<u8>, Errno> {
-    let [_, at, length, ..] = call.arguments;
+/// The name in a `sockaddr_un`. It is empty if the address has only a family.
+fn read_unix_name(call: &Call, (at, length): (u64, u64)) -> Result<Vec<u8>, Errno> {
     let bytes = call.memory.read(at, (length as u32 as usize).min(size_of::<libc::sockaddr_un>()))?;
     match bytes.strip_prefix(&UNIX).ok_or(Errno::EINVAL)? {
         name @ [0, ..] => Ok(name.to_vec()),
@@ -61,8 +60,10 @@ fn read_unix_name(call: &Call) -> Result<Vec<u8>, Errno> {
     }
 }
 
-/// Marks a Unix socket of another type among its options. It cannot be bound.
-const NO_STREAM: (i32, i32) = (-1, 0);
+/// Marks a Unix socket of another type among its options. It never receives anything.
+pub(super) const NO_STREAM: (i32, i32) = (-1, 0);
+
+const DATAGRAMS: &str = "a Unix socket for datagrams or packets";
 
 /// The other names of Unix sockets are abstract: they have no file.
 fn is_path(name: &[u8]) -> bool {
@@ -108,10 +109,13 @@ impl Kernel {
         if let Object::Netlink(_) = self.file(file).object {
             return OK;
         }
-        if self.file(file).options.contains_key(&NO_STREAM) {
-            return Err(unsupported("a Unix socket for datagrams or packets"));
-        }
-        let new = read_unix_name(call)?;
+        let new = match read_unix_name(call, (at, length))? {
+            // Linux then chooses an abstract name of five hex digits: see "Autobind feature" in unix(7). Logging libraries
+            // do this for a socket that only sends.
+            name if name.is_empty() => format!("\0{:05x}", file.0 & 0xf_ffff).into_bytes(),
+            _ if self.file(file).options.contains_key(&NO_STREAM) => return Err(unsupported(DATAGRAMS)),
+            name => name,
+        };
         let path = is_path(&new).then(|| self.path_to_change(call, (libc::AT_FDCWD as u64, at + 2))).transpose()?;
         let created = match path.map(|path| self.disk.create_socket(&path)).transpose() {
             Err(ErrorKind::AlreadyExists) => return Err(Errno::EADDRINUSE.into()),
@@ -163,8 +167,12 @@ impl Kernel {
     }
 
     fn connect_locally(&mut self, call: &Call, file: FileId) -> Answer {
-        let wanted = read_unix_name(call)?;
-        let find = || self.inode_to_change(call, (libc::AT_FDCWD as u64, call.arguments[1] + 2));
+        let [_, at, length, ..] = call.arguments;
+        if self.file(file).options.contains_key(&NO_STREAM) {
+            return Err(self.error_of_datagram_to(call, (at, length)));
+        }
+        let wanted = read_unix_name(call, (at, length))?;
+        let find = || self.inode_to_change(call, (libc::AT_FDCWD as u64, at + 2));
         let found = is_path(&wanted).then(find).transpose().map_err(|_| Errno::ENOENT)?;
         let listens = |object: &Object| match object {
             Object::Unix { name, inode, waiting: Some(_), .. } => {
@@ -182,6 +190,24 @@ impl Kernel {
             std::mem::replace(&mut self.file(file).object, Object::Stream { from: Some(back), to: Some(there) });
         self.destroy(unconnected);
         OK
+    }
+
+    /// Why a Unix socket for datagrams cannot reach the `sockaddr_un` at `at`. Usually a service such as journald is absent.
+    pub(super) fn error_of_datagram_to(&mut self, call: &Call, (at, length): (u64, u64)) -> Error {
+        let wanted = match read_unix_name(call, (at, length)) {
+            Ok(wanted) => wanted,
+            Err(code) => return code.into(),
+        };
+        let is_bound = |object: &Object| matches!(object, Object::Unix { name, .. } if *name == wanted);
+        if wanted.is_empty() {
+            Errno::EINVAL.into()
+        } else if !is_path(&wanted) && self.files.values().any(|other| is_bound(&other.object)) {
+            unsupported(DATAGRAMS)
+        } else if is_path(&wanted) && self.inode_to_change(call, (libc::AT_FDCWD as u64, at + 2)).is_err() {
+            Errno::ENOENT.into()
+        } else {
+            Errno::ECONNREFUSED.into()
+        }
     }
 
     pub(super) fn accept(&mut self, call: &Call, flags: u64) -> Answer {

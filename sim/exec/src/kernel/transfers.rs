@@ -13,7 +13,7 @@ use super::interfaces::netlink_address;
 use super::paths::Device;
 use super::polling::{READABLE, WRITABLE};
 use super::signals::Sender;
-use super::sockets::{encode, read_address, write_address};
+use super::sockets::{NO_STREAM, encode, read_address, write_address};
 use super::{Kernel, Limit};
 
 /// One read of a device returns at most this many bytes, and one write of a file takes at most this many.
@@ -273,6 +273,9 @@ impl Kernel {
                     })?;
                 *wakeups += 1;
                 Ok(8)
+            }
+            Object::Unix { .. } if transfer.peer.0 != 0 && file.options.contains_key(&NO_STREAM) => {
+                Err(self.error_of_datagram_to(call, transfer.peer))
             }
             Object::Unix { .. } => Err(Errno::ENOTCONN.into()),
             _ => Err(Errno::EINVAL.into()),

@@ -1,4 +1,4 @@
-// Unix stream sockets.
+// Unix stream sockets, and datagrams that reach nobody.
 #include "calls.h"
 #include <sys/un.h>
 
@@ -58,7 +58,21 @@ static void paths(void) {
     CALL(unlink, "t");
 }
 
+// A logging library opens such a socket at the start, whether or not the machine has journald or syslog.
+static void datagrams_to_nobody(void) {
+    int sender = QUIET(socket, AF_UNIX, SOCK_DGRAM, 0), length = 99;
+    CALL(bind, sender, PATH(""), sizeof(sa_family_t));
+    CALL(getsockname, sender, EMPTY, &length);
+    SHOW(length);
+    CALL(sendto, sender, "a", 1, 0, PATH("journal"), LENGTH);
+    CALL(connect, sender, PATH("journal"), LENGTH);
+    CALL(close, QUIET(creat, "journal", 0600));
+    CALL(sendto, sender, "a", 1, 0, PATH("journal"), LENGTH);
+    CALL(sendto, sender, "a", 1, 0);
+}
+
 int main(void) {
+    datagrams_to_nobody();
     pairs();
     paths();
 }

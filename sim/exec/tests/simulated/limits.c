@@ -38,6 +38,12 @@ int main(int count, char **arguments) {
     if (IS("optional")) _exit(syscall(SYS_inotify_init) < 0);
     if (IS("ipv6") && socket(AF_INET6, SOCK_STREAM, 0) < 0) return nap(100), perror("socket"), 1;
     if (IS("unix-datagram")) bind(socket(AF_UNIX, SOCK_DGRAM, 0), (struct sockaddr *)"\1\0s", 4);
+    if (IS("unix-datagram-to-itself")) {
+        int own = socket(AF_UNIX, SOCK_DGRAM, 0), length = 99;
+        QUIET(bind, own, "\1\0", 2);
+        QUIET(getsockname, own, buffer, &length);
+        QUIET(sendto, own, "a", 1, 0, buffer, length);
+    }
     if (IS("32-bit")) __asm__ volatile("int $0x80" : "+a"(result));
     if (IS("full-eventfd")) QUIET(write, QUIET(eventfd, 1), &(long){-2}, 8);
 }

@@ -1,0 +1,65 @@
+//! Every cluster file in `examples/` runs as it is, with the servers in `PATH`.
+//!
+//! Other people's servers have bugs, so a run may fail. `servers.rs` checks the verdicts on the servers of this project.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use sim::Subject;
+use sim::run::run_seed;
+use sim_exec::Server;
+
+/// The TOML files below `folder`, except those of Rust's tools.
+fn cluster_files(folder: &Path) -> Vec<PathBuf> {
+    let mut files = Vec::new();
+    for entry in fs::read_dir(folder).expect("the folder exists") {
+        let path = entry.expect("the folder is readable").path();
+        if ["target", ".cargo", "Cargo.toml", "clippy.toml"].iter().any(|name| path.ends_with(name)) {
+            continue;
+        }
+        if path.is_dir() {
+            files.extend(cluster_files(&path));
+        } else if path.extension().is_some_and(|end| end == "toml") {
+            files.push(path);
+        }
+    }
+    files.sort();
+    files
+}
+
+/// Looks for a seed in which the servers acknowledge a write, and runs it again. Faults may keep a seed from having one.
+fn start_write_and_repeat(file: &Path) -> Result<(), String> {
+    let scenario = sim_exec::scenario(file)?;
+    let write = Server::FEATURES.iter().position(|name| *name == "write_before_the_faults_end").expect("a feature");
+    let mut failures = Vec::new();
+    for seed in 1..=3 {
+        let run = || run_seed(&scenario, seed).expect("the plan is valid");
+        let first = run();
+        if let Some(limit) = first.failure.as_ref().filter(|failure| failure.checker == "simulator_limit") {
+            return Err(format!("seed {seed} reaches a limit of the simulator: {}", limit.detail));
+        }
+        if first.totals.features.of(write) > 0 {
+            let hashes = [first.trace_hash, run().trace_hash];
+            return if hashes[0] == hashes[1] {
+                Ok(())
+            } else {
+                Err(format!("seed {seed} has the hashes {hashes:x?}"))
+            };
+        }
+        failures.push(first.failure);
+    }
+    Err(format!("no seed has an acknowledged write. Their failures: {failures:?}"))
+}
+
+#[test]
+#[ignore = "needs etcd, kvstore, python3 and redis-server in PATH"]
+fn every_cluster_file_of_the_examples_starts_acknowledges_writes_and_repeats() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    let files = cluster_files(Path::new("../../examples"));
+    assert!(files.iter().any(|file| file.ends_with("etcd.toml")), "{files:?}");
+    let problem = |file: &PathBuf| start_write_and_repeat(file).err().map(|text| format!("{}: {text}", file.display()));
+    let problems: Vec<String> = files.iter().filter_map(problem).collect();
+    assert!(problems.is_empty(), "{}", problems.join("\n"));
+}
