@@ -4,7 +4,7 @@
 FROM rust:1.95-bookworm AS build
 WORKDIR /source
 COPY . .
-RUN cargo build --release --locked -p scenarios
+RUN cargo build --release --locked -p raft-sim
 
 FROM debian:bookworm-slim
 COPY --from=build /source/target/release/raft-sim /usr/local/bin/raft-sim

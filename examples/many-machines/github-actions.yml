@@ -13,7 +13,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
       - run: rustup toolchain install 1.95 --profile minimal
-      - run: cargo +1.95 build --release --locked -p scenarios
+      - run: cargo +1.95 build --release --locked -p raft-sim
       - uses: actions/upload-artifact@v5
         with: {name: program, path: target/release/raft-sim, overwrite: true}
 
