@@ -40,12 +40,22 @@ struct Args {
     json: bool,
 }
 
+/// The checkers that are on in the fixed workload. The default scenario always has all.
+#[derive(Clone, Copy, Serialize)]
+#[serde(rename_all = "snake_case")]
+enum Checkers {
+    All,
+    /// Those that any protocol can get, without the subject's own.
+    General,
+}
+
 /// What `bench --json` prints. Rates are per second of real time, on one thread.
 #[derive(Serialize)]
 struct Document {
     subject: &'static str,
     seeds: u64,
     virtual_seconds_per_seed: u64,
+    checkers: Checkers,
     wall_ms: u64,
     events: u64,
     deliveries: u64,
@@ -67,19 +77,23 @@ struct Document {
 pub(super) fn run(arguments: Vec<OsString>) -> Result<ExitCode, String> {
     let Some(args) = parsed::<Args>(arguments)? else { return Ok(ExitCode::SUCCESS) };
     match args.subject {
-        SubjectName::RaftCore => measure::<RaftCore>(&args, [bench_raft_core, run_raft_core]),
-        SubjectName::Kvstore => measure::<Kvstore>(&args, [run_plan::<Kvstore>; 2]),
-        SubjectName::KvstoreGo => measure::<KvstoreGo>(&args, [run_plan::<KvstoreGo>; 2]),
+        SubjectName::RaftCore => measure::<RaftCore>(&args, Checkers::General, [bench_raft_core, run_raft_core]),
+        SubjectName::Kvstore => measure::<Kvstore>(&args, Checkers::All, [run_plan::<Kvstore>; 2]),
+        SubjectName::KvstoreGo => measure::<KvstoreGo>(&args, Checkers::All, [run_plan::<KvstoreGo>; 2]),
         #[cfg(feature = "tikv-raft")]
-        SubjectName::TikvRaft => measure::<TikvRaft>(&args, [run_plan::<TikvRaft>; 2]),
+        SubjectName::TikvRaft => measure::<TikvRaft>(&args, Checkers::All, [run_plan::<TikvRaft>; 2]),
     }
 }
 
 /// [`run_plan`] for the subject `S`.
 pub(super) type RunPlan<S> = fn(&Plan<<S as Subject>::Settings>, u64) -> Result<RunReport, PlanError>;
 
-/// `run_workload` makes the runs of the fixed workload, and `run_swarm` those of the swarm.
-fn measure<S: CatalogueSubject>(args: &Args, [run_workload, run_swarm]: [RunPlan<S>; 2]) -> Result<ExitCode, String> {
+/// `run_workload` makes the runs of the fixed workload, with `checkers`. `run_swarm` makes those of the swarm.
+fn measure<S: CatalogueSubject>(
+    args: &Args,
+    checkers: Checkers,
+    [run_workload, run_swarm]: [RunPlan<S>; 2],
+) -> Result<ExitCode, String> {
     let mut report = CampaignReport::default();
     let mut wall = Duration::ZERO;
     for seed in 0..args.count {
@@ -94,6 +108,7 @@ fn measure<S: CatalogueSubject>(args: &Args, [run_workload, run_swarm]: [RunPlan
         subject: S::NAME,
         seeds: args.count,
         virtual_seconds_per_seed: args.virtual_seconds,
+        checkers,
         wall_ms: nanos / 1_000_000,
         events: report.totals.events,
         deliveries: report.totals.deliveries,
@@ -122,8 +137,12 @@ fn measure<S: CatalogueSubject>(args: &Args, [run_workload, run_swarm]: [RunPlan
 fn text(document: &Document) -> String {
     let Document { subject, seeds, virtual_seconds_per_seed, .. } = document;
     let memory = document.peak_memory_kib.map_or_else(|| "unknown".to_owned(), |kib| format!("{} KiB", grouped(kib)));
+    let checkers = match document.checkers {
+        Checkers::All => "all checkers on",
+        Checkers::General => "general checkers on, its own checkers off",
+    };
     let mut text = format!(
-        "{subject}: {} of {} in {} ms, one thread, all checkers on",
+        "{subject}: {} of {} in {} ms, one thread, {checkers}",
         counted(*seeds, "seed"),
         counted(*virtual_seconds_per_seed, "virtual second"),
         grouped(document.wall_ms)
