@@ -24,7 +24,7 @@
 
 #[cfg(all(feature = "server", not(unix)))]
 compile_error!(
-    "the server of kvstore needs Unix. Build the simulator alone with `-p scenarios`, or depend on kvstore with \
+    "the server of kvstore needs Unix. Run the simulator alone with `cargo sim`, or depend on kvstore with \
      `default-features = false`"
 );
 

@@ -12,16 +12,15 @@ static ALLOCATOR: sim::CountingAllocator = sim::CountingAllocator::new(std::allo
 /// These take about 7 s of CPU time on an AMD EPYC.
 const SEEDS: u64 = 2_000;
 
-const WITH_ALL: &str = "cargo run --release -p scenarios --";
-const INSTALLED: &str = "cargo run --release --manifest-path scenarios/raft-sim/Cargo.toml --";
-const WITH_OPENRAFT: &str = "cargo run --release --manifest-path scenarios/raft-sim/Cargo.toml --features openraft --";
+// Users can paste these in the root of their clone. Their own arguments follow.
+const INSTALLED: &str = "cargo install --locked --path scenarios/raft-sim && raft-sim";
+const WITH_OPENRAFT: &str = "cargo install --locked --path scenarios/raft-sim --features openraft && raft-sim";
 
 fn main() -> ExitCode {
     cli::with_kvstore_go(cli::with_raft_core())
         .alias("cargo sim")
         .default_count(SEEDS)
-        .other_build(WITH_ALL, &["kvstore", "tikv-raft"], &["bench", "score"])
-        .other_build(INSTALLED, &["cluster"], &[])
+        .other_build(INSTALLED, &["kvstore", "tikv-raft", "cluster"], &["bench", "score"])
         .other_build(WITH_OPENRAFT, &["openraft"], &[])
         .run(std::env::args_os())
 }

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
-const WITH_ALL: &str = "cargo run --release -p scenarios --";
+const INSTALLED: &str = "cargo install --locked --path scenarios/raft-sim && raft-sim";
 
 /// Runs the program as cargo does. Returns its exit code, its output and its errors.
 fn cargo_sim(arguments: &[&str]) -> (Option<i32>, String, String) {
@@ -59,11 +59,14 @@ fn another_subject_gets_the_command_that_has_it() {
     for verb in ["fuzz", "replay 0x2a", "shrink 0x2a", "explain 0x2a", "explore"] {
         for subject in ["kvstore", "tikv-raft"] {
             let line = format!("{verb} --subject {subject}");
-            assert_eq!(referral(&line.split(' ').collect::<Vec<_>>()), format!("{WITH_ALL} {line}"));
+            assert_eq!(referral(&line.split(' ').collect::<Vec<_>>()), format!("{INSTALLED} {line}"));
         }
     }
     let tape = "scenarios/raft-sim/tests/tapes/lost-write.json";
-    assert!(referral(&["replay", "--tape", tape]).ends_with(&format!("--features openraft -- replay --tape {tape}")));
+    assert!(
+        referral(&["replay", "--tape", tape])
+            .ends_with(&format!("--features openraft && raft-sim replay --tape {tape}"))
+    );
 }
 
 #[test]
@@ -72,13 +75,18 @@ fn shards_of_another_subject_get_the_command_that_merges_them() {
     let shard = first_shard(&folder);
     let text = fs::read_to_string(&shard).expect("a shard");
     fs::write(&shard, text.replace("\"raft-core\"", "\"kvstore\"")).expect("a file");
-    assert!(referral(&["merge", folder.to_str().expect("text")]).starts_with(&format!("{WITH_ALL} merge ")));
+    assert!(referral(&["merge", folder.to_str().expect("text")]).starts_with(&format!("{INSTALLED} merge ")));
 }
 
 #[test]
 fn bench_and_score_get_the_command_that_has_them() {
-    assert_eq!(referral(&["bench"]), format!("{WITH_ALL} bench"));
-    assert_eq!(referral(&["score", "--bugs-dir", "my bugs"]), format!("{WITH_ALL} score --bugs-dir 'my bugs'"));
+    assert_eq!(referral(&["bench"]), format!("{INSTALLED} bench"));
+    assert_eq!(referral(&["score", "--bugs-dir", "my bugs"]), format!("{INSTALLED} score --bugs-dir 'my bugs'"));
+}
+
+#[test]
+fn a_cluster_file_gets_the_command_that_runs_it() {
+    assert_eq!(referral(&["fuzz", "--cluster", "redis.toml"]), format!("{INSTALLED} fuzz --cluster redis.toml"));
 }
 
 #[test]
