@@ -154,6 +154,16 @@ fn an_endless_campaign_keeps_one_example_of_a_failure_over_all_builds() {
     panic!("no failure occurred twice");
 }
 
+/// The tests below show that the options work.
+#[test]
+fn help_does_not_name_guided_search() {
+    let here = folder("hidden");
+    for command in ["", "fuzz", "merge"] {
+        let help = run(&here, &format!("raft-sim {command} --help"), 0).0.to_lowercase();
+        assert!(help.contains("usage:") && !help.contains("guid") && !help.contains("corpus"), "{help}");
+    }
+}
+
 #[test]
 fn a_short_campaign_does_not_delete_the_corpus_in_its_folder() {
     let here = folder("kept");

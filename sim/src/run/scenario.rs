@@ -112,6 +112,15 @@ impl<S: Subject> Scenario<S> {
     /// `one_in` should be at least 2. Of the scenario's clusters, those with three nodes are preferred. Anything that is bounded must
     /// have reached its bound at the end of the run.
     ///
+    /// A size fails the run if all of these hold:
+    ///
+    /// - It rises from the first eighth of the run to the second quarter, and again to the last quarter.
+    /// - In the last quarter, it is more than 50 % above its peak in the first eighth.
+    /// - It gains another 50 % in a run that is four times as long.
+    ///
+    /// Each gain must exceed the 50 % by a margin: by more than 4 for a size that the subject names, in the unit of that
+    /// size, and by more than 1,024 bytes or 32 blocks for memory.
+    ///
     /// The checker measures [`Subject::sizes`] and [`Disk::sizes`](crate::Disk::sizes). With this allocator, it also measures
     /// all memory that a node or a disk frees when it is dropped:
     ///
@@ -196,8 +205,9 @@ impl<S: Subject> Scenario<S> {
         Self::of(self.erased().with_late_messages(meetings))
     }
 
-    /// Lets [guided campaigns](crate::guided) continue copies of a run. Otherwise they repeat its beginning each time, which
-    /// takes longer. A clone of a node must share nothing that changes with the original.
+    /// Lets guided campaigns continue copies of a run. Otherwise they repeat its beginning each time, which takes
+    /// longer. A clone of a node must share nothing that changes with the original.
+    #[doc(hidden)]
     #[must_use]
     pub fn with_copies(mut self) -> Self
     where

@@ -38,10 +38,11 @@ pub(in crate::command_line) struct FuzzArgs {
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     pub(super) budget_events: Option<u64>,
     /// For each seed, make two more runs, which continue an earlier run from a rare state with other faults
-    #[arg(long)]
+    // Hidden, because it finds bugs later than plain seeds do: see "Guided search" in DECISIONS.md.
+    #[arg(long, hide = true)]
     pub(super) guided: bool,
     /// With --guided: start from the corpus of an earlier campaign, in the folder that its --out named
-    #[arg(long, value_name = "DIR", requires = "guided")]
+    #[arg(long, value_name = "DIR", requires = "guided", hide = true)]
     pub(super) corpus: Option<PathBuf>,
     /// Run part K of N of the seeds, counted from 0, and store the results in --out for `merge`. auto/N takes K from
     /// SLURM_ARRAY_TASK_ID or JOB_COMPLETION_INDEX. A finished shard exits with 0 even if runs failed. After a stop, the same
@@ -49,8 +50,7 @@ pub(in crate::command_line) struct FuzzArgs {
     #[arg(long, value_name = "K/N", value_parser = Shard::parse, requires = "out")]
     #[arg(conflicts_with_all = ["fail_fast", "enough", "budget_events", "against", "known", "shrink_time"])]
     pub(super) shard: Option<Shard>,
-    /// Run until Ctrl-C or --time, and keep failures, pages and a corpus up to date in --out. After a stop, the same command
-    /// continues
+    /// Run until Ctrl-C or --time, and keep failures and pages up to date in --out. After a stop, the same command continues
     #[arg(long, requires = "out", conflicts_with_all = ["count", "shard", "fail_fast", "enough", "budget_events", "against"])]
     pub(super) forever: bool,
     #[command(flatten)]
@@ -78,8 +78,8 @@ pub(super) struct ReportArgs {
     /// Do not shrink failing runs
     #[arg(long)]
     pub(super) no_shrink: bool,
-    /// Write a summary (campaign.json, index.html), all shrunk runs and any corpus to this folder [default: no summary,
-    /// and each shrunk run to target/raft-sim/PROTOCOL-SCENARIO-SEED]
+    /// Write a summary (campaign.json, index.html) and all shrunk runs to this folder [default: no summary, and
+    /// each shrunk run to target/raft-sim/PROTOCOL-SCENARIO-SEED]
     #[arg(long, value_name = "DIR")]
     pub(super) out: Option<PathBuf>,
     /// Compare with an earlier campaign, in the folder that its --out named: mark each distinct failure as new,

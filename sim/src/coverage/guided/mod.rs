@@ -7,6 +7,20 @@
 //! A changed run has only the kinds of faults and operations that its seed had, but more of them, on other nodes and
 //! at other times. So guidance is not for scenarios that promise a limit, such as "at most one node is ever down".
 //!
+//! This module and its options are hidden, because plain seeds find known bugs sooner: see `DECISIONS.md`.
+//!
+//! On the command line, `fuzz --guided` runs such a campaign:
+//!
+//! - `--out DIR` stores the corpus of up to [`MOST_TAPES`] runs, and `--corpus DIR` starts from it. `--forever` and
+//!   `merge --out` write a corpus too.
+//! - The result does not depend on `--jobs`, but changes if a campaign is stopped and continued. Merged shards differ
+//!   from one process with the same seeds.
+//! - A continued run has no seed. If it fails, its folder has its tape as `original.json`.
+//! - The summary does not estimate how likely new states are, because that needs independent runs.
+//!
+//! [`Scenario::with_copies`] makes guidance faster for a protocol that is `Clone`. Guidance does not work under random
+//! priorities (`--engine pct`).
+//!
 //! ```
 //! # fn of<S: sim::Subject>(scenario: sim::Scenario<S>) -> Result<(), sim::PlanError> {
 //! let mut guide = sim::guided::Guide::new(&scenario)?;

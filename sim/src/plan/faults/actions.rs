@@ -272,7 +272,7 @@ pub enum Fault {
         down_ns: u64,
     },
     /// Nothing breaks, but the network, the times of writes, restarted nodes and the healed phase get other random
-    /// numbers from here on. [Guided campaigns](crate::guided) use it to continue a run in several ways.
+    /// numbers from here on. Guided search uses it to continue a run in several ways.
     Redraw {
         /// Chooses the new numbers.
         salt: u32,
