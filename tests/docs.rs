@@ -96,6 +96,14 @@ fn the_page_of_faults_has_every_class_with_its_description() {
 }
 
 #[test]
+fn the_readme_counts_the_fault_classes_and_checkers_of_the_code() {
+    let readme = read(&root().join("README.md")).split_whitespace().collect::<Vec<_>>().join(" ");
+    for (count, link) in [(FaultClass::ALL.len(), "[fault classes]"), (sim::checkers::ALL.len(), "[checkers]")] {
+        assert!(readme.contains(&format!(" {count} {link}")), "README.md must say: {count} {link}");
+    }
+}
+
+#[test]
 fn every_promise_is_held_by_checkers_and_tests_that_exist() {
     let checkers = [sim::checkers::ALL, RaftCore::CHECKERS, Kvstore::CHECKERS].concat();
     let exists = |holder: &str| match holder.split_once(' ') {
