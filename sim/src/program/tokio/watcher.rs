@@ -4,6 +4,10 @@
 //! subscriber receives these events while a runtime runs. A task may replace that subscriber for a while. `tracing` does not
 //! report this, but there are two signs of it: the task creates a subscriber, or another one is current when the task uses
 //! its node or returns from a poll.
+//!
+//! A task that runs `with_subscriber` under a subscriber from outside the node may give neither sign. Its timer is then
+//! late, and the run fails with that cause at the node's next step. The late timer goes unnoticed if another timer is
+//! due in that step, or if the step's input wakes a task of `tokio::spawn`.
 
 use std::cell::{Cell, RefCell};
 use std::fmt::Debug;
