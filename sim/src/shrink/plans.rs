@@ -1,7 +1,8 @@
 //! Shrinks the plan of a run, and leaves all single messages and deadlines to the seed.
 //!
-//! Runs of real processes are too slow for anything else. Failures to recover are shrunk only in this way too. If single steps were left out, messages would be lost that the
-//! scenario never loses, and a correct protocol could fail too.
+//! Two kinds of failures are shrunk only in this way. Runs of real processes are too slow for anything else. In a
+//! failure to recover, leaving out single steps would lose messages that the scenario never loses, and a correct
+//! protocol could fail too.
 
 use super::tries::{Candidate, FailingRun, Tries};
 use super::{starts, steps};

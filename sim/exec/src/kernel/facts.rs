@@ -26,6 +26,7 @@ fn hard_limit(resource: u32) -> u64 {
 }
 
 impl Kernel {
+    /// Answers the calls that ask for the machine's name, memory, processors, capabilities or entropy.
     pub(super) fn describe_machine(&mut self, call: &Call) -> Answer {
         let ([a, b, c, ..], memory) = (call.arguments, call.memory);
         match call.number {
@@ -35,26 +36,36 @@ impl Kernel {
                 return Ok(Outcome::Done(bytes.len() as i64));
             }
             Sysno::uname => {
+                // `struct utsname`: system, host name, release, version, processor and domain, in 65 bytes each.
                 let fields = ["Linux", &self.hardware.name, RELEASE, "#1", "x86_64", "(none)"];
                 memory.write(a, fields.map(|field| format!("{field:\0<65}")).concat().as_bytes())?;
             }
-            Sysno::sysinfo => memory.write_words(
-                a,
-                &[self.now_ns / SECOND, 0, 0, 0, MEMORY_BYTES, MEMORY_BYTES / 2, 0, 0, 0, 0, 1, 0, 0, 1],
-            )?,
+            Sysno::sysinfo => {
+                let (uptime_s, total, free) = (self.now_ns / SECOND, MEMORY_BYTES, MEMORY_BYTES / 2);
+                let (processes, unit_bytes) = (1, 1);
+                // `struct sysinfo`. The zeros are three load averages; shared memory, buffers, total and free swap; and
+                // total and free high memory.
+                memory.write_words(a, &[uptime_s, 0, 0, 0, total, free, 0, 0, 0, 0, processes, 0, 0, unit_bytes])?;
+            }
+            // All of `struct rusage` is zero, because real usage differs from run to run.
             Sysno::getrusage => memory.write_words(b, &[0; 18])?,
+            // The mask of processors has 8 bytes, and the call returns that length.
             Sysno::sched_getaffinity if (b as u32) < 8 => return Err(Errno::EINVAL.into()),
             Sysno::sched_getaffinity => {
                 memory.write_words(c, &[u64::MAX >> (64 - self.hardware.cpus)])?;
                 return Ok(Outcome::Done(8));
             }
+            // Processor 0 of NUMA node 0. Either pointer may be null.
             Sysno::getcpu => [a, b].into_iter().filter(|at| *at != 0).try_for_each(|at| memory.write_int(at, 0))?,
+            // No capabilities.
             Sysno::capget => memory.offer(b, &[0; 3])?,
+            // `sched_getparam`: ordinary threads have the priority 0.
             _ => memory.write_int(b, 0)?,
         }
         OK
     }
 
+    /// Answers the calls that ask for the ids of the user and the group, or for the niceness.
     pub(super) fn describe_user(call: &Call) -> Answer {
         match call.number {
             Sysno::getresuid | Sysno::getresgid => {
