@@ -5,7 +5,6 @@ mod allocations;
 mod bench;
 mod command_line;
 mod compatibility;
-mod installation;
 mod known_failures;
 mod long_campaigns;
 mod readme;

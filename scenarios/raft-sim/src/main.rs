@@ -14,7 +14,9 @@ use std::process::ExitCode;
 static ALLOCATOR: sim::CountingAllocator<mimalloc::MiMalloc> = sim::CountingAllocator::new(mimalloc::MiMalloc);
 
 fn main() -> ExitCode {
-    let program = scenarios::cli::program();
+    // Without `-p`, cargo would start the program of `scenarios`, which has the same name.
+    let cargo_options = if cfg!(feature = "openraft") { "-p raft-sim --features openraft" } else { "-p raft-sim" };
+    let program = scenarios::cli::program().started_by(cargo_options);
     #[cfg(feature = "openraft")]
     let program = program.with(subjects::openraft_subject::protocol());
     #[cfg(all(feature = "cluster", target_os = "linux", target_arch = "x86_64"))]

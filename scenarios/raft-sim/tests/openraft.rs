@@ -1,6 +1,4 @@
-//! The subject `openraft`, through the command line: `cargo test --features openraft`.
-
-#![cfg(feature = "openraft")]
+//! The subject `openraft`, through the command line: `cargo test -p raft-sim --features openraft`.
 
 use std::process::Command;
 

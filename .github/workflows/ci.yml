@@ -1,0 +1,58 @@
+# Runs .ci/run for every change, and .ci/semver once a week.
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+  schedule:
+    - cron: "17 3 * * 1"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ${{ github.workflow }}-${{ github.event_name }}-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+
+jobs:
+  checks:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    container:
+      # Debian 12 has the versions of Redis and etcd that the tests name. The Rust version is that of Cargo.toml.
+      image: rust:1.95-bookworm
+      # Real servers need user namespaces and ptrace. `--init` collects the processes that tests have killed.
+      options: --privileged --init
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          # A test upgrades the servers of an old commit.
+          fetch-depth: 0
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 20
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
+      - name: Install Python and the linters of Rust
+        run: |
+          git config --global --add safe.directory "$GITHUB_WORKSPACE"
+          apt-get update -q
+          apt-get install -y -q --no-install-recommends python3-pip python3-venv
+          rustup component add clippy rustfmt
+      - run: .ci/run
+
+  semver:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    container: rust:1.95-bookworm
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: .ci/semver
