@@ -1,8 +1,12 @@
 //! Decides whether the faults are the cause of a [`Suspicion`], by making other runs of the same plan, with and without them.
 //!
 //! A correct service may come into a state in which it refuses something for good, and it may do so only now and then. So
-//! the suspicion must be common with the faults, and absent without. If the faults make no difference, that happens in at most
-//! one of 100,000 runs.
+//! the suspicion must be common with the faults, and absent without. A run fails if at least 4 of 8 reruns with the
+//! faults have its suspicion, and no rerun without faults has it. There are 48 reruns without faults. Those that fail
+//! for another reason do not count, and at least 24 must remain. In all other cases, the test only warns.
+//!
+//! If the faults make no difference, a suspicion fails fewer than 1 of 100,000 runs when all 48 reruns count, and fewer
+//! than 7 when only 24 do.
 
 use super::AnyWorld;
 use crate::base::catch_panic;

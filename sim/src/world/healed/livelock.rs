@@ -1,5 +1,11 @@
 //! Ends the time of a healed set early if its nodes are busy without pause, and nothing comes of it. Such a run would
 //! otherwise fail at its deadline, with too many events to be shrunk.
+//!
+//! The run fails early if all of this holds, even if the scenario allows more time:
+//!
+//! - No node has committed anything for 40 election timeouts.
+//! - There were more than 20 events per millisecond in that time. Runs with many clients have a higher limit.
+//! - At that rate, the run would have more events at its deadline than a tape can hold.
 
 use super::bound::SETTLES_WITHIN;
 use crate::base::NodeSet;

@@ -2,7 +2,8 @@
 //! in hundreds whose lock a fault has leaked.
 //!
 //! Only the kind and the key are kept, and the probe is drawn anew. A copy could have the id of the old request in it, and a
-//! correct service would take it for a retry.
+//! correct service would take it for a retry. So a kind that `draw_command` returns less than once in some thousand calls
+//! may never be drawn again, and is then not checked.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;

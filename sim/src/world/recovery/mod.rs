@@ -3,6 +3,15 @@
 //! busy nodes must come to rest (`rest.rs`). `report.rs` has the texts of the failures.
 //!
 //! A Raft has its own phase, in `healed/`. Its conditions are checked here afterwards, on the healed set.
+//!
+//! | Limit | Value | For real servers |
+//! |---|---|---|
+//! | The default bound | 100 longest timeouts, plus the length of the faults | the same |
+//! | How long `EVENTUALLY` must stay true | a quarter of the bound | a fortieth |
+//! | Runs that last the whole bound, although `EVENTUALLY` is true earlier | one in eight | none |
+//! | Kinds of commands from the time of the faults that are tried again (`earlier.rs`) | up to 16 | none |
+//! | Keys whose requests failed then, and that are tried again | up to 4 | none |
+//! | Reruns that decide whether the faults cause a refusal (`run/suspicions.rs`) | 8 with the faults, 48 without | none |
 
 mod earlier;
 mod report;
