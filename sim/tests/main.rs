@@ -8,6 +8,7 @@ mod engines;
 mod harness;
 mod layers;
 mod linearizability;
+mod machines;
 mod recovery;
 mod small_raft;
 #[cfg(feature = "proptest")]
