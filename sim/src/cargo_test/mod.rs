@@ -52,8 +52,9 @@ pub(crate) fn run_folder(environment: &Environment, subject: &str, scenario: &st
 /// The target folder of cargo. The program of the test is in it.
 fn target() -> PathBuf {
     let program = env::current_exe().unwrap_or_default();
-    // Cargo marks its target folder with this file.
-    let marked = program.ancestors().find(|folder| folder.join("CACHEDIR.TAG").is_file());
+    // Cargo writes the first of these files only if it has made the folder itself, and the second unless it is told not to.
+    let marks = ["CACHEDIR.TAG", ".rustc_info.json"];
+    let marked = program.ancestors().find(|folder| marks.iter().any(|mark| folder.join(mark).is_file()));
     marked.map_or_else(|| PathBuf::from("target"), Path::to_owned)
 }
 
