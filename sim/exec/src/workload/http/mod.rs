@@ -99,7 +99,7 @@ fn answer(body: &[u8], operation: Operation, workload: &Workload) -> Result<Answ
             .ok()
             .filter(|json| pointer.is_empty() || json.is_object() || json.is_array());
         let json = json.ok_or("has a body that is no JSON object or array, as value_at and swapped_at need")?;
-        Ok(json.pointer(pointer).cloned().unwrap_or_default())
+        Ok::<_, &str>(json.pointer(pointer).cloned().unwrap_or_default())
     };
     match operation {
         Operation::Get => {
