@@ -127,7 +127,7 @@ fn a_stack_overflow_is_reported() {
 
 #[test]
 fn the_first_panic_is_printed_before_a_second_one_aborts() {
-    ends_with(&["n2 aborts", "the first panic at src/endings.rs", "dropped without commit"], || {
+    ends_with(&["n2 aborts", concat!("the first panic at ", file!()), "dropped without commit"], || {
         check(|| {
             let _bomb = Bomb;
             panic!("the first panic");

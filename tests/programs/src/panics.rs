@@ -24,7 +24,7 @@ fn detail<S: Subject>(scenario: &Scenario<S>) -> String {
 #[track_caller]
 fn reports_only<S: Subject>(scenario: &Scenario<S>, text: &str) {
     let detail = detail(scenario);
-    assert!(detail.starts_with(&format!("panic: {text} at src/")) && detail.lines().count() == 1, "{detail}");
+    assert!(detail.starts_with(&format!("panic: {text} at {}:", file!())) && detail.lines().count() == 1, "{detail}");
 }
 
 fn catch_one() {
@@ -89,7 +89,7 @@ fn a_poisoned_lock_names_the_panic_that_was_caught() {
         drop(lock.lock().unwrap());
         pending().await
     });
-    assert!(detail(&scenario).contains("may be the cause: the cause at src/panics.rs"));
+    assert!(detail(&scenario).contains(concat!("may be the cause: the cause at ", file!())));
 }
 
 #[test]

@@ -14,7 +14,7 @@ use scenarios::kv::{Answer, Command, Map};
 
 openraft::declare_raft_types!(
     /// One leader in each term, as in the Raft paper.
-    pub Types:
+    pub(crate) Types:
         D = Command,
         R = Answer,
         Node = EmptyNode,
@@ -24,7 +24,7 @@ openraft::declare_raft_types!(
 
 /// The state machine. A clone is the same one.
 #[derive(Clone, Default, Debug)]
-pub struct Machine(Arc<Mutex<State>>);
+pub(crate) struct Machine(Arc<Mutex<State>>);
 
 #[derive(Clone, Default, Debug)]
 struct State {

@@ -24,10 +24,10 @@ pub(crate) use self::plans::protocol;
 use scenarios::kv::{Answer, Command, ReadPath, Value, Verb};
 
 /// A simulated node.
-pub type Openraft = Simulated<Server>;
+pub(crate) type Openraft = Simulated<Server>;
 
 /// A server with the map.
-pub struct Server {
+pub(crate) struct Server {
     raft: Raft<Self>,
     machine: Machine,
     log: LogStore<Self>,
@@ -36,29 +36,29 @@ pub struct Server {
 
 /// What an operator sets. `None` stands for the default of openraft.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct Settings {
+pub(crate) struct Settings {
     /// The shortest and the longest election timeout.
-    pub election_ms: (u64, u64),
+    pub(crate) election_ms: (u64, u64),
     /// The time between two heartbeats.
-    pub heartbeat_ms: u64,
+    pub(crate) heartbeat_ms: u64,
     /// Whether nodes ask for pre-votes before they campaign.
-    pub pre_vote: Option<bool>,
+    pub(crate) pre_vote: Option<bool>,
     /// Whether a leader goes on leading after a restart, without an election.
-    pub leader_restore: Option<bool>,
+    pub(crate) leader_restore: Option<bool>,
     /// After how many entries a snapshot is taken, and how many entries stay in the log then.
-    pub snapshots: Option<(u64, u64)>,
+    pub(crate) snapshots: Option<(u64, u64)>,
     /// Whether the log store keeps the commit index across a restart.
-    pub saves_committed: bool,
+    pub(crate) saves_committed: bool,
     /// Whether a follower delays its reply to a snapshot until all entries that the snapshot covers are durable.
     #[serde(default)]
-    pub durable_snapshots: bool,
+    pub(crate) durable_snapshots: bool,
     /// Whether the checker `heartbeats` applies. openraft sends none during a transfer, so the run must have no transfers.
     #[serde(default)]
-    pub checks_heartbeats: bool,
+    pub(crate) checks_heartbeats: bool,
     /// The number of keys that clients use.
-    pub keys: u64,
+    pub(crate) keys: u64,
     /// Whether clients also read without writing to the log: by read index, and by lease.
-    pub reads: (bool, bool),
+    pub(crate) reads: (bool, bool),
 }
 
 impl Settings {
