@@ -198,7 +198,7 @@ fn the_seed_decides_what_select_chooses() {
 #[test]
 fn a_panic_in_any_task_fails_the_run() {
     let failure = failure(Does::PanicsInATask);
-    assert!(failure.contains("a task has a bug at tests/runtime.rs"), "{failure}");
+    assert!(failure.contains(concat!("a task has a bug at ", file!())), "{failure}");
 }
 
 #[test]

@@ -48,7 +48,11 @@
 //! - openraft 0.9 cannot transfer leadership. That operation does nothing.
 
 #![forbid(unsafe_code)]
-#![expect(clippy::clone_on_copy, reason = "in the shared files, votes and log ids of openraft 0.10 need not be `Copy`")]
+#![expect(
+    clippy::clone_on_copy,
+    clippy::cloned_instead_of_copied,
+    reason = "in the shared files, votes and log ids of openraft 0.10 need not be `Copy`"
+)]
 
 pub mod runtime;
 mod version;
