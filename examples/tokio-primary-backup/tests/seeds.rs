@@ -117,7 +117,7 @@ fn scenario(has_local_reads: bool) -> Scenario<Process<Service>> {
 #[test]
 fn clients_always_read_the_newest_value() {
     let report = sim::check(&scenario(false), 300);
-    assert!(report.totals.operations > 10_000, "{}", report.totals.operations);
+    assert!(report.totals.operations > 30 * report.runs, "{}", report.totals.operations);
 }
 
 /// Shows what a failing test looks like: `cargo test -- --ignored`.

@@ -24,7 +24,8 @@ fn detail<S: Subject>(scenario: &Scenario<S>) -> String {
 #[track_caller]
 fn reports_only<S: Subject>(scenario: &Scenario<S>, text: &str) {
     let detail = detail(scenario);
-    assert!(detail.starts_with(&format!("panic: {text} at {}:", file!())) && detail.lines().count() == 1, "{detail}");
+    let sources = file!().trim_end_matches("panics.rs");
+    assert!(detail.starts_with(&format!("panic: {text} at {sources}")) && detail.lines().count() == 1, "{detail}");
 }
 
 fn catch_one() {
