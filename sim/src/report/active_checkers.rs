@@ -23,6 +23,7 @@ use super::second_run;
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 enum Part {
     State,
+    Applied,
     Decided,
     Snapshots,
     Membership,
@@ -92,6 +93,7 @@ impl Part {
     fn item(self) -> &'static str {
         match self {
             Self::State | Self::Heal => "Subject::observe",
+            Self::Applied => "Observation::applied",
             Self::Decided => "Subject::decided",
             Self::Snapshots => "Observation::snapshot_index",
             Self::Membership => "Subject::log_membership",
@@ -133,10 +135,10 @@ const NEEDS: &[(Part, &[&str])] = &[
             "commit_rule",
             "leader_completeness",
             "durability",
-            "applied",
             "leader_hints",
         ],
     ),
+    (Part::Applied, &["applied"]),
     (Part::Decided, &["decided"]),
     (Part::Snapshots, &["snapshots"]),
     (Part::Membership, &["membership"]),
@@ -425,6 +427,7 @@ fn look_at(world: &AnyWorld, adapter: &mut dyn AnyAdapter, seed: u64, shown: &mu
         add(Part::Timeout, rules.election_timeout_ns.is_some());
         add(Part::Heartbeats, view.shows_roles && rules.heartbeat_ns.is_some());
         add(Part::Sizes, !adapter.disk(node).named_sizes().is_empty());
+        add(Part::Applied, cluster.seen(node).applied.is_some());
         add(Part::Snapshots, cluster.seen(node).snapshot_index > 0);
         if let Some(subject) = cluster.node(adapter, node) {
             add(Part::Sizes, !subject.sizes().is_empty());

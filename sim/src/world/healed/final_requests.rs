@@ -76,7 +76,7 @@ impl<O: Observer> Simulator<O> {
     /// Names a final request that a node has not answered, or that the leader has refused. `None` if there is none.
     pub(super) fn find_unanswered(&self) -> Option<String> {
         self.healed_phase.as_ref()?.final_requests.iter().find_map(|request| {
-            let FinalRequest { node, id: RequestId { number, .. }, demand, is_done } = request;
+            let (FinalRequest { node, demand, is_done, .. }, (_, number)) = (request, request.id.shown());
             if self.hosts[*node].requests.iter().any(|(id, _)| *id == request.id) {
                 return Some(format!(
                     "{node} was given request {number} after the core had settled, and never answered it"
