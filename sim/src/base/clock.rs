@@ -96,6 +96,11 @@ impl Clock {
     }
 }
 
+/// A time in milliseconds, to the microsecond.
+pub(crate) fn in_ms(ns: u64) -> String {
+    format!("{}.{:03} ms", ns / 1_000_000, ns / 1_000 % 1_000)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -1,9 +1,10 @@
-//! Fault points and `sometimes` assertions. Code deep inside a node calls them, where it has no handle of the simulator. So
-//! the simulator lends their state to the thread that executes the run.
+//! Fault points, held tasks and `sometimes` assertions. Code deep inside a node needs them, where it has no handle of the
+//! simulator. So the simulator lends their state to the thread that executes the run.
 
 use std::cell::RefCell;
 
-use super::Fingerprint;
+use super::task_holds::{TaskHold, TaskHolds};
+use super::{Fingerprint, NodeSet};
 
 /// The fault points are divided into this many groups, by the hash of their names.
 const GROUPS: usize = 64;
@@ -15,8 +16,10 @@ pub(crate) struct Points {
     features: Option<&'static [&'static str]>,
     /// For each group, one bit for each of its next calls, the lowest first: 1 if the call returns true. May be empty.
     next_calls: Vec<u64>,
-    /// The fault points that have returned true in the current event. `None` unless the run is recorded.
-    fired: Option<Vec<&'static str>>,
+    task_holds: TaskHolds,
+    /// The fault points that have returned true and the tasks that were held in the current event, in the words of a timeline.
+    /// `None` unless the run is recorded.
+    fired: Option<Vec<String>>,
     /// True once a node has reached a fault point.
     pub(crate) has_fault_points: bool,
     /// For each feature, how often a `sometimes` assertion was met. `None` if none was reached. May be empty.
@@ -50,7 +53,7 @@ pub fn buggify(name: &'static str) -> bool {
         let calls = &mut points.next_calls[group_of(name)];
         let fires = std::mem::replace(calls, *calls >> 1) & 1 == 1;
         if let Some(fired) = points.fired.as_mut().filter(|_| fires) {
-            fired.push(name);
+            fired.push(format!("BUGGIFY {name}"));
         }
         fires
     };
@@ -96,7 +99,7 @@ impl Points {
         Self { features: Some(features), ..Self::default() }
     }
 
-    /// Keeps the names of the points that return true, for [`take_fired`](Self::take_fired).
+    /// Keeps what the points do, for [`take_fired`](Self::take_fired).
     pub(crate) fn record(&mut self) {
         self.fired = Some(Vec::new());
     }
@@ -115,13 +118,36 @@ impl Points {
         });
     }
 
-    /// For the lent points: no call returns true from now on.
-    pub(crate) fn disable_all() {
-        LENT.with_borrow_mut(|points| points.next_calls.clear());
+    /// For the lent points: carries out [`Fault::HoldTasks`](crate::faults::Fault::HoldTasks).
+    pub(crate) fn hold_tasks(nodes: NodeSet, hold: TaskHold) {
+        LENT.with_borrow_mut(|points| points.task_holds.set(nodes, hold));
     }
 
-    /// For the lent points: the names of those that have returned true since the last call.
-    pub(crate) fn take_fired() -> Vec<&'static str> {
+    /// For the lent points: the next hold of a task of `node`.
+    #[cfg(all(feature = "tokio", tokio_unstable))]
+    pub(crate) fn next_hold(node: super::NodeId) -> Option<TaskHold> {
+        LENT.with_borrow(|points| points.task_holds.next(node))
+    }
+
+    /// For the lent points: that hold has begun. `says` describes it.
+    #[cfg(all(feature = "tokio", tokio_unstable))]
+    pub(crate) fn count_hold(node: super::NodeId, says: &dyn Fn() -> String) {
+        LENT.with_borrow_mut(|points| {
+            points.task_holds.count(node);
+            points.fired.iter_mut().for_each(|fired| fired.push(says()));
+        });
+    }
+
+    /// For the lent points: no call returns true from now on, and no further task is held.
+    pub(crate) fn disable_all() {
+        LENT.with_borrow_mut(|points| {
+            points.next_calls.clear();
+            points.task_holds.clear();
+        });
+    }
+
+    /// For the lent points: what they have done since the last call.
+    pub(crate) fn take_fired() -> Vec<String> {
         LENT.with_borrow_mut(|points| points.fired.as_mut().map(std::mem::take).unwrap_or_default())
     }
 }

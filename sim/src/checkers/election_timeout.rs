@@ -12,6 +12,7 @@
 use std::hash::{Hash, Hasher};
 
 use super::About;
+use crate::base::in_ms;
 use crate::base::{NodeId, PerNode, Violation};
 use crate::subject::{AnyAdapter, Claim, Role};
 use crate::world::facts::Change;
@@ -246,10 +247,6 @@ fn too_late(node: NodeId, deadline_ns: Option<u64>, timer: &Timer, now_ns: u64) 
         "{node} sleeps {sleeps}, has waited for {waited} already, and would have to campaign after the longest election timeout, {longest}"
     );
     Violation::new(NAME, detail)
-}
-
-fn in_ms(ns: u64) -> String {
-    format!("{}.{:03} ms", ns / 1_000_000, ns / 1_000 % 1_000)
 }
 
 /// The checker. It judges nothing in runs in which clocks are set or stopped.

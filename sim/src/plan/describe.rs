@@ -3,7 +3,7 @@
 use super::faults::class_of;
 use super::faults::{Aim, Fault, Moment, Trigger, WriteError};
 use super::{Clients, DiskPlan, Network};
-use crate::base::{NodeId, NodeSet, sort_by_key};
+use crate::base::{NodeId, NodeSet, in_ms, sort_by_key};
 
 impl Fault {
     /// Like [`in_words`](Self::in_words), before the trigger of the fault has chosen the nodes.
@@ -62,6 +62,9 @@ impl Fault {
             }
             Self::Wipe { node, .. } => format!("the disk of {node} is destroyed"),
             Self::Buggify { .. } => "fault points (`buggify`) may return true".to_owned(),
+            Self::HoldTasks { nodes, each_ns, times, .. } => {
+                format!("tasks of {nodes:?} held for {}, up to {times} on each", ms(each_ns))
+            }
             Self::MeasureGrowth {} => "memory and disks must level off".to_owned(),
             Self::Redraw { .. } => "other random numbers from here on".to_owned(),
             Self::StepClock { nodes, by_ns } => {
@@ -202,7 +205,7 @@ impl Trigger {
 fn ms(ns: u64) -> String {
     match ns {
         u64::MAX => "ever".to_owned(),
-        _ => format!("{}.{:03} ms", ns / 1_000_000, ns / 1_000 % 1_000),
+        _ => in_ms(ns),
     }
 }
 

@@ -25,7 +25,8 @@ pub(crate) use self::faults::{
     split,
 };
 pub(crate) use self::nemesis::{
-    Nemesis, PROLONGED, Pace, add_compound_crashes, add_fault_points, add_holds, add_sync_crashes, lengthen, prolong,
+    Nemesis, PROLONGED, Pace, add_compound_crashes, add_fault_points, add_held_tasks, add_holds, add_sync_crashes,
+    fit_latencies, lengthen, prolong,
 };
 pub(crate) use self::order::{Engine, Pct};
 

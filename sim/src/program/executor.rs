@@ -23,6 +23,7 @@ use super::promise::Promise;
 use super::tokio;
 use crate::base::clock::HORIZON_NS;
 use crate::base::{Choice, NodeId};
+use crate::subject::Options;
 
 /// The order of ready tasks changes once in this period, about 134 ms. The period is long, so that a step keeps its order when
 /// a tape moves it by nanoseconds. It is no round number, because timers are often due at round times.
@@ -47,6 +48,8 @@ struct State {
     phase: Cell<Phase>,
     /// The time in ns on the node's clock. It never runs back, although that clock may be set back.
     now_ns: Cell<u64>,
+    /// What that clock shows.
+    clock_ns: Cell<u64>,
     slots: RefCell<Vec<Slot>>,
     /// The slots without a task.
     free: RefCell<Vec<usize>>,
@@ -62,6 +65,11 @@ struct State {
     order: u64,
     busy: Busy,
     is_ahead: Cell<bool>,
+    /// False if no task may be [held up](super#held-tasks) in the next step. In its first step, a node must show what it has found
+    /// on its disk.
+    may_hold: Cell<bool>,
+    /// The slot whose task was stopped by a hold. It goes on before the others.
+    stopped: Cell<Option<usize>>,
     /// The runtime of a program that uses tokio.
     tokio: RefCell<Option<tokio::Runtime>>,
     /// The sockets and files of a program that uses some.
@@ -131,13 +139,14 @@ impl Drop for Entered {
 }
 
 impl Executor {
-    pub(super) fn new(node: NodeId, now_ns: u64, mut random: Choice, uses_tokio: bool) -> Self {
+    pub(super) fn new(node: NodeId, now_ns: u64, mut random: Choice, options: Options) -> Self {
         let Ok(order) = random.try_next_u64();
-        let tokio = uses_tokio.then(|| tokio::Runtime::new(now_ns, order));
+        let tokio = options.uses_tokio.then(|| tokio::Runtime::new(now_ns, order, options.is_on_one_thread));
         Self(Local::new(State {
             node,
             phase: Cell::new(Phase::Rests),
             now_ns: Cell::new(now_ns),
+            clock_ns: Cell::new(now_ns),
             slots: RefCell::default(),
             free: RefCell::default(),
             ready: RefCell::default(),
@@ -148,6 +157,8 @@ impl Executor {
             order,
             busy: Busy::default(),
             is_ahead: Cell::new(false),
+            may_hold: Cell::new(false),
+            stopped: Cell::new(None),
             tokio: RefCell::new(tokio),
             io: OnceCell::new(),
         }))
@@ -390,10 +401,16 @@ impl Executor {
     /// The node's clock shows `now_ns`.
     #[inline]
     pub(super) fn set_time(&self, now_ns: u64) {
+        self.0.clock_ns.set(now_ns);
         if now_ns >= self.now_ns() {
             self.0.now_ns.set(now_ns);
             self.0.is_ahead.set(false);
         }
+    }
+
+    /// No task is held in the next step.
+    pub(super) fn release_tasks(&self) {
+        self.0.may_hold.set(false);
     }
 
     /// Fires the timers that are due, and polls tasks until none is ready, or until the node is [busy].
@@ -416,7 +433,8 @@ impl Executor {
         let mut poll_tasks = || {
             let before = polls;
             while (polls < FEWEST_POLLS || !busy::is_spent())
-                && let Some(place) = self.take_ready(polls)
+                && !tokio::are_own_tasks_held()
+                && let Some(place) = self.0.stopped.take().or_else(|| self.take_ready(polls))
             {
                 polls += 1;
                 self.poll(place);
@@ -424,7 +442,11 @@ impl Executor {
             polls > before
         };
         match &*self.0.tokio.borrow() {
-            Some(tokio) => tokio.run(self.now_ns(), &|| self.ready_tasks(), poll_tasks),
+            Some(tokio) => {
+                if tokio.begin_step(self.0.may_hold.replace(true).then_some(self.0.node), self.0.clock_ns.get()) {
+                    tokio.run(self.now_ns(), &|| self.ready_tasks(), poll_tasks);
+                }
+            }
             None => _ = poll_tasks(),
         }
         self.0.busy.end_step(self.now_ns());
@@ -529,6 +551,7 @@ impl Executor {
             if self.0.ready.borrow()[place / 64].load(Ordering::Relaxed) & 1 << (place % 64) != 0 {
                 busy::count_yield();
             }
+            self.0.stopped.set(tokio::are_own_tasks_held().then_some(place));
             let slot = &mut slots.borrow_mut()[place];
             (slot.task, slot.waker) = (Some(task), Some(waker));
         }
@@ -576,6 +599,26 @@ pub struct Sleep {
 }
 
 impl Sleep {
+    fn poll_timer(&mut self, context: &Context<'_>) -> Poll<()> {
+        self.executor.check_use("sleeps");
+        let state = &self.executor.0;
+        if state.now_ns.get() >= self.at_ns {
+            if self.timer.is_none() {
+                ready!(self.turn.poll(context));
+            }
+            self.cancel();
+            return Poll::Ready(());
+        }
+        let number = *self.timer.get_or_insert_with(|| state.next_timer.replace(state.next_timer.get() + 1));
+        let mut timers = state.timers.borrow_mut();
+        match find_timer(&timers, (self.at_ns, number)) {
+            Ok(place) => timers[place].1.clone_from(context.waker()),
+            Err(0) => timers.push_front(((self.at_ns, number), context.waker().clone())),
+            Err(place) => timers.insert(place, ((self.at_ns, number), context.waker().clone())),
+        }
+        Poll::Pending
+    }
+
     fn cancel(&mut self) {
         if let Some(number) = self.timer.take() {
             let mut timers = self.executor.0.timers.borrow_mut();
@@ -600,24 +643,7 @@ impl Future for Sleep {
     type Output = ();
 
     fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<()> {
-        let sleep = self.get_mut();
-        sleep.executor.check_use("sleeps");
-        let state = &sleep.executor.0;
-        if state.now_ns.get() >= sleep.at_ns {
-            if sleep.timer.is_none() {
-                ready!(sleep.turn.poll(context));
-            }
-            sleep.cancel();
-            return Poll::Ready(());
-        }
-        let number = *sleep.timer.get_or_insert_with(|| state.next_timer.replace(state.next_timer.get() + 1));
-        let mut timers = state.timers.borrow_mut();
-        match find_timer(&timers, (sleep.at_ns, number)) {
-            Ok(place) => timers[place].1.clone_from(context.waker()),
-            Err(0) => timers.push_front(((sleep.at_ns, number), context.waker().clone())),
-            Err(place) => timers.insert(place, ((sleep.at_ns, number), context.waker().clone())),
-        }
-        Poll::Pending
+        tokio::operation(context, || self.get_mut().poll_timer(context))
     }
 }
 
@@ -686,7 +712,7 @@ mod tests {
 
     #[test]
     fn a_late_wake_of_a_task_that_has_ended_does_not_stop_the_next_one() {
-        let executor = Executor::new(NodeId(0), 0, Choices::new(0).plan(), false);
+        let executor = Executor::new(NodeId(0), 0, Choices::new(0).plan(), Options::new());
         let waker = Rc::new(RefCell::new(None));
         let kept = Rc::clone(&waker);
         executor.add(
@@ -709,7 +735,7 @@ mod tests {
 
     #[test]
     fn waiting_tasks_are_listed_by_the_line_that_spawned_them() {
-        let executor = Executor::new(NodeId(0), 0, Choices::new(0).plan(), false);
+        let executor = Executor::new(NodeId(0), 0, Choices::new(0).plan(), Options::new());
         let line = line!();
         let program = async {
             (0..3).for_each(|_| drop(Executor::current().spawn(pending::<()>())));

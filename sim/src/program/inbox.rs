@@ -168,11 +168,13 @@ impl<T> Inbox<T> {
     /// Takes the first item. If there is none, the task is woken when the next one arrives.
     pub(super) fn poll(&self, executor: &Executor, context: &Context<'_>) -> Poll<T> {
         executor.check_use("receives");
-        let Some((_, item)) = self.queue.borrow_mut().pop_front() else {
-            self.waiting.add(context);
-            return Poll::Pending;
-        };
-        Poll::Ready(item)
+        super::tokio::operation(context, || {
+            let Some((_, item)) = self.queue.borrow_mut().pop_front() else {
+                self.waiting.add(context);
+                return Poll::Pending;
+            };
+            Poll::Ready(item)
+        })
     }
 }
 

@@ -7,6 +7,7 @@ use super::io::fs::Drive;
 use super::{Node, Program};
 use crate::base::{Choice, NodeId};
 use crate::linearizability::{Access, Outcome, Value, Verb};
+use crate::subject::Options;
 
 /// Any error of a server or a client.
 pub type AnyError = Box<dyn Error + Send + Sync>;
@@ -18,6 +19,9 @@ const KEYS: u64 = 3;
 ///
 /// [`Map::scenario`] tests it. For other commands, settings or conditions, implement [`Program`] instead.
 pub trait MapService: Sized + 'static {
+    /// See [`Program::OPTIONS`].
+    const OPTIONS: Options = Options::new();
+
     /// Runs the server `node`, which is one of so many `servers`. It starts again after each crash.
     ///
     /// # Errors
@@ -64,6 +68,7 @@ impl<S: MapService> Program for Map<S> {
     const NAME: &'static str = "map";
     const USES_TOKIO: bool = true;
     const CLIENT_HOSTS: u8 = 1;
+    const OPTIONS: Options = S::OPTIONS;
 
     async fn run(node: Node<Self>) -> Result<(), String> {
         S::serve(node.id(), node.nodes()).await.map_err(|error| error.to_string())

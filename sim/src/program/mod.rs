@@ -212,9 +212,25 @@
 //!
 //! - A run fails if it uses `tokio::net`, `tokio::fs` or tokio's `spawn_blocking`. `sim::net` and `sim::fs` take their place.
 //! - If any task panics, the run fails, even if the program expects the panic as a `JoinError`.
-//! - Tasks of `tokio::spawn` run in the order in which they were woken. The seed decides the order of those that were started
-//!   with [`Node::spawn`].
 //! - Call [`check`](crate::check) from an ordinary `#[test]`, not from a `#[tokio::test]`.
+//!
+//! # Held tasks
+//!
+//! On a runtime with several workers, a task can fall behind at any time. So in a program on tokio, the seed stops tasks at
+//! operations that would not have waited, such as taking a free lock. The task is then held for up to a quarter of the scenario's
+//! shortest timeout, while the others go on and further inputs arrive. The [fault](crate::Fault::HoldTasks) is part of the plan.
+//!
+//! - A task can be stopped at the operations that spend tokio's [budget](https://docs.rs/tokio/1/tokio/task/coop/), which include
+//!   locks, channels and timers, and at the sockets, files, timers and inboxes of this crate.
+//! - [`Program::run`] and the tasks of [`Node::spawn`] are held all together, so they never interrupt each other.
+//! - tokio goes on polling a held task of `tokio::spawn`, without any budget. So a future that needs none can still complete,
+//!   such as that of `Notify`, of `yield_now`, or of a channel of the crate `futures`.
+//! - No task is held in the first step of a node, in the step in which it learns of a failed sync, while it is busy, after the faults,
+//!   in long runs, or under random priorities.
+//! - No task is held if the program has [`heartbeat_ns`](Program::heartbeat_ns), [`patience_ns`](Program::patience_ns),
+//!   [`election_timeout_ns`](Program::election_timeout_ns) or [`silence`](Program::silence). Their checkers would blame it for being late.
+//!
+//! [`Options`] has the choices for a program that runs on one thread.
 //!
 //! # Other crates
 //!
@@ -279,7 +295,7 @@ use serde::de::DeserializeOwned;
 use crate::base::{About, Choice, Fingerprint, NodeId};
 use crate::linearizability::{Access, Op, Outcome, Verdict};
 use crate::subject::{
-    Claim, ClusterState, Disk, LeadershipMessage, Silence, kind_of, no_command, note_default_invariant,
+    Claim, ClusterState, Disk, LeadershipMessage, Options, Silence, kind_of, no_command, note_default_invariant,
 };
 
 use calls::Says;
@@ -528,6 +544,9 @@ pub trait Program: Sized + 'static {
     }
 
     // ---- Settings and reports ----
+
+    /// Further choices about how the program is run.
+    const OPTIONS: Options = Options::new();
 
     /// True if nodes with these settings rely on clocks that drift within bounds, as leases do. Clocks are then not set or
     /// stopped, and [`check`](crate::check) does not run their seeds under random priorities.

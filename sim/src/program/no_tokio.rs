@@ -14,6 +14,7 @@ use std::pin::Pin;
 use std::task::{Context, Poll};
 
 use super::origin::Origin;
+use crate::base::NodeId;
 
 #[inline]
 pub(super) fn poll_task(_: Origin, task: Pin<&mut dyn Future<Output = ()>>, context: &mut Context<'_>) -> Poll<()> {
@@ -23,12 +24,26 @@ pub(super) fn poll_task(_: Origin, task: Pin<&mut dyn Future<Output = ()>>, cont
 #[inline]
 pub(super) fn check_subscriber() {}
 
+#[inline]
+pub(super) fn are_own_tasks_held() -> bool {
+    false
+}
+
+#[inline(always)]
+pub(super) fn operation<T>(_: &Context<'_>, poll: impl FnOnce() -> Poll<T>) -> Poll<T> {
+    poll()
+}
+
 /// No value of this type exists.
 pub(super) enum Runtime {}
 
 impl Runtime {
-    pub(super) fn new(_: u64, _: u64) -> Self {
+    pub(super) fn new(_: u64, _: u64, _: bool) -> Self {
         panic!("Program::USES_TOKIO is true: enable the feature `tokio` of the crate `sim`");
+    }
+
+    pub(super) fn begin_step(&self, _: Option<NodeId>, _: u64) -> bool {
+        match *self {}
     }
 
     pub(super) fn run(&self, _: u64, _: &dyn Fn() -> u32, _: impl FnMut() -> bool) {

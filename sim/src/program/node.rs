@@ -385,7 +385,7 @@ impl<P: Program> Node<P> {
             members,
             settings: settings.clone(),
             disk: disk.clone(),
-            state: NodeState::new(node, now_ns, jitter, P::USES_TOKIO),
+            state: NodeState::new(node, now_ns, jitter, <super::Process<P> as crate::subject::Subject>::OPTIONS),
             asked: Rc::default(),
             messages: Inbox::new(),
             requests: Inbox::new(),

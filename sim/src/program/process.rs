@@ -8,7 +8,8 @@ use crate::base::{About, Choice, Membership, NodeId, NodeSet, catch_panic};
 use crate::linearizability::{Access, Op, Outcome, Verdict};
 use crate::plan::WriteError;
 use crate::subject::{
-    Claim, Disk, Input, LeadershipMessage, LogEntry, Observation, Outputs, Setup, Silence, Subject, conditions_of,
+    Claim, Disk, Input, LeadershipMessage, LogEntry, Observation, Options, Outputs, Setup, Silence, Subject,
+    conditions_of,
 };
 
 /// If a timer is late by less than this, the program's clock shows the due time of the timer.
@@ -91,6 +92,8 @@ impl<P: Program> Process<P> {
     /// Tells the program that its syncs have failed. Returns false if it stops, by a panic or an error, as a server should that
     /// cannot sync.
     fn survives_failed_syncs(&mut self, out: &mut impl Outputs<Self>) -> bool {
+        // The program must stop at once, if it does.
+        self.node.executor().release_tasks();
         let survives =
             catch_panic(|| self.run_tasks()).is_ok() && !self.node.asks_to_stop() && self.node.executor().tasks() > 0;
         if survives {
@@ -190,6 +193,7 @@ impl<P: Program> Subject for Process<P> {
         true => Self::KINDS_WITH_SEGMENTS.split_at(P::MESSAGE_KINDS.len() + SEGMENT_KINDS.len()).0,
         false => P::MESSAGE_KINDS,
     };
+    const OPTIONS: Options = Options { uses_tokio: P::USES_TOKIO, ..P::OPTIONS };
     const USES_TCP: bool = P::USES_TCP;
     const CLIENT_HOSTS: u8 = P::CLIENT_HOSTS;
     const FEATURES: &'static [&'static str] = P::FEATURES;

@@ -27,12 +27,14 @@ impl<T> Promise<T> {
     }
 
     pub(super) fn poll(&self, context: &Context<'_>) -> Poll<T> {
-        let mut promised = self.0.borrow_mut();
-        if let Some(value) = promised.value.take() {
-            return Poll::Ready(value);
-        }
-        wait(&mut promised.waiting, context);
-        Poll::Pending
+        super::tokio::operation(context, || {
+            let mut promised = self.0.borrow_mut();
+            if let Some(value) = promised.value.take() {
+                return Poll::Ready(value);
+            }
+            wait(&mut promised.waiting, context);
+            Poll::Pending
+        })
     }
 }
 

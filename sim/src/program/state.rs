@@ -17,6 +17,7 @@ use super::local::Local;
 use super::promise::Promise;
 use crate::base::{Choice, NodeId};
 use crate::plan::{Operation, WriteError};
+use crate::subject::Options;
 use crate::subject::RequestId;
 
 /// The largest number of writes that may complete at one instant. Correct programs stay far below it.
@@ -54,11 +55,11 @@ struct Write {
 pub(super) type WriteResult = Local<Promise<Result<(), WriteError>>>;
 
 impl NodeState {
-    pub(super) fn new(node: NodeId, now_ns: u64, mut random: Choice, uses_tokio: bool) -> Self {
+    pub(super) fn new(node: NodeId, now_ns: u64, mut random: Choice, options: Options) -> Self {
         // A late reply to an earlier process of this node must not match a call of this one.
         let Ok(first_call) = random.try_next_u64();
         Self {
-            executor: Executor::new(node, now_ns, random, uses_tokio),
+            executor: Executor::new(node, now_ns, random, options),
             arrivals: Cell::new(0),
             operations: Inbox::new(),
             calls: RefCell::default(),

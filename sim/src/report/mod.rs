@@ -3,5 +3,6 @@
 pub(crate) mod active_checkers;
 pub(crate) mod adapter_hints;
 pub(crate) mod nearby;
+pub(crate) mod notes;
 pub(crate) mod page;
 pub(crate) mod second_run;

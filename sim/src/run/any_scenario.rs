@@ -7,7 +7,7 @@ use crate::base::{Choice, Choices, WITHOUT};
 use crate::checkers::to_switch_off;
 use crate::plan::{
     Decisions, Engine, FaultClass, Moment, Nemesis, Pace, Plan, PlanError, TimedFault, add_compound_crashes,
-    add_fault_points, add_holds, add_sync_crashes, lengthen,
+    add_fault_points, add_held_tasks, add_holds, add_sync_crashes, fit_latencies, lengthen,
 };
 use crate::subject::{AnyAdapter, AnyPlan, AnySettings, SubjectInfo};
 use crate::tape::{AnyTape, CLEAN, Tape};
@@ -106,7 +106,11 @@ impl AnyScenario {
             Arc::new(move |choice| {
                 let nodes = nemesis.draw_nodes(choice);
                 let draw = if subject.is_paced { Nemesis::draw_paced } else { Nemesis::draw };
-                draw(&nemesis, choice, nodes, settings.clone(), election_timeout_ns)
+                let mut plan = draw(&nemesis, choice, nodes, settings.clone(), election_timeout_ns);
+                if subject.options.uses_tokio {
+                    fit_latencies(&mut plan, election_timeout_ns);
+                }
+                plan
             }),
         );
         scenario.source.off = problem.map_or(Ok(Vec::new()), Err);
@@ -194,6 +198,9 @@ impl RunSource {
         // Long runs are rare and costly. So chance does not decide how many a campaign has.
         if self.has_long_runs() && seed % self.long_one_in == self.long_one_in - 1 {
             plan = self.long_plan(plan, &mut choice);
+        } else if self.engine == Engine::Time && plan.settings.allows_held_tasks(plan.nodes) {
+            let timeout_ns = self.timeout_ns.map_or(plan.duration_ns / 10, |(shortest_ns, _)| shortest_ns);
+            add_held_tasks(&mut plan, timeout_ns, &mut choice);
         }
         plan.remove_needless_clients();
         plan

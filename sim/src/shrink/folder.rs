@@ -13,6 +13,7 @@ use crate::plan::Plan;
 use crate::plan::parts::Part;
 use crate::plan::{Otherwise, PlanError};
 use crate::report::adapter_hints::hints_at;
+use crate::report::notes::notes_on;
 use crate::report::page::{SMALL_PAGE_BYTES, Title, excerpt_page, run_page};
 use crate::run::{AnyScenario, AnyWorld, RunReport};
 use crate::subject::{AnySettings, Subject, SubjectInfo};
@@ -283,7 +284,9 @@ pub(crate) fn timeline_of(world: &AnyWorld, failure: &Failure) -> String {
 
 fn timeline_in(world: &AnyWorld, failure: &Failure, length: Length) -> String {
     let records = world.records();
-    legend(records).to_owned() + &timeline(world.plan().nodes, records, &Slice::of(records, failure), length)
+    legend(records).to_owned()
+        + &timeline(world.plan().nodes, records, &Slice::of(records, failure), length)
+        + &notes_on(world)
 }
 
 /// Each item as one line of JSON.

@@ -10,6 +10,7 @@ mod input;
 mod machine;
 mod names;
 mod observation;
+mod options;
 mod output;
 pub(crate) mod replayed;
 pub(crate) mod synchronous;
@@ -44,6 +45,7 @@ pub use input::{Input, RequestId, Setup};
 pub use machine::{Machine, MachineEvent};
 pub(crate) use names::{kind_of, name_of};
 pub use observation::{AppliedDigest, LogEntry, Observation, Role, TermAndVote};
+pub use options::Options;
 pub use output::{Outputs, Response};
 pub use within::PassedOn;
 pub(crate) use within::delegate_to_inner;
@@ -617,6 +619,9 @@ pub trait Subject: Sized {
     const PROGRESSES_UNDER_LOAD: bool = false;
 
     // ---- Settings and reports ----
+
+    /// Further choices about how the protocol is run.
+    const OPTIONS: Options = Options::new();
 
     /// What the node is doing, in a few words, such as `leads round 4`. Timelines show it each time it changes. For
     /// protocols that do not show the state of a Raft.

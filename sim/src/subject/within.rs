@@ -95,6 +95,7 @@ macro_rules! delegate_to_inner {
         const REDIRECTS_JOINT_CHANGES: bool = $S::REDIRECTS_JOINT_CHANGES;
         const LEARNS_COMMITS_WHILE_LEADING: bool = $S::LEARNS_COMMITS_WHILE_LEADING;
         const ENDS_REQUESTS: bool = $S::ENDS_REQUESTS;
+        const OPTIONS: $crate::subject::Options = $S::OPTIONS;
         const PACED: bool = $S::PACED;
         const READS_WHEN_IDLE: bool = $S::READS_WHEN_IDLE;
         const PROGRESSES_UNDER_LOAD: bool = $S::PROGRESSES_UNDER_LOAD;

@@ -15,6 +15,7 @@ mod scripted;
 
 mod busy_tasks;
 mod log_lines;
+mod races;
 mod timers;
 
 // ---- Sockets and files ----

@@ -66,6 +66,11 @@ pub(crate) fn note_end_of_task() {
     HAS_ENDED.set(true);
 }
 
+/// True if a task has ended in the current poll.
+pub(crate) fn has_task_ended() -> bool {
+    HAS_ENDED.get()
+}
+
 /// Called after tokio has polled `task`. If a panic has ended the task, this panics with the same message.
 pub(crate) fn end_poll(task: Id) {
     if !HAS_ENDED.get() || WAS_UNWINDING.get() == Some(false) {

@@ -165,6 +165,7 @@ fn strikes_nobody(fault: &Fault) -> bool {
         | Fault::StallDisk { nodes, .. }
         | Fault::FailWrites { nodes, .. }
         | Fault::Pause { nodes, .. }
+        | Fault::HoldTasks { nodes, .. }
         | Fault::SlowDisk { nodes, .. } => nodes.is_empty(),
         Fault::OneWayPartition { from, to, .. } | Fault::Clog { from, to, .. } => from.is_empty() || to.is_empty(),
         Fault::Cut { deaf, .. } => deaf.iter().all(|deaf| deaf.is_empty()),

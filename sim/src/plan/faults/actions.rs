@@ -310,6 +310,21 @@ pub enum Fault {
         /// How long they are down.
         down_ns: u64,
     },
+    /// Tasks of a program on tokio are [held up](crate::program#held-tasks), so that others overtake them. This replaces any earlier
+    /// fault of its kind on these nodes. In a program [on one thread](crate::Options::on_one_thread), all tasks wait before a
+    /// step, and `polls` and `after` have no meaning.
+    HoldTasks {
+        /// The nodes.
+        nodes: NodeSet,
+        /// One bit for each of the first 64 polls of tasks in a step of a node, the lowest first: 1 if that task may be stopped.
+        polls: u64,
+        /// The number of operations on locks, channels, timers, sockets and files after which it is stopped.
+        after: u8,
+        /// How long it is held then.
+        each_ns: u64,
+        /// The number of holds on each node, after which the fault is over.
+        times: u32,
+    },
 }
 
 /// The error of a failed write.
@@ -389,7 +404,11 @@ impl Fault {
                 least_ns = 1;
                 ask_every_ns
             }
-            Self::StepClock { .. } | Self::Redraw { .. } | Self::Buggify { .. } | Self::MeasureGrowth {} => {
+            Self::StepClock { .. }
+            | Self::Redraw { .. }
+            | Self::Buggify { .. }
+            | Self::HoldTasks { .. }
+            | Self::MeasureGrowth {} => {
                 return None;
             }
         };
@@ -420,6 +439,7 @@ impl Fault {
             | Self::CrashInCompoundWrite { nodes, .. }
             | Self::ProcessCrash { nodes, .. }
             | Self::Pause { nodes, .. }
+            | Self::HoldTasks { nodes, .. }
             | Self::Upgrade { nodes, .. }
             | Self::StepClock { nodes, .. }
             | Self::FreezeClock { nodes, .. }
@@ -479,6 +499,9 @@ impl Fault {
             Self::LyingSync { for_ns, .. } => Self::LyingSync { node: first, for_ns },
             Self::BitRot { down_ns, .. } => Self::BitRot { node: first, down_ns },
             Self::Pause { for_ns, .. } => Self::Pause { nodes, for_ns },
+            Self::HoldTasks { polls, after, each_ns, times, .. } => {
+                Self::HoldTasks { nodes, polls, after, each_ns, times }
+            }
             Self::LoseLog { down_ns, .. } => Self::LoseLog { node: first, down_ns },
             Self::SlowDisk { extra_ns, for_ns, .. } => Self::SlowDisk { nodes, extra_ns, for_ns },
         }
@@ -513,7 +536,11 @@ impl Fault {
                 "a clogged link must have room for at least 1 message; use a partition to drop all of them".to_owned(),
             ),
             Self::Hold { room: 0, .. } => wrong("a hold must have room for at least 1 message".to_owned()),
-            Self::SlowDisk { extra_ns: time_ns, .. } | Self::Hold { after_ns: time_ns, .. } if time_ns > LONGEST_NS => {
+            Self::SlowDisk { extra_ns: time_ns, .. }
+            | Self::Hold { after_ns: time_ns, .. }
+            | Self::HoldTasks { each_ns: time_ns, .. }
+                if time_ns > LONGEST_NS =>
+            {
                 wrong(format!("{time_ns} is above {LONGEST_NS}"))
             }
             _ => Ok(()),

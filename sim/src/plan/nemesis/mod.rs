@@ -6,6 +6,7 @@
 mod compound_writes;
 mod fault_points;
 mod faults;
+mod held_tasks;
 mod holds;
 mod long_runs;
 mod operations;
@@ -16,10 +17,12 @@ mod surroundings;
 pub(crate) use compound_writes::{add_compound_crashes, add_sync_crashes};
 pub(crate) use fault_points::add_fault_points;
 use faults::{Draw, draw_faults, is_frequent};
+pub(crate) use held_tasks::add_held_tasks;
 pub(crate) use holds::add_holds;
 pub(crate) use long_runs::{PROLONGED, lengthen, prolong};
 use operations::{draw_members, draw_operations};
 pub(crate) use pace::Pace;
+pub(crate) use surroundings::fit_latencies;
 use surroundings::{draw_disk, draw_drift, draw_links, draw_network};
 
 use super::error::{LONGEST_NS, PlanError};

@@ -2,7 +2,7 @@
 
 use super::{MS, Pace, US};
 use crate::base::Choice;
-use crate::plan::{DiskPlan, FaultClass, LatencyShape, LinkLatency, Network};
+use crate::plan::{DiskPlan, FaultClass, LatencyShape, LinkLatency, Network, Plan};
 
 /// Draws how the network behaves in a run. `tempo_ns` is the longest election timeout.
 pub(super) fn draw_network(
@@ -49,6 +49,20 @@ pub(super) fn draw_links(choice: &mut Choice, network: &Network, nodes: u8, temp
         LinkLatency { shape, latency_ns: (least_ns, most_ns), tail_ns }
     };
     (0..usize::from(nodes).pow(2)).map(|_| draw()).collect()
+}
+
+/// Latencies and writes are drawn for timeouts that differ by a factor of two, as election timeouts do. If `timeouts_ns` are further
+/// apart, this shortens them to fit the shortest one.
+pub(crate) fn fit_latencies<Settings>(plan: &mut Plan<Settings>, (shortest_ns, longest_ns): (u64, u64)) {
+    let fitting_ns = shortest_ns.saturating_mul(2).saturating_add(1);
+    if longest_ns <= fitting_ns {
+        return;
+    }
+    let links = plan.links.iter_mut().map(|link| &mut link.latency_ns);
+    for (least_ns, most_ns) in links.chain([&mut plan.network.latency_ns, &mut plan.disk.write_ns]) {
+        let fit = |ns: u64| (u128::from(ns) * u128::from(fitting_ns) / u128::from(longest_ns)) as u64;
+        (*least_ns, *most_ns) = (fit(*least_ns), fit(*most_ns));
+    }
 }
 
 pub(super) fn draw_disk(

@@ -3,6 +3,7 @@
 //! The clock of the runtime is paused, and the simulator moves it. All tasks run on the thread of the simulator, until each
 //! of them waits for something.
 
+mod holds;
 mod tasks;
 mod timers;
 mod watcher;
@@ -18,7 +19,10 @@ use tokio::task::{Id, coop};
 
 use super::busy;
 use super::origin::Origin;
-use crate::base::panics::tokio_tasks::{begin_poll, end_poll, repeat_swallowed_panic};
+use crate::base::NodeId;
+use crate::base::panics::tokio_tasks::{begin_poll, end_poll, has_task_ended, repeat_swallowed_panic};
+use holds::{Holds, Polled, Unit};
+pub(super) use holds::{are_own_tasks_held, operation};
 use tasks::LiveTasks;
 use timers::Timers;
 pub(super) use watcher::check_subscriber;
@@ -41,6 +45,9 @@ pub(super) struct Runtime {
     passed_ns: Cell<u64>,
     timers: RefCell<Timers>,
     tasks: LiveTasks,
+    holds: RefCell<Holds>,
+    /// True if the program runs on one thread in production.
+    is_on_one_thread: bool,
 }
 
 // Callbacks from tokio cannot access `Runtime`, so they use these variables. At most one runtime runs on each thread.
@@ -58,7 +65,7 @@ thread_local! {
 impl Runtime {
     /// Starts a runtime whose clock shows `now_ns`. `seed` decides what tokio draws at random: the order in which `select!`
     /// polls its branches, and the order in which the receivers of a `watch` channel are woken.
-    pub(super) fn new(now_ns: u64, seed: u64) -> Self {
+    pub(super) fn new(now_ns: u64, seed: u64, is_on_one_thread: bool) -> Self {
         let _aside = first_use_aside();
         let mut builder = Builder::new_current_thread();
         let tasks = LiveTasks::of(&mut builder);
@@ -66,12 +73,31 @@ impl Runtime {
             .enable_time()
             .start_paused(true)
             .rng_seed(RngSeed::from_bytes(&seed.to_le_bytes()))
-            .on_before_task_poll(|_| begin_poll())
+            .on_before_task_poll(|task| {
+                begin_poll();
+                holds::begin_poll(Unit::Task(task.id()));
+            })
             .on_after_task_poll(count_poll)
             .on_thread_park(end_wait)
             .build_local(Default::default());
         let runtime = runtime.expect("a runtime without I/O needs nothing that could fail");
-        Self { runtime, began_ns: now_ns, passed_ns: Cell::new(0), timers: RefCell::new(Timers::new(now_ns)), tasks }
+        Self {
+            runtime,
+            began_ns: now_ns,
+            passed_ns: Cell::new(0),
+            timers: RefCell::new(Timers::new(now_ns)),
+            tasks,
+            holds: RefCell::default(),
+            is_on_one_thread,
+        }
+    }
+
+    /// Called before each step, in which the node's clock shows `clock_ns`. `node` is `None` if no task may be held in it. Returns
+    /// false if all tasks are held.
+    pub(super) fn begin_step(&self, node: Option<NodeId>, clock_ns: u64) -> bool {
+        let mut holds = self.holds.borrow_mut();
+        holds.begin_step(node, clock_ns);
+        !(self.is_on_one_thread && holds.hold_all())
     }
 
     /// The clock shows `now_ns`. Polls all tasks of the node until none is ready, or until the budget of the step is spent.
@@ -84,7 +110,7 @@ impl Runtime {
         crate::base::hermetic::show_time(self.began_ns + passed_ns);
         POLLS.set(0);
         LAST_POLLED.set(None);
-        let is_timer_due = self.deadline_ns().is_some_and(|due_ns| due_ns <= now_ns);
+        let is_timer_due = self.timers.borrow().next_ns().is_some_and(|due_ns| due_ns <= now_ns);
         let is_idle = || {
             let metrics = self.runtime.handle().metrics();
             ready_tasks() == 0 && metrics.worker_local_queue_depth(0) + metrics.global_queue_depth() == 0
@@ -93,8 +119,8 @@ impl Runtime {
             if !passed.is_zero() {
                 let ready = ready_tasks();
                 tokio::time::advance(passed).await;
-                // If no task has run, only a timer can have woken one.
-                if !is_timer_due && POLLS.get() == 0 {
+                // If no task has run and none is held, only a timer can have woken one.
+                if !is_timer_due && POLLS.get() == 0 && !holds::has_waiting() {
                     let is_woken =
                         ready_tasks() > ready || self.runtime.handle().metrics().worker_local_queue_depth(0) > 0;
                     assert!(!is_woken, "{}", timers::MISSED);
@@ -109,14 +135,18 @@ impl Runtime {
                 }
                 at_rest().await;
                 // A task may have woken others, or have started a timer that is due at once.
-                if !has_polled && POLLS.get() == before || !busy::is_busy() && !busy::is_spent() && is_idle() {
+                // The poll of a held task is not counted, although it may have woken another.
+                let is_unseen = holds::has_waiting() && !are_own_tasks_held() && ready_tasks() > 0;
+                if !has_polled && POLLS.get() == before && !is_unseen
+                    || !busy::is_busy() && !busy::is_spent() && is_idle()
+                {
                     break;
                 }
                 busy::count_yield();
             }
         };
         let mut timers = self.timers.borrow_mut();
-        timers.watch(now_ns, || watcher::block_on(&self.runtime, pin!(run_all)));
+        self.holds.borrow_mut().lend(|| timers.watch(now_ns, || watcher::block_on(&self.runtime, pin!(run_all))));
         repeat_swallowed_panic();
         let threads = self.runtime.handle().metrics().num_blocking_threads();
         assert!(
@@ -125,9 +155,11 @@ impl Runtime {
         );
     }
 
-    /// When the next timer is due, in ns on the node's clock.
+    /// When the next timer is due or the next task is released, in ns on the node's clock.
     pub(super) fn deadline_ns(&self) -> Option<u64> {
-        self.timers.borrow().next_ns()
+        let holds = self.holds.borrow();
+        let timer_ns = self.timers.borrow().next_ns().filter(|_| !holds.is_held(Unit::All));
+        timer_ns.into_iter().chain(holds.deadline_ns()).min()
     }
 
     /// The number of tasks that have not ended.
@@ -165,9 +197,11 @@ pub(super) fn poll_task(
     loop {
         // Dropping this restores the budget.
         let _budget = coop::poll_proceed(&mut Context::from_waker(Waker::noop()));
+        holds::begin_poll(Unit::OwnTasks);
         let result = task.as_mut().poll(context);
         check_subscriber();
-        if result.is_ready() || coop::has_budget_remaining() {
+        let polled = holds::end_poll(Unit::OwnTasks, origin, result.is_ready());
+        if result.is_ready() || polled != Polled::Freely || coop::has_budget_remaining() {
             return result;
         }
         busy::count_poll(origin, FULL_POLL);
@@ -194,9 +228,14 @@ fn first_use_aside() -> crate::base::Aside {
 /// Called after tokio has polled a task.
 fn count_poll(task: &TaskMeta<'_>) {
     end_poll(task.id());
-    POLLS.set(POLLS.get() + 1);
     check_subscriber();
-    let is_full = !coop::has_budget_remaining();
+    let polled = holds::end_poll(Unit::Task(task.id()), Some(task.spawned_at()), has_task_ended());
+    if polled == Polled::WhileHeld {
+        // It is always ready again, so tokio would never come to rest.
+        return end_wait();
+    }
+    POLLS.set(POLLS.get() + 1);
+    let is_full = polled == Polled::Freely && !coop::has_budget_remaining();
     busy::count_poll(Some(task.spawned_at()), if is_full { FULL_POLL } else { 1 });
     if LAST_POLLED.replace(Some(task.id())) == Some(task.id()) && !is_full {
         busy::count_yield();

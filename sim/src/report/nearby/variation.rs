@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::base::in_ms;
 use crate::base::{Choice, Choices, NodeId};
 use crate::plan::decisions::Message;
 use crate::plan::{Decision, Decisions, Fault, Jitter, Otherwise, PlanError};
@@ -324,10 +325,6 @@ fn longest_ns(plan: &AnyPlan, decision: Decision, value: u64) -> u64 {
     // A protocol that trusts its clocks may rely on bounded delays. And no request is held back into a healed phase.
     let is_bounded = plan.settings.trusts_clocks() || plan.heal.is_some() && matches!(decision, Decision::Request(_));
     if is_delay(decision) && is_bounded { value } else { u64::MAX }
-}
-
-fn in_ms(ns: u64) -> String {
-    format!("{}.{:03} ms", ns / MS, ns / 1_000 % 1_000)
 }
 
 /// True if the value of the decision is a time since the start of the run.

@@ -11,7 +11,7 @@ use super::{Adapter, AnyAdapter};
 use crate::base::logs::Route;
 use crate::base::{About, NodeId, NodeSet};
 use crate::linearizability::{Op, Verdict};
-use crate::subject::{Disk, Subject, has_values};
+use crate::subject::{Disk, Options, Subject, has_values};
 
 /// The constants of a subject, and its functions that need no run. Most fields are named after an item of [`Subject`].
 #[derive(Debug)]
@@ -21,6 +21,7 @@ pub(crate) struct SubjectInfo {
     pub(crate) features: &'static [&'static str],
     pub(crate) marks: &'static [&'static str],
     pub(crate) checkers: &'static [About],
+    pub(crate) options: Options,
     pub(crate) only_members_campaign: bool,
     pub(crate) leads_without_vote: bool,
     pub(crate) redirects_joint_changes: bool,
@@ -59,6 +60,7 @@ pub(crate) struct SubjectInfo {
     read_settings: fn(&'static Self, &str) -> serde_json::Result<AnySettings>,
     trusts_clocks: fn(&AnySettings) -> bool,
     is_bounded: fn(&AnySettings) -> bool,
+    promises_timing: fn(&AnySettings, NodeId) -> bool,
     simpler_settings: fn(&AnySettings, &mut dyn FnMut(AnySettings)),
     with_adapter: fn(&AnySettings, u8, UseAdapter<'_>),
 }
@@ -74,6 +76,7 @@ impl SubjectInfo {
                 features: S::FEATURES,
                 marks: S::MARKS,
                 checkers: S::CHECKERS,
+                options: S::OPTIONS,
                 only_members_campaign: S::ONLY_MEMBERS_CAMPAIGN,
                 leads_without_vote: S::LEADS_WITHOUT_VOTE,
                 redirects_joint_changes: S::REDIRECTS_JOINT_CHANGES,
@@ -107,6 +110,13 @@ impl SubjectInfo {
                 },
                 trusts_clocks: |settings| S::trusts_clocks(settings.get()),
                 is_bounded: |settings| S::is_bounded(settings.get()),
+                promises_timing: |settings, node| {
+                    let settings = settings.get();
+                    S::heartbeat_ns(settings, node).is_some()
+                        || S::patience_ns(settings, node).is_some()
+                        || S::election_timeout_ns(settings, node).is_some()
+                        || S::silence(settings, node).is_some()
+                },
                 simpler_settings: |settings, each| {
                     for simpler in S::simpler_settings(settings.get()) {
                         each(AnySettings::new(settings.subject, simpler));
@@ -203,6 +213,13 @@ impl AnySettings {
 
     pub(crate) fn is_bounded(&self) -> bool {
         (self.subject.is_bounded)(self)
+    }
+
+    /// True if plans for a cluster of `nodes` may hold tasks up. The checkers of a Raft's timers would blame a held task for
+    /// being late.
+    pub(crate) fn allows_held_tasks(&self, nodes: u8) -> bool {
+        let Options { uses_tokio, allows_held_tasks, .. } = self.subject.options;
+        uses_tokio && allows_held_tasks && !NodeId::all(nodes).any(|node| (self.subject.promises_timing)(self, node))
     }
 
     /// The settings that shrinking tries instead of these.

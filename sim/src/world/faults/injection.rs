@@ -1,5 +1,6 @@
 //! Faults: when each starts, what it does, and how it ends.
 
+use crate::base::TaskHold;
 use crate::base::{Points, Violation};
 use crate::plan::{Fault, FaultClass, class_of};
 use crate::subject::{AnyAdapter, MachineEvent};
@@ -35,8 +36,8 @@ impl<O: Observer> Simulator<O> {
     fn strike(&mut self, adapter: &mut dyn AnyAdapter, number: usize) -> Checked {
         let fault = self.faults[number];
         let strikes = || What::Fault { number, says: fault.in_words(self.cluster.subject.message_kinds) };
-        // Timelines show each call of a fault point that returns true. Many protocols have no such points.
-        if !matches!(fault, Fault::Buggify { .. }) {
+        // Timelines show each call of a fault point that returns true, and each task that is held. Often there is none.
+        if !matches!(fault, Fault::Buggify { .. } | Fault::HoldTasks { .. }) {
             self.trace.note(self.cluster.now_ns, None, Source::Fault(number), strikes);
         }
         self.note_large_change();
@@ -136,6 +137,10 @@ impl<O: Observer> Simulator<O> {
                 Points::enable(groups, calls);
                 Ok(None)
             }
+            Fault::HoldTasks { nodes, polls, after, each_ns, times } => {
+                Points::hold_tasks(nodes, TaskHold { polls, after, each_ns, times });
+                Ok(None)
+            }
             Fault::MeasureGrowth {} => Ok(None),
             Fault::Redraw { salt } => {
                 self.redraw(salt);
@@ -222,6 +227,7 @@ impl<O: Observer> Simulator<O> {
             | Fault::StepClock { .. }
             | Fault::Redraw { .. }
             | Fault::Buggify { .. }
+            | Fault::HoldTasks { .. }
             | Fault::MeasureGrowth {}
             | Fault::CrashTogether { .. } => {}
         }

@@ -53,6 +53,7 @@ pub use self::options::OpenOptions;
 use super::{NEEDS_DRIVE, Running};
 use crate::program::busy::Turn;
 pub use crate::program::io::drive::Drive;
+use crate::program::tokio::operation;
 
 /// Runs code that makes [blocking] calls. It has the signature of `tokio::task::spawn_blocking`, and needs the feature `tokio`. See
 /// [`Node::spawn_blocking`](crate::program::Node::spawn_blocking).
@@ -78,8 +79,12 @@ struct Pause {
 }
 
 impl Pause {
-    /// Pending at most once for each operation.
     fn poll(&mut self, context: &Context<'_>) -> Poll<()> {
+        operation(context, || self.poll_yield(context))
+    }
+
+    /// Pending at most once for each operation.
+    fn poll_yield(&mut self, context: &Context<'_>) -> Poll<()> {
         if std::mem::take(&mut self.has_yielded) {
             return Poll::Ready(());
         }

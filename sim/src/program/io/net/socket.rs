@@ -8,6 +8,7 @@ use std::task::{Context, Poll};
 use crate::os::SocketId;
 use crate::program::io::sockets::{Direction, Sockets};
 use crate::program::io::{NEEDS_TCP, Running};
+use crate::program::tokio::operation;
 
 /// `ip_default_ttl` of Linux.
 const USUAL_TTL: u32 = 64;
@@ -50,13 +51,15 @@ impl Socket {
         direction: Direction,
         call: impl Call<T>,
     ) -> Poll<io::Result<T>> {
-        self.call(|sockets, id, now_ns| match call(sockets, id, now_ns) {
-            Err(ErrorKind::WouldBlock) => {
-                sockets.wait(id, direction, context.waker());
-                Ok(Poll::Pending)
-            }
-            result => result.map(|value| Poll::Ready(Ok(value))),
-        })?
+        operation(context, || {
+            self.call(|sockets, id, now_ns| match call(sockets, id, now_ns) {
+                Err(ErrorKind::WouldBlock) => {
+                    sockets.wait(id, direction, context.waker());
+                    Ok(Poll::Pending)
+                }
+                result => result.map(|value| Poll::Ready(Ok(value))),
+            })?
+        })
     }
 
     pub(super) fn local_addr(&self) -> io::Result<SocketAddr> {

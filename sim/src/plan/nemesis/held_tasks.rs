@@ -1,0 +1,37 @@
+//! Draws when tasks on tokio are [held up](Fault::HoldTasks).
+
+use crate::base::{Choice, NodeId, NodeSet};
+use crate::plan::{Fault, LONGEST_NS, Plan, TimedFault};
+
+/// In how many of a million plans tasks are held up.
+const HELD_PPM: u32 = 800_000;
+/// A task is held for at most the protocol's shortest timeout, divided by this.
+const HOLDS_IN_TIMEOUT: u64 = 4;
+
+/// Some races need one rare delay and nothing else, others a delay at a rare moment. So the number of holds varies from one in a
+/// run to thousands.
+pub(crate) fn add_held_tasks<Settings>(plan: &mut Plan<Settings>, shortest_timeout_ns: u64, choice: &mut Choice) {
+    if !choice.chance_ppm(HELD_PPM) {
+        return;
+    }
+    let longest_ns = shortest_timeout_ns.min(LONGEST_NS) / HOLDS_IN_TIMEOUT;
+    let (faults, times) = (*choice.pick(&[1, 4, 16, 32]), *choice.pick(&[1, 8, 64, 512]));
+    for number in 0..faults {
+        // Some races can happen only early in a run.
+        let at_ns = if number == 0 && choice.chance_ppm(500_000) { 0 } else { choice.below(plan.duration_ns.max(1)) };
+        let one = NodeSet::default().with(NodeId(choice.below(plan.nodes.max(1).into()) as u8));
+        let nodes = *choice.pick(&[one, NodeSet::all(plan.nodes), NodeSet::all(plan.nodes)]);
+        // Most steps have few polls, and most polls few operations.
+        let (single, some) = (1 << small(choice), choice.below(u64::MAX));
+        let polls = *choice.pick(&[single, single, some, u64::MAX]);
+        // In a long hold, more requests arrive. Short ones leave the timing of the run as it is.
+        let (after, each_ns) = (small(choice), longest_ns >> *choice.pick(&[0, 0, 0, 1, 3, 7]));
+        plan.faults.push(TimedFault::at(at_ns, Fault::HoldTasks { nodes, polls, after, each_ns, times }));
+    }
+}
+
+/// A number below 16. Three in four are below 4.
+fn small(choice: &mut Choice) -> u8 {
+    let bound = *choice.pick(&[2, 4, 6, 16]);
+    choice.below(bound) as u8
+}

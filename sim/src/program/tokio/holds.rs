@@ -1,0 +1,219 @@
+//! Holds tasks up, so that others overtake them as on a runtime with several workers.
+//!
+//! tokio gives each poll of a task a budget of operations. Once that is spent, its locks, channels and timers return `Pending`,
+//! and tokio polls the task again later. So a task is stopped by leaving it a small budget, and kept waiting by leaving it none.
+//! Nothing else changes: a held task keeps its place in the queue of a lock, for example.
+//!
+//! The tasks of the node's own executor need not be `Send`. Like those of a `LocalSet`, they are held all together.
+
+use std::cell::{Cell, RefCell};
+use std::task::{Context, Poll, Waker, ready};
+
+use tokio::task::{Id, coop};
+
+use crate::base::{NodeId, Points, in_ms};
+use crate::program::busy;
+use crate::program::origin::{self, Origin};
+
+/// Held tasks stay in tokio's queue. It polls 61 tasks in a round, and that must leave room for those that are not held.
+const MOST_HELD: usize = 32;
+/// More than tokio's budget.
+const MOST_OPERATIONS: usize = 256;
+
+/// What can be held.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Unit {
+    Task(Id),
+    /// All tasks that were not started through tokio.
+    OwnTasks,
+    /// All tasks of a program that runs on one thread.
+    All,
+}
+
+/// The times are in ns on the node's clock.
+struct Held {
+    unit: Unit,
+    since_ns: u64,
+    until_ns: u64,
+}
+
+/// The holds of one node.
+#[derive(Default)]
+pub(super) struct Holds {
+    held: Vec<Held>,
+    /// The units that were released in this step. Their next poll is not stopped, so that they get on.
+    released: Vec<Unit>,
+    /// The node, if tasks may be stopped in this step.
+    node: Option<NodeId>,
+    now_ns: u64,
+    /// The polls in this step so far, without those of held tasks.
+    polls: u32,
+}
+
+/// How a poll is made.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Polled {
+    Freely,
+    /// With a small budget. If the task spends that, it is held for this time in ns.
+    UntilStop(u64),
+    /// Without any budget.
+    WhileHeld,
+}
+
+// Callbacks from tokio cannot access the runtime, so it lends its holds to these variables.
+thread_local! {
+    static LENT: RefCell<Holds> = RefCell::default();
+    /// False if this step has nothing to do with holds, as most have.
+    static IS_ACTIVE: Cell<bool> = const { Cell::new(false) };
+    static POLLED: Cell<Polled> = const { Cell::new(Polled::Freely) };
+}
+
+impl Holds {
+    /// Called before a step at `now_ns`. If `node` is `None`, all tasks are released, and none is stopped.
+    pub(super) fn begin_step(&mut self, node: Option<NodeId>, now_ns: u64) {
+        let Self { held, released, .. } = self;
+        released.clear();
+        held.retain(|held| {
+            // A clock that is set back must not make a hold longer.
+            let goes_on = node.is_some() && (held.since_ns..held.until_ns).contains(&now_ns);
+            released.extend((!goes_on).then_some(held.unit));
+            goes_on
+        });
+        // A node that is busy must stay so, or nobody would notice.
+        self.node = node.filter(|node| Points::next_hold(*node).is_some() && !busy::is_busy());
+        (self.now_ns, self.polls) = (now_ns, 0);
+    }
+
+    /// For a program on one thread. Returns true if no task may run in this step.
+    pub(super) fn hold_all(&mut self) -> bool {
+        if let Some(node) = self.node.take()
+            && self.held.is_empty()
+            && self.released.is_empty()
+            && let Some(hold) = Points::next_hold(node)
+        {
+            self.hold(node, Unit::All, hold.each_ns, &|| "all tasks".to_owned());
+        }
+        self.is_held(Unit::All)
+    }
+
+    /// Lets the polls that `run` makes on this thread use the holds.
+    pub(super) fn lend(&mut self, run: impl FnOnce()) {
+        let is_active = self.node.is_some() || !self.held.is_empty() || !self.released.is_empty();
+        let _loan = is_active.then(|| Loan::of(self));
+        run();
+    }
+
+    /// When the next task is released, in ns on the node's clock.
+    pub(super) fn deadline_ns(&self) -> Option<u64> {
+        self.held.iter().map(|held| held.until_ns).min()
+    }
+
+    pub(super) fn is_held(&self, unit: Unit) -> bool {
+        self.held.iter().any(|held| held.unit == unit)
+    }
+
+    fn hold(&mut self, node: NodeId, unit: Unit, for_ns: u64, name: &dyn Fn() -> String) {
+        self.held.push(Held { unit, since_ns: self.now_ns, until_ns: self.now_ns.saturating_add(for_ns.max(1)) });
+        Points::count_hold(node, &|| format!("HELD for {}: {}", in_ms(for_ns), name()));
+    }
+
+    fn begin_poll(&mut self, unit: Unit) -> Polled {
+        if self.is_held(unit) {
+            leave_budget(0);
+            return Polled::WhileHeld;
+        }
+        let bit = 1_u64.checked_shl(self.polls).unwrap_or(0);
+        self.polls += 1;
+        if let Some(place) = self.released.iter().position(|released| *released == unit) {
+            self.released.swap_remove(place);
+            return Polled::Freely;
+        }
+        match self.node.and_then(Points::next_hold) {
+            Some(hold) if hold.polls & bit != 0 && self.held.len() < MOST_HELD => {
+                leave_budget(hold.after);
+                Polled::UntilStop(hold.each_ns)
+            }
+            _ => Polled::Freely,
+        }
+    }
+}
+
+/// Takes the holds back, also after a panic.
+struct Loan<'a>(&'a mut Holds);
+
+impl<'a> Loan<'a> {
+    fn of(holds: &'a mut Holds) -> Self {
+        LENT.set(std::mem::take(holds));
+        IS_ACTIVE.set(true);
+        Self(holds)
+    }
+}
+
+impl Drop for Loan<'_> {
+    fn drop(&mut self) {
+        *self.0 = LENT.take();
+        IS_ACTIVE.set(false);
+        POLLED.set(Polled::Freely);
+    }
+}
+
+/// True if tasks are held, or were released and have not run yet.
+#[inline]
+pub(super) fn has_waiting() -> bool {
+    IS_ACTIVE.get() && LENT.with_borrow(|holds| !holds.held.is_empty() || !holds.released.is_empty())
+}
+
+/// True if the tasks that were not started through tokio must wait.
+#[inline]
+pub(in crate::program) fn are_own_tasks_held() -> bool {
+    IS_ACTIVE.get() && LENT.with_borrow(|holds| holds.is_held(Unit::OwnTasks))
+}
+
+/// Called before a poll, with its budget.
+#[inline]
+pub(super) fn begin_poll(unit: Unit) {
+    if IS_ACTIVE.get() {
+        POLLED.set(LENT.with_borrow_mut(|holds| holds.begin_poll(unit)));
+    }
+}
+
+/// Called after a poll, with what is left of its budget. Returns how it was made.
+#[inline]
+pub(super) fn end_poll(unit: Unit, origin: Origin, has_ended: bool) -> Polled {
+    let polled = POLLED.replace(Polled::Freely);
+    if let Polled::UntilStop(for_ns) = polled
+        && !has_ended
+        && !coop::has_budget_remaining()
+    {
+        LENT.with_borrow_mut(|holds| {
+            holds.node.inspect(|node| holds.hold(*node, unit, for_ns, &|| origin::describe(&[origin]).concat()));
+        });
+    }
+    polled
+}
+
+/// Polls a socket, a file, a timer or an inbox of the simulator. A task can be stopped there as at those of tokio.
+#[inline]
+pub(in crate::program) fn operation<T>(context: &Context<'_>, poll: impl FnOnce() -> Poll<T>) -> Poll<T> {
+    let budget = match POLLED.get() {
+        Polled::Freely => None,
+        _ => Some(ready!(coop::poll_proceed(&mut Context::from_waker(context.waker())))),
+    };
+    let value = ready!(poll());
+    budget.inspect(coop::RestoreOnPending::made_progress);
+    Poll::Ready(value)
+}
+
+/// Spends the budget of the current poll, except for so many `operations`.
+fn leave_budget(operations: u8) {
+    let mut spent = Vec::new();
+    while coop::has_budget_remaining()
+        && spent.len() < MOST_OPERATIONS
+        && let Poll::Ready(unit) = coop::poll_proceed(&mut Context::from_waker(Waker::noop()))
+    {
+        spent.push(unit);
+    }
+    // Each of these that is dropped restores the budget that was there before it.
+    (0..operations).for_each(|_| drop(spent.pop()));
+    spent.iter().for_each(coop::RestoreOnPending::made_progress);
+}

@@ -1,0 +1,20 @@
+//! What follows the timeline of a failing run: things that the run has done, and that may explain its failure.
+
+use crate::base::wrapped;
+use crate::plan::Fault;
+use crate::run::AnyWorld;
+
+const HELD: &str = "This run holds tasks up at an `.await` while others go on, as a runtime with several workers can (HELD). If your \
+    tasks share one thread in production, as those of `spawn_local` do, set `const OPTIONS: sim::Options = \
+    sim::Options::new().on_one_thread();`. If a future must be ready at its first poll, as for `now_or_never`, put \
+    `tokio::task::unconstrained` around it.";
+
+/// Each note is a paragraph, with an empty line before it.
+pub(crate) fn notes_on(world: &AnyWorld) -> String {
+    let mut text = String::new();
+    let holds_tasks = world.plan().faults.iter().any(|timed| matches!(timed.fault, Fault::HoldTasks { .. }));
+    if holds_tasks && !world.subject().options.is_on_one_thread {
+        text += &format!("\n{}\n", wrapped(HELD, 0));
+    }
+    text
+}

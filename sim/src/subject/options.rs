@@ -1,0 +1,43 @@
+//! The options that a [`Subject`](super::Subject) and a [`Program`](crate::Program) share.
+
+/// Choices about how a protocol is run. A [`Subject`](super::Subject) and a [`Program`](crate::Program) name them in `OPTIONS`.
+///
+/// ```
+/// const OPTIONS: sim::Options = sim::Options::new().on_one_thread();
+/// ```
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct Options {
+    pub(crate) uses_tokio: bool,
+    pub(crate) is_on_one_thread: bool,
+    pub(crate) allows_held_tasks: bool,
+}
+
+impl Options {
+    /// The defaults.
+    #[must_use]
+    pub const fn new() -> Self {
+        Self { uses_tokio: false, is_on_one_thread: false, allows_held_tasks: true }
+    }
+
+    /// For a program on tokio whose tasks share one thread in production, as on a `current_thread` runtime or in a `LocalSet`.
+    /// No task is then [held up](crate::program#held-tasks) alone. All tasks of a node still wait together now and then, so
+    /// that several inputs arrive before they run.
+    #[must_use]
+    pub const fn on_one_thread(self) -> Self {
+        Self { is_on_one_thread: true, ..self }
+    }
+
+    /// Tasks on tokio are never [held up](crate::program#held-tasks): they handle each input at once. Most races between them are
+    /// then not found.
+    #[must_use]
+    pub const fn without_held_tasks(self) -> Self {
+        Self { allows_held_tasks: false, ..self }
+    }
+}
+
+impl Default for Options {
+    fn default() -> Self {
+        Self::new()
+    }
+}
