@@ -115,6 +115,10 @@ pub(crate) fn describe(refused: Refused) -> &'static str {
             "opens a real socket, or looks up a host. The simulator cannot control that: use `node.send` and \
              `node.recv` of its `Node`, `sim::net`, or `Outputs::send`"
         }
+        Refused::File => {
+            "changes a real file, as `std::fs` does. No crash would undo that: use `sim::fs::blocking` for `std::fs`, or \
+             `Node::write` or `Outputs::write`"
+        }
         Refused::Sleep => {
             "blocks its thread, as `thread::sleep` or `recv_timeout` do. No other task runs meanwhile: use \
              `Node::sleep`, `tokio::time::sleep` or `Subject::deadline_ns`"

@@ -1,6 +1,6 @@
 //! What follows the timeline of a failing run: things that the run has done, and that may explain its failure.
 
-use crate::base::wrapped;
+use crate::base::{quoted, wrapped};
 use crate::plan::Fault;
 use crate::run::AnyWorld;
 
@@ -15,6 +15,10 @@ pub(crate) fn notes_on(world: &AnyWorld) -> String {
     let holds_tasks = world.plan().faults.iter().any(|timed| matches!(timed.fault, Fault::HoldTasks { .. }));
     if holds_tasks && !world.subject().options.is_on_one_thread {
         text += &format!("\n{}\n", wrapped(HELD, 0));
+    }
+    if !world.real_paths().is_empty() {
+        text += "\nThis run has used real paths. If the node is to have files of its own there, use `sim::fs`:\n";
+        world.real_paths().iter().for_each(|path| text += &format!("  {}\n", quoted(path)));
     }
     text
 }

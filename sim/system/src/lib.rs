@@ -3,7 +3,8 @@
 //! | File | What it does |
 //! |---|---|
 //! | `machine.rs` | the clocks and the entropy that a thread sees instead of the real ones |
-//! | `hermetic/` | the functions of libc that read them, and the keys of `HashMap`. Only the feature `hermetic` has these |
+//! | `paths.rs` | the real paths that such a thread has used |
+//! | `hermetic/` | the functions of libc for all of these, and the keys of `HashMap`. Only the feature `hermetic` has these |
 //! | `allocator.rs` | counts the memory that a destructor frees |
 //! | `endings.rs` | notices that a thread ends the process |
 //! | `process.rs` | writes and exits without locks, and looks at threads and debuggers |
@@ -12,6 +13,7 @@
 mod allocator;
 mod endings;
 mod machine;
+mod paths;
 mod process;
 
 // This relies on the dynamic linker of glibc, and on how these two processors pass arguments.
@@ -34,4 +36,5 @@ pub const IS_HERMETIC: bool = hermetic::IS_ON;
 pub use allocator::{CountingAllocator, Freed, count_freed};
 pub use endings::{Ending, watch_endings};
 pub use machine::{Machine, Refused, take_refused};
+pub use paths::take_paths;
 pub use process::{Activity, ThreadId, exit_at_once, is_debugged, write_to_stderr};

@@ -33,6 +33,8 @@ pub enum Refused {
     Socket,
     /// It sleeps, or waits for another thread with a timeout.
     Sleep,
+    /// It changes or syncs a real file.
+    File,
 }
 
 // None of these has a destructor, so they can be read at any time, also in a signal handler or an allocator.

@@ -6,6 +6,7 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 use std::future::pending;
 use std::hash::{BuildHasher, RandomState};
 use std::io::Read;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{LazyLock, Mutex};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
@@ -28,7 +29,7 @@ fn bytes(fill: impl FnOnce(&mut [u8])) -> u64 {
 
 type Source = (&'static str, fn() -> u64);
 
-const SOURCES: [Source; 13] = [
+const SOURCES: [Source; 17] = [
     ("RandomState", || RandomState::new().hash_one(0)),
     ("getrandom 0.1", || bytes(|bytes| getrandom_01::getrandom(bytes).unwrap())),
     ("getrandom 0.2", || bytes(|bytes| getrandom_02::getrandom(bytes).unwrap())),
@@ -43,7 +44,28 @@ const SOURCES: [Source; 13] = [
     ("random", || bytes(|bytes| std::fs::File::open("/dev/random").unwrap().read_exact(bytes).unwrap())),
     // SAFETY: the pointer and the length are those of a slice.
     ("getentropy", || bytes(|bytes| _ = unsafe { libc::getentropy(bytes.as_mut_ptr().cast(), bytes.len()) })),
+    // SAFETY: the pointer and the length are those of a slice.
+    ("arc4random_buf", || bytes(|bytes| unsafe { arc4random_buf(bytes.as_mut_ptr().cast(), bytes.len()) })),
+    ("arc4random", || u64::from(arc4random()) << 32 | u64::from(arc4random())),
+    ("arc4random_uniform", || u64::from(arc4random_uniform(1 << 31)) << 32 | u64::from(arc4random_uniform(1 << 31))),
+    ("fread", || bytes(read_with_libc)),
 ];
+
+unsafe extern "C" {
+    safe fn arc4random() -> u32;
+    safe fn arc4random_uniform(bound: u32) -> u32;
+    fn arc4random_buf(buffer: *mut libc::c_void, length: usize);
+    safe fn timespec_get(time: &mut libc::timespec, base: libc::c_int) -> libc::c_int;
+}
+
+fn read_with_libc(bytes: &mut [u8]) {
+    // SAFETY: the stream is open, and the pointer and the length are those of a slice.
+    unsafe {
+        let stream = libc::fopen(c"/dev/urandom".as_ptr(), c"rb".as_ptr());
+        assert_eq!(libc::fread(bytes.as_mut_ptr().cast(), bytes.len(), 1, stream), 1);
+        libc::fclose(stream);
+    }
+}
 
 #[test]
 fn each_source_of_entropy_depends_on_the_seed_the_node_and_its_start() {
@@ -203,6 +225,67 @@ fn a_loop_that_waits_for_instant_ends() {
         Err("it has ended".into())
     });
     assert!(run_seed(&scenario, 1).unwrap().failure.unwrap().detail.contains("it has ended"));
+}
+
+#[test]
+fn every_machine_has_four_processors_and_the_time_of_the_run_in_c() {
+    let scenario = case("machine", |_: Plain| async {
+        assert_eq!(std::thread::available_parallelism().unwrap().get(), 4);
+        let mut time = libc::timespec { tv_sec: 0, tv_nsec: 0 };
+        assert_eq!(timespec_get(&mut time, 1), 1);
+        assert_eq!(Duration::new(time.tv_sec as u64, time.tv_nsec as u32), UNIX_EPOCH.elapsed().unwrap());
+        pending().await
+    });
+    assert_eq!(run_seed(&scenario, 1).unwrap().failure, None);
+}
+
+#[test]
+fn a_node_cannot_change_real_files() {
+    use std::fs;
+    static FOLDER: LazyLock<PathBuf> =
+        LazyLock::new(|| std::env::temp_dir().join(format!("real-files-{}", std::process::id())));
+    static OPEN: LazyLock<fs::File> = LazyLock::new(|| fs::File::open(FOLDER.join("old")).unwrap());
+    fs::create_dir_all(FOLDER.join("empty")).unwrap();
+    fs::write(FOLDER.join("old"), "kept").unwrap();
+    LazyLock::force(&OPEN);
+    let changes: [fn() -> std::io::Result<()>; 9] = [
+        || fs::write(FOLDER.join("new"), "text"),
+        || fs::File::options().append(true).open(FOLDER.join("old")).map(drop),
+        || fs::rename(FOLDER.join("old"), FOLDER.join("new")),
+        || fs::hard_link(FOLDER.join("old"), FOLDER.join("new")),
+        || fs::remove_file(FOLDER.join("old")),
+        || fs::create_dir_all(FOLDER.join("new/inner")),
+        || fs::remove_dir(FOLDER.join("empty")),
+        || fs::remove_dir_all(&*FOLDER),
+        || OPEN.sync_data(),
+    ];
+    for (number, change) in changes.into_iter().enumerate() {
+        let scenario = case("changes files", move |_: Plain| async move {
+            drop(change());
+            pending().await
+        });
+        let detail = run_seed(&scenario, 1).unwrap().failure.unwrap_or_else(|| panic!("change {number} passes")).detail;
+        assert!(detail.contains(" changes a real file, as `std::fs` does") && detail.contains("sim::fs"), "{detail}");
+    }
+    let scenario =
+        case("changes files", |_: Plain| async { fs::write(FOLDER.join("new"), "").map_err(|_| String::new()) });
+    fails_with(&scenario, 1, &["changes a real file", FOLDER.join("new").to_str().unwrap()]);
+    assert_eq!((fs::read_dir(&*FOLDER).unwrap().count(), fs::read(FOLDER.join("old")).unwrap()), (2, b"kept".to_vec()));
+    fs::remove_dir_all(&*FOLDER).unwrap();
+}
+
+#[test]
+fn a_node_may_read_real_files_and_a_failure_names_them() {
+    const MANIFEST: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/Cargo.toml");
+    let reads = |fails: bool| {
+        case("reads files", move |_: Plain| async move {
+            std::fs::write("/dev/null", std::fs::read(MANIFEST).unwrap()).unwrap();
+            assert!(Path::new("/absent/state").exists() || !fails, "the state is lost");
+            pending().await
+        })
+    };
+    assert_eq!(run_seed(&reads(false), 1).unwrap().failure, None);
+    fails_with(&reads(true), 1, &["the state is lost", "real paths", MANIFEST, "  /absent/state\n"]);
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! What surrounds each call into a node: the watchdog learns who is running, and with the feature `hermetic`, the
 //! standard library sees the node's clock and entropy.
 
-use sim_system::{Machine, take_refused};
+use sim_system::{Machine, take_paths, take_refused};
 
 use crate::base::hermetic::{Stream, describe, enter_simulator, on_new_thread};
 use crate::base::logs::OutsideNodes;
@@ -10,6 +10,9 @@ use crate::base::{Choice, catch_panic, ignore_panic};
 use crate::base::{Doing, Failure, FailureKind, IS_HERMETIC, MAX_NODES, NodeId, Pulse, Scope};
 use crate::subject::{AnyAdapter, AnySettings, Setup};
 use crate::world::{Observer, Simulator};
+
+/// A report names at most so many real paths.
+const MOST_PATHS: usize = 8;
 
 /// The machines of all nodes.
 #[derive(Clone, Debug)]
@@ -24,12 +27,14 @@ pub(crate) struct Machines {
     salt: u64,
     /// True if a node has drawn entropy, or has created a hash map.
     has_drawn: bool,
+    /// The first real paths that the subject has used. They may differ between runs of a seed, so no failure has them in its text.
+    paths: Vec<String>,
 }
 
 impl Machines {
     pub(crate) fn new(seed: u64) -> Self {
         let of_nodes = if IS_HERMETIC { vec![Machine::new(seed, [0; 3], 0); MAX_NODES] } else { Vec::new() };
-        Self { seed, pulse: Pulse::unwatched(), of_nodes, salt: 0, has_drawn: false }
+        Self { seed, pulse: Pulse::unwatched(), of_nodes, salt: 0, has_drawn: false, paths: Vec::new() }
     }
 
     /// Changes all entropy that nodes draw from now on.
@@ -44,6 +49,9 @@ impl<O: Observer> Simulator<O> {
     pub(crate) fn enter(&mut self) -> Scope {
         let scope = Scope::of_run(self.cluster.subject.name, self.machines.seed, self.cluster.now_ns);
         self.machines.pulse = scope.pulse;
+        if IS_HERMETIC {
+            take_paths(&mut |_| {});
+        }
         scope
     }
 
@@ -55,6 +63,11 @@ impl<O: Observer> Simulator<O> {
     /// True if a node has drawn entropy or has created a hash map. Always false without the feature `hermetic`.
     pub(crate) fn has_drawn(&self) -> bool {
         self.machines.has_drawn
+    }
+
+    /// The first real paths that the subject has used. Always empty without the feature `hermetic`.
+    pub(crate) fn real_paths(&self) -> &[String] {
+        &self.machines.paths
     }
 
     /// Called before `node` starts: it gets a new machine.
@@ -120,6 +133,13 @@ impl<O: Observer> Simulator<O> {
     /// Ends the run if `node`, or other code of the subject, has tried to use the real machine. That replaces any failure
     /// which followed from the refusal.
     fn fail_if_refused(&mut self, node: Option<NodeId>) -> bool {
+        let paths = &mut self.machines.paths;
+        take_paths(&mut |path| {
+            let path = String::from_utf8_lossy(path).into_owned();
+            if paths.len() < MOST_PATHS && !paths.contains(&path) {
+                paths.push(path);
+            }
+        });
         let Some(refused) = take_refused() else { return false };
         let who = node.map_or("a function of the subject".to_owned(), |node| node.to_string());
         self.crash_with(format!("{who} {}", describe(refused)));
@@ -148,6 +168,7 @@ impl<O: Observer> Simulator<O> {
         let _outside = OutsideNodes::begin();
         ignore_panic(&mut || adapter.drop_crashed());
         let _ = take_refused();
+        take_paths(&mut |_| {});
         self.leave_event();
     }
 

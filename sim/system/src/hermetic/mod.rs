@@ -1,5 +1,6 @@
 //! Lets the standard library and other crates see the current [`Machine`](crate::Machine).
 
+mod files;
 mod hash_keys;
 mod symbols;
 

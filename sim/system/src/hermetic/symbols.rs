@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicPtr, Ordering};
 use libc::{clockid_t, size_t, ssize_t, time_t, timespec, timeval};
 
 use crate::endings::{Ending, notice};
-use crate::machine::{CURRENT, Machine, REFUSED, Refused};
+use crate::machine::{Machine, REFUSED, Refused};
 
 const NS_PER_S: u64 = 1_000_000_000;
 /// `SystemTime` at the start of a run: 2030-01-01 00:00:00 UTC.
@@ -23,6 +23,10 @@ const FREE_READS: u32 = 100_000;
 const READ_NS: u64 = 1_000;
 /// Code that tries to sleep this often in one step will never stop.
 const MOST_SLEEPS: u32 = 100_000;
+/// The number of processors of a machine.
+const PROCESSORS: u32 = 4;
+/// The base of `timespec_get` that C demands.
+const TIME_UTC: c_int = 1;
 
 /// Defines each function. The body returns `Some` result, or `None` to call the function of libc.
 macro_rules! replace {
@@ -30,20 +34,23 @@ macro_rules! replace {
         // SAFETY: the function has the signature and the contract of the one that it hides.
         #[unsafe(no_mangle)]
         unsafe extern "C" fn $name($($argument: $type),*) -> $result {
+            use std::sync::atomic::AtomicPtr;
             static REAL: AtomicPtr<c_void> = AtomicPtr::new(std::ptr::null_mut());
             let simulate = || -> Option<$result> { $body };
-            if CURRENT.get().is_some() && let Some(result) = simulate() {
+            if $crate::machine::CURRENT.get().is_some() && let Some(result) = simulate() {
                 return result;
             }
-            let real = real(&REAL, concat!(stringify!($name), "\0"));
+            let real = $crate::hermetic::symbols::real(&REAL, concat!(stringify!($name), "\0"));
             // SAFETY: this is the function of the same name, and it gets the caller's arguments.
             unsafe { std::mem::transmute::<*mut c_void, unsafe extern "C" fn($($type),*) -> $result>(real)($($argument),*) }
         }
     )*};
 }
 
+pub(super) use replace;
+
 /// The address of the function of libc whose `name` ends with a zero byte. `known` caches it.
-fn real(known: &AtomicPtr<c_void>, name: &str) -> *mut c_void {
+pub(super) fn real(known: &AtomicPtr<c_void>, name: &str) -> *mut c_void {
     let mut address = known.load(Ordering::Relaxed);
     if address.is_null() {
         // SAFETY: the name is a C string.
@@ -72,6 +79,11 @@ replace! {
             unsafe { time.write(now) };
         }
         Some(0)
+    }
+
+    fn timespec_get(time: *mut timespec, base: c_int) -> c_int {
+        // SAFETY: the caller passes a place for the time.
+        if base == TIME_UTC { unsafe { write_time(libc::CLOCK_REALTIME, time) }.map(|_| base) } else { None }
     }
 
     fn time(copy: *mut time_t) -> time_t {
@@ -127,6 +139,30 @@ replace! {
         // SAFETY: the caller passes a buffer of this length.
         if is_random_device(file) { unsafe { fill(buffer, length) } } else { None }
     }
+
+    // Within libc, the following functions do not call those above by their names.
+    fn fread(buffer: *mut c_void, size: size_t, count: size_t, stream: *mut libc::FILE) -> size_t {
+        let length = size.checked_mul(count).filter(|length| *length > 0)?;
+        // SAFETY: the caller passes an open stream, and a buffer of this length.
+        unsafe { is_random_device(libc::fileno(stream)).then(|| fill(buffer, length))? }.map(|_| count)
+    }
+
+    fn arc4random() -> u32 {
+        draw_number().map(|number| number as u32)
+    }
+
+    fn arc4random_uniform(bound: u32) -> u32 {
+        draw_number().map(|number| (number % u64::from(bound.max(1))) as u32)
+    }
+
+    fn arc4random_buf(buffer: *mut c_void, length: size_t) -> () {
+        // SAFETY: the caller passes a buffer of this length.
+        unsafe { fill(buffer, length) }.map(drop)
+    }
+}
+
+fn draw_number() -> Option<u64> {
+    Machine::with_current(|machine| u64::from_le_bytes(machine.draw()))
 }
 
 /// # Safety
@@ -153,6 +189,22 @@ fn is_random_device(file: c_int) -> bool {
     };
     status.st_mode & libc::S_IFMT == libc::S_IFCHR
         && [libc::makedev(1, 8), libc::makedev(1, 9)].contains(&status.st_rdev)
+}
+
+// ---- Processors ----
+
+replace! {
+    fn sched_getaffinity(process: libc::pid_t, length: size_t, processors: *mut u8) -> c_int {
+        if length == 0 || processors.is_null() {
+            return None;
+        }
+        // SAFETY: the caller passes a set of this length.
+        unsafe {
+            processors.write_bytes(0, length);
+            processors.write((1 << PROCESSORS) - 1);
+        }
+        Some(0)
+    }
 }
 
 // ---- What is refused ----
@@ -192,12 +244,12 @@ replace! {
     }
 }
 
-fn refuse(what: Refused) {
+pub(super) fn refuse(what: Refused) {
     REFUSED.set(REFUSED.get().or(Some(what)));
 }
 
 /// Sets `errno`, and returns -1.
-fn fail_with(error: c_int) -> c_int {
+pub(super) fn fail_with(error: c_int) -> c_int {
     // SAFETY: libc returns the address of this thread's variable.
     unsafe { libc::__errno_location().write(error) };
     -1

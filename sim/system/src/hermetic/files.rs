@@ -1,0 +1,142 @@
+//! The functions of libc for real files. On a thread with a [`Machine`](crate::Machine), changes are refused and reads are noted.
+//!
+//! Some of them take any number of arguments. On these processors, those are passed like fixed ones.
+
+use std::ffi::{CStr, c_char, c_int, c_uint, c_void};
+
+use libc::{mode_t, off_t};
+
+use super::symbols::{fail_with, refuse, replace};
+use crate::machine::Refused;
+use crate::paths::note_path;
+
+/// What code may open for any purpose: none of these keeps anything.
+const DEVICES: [&[u8]; 8] =
+    [b"/dev/null", b"/dev/zero", b"/dev/random", b"/dev/urandom", b"/dev/stdout", b"/dev/stderr", b"/dev/tty", b""];
+
+/// It leads to the quota of processors, which differs from machine to machine.
+const CONTROL_GROUPS: &[u8] = b"/proc/self/cgroup";
+
+replace! {
+    fn open(path: *const c_char, flags: c_int, mode: c_uint) -> c_int {
+        // SAFETY: the caller passes a path.
+        unsafe { check_open(path, is_for_writing(flags)) }
+    }
+
+    fn open64(path: *const c_char, flags: c_int, mode: c_uint) -> c_int {
+        // SAFETY: the caller passes a path.
+        unsafe { check_open(path, is_for_writing(flags)) }
+    }
+
+    fn openat(directory: c_int, path: *const c_char, flags: c_int, mode: c_uint) -> c_int {
+        // SAFETY: the caller passes a path.
+        unsafe { check_open(path, is_for_writing(flags)) }
+    }
+
+    fn openat64(directory: c_int, path: *const c_char, flags: c_int, mode: c_uint) -> c_int {
+        // SAFETY: the caller passes a path.
+        unsafe { check_open(path, is_for_writing(flags)) }
+    }
+
+    fn fopen(path: *const c_char, mode: *const c_char) -> *mut c_void {
+        // SAFETY: the caller passes a path and a mode.
+        unsafe { check_stream(path, mode) }
+    }
+
+    fn fopen64(path: *const c_char, mode: *const c_char) -> *mut c_void {
+        // SAFETY: the caller passes a path and a mode.
+        unsafe { check_stream(path, mode) }
+    }
+
+    fn opendir(path: *const c_char) -> *mut c_void {
+        // SAFETY: the caller passes a path.
+        unsafe { check_open(path, false) }.map(|_| std::ptr::null_mut())
+    }
+
+    fn statx(directory: c_int, path: *const c_char, flags: c_int, mask: c_uint, status: *mut c_void) -> c_int {
+        // SAFETY: the caller passes a path, or null.
+        unsafe { check_open(path, false) }
+    }
+
+    // A file that was opened outside the run is noticed when it is synced.
+    fn fsync(file: c_int) -> c_int {
+        Some(refuse_change())
+    }
+
+    fn fdatasync(file: c_int) -> c_int {
+        Some(refuse_change())
+    }
+}
+
+/// Defines functions that change the file system at the path `$changed`.
+macro_rules! refuse_changes {
+    ($($name:ident($($argument:ident: $type:ty),*) at $changed:ident;)*) => {
+        replace! {$(
+            fn $name($($argument: $type),*) -> c_int {
+                // SAFETY: the caller passes a path.
+                unsafe { check_open($changed, true) }
+            }
+        )*}
+    };
+}
+
+refuse_changes! {
+    creat(path: *const c_char, mode: mode_t) at path;
+    creat64(path: *const c_char, mode: mode_t) at path;
+    truncate(path: *const c_char, length: off_t) at path;
+    truncate64(path: *const c_char, length: off_t) at path;
+    mkdir(path: *const c_char, mode: mode_t) at path;
+    mkdirat(directory: c_int, path: *const c_char, mode: mode_t) at path;
+    rmdir(path: *const c_char) at path;
+    unlink(path: *const c_char) at path;
+    unlinkat(directory: c_int, path: *const c_char, flags: c_int) at path;
+    rename(from: *const c_char, to: *const c_char) at from;
+    renameat(from_directory: c_int, from: *const c_char, to_directory: c_int, to: *const c_char) at from;
+    link(original: *const c_char, path: *const c_char) at path;
+    linkat(from_directory: c_int, original: *const c_char, to_directory: c_int, path: *const c_char, flags: c_int) at path;
+    symlink(original: *const c_char, path: *const c_char) at path;
+}
+
+fn is_for_writing(flags: c_int) -> bool {
+    flags & libc::O_ACCMODE != libc::O_RDONLY || flags & (libc::O_CREAT | libc::O_TRUNC) != 0
+}
+
+/// Returns -1 if `path` must not be used in this way.
+///
+/// # Safety
+/// `path` is null or a C string.
+unsafe fn check_open(path: *const c_char, is_for_writing: bool) -> Option<c_int> {
+    // SAFETY: see above.
+    let path = unsafe { bytes_of(path) };
+    if DEVICES.contains(&path) {
+        return None;
+    }
+    if path == CONTROL_GROUPS {
+        return Some(fail_with(libc::ENOENT));
+    }
+    note_path(path);
+    is_for_writing.then(refuse_change)
+}
+
+/// Like [`check_open`], for `fopen`.
+///
+/// # Safety
+/// `path` and `mode` are null or C strings.
+unsafe fn check_stream(path: *const c_char, mode: *const c_char) -> Option<*mut c_void> {
+    // SAFETY: see above.
+    let letters = unsafe { bytes_of(mode) }.iter().take_while(|letter| **letter != b',');
+    // SAFETY: see above.
+    unsafe { check_open(path, letters.into_iter().any(|letter| b"wa+".contains(letter))) }.map(|_| std::ptr::null_mut())
+}
+
+/// # Safety
+/// `text` is null, or a C string that outlives the result.
+unsafe fn bytes_of<'a>(text: *const c_char) -> &'a [u8] {
+    // SAFETY: see above.
+    if text.is_null() { b"" } else { unsafe { CStr::from_ptr(text) }.to_bytes() }
+}
+
+fn refuse_change() -> c_int {
+    refuse(Refused::File);
+    fail_with(libc::EROFS)
+}

@@ -1,0 +1,38 @@
+//! The real paths that code on a [`Machine`](crate::Machine) has used.
+
+use std::cell::RefCell;
+
+/// The room for the paths of one step. Further ones are not noted.
+const MOST_BYTES: usize = 2048;
+
+/// Each path ends with a zero byte.
+struct Paths {
+    bytes: [u8; MOST_BYTES],
+    length: usize,
+}
+
+// An allocator may open files. So this allocates nothing, and has no destructor.
+thread_local! {
+    static USED: RefCell<Paths> = const { RefCell::new(Paths { bytes: [0; MOST_BYTES], length: 0 }) };
+}
+
+#[allow(dead_code, reason = "only the feature `hermetic` calls it")]
+pub(crate) fn note_path(path: &[u8]) {
+    USED.with(|used| {
+        let Ok(mut used) = used.try_borrow_mut() else { return };
+        let Paths { bytes, length } = &mut *used;
+        let is_known = bytes[..*length].split(|byte| *byte == 0).any(|known| known == path);
+        if !is_known && let Some(room) = bytes.get_mut(*length..=*length + path.len()) {
+            room[..path.len()].copy_from_slice(path);
+            room[path.len()] = 0;
+            *length += room.len();
+        }
+    });
+}
+
+/// Calls `each` with the paths that were used on this thread since the last call.
+pub fn take_paths(each: &mut dyn FnMut(&[u8])) {
+    USED.with_borrow_mut(|Paths { bytes, length }| {
+        bytes[..std::mem::take(length)].split(|byte| *byte == 0).filter(|path| !path.is_empty()).for_each(each);
+    });
+}
