@@ -318,9 +318,10 @@ impl Executor {
         let executor = self.clone();
         self.spawn(async move {
             executor.wait_for_thread().await;
-            let output = work();
+            let (mut work, mut output) = (Some(work), None);
+            tokio::without_stops(&mut || output = work.take().map(|work| work()));
             executor.wait_for_blocking_sync().await;
-            output
+            output.expect("the work was called")
         })
     }
 

@@ -218,10 +218,12 @@
 //!
 //! On a runtime with several workers, a task can fall behind at any time. So in a program on tokio, the seed stops tasks at
 //! operations that would not have waited, such as taking a free lock. The task is then held for up to a quarter of the scenario's
-//! shortest timeout, while the others go on and further inputs arrive. The [fault](crate::Fault::HoldTasks) is part of the plan.
+//! shortest timeout, while the others go on and further inputs arrive. The [fault](crate::Fault::HoldTasks) is part of the plans
+//! of scenarios that are [standard](crate::Scenario::standard) or [have fault points](crate::Scenario::with_buggify).
 //!
 //! - A task can be stopped at the operations that spend tokio's [budget](https://docs.rs/tokio/1/tokio/task/coop/), which include
-//!   locks, channels and timers, and at the sockets, files, timers and inboxes of this crate.
+//!   locks, channels and timers, and at the sockets, files, timers and inboxes of this crate. A task that is stopped at a lock
+//!   has it already.
 //! - [`Program::run`] and the tasks of [`Node::spawn`] are held all together, so they never interrupt each other.
 //! - tokio goes on polling a held task of `tokio::spawn`, without any budget. So a future that needs none can still complete,
 //!   such as that of `Notify`, of `yield_now`, or of a channel of the crate `futures`.

@@ -34,6 +34,10 @@ pub(super) fn operation<T>(_: &Context<'_>, poll: impl FnOnce() -> Poll<T>) -> P
     poll()
 }
 
+pub(super) fn without_stops(work: &mut dyn FnMut()) {
+    work();
+}
+
 /// No value of this type exists.
 pub(super) enum Runtime {}
 

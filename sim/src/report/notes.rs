@@ -4,10 +4,10 @@ use crate::base::{quoted, wrapped};
 use crate::plan::Fault;
 use crate::run::AnyWorld;
 
-const HELD: &str = "This run holds tasks up at an `.await` while others go on, as a runtime with several workers can (HELD). If your \
-    tasks share one thread in production, as those of `spawn_local` do, set `const OPTIONS: sim::Options = \
-    sim::Options::new().on_one_thread();`. If a future must be ready at its first poll, as for `now_or_never`, put \
-    `tokio::task::unconstrained` around it.";
+const HELD: &str = "This run holds tasks up at an `.await` while others go on, as a runtime with several workers can. HELD marks each \
+    hold, except in a step that panics. If your tasks share one thread in production, as those of `spawn_local` do, set `const \
+    OPTIONS: sim::Options = sim::Options::new().on_one_thread();`. If a future must be ready at its first poll, as for \
+    `now_or_never` or to win a biased `select`, put `tokio::task::unconstrained` around it.";
 
 /// Each note is a paragraph, with an empty line before it.
 pub(crate) fn notes_on(world: &AnyWorld) -> String {

@@ -198,7 +198,7 @@ impl RunSource {
         // Long runs are rare and costly. So chance does not decide how many a campaign has.
         if self.has_long_runs() && seed % self.long_one_in == self.long_one_in - 1 {
             plan = self.long_plan(plan, &mut choice);
-        } else if self.engine == Engine::Time && plan.settings.allows_held_tasks(plan.nodes) {
+        } else if self.has_fault_points && self.engine == Engine::Time && plan.settings.allows_held_tasks(plan.nodes) {
             let timeout_ns = self.timeout_ns.map_or(plan.duration_ns / 10, |(shortest_ns, _)| shortest_ns);
             add_held_tasks(&mut plan, timeout_ns, &mut choice);
         }

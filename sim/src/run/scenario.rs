@@ -135,7 +135,8 @@ impl<S: Subject> Scenario<S> {
         self
     }
 
-    /// The same scenario, in which [fault points](crate::buggify) return true in some runs.
+    /// The same scenario, in which [fault points](crate::buggify) return true in some runs, and tasks on tokio are
+    /// [held up](crate::program#held-tasks).
     #[must_use]
     pub fn with_buggify(mut self) -> Self {
         self.source.has_fault_points = true;

@@ -22,6 +22,7 @@ pub struct Machine {
     /// The keys of the next `HashMap`.
     hash_keys: [u64; 2],
     has_drawn: bool,
+    is_confined: bool,
 }
 
 /// Something that code has tried on a [`Machine`], and that would make it depend on the real one.
@@ -59,6 +60,7 @@ impl Machine {
             entropy: seed,
             hash_keys: [0; 2],
             has_drawn: false,
+            is_confined: false,
         };
         for part in place {
             machine.stir(part);
@@ -70,6 +72,17 @@ impl Machine {
     #[must_use]
     pub fn beside(&self, place: [u64; 3]) -> Self {
         Self { wall_ns: self.wall_ns, waited_ns: self.waited_ns, ..Self::new(self.seed, place, self.steady_ns) }
+    }
+
+    /// From now on, code on this machine cannot change real files, and sees a fixed number of processors.
+    pub fn confine(&mut self) {
+        self.is_confined = true;
+    }
+
+    /// True if this thread sees a machine that is [confined](Self::confine).
+    #[must_use]
+    pub fn is_current_confined() -> bool {
+        CURRENT.get().is_some_and(|machine| machine.is_confined)
     }
 
     /// Changes all entropy that is still to be drawn. The same `salt` always has the same effect.

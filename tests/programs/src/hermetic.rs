@@ -248,7 +248,7 @@ fn a_node_cannot_change_real_files() {
     fs::create_dir_all(FOLDER.join("empty")).unwrap();
     fs::write(FOLDER.join("old"), "kept").unwrap();
     LazyLock::force(&OPEN);
-    let changes: [fn() -> std::io::Result<()>; 9] = [
+    let changes: [fn() -> std::io::Result<()>; 12] = [
         || fs::write(FOLDER.join("new"), "text"),
         || fs::File::options().append(true).open(FOLDER.join("old")).map(drop),
         || fs::rename(FOLDER.join("old"), FOLDER.join("new")),
@@ -258,6 +258,9 @@ fn a_node_cannot_change_real_files() {
         || fs::remove_dir(FOLDER.join("empty")),
         || fs::remove_dir_all(&*FOLDER),
         || OPEN.sync_data(),
+        || OPEN.set_len(0),
+        || OPEN.set_modified(UNIX_EPOCH),
+        || fs::set_permissions(FOLDER.join("old"), OPEN.metadata()?.permissions()),
     ];
     for (number, change) in changes.into_iter().enumerate() {
         let scenario = case("changes files", move |_: Plain| async move {
@@ -280,12 +283,13 @@ fn a_node_may_read_real_files_and_a_failure_names_them() {
     let reads = |fails: bool| {
         case("reads files", move |_: Plain| async move {
             std::fs::write("/dev/null", std::fs::read(MANIFEST).unwrap()).unwrap();
+            assert!(std::fs::canonicalize("/absent/link").is_err());
             assert!(Path::new("/absent/state").exists() || !fails, "the state is lost");
             pending().await
         })
     };
     assert_eq!(run_seed(&reads(false), 1).unwrap().failure, None);
-    fails_with(&reads(true), 1, &["the state is lost", "real paths", MANIFEST, "  /absent/state\n"]);
+    fails_with(&reads(true), 1, &["the state is lost", "real paths", MANIFEST, "/absent/link", "  /absent/state\n"]);
 }
 
 #[test]

@@ -48,6 +48,7 @@ enum Handler {
     Timeout,
     NowOrNever,
     UnconstrainedNowOrNever,
+    NowOrNeverInBlockingWork,
     /// It relies on a lock being fair.
     Queues,
     /// Like `TwoLocks`, in a program that promises when it sends heartbeats.
@@ -142,6 +143,9 @@ async fn handle(handler: Handler, value: Arc<Mutex<Option<u64>>>, command: Comma
         }
         Handler::NowOrNever => assert!(is_ready(inbox.recv()), "the message is there"),
         Handler::UnconstrainedNowOrNever => assert!(is_ready(tokio::task::unconstrained(inbox.recv()))),
+        Handler::NowOrNeverInBlockingWork => {
+            assert!(sim::fs::spawn_blocking(move || is_ready(inbox.recv())).await.unwrap());
+        }
         Handler::Queues => queue_at_a_lock().await,
     }
     apply(&mut *value.lock().await)
@@ -192,8 +196,7 @@ fn register<const MODE: u8>(handler: Handler) -> Scenario<Process<Register<MODE>
     under(&[], handler)
 }
 
-fn holds_tasks<const MODE: u8>(handler: Handler) -> bool {
-    let scenario = register::<MODE>(handler);
+fn holds_tasks<const MODE: u8>(scenario: &Scenario<Process<Register<MODE>>>) -> bool {
     (0..SEEDS).flat_map(|seed| scenario.plan(seed).faults).any(|timed| matches!(timed.fault, Fault::HoldTasks { .. }))
 }
 
@@ -235,8 +238,8 @@ fn on_one_thread_tasks_meet_only_where_they_yield() {
 
 #[test]
 fn what_tokio_guarantees_stays_true() {
-    use Handler::{BiasedSelect, OwnTask, Queues, Timeout, UnconstrainedNowOrNever};
-    for handler in [OwnTask, BiasedSelect, Timeout, UnconstrainedNowOrNever, Queues] {
+    use Handler::{BiasedSelect, NowOrNeverInBlockingWork, OwnTask, Queues, Timeout, UnconstrainedNowOrNever};
+    for handler in [OwnTask, BiasedSelect, Timeout, UnconstrainedNowOrNever, NowOrNeverInBlockingWork, Queues] {
         assert_eq!(first_failure(&register::<THREADS>(handler), SEEDS), None, "{handler:?}");
     }
 }
@@ -256,9 +259,15 @@ fn held_tasks_go_on_whatever_happens_to_the_clock() {
 
 #[test]
 fn no_task_is_held_if_the_program_says_so_or_promises_when_it_acts() {
-    assert!(holds_tasks::<THREADS>(Handler::TwoLocks));
-    assert!(!holds_tasks::<NEVER_HELD>(Handler::TwoLocks));
-    assert!(!holds_tasks::<THREADS>(Handler::PromisesHeartbeats));
+    assert!(holds_tasks(&register::<THREADS>(Handler::TwoLocks)));
+    assert!(!holds_tasks(&register::<NEVER_HELD>(Handler::TwoLocks)));
+    assert!(!holds_tasks(&register::<THREADS>(Handler::PromisesHeartbeats)));
+}
+
+#[test]
+fn a_scenario_from_a_nemesis_holds_tasks_only_with_fault_points() {
+    let scenario = Scenario::from_nemesis("plain", Nemesis::crashes(), Handler::OneLock, (100 * MS, 200 * MS));
+    assert!(!holds_tasks::<THREADS>(&scenario) && holds_tasks(&scenario.with_buggify()));
 }
 
 #[test]

@@ -7,6 +7,7 @@
 //! The tasks of the node's own executor need not be `Send`. Like those of a `LocalSet`, they are held all together.
 
 use std::cell::{Cell, RefCell};
+use std::pin::pin;
 use std::task::{Context, Poll, Waker, ready};
 
 use tokio::task::{Id, coop};
@@ -202,6 +203,16 @@ pub(in crate::program) fn operation<T>(context: &Context<'_>, poll: impl FnOnce(
     let value = ready!(poll());
     budget.inspect(coop::RestoreOnPending::made_progress);
     Poll::Ready(value)
+}
+
+/// Calls `work`, which has a thread of its own in production. There, tokio gives it no budget that a hold could spend.
+pub(in crate::program) fn without_stops(work: &mut dyn FnMut()) {
+    let polled = POLLED.replace(Polled::Freely);
+    if polled == Polled::Freely {
+        return work();
+    }
+    let _ = pin!(coop::unconstrained(async { work() })).poll(&mut Context::from_waker(Waker::noop()));
+    POLLED.set(polled);
 }
 
 /// Spends the budget of the current poll, except for so many `operations`.

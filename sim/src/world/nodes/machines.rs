@@ -8,7 +8,7 @@ use crate::base::logs::OutsideNodes;
 use crate::base::panics::print_backtrace;
 use crate::base::{Choice, catch_panic, ignore_panic};
 use crate::base::{Doing, Failure, FailureKind, IS_HERMETIC, MAX_NODES, NodeId, Pulse, Scope};
-use crate::subject::{AnyAdapter, AnySettings, Setup};
+use crate::subject::{AnyAdapter, AnySettings, Setup, SubjectInfo};
 use crate::world::{Observer, Simulator};
 
 /// A report names at most so many real paths.
@@ -79,6 +79,7 @@ impl<O: Observer> Simulator<O> {
             self.machines.of_nodes[node.index()] = Machine::new(seed, [Stream::Node as u64, start, salt], local_ns);
         }
         self.enter_node(node, local_ns);
+        confine(self.cluster.subject);
     }
 
     /// Called before a step of `node`, whose clock shows `local_ns`.
@@ -184,6 +185,13 @@ impl<O: Observer> Simulator<O> {
     }
 }
 
+/// Keeps the node that is starting from real files and processors. One that runs a real server needs them, and confines the server itself.
+fn confine(subject: &SubjectInfo) {
+    if IS_HERMETIC && !subject.is_machine {
+        Machine::with_current(Machine::confine);
+    }
+}
+
 /// Drops the nodes of `adapter`, which is part of no run. Their destructors may panic.
 pub(crate) fn drop_copies(adapter: &mut dyn AnyAdapter) {
     ignore_panic(&mut || adapter.drop_crashed());
@@ -204,6 +212,7 @@ pub(crate) fn try_start(settings: &AnySettings, setup: Setup<'_, ()>, seed: u64)
         let (scope, node) = (Scope::of_run(settings.subject.name, seed, 0), setup.node);
         settings.with_adapter(1, |adapter| {
             scope.pulse.beat(Doing::step(node));
+            confine(settings.subject);
             let _ = catch_panic(|| result = adapter.start(setup));
             if take_refused().is_some() {
                 result = Ok(());

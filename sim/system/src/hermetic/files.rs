@@ -1,4 +1,4 @@
-//! The functions of libc for real files. On a thread with a [`Machine`](crate::Machine), changes are refused and reads are noted.
+//! The functions of libc for real files. On a [confined](Machine::confine) machine, changes are refused and reads are noted.
 //!
 //! Some of them take any number of arguments. On these processors, those are passed like fixed ones.
 
@@ -7,7 +7,7 @@ use std::ffi::{CStr, c_char, c_int, c_uint, c_void};
 use libc::{mode_t, off_t};
 
 use super::symbols::{fail_with, refuse, replace};
-use crate::machine::Refused;
+use crate::machine::{Machine, Refused};
 use crate::paths::note_path;
 
 /// What code may open for any purpose: none of these keeps anything.
@@ -58,23 +58,28 @@ replace! {
         unsafe { check_open(path, false) }
     }
 
-    // A file that was opened outside the run is noticed when it is synced.
-    fn fsync(file: c_int) -> c_int {
-        Some(refuse_change())
+    fn realpath(path: *const c_char, resolved: *mut c_char) -> *mut c_char {
+        // SAFETY: the caller passes a path.
+        unsafe { check_open(path, false) }.map(|_| std::ptr::null_mut())
     }
 
-    fn fdatasync(file: c_int) -> c_int {
-        Some(refuse_change())
+    fn mkdtemp(template: *mut c_char) -> *mut c_char {
+        // SAFETY: the caller passes a path.
+        unsafe { check_open(template, true) }.map(|_| std::ptr::null_mut())
     }
 }
 
-/// Defines functions that change the file system at the path `$changed`.
+/// Defines functions that change the file system: at the path `$changed`, or else a file that is open.
 macro_rules! refuse_changes {
-    ($($name:ident($($argument:ident: $type:ty),*) at $changed:ident;)*) => {
+    ($($name:ident($($argument:ident: $type:ty),*) $(at $changed:ident)?;)*) => {
         replace! {$(
             fn $name($($argument: $type),*) -> c_int {
-                // SAFETY: the caller passes a path.
-                unsafe { check_open($changed, true) }
+                if !Machine::is_current_confined() {
+                    return None;
+                }
+                // SAFETY: the caller passes a path, or null.
+                $(note_path(unsafe { bytes_of($changed) });)?
+                Some(refuse_change())
             }
         )*}
     };
@@ -83,6 +88,16 @@ macro_rules! refuse_changes {
 refuse_changes! {
     creat(path: *const c_char, mode: mode_t) at path;
     creat64(path: *const c_char, mode: mode_t) at path;
+    mkstemp(template: *mut c_char) at template;
+    mkstemp64(template: *mut c_char) at template;
+    mkostemp(template: *mut c_char, flags: c_int) at template;
+    mkostemp64(template: *mut c_char, flags: c_int) at template;
+    mkfifo(path: *const c_char, mode: mode_t) at path;
+    remove(path: *const c_char) at path;
+    renameat2(from_directory: c_int, from: *const c_char, to_directory: c_int, to: *const c_char, flags: c_uint) at from;
+    chmod(path: *const c_char, mode: mode_t) at path;
+    chown(path: *const c_char, user: c_uint, group: c_uint) at path;
+    utimensat(directory: c_int, path: *const c_char, times: *const c_void, flags: c_int) at path;
     truncate(path: *const c_char, length: off_t) at path;
     truncate64(path: *const c_char, length: off_t) at path;
     mkdir(path: *const c_char, mode: mode_t) at path;
@@ -95,6 +110,14 @@ refuse_changes! {
     link(original: *const c_char, path: *const c_char) at path;
     linkat(from_directory: c_int, original: *const c_char, to_directory: c_int, path: *const c_char, flags: c_int) at path;
     symlink(original: *const c_char, path: *const c_char) at path;
+    // The file may have been opened for reading, or outside the run. `write` stays allowed, for the output of tests.
+    fsync(file: c_int);
+    fdatasync(file: c_int);
+    ftruncate(file: c_int, length: off_t);
+    ftruncate64(file: c_int, length: off_t);
+    fchmod(file: c_int, mode: mode_t);
+    fchown(file: c_int, user: c_uint, group: c_uint);
+    futimens(file: c_int, times: *const c_void);
 }
 
 fn is_for_writing(flags: c_int) -> bool {
@@ -108,7 +131,7 @@ fn is_for_writing(flags: c_int) -> bool {
 unsafe fn check_open(path: *const c_char, is_for_writing: bool) -> Option<c_int> {
     // SAFETY: see above.
     let path = unsafe { bytes_of(path) };
-    if DEVICES.contains(&path) {
+    if !Machine::is_current_confined() || DEVICES.contains(&path) {
         return None;
     }
     if path == CONTROL_GROUPS {

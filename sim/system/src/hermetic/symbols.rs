@@ -195,7 +195,7 @@ fn is_random_device(file: c_int) -> bool {
 
 replace! {
     fn sched_getaffinity(process: libc::pid_t, length: size_t, processors: *mut u8) -> c_int {
-        if length == 0 || processors.is_null() {
+        if !Machine::is_current_confined() || length == 0 || processors.is_null() {
             return None;
         }
         // SAFETY: the caller passes a set of this length.
