@@ -13,6 +13,7 @@ pub const MAX_NODES: usize = 7;
 pub struct NodeId(pub u8);
 
 impl NodeId {
+    #[inline]
     pub(crate) fn index(self) -> usize {
         usize::from(self.0)
     }
