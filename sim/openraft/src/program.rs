@@ -44,7 +44,7 @@ impl<S: Service> Program for Server<S> {
     // The channels and the `select!` of openraft 0.9 are tokio's, whose random choices must come from the seed.
     #[cfg(openraft_09)]
     const USES_TOKIO: bool = true;
-    // The adapter shows the state of a node on the assumption that its tasks come to rest in each step.
+    // It is not tested whether the state that the adapter shows stays consistent if a task stops halfway.
     const OPTIONS: sim::Options = sim::Options::new().without_held_tasks();
     const LEADS_WITHOUT_VOTE: bool = true;
     const REDIRECTS_JOINT_CHANGES: bool = true;

@@ -227,7 +227,7 @@
 //! - [`Program::run`] and the tasks of [`Node::spawn`] are held all together, so they never interrupt each other.
 //! - tokio goes on polling a held task of `tokio::spawn`, without any budget. So a future that needs none can still complete,
 //!   such as that of `Notify`, of `yield_now`, or of a channel of the crate `futures`.
-//! - No task is held in the first step of a node, in the step in which it learns of a failed sync, while it is busy, after the faults,
+//! - No hold begins in the first step of a node, in the step in which it learns of a failed sync, while it is busy, after the faults,
 //!   in long runs, or under random priorities.
 //! - No task is held if the program has [`heartbeat_ns`](Program::heartbeat_ns), [`patience_ns`](Program::patience_ns),
 //!   [`election_timeout_ns`](Program::election_timeout_ns) or [`silence`](Program::silence). Their checkers would blame it for being late.

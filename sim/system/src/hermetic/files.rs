@@ -10,7 +10,7 @@ use super::symbols::{fail_with, refuse, replace};
 use crate::machine::{Machine, Refused};
 use crate::paths::note_path;
 
-/// What code may open for any purpose: none of these keeps anything.
+/// What code may open for any purpose: none of these keeps anything. With the empty path, `statx` asks about an open file.
 const DEVICES: [&[u8]; 8] =
     [b"/dev/null", b"/dev/zero", b"/dev/random", b"/dev/urandom", b"/dev/stdout", b"/dev/stderr", b"/dev/tty", b""];
 
@@ -147,9 +147,9 @@ unsafe fn check_open(path: *const c_char, is_for_writing: bool) -> Option<c_int>
 /// `path` and `mode` are null or C strings.
 unsafe fn check_stream(path: *const c_char, mode: *const c_char) -> Option<*mut c_void> {
     // SAFETY: see above.
-    let letters = unsafe { bytes_of(mode) }.iter().take_while(|letter| **letter != b',');
+    let mut letters = unsafe { bytes_of(mode) }.iter().take_while(|letter| **letter != b',');
     // SAFETY: see above.
-    unsafe { check_open(path, letters.into_iter().any(|letter| b"wa+".contains(letter))) }.map(|_| std::ptr::null_mut())
+    unsafe { check_open(path, letters.any(|letter| b"wa+".contains(letter))) }.map(|_| std::ptr::null_mut())
 }
 
 /// # Safety
