@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use crate::base::{Environment, Failure, FailureKind, IS_HERMETIC, wrapped};
 use crate::cargo_test;
 use crate::plan::{Engine, Pct, PlanError};
-use crate::report::active_checkers::{ActiveCheckers, Suspicions};
+use crate::report::active_checkers::ActiveCheckers;
 use crate::run::{AnyScenario, Campaign, CampaignReport, Scenario, check_faults, never_met_by, unsupported_faults};
 use crate::shrink::folder::{Original, PAGE, page_of_seed, summary_of, timeline_of, warnings_of, write_run};
 use crate::subject::{AnySettings, Subject};
@@ -28,6 +28,7 @@ use crate::trace::lines_only_in;
 /// If nothing checked that the protocol makes [progress](Scenario::with_liveness), the first line of output says so.
 /// A test that passes prints which checkers judged its runs, and what the subject would have to show for the others. It
 /// also names faults of the scenario that never happened because the subject does not support them. To see that, run `cargo test -- --show-output`.
+/// Warnings are always shown.
 ///
 /// # Panics
 /// This is how the test fails:
@@ -64,9 +65,7 @@ fn run(scenario: &AnyScenario, seeds: u64) -> Result<CampaignReport, String> {
         check_faults(scenario)?;
     }
     let campaign = Campaign { seeds: seeds.clone(), jobs: 1, fail_fast: true };
-    let suspicions = Suspicions::default();
-    let run_seed = |seed| scenario.run_and_inspect(seed, &|world| suspicions.add(world));
-    let report = campaign.run_any(&run_seed, &mut |_| true).map_err(in_plan)?;
+    let report = campaign.run_any(&|seed| scenario.run(seed), &mut |_| true).map_err(in_plan)?;
     if let Some((seed, failure)) = report.failures.first() {
         return Err(failure_text(scenario, *seed, failure, &environment));
     }
@@ -74,8 +73,8 @@ fn run(scenario: &AnyScenario, seeds: u64) -> Result<CampaignReport, String> {
     if !unmet.is_empty() {
         return Err(format!("{} runs of scenario {} never met {}", report.runs, scenario.name, unmet.join(", ")));
     }
-    let mut checkers = ActiveCheckers::of(scenario, seeds.clone(), suspicions).map_err(in_plan)?;
-    if let Some(warning) = checkers.unrepeatable.take() {
+    let mut checkers = ActiveCheckers::of(scenario, seeds.clone()).map_err(in_plan)?;
+    for warning in checkers.warnings() {
         // Unlike `eprintln`, this is shown for a test that passes.
         let _ =
             writeln!(io::stderr(), "\n{}", wrapped(&format!("Warning: {}: {warning}.", scenario.subject().name), 0));
@@ -94,7 +93,7 @@ fn run(scenario: &AnyScenario, seeds: u64) -> Result<CampaignReport, String> {
     if let Some(why) = checkers.without_progress.take() {
         println!("{name}: progress was not checked.\n{}", wrapped(&format!("{why}."), 0));
     }
-    println!("{name}: {}{unsupported}{UNCONTROLLED}", checkers.text());
+    println!("{name}: {}{unsupported}{UNCONTROLLED}", checkers.summary());
     Ok(report)
 }
 

@@ -28,7 +28,8 @@ pub trait MapService: Sized + 'static {
     /// See [`Program::run`].
     fn serve(node: NodeId, servers: u8) -> impl Future<Output = Result<(), AnyError>>;
 
-    /// Makes a client of the servers `n1` to `n{servers}`. Several requests use it at once.
+    /// Makes a client of the servers `n1` to `n{servers}`. Several requests use it at once. Each call must end, so it
+    /// needs a timeout.
     fn client(servers: u8) -> Self;
 
     /// Sets a value. Keys and values are decimal numbers that fit into a `u64`, and no value is written twice.
@@ -68,6 +69,7 @@ impl<S: MapService> Program for Map<S> {
     const NAME: &'static str = "map";
     const USES_TOKIO: bool = true;
     const CLIENT_HOSTS: u8 = 1;
+    const ENDS_REQUESTS: bool = true;
     const OPTIONS: Options = S::OPTIONS;
 
     async fn run(node: Node<Self>) -> Result<(), String> {

@@ -4,7 +4,6 @@
 //! functions that the others need.
 
 use std::fmt::Write;
-use std::sync::{Mutex, PoisonError};
 
 use litemap::LiteMap;
 
@@ -15,7 +14,6 @@ use crate::plan::{Engine, PlanError};
 use crate::run::growth::{counts_memory, is_long};
 use crate::run::{AnyScenario, AnyWorld, NOT_AVAILABLE};
 use crate::subject::{AnyAdapter, RequestId, SubjectInfo, check_invariant_is_asked, has_own_invariant};
-use crate::world::Suspicion;
 
 use super::second_run;
 
@@ -179,7 +177,7 @@ pub(crate) struct ActiveCheckers {
     pub(crate) unanswered: Option<String>,
     /// True if there was nothing else to judge either: neither the state of a Raft nor an invariant.
     pub(crate) tests_nothing: bool,
-    /// [Mistakes of the subject](crate::report::adapter_hints) that mislead the checkers, and suspicions about its progress.
+    /// [Mistakes of the subject](crate::report::adapter_hints) that mislead the checkers, and doubts about its progress.
     pub(crate) hints: Vec<String>,
     /// Set if [two runs of a seed](second_run) differ.
     pub(crate) unrepeatable: Option<String>,
@@ -187,26 +185,6 @@ pub(crate) struct ActiveCheckers {
     pub(crate) is_raft: bool,
     /// Set if no run had to make progress after the faults. Says why, and what to do.
     pub(crate) without_progress: Option<String>,
-}
-
-/// The suspicions of many runs, one of each kind, with its warning.
-#[derive(Default)]
-pub(crate) struct Suspicions(Mutex<Vec<(Suspicion, String)>>);
-
-impl Suspicions {
-    /// Adds those of a finished run.
-    pub(crate) fn add(&self, world: &AnyWorld) {
-        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        for suspicion in world.suspicions() {
-            if !all.iter().any(|(known, _)| known.is_like(suspicion)) {
-                all.push((suspicion.clone(), world.describe_suspicion(suspicion)));
-            }
-        }
-    }
-
-    fn into_warnings(self) -> impl Iterator<Item = String> {
-        self.0.into_inner().unwrap_or_else(PoisonError::into_inner).into_iter().map(|(_, text)| text)
-    }
 }
 
 /// The number of runs that find out what a subject shows.
@@ -217,18 +195,13 @@ const COMPARED: usize = 3;
 const FEW_REQUESTS: usize = 20;
 
 impl ActiveCheckers {
-    /// The checkers that judge the runs of `scenario`, as the first of these `seeds` show. The warnings also cover the
-    /// `suspicions` of other runs.
+    /// The checkers that judge the runs of `scenario`, as the first of these `seeds` show.
     ///
     /// # Errors
     /// Where the plan makes no sense, or the subject has an invariant that is never asked.
-    pub(crate) fn of(
-        scenario: &AnyScenario,
-        mut seeds: impl Iterator<Item = u64>,
-        suspicions: Suspicions,
-    ) -> Result<Self, PlanError> {
+    pub(crate) fn of(scenario: &AnyScenario, mut seeds: impl Iterator<Item = u64>) -> Result<Self, PlanError> {
         let (subject, mut shown) = (scenario.subject(), Vec::new());
-        let (mut hints, mut unrepeatable) = (Vec::new(), None);
+        let (mut hints, mut unrepeatable, mut silent) = (Vec::new(), None, None);
         let (mut asked, mut answered, mut has_fault_points) = (0, 0, false);
         // Runs of real servers are slow, all show the same parts, and their trace hashes cover the contents of messages.
         let (sample, compared) = if subject.is_machine { (1, 0) } else { (SAMPLE as usize, COMPARED) };
@@ -245,7 +218,7 @@ impl ActiveCheckers {
                 }
                 check_constants(world, adapter, &shown)
             })?;
-            suspicions.add(&world);
+            silent = silent.or(Some(world.silent_nodes()).filter(|nodes| !nodes.is_empty()));
             has_fault_points |= world.has_fault_points();
             asked += world.history().ops().len();
             answered += world.history().ops().iter().filter(|op| op.returned.is_some()).count();
@@ -274,7 +247,12 @@ impl ActiveCheckers {
         let off = scenario.off()?.to_vec();
         let without_progress = (!shown.contains(&Part::Heal) || off.contains(&"liveness"))
             .then(|| why_progress_is_unchecked(scenario, has_log, &off));
-        hints.extend(suspicions.into_warnings().filter(|_| without_progress.is_none()));
+        hints.extend(silent.filter(|_| without_progress.is_none()).map(|nodes| {
+            format!(
+                "after the faults, {nodes:?} never responded to a request, though other nodes did. It was not checked \
+                 whether that is right. With `ENDS_REQUESTS`, a run fails if a node neither answers a request nor gives it up"
+            )
+        }));
         if has_fault_points && !scenario.source.has_fault_points {
             hints.push(
                 "the protocol calls `buggify`, but it never returns true here. Call `Scenario::with_buggify`"
@@ -319,8 +297,15 @@ impl ActiveCheckers {
         self.unanswered.iter().chain(&self.hints).chain(&self.unrepeatable)
     }
 
-    /// The checkers in words: those that judged, and what the others would need.
+    /// The [summary](Self::summary), and the warnings.
+    #[cfg(any(feature = "command-line", test))]
     pub(crate) fn text(&self) -> String {
+        let warnings = self.warnings().map(|hint| format!("\n{}", wrapped(&format!("Warning: {hint}."), 0)));
+        self.summary() + &warnings.collect::<String>()
+    }
+
+    /// The checkers in words: those that judged, and what the others would need.
+    pub(crate) fn summary(&self) -> String {
         let Self { active, off, idle, .. } = self;
         let all = active.len() + off.len() + idle.iter().map(|(_, checkers)| checkers.len()).sum::<usize>();
         let mut text = match active.len() {
@@ -350,9 +335,6 @@ impl ActiveCheckers {
         }
         if let Some(why) = &self.without_progress {
             let _ = write!(text, "\n{}", wrapped(&format!("Progress was not checked. {why}."), 0));
-        }
-        for hint in self.warnings() {
-            let _ = write!(text, "\n{}", wrapped(&format!("Warning: {hint}."), 0));
         }
         text
     }

@@ -43,7 +43,7 @@ mod tests {
     use std::cell::Cell;
 
     use crate::program::{Node, Process, Program};
-    use crate::report::active_checkers::{ActiveCheckers, Suspicions};
+    use crate::report::active_checkers::ActiveCheckers;
 
     use crate::{Choice, Nemesis, NodeId, Scenario};
 
@@ -81,14 +81,8 @@ mod tests {
             Scenario::<Process<Sender>>::from_nemesis("calm", Nemesis::plain(&[]), differs, (1_000_000, 2_000_000))
         };
         assert_eq!(scenario(true).erased().run(0).unwrap().failure, None, "the trace hash shows no difference");
-        let warning = ActiveCheckers::of(&scenario(true).erased(), 5..6, Suspicions::default())
-            .unwrap()
-            .unrepeatable
-            .expect("a warning");
+        let warning = ActiveCheckers::of(&scenario(true).erased(), 5..6).unwrap().unrepeatable.expect("a warning");
         assert!(warning.contains("of seed 0x5, two runs of one seed differ, other messages sent"), "{warning}");
-        assert_eq!(
-            ActiveCheckers::of(&scenario(false).erased(), 5..9, Suspicions::default()).unwrap().unrepeatable,
-            None
-        );
+        assert_eq!(ActiveCheckers::of(&scenario(false).erased(), 5..9).unwrap().unrepeatable, None);
     }
 }

@@ -123,7 +123,7 @@ impl AnyWorld {
         run: &mut dyn FnMut(&mut Self, &mut dyn AnyAdapter),
     ) {
         self.catching_panics_unsettled(&mut |world| run(world, adapter));
-        self.settle(Some(adapter));
+        self.settle_growth(Some(adapter));
     }
 
     /// Runs to the end. If a node panics, the run ends with a failure.
@@ -139,13 +139,7 @@ impl AnyWorld {
     /// Calls `action`. If a node panics, the run ends with a failure.
     pub(crate) fn catching_panics(&mut self, action: &mut dyn FnMut(&mut Self)) {
         self.catching_panics_unsettled(action);
-        self.settle(None);
-    }
-
-    /// Makes the checks that need further runs, if this one is over. They may drop the nodes of `adapter`.
-    fn settle(&mut self, adapter: Option<&mut dyn AnyAdapter>) {
-        self.settle_suspicions();
-        self.settle_growth(adapter);
+        self.settle_growth(None);
     }
 
     fn catching_panics_unsettled(&mut self, action: &mut dyn FnMut(&mut Self)) {
@@ -158,14 +152,14 @@ impl AnyWorld {
     /// Executes events until the plan's end or the first failure.
     pub(crate) fn run(&mut self, adapter: &mut dyn AnyAdapter) {
         self.0.run(adapter);
-        self.settle(None);
+        self.settle_growth(None);
     }
 
     /// Executes the next event. Returns whether the run may go on after it.
     pub(crate) fn step(&mut self, adapter: &mut dyn AnyAdapter) -> bool {
         let goes_on = self.0.step(adapter);
         if !goes_on {
-            self.settle(None);
+            self.settle_growth(None);
         }
         goes_on
     }

@@ -14,7 +14,6 @@ mod log_lines;
 mod map;
 mod repeating;
 pub(crate) mod scenario;
-mod suspicions;
 pub(crate) mod world;
 
 // What the files of this layer and of higher ones import.
@@ -205,16 +204,6 @@ impl AnyScenario {
     /// See [`run_seed`].
     pub(crate) fn run(&self, seed: u64) -> Result<RunReport, PlanError> {
         self.check_repeatable(run_plan_without(self.plan(seed), seed, self.off()?)?)
-    }
-
-    /// Like [`run`](Self::run), and calls `inspect` with the finished run.
-    pub(crate) fn run_and_inspect(&self, seed: u64, inspect: &dyn Fn(&AnyWorld)) -> Result<RunReport, PlanError> {
-        let world = AnyWorld::new(self.plan(seed), seed)?.without(self.off()?).finished();
-        world.within_limits()?;
-        inspect(&world);
-        let report = RunReport::of(&world, seed);
-        drop(world);
-        self.check_repeatable(report)
     }
 
     /// See [`record_seed`].

@@ -81,8 +81,10 @@ impl<S: Subject> Scenario<S> {
     ///    protocols in which only the leader ever responds, unless they set [`ENDS_REQUESTS`](Subject::ENDS_REQUESTS).
     /// 3. The subject's [`EVENTUALLY`](Subject::EVENTUALLY) must become true, and stay true for a quarter of the bound. One
     ///    run in eight lasts for the whole bound before that time begins. At last, [`AT_END`](Subject::AT_END) must be true.
+    /// 4. Requests must stop failing, unless the subject [may fail requests](crate::Options::may_fail_requests). A refusal, an error and
+    ///    a missing response are failures. The fourth one after the bound fails the run.
     ///
-    /// A run without clients has only the last step. The bound is 100 times the longest timeout, plus the length of the
+    /// A run without clients has only the third step. The bound is 100 times the longest timeout, plus the length of the
     /// faults. If you draw the plans yourself, a tenth of that length counts as the longest timeout.
     /// [`with_liveness_within`](Self::with_liveness_within) sets another bound.
     ///

@@ -11,13 +11,14 @@ pub struct Options {
     pub(crate) uses_tokio: bool,
     pub(crate) is_on_one_thread: bool,
     pub(crate) allows_held_tasks: bool,
+    pub(crate) may_fail_requests: bool,
 }
 
 impl Options {
     /// The defaults.
     #[must_use]
     pub const fn new() -> Self {
-        Self { uses_tokio: false, is_on_one_thread: false, allows_held_tasks: true }
+        Self { uses_tokio: false, is_on_one_thread: false, allows_held_tasks: true, may_fail_requests: false }
     }
 
     /// For a program on tokio whose tasks share one thread in production, as on a `current_thread` runtime or in a `LocalSet`.
@@ -33,6 +34,14 @@ impl Options {
     #[must_use]
     pub const fn without_held_tasks(self) -> Self {
         Self { allows_held_tasks: false, ..self }
+    }
+
+    /// For a service that refuses, drops or fails some requests although nothing is wrong: it sheds load, say, or reports a conflict
+    /// as an error. Without this, a run [fails](crate::Scenario::with_liveness) if requests keep failing after the faults. With it,
+    /// each kind of plain read and write must still succeed once.
+    #[must_use]
+    pub const fn may_fail_requests(self) -> Self {
+        Self { may_fail_requests: true, ..self }
     }
 }
 

@@ -49,6 +49,7 @@ impl<O: Observer> Simulator<O> {
             faults: plan.faults.iter().map(|timed| timed.fault).collect(),
             ambushes: Ambushes::default(),
             damage_budget: DamageBudget::default(),
+            write_ns: plan.disk.write_ns,
             slowed_by_ns: 0,
             ends_ns: plan.duration_ns,
             is_healed: false,

@@ -255,8 +255,9 @@ fn a_silent_server_gets_a_warning_and_liveness_does_not_count_as_judge() {
     let mut tests = Command::new(std::env::current_exe().expect("this program"));
     let name = "harness::shelves::a_silent_server_fails_its_test_unless_one_seed_is_replayed";
     let output = tests.env("RAFT_SIM_SEED", "1").args(["--exact", name, "--show-output"]).output();
-    let text = String::from_utf8(output.expect("it starts").stdout).expect("text");
-    assert!(text.contains("none was carried out"), "{text}");
+    let output = output.expect("it starts");
+    let [text, warnings] = [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).expect("text"));
+    assert!(warnings.contains("none was carried out"), "{warnings}");
     assert!(text.contains("----\nshelves in the scenario silence: progress was not checked.\n"), "{text}");
     assert!(text.contains("Scenario::with_liveness        liveness") && text.contains("Not controlled"), "{text}");
     assert!(!text.contains("observe") && !text.contains("election"), "it is no Raft: {text}");

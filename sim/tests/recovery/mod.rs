@@ -2,10 +2,10 @@
 
 mod conditions;
 mod earlier;
+mod errors;
 mod points;
 mod rafts;
 mod services;
-mod suspicions;
 
 use sim::shrink::{Shrinking, Shrunk, shrink_seed};
 use sim::{Campaign, CampaignReport, Failure, Scenario, Subject};

@@ -18,13 +18,13 @@ enum Habit {
     LeadersRotate,
     EachNodeHasItsKeys,
     TakesFiveTimeouts,
-    RefusesWithdrawals,
     WakesAfterTenSeconds,
     // Broken ones. Most break after a second.
     Deadlocks,
     StallsAfterRestart,
     RefusesAll,
     RefusesWrites,
+    RefusesWithdrawals,
     IgnoresWithdrawals,
     IgnoresOneKey,
     BackupStalls,
@@ -131,8 +131,8 @@ fn a_slow_service_is_not_flooded_with_probes() {
 }
 
 #[test]
-fn a_service_may_refuse_one_kind_of_command_for_good() {
-    passes(&scenario(Habit::RefusesWithdrawals));
+fn a_service_that_refuses_one_kind_of_command_is_told_how_to_allow_that() {
+    fails_with(&scenario(Habit::RefusesWithdrawals), &["refuses Withdraw(", "may_fail_requests"]);
 }
 
 #[test]

@@ -21,7 +21,7 @@ use crate::command_line::output::{print, print_json, warn};
 use crate::command_line::progress::Progress;
 use crate::command_line::protocol::{Found, Outcome};
 use crate::command_line::session::Session;
-use crate::report::active_checkers::{ActiveCheckers, Suspicions};
+use crate::report::active_checkers::ActiveCheckers;
 use crate::report::adapter_hints::hints_at;
 use crate::run::{AnyScenario, AnyWorld, check_faults, never_met_by};
 
@@ -202,7 +202,7 @@ fn find_checkers(scenario: &AnyScenario, seeds: Range<u64>, time: Option<Duratio
         progress.show(|| format!("seed {seed:#x}: finding the checkers that apply"));
         *seed == seeds.start || time.is_none_or(|time| started.elapsed() < (time / 10).max(Duration::from_secs(1)))
     });
-    let checkers = ActiveCheckers::of(scenario, sample, Suspicions::default());
+    let checkers = ActiveCheckers::of(scenario, sample);
     progress.clear();
     checkers.map_err(|problem| problem.to_string())
 }

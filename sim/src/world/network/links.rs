@@ -271,6 +271,11 @@ impl Links {
         self.is_plain = false;
     }
 
+    /// Sets the shortest and the longest latency between [calm](Self::calm) nodes.
+    pub(crate) fn set_latency_ns(&mut self, latency_ns: (u64, u64)) {
+        self.network.latency_ns = latency_ns;
+    }
+
     fn update_blocked_links(&mut self) {
         let all = NodeSet::all(self.nodes as u8);
         let (mut deaf, mut clogged) = ([NodeSet::default(); MAX_NODES], [NodeSet::default(); MAX_NODES]);

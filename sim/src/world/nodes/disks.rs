@@ -48,7 +48,7 @@ impl<O: Observer> Simulator<O> {
     #[inline]
     fn draw_write_ns(&mut self, node: NodeId) -> u64 {
         let host = &mut self.hosts[node];
-        let mut write_ns = match self.cluster.plan.disk.write_ns {
+        let mut write_ns = match self.write_ns {
             (0, 0) => 0,
             range => host.delay_choice.stream().within(range),
         };

@@ -1,6 +1,6 @@
 //! The healed phase of any protocol ([`Outside::Recovered`]): all faults end, and all nodes work normally. First the
-//! service must answer new requests (`service.rs`, `suspicions.rs`). Then the subject's condition must become true, and stay true. Last,
-//! busy nodes must come to rest (`rest.rs`). `report.rs` has the texts of the failures.
+//! service must answer new requests (`service.rs`). Then the subject's condition must become true, and stay true, and busy
+//! nodes must come to rest (`rest.rs`). Last, requests must not keep failing (`errors.rs`). `report.rs` has the texts of the failures.
 //!
 //! A Raft has its own phase, in `healed/`. Its conditions are checked here afterwards, on the healed set.
 //!
@@ -11,19 +11,20 @@
 //! | Runs that last the whole bound, although `EVENTUALLY` is true earlier | one in eight | none |
 //! | Kinds of commands from the time of the faults that are tried again (`earlier.rs`) | up to 16 | none |
 //! | Keys whose requests failed then, and that are tried again | up to 4 | none |
-//! | Reruns that decide whether the faults cause a refusal (`run/suspicions.rs`) | 8 with the faults, 48 without | none |
+//! | Requests that must succeed in a row (`errors.rs`) | 16, and up to 256 after failures | none |
+//! | Rounds of them that may fail after the bound | 3 | |
 
 mod earlier;
+mod errors;
 mod report;
 mod rest;
 mod service;
-mod suspicions;
 
 pub(crate) use self::earlier::EarlierRequests;
 pub(crate) use self::report::is_failure_to_recover;
 pub(crate) use self::service::{Responders, ResponseKind};
-pub(crate) use self::suspicions::Suspicion;
 
+use self::errors::Rounds;
 use self::rest::Restless;
 use self::service::Probes;
 use crate::base::{Kind, NodeId, NodeSet};
@@ -63,12 +64,17 @@ pub(crate) struct Recovery {
     /// How often the end of the run was put off.
     delays: u8,
     restless: Restless,
-    suspicions: Vec<Suspicion>,
-    /// True from the end of the run until its suspicions are settled.
-    has_just_ended: bool,
+    /// The nodes that have responded to no probe, although several others have.
+    silent: NodeSet,
+    /// `None` until the probes are over, and if the service may fail requests.
+    rounds: Option<Rounds>,
 }
 
 impl Recovery {
+    fn is_in_rounds(&self) -> bool {
+        self.rounds.as_ref().is_some_and(Rounds::have_begun)
+    }
+
     pub(crate) fn has_succeeded(&self) -> bool {
         self.probes.is_none() && self.problem.is_none()
     }
@@ -132,8 +138,8 @@ impl<O: Observer> Simulator<O> {
             problem,
             lasts_whole_bound,
             delays: 0,
-            suspicions: Vec::new(),
-            has_just_ended: false,
+            silent: NodeSet::default(),
+            rounds: None,
             restless: Restless::new(self.busy_nodes(adapter, nodes)),
         }));
         // What the faults have left under way does not count against the bound. Neither does the time that a clock needs
@@ -161,7 +167,10 @@ impl<O: Observer> Simulator<O> {
     /// Called after each event of the phase. Notes when the condition becomes true, and when it becomes false again.
     #[inline(never)]
     pub(crate) fn check_condition(&mut self, adapter: &dyn AnyAdapter) {
-        let Some(Recovery { nodes, probes: None, .. }) = self.recovery.as_deref() else { return };
+        let Some(Recovery { nodes, probes: None, .. }) = self.recovery.as_deref().filter(|it| !it.is_in_rounds())
+        else {
+            return;
+        };
         let Some(result) = self.evaluate(adapter, *nodes) else { return };
         let (now_ns, subject, round_trip_ns) = (self.cluster.now_ns, self.cluster.subject, self.request_trip_ns());
         let Some(recovery) = &mut self.recovery else { return };
@@ -212,6 +221,9 @@ impl<O: Observer> Simulator<O> {
         if self.recovery.as_ref().is_some_and(|recovery| recovery.probes.is_some()) {
             return self.end_probes(adapter);
         }
+        if self.recovery.as_deref().is_some_and(Recovery::is_in_rounds) {
+            return self.continue_rounds(adapter);
+        }
         // The condition may depend on the time.
         self.check_condition(adapter);
         let now_ns = self.cluster.now_ns;
@@ -223,9 +235,15 @@ impl<O: Observer> Simulator<O> {
         if recovery.problem.is_some() {
             self.ends_ns = recovery.deadline_ns;
         }
-        let goes_on = self.ends_ns > now_ns || self.waits_for_rest(adapter) || self.check_at_end(adapter);
-        self.recovery.iter_mut().for_each(|recovery| recovery.has_just_ended = !goes_on);
-        goes_on
+        self.ends_ns > now_ns
+            || self.waits_for_rest(adapter)
+            || self.check_at_end(adapter)
+            || self.failure.is_none() && self.continue_rounds(adapter)
+    }
+
+    /// The nodes of a run that has passed that have not responded since the faults, although several others have.
+    pub(crate) fn silent_nodes(&self) -> NodeSet {
+        self.recovery.as_ref().filter(|_| self.failure.is_none()).map(|recovery| recovery.silent).unwrap_or_default()
     }
 
     /// Checks `AT_END`. Returns true if that must wait, because a node is in the middle of a step.

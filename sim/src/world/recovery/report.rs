@@ -3,21 +3,22 @@
 
 use std::fmt::Write;
 
-use super::Suspicion;
-use super::service::Probes;
+use super::errors::FailedRound;
+use super::service::{Probes, ResponseKind};
 use crate::base::{Failure, FailureKind, NodeId, NodeSet, Violation};
 use crate::subject::{AnyAdapter, AnyNode, ConditionKind, POLLS_TO_REST};
 use crate::world::{NEVER, Observer, Simulator};
 
 const STALLED: &str = "the service is stalled after the faults";
 const NOT_CONVERGED: &str = "the cluster does not recover from the faults";
+const FAILING: &str = "requests keep failing without any fault";
 const RESTLESS: &str = "after the faults, the tasks of";
 const AT_END: &str = "at the end of the run";
 
 /// True for the failures of this phase. They mean something only in a run that the scenario could have drawn.
 pub(crate) fn is_failure_to_recover(failure: &Failure) -> bool {
     matches!(&failure.checker[..], "liveness" | "invariant")
-        && [STALLED, NOT_CONVERGED, RESTLESS, AT_END].iter().any(|start| failure.detail.starts_with(start))
+        && [STALLED, FAILING, NOT_CONVERGED, RESTLESS, AT_END].iter().any(|start| failure.detail.starts_with(start))
 }
 
 impl<O: Observer> Simulator<O> {
@@ -51,47 +52,41 @@ impl<O: Observer> Simulator<O> {
         self.fail_with_tasks(adapter, detail, silent);
     }
 
-    /// The faults cause `suspicion`: none of so many `calm_runs` has it.
-    pub(crate) fn fail_with_suspicion(&mut self, suspicion: &Suspicion, calm_runs: u64) {
-        let bound = self.bound_in_words();
-        let compared =
-            format!("That is common with these faults, and happens in none of {calm_runs} runs without faults");
-        let detail = match suspicion {
-            Suspicion::Refused(goal) => format!(
-                "{STALLED}: the nodes refuse one kind of command for good\n\
-                 No node has carried out a request like {} for {bound}. {compared}. If the service is right to reject these \
-                 requests, let it answer them with an error instead of refusing them.",
-                goal.example
-            ),
-            Suspicion::Skips(node, example) => format!(
-                "{STALLED}: {node} leaves some new requests without a response\n\
-                 It still does after {bound}, for example {example}. {compared}. A node that cannot serve a request may \
-                 refuse it, or redirect the client."
-            ),
-            Suspicion::Silent(_) => return,
+    /// These `rounds` have failed after the bound.
+    pub(super) fn fail_with_errors(&mut self, rounds: &[FailedRound]) {
+        let [first, .., last] = rounds else { return };
+        let span = last.number - first.number + 1;
+        let is_refused = |round: &FailedRound| round.response == Some(ResponseKind::NoEffect);
+        let mut detail = match last.response {
+            _ if self.cluster.subject.client_hosts > 0 => FAILING.to_owned(),
+            None | Some(ResponseKind::GivenUp) => {
+                format!("{STALLED}: {} leaves some new requests without a response", last.request.node)
+            }
+            _ if span as usize == rounds.len() && rounds.iter().all(is_refused) => {
+                format!("{STALLED}: the nodes refuse one kind of command for good")
+            }
+            _ => FAILING.to_owned(),
         };
-        self.fail(FailureKind::Liveness, &Violation::new("liveness", detail));
-    }
-
-    /// Says for a `suspicion` of a run that has passed what was not checked, and how to have it checked.
-    pub(crate) fn describe_suspicion(&self, suspicion: &Suspicion) -> String {
-        let access = (self.cluster.subject.name_in_hints)("Subject::access").unwrap_or_else(|| "access".to_owned());
-        let end_all = "With `ENDS_REQUESTS`, a run fails if a node neither answers a request nor gives it up";
-        let may_be_meant = "The faults are no clear cause, so it was not checked whether that is right";
-        match suspicion {
-            Suspicion::Refused(goal) => format!(
-                "after the faults, all requests like {} were refused. {may_be_meant}. If they must succeed, let `{access}` \
-                 describe them as plain reads or writes, or state in `EVENTUALLY` that the nodes accept them",
-                goal.example
-            ),
-            Suspicion::Skips(node, example) => format!(
-                "after the faults, some requests to {node} got no response, such as {example}. {may_be_meant}. {end_all}"
-            ),
-            Suspicion::Silent(nodes) => format!(
-                "after the faults, {nodes:?} never responded to a request, though other nodes did. It was not checked \
-                 whether that is right. {end_all}"
-            ),
+        let (bound, failed) = (self.bound_in_words(), rounds.len());
+        let _ = write!(
+            detail,
+            "\nAfter more than {bound} without faults, requests have failed in {failed} of the last {span} rounds:"
+        );
+        for FailedRound { request, response, error, .. } in rounds {
+            let (node, command) = (request.node, &request.kind.example);
+            let _ = match (error, response) {
+                (Some(error), _) => write!(detail, "\n- on {node}: {error}"),
+                (None, None) => write!(detail, "\n- {node} does not respond to {command}"),
+                (None, Some(ResponseKind::GivenUp)) => write!(detail, "\n- {node} gives up {command}"),
+                (None, Some(ResponseKind::Unclear)) => {
+                    write!(detail, "\n- {node} answers {command} without an outcome")
+                }
+                (None, Some(_)) => write!(detail, "\n- {node} refuses {command}"),
+            };
         }
+        detail += "\nIf a healthy service may refuse or drop requests, say so: \
+                   `const OPTIONS: sim::Options = sim::Options::new().may_fail_requests();`";
+        self.fail(FailureKind::Liveness, &Violation::new("liveness", detail));
     }
 
     /// The condition is false after the deadline. `was_true` tells whether it has just become false.

@@ -4,10 +4,9 @@
 //!    out a command of that kind. A goal is sent to one node after the other. More goals come from the requests during
 //!    the faults: see `earlier.rs`.
 //! 2. Then all nodes get a probe at once, in a roll call. It finds a node that is stalled while the others do the work.
-//! 3. If some probes were refused or skipped, more follow: see `suspicions.rs`.
 
 use super::Recovery;
-use super::suspicions::Watch;
+use super::errors::Rounds;
 use crate::base::{NodeId, NodeSet, PerNode};
 use crate::linearizability::Verb;
 use crate::plan::{Clients, Heal};
@@ -79,7 +78,7 @@ pub(crate) struct Goal {
     /// from an empty account, for example.
     may_be_refused: bool,
     /// How often a command is drawn to find one of this kind.
-    most_draws: u32,
+    pub(super) most_draws: u32,
     /// One such command, for the report.
     pub(super) example: String,
 }
@@ -110,6 +109,16 @@ impl Goal {
         self.name == name && self.is_read == command.access.map(|access| access.is_read())
     }
 
+    /// The same, with another number of draws if that is given.
+    pub(super) fn with_draws(self, most_draws: Option<u32>) -> Self {
+        Self { most_draws: most_draws.unwrap_or(self.most_draws), ..self }
+    }
+
+    /// Only a plain read or write is known to have an outcome when it succeeds.
+    pub(super) fn is_carried_out_by(&self, response: ResponseKind) -> bool {
+        response == ResponseKind::Done || response == ResponseKind::Unclear && self.may_be_refused
+    }
+
     fn is_met_by(&self, other: &Self) -> bool {
         (&self.name, self.is_read) == (&other.name, other.is_read) && (self.key.is_none() || self.key == other.key)
     }
@@ -128,31 +137,25 @@ pub(super) struct OpenProbe {
 #[derive(Clone, Debug)]
 pub(super) struct Probes {
     /// The number of the client of the first node.
-    first_client: u16,
+    pub(super) first_client: u16,
     /// The goals that are not met yet. The first one is being sent.
     pub(super) goals: Vec<Goal>,
     goals_to_draw: u8,
     /// The goals from the time of the faults that no probe has met yet. They follow the drawn ones.
     recalled: Vec<Goal>,
-    pub(super) open: Vec<OpenProbe>,
-    /// The probes that nodes have given up. Their clients get no response either.
-    pub(super) given_up: Vec<OpenProbe>,
+    open: Vec<OpenProbe>,
     /// The kinds of commands that were carried out, of those that may be refused.
     carried_out: Vec<Goal>,
-    /// The kinds of commands that were only refused. They become goals again after the roll call.
+    /// The kinds of commands that were only refused. The [rounds](Rounds) begin with them.
     pub(super) refused: Vec<Goal>,
-    /// For each node, the highest number of a probe to which it has responded.
-    pub(super) latest_response: PerNode<Option<u32>>,
     /// The longest time that a probe has waited for its response.
     pub(super) longest_response_ns: u64,
-    /// `None` until the roll call is over.
-    pub(super) watch: Option<Watch>,
     /// True once some probe was carried out.
     has_served: bool,
     /// The node whose turn it is, and the number of turns since the last progress.
-    turn: (NodeId, u64),
+    pub(super) turn: (NodeId, u64),
     /// How long a client waits for the response to its next probe, and until when it waits for the last one.
-    pub(super) patience: PerNode<(u64, u64)>,
+    patience: PerNode<(u64, u64)>,
     pub(super) timeout_ns: u64,
     /// The nodes that have responded to a probe.
     pub(super) responded: NodeSet,
@@ -206,12 +209,9 @@ impl<O: Observer> Simulator<O> {
             goals_to_draw: GOALS,
             recalled: self.earlier_requests.take().map(|earlier| earlier.into_goals()).unwrap_or_default(),
             open: Vec::new(),
-            given_up: Vec::new(),
             carried_out: Vec::new(),
             refused: Vec::new(),
-            latest_response: PerNode::default(),
             longest_response_ns: 0,
-            watch: None,
             has_served: false,
             turn: (self.cluster.subject.first_asked(self.cluster.plan.nodes), 0),
             patience: PerNode::from_fn(|_| (patience_ns, 0)),
@@ -227,10 +227,10 @@ impl<O: Observer> Simulator<O> {
         let Some(recovery) = &mut self.recovery else { return };
         let (nodes, bound_ns) = (recovery.probed, recovery.bound_ns);
         let Some(mut probes) = recovery.probes.take_if(|probes| probes.first_client == client) else { return };
-        if probes.watch.is_none() && !probes.is_served() {
+        if !probes.is_served() {
             self.take_turn(adapter, &mut probes, nodes);
-        } else if probes.watch.is_some() || self.continue_roll_call(adapter, &mut probes, nodes) {
-            return self.watch_service(adapter, probes);
+        } else if self.continue_roll_call(adapter, &mut probes, nodes) {
+            return self.finish_probes(probes);
         }
         // The pause doubles with each round without progress.
         let rounds = probes.turn.1 / nodes.len().max(1) as u64;
@@ -241,14 +241,15 @@ impl<O: Observer> Simulator<O> {
         self.recovery.iter_mut().for_each(|recovery| recovery.probes = Some(probes.clone()));
     }
 
-    /// See [`continue_watch`](Self::continue_watch). Drops the probes once they are over.
-    fn watch_service(&mut self, adapter: &mut dyn AnyAdapter, mut probes: Probes) {
-        let Some(pause_ns) = self.continue_watch(adapter, &mut probes) else { return self.restart_bound(0) };
-        self.restart_bound(pause_ns);
-        self.queue.push(self.cluster.now_ns + pause_ns, Event::ClientWakes { client: probes.first_client });
-        if let Some(recovery) = &mut self.recovery {
-            recovery.probes = Some(probes);
+    /// The service has done what the probes demand. Real servers get no rounds, because their runs are slow.
+    fn finish_probes(&mut self, probes: Probes) {
+        self.restart_bound(0);
+        let Some(recovery) = &mut self.recovery else { return };
+        if probes.responded.len() > 1 {
+            recovery.silent = recovery.probed.difference(probes.responded);
         }
+        let subject = self.cluster.subject;
+        recovery.rounds = (!subject.options.may_fail_requests && !subject.is_machine).then(|| Rounds::after(probes));
     }
 
     /// Sends a probe to the node whose turn it is, unless its client still waits for a response.
@@ -299,20 +300,14 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// Sends `node` a command of the first goal, or any command if `is_random`.
-    pub(super) fn send_probe_to(
-        &mut self,
-        adapter: &mut dyn AnyAdapter,
-        probes: &mut Probes,
-        node: NodeId,
-        is_random: bool,
-    ) {
+    fn send_probe_to(&mut self, adapter: &mut dyn AnyAdapter, probes: &mut Probes, node: NodeId, is_random: bool) {
         let client = probes.first_client + u16::from(node.0);
         let id = self.clients[usize::from(client)].begin();
         let wanted = if is_random { None } else { self.draw_for_goal(adapter, probes, id) };
         let is_new_goal = wanted.is_none() && probes.goals_to_draw > 0;
-        let most_draws = wanted.as_ref().and(probes.goals.first()).map_or(MOST_DRAWS, |goal| goal.most_draws);
+        let most_draws = wanted.as_ref().and(probes.goals.first()).map(|goal| goal.most_draws);
         let command = wanted.unwrap_or_else(|| self.draw_command(adapter, id));
-        let kind = Goal { most_draws, ..Goal::of(adapter, &command) };
+        let kind = Goal::of(adapter, &command).with_draws(most_draws);
         if is_new_goal {
             probes.goals_to_draw -= 1;
             probes.goals.push(kind.clone());
@@ -323,9 +318,13 @@ impl<O: Observer> Simulator<O> {
             *patience_ns = patience_ns.saturating_mul(2);
         }
         *waits_until_ns = self.cluster.now_ns.saturating_add(*patience_ns);
+        self.post_probe(adapter, node, id, command);
+    }
 
+    /// Puts a request of a probing client on its way to `node`.
+    pub(super) fn post_probe(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, id: RequestId, command: Command) {
         let (request, network) = (self.make_request(adapter, id, command, false), self.client_network());
-        let delay_ns = self.clients[usize::from(client)].delay_ns(&network).unwrap_or_default();
+        let delay_ns = self.clients[usize::from(id.client)].delay_ns(&network).unwrap_or_default();
         self.trace_request(adapter, node, &request, false);
         let arrives = Event::Request { to: node, attempt: 0, request: Box::new(request) };
         self.queue.push(self.cluster.now_ns + delay_ns, arrives);
@@ -339,17 +338,12 @@ impl<O: Observer> Simulator<O> {
                 probes.goals.append(&mut probes.recalled);
             }
             let goal = probes.goals.first_mut()?;
-            for _ in 0..goal.most_draws {
-                let command = self.draw_command(adapter, id);
-                let has_key = goal.key.is_none() || goal.key == command.access.map(|access| access.key);
-                if has_key && goal.has_kind_of(&Goal::name_of(adapter, &command), &command) {
-                    if goal.most_draws == DRAWS_FOR_RECALLED {
-                        goal.most_draws = DRAWS_FOR_FOUND;
-                        goal.example = adapter.describe_command(&command);
-                    }
-                    return Some(command);
+            if let Some(command) = self.draw_like(adapter, goal, id) {
+                if goal.most_draws == DRAWS_FOR_RECALLED {
+                    goal.most_draws = DRAWS_FOR_FOUND;
+                    goal.example = adapter.describe_command(&command);
                 }
-                adapter.drop_command(command);
+                return Some(command);
             }
             if goal.key.take().is_none() {
                 probes.goals.remove(0);
@@ -359,6 +353,19 @@ impl<O: Observer> Simulator<O> {
                 unfound.for_each(|goal| goal.key = None);
             }
         }
+    }
+
+    /// Draws commands until one has the kind and the key of `goal`. `None` if none comes up.
+    pub(super) fn draw_like(&mut self, adapter: &mut dyn AnyAdapter, goal: &Goal, id: RequestId) -> Option<Command> {
+        for _ in 0..goal.most_draws {
+            let command = self.draw_command(adapter, id);
+            let has_key = goal.key.is_none() || goal.key == command.access.map(|access| access.key);
+            if has_key && goal.has_kind_of(&Goal::name_of(adapter, &command), &command) {
+                return Some(command);
+            }
+            adapter.drop_command(command);
+        }
+        None
     }
 
     /// Called when `node` responds to a request, at any time of the run.
@@ -377,6 +384,11 @@ impl<O: Observer> Simulator<O> {
 
     #[cold]
     fn note_response_to_probe(&mut self, node: NodeId, id: RequestId, response: ResponseKind) {
+        let (now_ns, needs_all) = (self.cluster.now_ns, self.cluster.subject.client_hosts > 0);
+        let rounds = self.recovery.as_mut().and_then(|recovery| recovery.rounds.as_mut());
+        if rounds.is_some_and(|rounds| rounds.note_response(id, response, now_ns, needs_all)) {
+            self.ends_ns = now_ns + 1;
+        }
         let Some(Recovery { probes: Some(probes), .. }) = self.recovery.as_deref_mut() else { return };
         let Some(place) = probes.open.iter().position(|open| open.id == id) else {
             // The service is working off the requests that the faults have left, and probes may be waiting behind them.
@@ -389,20 +401,15 @@ impl<O: Observer> Simulator<O> {
         let probe = probes.open.remove(place);
         let kind = probe.kind.clone();
         probes.longest_response_ns = probes.longest_response_ns.max(self.cluster.now_ns - probe.sent_ns);
-        match response {
-            ResponseKind::GivenUp => probes.given_up.push(probe),
-            _ => probes.latest_response[node] = probes.latest_response[node].max(Some(id.number)),
-        }
         probes.responded = probes.responded.with(node);
         probes.present = probes.present.map(|present| present.with(node));
         if id.number + 1 == self.clients[usize::from(id.client)].requests() {
             probes.patience[node].1 = 0;
         }
         let before = (probes.goals.len(), probes.recalled.len(), probes.has_served);
-        // Only a plain read or write is known to have an outcome when it succeeds.
-        let is_done = response == ResponseKind::Done || response == ResponseKind::Unclear && kind.may_be_refused;
+        let is_done = kind.is_carried_out_by(response);
         probes.has_served |= is_done;
-        let is_refused = response == ResponseKind::NoEffect && probes.watch.is_none();
+        let is_refused = response == ResponseKind::NoEffect;
         if kind.may_be_refused && (is_done || is_refused) {
             probes.note_kind(&kind, is_done);
         }
@@ -423,7 +430,7 @@ impl<O: Observer> Simulator<O> {
         let Some(recovery) = &mut self.recovery else { return false };
         let (nodes, bound_ns) = (recovery.probed, recovery.bound_ns);
         let Some(mut probes) = recovery.probes.take() else { return false };
-        let (now_ns, mut goes_on) = (self.cluster.now_ns, !probes.has_had_last_chance);
+        let (now_ns, goes_on) = (self.cluster.now_ns, !probes.has_had_last_chance);
         if goes_on {
             self.trace.events += 1;
             self.trace.fold(now_ns);
@@ -437,10 +444,9 @@ impl<O: Observer> Simulator<O> {
         } else if !probes.is_served() {
             self.fail_to_serve(adapter, &probes);
         } else if self.continue_roll_call(adapter, &mut probes, nodes) {
-            // The watch goes on when the first probing client wakes next.
-            probes.begin_watch(now_ns);
-            self.restart_bound(1);
-            goes_on = true;
+            self.finish_probes(probes);
+            self.ends_ns = now_ns + 1;
+            return true;
         } else {
             self.fail_to_respond(adapter, self.missing_responses(&probes, nodes));
         }

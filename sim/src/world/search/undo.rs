@@ -106,6 +106,7 @@ impl<O: SearchedObserver> Simulator<O> {
             features: _,
             deliveries: _,
             torn_writes_found: _,
+            write_ns: _,
         } = other;
         (self.cluster.now_ns, self.cluster.running, self.responders) = (*now_ns, *running, *responders);
         self.alarms.clone_from(alarms);

@@ -1,31 +1,29 @@
-//! Services without `access` that serve some requests, and refuse or ignore others. Only runs without faults tell whether
-//! that is their habit.
+//! Services without `access` that serve some requests, and refuse or ignore others.
 
 use std::process::Command;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use sim::program::{Node, Process, Program, Request};
-use sim::{Choice, FaultClass, Nemesis, NodeId, Scenario};
+use sim::{Choice, FaultClass, Nemesis, NodeId, Options, Scenario};
 
-use super::{TIMEOUTS_NS, campaign, fails_with, passes, shrunk};
+use super::{TIMEOUTS_NS, fails_with, passes, shrunk};
 
 #[derive(Clone, Copy, PartialEq, Debug, Serialize, Deserialize)]
 enum Habit {
-    // Correct shops.
     Sells,
-    SellsOut,
-    ClosesOnRareOrder,
+    HasSilentNode,
+    // These recover.
     RefusesForTenSecondsAfterLoss,
     IgnoresHalfForTenSecondsAfterLoss,
+    // These need no fault.
+    SellsOut,
     AlwaysIgnoresHalf,
-    HasSilentNode,
-    RarelyOpensWithoutStock,
+    RefusesOneInTwenty,
     // These break for good when a call to the backup fails.
     RefusesSalesAfterLoss,
     IgnoresHalfAfterLoss,
     GivesUpOneItemAfterLoss,
-    RefusesSalesAfterLossAndMayStop,
 }
 
 /// The last number makes each order unique.
@@ -35,9 +33,9 @@ enum Order {
     Buy(u64, u64),
 }
 
-struct Shop;
+struct Shop<const MAY_FAIL: bool = false>;
 
-impl Program for Shop {
+impl<const MAY_FAIL: bool> Program for Shop<MAY_FAIL> {
     type Settings = Habit;
     type Message = ();
     type Command = Order;
@@ -46,6 +44,7 @@ impl Program for Shop {
     type View = ();
 
     const NAME: &'static str = "shop";
+    const OPTIONS: Options = if MAY_FAIL { Options::new().may_fail_requests() } else { Options::new() };
 
     async fn run(node: Node<Self>) -> Result<(), String> {
         let (habit, backup) = (*node.settings(), node.clone());
@@ -54,14 +53,11 @@ impl Program for Shop {
                 backup.recv().await.reply.send(());
             }
         });
-        let (mut requests, mut sold, mut is_closed, mut lost_at) = (0, 0, false, None);
+        let (mut requests, mut sold, mut lost_at) = (0, 0, None);
         loop {
             let Request { command, client } = node.recv_request().await;
             requests += 1;
             let is_recent = lost_at.is_some_and(|at| node.now() < at + Duration::from_secs(10));
-            if requests == 1 && habit == Habit::RarelyOpensWithoutStock {
-                is_closed = node.random(0..40) == 0;
-            }
             match (habit, command) {
                 (Habit::HasSilentNode, _) if node.id() == NodeId(1) => std::mem::forget(client),
                 _ if node.id() != NodeId(0) => client.redirect(Some(NodeId(0))),
@@ -70,26 +66,19 @@ impl Program for Shop {
                     std::mem::forget(client);
                 }
                 (Habit::IgnoresHalfAfterLoss, _) if lost_at.is_some() && requests % 2 == 0 => std::mem::forget(client),
+                (Habit::RefusesOneInTwenty, _) if requests % 20 == 0 => client.refuse(),
                 (_, Order::Look(_)) => client.answer(()),
                 (Habit::SellsOut, _) if sold >= 10 => client.refuse(),
-                (Habit::RarelyOpensWithoutStock, _) if is_closed => client.refuse(),
-                (Habit::RarelyOpensWithoutStock, _) => client.answer(()),
-                (Habit::ClosesOnRareOrder, _) if is_closed => client.refuse(),
                 (Habit::RefusesForTenSecondsAfterLoss, _) if is_recent => client.refuse(),
-                (Habit::RefusesSalesAfterLoss | Habit::RefusesSalesAfterLossAndMayStop, _) if lost_at.is_some() => {
-                    client.refuse();
-                }
-                (Habit::RefusesSalesAfterLossAndMayStop, Order::Buy(item, _)) if sold == 0 && item < 60 => {
-                    return Err("the till is broken".to_owned());
-                }
+                (Habit::RefusesSalesAfterLoss, _) if lost_at.is_some() => client.refuse(),
                 (Habit::GivesUpOneItemAfterLoss, Order::Buy(item, _)) if lost_at.is_some() && item % 4 == 3 => {
                     drop(client);
                 }
-                (_, Order::Buy(item, _)) => {
+                (_, Order::Buy(..)) => {
                     if node.call(NodeId(1), (), Duration::from_millis(200)).await.is_err() {
                         lost_at = Some(node.now());
                     }
-                    (sold, is_closed) = (sold + 1, item == 0);
+                    sold += 1;
                     client.answer(());
                 }
             }
@@ -107,29 +96,32 @@ impl Program for Shop {
     }
 }
 
-fn scenario(habit: Habit) -> Scenario<Process<Shop>> {
+fn of_shop<const MAY_FAIL: bool>(habit: Habit) -> Scenario<Process<Shop<MAY_FAIL>>> {
     let nemesis = Nemesis { nodes: vec![(3, 1)], ..Nemesis::plain(&[FaultClass::Loss, FaultClass::Partition]) };
     Scenario::standard("shop", nemesis, habit, TIMEOUTS_NS)
 }
 
-#[test]
-fn a_kind_of_command_that_is_refused_for_good_only_after_faults_fails() {
-    fails_with(&scenario(Habit::RefusesSalesAfterLoss), &["refuse one kind", "like Buy(", "without faults"]);
+fn scenario(habit: Habit) -> Scenario<Process<Shop>> {
+    of_shop(habit)
 }
 
 #[test]
-fn a_run_without_faults_that_fails_does_not_hide_a_refusal() {
-    let scenario = scenario(Habit::RefusesSalesAfterLossAndMayStop);
-    let mut failures = (0..40).filter_map(|seed| sim::run_seed(&scenario, seed).expect("a plan").failure);
-    let failure = failures.find(|failure| failure.detail.contains("refuse one kind")).expect("a refusal");
-    assert!(!failure.detail.contains("none of 48"), "{}", failure.detail);
-}
-
-#[test]
-fn requests_that_keep_hanging_only_after_faults_fail() {
-    for habit in [Habit::IgnoresHalfAfterLoss, Habit::GivesUpOneItemAfterLoss] {
-        fails_with(&scenario(habit), &["n1 leaves some new requests without a response", "without faults"]);
+fn a_kind_of_command_that_is_refused_for_good_fails() {
+    for habit in [Habit::RefusesSalesAfterLoss, Habit::SellsOut] {
+        fails_with(&scenario(habit), &["refuse one kind", "n1 refuses Buy(", "may_fail_requests"]);
     }
+}
+
+#[test]
+fn requests_that_keep_hanging_fail() {
+    for habit in [Habit::AlwaysIgnoresHalf, Habit::IgnoresHalfAfterLoss, Habit::GivesUpOneItemAfterLoss] {
+        fails_with(&scenario(habit), &["n1 leaves some new requests without a response"]);
+    }
+}
+
+#[test]
+fn rare_refusals_fail() {
+    fails_with(&scenario(Habit::RefusesOneInTwenty), &["requests keep failing", "4 of the last 61 rounds"]);
 }
 
 #[test]
@@ -145,9 +137,10 @@ fn the_shrunk_tape_of_a_refusal_keeps_a_fault_and_passes_with_the_fix() {
 }
 
 #[test]
-fn a_service_may_refuse_for_good_what_it_carried_out_before() {
-    passes(&scenario(Habit::SellsOut));
-    assert_eq!(campaign(&scenario(Habit::ClosesOnRareOrder), 200).failures, []);
+fn a_service_that_says_so_may_fail_requests() {
+    for habit in [Habit::SellsOut, Habit::AlwaysIgnoresHalf, Habit::RefusesOneInTwenty] {
+        passes(&of_shop::<true>(habit));
+    }
 }
 
 #[test]
@@ -157,10 +150,8 @@ fn a_service_may_refuse_or_ignore_requests_for_a_while() {
 }
 
 #[test]
-fn habits_that_need_no_fault_pass() {
-    for habit in [Habit::SellsOut, Habit::AlwaysIgnoresHalf, Habit::HasSilentNode] {
-        sim::check(&scenario(habit), 5);
-    }
+fn a_node_may_stay_silent() {
+    sim::check(&scenario(Habit::HasSilentNode), 5);
 }
 
 #[test]
@@ -168,29 +159,16 @@ fn a_service_that_serves_everything_passes() {
     sim::check(&scenario(Habit::Sells), 20);
 }
 
+/// The two tests above run in a process of their own, which captures their output as `cargo test` does.
 #[test]
-fn a_rare_habit_passes() {
-    sim::check(&scenario(Habit::RarelyOpensWithoutStock), 20);
-}
-
-#[test]
-fn a_rare_habit_passes_many_seeds() {
-    sim::check(&scenario(Habit::RarelyOpensWithoutStock), 120);
-}
-
-/// The four tests above run in a process of their own, to see what they print.
-#[test]
-fn a_passing_test_says_what_it_could_not_check() {
-    let printed = |test: &str| {
+fn a_passing_test_shows_its_warnings() {
+    let shown = |test: &str| {
         let mut tests = Command::new(std::env::current_exe().expect("this program"));
-        let output = tests.args(["--exact", "--nocapture", &format!("recovery::suspicions::{test}")]).output();
-        String::from_utf8(output.expect("it starts").stdout).expect("text").replace('\n', " ")
+        let output =
+            tests.args(["--exact", &format!("recovery::errors::{test}")]).env_remove("RUST_TEST_NOCAPTURE").output();
+        String::from_utf8(output.expect("it starts").stderr).expect("text").replace('\n', " ")
     };
-    let text = printed("habits_that_need_no_fault_pass");
-    for words in ["like Buy(", "`Program::access`", "some requests to n1", "{n2} never responded", "`ENDS_REQUESTS`"] {
-        assert!(text.contains(words), "{words} is not in {text}");
-    }
-    assert!(!printed("a_service_that_serves_everything_passes").contains("not checked"));
-    assert!(!printed("a_rare_habit_passes").contains("like Buy("), "the habit must not show in the first seeds");
-    assert!(printed("a_rare_habit_passes_many_seeds").contains("like Buy("));
+    let text = shown("a_node_may_stay_silent");
+    assert!(text.contains("{n2} never responded") && text.contains("`ENDS_REQUESTS`"), "{text}");
+    assert_eq!(shown("a_service_that_serves_everything_passes"), "");
 }
