@@ -1,10 +1,10 @@
-//! Fault points, held tasks and `sometimes` assertions. Code deep inside a node needs them, where it has no handle of the
+//! Fault points, faults inside processes and `sometimes` assertions. Code deep inside a node needs them, where it has no handle of the
 //! simulator. So the simulator lends their state to the thread that executes the run.
 
 use std::cell::RefCell;
 
-use super::task_holds::{TaskHold, TaskHolds};
-use super::{Fingerprint, NodeSet};
+use super::process_faults::ProcessFaults;
+use super::{Fingerprint, MAX_NODES, NodeId};
 
 /// The fault points are divided into this many groups, by the hash of their names.
 const GROUPS: usize = 64;
@@ -16,8 +16,9 @@ pub(crate) struct Points {
     features: Option<&'static [&'static str]>,
     /// For each group, one bit for each of its next calls, the lowest first: 1 if the call returns true. May be empty.
     next_calls: Vec<u64>,
-    task_holds: TaskHolds,
-    /// The fault points that have returned true and the tasks that were held in the current event, in the words of a timeline.
+    /// By node. May be empty.
+    of_nodes: Vec<ProcessFaults>,
+    /// The fault points that have returned true in the current event, and other [remarks](Self::remark), in the words of a timeline.
     /// `None` unless the run is recorded.
     fired: Option<Vec<String>>,
     /// True once a node has reached a fault point.
@@ -118,31 +119,39 @@ impl Points {
         });
     }
 
-    /// For the lent points: carries out [`Fault::HoldTasks`](crate::faults::Fault::HoldTasks).
-    pub(crate) fn hold_tasks(nodes: NodeSet, hold: TaskHold) {
-        LENT.with_borrow_mut(|points| points.task_holds.set(nodes, hold));
+    /// For the lent points: the faults inside the process of `node`.
+    #[inline]
+    pub(crate) fn of_node(node: NodeId) -> ProcessFaults {
+        LENT.with_borrow(|points| points.of_nodes.get(node.index()).copied().unwrap_or_default())
     }
 
-    /// For the lent points: the next hold of a task of `node`.
-    #[cfg(all(feature = "tokio", tokio_unstable))]
-    pub(crate) fn next_hold(node: super::NodeId) -> Option<TaskHold> {
-        LENT.with_borrow(|points| points.task_holds.next(node))
-    }
-
-    /// For the lent points: that hold has begun. `says` describes it.
-    #[cfg(all(feature = "tokio", tokio_unstable))]
-    pub(crate) fn count_hold(node: super::NodeId, says: &dyn Fn() -> String) {
+    /// For the lent points: changes those faults.
+    pub(crate) fn change(node: NodeId, change: impl FnOnce(&mut ProcessFaults)) {
         LENT.with_borrow_mut(|points| {
-            points.task_holds.count(node);
-            points.fired.iter_mut().for_each(|fired| fired.push(says()));
+            points.of_nodes.resize(MAX_NODES, ProcessFaults::default());
+            change(&mut points.of_nodes[node.index()]);
         });
     }
 
-    /// For the lent points: no call returns true from now on, and no further task is held.
+    /// For the lent points: returns true once after `node` was sent a signal.
+    pub(crate) fn take_signal(node: NodeId) -> bool {
+        let has_signal = Self::of_node(node).has_signal;
+        if has_signal {
+            Self::change(node, |faults| faults.has_signal = false);
+        }
+        has_signal
+    }
+
+    /// For the lent points: adds words to the current event of a timeline.
+    pub(crate) fn remark(says: &dyn Fn() -> String) {
+        LENT.with_borrow_mut(|points| points.fired.iter_mut().for_each(|fired| fired.push(says())));
+    }
+
+    /// For the lent points: no call returns true from now on, and no fault strikes inside a process.
     pub(crate) fn disable_all() {
         LENT.with_borrow_mut(|points| {
             points.next_calls.clear();
-            points.task_holds.clear();
+            points.of_nodes.clear();
         });
     }
 

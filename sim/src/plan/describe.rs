@@ -65,6 +65,16 @@ impl Fault {
             Self::HoldTasks { nodes, each_ns, times, .. } => {
                 format!("tasks of {nodes:?} held for {}, up to {times} on each", ms(each_ns))
             }
+            Self::DelayFiles { nodes, operations: 0, .. } => {
+                format!("blocking syncs of {nodes:?} stop only their threads")
+            }
+            Self::DelayFiles { nodes, each_ns, .. } => {
+                format!("some file operations of {nodes:?} take {}", ms(each_ns))
+            }
+            Self::FillDisk { nodes, room_bytes, for_ns } => {
+                format!("disks of {nodes:?} full for {}, with room for {room_bytes} bytes", ms(for_ns))
+            }
+            Self::Terminate { nodes, down_ns } => format!("SIGTERM for {nodes:?}, restart after {}", ms(down_ns)),
             Self::MeasureGrowth {} => "memory and disks must level off".to_owned(),
             Self::Redraw { .. } => "other random numbers from here on".to_owned(),
             Self::StepClock { nodes, by_ns } => {

@@ -6,7 +6,7 @@ use std::convert::Infallible;
 use std::fmt;
 use std::future::poll_fn;
 use std::ops::Range;
-use std::panic::Location;
+use std::panic::{self, AssertUnwindSafe, Location};
 use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -16,13 +16,14 @@ use std::time::Duration;
 use rand::TryRng;
 
 use super::busy::{self, Budget, Busy, Turn};
+use super::exit::Exit;
 use super::io::Io;
 use super::local::Local;
 use super::origin::{self, Origin};
 use super::promise::Promise;
 use super::tokio;
 use crate::base::clock::HORIZON_NS;
-use crate::base::{Choice, NodeId};
+use crate::base::{Choice, NodeId, Points};
 use crate::subject::Options;
 
 /// The order of ready tasks changes once in this period, about 134 ms. The period is long, so that a step keeps its order when
@@ -74,6 +75,7 @@ struct State {
     tokio: RefCell<Option<tokio::Runtime>>,
     /// The sockets and files of a program that uses some.
     io: OnceCell<Io>,
+    exit: Exit,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -161,6 +163,7 @@ impl Executor {
             stopped: Cell::new(None),
             tokio: RefCell::new(tokio),
             io: OnceCell::new(),
+            exit: Exit::default(),
         }))
     }
 
@@ -188,6 +191,11 @@ impl Executor {
 
     pub(super) fn start_io(&self, setup: super::IoSetup<'_>) {
         self.0.io.get_or_init(|| Io::new(setup));
+    }
+
+    #[inline]
+    pub(super) fn exit(&self) -> &Exit {
+        &self.0.exit
     }
 
     pub(super) fn node(&self) -> NodeId {
@@ -348,7 +356,7 @@ impl Executor {
 
     #[track_caller]
     fn start(&self, task: Body) {
-        if self.check_use("spawns a task") {
+        if self.check_use("spawns a task") && !self.0.exit.has_happened.get() {
             self.add(Some(Location::caller()), task);
         }
     }
@@ -416,8 +424,31 @@ impl Executor {
 
     /// Fires the timers that are due, and polls tasks until none is ready, or until the node is [busy].
     pub(super) fn run(&self) {
-        if !self.is_ahead() {
-            self.run_within(self.0.busy.budget(self.now_ns()));
+        let exit = &self.0.exit;
+        if self.is_ahead() || exit.has_happened.get() {
+            return;
+        }
+        let result = panic::catch_unwind(AssertUnwindSafe(|| self.run_within(self.0.busy.budget(self.now_ns()))));
+        if result.is_err() || exit.is_allowed() {
+            self.exit_if_due(result);
+        }
+    }
+
+    /// Called after the tasks have run, with their panic if there was one.
+    #[cold]
+    fn exit_if_due(&self, result: std::thread::Result<()>) {
+        let (exit, node) = (&self.0.exit, self.0.node);
+        match (result, exit.may_panic.take()) {
+            (Err(payload), false) => panic::resume_unwind(payload),
+            (Err(_), true) => {
+                Points::remark(&|| format!("{node} panics after a disk error"));
+                exit.has_happened.set(true);
+            }
+            (Ok(()), _) if exit.is_due.get() || self.tasks() == 0 => {
+                exit.has_happened.set(true);
+                self.drop_tasks(Phase::Runs);
+            }
+            (Ok(()), _) => {}
         }
     }
 
@@ -560,7 +591,11 @@ impl Executor {
 
     /// Drops all tasks, as a crash does. What they ask for while they are dropped has no effect.
     pub(super) fn stop(&self) {
-        let _entered = self.enter(Phase::Stops);
+        self.drop_tasks(Phase::Stops);
+    }
+
+    fn drop_tasks(&self, phase: Phase) {
+        let _entered = self.enter(phase);
         let drop_tasks = || {
             // One after the other: a second panic within one drop would abort the process.
             for mut slot in self.0.slots.take() {

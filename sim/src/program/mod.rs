@@ -267,6 +267,7 @@ mod busy;
 mod calls;
 mod clients;
 mod executor;
+mod exit;
 mod inbox;
 #[cfg(feature = "io")]
 pub(crate) mod io;
@@ -280,6 +281,9 @@ mod node;
 mod origin;
 mod process;
 mod promise;
+#[cfg(all(feature = "io", feature = "tokio"))]
+#[doc(hidden)]
+pub mod signal;
 mod state;
 #[cfg(all(feature = "tokio", tokio_unstable))]
 mod tokio;
@@ -344,6 +348,9 @@ pub trait Program: Sized + 'static {
     /// # Errors
     /// Where the program cannot go on. The run then fails, unless a fault has damaged the disk and the error comes before
     /// the first `await` that has to wait.
+    ///
+    /// After an error of `sim::fs` that a fault has caused, and after a signal, any result ends the process instead. Its tasks are
+    /// dropped, the node restarts later, and the run goes on.
     fn run(node: Node<Self>) -> impl Future<Output = Result<(), String>> + 'static;
 
     /// The next command of a client. `number` counts the requests of this client from 0. Put `client` and `number` into
@@ -682,7 +689,6 @@ pub struct Process<P: Program> {
     spare: Vec<node::Ask<P>>,
     /// True while the node waits for a blocking sync. Its tasks do not run, and what they have asked for since the sync waits.
     is_blocked: bool,
-    has_had_failed_sync: bool,
 }
 
 /// What the sockets and files of a node start with.

@@ -29,6 +29,9 @@ pub(super) fn are_own_tasks_held() -> bool {
     false
 }
 
+#[cfg(feature = "io")]
+pub(super) fn release_all() {}
+
 #[inline(always)]
 pub(super) fn operation<T>(_: &Context<'_>, poll: impl FnOnce() -> Poll<T>) -> Poll<T> {
     poll()

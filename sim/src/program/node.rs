@@ -412,7 +412,7 @@ impl<P: Program> Node<P> {
                     true => P::run_client(node.clone()).await,
                     false => P::run(node.clone()).await,
                 };
-                if let Err(reason) = result {
+                if let Some(reason) = node.state().end_program(result) {
                     node.add(Ask::Stop(reason));
                 }
             }),

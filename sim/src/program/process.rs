@@ -4,11 +4,11 @@ use std::fmt;
 
 use super::node::{Ask, Node};
 use super::{Packet, Process, Program, Says, View};
-use crate::base::{About, Choice, Membership, NodeId, NodeSet, catch_panic};
+use crate::base::{About, Choice, Membership, NodeId, NodeSet};
 use crate::linearizability::{Access, Op, Outcome, Verdict};
 use crate::plan::WriteError;
 use crate::subject::{
-    Claim, Disk, Input, LeadershipMessage, LogEntry, Observation, Options, Outputs, Setup, Silence, Subject,
+    Claim, Disk, EXITS, Input, LeadershipMessage, LogEntry, Observation, Options, Outputs, Setup, Silence, Subject,
     conditions_of,
 };
 
@@ -16,9 +16,6 @@ use crate::subject::{
 ///
 /// A tape delays steps by nanoseconds. That delay could decide whether the time between two ticks exceeds a round timeout.
 const ON_TIME_NS: u64 = 10_000;
-
-const LATE_STOP: &str =
-    "\nA sync has failed earlier. A program may stop for that only at once, before any time has passed";
 
 /// The types of TCP segments. They follow those of the program's messages.
 const SEGMENT_KINDS: [&str; 5] = ["Syn", "Data", "Ack", "Fin", "Reset"];
@@ -89,18 +86,20 @@ impl<P: Program> Process<P> {
         }
     }
 
-    /// Tells the program that its syncs have failed. Returns false if it stops, by a panic or an error, as a server should that
-    /// cannot sync.
+    /// Tells the program that its syncs have failed. Returns false if it stops at once, by a panic or an error.
     fn survives_failed_syncs(&mut self, out: &mut impl Outputs<Self>) -> bool {
-        // The program must stop at once, if it does.
         self.node.executor().release_tasks();
-        let survives =
-            catch_panic(|| self.run_tasks()).is_ok() && !self.node.asks_to_stop() && self.node.executor().tasks() > 0;
+        self.node.executor().exit().note_disk_error();
+        self.run_tasks();
+        let survives = !self.node.asks_to_stop() && !self.has_exited();
         if survives {
-            self.has_had_failed_sync = true;
             self.end_step(false, out);
         }
         survives
+    }
+
+    fn has_exited(&self) -> bool {
+        self.node.executor().exit().has_happened.get()
     }
 
     /// Called after the tasks have run. For `has_news`, see [`carry_out`](Self::carry_out).
@@ -109,7 +108,7 @@ impl<P: Program> Process<P> {
             return;
         }
         self.carry_out(has_news, out);
-        if self.node.executor().is_busy() && !self.is_blocked {
+        if self.node.executor().is_busy() && !self.is_blocked && !self.has_exited() {
             self.node.run_ahead();
             if !self.node.executor().is_ahead() {
                 self.carry_out(true, out);
@@ -150,13 +149,18 @@ impl<P: Program> Process<P> {
                 Ask::Block => self.is_blocked = true,
                 Ask::Stop(reason) => {
                     has_stopped = true;
-                    out.stop(if self.has_had_failed_sync { reason + LATE_STOP } else { reason });
+                    out.stop(reason);
                 }
             }
             has_news = true;
         }
         self.spare = asked;
-        if self.node.executor().tasks() == 0 && !has_stopped && !self.is_blocked {
+        if has_stopped || self.is_blocked {
+            return;
+        }
+        if self.has_exited() {
+            out.stop(EXITS.to_owned());
+        } else if self.node.executor().tasks() == 0 {
             out.stop("its program has ended, and no task is left, so it would never do anything again".to_owned());
         }
     }
@@ -225,7 +229,6 @@ impl<P: Program> Subject for Process<P> {
             stepped_ns,
             spare: Vec::new(),
             is_blocked: false,
-            has_had_failed_sync: false,
         };
         process.node.start_program();
         process.run_tasks();
@@ -240,7 +243,10 @@ impl<P: Program> Subject for Process<P> {
     fn step(&mut self, now_ns: u64, input: Input<Self>, out: &mut impl Outputs<Self>) {
         let due_ns = if matches!(input, Input::DeadlineReached) { self.deadline_ns() } else { None };
         self.set_clock(now_ns, due_ns);
+        let has_signal =
+            const { P::USES_TOKIO } && matches!(input, Input::DeadlineReached) && self.node.state().take_signal();
         let may_be_idle = const { P::USES_TCP }
+            && !has_signal
             && matches!(
                 input,
                 Input::DeadlineReached | Input::Receive { message: Packet { says: Says::Segment(_), .. }, .. }

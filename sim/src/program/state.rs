@@ -15,7 +15,7 @@ use super::inbox::Inbox;
 use super::io::Io;
 use super::local::Local;
 use super::promise::Promise;
-use crate::base::{Choice, NodeId};
+use crate::base::{Choice, NodeId, Points, one_line};
 use crate::plan::{Operation, WriteError};
 use crate::subject::Options;
 use crate::subject::RequestId;
@@ -161,6 +161,30 @@ impl NodeState {
             writes.iter().for_each(|write| write.result.keep(Err(error)));
         }
         goes_on
+    }
+
+    /// Called when [`Program::run`](super::Program::run) returns. Returns the error for which the run fails.
+    pub(super) fn end_program(&self, result: Result<(), String>) -> Option<String> {
+        let (exit, node) = (self.executor.exit(), self.executor.node());
+        if !exit.is_allowed() {
+            return result.err();
+        }
+        exit.is_due.set(true);
+        Points::remark(&|| {
+            result
+                .as_ref()
+                .map_or_else(|error| format!("{node} exits: {}", one_line(error)), |()| format!("{node} exits"))
+        });
+        None
+    }
+
+    /// Called before a step for a deadline, which is how a signal arrives.
+    pub(super) fn take_signal(&self) -> bool {
+        let has_signal = Points::take_signal(self.executor.node());
+        if has_signal {
+            self.executor.exit().signal();
+        }
+        has_signal
     }
 
     pub(super) fn set_status(&self, text: Cow<'static, str>) {

@@ -7,7 +7,7 @@ use crate::base::{Choice, Choices, WITHOUT};
 use crate::checkers::to_switch_off;
 use crate::plan::{
     Decisions, Engine, FaultClass, Moment, Nemesis, Pace, Plan, PlanError, TimedFault, add_compound_crashes,
-    add_fault_points, add_held_tasks, add_holds, add_sync_crashes, fit_latencies, lengthen,
+    add_fault_points, add_held_tasks, add_holds, add_sync_crashes, fit_latencies, lengthen, services,
 };
 use crate::subject::{AnyAdapter, AnyPlan, AnySettings, SubjectInfo};
 use crate::tape::{AnyTape, CLEAN, Tape};
@@ -196,14 +196,41 @@ impl RunSource {
         let mut choice = Choices::new(seed).plan();
         let mut plan = self.usual_plan(&mut choice);
         // Long runs are rare and costly. So chance does not decide how many a campaign has.
-        if self.has_long_runs() && seed % self.long_one_in == self.long_one_in - 1 {
+        let is_long = self.has_long_runs() && seed % self.long_one_in == self.long_one_in - 1;
+        if is_long {
             plan = self.long_plan(plan, &mut choice);
-        } else if self.has_fault_points && self.engine == Engine::Time && plan.settings.allows_held_tasks(plan.nodes) {
-            let timeout_ns = self.timeout_ns.map_or(plan.duration_ns / 10, |(shortest_ns, _)| shortest_ns);
-            add_held_tasks(&mut plan, timeout_ns, &mut choice);
+        }
+        if self.has_fault_points && self.engine == Engine::Time && self.subject.is_service() {
+            if self.subject.uses_tcp && self.faults.contains(&FaultClass::Crash) {
+                services::add_vanishing_peer(&mut plan, self.subject.client_hosts, &mut choice);
+            }
+            if !is_long {
+                self.add_process_faults(&mut plan, &mut choice);
+            }
         }
         plan.remove_needless_clients();
         plan
+    }
+
+    /// Adds the faults that strike inside the process of a program.
+    fn add_process_faults(&self, plan: &mut AnyPlan, choice: &mut Choice) {
+        let SubjectInfo { options, has_files, client_hosts, .. } = *self.subject;
+        let timeout_ns = self.timeout_ns.map_or(plan.duration_ns / 10, |(shortest_ns, _)| shortest_ns);
+        let may_be_late = !plan.settings.promises_timing(plan.nodes);
+        if may_be_late && options.uses_tokio && options.allows_held_tasks {
+            add_held_tasks(plan, timeout_ns, choice);
+        }
+        if may_be_late && has_files {
+            services::add_file_delays(plan, timeout_ns, choice);
+        }
+        if has_files {
+            services::add_file_errors(plan, &self.faults, choice);
+        }
+        services::kill_at_any_time(plan, choice);
+        if options.has_shutdowns {
+            let servers = plan.nodes.saturating_sub(client_hosts);
+            services::add_terminations(plan, servers, choice);
+        }
     }
 
     fn usual_plan(&self, choice: &mut Choice) -> AnyPlan {

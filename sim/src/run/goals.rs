@@ -174,7 +174,9 @@ fn contains(plan: &AnyPlan, class: FaultClass) -> bool {
         FaultClass::SlowDisk => has(|fault| matches!(fault, Fault::SlowDisk { .. })),
         FaultClass::DiskStall => has(|fault| matches!(fault, Fault::StallDisk { .. })),
         FaultClass::IoError => has(|fault| matches!(fault, Fault::FailWrites { error: WriteError::Io, .. })),
-        FaultClass::DiskFull => has(|fault| matches!(fault, Fault::FailWrites { error: WriteError::Full, .. })),
+        FaultClass::DiskFull => {
+            has(|fault| matches!(fault, Fault::FailWrites { error: WriteError::Full, .. } | Fault::FillDisk { .. }))
+        }
         FaultClass::LyingSync => has(|fault| matches!(fault, Fault::LyingSync { .. })),
         FaultClass::BitRot => has(|fault| matches!(fault, Fault::BitRot { .. })),
         FaultClass::LostLog => has(|fault| matches!(fault, Fault::LoseLog { .. })),

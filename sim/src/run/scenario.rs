@@ -137,8 +137,10 @@ impl<S: Subject> Scenario<S> {
         self
     }
 
-    /// The same scenario, in which [fault points](crate::buggify) return true in some runs, and tasks on tokio are
-    /// [held up](crate::program#held-tasks).
+    /// The same scenario, in which [fault points](crate::buggify) return true in some runs. A program with tokio, sockets or
+    /// files gets further faults: its tasks are [held up](crate::program#held-tasks), and file operations take time. As far as the
+    /// scenario has such classes of faults, writes find a full disk, processes are killed at any time, and peers vanish again and
+    /// again.
     #[must_use]
     pub fn with_buggify(mut self) -> Self {
         self.source.has_fault_points = true;

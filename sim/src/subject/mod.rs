@@ -46,6 +46,7 @@ pub use machine::{Machine, MachineEvent};
 pub(crate) use names::{kind_of, name_of};
 pub use observation::{AppliedDigest, LogEntry, Observation, Role, TermAndVote};
 pub use options::Options;
+pub(crate) use output::EXITS;
 pub use output::{Outputs, Response};
 pub use within::PassedOn;
 pub(crate) use within::delegate_to_inner;

@@ -12,13 +12,20 @@ pub struct Options {
     pub(crate) is_on_one_thread: bool,
     pub(crate) allows_held_tasks: bool,
     pub(crate) may_fail_requests: bool,
+    pub(crate) has_shutdowns: bool,
 }
 
 impl Options {
     /// The defaults.
     #[must_use]
     pub const fn new() -> Self {
-        Self { uses_tokio: false, is_on_one_thread: false, allows_held_tasks: true, may_fail_requests: false }
+        Self {
+            uses_tokio: false,
+            is_on_one_thread: false,
+            allows_held_tasks: true,
+            may_fail_requests: false,
+            has_shutdowns: false,
+        }
     }
 
     /// For a program on tokio whose tasks share one thread in production, as on a `current_thread` runtime or in a `LocalSet`.
@@ -42,6 +49,14 @@ impl Options {
     #[must_use]
     pub const fn may_fail_requests(self) -> Self {
         Self { may_fail_requests: true, ..self }
+    }
+
+    /// Tests graceful shutdowns: in half of the runs of a [standard](crate::Scenario::standard) scenario, servers [get
+    /// SIGTERM](crate::faults::Fault::Terminate). Each restarts once it has exited. None is killed for being slow, so a shutdown that
+    /// hangs fails `liveness`.
+    #[must_use]
+    pub const fn with_shutdowns(self) -> Self {
+        Self { has_shutdowns: true, ..self }
     }
 }
 

@@ -47,6 +47,7 @@ impl<O: Observer> Simulator<O> {
             clients: Client::all(choices, plan.clients),
             unfinished: Unfinished::default(),
             faults: plan.faults.iter().map(|timed| timed.fault).collect(),
+            causes_of_exits: Vec::new(),
             ambushes: Ambushes::default(),
             damage_budget: DamageBudget::default(),
             write_ns: plan.disk.write_ns,

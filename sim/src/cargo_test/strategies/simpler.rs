@@ -166,6 +166,9 @@ fn strikes_nobody(fault: &Fault) -> bool {
         | Fault::FailWrites { nodes, .. }
         | Fault::Pause { nodes, .. }
         | Fault::HoldTasks { nodes, .. }
+        | Fault::DelayFiles { nodes, .. }
+        | Fault::FillDisk { nodes, .. }
+        | Fault::Terminate { nodes, .. }
         | Fault::SlowDisk { nodes, .. } => nodes.is_empty(),
         Fault::OneWayPartition { from, to, .. } | Fault::Clog { from, to, .. } => from.is_empty() || to.is_empty(),
         Fault::Cut { deaf, .. } => deaf.iter().all(|deaf| deaf.is_empty()),

@@ -325,6 +325,35 @@ pub enum Fault {
         /// The number of holds on each node, after which the fault is over.
         times: u32,
     },
+    /// Some operations of `sim::fs` take time, while the other tasks of the node go on. A write of an async file then returns before it
+    /// has happened. Also, a sync in `sim::fs::spawn_blocking` stops only its own thread. This lasts until the faults end, and replaces
+    /// any earlier fault of its kind on these nodes.
+    DelayFiles {
+        /// The nodes.
+        nodes: NodeSet,
+        /// One bit for each of the first 64 operations in a step of a node, the lowest first: 1 if it takes time.
+        operations: u64,
+        /// How long it takes then.
+        each_ns: u64,
+    },
+    /// Writes that would make a file of `sim::fs` longer fail (ENOSPC). A program that exits because of that restarts when the
+    /// fault is over.
+    FillDisk {
+        /// The nodes.
+        nodes: NodeSet,
+        /// The number of bytes that each node can still add. The write that needs more is cut short.
+        room_bytes: u32,
+        /// How long it lasts.
+        for_ns: u64,
+    },
+    /// The processes of the nodes get SIGTERM, or SIGINT if they handle only that with `sim::signal`. A process that handles neither
+    /// is killed. Any other exits when [`Program::run`](crate::Program::run) returns. A node that is paused gets no signal.
+    Terminate {
+        /// The nodes.
+        nodes: NodeSet,
+        /// The time from the signal to their restart. A process that exits later restarts at once.
+        down_ns: u64,
+    },
 }
 
 /// The error of a failed write.
@@ -388,6 +417,7 @@ impl Fault {
             | Self::FreezeClock { for_ns, .. }
             | Self::StallDisk { for_ns, .. }
             | Self::LyingSync { for_ns, .. }
+            | Self::FillDisk { for_ns, .. }
             | Self::SlowDisk { for_ns, .. } => for_ns,
             Self::Crash { down_ns, .. }
             | Self::CrashInCompoundWrite { down_ns, .. }
@@ -395,6 +425,7 @@ impl Fault {
             | Self::CrashTogether { down_ns, .. }
             | Self::Upgrade { down_ns, .. }
             | Self::BitRot { down_ns, .. }
+            | Self::Terminate { down_ns, .. }
             | Self::LoseLog { down_ns, .. } => down_ns,
             Self::FailWrites { for_ns, down_ns, .. } => {
                 after_ns = *down_ns;
@@ -408,6 +439,7 @@ impl Fault {
             | Self::Redraw { .. }
             | Self::Buggify { .. }
             | Self::HoldTasks { .. }
+            | Self::DelayFiles { .. }
             | Self::MeasureGrowth {} => {
                 return None;
             }
@@ -440,6 +472,9 @@ impl Fault {
             | Self::ProcessCrash { nodes, .. }
             | Self::Pause { nodes, .. }
             | Self::HoldTasks { nodes, .. }
+            | Self::DelayFiles { nodes, .. }
+            | Self::FillDisk { nodes, .. }
+            | Self::Terminate { nodes, .. }
             | Self::Upgrade { nodes, .. }
             | Self::StepClock { nodes, .. }
             | Self::FreezeClock { nodes, .. }
@@ -502,6 +537,9 @@ impl Fault {
             Self::HoldTasks { polls, after, each_ns, times, .. } => {
                 Self::HoldTasks { nodes, polls, after, each_ns, times }
             }
+            Self::DelayFiles { operations, each_ns, .. } => Self::DelayFiles { nodes, operations, each_ns },
+            Self::FillDisk { room_bytes, for_ns, .. } => Self::FillDisk { nodes, room_bytes, for_ns },
+            Self::Terminate { down_ns, .. } => Self::Terminate { nodes, down_ns },
             Self::LoseLog { down_ns, .. } => Self::LoseLog { node: first, down_ns },
             Self::SlowDisk { extra_ns, for_ns, .. } => Self::SlowDisk { nodes, extra_ns, for_ns },
         }
@@ -539,6 +577,7 @@ impl Fault {
             Self::SlowDisk { extra_ns: time_ns, .. }
             | Self::Hold { after_ns: time_ns, .. }
             | Self::HoldTasks { each_ns: time_ns, .. }
+            | Self::DelayFiles { each_ns: time_ns, .. }
                 if time_ns > LONGEST_NS =>
             {
                 wrong(format!("{time_ns} is above {LONGEST_NS}"))

@@ -31,7 +31,7 @@ pub(crate) fn add_held_tasks<Settings>(plan: &mut Plan<Settings>, shortest_timeo
 }
 
 /// A number below 16. Three in four are below 4.
-fn small(choice: &mut Choice) -> u8 {
+pub(super) fn small(choice: &mut Choice) -> u8 {
     let bound = *choice.pick(&[2, 4, 6, 16]);
     choice.below(bound) as u8
 }

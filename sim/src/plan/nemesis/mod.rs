@@ -12,6 +12,7 @@ mod long_runs;
 mod operations;
 mod pace;
 mod ready_made;
+pub(crate) mod services;
 mod surroundings;
 
 pub(crate) use compound_writes::{add_compound_crashes, add_sync_crashes};

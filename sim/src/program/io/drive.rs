@@ -80,6 +80,7 @@ impl Drive {
             syncs: RefCell::default(),
             blocked: RefCell::default(),
             yields: Cell::new(0),
+            operations: Cell::new(0),
             order: choice.below(u64::MAX),
         }
     }
@@ -173,6 +174,8 @@ pub(super) struct Files {
     blocked: RefCell<Vec<Waker>>,
     /// How many async operations of this step have yielded.
     yields: Cell<u8>,
+    /// How many operations of this step could have taken time.
+    operations: Cell<u32>,
     /// Decides the order in which directories are listed.
     pub(super) order: u64,
 }
@@ -185,6 +188,12 @@ impl Files {
     pub(super) fn begin_step(&self, now_ns: u64) {
         self.system().set_time(now_ns);
         self.yields.set(0);
+        self.operations.set(0);
+    }
+
+    /// The bit of the next operation in [`Fault::DelayFiles`](crate::faults::Fault::DelayFiles).
+    pub(super) fn next_operation(&self) -> u64 {
+        1_u64.checked_shl(self.operations.replace(self.operations.get().saturating_add(1))).unwrap_or(0)
     }
 
     /// True if the next async operation is to let other tasks run first, as those of tokio do.

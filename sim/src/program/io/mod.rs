@@ -12,12 +12,13 @@ use std::any::Any;
 use std::cell::{RefCell, RefMut};
 use std::io;
 use std::task::{Context, Poll};
+use std::time::Duration;
 
 use self::drive::{Drive, Files};
 use self::sockets::Sockets;
 use super::executor::Executor;
 use super::{IoAsk, IoSetup};
-use crate::base::{Choices, NodeId};
+use crate::base::{Choices, NodeId, Points};
 use crate::plan::WriteError;
 
 pub(super) use crate::os::Packet as Segment;
@@ -148,6 +149,20 @@ impl Running {
     fn closing(process: u64) -> Option<Self> {
         let executor = Executor::try_current()?;
         (executor.io()?.process == process && executor.check_use("closes a socket or a file")).then_some(Self(executor))
+    }
+
+    /// The time that the next operation on files takes, if it takes any.
+    fn next_delay(&self) -> Option<Duration> {
+        let (operations, each_ns) = Points::of_node(self.0.node()).file_delay?;
+        let is_delayed = operations & self.io().files().next_operation() != 0 && !self.0.exit().may_panic.get();
+        (is_delayed && !self.0.exit().has_happened.get()).then(|| Duration::from_nanos(each_ns))
+    }
+
+    /// Called when the program learns that a fault has failed a write or a sync. It may panic in this step, so nothing in it is put
+    /// off to a later one.
+    fn note_disk_error(&self) {
+        self.0.exit().note_disk_error();
+        super::tokio::release_all();
     }
 
     fn io(&self) -> &Io {

@@ -12,7 +12,7 @@ use std::task::{Context, Poll, Waker, ready};
 
 use tokio::task::{Id, coop};
 
-use crate::base::{NodeId, Points, in_ms};
+use crate::base::{NodeId, Points, TaskHold, in_ms};
 use crate::program::busy;
 use crate::program::origin::{self, Origin};
 
@@ -81,7 +81,7 @@ impl Holds {
             goes_on
         });
         // A node that is busy must stay so, or nobody would notice.
-        self.node = node.filter(|node| Points::next_hold(*node).is_some() && !busy::is_busy());
+        self.node = node.filter(|node| next_hold(*node).is_some() && !busy::is_busy());
         (self.now_ns, self.polls) = (now_ns, 0);
     }
 
@@ -90,7 +90,7 @@ impl Holds {
         if let Some(node) = self.node.take()
             && self.held.is_empty()
             && self.released.is_empty()
-            && let Some(hold) = Points::next_hold(node)
+            && let Some(hold) = next_hold(node)
         {
             self.hold(node, Unit::All, hold.each_ns, &|| "all tasks".to_owned());
         }
@@ -115,7 +115,8 @@ impl Holds {
 
     fn hold(&mut self, node: NodeId, unit: Unit, for_ns: u64, name: &dyn Fn() -> String) {
         self.held.push(Held { unit, since_ns: self.now_ns, until_ns: self.now_ns.saturating_add(for_ns.max(1)) });
-        Points::count_hold(node, &|| format!("HELD for {}: {}", in_ms(for_ns), name()));
+        Points::change(node, |faults| faults.hold.iter_mut().for_each(|hold| hold.times -= 1));
+        Points::remark(&|| format!("HELD for {}: {}", in_ms(for_ns), name()));
     }
 
     fn begin_poll(&mut self, unit: Unit) -> Polled {
@@ -129,7 +130,7 @@ impl Holds {
             self.released.swap_remove(place);
             return Polled::Freely;
         }
-        match self.node.and_then(Points::next_hold) {
+        match self.node.and_then(next_hold) {
             Some(hold) if hold.polls & bit != 0 && self.held.len() < MOST_HELD => {
                 leave_budget(hold.after);
                 Polled::UntilStop(hold.each_ns)
@@ -137,6 +138,10 @@ impl Holds {
             _ => Polled::Freely,
         }
     }
+}
+
+fn next_hold(node: NodeId) -> Option<TaskHold> {
+    Points::of_node(node).hold.filter(|hold| hold.times > 0)
 }
 
 /// Takes the holds back, also after a panic.
@@ -155,6 +160,17 @@ impl Drop for Loan<'_> {
         *self.0 = LENT.take();
         IS_ACTIVE.set(false);
         POLLED.set(Polled::Freely);
+    }
+}
+
+/// Releases all tasks, and stops no further one in this step.
+#[cfg_attr(not(feature = "io"), allow(dead_code))]
+pub(in crate::program) fn release_all() {
+    if IS_ACTIVE.get() {
+        LENT.with_borrow_mut(|holds| {
+            holds.node = None;
+            holds.released.extend(holds.held.drain(..).map(|held| held.unit));
+        });
     }
 }
 

@@ -22,7 +22,8 @@ use super::origin::Origin;
 use crate::base::NodeId;
 use crate::base::panics::tokio_tasks::{begin_poll, end_poll, has_task_ended, repeat_swallowed_panic};
 use holds::{Holds, Polled, Unit};
-pub(super) use holds::{are_own_tasks_held, operation, without_stops};
+#[cfg_attr(not(feature = "io"), allow(unused_imports))]
+pub(super) use holds::{are_own_tasks_held, operation, release_all, without_stops};
 use tasks::LiveTasks;
 use timers::Timers;
 pub(super) use watcher::check_subscriber;

@@ -142,6 +142,11 @@ impl SubjectInfo {
         NodeId(if self.client_hosts == 0 { 0 } else { nodes - self.client_hosts })
     }
 
+    /// True for a program that uses tokio, sockets or files.
+    pub(crate) fn is_service(&self) -> bool {
+        !self.is_machine && (self.options.uses_tokio || self.uses_tcp || self.has_files)
+    }
+
     pub(crate) fn has_conditions(&self) -> bool {
         self.has_eventually || self.has_at_end
     }
@@ -215,11 +220,9 @@ impl AnySettings {
         (self.subject.is_bounded)(self)
     }
 
-    /// True if plans for a cluster of `nodes` may hold tasks up. The checkers of a Raft's timers would blame a held task for
-    /// being late.
-    pub(crate) fn allows_held_tasks(&self, nodes: u8) -> bool {
-        let Options { uses_tokio, allows_held_tasks, .. } = self.subject.options;
-        uses_tokio && allows_held_tasks && !NodeId::all(nodes).any(|node| (self.subject.promises_timing)(self, node))
+    /// True if a node of a cluster of `nodes` declares the timers of a Raft. Their checkers would blame a held task for being late.
+    pub(crate) fn promises_timing(&self, nodes: u8) -> bool {
+        NodeId::all(nodes).any(|node| (self.subject.promises_timing)(self, node))
     }
 
     /// The settings that shrinking tries instead of these.

@@ -1,7 +1,6 @@
 //! Faults: when each starts, what it does, and how it ends.
 
-use crate::base::TaskHold;
-use crate::base::{Points, Violation};
+use crate::base::{Points, TaskHold, Violation};
 use crate::plan::{Fault, FaultClass, class_of};
 use crate::subject::{AnyAdapter, MachineEvent};
 use crate::trace::{Source, What};
@@ -88,6 +87,9 @@ impl<O: Observer> Simulator<O> {
             }
             Fault::ProcessCrash { nodes, down_ns } => {
                 for node in self.cluster.members(nodes) {
+                    // A kill during a write is counted with what it leaves in the page cache.
+                    let is_idle = self.cluster.running.contains(node) && self.hosts[node].writes.is_empty();
+                    self.counts[FaultClass::ProcessCrash] += u64::from(is_idle && self.cluster.subject.is_service());
                     self.kill(adapter, node, number)?;
                 }
                 Ok(Some(down_ns))
@@ -138,9 +140,22 @@ impl<O: Observer> Simulator<O> {
                 Ok(None)
             }
             Fault::HoldTasks { nodes, polls, after, each_ns, times } => {
-                Points::hold_tasks(nodes, TaskHold { polls, after, each_ns, times });
+                for node in self.cluster.members(nodes) {
+                    Points::change(node, |faults| faults.hold = Some(TaskHold { polls, after, each_ns, times }));
+                }
                 Ok(None)
             }
+            Fault::DelayFiles { nodes, operations, each_ns } => {
+                for node in self.cluster.members(nodes) {
+                    Points::change(node, |faults| faults.file_delay = Some((operations, each_ns)));
+                }
+                Ok(None)
+            }
+            Fault::FillDisk { nodes, room_bytes, for_ns } => {
+                self.fill_disks(number, nodes, room_bytes);
+                Ok(Some(for_ns))
+            }
+            Fault::Terminate { nodes, down_ns } => self.terminate(adapter, number, nodes).map(|()| Some(down_ns)),
             Fault::MeasureGrowth {} => Ok(None),
             Fault::Redraw { salt } => {
                 self.redraw(salt);
@@ -219,6 +234,9 @@ impl<O: Observer> Simulator<O> {
                     self.restart(adapter, node, number)?;
                 }
             }
+            Fault::FillDisk { nodes, .. } | Fault::Terminate { nodes, .. } => {
+                self.end_cause_of_exits(adapter, number, nodes)?
+            }
             Fault::LoseLog { node, .. } | Fault::BitRot { node, .. } => self.restart(adapter, node, number)?,
             Fault::LyingSync { node, .. } => self.end_lie(adapter, node)?,
             Fault::Wipe { node, ask_every_ns } => self.replace(adapter, node, number, ask_every_ns)?,
@@ -228,6 +246,7 @@ impl<O: Observer> Simulator<O> {
             | Fault::Redraw { .. }
             | Fault::Buggify { .. }
             | Fault::HoldTasks { .. }
+            | Fault::DelayFiles { .. }
             | Fault::MeasureGrowth {}
             | Fault::CrashTogether { .. } => {}
         }

@@ -7,3 +7,4 @@ pub(crate) mod damage;
 pub(crate) mod injection;
 pub(crate) mod machines;
 pub(crate) mod outages;
+pub(crate) mod processes;

@@ -3,7 +3,7 @@
 use crate::base::logs::OutsideNodes;
 use crate::base::{FailureKind, LIMIT, NodeId, Violation};
 use crate::subject::{
-    AnyAdapter, AnyNode, Claim, Driver, Handle, Invariant, Observation, Promise, RequestId, Response, Shown,
+    AnyAdapter, AnyNode, Claim, Driver, EXITS, Handle, Invariant, Observation, Promise, RequestId, Response, Shown,
 };
 use crate::world::{Checked, Observer, ResponseKind, Simulator};
 
@@ -17,6 +17,8 @@ pub(crate) struct Unfinished {
     pub(crate) durable_at_once: Vec<Handle>,
     /// Answers to clients, and whether the request only reads.
     pub(crate) responses: Vec<(RequestId, Response<Handle>, bool)>,
+    /// True if the process of the node has [exited](EXITS).
+    pub(crate) has_exited: bool,
     /// `None` in nearly all steps, so that looking at it costs one word.
     complaints: Option<Box<Complaints>>,
 }
@@ -119,6 +121,10 @@ impl<O: Observer> Driver for Simulator<O> {
     }
 
     fn stop(&mut self, node: NodeId, reason: String) {
+        if reason == EXITS {
+            self.unfinished.has_exited = true;
+            return;
+        }
         self.observer.stopped(&self.cluster, node);
         self.complaints().stopped = Some(Violation::new("crash", format!("{node} stops: {reason}")));
     }

@@ -40,7 +40,7 @@ impl<O: Observer> Simulator<O> {
         let result = self.end_step(adapter, node, local_ns);
         self.leave_node(node);
         self.cluster.running = running;
-        result
+        if self.unfinished.has_exited { result.and_then(|()| self.exit(adapter, node)) } else { result }
     }
 
     /// The deadline of `node` on its own clock. `None` also if the node is down.

@@ -107,6 +107,7 @@ impl<O: SearchedObserver> Simulator<O> {
             deliveries: _,
             torn_writes_found: _,
             write_ns: _,
+            causes_of_exits: _,
         } = other;
         (self.cluster.now_ns, self.cluster.running, self.responders) = (*now_ns, *running, *responders);
         self.alarms.clone_from(alarms);

@@ -26,34 +26,37 @@
 //!
 //! A [killed process](crate::FaultClass::ProcessCrash) loses nothing, but what it did not sync is still not durable.
 //!
+//! # Time
+//!
+//! Syncs take the time of a write to the disk. Other operations take time if a [fault](crate::faults::Fault::DelayFiles) says so. As in
+//! tokio, such an operation happens even if its future is dropped, and a write of a [`File`] is complete only after `flush`.
+//!
 //! # Disks that fail
 //!
-//! Only syncs take time, and only syncs fail. As on Linux, the pages of a sync that has failed with an I/O error stay readable, also
-//! after a restart, but no later sync stores them. If the
-//! program panics or returns an error as soon as it learns of the failure, the node restarts later, and the run goes on. A
-//! [blocking] sync that fails stops the node in the same way.
+//! Syncs can fail, and on a [full disk](crate::faults::Fault::FillDisk) so can writes. As on Linux, the pages of a sync that has failed
+//! with an I/O error stay readable, also after a restart, but no later sync stores them.
+//!
+//! After such an error, the program may panic at once, or return from [`run`](crate::Program::run) at any time. The node then restarts,
+//! and the run goes on.
 //!
 //! # Panics
 //!
 //! Everything here panics outside the tasks of a node.
 
+mod background;
 pub mod blocking;
 mod entries;
 mod file;
 mod options;
 
-use std::future::poll_fn;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::task::{Context, Poll};
 
+use self::background::operate;
 pub use self::entries::{DirEntry, FileType, Metadata, ReadDir};
 pub use self::file::File;
 pub use self::options::OpenOptions;
-use super::{NEEDS_DRIVE, Running};
-use crate::program::busy::Turn;
 pub use crate::program::io::drive::Drive;
-use crate::program::tokio::operation;
 
 /// Runs code that makes [blocking] calls. It has the signature of `tokio::task::spawn_blocking`, and needs the feature `tokio`. See
 /// [`Node::spawn_blocking`](crate::program::Node::spawn_blocking).
@@ -72,44 +75,13 @@ pub(super) fn absolute(path: &Path) -> io::Result<String> {
     }
 }
 
-/// Lets other tasks run before an operation, as they do while tokio carries it out on another thread.
-#[derive(Debug, Default)]
-struct Pause {
-    has_yielded: bool,
-}
-
-impl Pause {
-    fn poll(&mut self, context: &Context<'_>) -> Poll<()> {
-        operation(context, || self.poll_yield(context))
-    }
-
-    /// Pending at most once for each operation.
-    fn poll_yield(&mut self, context: &Context<'_>) -> Poll<()> {
-        if std::mem::take(&mut self.has_yielded) {
-            return Poll::Ready(());
-        }
-        self.has_yielded = Running::node(NEEDS_DRIVE).is_ok_and(|running| running.io().files().takes_yield());
-        if self.has_yielded {
-            context.waker().wake_by_ref();
-            return Poll::Pending;
-        }
-        Poll::Ready(())
-    }
-}
-
-async fn pause() {
-    let mut pause = Pause::default();
-    poll_fn(|context| pause.poll(context)).await;
-    Turn::wait().await;
-}
-
 /// Declares async functions that call those of [`blocking`].
 macro_rules! async_forms {
     ($($name:ident($($argument:ident: $Bound:ty),*) -> $Output:ty;)*) => {$(
         #[doc = concat!("The async form of [`blocking::", stringify!($name), "`].")]
         pub async fn $name($($argument: impl AsRef<$Bound>),*) -> io::Result<$Output> {
-            pause().await;
-            blocking::$name($($argument),*)
+            $(let $argument = $argument.as_ref().to_owned();)*
+            operate(move || blocking::$name($($argument),*)).await
         }
     )*};
 }
@@ -132,12 +104,12 @@ async_forms! {
 
 /// The async form of [`blocking::exists`].
 pub async fn try_exists(path: impl AsRef<Path>) -> io::Result<bool> {
-    pause().await;
-    blocking::exists(path)
+    let path = path.as_ref().to_owned();
+    operate(move || blocking::exists(path)).await
 }
 
 /// The async form of [`blocking::read_dir`].
 pub async fn read_dir(path: impl AsRef<Path>) -> io::Result<ReadDir> {
-    pause().await;
-    blocking::read_dir(path).map(ReadDir)
+    let path = path.as_ref().to_owned();
+    operate(move || blocking::read_dir(path)).await.map(ReadDir)
 }

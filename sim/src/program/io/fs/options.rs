@@ -3,7 +3,7 @@
 use std::io::{self, ErrorKind};
 use std::path::Path;
 
-use super::{File, blocking, pause};
+use super::{File, blocking, operate};
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Flags {
@@ -44,8 +44,8 @@ impl OpenOptions {
     /// # Errors
     /// Those of the standard library on Linux.
     pub async fn open(&self, path: impl AsRef<Path>) -> io::Result<File> {
-        pause().await;
-        blocking::File::open_with(path.as_ref(), self.0).map(File::from_std)
+        let (path, flags) = (path.as_ref().to_owned(), self.0);
+        operate(move || blocking::File::open_with(&path, flags)).await.map(File::from_std)
     }
 }
 

@@ -6,7 +6,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use super::{Metadata, OpenOptions};
+use crate::base::{NodeId, Points};
 use crate::os::{FileKind, FileSystem};
+use crate::plan::WriteError;
 use crate::program::IoAsk;
 use crate::program::io::fs::absolute;
 use crate::program::io::fs::options::Flags;
@@ -110,9 +112,32 @@ impl File {
     /// Returns where the bytes begin, and their number. As on Linux, a file that is open for appending ignores `at`.
     fn write_to(&self, at: u64, buf: &[u8]) -> io::Result<(u64, usize)> {
         check_mode(self.0.flags.writes(), "writing")?;
-        self.call(|system, inode| {
-            let at = if self.0.flags.append { system.metadata(inode).length } else { at };
-            Ok((at, system.write(inode, at, buf)?))
+        let running = Running::owner(self.0.process)?;
+        let mut system = running.io().files().system();
+        let length = system.metadata(self.0.inode).length;
+        let at = if self.0.flags.append { length } else { at };
+        let count = take_room(running.0.node(), length.saturating_sub(at), buf.len());
+        if count == 0 && !buf.is_empty() {
+            running.note_disk_error();
+            return Err(ErrorKind::StorageFull.into());
+        }
+        Ok((at, system.write(self.0.inode, at, &buf[..count])?))
+    }
+
+    /// Called when the program gets an `error` that an earlier write has left.
+    pub(in crate::program::io::fs) fn note_late_error(&self, error: &io::Error) {
+        if let (ErrorKind::StorageFull, Ok(running)) = (error.kind(), Running::owner(self.0.process)) {
+            running.note_disk_error();
+        }
+    }
+
+    /// Called when the program gets the result of a sync.
+    pub(in crate::program::io::fs) fn end_sync(&self, result: Result<(), WriteError>) -> io::Result<()> {
+        let Err(error) = result else { return Ok(()) };
+        Running::owner(self.0.process)?.note_disk_error();
+        Err(match error {
+            WriteError::Io => io::Error::other("input/output error"),
+            WriteError::Full => ErrorKind::StorageFull.into(),
         })
     }
 
@@ -123,6 +148,14 @@ impl File {
     fn move_to(&self, position: u64) {
         self.0.position.store(position, Ordering::Relaxed);
     }
+}
+
+/// How many of `wanted` bytes can be written on `node`, if the first `overwritten` ones need no room.
+fn take_room(node: NodeId, overwritten: u64, wanted: usize) -> usize {
+    let Some(room) = Points::of_node(node).room_bytes else { return wanted };
+    let count = (wanted as u64).min(overwritten.saturating_add(room));
+    Points::change(node, |faults| faults.room_bytes = Some(room - count.saturating_sub(overwritten)));
+    count as usize
 }
 
 fn check_mode(is_open: bool, mode: &str) -> io::Result<()> {

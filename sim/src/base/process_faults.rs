@@ -1,0 +1,27 @@
+//! The faults that strike inside the process of a program. The simulator sets them, and `program/` carries them out. It finds them
+//! among the lent [`Points`](super::Points).
+
+/// What the faults ask of one node.
+#[derive(Clone, Copy, Debug, Default)]
+#[cfg_attr(not(all(feature = "io", feature = "tokio", tokio_unstable)), allow(dead_code))]
+pub(crate) struct ProcessFaults {
+    /// `None` if no further task is to be held.
+    pub(crate) hold: Option<TaskHold>,
+    /// The `operations` and `each_ns` of [`Fault::DelayFiles`](crate::faults::Fault::DelayFiles).
+    pub(crate) file_delay: Option<(u64, u64)>,
+    /// The bytes by which files can still grow. `None` unless the disk is full.
+    pub(crate) room_bytes: Option<u64>,
+    /// True from [`Fault::Terminate`](crate::faults::Fault::Terminate) until the process has taken the signal.
+    pub(crate) has_signal: bool,
+}
+
+/// What [`Fault::HoldTasks`](crate::faults::Fault::HoldTasks) asks of one node.
+#[derive(Clone, Copy, Debug)]
+#[cfg_attr(not(all(feature = "tokio", tokio_unstable)), allow(dead_code))]
+pub(crate) struct TaskHold {
+    pub(crate) polls: u64,
+    pub(crate) after: u8,
+    pub(crate) each_ns: u64,
+    /// The number of holds that are still to come.
+    pub(crate) times: u32,
+}

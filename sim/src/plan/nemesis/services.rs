@@ -1,0 +1,95 @@
+//! Draws the faults that only programs with files, sockets or signals can have.
+
+use super::held_tasks::small;
+use crate::base::{Choice, NodeId, NodeSet};
+use crate::plan::{Aim, Fault, FaultClass, LONGEST_NS, Moment, Plan, TimedFault, Trigger, WriteError};
+
+/// Lets one node lose its power again and again, in one of eight plans. Its peers keep their ends of its connections. All other
+/// faults are left out, since a restart would free what the peers have leaked.
+///
+/// That node is one of the last `client_hosts`, if there are any.
+pub(crate) fn add_vanishing_peer<Settings>(plan: &mut Plan<Settings>, client_hosts: u8, choice: &mut Choice) {
+    let is_long = plan.faults.iter().any(|timed| matches!(timed.fault, Fault::MeasureGrowth {}));
+    if plan.nodes < 2 || !choice.chance_ppm(if is_long { 333_333 } else { 125_000 }) {
+        return;
+    }
+    plan.faults.retain(|timed| matches!(timed.fault, Fault::MeasureGrowth {}));
+    let candidates = if client_hosts > 0 { client_hosts.min(plan.nodes) } else { plan.nodes };
+    let nodes = NodeSet::default().with(NodeId(plan.nodes - 1 - choice.below(candidates.into()) as u8));
+    let crashes = if is_long { 160 } else { choice.within((8, 80)) };
+    let gap_ns = plan.duration_ns.min(LONGEST_NS) / crashes;
+    for number in 0..crashes {
+        let (at_ns, down_ns) = (number * gap_ns + choice.within((0, gap_ns)), choice.within((0, gap_ns / 8)));
+        plan.faults.push(TimedFault::at(at_ns, Fault::Crash { nodes, down_ns }));
+    }
+}
+
+/// Lets half of the kills strike at their time, without waiting for a write.
+pub(crate) fn kill_at_any_time<Settings>(plan: &mut Plan<Settings>, choice: &mut Choice) {
+    for timed in plan.faults.iter_mut().filter(|timed| matches!(timed.fault, Fault::ProcessCrash { .. })) {
+        timed.trigger.take_if(|_| choice.chance_ppm(500_000));
+    }
+}
+
+/// Adds the failures of files that `classes` allow.
+pub(crate) fn add_file_errors<Settings>(plan: &mut Plan<Settings>, classes: &[FaultClass], choice: &mut Choice) {
+    let may_crash = classes.contains(&FaultClass::Crash);
+    fill_disks(plan, may_crash, choice);
+    if may_crash && [FaultClass::IoError, FaultClass::LostWrite].iter().all(|class| classes.contains(class)) {
+        crash_after_failed_syncs(plan, choice);
+    }
+}
+
+/// A full disk shows in a sync or in a write. Some nodes restart on it, since that is when programs rewrite their files.
+fn fill_disks<Settings>(plan: &mut Plan<Settings>, may_crash: bool, choice: &mut Choice) {
+    for place in 0..plan.faults.len() {
+        let timed = &mut plan.faults[place];
+        if let Fault::FailWrites { nodes, error: WriteError::Full, for_ns, .. } = timed.fault
+            && choice.chance_ppm(666_667)
+        {
+            let room_bytes = if choice.chance_ppm(500_000) { 0 } else { choice.below(256) as u32 };
+            timed.fault = Fault::FillDisk { nodes, room_bytes, for_ns };
+            let crash = TimedFault { fault: Fault::Crash { nodes, down_ns: 0 }, ..timed.clone() };
+            plan.faults.extend((may_crash && choice.chance_ppm(500_000)).then_some(crash));
+        }
+    }
+}
+
+/// What a failed sync has lost shows only if the power fails before those pages are written again.
+fn crash_after_failed_syncs<Settings>(plan: &mut Plan<Settings>, choice: &mut Choice) {
+    if plan.disk.write_ns.1 == 0 || !choice.chance_ppm(250_000) {
+        return;
+    }
+    plan.disk.loses = true;
+    let (nodes, for_ns) = (NodeSet::all(1), plan.disk.write_ns.1 + 1);
+    for _ in 0..choice.within((2, 8)) {
+        let at_ns = choice.below(plan.duration_ns.max(1));
+        let at_write = |nth| Some(Trigger { moment: Moment::WriteStarts, nth, after_ns: 0, aim: Aim::There });
+        let fails = Fault::FailWrites { nodes, error: WriteError::Io, for_ns, down_ns: 0 };
+        plan.faults.push(TimedFault { at_ns, trigger: at_write(1), fault: fails });
+        let trigger = at_write(choice.within((2, 5)) as u32);
+        plan.faults.push(TimedFault { at_ns, trigger, fault: Fault::Crash { nodes, down_ns: 0 } });
+    }
+}
+
+/// Lets operations on files take time in most plans: a few of them long, or many of them a short time.
+pub(crate) fn add_file_delays<Settings>(plan: &mut Plan<Settings>, shortest_timeout_ns: u64, choice: &mut Choice) {
+    let longest_ns = shortest_timeout_ns.min(LONGEST_NS) / 4;
+    for number in 0..*choice.pick(&[0, 1, 1, 4]) {
+        let at_ns = if number == 0 { 0 } else { choice.below(plan.duration_ns.max(1)) };
+        let (single, some) = (1 << small(choice), choice.below(u64::MAX));
+        let (operations, shift) =
+            *choice.pick(&[(0, 0), (single, 0), (single, 0), (single, 3), (some, 3), (u64::MAX, 7)]);
+        let fault = Fault::DelayFiles { nodes: NodeSet::all(plan.nodes), operations, each_ns: longest_ns >> shift };
+        plan.faults.push(TimedFault::at(at_ns, fault));
+    }
+}
+
+/// Asks some of the first `servers` nodes to shut down, in half of the plans.
+pub(crate) fn add_terminations<Settings>(plan: &mut Plan<Settings>, servers: u8, choice: &mut Choice) {
+    for _ in 0..*choice.pick(&[0, 0, 2, 8]) {
+        let nodes = NodeSet::default().with(NodeId(choice.below(servers.max(1).into()) as u8));
+        let (at_ns, down_ns) = (choice.below(plan.duration_ns.max(1)), choice.within((0, plan.duration_ns / 20)));
+        plan.faults.push(TimedFault::at(at_ns, Fault::Terminate { nodes, down_ns }));
+    }
+}
