@@ -109,7 +109,7 @@ pub(crate) fn describe(refused: Refused) -> &'static str {
     match refused {
         Refused::Thread => {
             "starts a real thread, as `thread::spawn`, `spawn_blocking` or `tokio::fs` do. The simulator cannot \
-             control it: use `Node::spawn` or `tokio::spawn`, and `sim::fs` or `Node::write` for files"
+             control it: use `Node::spawn`, `tokio::spawn` or `sim::fs::spawn_blocking`, and `sim::fs` or `Node::write` for files"
         }
         Refused::Socket => {
             "opens a real socket, or looks up a host. The simulator cannot control that: use `node.send` and \

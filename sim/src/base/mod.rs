@@ -2,6 +2,8 @@
 
 pub(crate) mod blocks;
 pub(crate) mod caller;
+#[cfg(all(feature = "io", feature = "tokio", tokio_unstable))]
+pub(crate) mod carried;
 pub mod choices;
 pub(crate) mod clock;
 pub mod environment;

@@ -110,6 +110,12 @@ impl Points {
         Loan(Some(LENT.replace(std::mem::take(self))))
     }
 
+    /// For the lent points: exchanges them, when another thread goes on with the run.
+    #[cfg(all(feature = "io", feature = "tokio", tokio_unstable))]
+    pub(super) fn replace_lent(points: Self) -> Self {
+        LENT.replace(points)
+    }
+
     /// For the lent points: carries out [`Fault::Buggify`](crate::faults::Fault::Buggify).
     pub(crate) fn enable(groups: u64, calls: u64) {
         LENT.with_borrow_mut(|points| {

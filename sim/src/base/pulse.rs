@@ -2,7 +2,7 @@
 
 use std::cell::Cell;
 use std::fmt;
-use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use sim_system::{IS_HERMETIC, Machine, ThreadId};
@@ -61,6 +61,11 @@ pub(crate) struct Pulse {
     /// True if `run` has a value. A signal handler reads this, since it must not wait for a lock.
     is_active: AtomicBool,
     is_taken: AtomicBool,
+    /// The number of beats. Only counted with the feature `hermetic`.
+    beats: AtomicU32,
+    /// True during [`wait_for_other_steps`](Self::wait_for_other_steps).
+    #[cfg_attr(not(all(feature = "io", feature = "tokio", tokio_unstable)), allow(dead_code))]
+    is_waiting: AtomicBool,
     run: Mutex<Option<Run>>,
 }
 
@@ -91,6 +96,8 @@ impl Pulse {
             doing: AtomicU8::new(Doing::EVENT.0),
             is_active: AtomicBool::new(false),
             is_taken: AtomicBool::new(true),
+            beats: AtomicU32::new(0),
+            is_waiting: AtomicBool::new(false),
             run: Mutex::new(None),
         }
     }
@@ -127,7 +134,10 @@ impl Pulse {
     /// Says that the thread has got on, and what it does now.
     #[inline(always)]
     pub(crate) fn beat(&self, doing: Doing) {
-        self.doing.store(doing.0, Ordering::Relaxed);
+        if IS_HERMETIC {
+            self.beats.store(self.beats.load(Ordering::Relaxed).wrapping_add(1), Ordering::Release);
+        }
+        self.doing.store(doing.0, if IS_HERMETIC { Ordering::Release } else { Ordering::Relaxed });
     }
 
     pub(crate) fn doing(&self) -> Doing {
@@ -148,6 +158,41 @@ impl Pulse {
         self.beat(doing);
         self.is_active.store(run.is_some(), Ordering::Relaxed);
         std::mem::replace(&mut current, run)
+    }
+}
+
+/// For the threads of a node, which take turns with the thread of the run.
+#[cfg(all(feature = "io", feature = "tokio", tokio_unstable))]
+impl Pulse {
+    /// What [`share`](Self::share) needs.
+    pub(crate) fn of_thread() -> Option<(&'static Self, ThreadId)> {
+        OWN.get()
+    }
+
+    /// Makes this thread a part of the run of another one.
+    pub(crate) fn share(pulse: Option<(&'static Self, ThreadId)>) {
+        OWN.set(pulse);
+    }
+
+    /// Called before a wait for a lock is simulated. Another run of this process may hold that lock, as that of the test's output, and
+    /// its timing must not reach this run. It releases the lock within its step. So this waits until `is_woken` returns true, or
+    /// until all steps that are under way have ended.
+    pub(crate) fn wait_for_other_steps(is_woken: &dyn Fn() -> bool) {
+        let Some(own) = Self::active() else { return };
+        own.is_waiting.store(true, Ordering::SeqCst);
+        for other in Self::all() {
+            let beats = other.beats.load(Ordering::Acquire);
+            let is_in_step = || {
+                Doing(other.doing.load(Ordering::Acquire) & !Doing::SEEN).node().is_some()
+                    && other.is_active.load(Ordering::Relaxed)
+                    && !other.is_waiting.load(Ordering::SeqCst)
+                    && other.beats.load(Ordering::Acquire) == beats
+            };
+            while !is_woken() && is_in_step() {
+                std::thread::yield_now();
+            }
+        }
+        own.is_waiting.store(false, Ordering::SeqCst);
     }
 }
 

@@ -76,6 +76,8 @@ struct State {
     /// The sockets and files of a program that uses some.
     io: OnceCell<Io>,
     exit: Exit,
+    #[cfg(feature = "io")]
+    threads: tokio::Threads,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -164,6 +166,8 @@ impl Executor {
             tokio: RefCell::new(tokio),
             io: OnceCell::new(),
             exit: Exit::default(),
+            #[cfg(feature = "io")]
+            threads: tokio::Threads::default(),
         }))
     }
 
@@ -196,6 +200,11 @@ impl Executor {
     #[inline]
     pub(super) fn exit(&self) -> &Exit {
         &self.0.exit
+    }
+
+    #[cfg(feature = "io")]
+    pub(super) fn threads(&self) -> &tokio::Threads {
+        &self.0.threads
     }
 
     pub(super) fn node(&self) -> NodeId {
@@ -333,6 +342,18 @@ impl Executor {
         })
     }
 
+    /// Like [`spawn_blocking`](Self::spawn_blocking), on a thread of its own if there can be one.
+    #[cfg(all(feature = "io", feature = "tokio"))]
+    #[track_caller]
+    pub(super) fn spawn_thread(&self, work: Box<dyn FnOnce() + Send>) -> Task<()> {
+        let executor = self.clone();
+        self.spawn(async move {
+            executor.wait_for_thread().await;
+            tokio::run_blocking(work).await;
+            executor.wait_for_blocking_sync().await;
+        })
+    }
+
     /// Now and then a thread is slow to start, so that other things happen first.
     async fn wait_for_thread(&self) {
         let drawn = self.0.random.borrow().turned(self.0.order ^ !(self.now_ns() / ORDER_PERIOD_NS));
@@ -405,6 +426,19 @@ impl Executor {
     fn enter(&self, phase: Phase) -> Entered {
         let before = self.0.phase.replace(phase);
         Entered { executor: self.clone(), outer: CURRENT.replace(Some(self.clone())), before }
+    }
+
+    /// Makes this the [current](Self::current) executor of a thread for blocking work, until the result is dropped.
+    #[cfg(all(feature = "io", feature = "tokio", tokio_unstable))]
+    pub(super) fn enter_thread(&self) -> impl Sized + use<> {
+        struct Leaves;
+        impl Drop for Leaves {
+            fn drop(&mut self) {
+                CURRENT.set(None);
+            }
+        }
+        CURRENT.set(Some(self.clone()));
+        Leaves
     }
 
     /// The node's clock shows `now_ns`.
@@ -606,6 +640,8 @@ impl Executor {
             Some(tokio) => tokio.stop(drop_tasks),
             None => drop_tasks(),
         }
+        #[cfg(feature = "io")]
+        crate::base::ignore_panic(&mut || self.threads().end(phase == Phase::Stops));
         let timers = self.0.timers.take();
         drop(timers);
     }

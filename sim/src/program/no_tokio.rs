@@ -29,9 +29,6 @@ pub(super) fn are_own_tasks_held() -> bool {
     false
 }
 
-#[cfg(feature = "io")]
-pub(super) fn release_all() {}
-
 #[inline(always)]
 pub(super) fn operation<T>(_: &Context<'_>, poll: impl FnOnce() -> Poll<T>) -> Poll<T> {
     poll()
@@ -39,6 +36,45 @@ pub(super) fn operation<T>(_: &Context<'_>, poll: impl FnOnce() -> Poll<T>) -> P
 
 pub(super) fn without_stops(work: &mut dyn FnMut()) {
     work();
+}
+
+#[cfg(feature = "io")]
+pub(super) use no_threads::*;
+
+/// What files need of tokio's threads and holds.
+#[cfg(feature = "io")]
+mod no_threads {
+    use std::task::{Context, Poll};
+
+    #[derive(Default)]
+    pub(in crate::program) struct Threads {}
+
+    impl Threads {
+        pub(in crate::program) fn end(&self, _: bool) {
+            let Self {} = self;
+        }
+    }
+
+    #[cfg(feature = "tokio")]
+    pub(in crate::program) async fn run_blocking(call: Box<dyn FnOnce() + Send>) {
+        call();
+    }
+
+    pub(in crate::program) fn is_on_thread() -> bool {
+        false
+    }
+
+    pub(in crate::program) fn wait_for_file<T>(_: &mut dyn FnMut(&mut Context<'_>) -> Poll<T>) -> Option<T> {
+        None
+    }
+
+    pub(in crate::program) fn without_pauses(call: &mut dyn FnMut()) {
+        call();
+    }
+
+    pub(in crate::program) fn unwind_thread() {}
+
+    pub(in crate::program) fn release_all() {}
 }
 
 /// No value of this type exists.

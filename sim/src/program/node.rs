@@ -189,8 +189,8 @@ impl<P: Program> Node<P> {
 
     /// Starts a task that calls `work`, which may use `sim::fs::blocking`. The task ends when the syncs of `work` are durable.
     ///
-    /// There is no other thread. So `work` runs without a break, the whole node waits for its syncs, and it must not wait for a lock
-    /// or a channel.
+    /// `work` need not be `Send`, so it gets no thread. It runs without a break, the whole node waits for its syncs, and it must not
+    /// wait for a lock or a channel. `sim::fs::spawn_blocking` has none of these limits.
     #[track_caller]
     pub fn spawn_blocking<T: 'static>(&self, work: impl FnOnce() -> T + 'static) -> Task<T> {
         self.executor().spawn_blocking(work)

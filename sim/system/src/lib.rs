@@ -5,6 +5,9 @@
 //! | `machine.rs` | the clocks and the entropy that a thread sees instead of the real ones |
 //! | `paths.rs` | the real paths that such a thread has used |
 //! | `hermetic/` | the functions of libc for all of these, and the keys of `HashMap`. Only the feature `hermetic` has these |
+//! | `helper.rs` | threads that take turns |
+//! | `local.rs` | values that these threads share |
+//! | `waits.rs` | what they do instead of blocking |
 //! | `allocator.rs` | counts the memory that a destructor frees |
 //! | `endings.rs` | notices that a thread ends the process |
 //! | `process.rs` | writes and exits without locks, and looks at threads and debuggers |
@@ -12,9 +15,12 @@
 
 mod allocator;
 mod endings;
+mod helper;
+mod local;
 mod machine;
 mod paths;
 mod process;
+mod waits;
 
 // This relies on the dynamic linker of glibc, and on how these two processors pass arguments.
 #[cfg_attr(
@@ -35,6 +41,9 @@ pub const IS_HERMETIC: bool = hermetic::IS_ON;
 
 pub use allocator::{CountingAllocator, Freed, count_freed};
 pub use endings::{Ending, watch_endings};
+pub use helper::Helper;
+pub use local::Local;
 pub use machine::{Machine, Refused, take_refused};
 pub use paths::take_paths;
 pub use process::{Activity, ThreadId, exit_at_once, is_debugged, write_to_stderr};
+pub use waits::{Scheduler, Wait};

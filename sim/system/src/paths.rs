@@ -16,7 +16,6 @@ thread_local! {
     static USED: RefCell<Paths> = const { RefCell::new(Paths { bytes: [0; MOST_BYTES], length: 0 }) };
 }
 
-#[allow(dead_code, reason = "only the feature `hermetic` calls it")]
 pub(crate) fn note_path(path: &[u8]) {
     USED.with(|used| {
         let Ok(mut used) = used.try_borrow_mut() else { return };

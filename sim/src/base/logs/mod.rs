@@ -92,6 +92,22 @@ pub(crate) fn take() -> Option<Lines> {
     COLLECTED.take()
 }
 
+/// The part of [`Carried`](super::carried::Carried) for log lines.
+#[cfg(all(feature = "io", feature = "tokio", tokio_unstable))]
+pub(super) struct CarriedLines(Option<NodeId>, Option<Lines>);
+
+#[cfg(all(feature = "io", feature = "tokio", tokio_unstable))]
+impl CarriedLines {
+    pub(super) fn take() -> Self {
+        Self(NODE.take(), COLLECTED.take())
+    }
+
+    pub(super) fn put(self) {
+        NODE.set(self.0);
+        COLLECTED.set(self.1);
+    }
+}
+
 /// While this exists, what is logged comes from no node.
 pub(crate) struct OutsideNodes(Option<NodeId>);
 

@@ -63,6 +63,22 @@ pub(crate) fn ignore_panic(destructors: &mut dyn FnMut()) {
     MODE.set(before);
 }
 
+/// The part of [`Carried`](super::carried::Carried) for panics.
+#[cfg(all(feature = "io", feature = "tokio", tokio_unstable))]
+pub(super) struct CarriedPanics(Mode, Vec<Panic>);
+
+#[cfg(all(feature = "io", feature = "tokio", tokio_unstable))]
+impl CarriedPanics {
+    pub(super) fn take() -> Self {
+        Self(MODE.get(), PANICS.take())
+    }
+
+    pub(super) fn put(self) {
+        MODE.set(self.0);
+        PANICS.set(self.1);
+    }
+}
+
 /// Returns the mode that the thread had before.
 fn enter(mode: Mode) -> Mode {
     static HOOK: Once = Once::new();
@@ -130,11 +146,27 @@ fn message(payload: &Payload, mut panics: Vec<Panic>) -> String {
     if let Some(cause) = panics[..place].iter().rfind(|earlier| is_poison(text) && !is_poison(&earlier.text)) {
         message += &format!("\nan earlier panic, which was caught, may be the cause: {}{}", cause.text, cause.place);
     }
-    if text.contains("but IO is disabled") {
-        message += &format!("\nthe node {}", describe(Refused::Socket));
-    }
+    message += &advice(text, &panic.place).map_or(String::new(), |advice| format!("\n{advice}"));
     CAUGHT.set(Some(panic));
     message
+}
+
+/// What to do about a panic of tokio that only the simulator causes. `place` is where it has begun.
+fn advice(text: &str, place: &str) -> Option<String> {
+    Some(match text {
+        _ if text.contains("signal driver") || text.contains("IO is disabled") && place.contains("signal") => {
+            "the node waits for a real signal: use `sim::signal` for `tokio::signal`".to_owned()
+        }
+        _ if text.contains("but IO is disabled") => format!("the node {}", describe(Refused::Socket)),
+        _ if text.contains("can call blocking only when") => {
+            "a simulated node has no workers: use `sim::fs::block_in_place` for tokio's".to_owned()
+        }
+        _ if text.contains("Cannot block the current thread from within a runtime") => {
+            "a node can block only in `sim::fs::spawn_blocking`, and only with the feature `hermetic` of `sim`"
+                .to_owned()
+        }
+        _ => return None,
+    })
 }
 
 /// Called when the panic that was caught last fails a run. Prints its backtrace if `RUST_BACKTRACE` asks for one.

@@ -2,7 +2,7 @@
 //!
 //! # Blocking syncs
 //!
-//! A node has one thread, so a blocking sync cannot wait. It returns at once, and the drive keeps a copy of the files from
+//! The thread of the run cannot wait for a blocking sync. Such a sync returns at once, and the drive keeps a copy of the files from
 //! before it. Nothing that the node does from then on leaves it until the simulator has completed the write. If the node
 //! crashes earlier, the files go back to that copy. So for all others, the node has stood still during the sync.
 

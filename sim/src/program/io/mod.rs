@@ -11,13 +11,14 @@ mod sockets;
 use std::any::Any;
 use std::cell::{RefCell, RefMut};
 use std::io;
+use std::pin::Pin;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
 use self::drive::{Drive, Files};
 use self::sockets::Sockets;
 use super::executor::Executor;
-use super::{IoAsk, IoSetup};
+use super::{IoAsk, IoSetup, tokio};
 use crate::base::{Choices, NodeId, Points};
 use crate::plan::WriteError;
 
@@ -132,7 +133,10 @@ impl Running {
         assert!(executor.io().is_some(), "{needs}");
         match executor.check_use("uses a socket or a file") {
             true => Ok(Self(executor)),
-            false => Err(io::Error::other("the node has crashed")),
+            false => {
+                tokio::unwind_thread();
+                Err(io::Error::other("the node has crashed"))
+            }
         }
     }
 
@@ -158,11 +162,22 @@ impl Running {
         (is_delayed && !self.0.exit().has_happened.get()).then(|| Duration::from_nanos(each_ns))
     }
 
+    /// Called before a blocking operation on files. On a thread of its own, it may take time.
+    ///
+    /// # Errors
+    /// If the node crashes meanwhile.
+    fn after_delay(self) -> io::Result<Self> {
+        let Some(delay) = tokio::is_on_thread().then(|| self.next_delay()).flatten() else { return Ok(self) };
+        let mut sleep = self.0.sleep(delay);
+        tokio::wait_for_file(&mut |context| Pin::new(&mut sleep).poll(context));
+        Self::node(NEEDS_DRIVE)
+    }
+
     /// Called when the program learns that a fault has failed a write or a sync. It may panic in this step, so nothing in it is put
     /// off to a later one.
     fn note_disk_error(&self) {
         self.0.exit().note_disk_error();
-        super::tokio::release_all();
+        tokio::release_all();
     }
 
     fn io(&self) -> &Io {

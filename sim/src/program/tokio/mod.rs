@@ -5,6 +5,8 @@
 
 mod holds;
 mod tasks;
+#[cfg(feature = "io")]
+mod threads;
 mod timers;
 mod watcher;
 
@@ -25,6 +27,8 @@ use holds::{Holds, Polled, Unit};
 #[cfg_attr(not(feature = "io"), allow(unused_imports))]
 pub(super) use holds::{are_own_tasks_held, operation, release_all, without_stops};
 use tasks::LiveTasks;
+#[cfg(feature = "io")]
+pub(super) use threads::{Threads, is_on_thread, run_blocking, unwind_thread, wait_for_file, without_pauses};
 use timers::Timers;
 pub(super) use watcher::check_subscriber;
 

@@ -85,6 +85,34 @@ impl Watch {
     }
 }
 
+/// The subscribers of a node, for its other threads.
+#[cfg(feature = "io")]
+pub(super) struct Surroundings([Dispatch; 2]);
+
+#[cfg(feature = "io")]
+impl Surroundings {
+    pub(super) fn current() -> Self {
+        Self([dispatcher::get_default(Clone::clone), Watcher::other()])
+    }
+
+    /// Gives them to this thread, until the result is dropped.
+    pub(super) fn enter(&self) -> dispatcher::DefaultGuard {
+        OTHER.set(self.0[1].clone());
+        dispatcher::set_default(&self.0[0])
+    }
+}
+
+/// Removes the timers that were started on this thread, so that another thread can [go on](put_timers) with the step.
+#[cfg(feature = "io")]
+pub(super) fn take_timers() -> Vec<u64> {
+    STARTED.take()
+}
+
+#[cfg(feature = "io")]
+pub(super) fn put_timers(timers_ms: Vec<u64>) {
+    STARTED.set(timers_ms);
+}
+
 /// Calls `block_on` with `future`. tokio would put the span of a task around it, which nobody needs and each step would pay for.
 pub(super) fn block_on(runtime: &LocalRuntime, mut future: Pin<&mut dyn Future<Output = ()>>) {
     IS_STARTING.set(true);

@@ -1,6 +1,7 @@
 //! Lets the standard library and other crates see the current [`Machine`](crate::Machine).
 
 mod files;
+mod futex;
 mod hash_keys;
 mod symbols;
 

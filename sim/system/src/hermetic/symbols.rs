@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicPtr, Ordering};
 
 use libc::{clockid_t, size_t, ssize_t, time_t, timespec, timeval};
 
+use super::futex;
 use crate::endings::{Ending, notice};
 use crate::machine::{Machine, REFUSED, Refused};
 
@@ -227,20 +228,20 @@ replace! {
 
     fn nanosleep(duration: *const timespec, left: *mut timespec) -> c_int {
         // SAFETY: the caller passes a duration.
-        unsafe { skip_sleep(duration, None) }.map(|()| 0)
+        unsafe { duration_ns(duration, None) }.and_then(sleep_ns).map(|()| 0)
     }
 
     fn clock_nanosleep(clock: clockid_t, flags: c_int, time: *const timespec, left: *mut timespec) -> c_int {
         // SAFETY: the caller passes a duration or a deadline.
-        unsafe { skip_sleep(time, (flags & libc::TIMER_ABSTIME != 0).then_some(clock)) }.map(|()| 0)
+        unsafe { duration_ns(time, (flags & libc::TIMER_ABSTIME != 0).then_some(clock)) }.and_then(sleep_ns).map(|()| 0)
     }
 
     fn usleep(duration_us: c_uint) -> c_int {
-        skip_sleep_ns(u64::from(duration_us) * 1_000).map(|()| 0)
+        sleep_ns(u64::from(duration_us) * 1_000).map(|()| 0)
     }
 
     fn sleep(duration_s: c_uint) -> c_uint {
-        skip_sleep_ns(u64::from(duration_s) * NS_PER_S).map(|()| 0)
+        sleep_ns(u64::from(duration_s) * NS_PER_S).map(|()| 0)
     }
 }
 
@@ -259,11 +260,15 @@ pub(super) fn fail_with(error: c_int) -> c_int {
 ///
 /// # Safety
 /// `time` is null or can be read.
-unsafe fn skip_sleep(time: *const timespec, clock: Option<clockid_t>) -> Option<()> {
+unsafe fn duration_ns(time: *const timespec, clock: Option<clockid_t>) -> Option<u64> {
     // SAFETY: see above.
     let time = unsafe { time.as_ref() }?;
     let ns = (time.tv_sec as u64).saturating_mul(NS_PER_S).saturating_add(time.tv_nsec as u64);
-    skip_sleep_ns(ns.saturating_sub(clock.and_then(read_clock).unwrap_or(0)))
+    Some(ns.saturating_sub(clock.and_then(read_clock).unwrap_or(0)))
+}
+
+fn sleep_ns(duration_ns: u64) -> Option<()> {
+    if duration_ns > 0 && futex::sleep(duration_ns) { Some(()) } else { skip_sleep_ns(duration_ns) }
 }
 
 /// Refuses a sleep. The clocks move as if it had happened, so that the step comes to its end, where it is reported.
@@ -305,7 +310,7 @@ replace! {
             // SAFETY: the arguments are a clock and a place for its time.
             libc::SYS_clock_gettime => unsafe { write_time(a as clockid_t, b as *mut timespec) }.map(c_long::from),
             // SAFETY: the arguments are those of `futex`.
-            libc::SYS_futex => unsafe { skip_timed_wait(b as c_int, d as *const timespec) },
+            libc::SYS_futex => unsafe { call_futex(a as *mut u32, b as c_int, c as u32, d as *const timespec) },
             libc::SYS_exit_group => {
                 notice(Ending::Exit);
                 None
@@ -315,18 +320,26 @@ replace! {
     }
 }
 
-/// Refuses a wait with a timeout, as of `recv_timeout`. The kernel would compare its deadline with the real clock. A wait
-/// without one is allowed, since tests share locks such as that of the standard output.
+/// Passes a wait on to the scheduler of the thread. Without one, it refuses a wait with a timeout, as of `recv_timeout`: the kernel
+/// would compare its deadline with the real clock. A wait without a timeout is allowed, since tests share locks such as that of the
+/// standard output.
 ///
 /// # Safety
-/// If `operation` waits, `timeout` is null or can be read.
-unsafe fn skip_timed_wait(operation: c_int, timeout: *const timespec) -> Option<c_long> {
+/// If `operation` waits, `word` can be read, and `timeout` is null or can be read.
+unsafe fn call_futex(word: *mut u32, operation: c_int, expected: u32, timeout: *const timespec) -> Option<c_long> {
     let clock = match operation & libc::FUTEX_CMD_MASK {
         libc::FUTEX_WAIT => None,
         libc::FUTEX_WAIT_BITSET if operation & libc::FUTEX_CLOCK_REALTIME != 0 => Some(libc::CLOCK_REALTIME),
         libc::FUTEX_WAIT_BITSET => Some(libc::CLOCK_MONOTONIC),
+        libc::FUTEX_WAKE | libc::FUTEX_WAKE_BITSET => {
+            futex::wake(word.addr());
+            return None;
+        }
         _ => return None,
     };
     // SAFETY: see above.
-    unsafe { skip_sleep(timeout, clock) }.map(|()| fail_with(libc::ETIMEDOUT).into())
+    let timeout_ns = unsafe { duration_ns(timeout, clock) };
+    // SAFETY: see above.
+    let result = (timeout_ns != Some(0)).then(|| unsafe { futex::wait(word, expected, timeout_ns) }).flatten();
+    result.or_else(|| skip_sleep_ns(timeout_ns?).map(|()| fail_with(libc::ETIMEDOUT).into()))
 }

@@ -58,12 +58,35 @@ pub use self::file::File;
 pub use self::options::OpenOptions;
 pub use crate::program::io::drive::Drive;
 
-/// Runs code that makes [blocking] calls. It has the signature of `tokio::task::spawn_blocking`, and needs the feature `tokio`. See
-/// [`Node::spawn_blocking`](crate::program::Node::spawn_blocking).
+/// Runs code that makes [blocking] calls. It has the signature of `tokio::task::spawn_blocking`, and needs the feature `tokio`.
+///
+/// With the feature `hermetic`, `f` gets a thread that takes turns with the tasks of the node. It may then sleep, and wait for the locks
+/// and channels of the standard library, of `parking_lot` and of tokio, unless they are in a `static`. Without that feature, this is
+/// like [`Node::spawn_blocking`](crate::program::Node::spawn_blocking).
 #[cfg(feature = "tokio")]
 #[track_caller]
 pub fn spawn_blocking<R: Send + 'static>(f: impl FnOnce() -> R + Send + 'static) -> tokio::task::JoinHandle<R> {
-    tokio::spawn(crate::program::Executor::current().spawn_blocking(f))
+    let output = std::sync::Arc::new(std::sync::Mutex::new(None));
+    let place = std::sync::Arc::clone(&output);
+    let work = crate::program::Executor::current().spawn_thread(Box::new(move || {
+        let result = f();
+        *background::lock(&place) = Some(result);
+    }));
+    tokio::spawn(async move {
+        work.await;
+        background::lock(&output).take().expect("the work was called")
+    })
+}
+
+/// Calls `f`, which may make [blocking] calls. It takes the place of `tokio::task::block_in_place`, and needs the feature `tokio`.
+///
+/// No other task runs meanwhile, and the whole node waits for the syncs of `f`. So `f` must not wait for a task, as `blocking_lock` and
+/// `Handle::block_on` do. Use [`spawn_blocking`] for that.
+#[cfg(feature = "tokio")]
+pub fn block_in_place<R>(f: impl FnOnce() -> R) -> R {
+    let (mut f, mut output) = (Some(f), None);
+    crate::program::tokio::without_stops(&mut || output = f.take().map(|f| f()));
+    output.expect("the work was called")
 }
 
 /// `path` as the file system takes it.

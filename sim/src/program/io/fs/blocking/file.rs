@@ -9,11 +9,11 @@ use super::{Metadata, OpenOptions};
 use crate::base::{NodeId, Points};
 use crate::os::{FileKind, FileSystem};
 use crate::plan::WriteError;
-use crate::program::IoAsk;
 use crate::program::io::fs::absolute;
 use crate::program::io::fs::options::Flags;
 use crate::program::io::{NEEDS_DRIVE, Running};
 use crate::program::state::WriteResult;
+use crate::program::{IoAsk, tokio};
 
 /// A simulated `std::fs::File`. On Unix it implements `FileExt`, for reads and writes at a position.
 ///
@@ -54,7 +54,7 @@ impl File {
     }
 
     pub(in crate::program::io::fs) fn open_with(path: &Path, flags: Flags) -> io::Result<Self> {
-        let (running, path) = (Running::node(NEEDS_DRIVE)?, absolute(path)?);
+        let (running, path) = (Running::node(NEEDS_DRIVE)?.after_delay()?, absolute(path)?);
         let inode = find_or_create(&mut running.io().files().system(), &path, flags)?;
         running.io().files().hold(inode);
         Ok(Self(Arc::new(Description { process: running.io().process, inode, flags, position: 0.into() })))
@@ -76,8 +76,15 @@ impl File {
         self.call(|system, inode| system.set_length(inode, size))
     }
 
-    /// Makes the bytes and the length of a file durable, or the names in a directory. The whole node waits for that.
+    /// Makes the bytes and the length of a file durable, or the names in a directory. The [module](super) says who waits
+    /// for that.
     pub fn sync_all(&self) -> io::Result<()> {
+        if tokio::is_on_thread() && Points::of_node(Running::owner(self.0.process)?.0.node()).file_delay.is_some() {
+            let result = self.begin_sync(false)?;
+            if let Some(result) = tokio::wait_for_file(&mut |context| result.poll(context)) {
+                return self.end_sync(result);
+            }
+        }
         self.begin_sync(true).map(drop)
     }
 
@@ -93,14 +100,14 @@ impl File {
         io.write(sync);
         if is_blocking {
             // What was written to sockets before the sync does not wait for it.
-            io.transmit(running.0.now_ns());
+            tokio::without_pauses(&mut || io.transmit(running.0.now_ns()));
             (io.ask)(IoAsk::Block);
         }
         Ok(result)
     }
 
     fn call<T>(&self, call: impl FnOnce(&mut FileSystem, u64) -> Result<T, ErrorKind>) -> io::Result<T> {
-        let running = Running::owner(self.0.process)?;
+        let running = Running::owner(self.0.process)?.after_delay()?;
         Ok(call(&mut running.io().files().system(), self.0.inode)?)
     }
 
@@ -112,7 +119,7 @@ impl File {
     /// Returns where the bytes begin, and their number. As on Linux, a file that is open for appending ignores `at`.
     fn write_to(&self, at: u64, buf: &[u8]) -> io::Result<(u64, usize)> {
         check_mode(self.0.flags.writes(), "writing")?;
-        let running = Running::owner(self.0.process)?;
+        let running = Running::owner(self.0.process)?.after_delay()?;
         let mut system = running.io().files().system();
         let length = system.metadata(self.0.inode).length;
         let at = if self.0.flags.append { length } else { at };

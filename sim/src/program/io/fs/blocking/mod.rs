@@ -1,7 +1,10 @@
 //! The types and functions of `std::fs`, for code that is not async, such as the storage backend of a database.
 //!
-//! Call them from [`Node::spawn_blocking`](crate::program::Node::spawn_blocking), or from any task. A sync makes the whole node
-//! wait: until it is durable, no message and no answer leaves the node, and its tasks get no further turn.
+//! With the feature `hermetic`, call them from `sim::fs::spawn_blocking`. In most runs, other tasks and threads then go on during a sync,
+//! and the sync can return an error.
+//!
+//! Anywhere else, a sync makes the whole node wait: until it is durable, no message and no answer leaves the node, and its tasks get no
+//! further turn. If that sync fails, the node stops.
 //!
 //! # Errors
 //! The functions return the kinds of errors that they return on Linux, without `raw_os_error`.
@@ -20,7 +23,7 @@ use crate::program::io::{NEEDS_DRIVE, Running};
 
 /// Calls `call` with the files of the running node, and with `path` as they take it.
 fn at<T>(path: &Path, call: impl FnOnce(&mut FileSystem, &str) -> Result<T, ErrorKind>) -> io::Result<T> {
-    let running = Running::node(NEEDS_DRIVE)?;
+    let running = Running::node(NEEDS_DRIVE)?.after_delay()?;
     Ok(call(&mut running.io().files().system(), &absolute(path)?)?)
 }
 
