@@ -12,6 +12,11 @@ pub(crate) const LIMIT: &str = "simulator_limit";
 /// The checker of long runs.
 pub(crate) const GROWTH: &str = "growth";
 
+/// The checker for runs that would never end.
+pub(crate) const RUNAWAY: &str = "runaway";
+/// What it says of a program that dials again and again.
+pub(crate) const NO_BACKOFF: &str = "it connects again and again without a pause";
+
 /// A checker's name and the property it holds a run to.
 #[derive(Clone, Copy, Debug)]
 pub struct About {

@@ -19,7 +19,7 @@ use super::busy::{self, Budget, Busy, Turn};
 use super::exit::Exit;
 use super::io::Io;
 use super::local::Local;
-use super::origin::{self, Origin};
+use super::origin::{self, Census, Origin};
 use super::promise::Promise;
 use super::tokio;
 use crate::base::clock::HORIZON_NS;
@@ -219,9 +219,23 @@ impl Executor {
     /// Describes the tasks that have not ended, with one entry for each line of source code that spawned some. Call it
     /// between steps, when all of them wait.
     pub(super) fn waiting_tasks(&self) -> Vec<String> {
-        let mut origins = self.0.tokio.borrow().as_ref().map_or_else(Vec::new, tokio::Runtime::origins);
+        let mut origins = self.census_of_tokio().origins();
         origins.extend(self.0.slots.borrow().iter().filter(|slot| slot.task.is_some()).map(|slot| slot.origin));
         origin::describe(&origins)
+    }
+
+    fn census_of_tokio(&self) -> Census {
+        self.0.tokio.borrow().as_ref().map(tokio::Runtime::census).unwrap_or_default()
+    }
+
+    /// Adds the numbers of tasks, sockets and open files to `sizes`, by the places that have made them.
+    pub(super) fn add_sizes(&self, sizes: &mut Vec<(&'static str, u64)>) {
+        let mut tasks = self.census_of_tokio();
+        for slot in self.0.slots.borrow().iter() {
+            slot.origin.inspect(|at| tasks.count(origin::TASKS, at, slot.task.is_some().into()));
+        }
+        tasks.add_to(sizes);
+        self.io().inspect(|io| io.census().add_to(sizes));
     }
 
     /// See [`Busy::tasks`].

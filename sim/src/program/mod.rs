@@ -711,6 +711,8 @@ enum IoAsk {
     Send(NodeId, io::Segment),
     /// A write of the program's disk.
     Write(Box<dyn Any>),
+    /// The node dials without a pause. This is the detail of the failure.
+    Storm(String),
     /// Everything later waits for the last write.
     Block,
 }

@@ -51,6 +51,10 @@ impl Io {
         match *self {}
     }
 
+    pub(super) fn census(&self) -> super::origin::Census {
+        match *self {}
+    }
+
     pub(super) fn is_awaited(&self) -> bool {
         match *self {}
     }

@@ -13,7 +13,7 @@ compile_error!(
 use std::pin::Pin;
 use std::task::{Context, Poll};
 
-use super::origin::Origin;
+use super::origin::{Census, Origin};
 use crate::base::NodeId;
 
 #[inline]
@@ -101,7 +101,7 @@ impl Runtime {
         match *self {}
     }
 
-    pub(super) fn origins(&self) -> Vec<Origin> {
+    pub(super) fn census(&self) -> Census {
         match *self {}
     }
 

@@ -17,7 +17,7 @@ use super::local::Local;
 use super::state::{NodeState, WriteResult};
 use super::view::Decided;
 use super::{IoAsk, IoSetup, Program};
-use crate::base::{NodeId, NodeSet};
+use crate::base::{NodeId, NodeSet, RUNAWAY};
 use crate::plan::WriteError;
 use crate::subject::{Disk, LogEntry, RequestId, Response, Setup};
 
@@ -479,6 +479,7 @@ impl<P: Program> Ask<P> {
                 Packet { kind: P::MESSAGE_KINDS.len() as u8 + segment.kind(), says: Says::Segment(segment) },
             ),
             IoAsk::Write(write) => Self::Write(*write.downcast().expect("only a program with a drive has files")),
+            IoAsk::Storm(detail) => Self::Violate(RUNAWAY, detail),
             IoAsk::Block => Self::Block,
         }
     }

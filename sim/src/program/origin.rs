@@ -1,12 +1,16 @@
-//! Where tasks were spawned, for reports that name them.
+//! Where tasks, sockets and open files were made, for reports that name them.
 
 use std::panic::Location;
+use std::sync::{Mutex, PoisonError};
 
 use crate::base::panics::on_any_machine;
 use crate::base::sorting::sort_by_key;
 
 /// The call that spawned a task. `None` for the first task of a node, which runs [`Program::run`](super::Program::run).
 pub(super) type Origin = Option<&'static Location<'static>>;
+
+/// The words for tasks in a [`Census`].
+pub(super) const TASKS: &str = "tasks spawned";
 
 /// Describes tasks by their origins: one entry for each line of source code, sorted by file and line.
 pub(super) fn describe(origins: &[Origin]) -> Vec<String> {
@@ -19,4 +23,44 @@ pub(super) fn describe(origins: &[Origin]) -> Vec<String> {
         (Some((file, line)), count) => format!("{count} tasks spawned at {file}:{line}"),
     };
     lines.chunk_by(PartialEq::eq).map(describe_group).collect()
+}
+
+/// How many things of each kind exist, by the call that has made them. A program has few such calls.
+#[derive(Clone, Default)]
+pub(super) struct Census(Vec<(&'static str, &'static Location<'static>, usize)>);
+
+impl Census {
+    /// `things` are words such as `tasks spawned`.
+    pub(super) fn count(&mut self, things: &'static str, at: &'static Location<'static>, change: isize) {
+        let place = self.0.iter().position(|known| std::ptr::eq(known.1, at) && known.0 == things);
+        let place = place.unwrap_or_else(|| {
+            self.0.push((things, at, 0));
+            self.0.len() - 1
+        });
+        // tokio reports the end of a blocking task, but not its start.
+        self.0[place].2 = self.0[place].2.saturating_add_signed(change);
+    }
+
+    /// One entry for each thing.
+    pub(super) fn origins(&self) -> Vec<Origin> {
+        self.0.iter().flat_map(|(_, at, count)| std::iter::repeat_n(Some(*at), *count)).collect()
+    }
+
+    /// Adds the numbers to `sizes`, with one entry for each line of source code.
+    pub(super) fn add_to(&self, sizes: &mut Vec<(&'static str, u64)>) {
+        for (things, at, count) in &self.0 {
+            let name = interned(format!("{things} at {}:{}", on_any_machine(at.file()), at.line()));
+            match sizes.iter_mut().find(|(known, _)| *known == name) {
+                Some((_, sum)) => *sum += *count as u64,
+                None => sizes.push((name, *count as u64)),
+            }
+        }
+    }
+}
+
+/// The names of sizes must be static. Each is leaked once in a process.
+fn interned(name: String) -> &'static str {
+    static NAMES: Mutex<Vec<&'static str>> = Mutex::new(Vec::new());
+    let mut names = NAMES.lock().unwrap_or_else(PoisonError::into_inner);
+    names.iter().copied().find(|known| *known == name).unwrap_or_else(|| *names.push_mut(name.leak()))
 }

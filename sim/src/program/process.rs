@@ -363,7 +363,9 @@ impl<P: Program> Subject for Process<P> {
     }
 
     fn sizes(&self) -> Vec<(&'static str, u64)> {
-        self.view.sizes()
+        let mut sizes = self.view.sizes();
+        self.node.executor().add_sizes(&mut sizes);
+        sizes
     }
 
     fn status(&self) -> Option<String> {

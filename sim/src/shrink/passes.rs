@@ -4,7 +4,7 @@ use super::starts::{self, SHORT};
 use super::steps::{self, Effects};
 use super::tries::{Candidate, FailingRun, Tries};
 use super::{plans, streams, times};
-use crate::base::{FailureKind, GROWTH};
+use crate::base::{FailureKind, GROWTH, NO_BACKOFF};
 use crate::checkers::durability;
 use crate::plan::{Decision, Fault, Jitter, Plan};
 use crate::subject::AnyPlan;
@@ -27,7 +27,8 @@ pub(super) fn shrink(tries: &mut Tries<'_>, failing: FailingRun) -> FailingRun {
         plan.faults.retain(|timed| matches!(timed.fault, Fault::MeasureGrowth {}));
         return tries.first(vec![Candidate::new(plan, failing.decisions.clone())]).unwrap_or(failing);
     }
-    let failing = match is_failure_to_recover(&failing.failure) {
+    // A storm of dials needs all of its steps.
+    let failing = match is_failure_to_recover(&failing.failure) || failing.failure.detail.contains(NO_BACKOFF) {
         true => plans::shrink(tries, failing),
         false if failing.plan.subject().is_machine => {
             let failing = end_at_failure(tries, failing);

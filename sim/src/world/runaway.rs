@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use litemap::LiteMap;
 
 use super::length::CHECKED_EVERY;
-use crate::base::{FailureKind, NodeId, Violation, sort_by_key};
+use crate::base::{FailureKind, NodeId, RUNAWAY, Violation, sort_by_key};
 use crate::subject::AnyAdapter;
 use crate::world::{Observer, Simulator};
 
@@ -71,7 +71,7 @@ impl<O: Observer> Simulator<O> {
         if self.trace.events > most_events || waiting > MOST_WAITING * scale + planned {
             let mut detail = format!("{} events in {ms} ms, with {waiting} more to come", self.trace.events);
             detail += &self.messages_under_way(adapter);
-            self.fail(FailureKind::Liveness, &Violation::new("runaway", detail));
+            self.fail(FailureKind::Liveness, &Violation::new(RUNAWAY, detail));
         }
         if self.trace.events > self.growth.next_length_check {
             self.growth.next_length_check += CHECKED_EVERY;
@@ -101,6 +101,6 @@ impl<O: Observer> Simulator<O> {
         let ms = self.cluster.now_ns / 1_000_000;
         let detail =
             format!("{node} is woken {MOST_ALARMS_AT_ONCE} times at {ms} ms, by a deadline that it leaves as it is");
-        self.fail(FailureKind::Liveness, &Violation::new("runaway", detail));
+        self.fail(FailureKind::Liveness, &Violation::new(RUNAWAY, detail));
     }
 }

@@ -3,6 +3,7 @@
 //! The public types in `net/` and `fs/` are plain handles, so they are `Send` and `Sync`. Each call finds the [`Io`] of the node
 //! whose task is running.
 
+mod dials;
 mod drive;
 pub mod fs;
 pub mod net;
@@ -18,6 +19,7 @@ use std::time::Duration;
 use self::drive::{Drive, Files};
 use self::sockets::Sockets;
 use super::executor::Executor;
+use super::origin::Census;
 use super::{IoAsk, IoSetup, tokio};
 use crate::base::{Choices, NodeId, Points};
 use crate::plan::WriteError;
@@ -32,6 +34,8 @@ pub(super) struct Io {
     sockets: Option<RefCell<Sockets>>,
     /// `None` unless the program's disk is a [`Drive`].
     files: Option<Files>,
+    /// The sockets and files that are open.
+    census: RefCell<Census>,
     nodes: u8,
     node_of_host: fn(&str) -> Option<NodeId>,
     ask: Box<dyn Fn(IoAsk)>,
@@ -43,7 +47,7 @@ impl Io {
         let choice = |salt| Choices::new(seed).rerolled(salt).plan();
         let sockets = uses_tcp.then(|| RefCell::new(Sockets::new(node, choice(1), choice(2))));
         let files = disk.downcast_ref::<Drive>().map(|drive| drive.mount(choice(3)));
-        Self { process: seed, sockets, files, nodes, node_of_host, ask }
+        Self { process: seed, sockets, files, census: RefCell::default(), nodes, node_of_host, ask }
     }
 
     // ---- What the simulator does ----
@@ -100,6 +104,10 @@ impl Io {
             || self.files.as_ref().is_some_and(Files::is_syncing)
     }
 
+    pub(super) fn census(&self) -> RefMut<'_, Census> {
+        self.census.borrow_mut()
+    }
+
     // ---- What handles use ----
 
     fn sockets(&self) -> RefMut<'_, Sockets> {
@@ -115,6 +123,9 @@ impl Io {
         (self.ask)(IoAsk::Write(Box::new(write)));
     }
 }
+
+/// The call that has opened a socket or a file.
+type Place = &'static std::panic::Location<'static>;
 
 const NEEDS_TCP: &str = "`sim::net` needs `const USES_TCP: bool = true;` in your `impl Program`";
 const NEEDS_DRIVE: &str = "`sim::fs` needs `type Disk = sim::fs::Drive;` in your `impl Program`";

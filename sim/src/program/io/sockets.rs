@@ -1,9 +1,10 @@
 //! The sockets of one node, and the tasks that wait for them.
 
 use std::io::ErrorKind;
-use std::net::Ipv4Addr;
+use std::net::{Ipv4Addr, SocketAddrV4};
 use std::task::Waker;
 
+use super::dials::Dials;
 use crate::base::{Choice, NodeId};
 use crate::os::{Network, Packet, Readiness, SocketId};
 
@@ -42,6 +43,9 @@ impl Direction {
 
 pub(super) struct Sockets {
     pub(super) network: Network,
+    pub(super) dials: Dials,
+    /// The connections that this node has made and that have brought no bytes yet, with their peers.
+    unheard: Vec<(SocketId, SocketAddrV4)>,
     waiting: Vec<(SocketId, Direction, Waker)>,
     /// Decides how many bytes each read or write moves.
     pieces: Choice,
@@ -55,7 +59,16 @@ pub(super) struct Sockets {
 impl Sockets {
     pub(super) fn new(node: NodeId, segments: Choice, mut pieces: Choice) -> Self {
         let (network, pieces_ppm) = (Network::new(address_of(node), segments), *pieces.pick(&PIECES_PPM));
-        Self { network, waiting: Vec::new(), pieces, pieces_ppm, woken_ns: None, timer_ns: None }
+        Self {
+            network,
+            dials: Dials::default(),
+            unheard: Vec::new(),
+            waiting: Vec::new(),
+            pieces,
+            pieces_ppm,
+            woken_ns: None,
+            timer_ns: None,
+        }
     }
 
     pub(super) fn receive(&mut self, packet: Packet, now_ns: u64) {
@@ -104,8 +117,34 @@ impl Sockets {
         !self.waiting.is_empty()
     }
 
+    /// See [`Network::connect`].
+    pub(super) fn connect(&mut self, id: SocketId, to: SocketAddrV4, now_ns: u64) -> Result<(), ErrorKind> {
+        let result = self.network.connect(id, to, now_ns);
+        match result {
+            Ok(()) => self.unheard.push((id, to)),
+            Err(ErrorKind::ConnectionRefused) => self.dials.note_failure(to, now_ns),
+            Err(_) => {}
+        }
+        result
+    }
+
     /// Returns at most `most` bytes. The seed decides how many.
-    pub(super) fn read(&mut self, id: SocketId, most: usize) -> Result<Vec<u8>, ErrorKind> {
+    pub(super) fn read(&mut self, id: SocketId, most: usize, now_ns: u64) -> Result<Vec<u8>, ErrorKind> {
+        let result = self.read_piece(id, most);
+        if most > 0
+            && !matches!(result, Err(ErrorKind::WouldBlock))
+            && let Some(place) = self.unheard.iter().position(|(known, _)| *known == id)
+        {
+            let (_, to) = self.unheard.swap_remove(place);
+            match &result {
+                Ok(bytes) if !bytes.is_empty() => self.dials.note_success(to),
+                _ => self.dials.note_failure(to, now_ns),
+            }
+        }
+        result
+    }
+
+    fn read_piece(&mut self, id: SocketId, most: usize) -> Result<Vec<u8>, ErrorKind> {
         let there = self.network.unread(id).min(most) as u64;
         let is_short = there > 1 && self.pieces.chance_ppm(self.pieces_ppm);
         // Half of the short reads end within the first bytes, where most protocols have a length or a type.
@@ -128,6 +167,7 @@ impl Sockets {
     /// Returns the wakers of the socket. Dropping one may drop a task, so do that after the borrow has ended.
     pub(super) fn close(&mut self, id: SocketId) -> Vec<Waker> {
         self.network.close(id);
+        self.unheard.retain(|(known, _)| *known != id);
         self.waiting.extract_if(.., |(known, ..)| *known == id).map(|(_, _, waker)| waker).collect()
     }
 }

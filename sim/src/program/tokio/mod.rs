@@ -20,7 +20,7 @@ use tokio::runtime::{Builder, LocalRuntime, RngSeed, TaskMeta};
 use tokio::task::{Id, coop};
 
 use super::busy;
-use super::origin::Origin;
+use super::origin::{Census, Origin};
 use crate::base::NodeId;
 use crate::base::panics::tokio_tasks::{begin_poll, end_poll, has_task_ended, repeat_swallowed_panic};
 use holds::{Holds, Polled, Unit};
@@ -172,9 +172,9 @@ impl Runtime {
         self.runtime.handle().metrics().num_alive_tasks()
     }
 
-    /// Where each task that has not ended was spawned.
-    pub(super) fn origins(&self) -> Vec<Origin> {
-        self.tasks.origins()
+    /// Where the tasks that have not ended were spawned.
+    pub(super) fn census(&self) -> Census {
+        self.tasks.census().clone()
     }
 
     /// Drops all tasks. `drop_tasks` drops those that tokio does not know.

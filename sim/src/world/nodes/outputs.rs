@@ -1,7 +1,7 @@
 //! What a node asks for in a step, carried out while it asks.
 
 use crate::base::logs::OutsideNodes;
-use crate::base::{FailureKind, LIMIT, NodeId, Violation};
+use crate::base::{FailureKind, LIMIT, NodeId, RUNAWAY, Violation};
 use crate::subject::{
     AnyAdapter, AnyNode, Claim, Driver, EXITS, Handle, Invariant, Observation, Promise, RequestId, Response, Shown,
 };
@@ -130,7 +130,9 @@ impl<O: Observer> Driver for Simulator<O> {
     }
 
     fn violate(&mut self, node: NodeId, checker: &'static str, detail: &str) {
-        if !self.cluster.subject.has_checker(checker) {
+        if checker == RUNAWAY {
+            self.fail(FailureKind::Liveness, &Violation::new(checker, format!("{node}: {detail}")));
+        } else if !self.cluster.subject.has_checker(checker) {
             self.stop(node, format!("it reports the checker `{checker}`, which is not in CHECKERS: {detail}"));
         } else if !self.observer.ignores(checker) {
             self.complaints().refused.get_or_insert_with(|| Violation::new(checker, format!("{node}: {detail}")));

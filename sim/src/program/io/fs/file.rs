@@ -42,18 +42,21 @@ struct Earlier {
 
 impl File {
     /// Opens a file or a directory for reading.
-    pub async fn open(path: impl AsRef<Path>) -> io::Result<Self> {
-        Self::options().read(true).open(path).await
+    #[track_caller]
+    pub fn open(path: impl AsRef<Path>) -> impl Future<Output = io::Result<Self>> {
+        Self::options().read(true).open_once(path)
     }
 
     /// Creates or truncates a file, and opens it for writing.
-    pub async fn create(path: impl AsRef<Path>) -> io::Result<Self> {
-        Self::options().write(true).create(true).truncate(true).open(path).await
+    #[track_caller]
+    pub fn create(path: impl AsRef<Path>) -> impl Future<Output = io::Result<Self>> {
+        Self::options().write(true).create(true).truncate(true).open_once(path)
     }
 
     /// Creates a file that does not exist, and opens it for reading and writing.
-    pub async fn create_new(path: impl AsRef<Path>) -> io::Result<Self> {
-        Self::options().read(true).write(true).create_new(true).open(path).await
+    #[track_caller]
+    pub fn create_new(path: impl AsRef<Path>) -> impl Future<Output = io::Result<Self>> {
+        Self::options().read(true).write(true).create_new(true).open_once(path)
     }
 
     /// The same as [`OpenOptions::new`].

@@ -1,9 +1,11 @@
 //! How a file is opened.
 
 use std::io::{self, ErrorKind};
+use std::panic::Location;
 use std::path::Path;
 
 use super::{File, blocking, operate};
+use crate::program::io::Place;
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Flags {
@@ -39,14 +41,25 @@ pub struct OpenOptions(Flags);
 pub struct BlockingOpenOptions(Flags);
 
 impl OpenOptions {
+    /// Like [`open`](Self::open). The future does not borrow the options.
+    #[track_caller]
+    pub(super) fn open_once<P: AsRef<Path>>(&self, path: P) -> impl Future<Output = io::Result<File>> + use<P> {
+        open(path, self.0, Location::caller())
+    }
+
     /// Opens a file with these options.
     ///
     /// # Errors
     /// Those of the standard library on Linux.
-    pub async fn open(&self, path: impl AsRef<Path>) -> io::Result<File> {
-        let (path, flags) = (path.as_ref().to_owned(), self.0);
-        operate(move || blocking::File::open_with(&path, flags)).await.map(File::from_std)
+    #[track_caller]
+    pub fn open(&self, path: impl AsRef<Path>) -> impl Future<Output = io::Result<File>> {
+        open(path, self.0, Location::caller())
     }
+}
+
+async fn open(path: impl AsRef<Path>, flags: Flags, place: Place) -> io::Result<File> {
+    let path = path.as_ref().to_owned();
+    operate(move || blocking::File::open_with(&path, flags, place)).await.map(File::from_std)
 }
 
 impl BlockingOpenOptions {
@@ -54,8 +67,9 @@ impl BlockingOpenOptions {
     ///
     /// # Errors
     /// Those of the standard library on Linux.
+    #[track_caller]
     pub fn open(&self, path: impl AsRef<Path>) -> io::Result<blocking::File> {
-        blocking::File::open_with(path.as_ref(), self.0)
+        blocking::File::open_with(path.as_ref(), self.0, Location::caller())
     }
 }
 

@@ -3,11 +3,13 @@
 use std::future::poll_fn;
 use std::io;
 use std::net::SocketAddr;
+use std::panic::Location;
 use std::task::{Context, Poll};
 
 use super::address::{ToSocketAddrs, no_address, to_v4};
 use super::socket::Socket;
 use super::stream::TcpStream;
+use crate::program::io::Place;
 use crate::program::io::sockets::Direction;
 
 /// The backlog that tokio asks for.
@@ -23,16 +25,21 @@ pub struct TcpListener(Socket);
 impl TcpListener {
     /// Listens on the first of these addresses that is free. Port 0 stands for any free port. Other nodes reach the listener only if
     /// the address is 0.0.0.0 or that of the node.
-    pub async fn bind<A: ToSocketAddrs>(addr: A) -> io::Result<Self> {
+    #[track_caller]
+    pub fn bind<A: ToSocketAddrs>(addr: A) -> impl Future<Output = io::Result<Self>> {
+        Self::bind_to_any(addr, Location::caller())
+    }
+
+    async fn bind_to_any(addr: impl ToSocketAddrs, place: Place) -> io::Result<Self> {
         let mut result = Err(no_address());
         for address in addr.resolve()? {
-            result = result.or_else(|_| Self::bind_to(address));
+            result = result.or_else(|_| Self::bind_to(address, place));
         }
         result
     }
 
-    fn bind_to(address: SocketAddr) -> io::Result<Self> {
-        let (socket, address) = (Socket::open()?, to_v4(address)?);
+    fn bind_to(address: SocketAddr, place: Place) -> io::Result<Self> {
+        let (socket, address) = (Socket::open(place)?, to_v4(address)?);
         socket.call(|sockets, id, _| {
             sockets.network.options(id).reuses_address = true;
             sockets.network.bind(id, address)?;
@@ -42,14 +49,21 @@ impl TcpListener {
     }
 
     /// Waits for a connection, and returns it with the address of its peer. This is cancel safe.
-    pub async fn accept(&self) -> io::Result<(TcpStream, SocketAddr)> {
-        poll_fn(|context| self.poll_accept(context)).await
+    #[track_caller]
+    pub fn accept(&self) -> impl Future<Output = io::Result<(TcpStream, SocketAddr)>> {
+        let place = Location::caller();
+        poll_fn(move |context| self.poll_accept_at(context, place))
     }
 
     /// The same as [`accept`](Self::accept), for a future that is written by hand.
+    #[track_caller]
     pub fn poll_accept(&self, cx: &mut Context<'_>) -> Poll<io::Result<(TcpStream, SocketAddr)>> {
+        self.poll_accept_at(cx, Location::caller())
+    }
+
+    fn poll_accept_at(&self, cx: &Context<'_>, place: Place) -> Poll<io::Result<(TcpStream, SocketAddr)>> {
         let accepted = self.0.poll(cx, Direction::Read, |sockets, id, _| sockets.network.accept(id));
-        accepted.map_ok(|(id, peer)| (TcpStream::new(self.0.accepted(id)), peer.into()))
+        accepted.map_ok(|(id, peer)| (TcpStream::new(self.0.accepted(id, place)), peer.into()))
     }
 
     /// The address that it listens on.

@@ -1,23 +1,29 @@
 //! The handle of a socket, which listeners and streams have in common.
 
 use std::io::{self, ErrorKind};
-use std::net::SocketAddr;
+use std::net::{SocketAddr, SocketAddrV4};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::task::{Context, Poll};
 
+use crate::base::NO_BACKOFF;
+use crate::base::panics::on_any_machine;
 use crate::os::SocketId;
+use crate::program::IoAsk;
 use crate::program::io::sockets::{Direction, Sockets};
-use crate::program::io::{NEEDS_TCP, Running};
+use crate::program::io::{NEEDS_TCP, Place, Running};
 use crate::program::tokio::operation;
 
 /// `ip_default_ttl` of Linux.
 const USUAL_TTL: u32 = 64;
+
+const SOCKETS: &str = "sockets opened";
 
 /// An open socket. Dropping it closes it.
 #[derive(Debug)]
 pub(super) struct Socket {
     process: u64,
     id: SocketId,
+    place: Place,
     /// It has no effect.
     ttl: AtomicU32,
 }
@@ -28,15 +34,17 @@ pub(super) trait Call<T>: FnOnce(&mut Sockets, SocketId, u64) -> Result<T, Error
 impl<T, F: FnOnce(&mut Sockets, SocketId, u64) -> Result<T, ErrorKind>> Call<T> for F {}
 
 impl Socket {
-    pub(super) fn open() -> io::Result<Self> {
+    pub(super) fn open(place: Place) -> io::Result<Self> {
         let running = Running::node(NEEDS_TCP)?;
         let id = running.io().sockets().network.open_tcp();
-        Ok(Self { process: running.io().process, id, ttl: USUAL_TTL.into() })
+        running.io().census().count(SOCKETS, place, 1);
+        Ok(Self { process: running.io().process, id, place, ttl: USUAL_TTL.into() })
     }
 
     /// The handle of a socket that this listener has accepted.
-    pub(super) fn accepted(&self, id: SocketId) -> Self {
-        Self { process: self.process, id, ttl: self.ttl().into() }
+    pub(super) fn accepted(&self, id: SocketId, place: Place) -> Self {
+        Running::closing(self.process).inspect(|running| running.io().census().count(SOCKETS, place, 1));
+        Self { process: self.process, id, place, ttl: self.ttl().into() }
     }
 
     pub(super) fn call<T>(&self, call: impl Call<T>) -> io::Result<T> {
@@ -60,6 +68,20 @@ impl Socket {
                 result => result.map(|value| Poll::Ready(Ok(value))),
             })?
         })
+    }
+
+    /// Called before this socket connects. Fails the run if the node has no backoff.
+    pub(super) fn note_dial(&self, to: SocketAddrV4) -> io::Result<()> {
+        let running = Running::owner(self.process)?;
+        if let Some((dials, for_ns)) = running.io().sockets().dials.note_dial(to, running.0.now_ns()) {
+            let (file, line) = (on_any_machine(self.place.file()), self.place.line());
+            (running.io().ask)(IoAsk::Storm(format!(
+                "{NO_BACKOFF}\nIt has dialled {to} at {file}:{line} {dials} times in {} ms, each time at once after the last \
+                 connection had failed. Sleep between the attempts.",
+                for_ns / 1_000_000
+            )));
+        }
+        Ok(())
     }
 
     pub(super) fn local_addr(&self) -> io::Result<SocketAddr> {
@@ -91,5 +113,6 @@ impl Socket {
 impl Drop for Socket {
     fn drop(&mut self) {
         self.call_if_open(Sockets::close);
+        Running::closing(self.process).inspect(|running| running.io().census().count(SOCKETS, self.place, -1));
     }
 }

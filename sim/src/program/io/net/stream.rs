@@ -3,6 +3,7 @@
 use std::future::poll_fn;
 use std::io::{self, ErrorKind, IoSlice, IoSliceMut, Read};
 use std::net::SocketAddr;
+use std::panic::Location;
 use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll, ready};
@@ -16,6 +17,7 @@ use super::halves::{self, OwnedReadHalf, OwnedWriteHalf, ReadHalf, WriteHalf};
 use super::socket::Socket;
 use crate::os::SocketId;
 use crate::program::busy::Turn;
+use crate::program::io::Place;
 use crate::program::io::sockets::{Direction, Sockets};
 
 /// A simulated `tokio::net::TcpStream`. Dropping it closes the connection.
@@ -35,15 +37,19 @@ impl TcpStream {
 
     /// Connects to the first of these addresses that accepts. A node that is down does not reply, so that this takes up to 127
     /// seconds.
-    pub async fn connect<A: ToSocketAddrs>(addr: A) -> io::Result<Self> {
-        Turn::wait().await;
-        Self::connect_to_any(addr.resolve()?).await
+    #[track_caller]
+    pub fn connect<A: ToSocketAddrs>(addr: A) -> impl Future<Output = io::Result<Self>> {
+        let place = Location::caller();
+        async move {
+            Turn::wait().await;
+            Self::connect_to_any(addr.resolve()?, place).await
+        }
     }
 
-    async fn connect_to_any(addresses: Vec<SocketAddr>) -> io::Result<Self> {
+    async fn connect_to_any(addresses: Vec<SocketAddr>, place: Place) -> io::Result<Self> {
         let mut error = no_address();
         for address in addresses {
-            match Self::connect_to(address).await {
+            match Self::connect_to(address, place).await {
                 Ok(stream) => return Ok(stream),
                 Err(latest) => error = latest,
             }
@@ -51,9 +57,10 @@ impl TcpStream {
         Err(error)
     }
 
-    async fn connect_to(address: SocketAddr) -> io::Result<Self> {
-        let (socket, to) = (Socket::open()?, to_v4(address)?);
-        let connect = |sockets: &mut Sockets, id, now_ns| sockets.network.connect(id, to, now_ns);
+    async fn connect_to(address: SocketAddr, place: Place) -> io::Result<Self> {
+        let (socket, to) = (Socket::open(place)?, to_v4(address)?);
+        socket.note_dial(to)?;
+        let connect = |sockets: &mut Sockets, id, now_ns| sockets.connect(id, to, now_ns);
         poll_fn(|context| socket.poll(context, Direction::Write, connect)).await?;
         Ok(Self::new(socket))
     }
@@ -210,12 +217,15 @@ impl TcpStream {
     }
 
     fn take(&self, most: usize) -> io::Result<Vec<u8>> {
-        self.socket.call(|sockets, id, _| sockets.read(id, most))
+        self.socket.call(|sockets, id, now_ns| sockets.read(id, most, now_ns))
     }
 
     pub(super) fn poll_read_shared(&self, context: &Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        let bytes =
-            ready!(self.socket.poll(context, Direction::Read, |sockets, id, _| sockets.read(id, buf.remaining())))?;
+        let bytes = ready!(self.socket.poll(context, Direction::Read, |sockets, id, now_ns| sockets.read(
+            id,
+            buf.remaining(),
+            now_ns
+        )))?;
         buf.put_slice(&bytes);
         // A loop that ignores the end of the stream must yield, so that the run can report it.
         if bytes.is_empty() { Turn::default().poll(context).map(Ok) } else { Poll::Ready(Ok(())) }

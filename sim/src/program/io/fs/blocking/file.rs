@@ -11,9 +11,11 @@ use crate::os::{FileKind, FileSystem};
 use crate::plan::WriteError;
 use crate::program::io::fs::absolute;
 use crate::program::io::fs::options::Flags;
-use crate::program::io::{NEEDS_DRIVE, Running};
+use crate::program::io::{NEEDS_DRIVE, Place, Running};
 use crate::program::state::WriteResult;
 use crate::program::{IoAsk, tokio};
+
+const FILES: &str = "files opened";
 
 /// A simulated `std::fs::File`. On Unix it implements `FileExt`, for reads and writes at a position.
 ///
@@ -28,21 +30,25 @@ struct Description {
     process: u64,
     inode: u64,
     flags: Flags,
+    place: Place,
     position: AtomicU64,
 }
 
 impl File {
     /// Opens a file or a directory for reading.
+    #[track_caller]
     pub fn open(path: impl AsRef<Path>) -> io::Result<Self> {
         Self::options().read(true).open(path)
     }
 
     /// Creates or truncates a file, and opens it for writing.
+    #[track_caller]
     pub fn create(path: impl AsRef<Path>) -> io::Result<Self> {
         Self::options().write(true).create(true).truncate(true).open(path)
     }
 
     /// Creates a file that does not exist, and opens it for reading and writing.
+    #[track_caller]
     pub fn create_new(path: impl AsRef<Path>) -> io::Result<Self> {
         Self::options().read(true).write(true).create_new(true).open(path)
     }
@@ -53,11 +59,12 @@ impl File {
         OpenOptions::new()
     }
 
-    pub(in crate::program::io::fs) fn open_with(path: &Path, flags: Flags) -> io::Result<Self> {
+    pub(in crate::program::io::fs) fn open_with(path: &Path, flags: Flags, place: Place) -> io::Result<Self> {
         let (running, path) = (Running::node(NEEDS_DRIVE)?.after_delay()?, absolute(path)?);
         let inode = find_or_create(&mut running.io().files().system(), &path, flags)?;
         running.io().files().hold(inode);
-        Ok(Self(Arc::new(Description { process: running.io().process, inode, flags, position: 0.into() })))
+        running.io().census().count(FILES, place, 1);
+        Ok(Self(Arc::new(Description { process: running.io().process, inode, flags, place, position: 0.into() })))
     }
 
     /// Another handle of the same open file. The two share their position.
@@ -189,6 +196,7 @@ impl Drop for Description {
     fn drop(&mut self) {
         if let Some(running) = Running::closing(self.process) {
             running.io().files().release(self.inode);
+            running.io().census().count(FILES, self.place, -1);
         }
     }
 }
