@@ -21,6 +21,8 @@ pub(crate) struct Points {
     /// The fault points that have returned true in the current event, and other [remarks](Self::remark), in the words of a timeline.
     /// `None` unless the run is recorded.
     fired: Option<Vec<String>>,
+    /// What the tasks of a stalled run wait for. Empty unless the run is recorded.
+    pub(crate) waits: Vec<String>,
     /// True once a node has reached a fault point.
     pub(crate) has_fault_points: bool,
     /// For each feature, how often a `sometimes` assertion was met. `None` if none was reached. May be empty.
@@ -146,6 +148,17 @@ impl Points {
             Self::change(node, |faults| faults.has_signal = false);
         }
         has_signal
+    }
+
+    /// For the lent points: true if the run is recorded.
+    #[inline]
+    pub(crate) fn is_recorded() -> bool {
+        LENT.with_borrow(|points| points.fired.is_some())
+    }
+
+    /// For the lent points: adds to [`waits`](Self::waits).
+    pub(crate) fn add_waits(lines: &mut dyn Iterator<Item = String>) {
+        LENT.with_borrow_mut(|points| points.waits.extend(lines));
     }
 
     /// For the lent points: adds words to the current event of a timeline.

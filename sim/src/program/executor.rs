@@ -22,6 +22,7 @@ use super::local::Local;
 use super::origin::{self, Census, Origin};
 use super::promise::Promise;
 use super::tokio;
+use super::waits::{self, Waits};
 use crate::base::clock::HORIZON_NS;
 use crate::base::{Choice, NodeId, Points};
 use crate::subject::Options;
@@ -76,6 +77,7 @@ struct State {
     /// The sockets and files of a program that uses some.
     io: OnceCell<Io>,
     exit: Exit,
+    waits: Waits,
     #[cfg(feature = "io")]
     threads: tokio::Threads,
 }
@@ -166,6 +168,7 @@ impl Executor {
             tokio: RefCell::new(tokio),
             io: OnceCell::new(),
             exit: Exit::default(),
+            waits: Waits::default(),
             #[cfg(feature = "io")]
             threads: tokio::Threads::default(),
         }))
@@ -205,6 +208,10 @@ impl Executor {
     #[cfg(feature = "io")]
     pub(super) fn threads(&self) -> &tokio::Threads {
         &self.0.threads
+    }
+
+    pub(super) fn waits(&self) -> &Waits {
+        &self.0.waits
     }
 
     pub(super) fn node(&self) -> NodeId {
@@ -508,6 +515,7 @@ impl Executor {
         drop(timers);
         let _entered = self.enter(Phase::Runs);
         busy::begin_step(budget);
+        waits::begin_step(Points::is_recorded());
         crate::base::hermetic::show_time(self.now_ns());
         let mut polls = 0;
         let mut poll_tasks = || {
@@ -621,6 +629,7 @@ impl Executor {
         let origin = slots.borrow()[place].origin;
         busy::count_poll(origin, 1);
         let is_done = tokio::poll_task(origin, task.as_mut(), &mut Context::from_waker(&waker)).is_ready();
+        waits::end_poll(&format_args!("slot {place}"), origin, is_done);
         if is_done {
             // What the task owned may use the executor while it is dropped.
             drop(task);
@@ -702,6 +711,7 @@ impl Sleep {
             Err(0) => timers.push_front(((self.at_ns, number), context.waker().clone())),
             Err(place) => timers.insert(place, ((self.at_ns, number), context.waker().clone())),
         }
+        waits::note(&|| waits::TIMER.to_owned());
         Poll::Pending
     }
 

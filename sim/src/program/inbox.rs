@@ -171,6 +171,7 @@ impl<T> Inbox<T> {
         super::tokio::operation(context, || {
             let Some((_, item)) = self.queue.borrow_mut().pop_front() else {
                 self.waiting.add(context);
+                super::waits::note(&|| "a message or a request".to_owned());
                 return Poll::Pending;
             };
             Poll::Ready(item)

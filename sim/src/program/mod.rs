@@ -291,6 +291,7 @@ mod tokio;
 #[path = "no_tokio.rs"]
 mod tokio;
 mod view;
+mod waits;
 
 use std::any::Any;
 use std::fmt::Debug;

@@ -16,6 +16,7 @@ use super::io::Io;
 use super::local::Local;
 use super::state::{NodeState, WriteResult};
 use super::view::Decided;
+use super::waits::DISK;
 use super::{IoAsk, IoSetup, Program};
 use crate::base::{NodeId, NodeSet, RUNAWAY};
 use crate::plan::WriteError;
@@ -112,7 +113,7 @@ impl<P: Program> Node<P> {
     /// go on.
     pub fn write(&self, record: <P::Disk as Disk>::Write) -> impl Future<Output = ()> + Unpin + use<P> {
         let result = self.start_write(record, false);
-        poll_fn(move |context| result.poll(context).map(drop))
+        poll_fn(move |context| result.poll_for(DISK, context).map(drop))
     }
 
     /// Like [`write`](Self::write), but a write that fails returns its error, and the node goes on. With it fail all writes
@@ -123,7 +124,7 @@ impl<P: Program> Node<P> {
         record: <P::Disk as Disk>::Write,
     ) -> impl Future<Output = Result<(), WriteError>> + Unpin + use<P> {
         let result = self.start_write(record, true);
-        poll_fn(move |context| result.poll(context))
+        poll_fn(move |context| result.poll_for(DISK, context))
     }
 
     fn start_write(&self, record: <P::Disk as Disk>::Write, may_fail: bool) -> WriteResult {

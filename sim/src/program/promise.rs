@@ -26,6 +26,15 @@ impl<T> Promise<T> {
         }
     }
 
+    /// Like [`poll`](Self::poll). A stalled task is said to wait for `what`.
+    pub(super) fn poll_for(&self, what: &str, context: &Context<'_>) -> Poll<T> {
+        let result = self.poll(context);
+        if result.is_pending() {
+            super::waits::note(&|| what.to_owned());
+        }
+        result
+    }
+
     pub(super) fn poll(&self, context: &Context<'_>) -> Poll<T> {
         super::tokio::operation(context, || {
             let mut promised = self.0.borrow_mut();

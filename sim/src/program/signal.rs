@@ -100,7 +100,7 @@ pub mod unix {
 
         /// The same as [`recv`](Self::recv), for a future that is written by hand.
         pub fn poll_recv(&mut self, cx: &mut Context<'_>) -> Poll<Option<()>> {
-            self.0.poll(cx).map(Some)
+            self.0.poll_for("a signal", cx).map(Some)
         }
     }
 }

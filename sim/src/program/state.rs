@@ -201,7 +201,11 @@ impl NodeState {
     }
 
     /// The tasks of the node, for the report of a stalled cluster. On a client host, also the last error.
+    ///
+    /// What they wait for goes to the notes of the run, because a failure must be the same whether or not its run is recorded.
     pub(super) fn waiting_tasks(&self) -> Vec<String> {
+        let (node, waits) = (self.executor.node(), self.executor.waits().describe());
+        Points::add_waits(&mut waits.into_iter().map(|line| format!("{node}, {line}")));
         let mut tasks = self.executor.waiting_tasks();
         if let (Some(last), Some(error)) = (tasks.last_mut(), &*self.last_error.borrow()) {
             *last = format!("{last}. Its last command that failed has the error: {error}");

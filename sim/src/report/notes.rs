@@ -9,12 +9,25 @@ const HELD: &str = "This run holds tasks up at an `.await` while others go on, a
     OPTIONS: sim::Options = sim::Options::new().on_one_thread();`. If a future must be ready at its first poll, as for \
     `now_or_never` or to win a biased `select`, put `tokio::task::unconstrained` around it.";
 
+const MOST_WAITS: usize = 30;
+
 /// Each note is a paragraph, with an empty line before it.
 pub(crate) fn notes_on(world: &AnyWorld) -> String {
     let mut text = String::new();
     let holds_tasks = world.plan().faults.iter().any(|timed| matches!(timed.fault, Fault::HoldTasks { .. }));
     if holds_tasks && !world.subject().options.is_on_one_thread {
         text += &format!("\n{}\n", wrapped(HELD, 0));
+    }
+    if !world.waits().is_empty() {
+        text += "\nWhat the tasks wait for at the end:\n";
+        world
+            .waits()
+            .iter()
+            .take(MOST_WAITS)
+            .for_each(|line| text += &format!("{}\n", wrapped(&format!("- {line}"), 2)));
+        if let Some(more) = world.waits().len().checked_sub(MOST_WAITS).filter(|more| *more > 0) {
+            text += &format!("  and {more} more\n");
+        }
     }
     if !world.real_paths().is_empty() {
         text += "\nThis run has used real paths. If the node is to have files of its own there, use `sim::fs`:\n";

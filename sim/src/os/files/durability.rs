@@ -5,7 +5,7 @@ use std::fmt;
 use std::ops::Range;
 
 use super::contents::{Contents, PAGE, SECTOR};
-use super::{Body, FileSystem, NameChange, ROOT, Resize};
+use super::{Body, Edit, FileSystem, NameChange, ROOT, Resize};
 use crate::base::Choice;
 
 /// A sync that has begun. It covers what was written before then.
@@ -105,6 +105,18 @@ impl FileSystem {
         !self.journal.is_empty()
     }
 
+    fn describe(&self, change: &NameChange) -> String {
+        let path = |edit: &Edit| {
+            let directory = self.path_of(edit.directory).unwrap_or_else(|| "(a removed directory)".to_owned());
+            format!("{}/{}", directory.trim_end_matches('/'), edit.name)
+        };
+        match &change.edits[..] {
+            [to, from] => format!("the rename of {} to {}", path(from), path(to)),
+            [edit] if edit.inode.is_some() => format!("the creation of {}", path(edit)),
+            edits => format!("the removal of {}", edits.iter().map(path).collect::<String>()),
+        }
+    }
+
     fn make_durable(&mut self, change: &NameChange) {
         for edit in &change.edits {
             if let Some(Body::Directory { durable, .. }) =
@@ -133,11 +145,19 @@ impl FileSystem {
     /// Leaves what is durable, and a part of the rest that `choice` decides. No file is open afterwards. Returns the paths
     /// of the files that lost writes.
     pub fn fail_power(&mut self, choice: &mut Choice) -> Vec<String> {
+        self.fail_power_and_list(choice, &mut |_| {})
+    }
+
+    /// Like [`fail_power`](Self::fail_power). Calls `undone` for each change of names that is lost, with words such as `the rename
+    /// of /a to /b`.
+    pub(crate) fn fail_power_and_list(&mut self, choice: &mut Choice, undone: &mut dyn FnMut(String)) -> Vec<String> {
         let journal = std::mem::take(&mut self.journal);
         let kept = if choice.chance_ppm(500_000) { 0 } else { choice.within((0, journal.len() as u64)) as usize };
         for (place, change) in journal.iter().enumerate() {
             if if self.is_posix && kept > 0 { choice.chance_ppm(500_000) } else { place < kept } {
                 self.make_durable(change);
+            } else {
+                undone(self.describe(change));
             }
         }
         let mut before = std::mem::take(&mut self.inodes);

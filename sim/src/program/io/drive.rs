@@ -14,7 +14,7 @@ use std::rc::Rc;
 use std::task::{Context, Poll, Waker};
 
 use super::fs::absolute;
-use crate::base::{Choice, Choices};
+use crate::base::{Choice, Choices, sort_by_key};
 use crate::os::{FileSystem, PendingSync};
 use crate::plan::WriteError;
 use crate::program::local::Local;
@@ -71,9 +71,10 @@ impl Drive {
         let Version { system, open } = &mut stored.current;
         open.drain(..).for_each(|inode| system.release(inode));
         if let Some(seed) = stored.power_failure.take() {
-            for path in system.fail_power(&mut Choices::new(seed).plan()) {
-                note(format_args!("the power failure has lost writes to {path}"));
-            }
+            let mut undone = Vec::new();
+            let damaged = system.fail_power_and_list(&mut Choices::new(seed).plan(), &mut |change| undone.push(change));
+            note_losses("has undone", undone, ". Only a sync of its directory makes a name durable");
+            note_losses("has lost writes to", damaged, "");
         }
         Files {
             stored: Rc::clone(&self.0),
@@ -90,6 +91,19 @@ impl Drive {
 fn note(_line: fmt::Arguments<'_>) {
     #[cfg(feature = "logs")]
     log::info!(target: "disk", "{_line}");
+}
+
+/// Adds a line to timelines that names each of `losses` once, unless there are none.
+fn note_losses(has_done: &str, mut losses: Vec<String>, advice: &str) {
+    const MOST_NAMED: usize = 8;
+    sort_by_key(&mut losses, Clone::clone);
+    losses.dedup();
+    let more = losses.len().saturating_sub(MOST_NAMED);
+    losses.truncate(MOST_NAMED);
+    losses.extend((more > 0).then(|| format!("{more} more")));
+    if !losses.is_empty() {
+        note(format_args!("the power failure {has_done} {}{advice}", losses.join(", ")));
+    }
 }
 
 impl Stored {

@@ -7,6 +7,7 @@ use std::task::Waker;
 use super::dials::Dials;
 use crate::base::{Choice, NodeId};
 use crate::os::{Network, Packet, Readiness, SocketId};
+use crate::program::waits;
 
 /// How long a task takes to notice what another socket of the same node has sent.
 const LOOPBACK_NS: u64 = 50_000;
@@ -108,8 +109,19 @@ impl Sockets {
     }
 
     pub(super) fn wait(&mut self, id: SocketId, direction: Direction, waker: &Waker) {
+        waits::note(&|| self.describe_wait(id, direction));
         if !self.waiting.iter().any(|known| (known.0, known.1) == (id, direction) && known.2.will_wake(waker)) {
             self.waiting.push((id, direction, waker.clone()));
+        }
+    }
+
+    fn describe_wait(&self, id: SocketId, direction: Direction) -> String {
+        let name = |peer: SocketAddrV4| node_at(*peer.ip()).map_or(peer.ip().to_string(), |node| node.to_string());
+        match (direction, self.network.peer_address(id).map(name)) {
+            (Direction::Read, Some(peer)) => format!("bytes from {peer}"),
+            (Direction::Read, None) => format!("a connection to its port {}", self.network.local_address(id).port()),
+            (Direction::Write, Some(peer)) => format!("room in the full send buffer of a socket to {peer}"),
+            (Direction::Write, None) => "the reply to a `connect`".to_owned(),
         }
     }
 

@@ -19,8 +19,8 @@ use std::time::Duration;
 use tokio::runtime::{Builder, LocalRuntime, RngSeed, TaskMeta};
 use tokio::task::{Id, coop};
 
-use super::busy;
 use super::origin::{Census, Origin};
+use super::{busy, waits};
 use crate::base::NodeId;
 use crate::base::panics::tokio_tasks::{begin_poll, end_poll, has_task_ended, repeat_swallowed_panic};
 use holds::{Holds, Polled, Unit};
@@ -235,6 +235,7 @@ fn count_poll(task: &TaskMeta<'_>) {
     end_poll(task.id());
     check_subscriber();
     let polled = holds::end_poll(Unit::Task(task.id()), Some(task.spawned_at()), has_task_ended());
+    waits::end_poll(&task.id(), Some(task.spawned_at()), has_task_ended());
     if polled == Polled::WhileHeld {
         // It is always ready again, so tokio would never come to rest.
         return end_wait();

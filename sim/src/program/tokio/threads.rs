@@ -20,8 +20,8 @@ use sim_system::{Helper, Scheduler, Wait};
 use super::watcher::{self, Surroundings};
 use crate::base::carried::Carried;
 use crate::base::{IS_HERMETIC, Pulse};
-use crate::program::Executor;
 use crate::program::local::Local;
+use crate::program::{Executor, waits};
 
 /// As in tokio. Further work is an ordinary call.
 const MOST_THREADS: usize = 512;
@@ -86,7 +86,14 @@ pub(in crate::program) async fn run_blocking(call: Box<dyn FnOnce() + Send>) {
     poll_fn(|context| {
         work.waker.borrow_mut().clone_from(context.waker());
         executor.threads().resume(&work, false, &|| false);
-        if work.is_done() { Poll::Ready(()) } else { Poll::Pending }
+        let what = match *work.state.borrow() {
+            State::Done => return Poll::Ready(()),
+            State::WaitsForFile => "a file, on its thread",
+            State::Waits { wait: None, .. } => "the end of a sleep, on its thread",
+            _ => "a lock, a channel or a condition variable, on its thread",
+        };
+        waits::note(&|| what.to_owned());
+        Poll::Pending
     })
     .await;
     work.panic.take().into_iter().for_each(|payload| panic::resume_unwind(payload));

@@ -24,7 +24,7 @@ use tracing_core::subscriber::NoSubscriber;
 use tracing_core::{Event, Interest, LevelFilter, Metadata, Subscriber};
 
 use crate::base::panics::tokio_tasks::leave_span_of_task;
-use crate::program::busy;
+use crate::program::{busy, waits};
 
 thread_local! {
     /// The timers that were started, each by the time in ms until it is due.
@@ -145,6 +145,30 @@ impl Visit for DueAfter {
     fn record_debug(&mut self, _: &Field, _: &dyn Debug) {}
 }
 
+/// What tokio says of the poll of a timer, a lock or a channel.
+#[derive(Default)]
+struct PollOf {
+    what: Option<&'static str>,
+    is_ready: bool,
+}
+
+impl Visit for PollOf {
+    fn record_str(&mut self, _: &Field, operation: &str) {
+        self.what = match operation {
+            "poll_elapsed" => Some(waits::TIMER),
+            "poll_acquire" => Some("a lock, a semaphore or room in a channel"),
+            "poll_recv" => Some("a oneshot channel"),
+            _ => None,
+        };
+    }
+
+    fn record_bool(&mut self, _: &Field, is_ready: bool) {
+        self.is_ready = is_ready;
+    }
+
+    fn record_debug(&mut self, _: &Field, _: &dyn Debug) {}
+}
+
 /// The id of all spans that tokio puts around tasks.
 const TASK: u64 = u64::MAX;
 
@@ -154,6 +178,10 @@ struct Watcher;
 impl Watcher {
     fn is_timer(metadata: &Metadata<'_>) -> bool {
         metadata.target() == "runtime::resource::state_update" && metadata.fields().field("duration").is_some()
+    }
+
+    fn is_poll(metadata: &Metadata<'_>) -> bool {
+        metadata.target() == "runtime::resource::poll_op"
     }
 
     fn is_task(metadata: &Metadata<'_>) -> bool {
@@ -171,9 +199,9 @@ impl Watcher {
 }
 
 impl Subscriber for Watcher {
-    /// For everything that is no timer and no task, the answer of the other subscriber counts.
+    /// For everything else, the answer of the other subscriber counts.
     fn register_callsite(&self, metadata: &'static Metadata<'static>) -> Interest {
-        if Self::is_task(metadata) {
+        if Self::is_task(metadata) || Self::is_poll(metadata) {
             return Interest::sometimes();
         }
         if Self::is_timer(metadata) { Interest::always() } else { Interest::never() }
@@ -189,7 +217,7 @@ impl Subscriber for Watcher {
         if Self::is_task(metadata) {
             return !IS_STARTING.get();
         }
-        Self::is_timer(metadata) || Self::other().enabled(metadata)
+        Self::is_timer(metadata) || waits::is_on() && Self::is_poll(metadata) || Self::other().enabled(metadata)
     }
 
     fn event(&self, event: &Event<'_>) {
@@ -198,7 +226,13 @@ impl Subscriber for Watcher {
         if is_timer {
             event.record(&mut DueAfter);
         }
-        if !is_timer || other.enabled(metadata) {
+        let is_poll = !is_timer && Self::is_poll(metadata);
+        if is_poll {
+            let mut poll = PollOf::default();
+            event.record(&mut poll);
+            poll.what.filter(|_| !poll.is_ready).inspect(|what| waits::note(&|| (*what).to_owned()));
+        }
+        if !is_timer && !is_poll || other.enabled(metadata) {
             other.event(event);
         }
     }

@@ -70,6 +70,11 @@ impl<O: Observer> Simulator<O> {
         &self.machines.paths
     }
 
+    /// What the tasks of a stalled run wait for. Empty unless the run is recorded.
+    pub(crate) fn waits(&self) -> &[String] {
+        &self.points.waits
+    }
+
     /// Called before `node` starts: it gets a new machine.
     pub(super) fn boot(&mut self, node: NodeId) {
         let local_ns = self.cluster.local_ns(node);

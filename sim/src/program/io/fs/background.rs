@@ -6,10 +6,10 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
-use crate::program::Executor;
 use crate::program::busy::Turn;
 use crate::program::io::{NEEDS_DRIVE, Running};
 use crate::program::tokio::operation;
+use crate::program::{Executor, waits};
 
 /// Carries out `call` after other tasks have had a turn, or after the time that a fault gives it.
 pub(super) async fn operate<T: Send + 'static>(call: impl FnOnce() -> io::Result<T> + Send + 'static) -> io::Result<T> {
@@ -87,6 +87,9 @@ impl<T: Send + 'static> Job<T> {
             let mut progress = lock(&self.0);
             if progress.result.is_none() && !progress.waiting.iter().any(|waker| waker.will_wake(context.waker())) {
                 progress.waiting.push(context.waker().clone());
+            }
+            if progress.result.is_none() {
+                waits::note(&|| "an operation on a file".to_owned());
             }
             progress.result.take().map_or(Poll::Pending, Poll::Ready)
         })

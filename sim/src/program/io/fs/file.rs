@@ -101,7 +101,7 @@ impl File {
     pub async fn sync_all(&self) -> io::Result<()> {
         self.complete().await;
         let result = self.file.begin_sync(false)?;
-        self.file.end_sync(poll_fn(|context| result.poll(context)).await)
+        self.file.end_sync(poll_fn(|context| result.poll_for("a sync of a file", context)).await)
     }
 
     /// The same as [`sync_all`](Self::sync_all).
