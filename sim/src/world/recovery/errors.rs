@@ -1,8 +1,8 @@
 //! The last part of a run: a service that has recovered must not keep failing requests.
 //!
-//! Requests are sent in rounds, on a network and disks so fast that they explain no timeout. The service passes once some requests in a
-//! row have succeeded. Each failed round makes that number four times as large, and is followed by a longer pause, until the bound is over. Failed
-//! rounds after the bound fail the run.
+//! Requests are sent in rounds. The service passes once [so many](SUCCESSES) in a row have succeeded. After two failed rounds, it gets
+//! the rest of its bound. Four failed rounds after that fail the run. If a failed round was slow, the network and the disks become
+//! faster, so that they explain no further timeout.
 //!
 //! | The subject has | A round is | It fails if |
 //! |---|---|---|
@@ -16,9 +16,11 @@ use crate::subject::{AnyAdapter, AnyNode, RequestId};
 use crate::world::{Client, Observer, Simulator};
 
 /// So many requests in a row must succeed: before any round has failed, after one has, and after more.
-const SUCCESSES: [usize; 3] = [16, 64, 256];
-/// So many failed rounds after the bound fail the run. A pool of stale connections causes fewer.
+const SUCCESSES: [usize; 3] = [16, 64, 512];
+/// So many failed rounds after the bound fail the run.
 const MOST_FAILURES: usize = 4;
+/// So many rounds after the bound do not count. They use up the connections that have become stale in the pause.
+const WARM_UP: u32 = 8;
 /// The most requests that client hosts get at once.
 const MOST_AT_ONCE: u16 = 4;
 
@@ -37,9 +39,11 @@ pub(super) struct Rounds {
     /// `None` between two rounds.
     current: Option<Round>,
     begun: u32,
-    failures: u32,
+    failures: usize,
     /// Since the last failure.
     successes: usize,
+    /// The number of rounds that have begun after the bound.
+    begun_late: u32,
     /// The rounds that have failed after the bound.
     late: Vec<FailedRound>,
 }
@@ -78,6 +82,7 @@ impl Rounds {
             begun: 0,
             failures: 0,
             successes: 0,
+            begun_late: 0,
             late: Vec::new(),
         }
     }
@@ -129,9 +134,6 @@ impl<O: Observer> Simulator<O> {
     /// Called when the cluster has done everything else, and whenever the time of the rounds is up. Returns true if the run goes on.
     pub(super) fn continue_rounds(&mut self, adapter: &mut dyn AnyAdapter) -> bool {
         let Some(mut rounds) = self.recovery.as_mut().and_then(|recovery| recovery.rounds.take()) else { return false };
-        if !rounds.have_begun() {
-            self.speed_up();
-        }
         let wait_ns = match rounds.current.take() {
             None => Some(self.begin_round(adapter, &mut rounds)),
             Some(round) => self.continue_round(adapter, &mut rounds, round),
@@ -147,7 +149,7 @@ impl<O: Observer> Simulator<O> {
     fn speed_up(&mut self) {
         let narrow = |(least_ns, most_ns): (u64, u64)| (least_ns, least_ns + (most_ns - least_ns) / 8);
         self.links.set_latency_ns(narrow(self.cluster.plan.network.latency_ns));
-        self.write_ns = narrow(self.write_ns);
+        self.write_ns = narrow(self.cluster.plan.disk.write_ns);
     }
 
     /// Returns how long to wait for responses.
@@ -181,17 +183,22 @@ impl<O: Observer> Simulator<O> {
             self.send_requests(adapter, rounds, &mut round, Some(&goal), &requests);
             return Some(self.wait_in(rounds, round));
         }
+        rounds.begun_late += u32::from(round.began_ns >= deadline_ns);
         rounds.server = round.server().unwrap_or(rounds.server);
         let Some((request, response)) = round.failure(needs_all).cloned() else {
             rounds.successes += if needs_all { round.requests.len().max(1) } else { 1 };
-            let needed = SUCCESSES[(rounds.failures as usize).min(SUCCESSES.len() - 1)];
+            let needed = SUCCESSES[rounds.failures.min(SUCCESSES.len() - 1)];
             return (rounds.successes < needed || !rounds.goals.is_empty()).then_some(0);
         };
         (rounds.failures, rounds.successes) = (rounds.failures + 1, 0);
         rounds.goals.extend((!needs_all).then(|| request.kind.clone()));
-        if round.began_ns < deadline_ns {
-            let pause_ns = rounds.timeout_ns.saturating_mul(1 << (2 * (rounds.failures - 1)).min(62));
-            return Some(pause_ns.min(deadline_ns.saturating_sub(self.cluster.now_ns)));
+        let shortest_ns = self.cluster.plan.heal.as_ref().map_or(0, |heal| heal.election_timeout_ns.0);
+        if self.cluster.now_ns - round.began_ns >= shortest_ns / 2 {
+            self.speed_up();
+        }
+        if rounds.begun_late <= WARM_UP {
+            let rest_ns = deadline_ns.saturating_sub(self.cluster.now_ns);
+            return Some(if rounds.failures == 1 { rounds.timeout_ns.min(rest_ns) } else { rest_ns });
         }
         let has_error = needs_all && response == Some(ResponseKind::GivenUp);
         let error = self.cluster.node(adapter, request.node).filter(|_| has_error).and_then(AnyNode::status);
@@ -199,6 +206,8 @@ impl<O: Observer> Simulator<O> {
         if rounds.late.len() < MOST_FAILURES {
             return Some(0);
         }
+        // If the history is wrong too, that says more.
+        self.end_run(adapter);
         self.fail_with_errors(&rounds.late);
         None
     }
