@@ -51,6 +51,10 @@ enum Handler {
     NowOrNeverInBlockingWork,
     /// It relies on a lock being fair.
     Queues,
+    /// It spawns two tasks, and expects the first one to get a lock first.
+    SpawnOrder,
+    /// Like `OwnTask`, in the future that runs a `LocalSet`.
+    LocalSet,
     /// Like `TwoLocks`, in a program that promises when it sends heartbeats.
     PromisesHeartbeats,
 }
@@ -84,6 +88,9 @@ impl<const MODE: u8> Program for Register<MODE> {
                     let _borrowed = cell.borrow_mut();
                     client.answer(answer.await);
                 });
+            } else if handler == Handler::LocalSet {
+                run_a_local_set().await;
+                client.answer(answer.await);
             } else {
                 tokio::spawn(async move { client.answer(answer.await) });
             }
@@ -115,7 +122,15 @@ async fn handle(handler: Handler, value: Arc<Mutex<Option<u64>>>, command: Comma
     let (sender, mut inbox) = mpsc::unbounded_channel();
     sender.send(()).unwrap();
     match handler {
-        Handler::OneLock | Handler::OwnTask => {}
+        Handler::OneLock | Handler::OwnTask | Handler::LocalSet => {}
+        Handler::SpawnOrder => {
+            let order = Arc::new(Mutex::new(Vec::new()));
+            let add = |number, order: Arc<Mutex<Vec<u8>>>| tokio::spawn(async move { order.lock().await.push(number) });
+            for task in [add(0, Arc::clone(&order)), add(1, Arc::clone(&order))] {
+                task.await.unwrap();
+            }
+            assert_eq!(*order.lock().await, [0, 1], "the second task has overtaken");
+        }
         Handler::TwoLocks | Handler::TwoLocksAndYield | Handler::PromisesHeartbeats => {
             let mut copy = *value.lock().await;
             let outcome = apply(&mut copy);
@@ -149,6 +164,20 @@ async fn handle(handler: Handler, value: Arc<Mutex<Option<u64>>>, command: Comma
         Handler::Queues => queue_at_a_lock().await,
     }
     apply(&mut *value.lock().await)
+}
+
+#[expect(clippy::await_holding_refcell_ref, reason = "no task of the set may run meanwhile")]
+async fn run_a_local_set() {
+    let (set, cell) = (tokio::task::LocalSet::new(), Rc::new(RefCell::new(())));
+    let shared = Rc::clone(&cell);
+    let task = set.spawn_local(async move { drop(shared.borrow_mut()) });
+    let main = async {
+        let borrowed = cell.borrow_mut();
+        drop(Mutex::new(()).lock().await);
+        drop(borrowed);
+        task.await.unwrap();
+    };
+    set.run_until(main).await;
 }
 
 fn is_ready(future: impl Future) -> bool {
@@ -227,6 +256,18 @@ fn a_lost_wake_up_is_found() {
     let failure = first_failure(&register::<THREADS>(Handler::WaitsLate), SEEDS).expect("it passes");
     assert!(failure.detail.contains("the wake-up is lost"), "{failure:?}");
     assert_eq!(first_failure(&register::<THREADS>(Handler::WaitsEarly), SEEDS), None);
+}
+
+#[cfg(feature = "hermetic")]
+#[test]
+fn a_later_task_may_get_a_lock_first() {
+    let failure = first_failure(&register::<THREADS>(Handler::SpawnOrder), SEEDS).expect("it passes");
+    assert!(failure.detail.contains("has overtaken"), "{failure:?}");
+}
+
+#[test]
+fn the_tasks_of_a_local_set_do_not_overtake_the_future_that_runs_it() {
+    assert_eq!(first_failure(&register::<THREADS>(Handler::LocalSet), SEEDS), None);
 }
 
 #[test]

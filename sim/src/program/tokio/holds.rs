@@ -4,12 +4,16 @@
 //! and tokio polls the task again later. So a task is stopped by leaving it a small budget, and kept waiting by leaving it none.
 //! Nothing else changes: a held task keeps its place in the queue of a lock, for example.
 //!
+//! tokio looks at the budget only after it has taken a lock, and some of its futures have no budget. With the feature `hermetic`, a
+//! task without a budget is therefore also [frozen](freeze_tokio): when it is about to take a lock, and while it is held.
+//!
 //! The tasks of the node's own executor need not be `Send`. Like those of a `LocalSet`, they are held all together.
 
 use std::cell::{Cell, RefCell};
 use std::pin::pin;
 use std::task::{Context, Poll, Waker, ready};
 
+use sim_system::freeze_tokio;
 use tokio::task::{Id, coop};
 
 use crate::base::{NodeId, Points, TaskHold, in_ms};
@@ -49,6 +53,8 @@ pub(super) struct Holds {
     now_ns: u64,
     /// The polls in this step so far, without those of held tasks.
     polls: u32,
+    /// True once the node has spawned a task into a `LocalSet`. Only its own tasks can run one.
+    pub(super) has_local_set: bool,
 }
 
 /// How a poll is made.
@@ -59,6 +65,8 @@ pub(super) enum Polled {
     UntilStop(u64),
     /// Without any budget.
     WhileHeld,
+    /// Not at all: a hold has begun before it.
+    Skipped,
 }
 
 // Callbacks from tokio cannot access the runtime, so it lends its holds to these variables.
@@ -67,6 +75,8 @@ thread_local! {
     /// False if this step has nothing to do with holds, as most have.
     static IS_ACTIVE: Cell<bool> = const { Cell::new(false) };
     static POLLED: Cell<Polled> = const { Cell::new(Polled::Freely) };
+    /// Dropping this gives the current poll its whole budget back.
+    static REFILL: Cell<Option<coop::RestoreOnPending>> = const { Cell::new(None) };
 }
 
 impl Holds {
@@ -119,9 +129,10 @@ impl Holds {
         Points::remark(&|| format!("HELD for {}: {}", in_ms(for_ns), name()));
     }
 
-    fn begin_poll(&mut self, unit: Unit) -> Polled {
+    fn begin_poll(&mut self, unit: Unit, origin: Origin) -> Polled {
         if self.is_held(unit) {
             leave_budget(0);
+            freeze_tokio(true);
             return Polled::WhileHeld;
         }
         let bit = 1_u64.checked_shl(self.polls).unwrap_or(0);
@@ -130,13 +141,15 @@ impl Holds {
             self.released.swap_remove(place);
             return Polled::Freely;
         }
-        match self.node.and_then(next_hold) {
-            Some(hold) if hold.polls & bit != 0 && self.held.len() < MOST_HELD => {
-                leave_budget(hold.after);
-                Polled::UntilStop(hold.each_ns)
-            }
-            _ => Polled::Freely,
+        let hold = self.node.and_then(next_hold).filter(|hold| hold.polls & bit != 0 && self.held.len() < MOST_HELD);
+        let Some((node, hold)) = self.node.zip(hold) else { return Polled::Freely };
+        // If the future that runs a `LocalSet` were stopped, the tasks of the set would overtake it.
+        if unit == Unit::OwnTasks && self.has_local_set {
+            self.hold(node, unit, hold.each_ns, &|| origin::describe(&[origin]).concat());
+            return Polled::Skipped;
         }
+        leave_budget(hold.after);
+        Polled::UntilStop(hold.each_ns)
     }
 }
 
@@ -160,6 +173,7 @@ impl Drop for Loan<'_> {
         *self.0 = LENT.take();
         IS_ACTIVE.set(false);
         POLLED.set(Polled::Freely);
+        thaw();
     }
 }
 
@@ -186,11 +200,29 @@ pub(in crate::program) fn are_own_tasks_held() -> bool {
     IS_ACTIVE.get() && LENT.with_borrow(|holds| holds.is_held(Unit::OwnTasks))
 }
 
-/// Called before a poll, with its budget.
+/// Called before a poll, with its budget. Returns how it is to be made.
 #[inline]
-pub(super) fn begin_poll(unit: Unit) {
+pub(super) fn begin_poll(unit: Unit, origin: Origin) -> Polled {
     if IS_ACTIVE.get() {
-        POLLED.set(LENT.with_borrow_mut(|holds| holds.begin_poll(unit)));
+        POLLED.set(LENT.with_borrow_mut(|holds| holds.begin_poll(unit, origin)));
+    }
+    POLLED.get()
+}
+
+/// Called when a task begins to wait for a lock, a semaphore, a channel or a timer of tokio.
+#[inline]
+pub(super) fn begin_operation() {
+    if matches!(POLLED.get(), Polled::UntilStop(_)) && !coop::has_budget_remaining() {
+        freeze_tokio(true);
+    }
+}
+
+/// Called when a task is spawned into a `LocalSet`. The current poll is not stopped any more.
+pub(super) fn note_local_set() {
+    if IS_ACTIVE.get() {
+        LENT.with_borrow_mut(|holds| holds.has_local_set = true);
+        drop(REFILL.take());
+        freeze_tokio(false);
     }
 }
 
@@ -198,6 +230,9 @@ pub(super) fn begin_poll(unit: Unit) {
 #[inline]
 pub(super) fn end_poll(unit: Unit, origin: Origin, has_ended: bool) -> Polled {
     let polled = POLLED.replace(Polled::Freely);
+    if polled != Polled::Freely {
+        thaw();
+    }
     if let Polled::UntilStop(for_ns) = polled
         && !has_ended
         && !coop::has_budget_remaining()
@@ -227,6 +262,7 @@ pub(in crate::program) fn without_stops(work: &mut dyn FnMut()) {
     if polled == Polled::Freely {
         return work();
     }
+    freeze_tokio(false);
     let _ = pin!(coop::unconstrained(async { work() })).poll(&mut Context::from_waker(Waker::noop()));
     POLLED.set(polled);
 }
@@ -242,5 +278,12 @@ fn leave_budget(operations: u8) {
     }
     // Each of these that is dropped restores the budget that was there before it.
     (0..operations).for_each(|_| drop(spent.pop()));
-    spent.iter().for_each(coop::RestoreOnPending::made_progress);
+    spent.iter().skip(1).for_each(coop::RestoreOnPending::made_progress);
+    REFILL.set(spent.into_iter().next());
+}
+
+/// Called after a poll with a small budget. That budget stays as it is.
+fn thaw() {
+    REFILL.take().inspect(coop::RestoreOnPending::made_progress);
+    freeze_tokio(false);
 }

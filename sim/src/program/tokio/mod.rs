@@ -80,7 +80,7 @@ impl Runtime {
             .rng_seed(RngSeed::from_bytes(&seed.to_le_bytes()))
             .on_before_task_poll(|task| {
                 begin_poll();
-                holds::begin_poll(Unit::Task(task.id()));
+                holds::begin_poll(Unit::Task(task.id()), Some(task.spawned_at()));
             })
             .on_after_task_poll(count_poll)
             .on_thread_park(end_wait)
@@ -152,6 +152,7 @@ impl Runtime {
         };
         let mut timers = self.timers.borrow_mut();
         self.holds.borrow_mut().lend(|| timers.watch(now_ns, || watcher::block_on(&self.runtime, pin!(run_all))));
+        self.holds.borrow_mut().has_local_set |= watcher::take_local_spawn();
         repeat_swallowed_panic();
         let threads = self.runtime.handle().metrics().num_blocking_threads();
         assert!(
@@ -202,8 +203,10 @@ pub(super) fn poll_task(
     loop {
         // Dropping this restores the budget.
         let _budget = coop::poll_proceed(&mut Context::from_waker(Waker::noop()));
-        holds::begin_poll(Unit::OwnTasks);
-        let result = task.as_mut().poll(context);
+        let result = match holds::begin_poll(Unit::OwnTasks, origin) {
+            Polled::Skipped => Poll::Pending,
+            _ => task.as_mut().poll(context),
+        };
         check_subscriber();
         let polled = holds::end_poll(Unit::OwnTasks, origin, result.is_ready());
         if result.is_ready() || polled != Polled::Freely || coop::has_budget_remaining() {

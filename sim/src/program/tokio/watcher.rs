@@ -23,6 +23,7 @@ use tracing_core::span::{Attributes, Current, Id, Record};
 use tracing_core::subscriber::NoSubscriber;
 use tracing_core::{Event, Interest, LevelFilter, Metadata, Subscriber};
 
+use crate::base::IS_HERMETIC;
 use crate::base::panics::tokio_tasks::leave_span_of_task;
 use crate::program::{busy, waits};
 
@@ -35,6 +36,8 @@ thread_local! {
     static IS_CURRENT: Cell<bool> = const { Cell::new(false) };
     /// True if a subscriber was created.
     static HAS_CREATED: Cell<bool> = const { Cell::new(false) };
+    /// True if a task was spawned into a `LocalSet`.
+    static HAS_SPAWNED_LOCALLY: Cell<bool> = const { Cell::new(false) };
     /// True from the call of `block_on` until it polls its future.
     static IS_STARTING: Cell<bool> = const { Cell::new(false) };
 }
@@ -73,6 +76,7 @@ impl Watch {
         let (watcher, had_none) = (&WATCHERS[0], has_none());
         STARTED.take();
         HAS_CREATED.set(false);
+        HAS_SPAWNED_LOCALLY.set(false);
         IS_CURRENT.set(true);
         OTHER.set(self.0.clone());
         dispatcher::with_default(watcher, run);
@@ -130,6 +134,23 @@ pub(in crate::program) fn check_subscriber() {
     }
 }
 
+/// True if a task was spawned into a `LocalSet` in the step that has just ended.
+pub(super) fn take_local_spawn() -> bool {
+    HAS_SPAWNED_LOCALLY.take()
+}
+
+/// Notes the kind of a new task.
+struct KindOfTask;
+
+impl Visit for KindOfTask {
+    fn record_debug(&mut self, field: &Field, value: &dyn Debug) {
+        if field.name() == "kind" && format!("{value:?}") == "local" {
+            HAS_SPAWNED_LOCALLY.set(true);
+            super::holds::note_local_set();
+        }
+    }
+}
+
 /// Notes when a timer is due.
 struct DueAfter;
 
@@ -184,6 +205,10 @@ impl Watcher {
         metadata.target() == "runtime::resource::poll_op"
     }
 
+    fn is_operation(metadata: &Metadata<'_>) -> bool {
+        IS_HERMETIC && metadata.name() == "runtime.resource.async_op"
+    }
+
     fn is_task(metadata: &Metadata<'_>) -> bool {
         metadata.is_span() && metadata.target() == "tokio::task"
     }
@@ -201,7 +226,7 @@ impl Watcher {
 impl Subscriber for Watcher {
     /// For everything else, the answer of the other subscriber counts.
     fn register_callsite(&self, metadata: &'static Metadata<'static>) -> Interest {
-        if Self::is_task(metadata) || Self::is_poll(metadata) {
+        if Self::is_task(metadata) || Self::is_poll(metadata) || Self::is_operation(metadata) {
             return Interest::sometimes();
         }
         if Self::is_timer(metadata) { Interest::always() } else { Interest::never() }
@@ -216,6 +241,9 @@ impl Subscriber for Watcher {
     fn enabled(&self, metadata: &Metadata<'_>) -> bool {
         if Self::is_task(metadata) {
             return !IS_STARTING.get();
+        }
+        if Self::is_operation(metadata) {
+            super::holds::begin_operation();
         }
         Self::is_timer(metadata) || waits::is_on() && Self::is_poll(metadata) || Self::other().enabled(metadata)
     }
@@ -238,7 +266,11 @@ impl Subscriber for Watcher {
     }
 
     fn new_span(&self, span: &Attributes<'_>) -> Id {
-        if Self::is_task(span.metadata()) { Id::from_u64(TASK) } else { Self::other().new_span(span) }
+        if !Self::is_task(span.metadata()) {
+            return Self::other().new_span(span);
+        }
+        span.record(&mut KindOfTask);
+        Id::from_u64(TASK)
     }
 
     fn record(&self, span: &Id, values: &Record<'_>) {
