@@ -70,6 +70,8 @@ impl Store {
         let lines: String = records.lock().values().map(Record::line).collect();
         let mut file = File::create(&new_path).await?;
         file.write_all(lines.as_bytes()).await?;
+        // Only `flush` returns the error of the last write, such as a full disk. `sync_all` does not.
+        file.flush().await?;
         file.sync_all().await?;
         fs::rename(new_path, path).await?;
         File::open(directory).await?.sync_all().await?;
