@@ -202,7 +202,8 @@ impl RunSource {
         }
         if self.has_fault_points && self.engine == Engine::Time && self.subject.is_service() {
             if self.subject.uses_tcp && self.faults.contains(&FaultClass::Crash) {
-                services::add_vanishing_peer(&mut plan, self.subject.client_hosts, &mut choice);
+                let timeout_ns = self.timeout_ns.map_or(plan.duration_ns / 10, |(_, longest_ns)| longest_ns);
+                services::add_vanishing_peer(&mut plan, self.subject.client_hosts, timeout_ns, &mut choice);
             }
             if !is_long {
                 self.add_process_faults(&mut plan, &mut choice);

@@ -261,18 +261,6 @@ fn a_sync_after_one_that_has_failed_does_not_store_its_pages() {
 }
 
 #[test]
-fn an_error_long_after_a_failed_sync_fails_the_run() {
-    let scenario = service::<0, _>(under(&[FaultClass::IoError]), (), async |node| {
-        while File::open("/").await?.sync_all().await.is_ok() {
-            node.sleep(Duration::from_millis(10)).await;
-        }
-        node.sleep(Duration::from_millis(1)).await;
-        Err("it stops later".into())
-    });
-    assert_fails(&scenario, 20, &["it stops later", "A sync has failed earlier"]);
-}
-
-#[test]
 fn nothing_after_a_blocking_sync_reaches_the_disk_before_it() {
     static CUT_SHORT: AtomicU32 = AtomicU32::new(0);
     let scenario = service::<0, _>(under(&[&POWER[..], &[FaultClass::ProcessCrash]].concat()), (), async |node| {

@@ -20,11 +20,17 @@ mod timers;
 
 // ---- Sockets and files ----
 
+mod disk_errors;
 mod files;
+mod leaks;
 mod map;
 mod service;
+mod shutdowns;
 mod streams;
+#[cfg(feature = "hermetic")]
+mod threads;
 
 // ---- Liveness ----
 
+mod failed_requests;
 mod liveness;

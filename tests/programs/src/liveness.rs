@@ -9,7 +9,8 @@ use sim::{Campaign, Nemesis};
 use tokio::sync::Mutex;
 use tokio::time::sleep;
 
-use crate::case::{End, Tokio, case_under};
+use crate::case::{End, Tokio, case_under, fails_with};
+use crate::service::{standard, under};
 
 const MS: Duration = Duration::from_millis(1);
 
@@ -41,4 +42,22 @@ fn a_deadlock_is_reported_with_the_place_where_each_task_was_spawned() {
     assert_eq!(failures("locks-in-order", false), []);
     let detail = &failures("locks-crossed", true)[0].1.detail;
     assert!(detail.contains("deadlock") && detail.contains(concat!("spawned at ", file!(), ":")), "{detail}");
+}
+
+#[test]
+fn a_stall_says_what_each_task_waits_for() {
+    use sim::net::{TcpListener, TcpStream};
+    let scenario = standard::<0, _>(under(&[]), (), async |_| {
+        let listener = TcpListener::bind("0.0.0.0:80").await?;
+        let mut stream = TcpStream::connect("n1:80").await?;
+        tokio::spawn(async move { tokio::io::AsyncWriteExt::write_all(&mut stream, &vec![0; 8 << 20]).await });
+        tokio::spawn(sleep(Duration::from_secs(3_600)));
+        tokio::spawn(async { tokio::sync::Semaphore::new(0).acquire().await.map(drop) });
+        tokio::spawn(std::future::pending::<()>());
+        let _unread = listener.accept().await?;
+        Ok(listener.accept().await.map(drop)?)
+    });
+    let waits =
+        [": room in the full send buffer", ": a timer", ": a lock", ": something inside", "run: a connection to"];
+    fails_with(&scenario, 1, &waits);
 }

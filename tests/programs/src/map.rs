@@ -65,3 +65,30 @@ fn a_map_passes_only_if_it_syncs_its_directory() {
     assert!(sim::check(&Map::<Files<true>>::scenario(1, TIMEOUT), 8).totals.operations > 100);
     assert_fails(&Map::<Files<false>>::scenario(1, TIMEOUT), 20, &["linearizability"]);
 }
+
+/// One of its writes never returns.
+struct Forgetful(std::cell::Cell<u32>);
+
+impl MapService for Forgetful {
+    async fn serve(_: NodeId, _: u8) -> Result<(), AnyError> {
+        std::future::pending().await
+    }
+
+    fn client(_: u8) -> Self {
+        Self(0.into())
+    }
+
+    async fn put(&self, _: String, _: String) -> Result<(), AnyError> {
+        if self.0.replace(self.0.get() + 1) == 10 { std::future::pending().await } else { Ok(()) }
+    }
+
+    async fn get(&self, _: String) -> Result<Option<String>, AnyError> {
+        Ok(None)
+    }
+}
+
+#[test]
+fn a_call_of_a_map_must_return() {
+    let scenario = Map::<Forgetful>::scenario(1, TIMEOUT).without(&["linearizability"]);
+    assert_fails(&scenario, 10, &["liveness", "neither answered"]);
+}

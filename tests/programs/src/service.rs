@@ -78,6 +78,20 @@ pub fn service<const HOSTS: u8, F: Future<Output = End> + 'static>(
     Scenario::from_nemesis("case", nemesis, name, (100_000_000, 200_000_000))
 }
 
+/// Like [`service`], with all checks and faults of a standard scenario.
+pub fn standard<const HOSTS: u8, F: Future<Output = End> + 'static>(
+    nemesis: Nemesis,
+    variant: impl std::fmt::Debug,
+    body: impl Fn(Node<Service<HOSTS>>) -> F + Send + Sync + 'static,
+) -> Scenario<Process<Service<HOSTS>>> {
+    service(nemesis, variant, body).with_liveness().with_buggify()
+}
+
+/// One server and a few clients, with these faults in each run.
+pub fn under(faults: &[sim::FaultClass]) -> Nemesis {
+    Nemesis { faults: faults.to_vec(), about: faults.to_vec(), clients: (2, 3), duration: (10, 15), ..calm(1) }
+}
+
 /// So many servers, without faults and without clients.
 pub fn calm(nodes: u8) -> Nemesis {
     Nemesis { nodes: vec![(nodes, 1)], clients: (0, 0), ..Nemesis::plain(&[]) }

@@ -2,13 +2,21 @@
 
 use super::held_tasks::small;
 use crate::base::{Choice, NodeId, NodeSet};
-use crate::plan::{Aim, Fault, FaultClass, LONGEST_NS, Moment, Plan, TimedFault, Trigger, WriteError};
+use crate::plan::{Aim, Clients, Fault, FaultClass, LONGEST_NS, Moment, Plan, TimedFault, Trigger, WriteError};
+
+/// A plan with very long faults gets no more crashes than this.
+const MOST_VANISHINGS: u64 = 200;
 
 /// Lets one node lose its power again and again, in one of eight plans. Its peers keep their ends of its connections. All other
 /// faults are left out, since a restart would free what the peers have leaked.
 ///
-/// That node is one of the last `client_hosts`, if there are any.
-pub(crate) fn add_vanishing_peer<Settings>(plan: &mut Plan<Settings>, client_hosts: u8, choice: &mut Choice) {
+/// That node is one of the last `client_hosts`, if there are any. `timeout_ns` is the longest timeout of the protocol.
+pub(crate) fn add_vanishing_peer<Settings>(
+    plan: &mut Plan<Settings>,
+    client_hosts: u8,
+    timeout_ns: u64,
+    choice: &mut Choice,
+) {
     let is_long = plan.faults.iter().any(|timed| matches!(timed.fault, Fault::MeasureGrowth {}));
     if plan.nodes < 2 || !choice.chance_ppm(if is_long { 333_333 } else { 125_000 }) {
         return;
@@ -16,8 +24,16 @@ pub(crate) fn add_vanishing_peer<Settings>(plan: &mut Plan<Settings>, client_hos
     plan.faults.retain(|timed| matches!(timed.fault, Fault::MeasureGrowth {}));
     let candidates = if client_hosts > 0 { client_hosts.min(plan.nodes) } else { plan.nodes };
     let nodes = NodeSet::default().with(NodeId(plan.nodes - 1 - choice.below(candidates.into()) as u8));
-    let crashes = if is_long { 160 } else { choice.within((8, 80)) };
-    let gap_ns = plan.duration_ns.min(LONGEST_NS) / crashes;
+    let gap_ns =
+        if is_long { plan.duration_ns / MOST_VANISHINGS } else { choice.within((timeout_ns / 2, timeout_ns)) }.max(2);
+    let crashes = (plan.duration_ns.min(LONGEST_NS) / gap_ns).min(MOST_VANISHINGS);
+    // Only a connection that is idle is left behind: bytes that are sent again get a reset. And a client whose request is lost in one
+    // crash must ask again before the next.
+    if let Clients::Closed { think_ns, timeout_ns, .. } = &mut plan.clients
+        && !is_long
+    {
+        (*think_ns, *timeout_ns) = ((gap_ns / 2, gap_ns), gap_ns);
+    }
     for number in 0..crashes {
         let (at_ns, down_ns) = (number * gap_ns + choice.within((0, gap_ns)), choice.within((0, gap_ns / 8)));
         plan.faults.push(TimedFault::at(at_ns, Fault::Crash { nodes, down_ns }));

@@ -208,7 +208,9 @@ impl<O: Observer> Simulator<O> {
         }
         // If the history is wrong too, that says more.
         self.end_run(adapter);
-        self.fail_with_errors(&rounds.late);
+        if self.failure.is_none() {
+            self.fail_with_errors(adapter, &rounds.late);
+        }
         None
     }
 

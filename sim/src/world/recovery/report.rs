@@ -53,7 +53,7 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// These `rounds` have failed after the bound.
-    pub(super) fn fail_with_errors(&mut self, rounds: &[FailedRound]) {
+    pub(super) fn fail_with_errors(&mut self, adapter: &dyn AnyAdapter, rounds: &[FailedRound]) {
         let [first, .., last] = rounds else { return };
         let span = last.number - first.number + 1;
         let is_refused = |round: &FailedRound| round.response == Some(ResponseKind::NoEffect);
@@ -86,7 +86,7 @@ impl<O: Observer> Simulator<O> {
         }
         detail += "\nIf a healthy service may refuse or drop requests, say so: \
                    `const OPTIONS: sim::Options = sim::Options::new().may_fail_requests();`";
-        self.fail(FailureKind::Liveness, &Violation::new("liveness", detail));
+        self.fail_with_tasks(adapter, detail, NodeSet::default());
     }
 
     /// The condition is false after the deadline. `was_true` tells whether it has just become false.
