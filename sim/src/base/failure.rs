@@ -12,7 +12,7 @@ pub(crate) const LIMIT: &str = "simulator_limit";
 /// The checker of long runs.
 pub(crate) const GROWTH: &str = "growth";
 
-/// The checker for runs that would never end.
+/// The checker for runs that would never end. It cannot be switched off.
 pub(crate) const RUNAWAY: &str = "runaway";
 /// What it says of a program that dials again and again.
 pub(crate) const NO_BACKOFF: &str = "it connects again and again without a pause";

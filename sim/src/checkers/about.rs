@@ -21,7 +21,7 @@ pub(crate) fn rule_of(subject: &SubjectInfo, failure: &Failure) -> Option<&'stat
 pub(super) const OF_SIMULATOR: &[About] = &[
     About {
         name: "runaway",
-        property: "no timer fires endlessly at one instant, and the number of messages stays bounded",
+        property: "no timer fires endlessly at one instant, no node dials endlessly without a pause, and the number of messages stays bounded",
     },
     About {
         name: "liveness",

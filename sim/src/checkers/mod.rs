@@ -51,7 +51,7 @@ pub(crate) use about::{all_of, rule_of};
 pub use leader_duties::LEADER_DUTIES;
 pub use stranded_requests::STRANDED_REQUESTS;
 
-use crate::base::{Fingerprint, NodeId, Violation};
+use crate::base::{Fingerprint, NodeId, RUNAWAY, Violation};
 use crate::plan::PlanError;
 use crate::subject::{
     AnyAdapter, AnyDisk, AnyNode, Claim, DiskChange, Invariant, LogEntry, Observation, RequestId, SubjectInfo,
@@ -189,9 +189,6 @@ checkers! {
 
 /// All checkers, with the property that each holds a run to.
 pub const ALL: &[About] = &about::joined::<{ about::count(PARTS) }>(PARTS);
-
-/// The checker that ends a run which would never end by itself. It cannot be switched off.
-const RUNAWAY: &str = "runaway";
 
 /// Looks up the checkers that are to be switched off, and returns their names.
 ///

@@ -210,7 +210,8 @@
 //! If the environment variable `RUSTFLAGS` is set, as it often is in CI, cargo ignores these lines. Then add the flag to the
 //! variable.
 //!
-//! - A run fails if it uses `tokio::net`, `tokio::fs` or tokio's `spawn_blocking`. `sim::net` and `sim::fs` take their place.
+//! - A run fails if it uses `tokio::net`, `tokio::fs`, `tokio::signal` or tokio's `spawn_blocking`. `sim::net`, `sim::fs` and
+//!   `sim::signal` take their place.
 //! - If any task panics, the run fails, even if the program expects the panic as a `JoinError`.
 //! - Call [`check`](crate::check) from an ordinary `#[test]`, not from a `#[tokio::test]`.
 //!
@@ -222,12 +223,13 @@
 //! of scenarios that are [standard](crate::Scenario::standard) or [have fault points](crate::Scenario::with_buggify).
 //!
 //! - A task can be stopped at the operations that spend tokio's [budget](https://docs.rs/tokio/1/tokio/task/coop/), which include
-//!   locks, channels and timers, and at the sockets, files, timers and inboxes of this crate. A task that is stopped at a lock
-//!   has it already.
-//! - [`Program::run`] and the tasks of [`Node::spawn`] are held all together, so they never interrupt each other.
+//!   locks, channels and timers, and at the sockets, files, timers and inboxes of this crate. With the feature `hermetic`, a
+//!   task is stopped before it asks for a lock. Without it, the task has the lock already.
+//! - [`Program::run`] and the tasks of [`Node::spawn`] are held all together, so they never interrupt each other. Once
+//!   one of them has spawned a task into a `LocalSet`, they are held only before a poll.
 //! - tokio goes on polling a held task of `tokio::spawn`, without any budget. So a future that needs none can still complete,
-//!   such as that of `Notify`, of `yield_now`, or of a channel of the crate `futures`.
-//! - No hold begins in the first step of a node, in the step in which it learns of a failed sync, while it is busy, after the faults,
+//!   such as that of a channel of the crate `futures`. Without `hermetic`, so can `Notify` and `yield_now`.
+//! - No hold begins in the first step of a node, in the step in which it learns of a disk error, while it is busy, after the faults,
 //!   in long runs, or under random priorities.
 //! - No task is held if the program has [`heartbeat_ns`](Program::heartbeat_ns), [`patience_ns`](Program::patience_ns),
 //!   [`election_timeout_ns`](Program::election_timeout_ns) or [`silence`](Program::silence). Their checkers would blame it for being late.
