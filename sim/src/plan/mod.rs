@@ -26,7 +26,7 @@ pub(crate) use self::faults::{
 };
 pub(crate) use self::nemesis::{
     Nemesis, PROLONGED, Pace, add_compound_crashes, add_fault_points, add_held_tasks, add_holds, add_sync_crashes,
-    fit_latencies, lengthen, prolong, services,
+    fit_latencies, lengthen, make_race_run, prolong, services,
 };
 pub(crate) use self::order::{Engine, Pct};
 

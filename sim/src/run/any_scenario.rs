@@ -7,7 +7,7 @@ use crate::base::{Choice, Choices, WITHOUT};
 use crate::checkers::to_switch_off;
 use crate::plan::{
     Decisions, Engine, FaultClass, Moment, Nemesis, Pace, Plan, PlanError, TimedFault, add_compound_crashes,
-    add_fault_points, add_held_tasks, add_holds, add_sync_crashes, fit_latencies, lengthen, services,
+    add_fault_points, add_held_tasks, add_holds, add_sync_crashes, fit_latencies, lengthen, make_race_run, services,
 };
 use crate::subject::{AnyAdapter, AnyPlan, AnySettings, SubjectInfo};
 use crate::tape::{AnyTape, CLEAN, Tape};
@@ -32,6 +32,8 @@ pub(crate) struct RunSource {
     draw: Arc<DrawPlan>,
     /// The shortest and the longest timeout of the protocol, in ns. `None` if the user draws the plans.
     timeout_ns: Option<(u64, u64)>,
+    /// The most clients that the nemesis draws, if there is one.
+    most_clients: Option<u16>,
     /// True if all plans get a healed phase, and the bound in ns that the user has set for it.
     pub(crate) liveness: (bool, Option<u64>),
     pub(crate) has_fault_points: bool,
@@ -71,6 +73,7 @@ impl AnyScenario {
                 off: Ok(Vec::new()),
                 draw,
                 timeout_ns: None,
+                most_clients: None,
                 liveness: (false, None),
                 has_fault_points: false,
                 long_one_in: 0,
@@ -90,6 +93,7 @@ impl AnyScenario {
         let subject = settings.subject;
         let problem =
             nemesis.validate(election_timeout_ns).and_then(|()| nemesis.add_client_hosts(subject.client_hosts)).err();
+        let most_clients = u16::try_from(nemesis.clients.1).ok();
         let (nemesis, election_timeout_ns) = match problem {
             None => (nemesis, election_timeout_ns),
             // The runs end with the error, and until then their plans must make sense.
@@ -115,6 +119,7 @@ impl AnyScenario {
         );
         scenario.source.off = problem.map_or(Ok(Vec::new()), Err);
         scenario.source.timeout_ns = Some(election_timeout_ns);
+        scenario.source.most_clients = most_clients;
         scenario
     }
 
@@ -201,12 +206,12 @@ impl RunSource {
             plan = self.long_plan(plan, &mut choice);
         }
         if self.has_fault_points && self.engine == Engine::Time && self.subject.is_service() {
-            if self.subject.uses_tcp && self.faults.contains(&FaultClass::Crash) {
-                let timeout_ns = self.timeout_ns.map_or(plan.duration_ns / 10, |(_, longest_ns)| longest_ns);
-                services::add_vanishing_peer(&mut plan, self.subject.client_hosts, timeout_ns, &mut choice);
-            }
+            let timeout_ns = self.timeout_ns.map_or(plan.duration_ns / 10, |(_, longest_ns)| longest_ns);
+            let has_vanishing_peer = self.subject.uses_tcp
+                && self.faults.contains(&FaultClass::Crash)
+                && services::add_vanishing_peer(&mut plan, self.subject.client_hosts, timeout_ns, &mut choice);
             if !is_long {
-                self.add_process_faults(&mut plan, &mut choice);
+                self.add_process_faults(&mut plan, !has_vanishing_peer, &mut choice);
             }
         }
         plan.remove_needless_clients();
@@ -214,12 +219,23 @@ impl RunSource {
     }
 
     /// Adds the faults that strike inside the process of a program.
-    fn add_process_faults(&self, plan: &mut AnyPlan, choice: &mut Choice) {
+    fn add_process_faults(&self, plan: &mut AnyPlan, may_be_short: bool, choice: &mut Choice) {
         let SubjectInfo { options, has_files, client_hosts, .. } = *self.subject;
         let timeout_ns = self.timeout_ns.map_or(plan.duration_ns / 10, |(shortest_ns, _)| shortest_ns);
         let may_be_late = !plan.settings.promises_timing(plan.nodes);
         if may_be_late && options.uses_tokio && options.allows_held_tasks {
-            add_held_tasks(plan, timeout_ns, choice);
+            // A plan that no nemesis has drawn keeps its network and its clients.
+            let servers = self.subject.servers(plan.nodes);
+            if self
+                .most_clients
+                .filter(|_| may_be_short)
+                .is_some_and(|clients| make_race_run(plan, servers, clients, timeout_ns, choice))
+            {
+                // Most of the earlier ones came after its end.
+                self.add_sync_crashes(plan, choice);
+            } else {
+                add_held_tasks(plan, timeout_ns, choice);
+            }
         }
         if may_be_late && has_files {
             services::add_file_delays(plan, timeout_ns, choice);
@@ -234,16 +250,20 @@ impl RunSource {
         }
     }
 
+    fn add_sync_crashes(&self, plan: &mut AnyPlan, choice: &mut Choice) {
+        if self.subject.has_files
+            && [FaultClass::Crash, FaultClass::LostWrite].iter().all(|class| self.faults.contains(class))
+        {
+            add_sync_crashes(plan, self.faults.contains(&FaultClass::DiskStall), choice);
+        }
+    }
+
     fn usual_plan(&self, choice: &mut Choice) -> AnyPlan {
         let mut plan = Plan { engine: self.engine, ..(self.draw)(choice) };
         if self.subject.has_compound_writes && self.faults.contains(&FaultClass::Crash) {
             add_compound_crashes(&mut plan, choice);
         }
-        if self.subject.has_files
-            && [FaultClass::Crash, FaultClass::LostWrite].iter().all(|class| self.faults.contains(class))
-        {
-            add_sync_crashes(&mut plan, self.faults.contains(&FaultClass::DiskStall), choice);
-        }
+        self.add_sync_crashes(&mut plan, choice);
         if let Engine::Pct(pct) = self.engine {
             thin(&mut plan.faults, pct.events / EVENTS_A_FAULT, choice);
         }

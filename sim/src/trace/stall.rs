@@ -15,7 +15,7 @@ const FAULTS: usize = 20;
 pub(super) fn events(records: &[Record]) -> Option<BTreeSet<u64>> {
     let mut events = BTreeSet::new();
     events.insert(records.iter().find(|record| record.what == What::Heals)?.event);
-    let fires = |change: &Change| matches!(change, Change::Remark { says } if says.starts_with("BUGGIFY"));
+    let fires = |change: &Change| matches!(change, Change::Remark { says } if says.starts_with("BUGGIFY") || says.starts_with("HELD"));
     let is_fault = |record: &&Record| {
         matches!(record.what, What::Fault { .. } | What::FaultEnds { .. }) || record.changes.iter().any(fires)
     };

@@ -71,14 +71,14 @@ fn growth_names_the_places_that_make_tasks_sockets_and_files() {
 #[test]
 fn a_node_must_pause_between_its_dials() {
     // The second node refuses the port 9, and closes each connection to the port 80.
-    let scenario = |address: &'static str, at_once: u32| {
-        standard::<0, _>(calm(2), (address, at_once), move |node| async move {
+    let scenario = |addresses: [&'static str; 2], at_once: usize| {
+        standard::<0, _>(calm(2), (addresses, at_once), move |node| async move {
             let listener = TcpListener::bind("0.0.0.0:80").await?;
             while node.id() != NodeId(0) {
                 listener.accept().await?;
             }
             loop {
-                for _ in 0..at_once {
+                for address in addresses.into_iter().cycle().take(at_once) {
                     if let Ok(mut stream) = TcpStream::connect(address).await {
                         let _ = stream.read_u8().await;
                     }
@@ -87,8 +87,8 @@ fn a_node_must_pause_between_its_dials() {
             }
         })
     };
-    for address in ["n2:9", "n2:80"] {
-        assert_fails(&scenario(address, u32::MAX), 5, &["runaway", "without a pause", "10.0.0.2:", file!()]);
-        assert_eq!(first_failure(&scenario(address, 5), 5), None);
+    for addresses in [["n2:9"; 2], ["n2:80"; 2], ["n2:9", "n2:10"]] {
+        assert_fails(&scenario(addresses, usize::MAX), 5, &["runaway", "without a pause", "10.0.0.2:", file!()]);
+        assert_eq!(first_failure(&scenario(addresses, 5), 5), None);
     }
 }

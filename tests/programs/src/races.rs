@@ -237,6 +237,13 @@ fn an_update_that_is_lost_between_two_locks_is_found_and_the_report_names_the_he
 }
 
 #[test]
+fn a_race_is_found_in_many_runs_although_the_network_is_bad() {
+    let scenario = under::<THREADS>(&Nemesis::network().faults, Handler::TwoLocks);
+    let report = Campaign { seeds: 0..100, jobs: 1, fail_fast: false }.run(&scenario, |_| true).unwrap();
+    assert!(report.failures.len() >= 5, "{}", report.failures.len());
+}
+
+#[test]
 fn a_race_shrinks_to_a_few_steps_and_its_tape_needs_the_holds() {
     let scenario = register::<THREADS>(Handler::TwoLocks);
     let report = Campaign { seeds: 0..SEEDS, jobs: 1, fail_fast: true }.run(&scenario, |_| true).unwrap();

@@ -171,6 +171,19 @@ fn a_crash_ends_threads_that_would_go_on_for_ever() {
 }
 
 #[test]
+fn work_beyond_the_limit_of_threads_waits_for_one() {
+    let scenario = service::<0, _>(calm(1), (), async |_| {
+        let (began, pause) = (tokio::time::Instant::now(), Duration::from_millis(50));
+        let jobs: Vec<_> = (0..513).map(|_| fs::spawn_blocking(move || std::thread::sleep(pause))).collect();
+        for job in jobs {
+            job.await?;
+        }
+        panic!("all have ended after {} pauses", began.elapsed().as_millis() / pause.as_millis());
+    });
+    assert_fails(&scenario, 1, &["after 2 pauses"]);
+}
+
+#[test]
 fn blocking_in_a_task_fails_with_advice() {
     let scenario = service::<0, _>(calm(1), (), async |_| Ok(*tokio::sync::Mutex::new(()).blocking_lock()));
     assert_fails(&scenario, 1, &["sim::fs::spawn_blocking"]);

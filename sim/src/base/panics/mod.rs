@@ -165,6 +165,11 @@ fn advice(text: &str, place: &str) -> Option<String> {
             "a node can block only in `sim::fs::spawn_blocking`, and only with the feature `hermetic` of `sim`"
                 .to_owned()
         }
+        _ if text.contains("Cannot start a runtime from within a runtime") => {
+            "call `sim::check` in a `#[test]`, not a `#[tokio::test]`. In a node, `block_on` works only in \
+             `sim::fs::spawn_blocking`, and only with the feature `hermetic` of `sim`"
+                .to_owned()
+        }
         _ => return None,
     })
 }

@@ -5,8 +5,11 @@ use crate::plan::{Fault, LONGEST_NS, Plan, TimedFault};
 
 /// In how many of a million plans tasks are held up.
 const HELD_PPM: u32 = 800_000;
-/// A task is held for at most the protocol's shortest timeout, divided by this.
-const HOLDS_IN_TIMEOUT: u64 = 4;
+
+/// A hold must not look like a peer that is down.
+pub(super) fn longest_hold_ns(shortest_timeout_ns: u64) -> u64 {
+    shortest_timeout_ns.min(LONGEST_NS) / 4
+}
 
 /// Some races need one rare delay and nothing else, others a delay at a rare moment. So the number of holds varies from one in a
 /// run to thousands.
@@ -14,7 +17,7 @@ pub(crate) fn add_held_tasks<Settings>(plan: &mut Plan<Settings>, shortest_timeo
     if !choice.chance_ppm(HELD_PPM) {
         return;
     }
-    let longest_ns = shortest_timeout_ns.min(LONGEST_NS) / HOLDS_IN_TIMEOUT;
+    let longest_ns = longest_hold_ns(shortest_timeout_ns);
     let (faults, times) = (*choice.pick(&[1, 4, 16, 32]), *choice.pick(&[1, 8, 64, 512]));
     for number in 0..faults {
         // Some races can happen only early in a run.

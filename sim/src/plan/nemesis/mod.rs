@@ -11,6 +11,7 @@ mod holds;
 mod long_runs;
 mod operations;
 mod pace;
+mod race_runs;
 mod ready_made;
 pub(crate) mod services;
 mod surroundings;
@@ -23,6 +24,7 @@ pub(crate) use holds::add_holds;
 pub(crate) use long_runs::{PROLONGED, lengthen, prolong};
 use operations::{draw_members, draw_operations};
 pub(crate) use pace::Pace;
+pub(crate) use race_runs::make_race_run;
 pub(crate) use surroundings::fit_latencies;
 use surroundings::{draw_disk, draw_drift, draw_links, draw_network};
 

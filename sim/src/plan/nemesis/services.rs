@@ -10,16 +10,17 @@ const MOST_VANISHINGS: u64 = 200;
 /// Lets one node lose its power again and again, in one of eight plans. Its peers keep their ends of its connections. All other
 /// faults are left out, since a restart would free what the peers have leaked.
 ///
-/// That node is one of the last `client_hosts`, if there are any. `timeout_ns` is the longest timeout of the protocol.
+/// That node is one of the last `client_hosts`, if there are any. `timeout_ns` is the longest timeout of the protocol. Returns
+/// true if the plan is changed.
 pub(crate) fn add_vanishing_peer<Settings>(
     plan: &mut Plan<Settings>,
     client_hosts: u8,
     timeout_ns: u64,
     choice: &mut Choice,
-) {
+) -> bool {
     let is_long = plan.faults.iter().any(|timed| matches!(timed.fault, Fault::MeasureGrowth {}));
     if plan.nodes < 2 || !choice.chance_ppm(if is_long { 333_333 } else { 125_000 }) {
-        return;
+        return false;
     }
     plan.faults.retain(|timed| matches!(timed.fault, Fault::MeasureGrowth {}));
     let candidates = if client_hosts > 0 { client_hosts.min(plan.nodes) } else { plan.nodes };
@@ -38,6 +39,7 @@ pub(crate) fn add_vanishing_peer<Settings>(
         let (at_ns, down_ns) = (number * gap_ns + choice.within((0, gap_ns)), choice.within((0, gap_ns / 8)));
         plan.faults.push(TimedFault::at(at_ns, Fault::Crash { nodes, down_ns }));
     }
+    true
 }
 
 /// Lets half of the kills strike at their time, without waiting for a write.
@@ -73,7 +75,7 @@ fn fill_disks<Settings>(plan: &mut Plan<Settings>, may_crash: bool, choice: &mut
 
 /// What a failed sync has lost shows only if the power fails before those pages are written again.
 fn crash_after_failed_syncs<Settings>(plan: &mut Plan<Settings>, choice: &mut Choice) {
-    if plan.disk.write_ns.1 == 0 || !choice.chance_ppm(250_000) {
+    if plan.disk.write_ns.1 == 0 || !choice.chance_ppm(333_333) {
         return;
     }
     plan.disk.loses = true;
@@ -83,7 +85,8 @@ fn crash_after_failed_syncs<Settings>(plan: &mut Plan<Settings>, choice: &mut Ch
         let at_write = |nth| Some(Trigger { moment: Moment::WriteStarts, nth, after_ns: 0, aim: Aim::There });
         let fails = Fault::FailWrites { nodes, error: WriteError::Io, for_ns, down_ns: 0 };
         plan.faults.push(TimedFault { at_ns, trigger: at_write(1), fault: fails });
-        let trigger = at_write(choice.within((2, 5)) as u32);
+        // Mostly right after the next sync, which may be a retry that has written nothing.
+        let trigger = at_write(*choice.pick(&[2, 3, 3, 3, 3, 4, 5]));
         plan.faults.push(TimedFault { at_ns, trigger, fault: Fault::Crash { nodes, down_ns: 0 } });
     }
 }

@@ -1,4 +1,4 @@
-//! Finds a node that connects to one address again and again, without a pause after each failure.
+//! Finds a node that connects again and again, without a pause after each failure.
 
 use std::net::SocketAddrV4;
 
@@ -38,8 +38,10 @@ impl Dials {
 
     /// Returns the number of dials and the time since the last pause, if they are too many.
     pub(super) fn note_dial(&mut self, to: SocketAddrV4, now_ns: u64) -> Option<(u32, u64)> {
-        let streak = self.0.iter_mut().find(|streak| streak.to == to && streak.failed_ns == Some(now_ns))?;
-        (streak.dials, streak.failed_ns) = (streak.dials + 1, None);
+        // A loop over several peers goes on with another address.
+        let failed_now = self.0.iter_mut().filter(|streak| streak.failed_ns == Some(now_ns));
+        let streak = failed_now.min_by_key(|streak| streak.to != to)?;
+        (streak.to, streak.dials, streak.failed_ns) = (to, streak.dials + 1, None);
         Some((streak.dials, now_ns - streak.since_ns)).filter(|(dials, ns)| *dials >= MOST_DIALS && *ns >= LONGEST_NS)
     }
 }

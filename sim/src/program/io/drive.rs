@@ -88,7 +88,7 @@ impl Drive {
 }
 
 /// Adds a line to timelines.
-fn note(_line: fmt::Arguments<'_>) {
+pub(super) fn note(_line: fmt::Arguments<'_>) {
     #[cfg(feature = "logs")]
     log::info!(target: "disk", "{_line}");
 }

@@ -23,7 +23,7 @@ use crate::base::{IS_HERMETIC, Pulse};
 use crate::program::local::Local;
 use crate::program::{Executor, waits};
 
-/// As in tokio. Further work is an ordinary call.
+/// As in tokio. Further work waits for a thread.
 const MOST_THREADS: usize = 512;
 /// When a process ends, each thread is hurried at most this often. One that sleeps in a loop never ends.
 const TURNS_AT_END: u32 = 64;
@@ -34,6 +34,8 @@ pub(in crate::program) struct Threads {
     idle: RefCell<Vec<Helper>>,
     /// The work that has begun and not ended.
     working: RefCell<Vec<Local<Work>>>,
+    /// The tasks whose work waits for a thread, the oldest first.
+    queued: RefCell<Vec<Waker>>,
 }
 
 /// One call of `spawn_blocking`.
@@ -77,11 +79,12 @@ static OF_WORK: Scheduler =
 
 /// Calls `call` on a thread of the running node, as far as that is possible.
 pub(in crate::program) async fn run_blocking(call: Box<dyn FnOnce() + Send>) {
-    let executor = Executor::current();
-    if !IS_HERMETIC || executor.threads().working.borrow().len() >= MOST_THREADS {
+    if !IS_HERMETIC {
         let mut call = Some(call);
         return super::without_stops(&mut || call.take().into_iter().for_each(|call| call()));
     }
+    let executor = Executor::current();
+    poll_fn(|context| executor.threads().poll_room(context)).await;
     let work = executor.threads().begin(&executor, call);
     poll_fn(|context| {
         work.waker.borrow_mut().clone_from(context.waker());
@@ -96,10 +99,21 @@ pub(in crate::program) async fn run_blocking(call: Box<dyn FnOnce() + Send>) {
         Poll::Pending
     })
     .await;
-    work.panic.take().into_iter().for_each(|payload| panic::resume_unwind(payload));
+    if let Some(payload) = work.panic.take() {
+        panic::resume_unwind(payload);
+    }
 }
 
 impl Threads {
+    fn poll_room(&self, context: &Context<'_>) -> Poll<()> {
+        if self.working.borrow().len() < MOST_THREADS {
+            return Poll::Ready(());
+        }
+        self.queued.borrow_mut().push(context.waker().clone());
+        waits::note(&|| format!("one of the {MOST_THREADS} threads for blocking work"));
+        Poll::Pending
+    }
+
     fn begin(&self, executor: &Executor, call: Box<dyn FnOnce() + Send>) -> Local<Work> {
         Scheduler::install(Some(&OF_RUN));
         let mut helper = self.idle.borrow_mut().pop().map_or_else(Helper::start, Ok).expect(
@@ -148,6 +162,7 @@ impl Threads {
             self.idle.borrow_mut().push(helper);
             self.working.borrow_mut().retain(|other| !other.is_done());
             work.waker.borrow().wake_by_ref();
+            self.queued.take().into_iter().for_each(Waker::wake);
         }
         // The thread may have learned of a disk error.
         if Executor::current().exit().may_panic.get() {

@@ -235,7 +235,7 @@ impl<O: Observer> Simulator<O> {
                 }
             }
             Fault::FillDisk { nodes, .. } | Fault::Terminate { nodes, .. } => {
-                self.end_cause_of_exits(adapter, number, nodes)?
+                self.end_cause_of_exits(adapter, number, nodes)?;
             }
             Fault::LoseLog { node, .. } | Fault::BitRot { node, .. } => self.restart(adapter, node, number)?,
             Fault::LyingSync { node, .. } => self.end_lie(adapter, node)?,

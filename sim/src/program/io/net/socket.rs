@@ -76,7 +76,7 @@ impl Socket {
         if let Some((dials, for_ns)) = running.io().sockets().dials.note_dial(to, running.0.now_ns()) {
             let (file, line) = (on_any_machine(self.place.file()), self.place.line());
             (running.io().ask)(IoAsk::Storm(format!(
-                "{NO_BACKOFF}\nIt has dialled {to} at {file}:{line} {dials} times in {} ms, each time at once after the last \
+                "{NO_BACKOFF}\nIt has dialled {dials} times in {} ms, last to {to} at {file}:{line}, and each time at once after the last \
                  connection had failed. Sleep between the attempts.",
                 for_ns / 1_000_000
             )));

@@ -9,6 +9,7 @@ use super::{Metadata, OpenOptions};
 use crate::base::{NodeId, Points};
 use crate::os::{FileKind, FileSystem};
 use crate::plan::WriteError;
+use crate::program::io::drive::note;
 use crate::program::io::fs::absolute;
 use crate::program::io::fs::options::Flags;
 use crate::program::io::{NEEDS_DRIVE, Place, Running};
@@ -133,6 +134,7 @@ impl File {
         let count = take_room(running.0.node(), length.saturating_sub(at), buf.len());
         if count == 0 && !buf.is_empty() {
             running.note_disk_error();
+            note(format_args!("a write of {} bytes fails, because the disk is full", buf.len()));
             return Err(ErrorKind::StorageFull.into());
         }
         Ok((at, system.write(self.0.inode, at, &buf[..count])?))
