@@ -32,6 +32,8 @@ compile_error!(
 pub mod client;
 #[cfg(feature = "server")]
 pub mod go_api;
+#[doc(hidden)]
+pub mod limits;
 pub mod registry;
 pub mod replica;
 #[cfg(feature = "server")]

@@ -106,6 +106,13 @@ impl<P, R> Raft<P, R> {
         }
     }
 
+    /// The bytes that a leader counts against [`Config::max_uncommitted_bytes`](crate::Config::max_uncommitted_bytes). 0 on any
+    /// other node.
+    #[must_use]
+    pub fn uncommitted_bytes(&self) -> u64 {
+        if let Role::Leader(leader) = &self.role { leader.uncommitted_bytes } else { 0 }
+    }
+
     /// What a leader knows of each of its followers; nothing on any other node.
     pub fn progress(&self) -> impl Iterator<Item = (NodeId, &Progress)> {
         let followers = match &self.role {

@@ -8,7 +8,7 @@ use std::time::Duration;
 use openraft::{Config, SnapshotPolicy};
 use openraft_09_kv::{Answer, Command, Store, TypeConfig};
 use serde::{Deserialize, Serialize};
-use sim::checkers::{About, LEADER_DUTIES, STRANDED_REQUESTS};
+use sim::checkers::{About, CHANGES_END, LATER_TERMS, LEADER_DUTIES, MEMBERS_SERVE, SPLIT_VOTES, STRANDED_REQUESTS};
 use sim::engine::Fingerprint;
 use sim::linearizability::{Access, Outcome, Value, Verb};
 use sim::{Choice, Nemesis, OperationClass, Scenario, Subject};
@@ -89,7 +89,8 @@ impl Service for Kv {
     type Settings = Settings;
 
     const NAME: &'static str = "openraft-09";
-    const CHECKERS: &'static [About] = &[LEADER_DUTIES, STRANDED_REQUESTS];
+    const CHECKERS: &'static [About] =
+        &[LEADER_DUTIES, STRANDED_REQUESTS, CHANGES_END, LATER_TERMS, MEMBERS_SERVE, SPLIT_VOTES];
 
     async fn start(node: Node<Self>) -> Result<Self, Box<dyn Error>> {
         let settings = node.settings();

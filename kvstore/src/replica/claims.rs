@@ -11,12 +11,13 @@ use rand_chacha::rand_core::Rng;
 use super::{Completion, Outcome, Output, Replica, Task};
 use crate::bytes::Bytes;
 use crate::command::Operation;
+use crate::limits::Limit;
 use crate::storage::Files;
 
 /// A claim ends after this time at the latest, since the server of its script may have died.
-const LONGEST_MS: u64 = 6_000;
+const LONGEST_MS: Limit = Limit::new("limit_of_claim_time", 6_000, 5);
 /// A task that has waited so long is refused. This must happen before its client stops waiting for the outcome.
-const LONGEST_WAIT_NS: u64 = 7_000_000_000;
+const LONGEST_WAIT_NS: Limit = Limit::new("limit_of_claim_waits", 7_000_000_000, 2_000_000);
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Claims {
@@ -63,6 +64,11 @@ impl Held {
 }
 
 impl Claims {
+    /// The number of claims, and of tasks that wait for one.
+    pub(super) fn len(&self) -> usize {
+        self.held.len() + self.waiting.len()
+    }
+
     fn must_wait(&self, task: &Task) -> bool {
         match task {
             // A connection may have several commands under way, which must keep their order.
@@ -87,7 +93,8 @@ impl Claims {
         self.end_where(|held| held.owner == guard.owner);
         if let Some(claim) = guard.claim {
             let keys = (!claim.is_for_all_keys).then(|| transaction.keys().cloned().collect());
-            let until = Time(now.0.saturating_add(claim.duration_ms.min(LONGEST_MS) * 1_000_000));
+            let ms = if LONGEST_MS.is_exceeded_by(claim.duration_ms) { LONGEST_MS.get() } else { claim.duration_ms };
+            let until = Time(now.0.saturating_add(ms * 1_000_000));
             self.held.push(Held { owner: guard.owner, keys, until });
         }
     }
@@ -112,7 +119,7 @@ impl<F: Files, R: Rng> Replica<F, R> {
         if !would_overtake && !self.claims.must_wait(&task) {
             return Some(task);
         }
-        let until = Time(self.clock.now.0.saturating_add(LONGEST_WAIT_NS));
+        let until = Time(self.clock.now.0.saturating_add(LONGEST_WAIT_NS.get()));
         self.claims.waiting.push(Waiting { id, trace, task, term: self.raft.term(), until });
         None
     }
@@ -131,6 +138,7 @@ impl<F: Files, R: Rng> Replica<F, R> {
                     self.add_proposal(waiting.id, waiting.trace, waiting.task, outputs);
                     continue;
                 } else if waiting.until <= now {
+                    LONGEST_WAIT_NS.note_reached();
                     Outcome::Again("slow scripts use the keys of this command".to_owned())
                 } else {
                     self.claims.waiting.push(waiting);

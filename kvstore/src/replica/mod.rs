@@ -70,6 +70,7 @@ use self::ticking::Ticks;
 use self::timekeeping::Timekeeping;
 use crate::bytes::Bytes;
 use crate::cluster_name::ClusterName;
+use crate::limits::Limit;
 use crate::machine::StateMachine;
 use crate::registry::ClusterId;
 use crate::storage::{Files, Log, Recovered, StorageError};
@@ -128,9 +129,9 @@ pub struct Replica<F, R> {
 }
 
 /// Commands that wait for the disk are proposed all the same once they have so many bytes.
-const MOST_HELD_BYTES: usize = 1 << 20;
+const MOST_HELD_BYTES: Limit = Limit::new("limit_of_held_bytes", 1 << 20, 60);
 /// A batch ends with the write that reaches this many bytes. The log makes a larger segment for a larger batch.
-const MOST_BATCH_BYTES: usize = 2 << 20;
+const MOST_BATCH_BYTES: Limit = Limit::new("limit_of_batch_bytes", 2 << 20, 1);
 /// Membership changes are proposals too, and have no answer of the state machine.
 const CHANGE: u64 = 1 << 63;
 /// The proposal of the cluster's identity: nobody waits for its outcome.
@@ -159,7 +160,7 @@ impl<F: Files, R: Rng> Replica<F, R> {
     ) -> Result<Self, StorageError> {
         let Recovered { restored, machine, mut log, .. } = recovered;
         let mut raft = Raft::new(config, restored, now, rng).map_err(StorageError::Contradiction)?;
-        raft.limit_trailing_bytes(storing::LEAST_TRAILING_BYTES);
+        raft.limit_trailing_bytes(storing::LEAST_TRAILING_BYTES.get());
         let applied = raft.last_applied();
         Ok(Self {
             raft,
@@ -236,7 +237,7 @@ impl<F: Files, R: Rng> Replica<F, R> {
         self.set_clock(clock);
         self.tick_if_due(clock);
         self.resume_unclaimed(outputs);
-        let is_full = self.proposed_bytes >= MOST_HELD_BYTES;
+        let is_full = MOST_HELD_BYTES.is_reached_by(self.proposed_bytes as u64);
         // No command is applied before the current batch is durable, so holding it costs no time. A follower refuses at once.
         if self.writing.is_none() || is_full || self.raft.role() != RoleName::Leader {
             self.propose(clock.now, outputs);
@@ -251,7 +252,7 @@ impl<F: Files, R: Rng> Replica<F, R> {
         if self.writing.is_some() {
             return;
         }
-        let count = count_up_to(MOST_BATCH_BYTES, self.waiting.iter().map(storing::data_bytes));
+        let count = count_up_to(&MOST_BATCH_BYTES, self.waiting.iter().map(storing::data_bytes));
         let Some(last) = self.waiting[..count].last() else { return };
         self.writing = Some(last.sequence);
         let raft = &self.raft;
@@ -263,12 +264,30 @@ impl<F: Files, R: Rng> Replica<F, R> {
         }
     }
 
+    /// Whether the last message of a peer may have been dropped, as if it were lost: at the start, or on a full disk.
+    #[doc(hidden)]
+    pub fn may_have_dropped(&self) -> bool {
+        !matches!(self.repeat, Repeat::Done) || self.has_refused_for_room()
+    }
+
+    /// The sizes of the work in progress, each with its name. All are 0 in an idle cluster.
+    #[doc(hidden)]
+    pub fn work_in_progress(&self) -> [(&'static str, u64); 5] {
+        [
+            ("bytes of held commands", self.proposed_bytes as u64),
+            ("reserved bytes", self.under_way.bytes()),
+            ("forwarded bytes in flight", self.outbox.as_ref().map_or(0, Outbox::sent_bytes) as u64),
+            ("claims", self.claims.len() as u64),
+            ("open reads", self.reads.len() as u64),
+        ]
+    }
+
     /// Proposes all commands that wait.
     fn propose(&mut self, now: Time, outputs: &mut Vec<Output>) {
         self.proposed_bytes = 0;
         // Many large commands become several writes, which need not go into one batch.
         while !self.is_stopped && !self.proposals.is_empty() {
-            let count = count_up_to(MOST_HELD_BYTES, self.proposals.iter().map(|(_, command)| command.len()));
+            let count = count_up_to(&MOST_HELD_BYTES, self.proposals.iter().map(|(_, command)| command.len()));
             let rest = self.proposals.split_off(count);
             let proposals = std::mem::replace(&mut self.proposals, rest);
             self.results.note_proposed(self.raft.term(), proposals.len());
@@ -420,10 +439,10 @@ fn earlier<T: Ord>(a: Option<T>, b: Option<T>) -> Option<T> {
 }
 
 /// How many of the first items it takes to reach `bytes`, or all of them.
-fn count_up_to(bytes: usize, sizes: impl Iterator<Item = usize>) -> usize {
+fn count_up_to(bytes: &Limit, sizes: impl Iterator<Item = usize>) -> usize {
     let mut sum = 0;
     let is_needed = |size: &usize| {
-        let is_needed = sum < bytes;
+        let is_needed = !bytes.is_reached_by(sum as u64);
         sum += size;
         is_needed
     };

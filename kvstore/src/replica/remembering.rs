@@ -11,11 +11,12 @@ use rand_chacha::rand_core::Rng;
 use super::{Outcome, Replica};
 use crate::bytes::Bytes;
 use crate::command::{LONGEST_VALUE, Operation, Stamp};
+use crate::limits::Limit;
 use crate::storage::Files;
 use crate::transaction::Transaction;
 
 /// The most bytes of values in the answers that all sessions remember.
-const MOST_ANSWER_BYTES: u64 = 64 << 20;
+const MOST_ANSWER_BYTES: Limit = Limit::new("limit_of_answer_bytes", 64 << 20, 3 << 9);
 /// Writes of shorter values are not tracked. Instead, every answer under way counts with at least this many bytes.
 const SMALL_VALUE: u64 = 1 << 10;
 
@@ -37,6 +38,11 @@ struct Share {
 }
 
 impl UnderWay {
+    /// The bytes that are reserved for commands without an outcome.
+    pub(super) fn bytes(&self) -> u64 {
+        self.answer_bytes + self.written.values().sum::<u64>()
+    }
+
     fn begin(&mut self, id: u64, written: Vec<(Bytes, u64)>, answer_bytes: u64) {
         if written.is_empty() && answer_bytes == 0 {
             return;
@@ -116,7 +122,7 @@ impl<F: Files, R: Rng> Replica<F, R> {
                 let later = self.under_way.written.get(key).copied().unwrap_or(0);
                 let most = (now.max(SMALL_VALUE) + later).min(LONGEST_VALUE as u64);
                 let remembered = self.machine.answer_bytes_after(stamp) + self.under_way.answer_bytes;
-                if remembered + most > MOST_ANSWER_BYTES {
+                if MOST_ANSWER_BYTES.is_exceeded_by(remembered + most) {
                     return Err(self.too_many_answers());
                 }
                 most
@@ -131,7 +137,7 @@ impl<F: Files, R: Rng> Replica<F, R> {
         if self.raft.role() != raft_core::RoleName::Leader {
             return Outcome::NotLeader { leader: self.raft.leader() };
         }
-        let limit_mib = MOST_ANSWER_BYTES >> 20;
+        let limit_mib = MOST_ANSWER_BYTES.get() >> 20;
         Outcome::Again(format!(
             "sessions remember {limit_mib} MiB of answers already: confirm those that have arrived, or read without a session"
         ))

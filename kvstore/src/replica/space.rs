@@ -215,7 +215,12 @@ impl<F: Files, R: Rng> Replica<F, R> {
 
     /// Whether this server has stopped following the log for lack of room. The leader then answers its reads.
     pub(crate) fn is_paused(&self) -> bool {
-        self.space.as_ref().is_some_and(|space| space.is_paused) && self.raft.role() != RoleName::Leader
+        self.has_refused_for_room() && self.raft.role() != RoleName::Leader
+    }
+
+    /// Whether the last message with entries or a snapshot did not fit.
+    pub(super) fn has_refused_for_room(&self) -> bool {
+        self.space.as_ref().is_some_and(|space| space.is_paused)
     }
 
     /// Hands over leadership if only this server's disk keeps the cluster from taking writes.

@@ -10,6 +10,7 @@ use rand_chacha::rand_core::Rng;
 use super::{Output, Replica};
 use crate::bytes::Bytes;
 use crate::checksum;
+use crate::limits::Limit;
 use crate::machine::StateMachine;
 use crate::storage::{FileName, Files, read_up_to};
 
@@ -27,15 +28,15 @@ pub struct SnapshotPolicy {
 }
 
 /// The log applied since the last snapshot is long once it has this many bytes, however few entries these are.
-const LONG_LOG_BYTES: u64 = 4 << 20;
+const LONG_LOG_BYTES: Limit = Limit::new("limit_of_log_bytes", 4 << 20, 600);
 /// The limit in bytes on the entries that stay in the log behind a small snapshot.
-pub(super) const LEAST_TRAILING_BYTES: u64 = 2 << 20;
+pub(super) const LEAST_TRAILING_BYTES: Limit = Limit::new("limit_of_trailing_bytes", 2 << 20, 100);
 /// Behind a large snapshot, this fraction of its size may stay in the log: a follower that needs no more than that is spared the
 /// whole snapshot.
 const TRAILING_FRACTION: u64 = 4;
 /// While a follower catches up, this many bytes of entries may stay in the log for it. With less, steady large writes would
 /// compact the next entry that it needs before it has installed a snapshot, and it would get one snapshot after the other.
-const MOST_CATCHING_UP_BYTES: u64 = 16 << 20;
+const MOST_CATCHING_UP_BYTES: Limit = Limit::new("limit_of_catching_up_bytes", 16 << 20, 200);
 
 /// How many bytes of commands, or of a snapshot, a write puts on the disk.
 pub(super) fn data_bytes(write: &Persist<Bytes>) -> usize {
@@ -54,7 +55,7 @@ pub(super) fn data_bytes(write: &Persist<Bytes>) -> usize {
 /// keep a file that is much larger than the latest snapshot: it gets the latest one instead.
 pub(super) fn is_snapshot_in_use<R>(raft: &Raft<Bytes, R>, id: SnapshotId) -> bool {
     let latest_size = raft.snapshot().map_or(0, |latest| latest.size);
-    id.size <= 2 * latest_size + LONG_LOG_BYTES && raft.snapshots_in_use().any(|used| used == id)
+    id.size <= 2 * latest_size + LONG_LOG_BYTES.get() && raft.snapshots_in_use().any(|used| used == id)
 }
 
 impl<F: Files, R: Rng> Replica<F, R> {
@@ -75,8 +76,8 @@ impl<F: Files, R: Rng> Replica<F, R> {
         let state_bytes = self.machine.size_bytes();
         // What the last snapshot cost no longer matters once the next one is smaller.
         let size = self.raft.snapshot().map_or(0, |snapshot| snapshot.size.min(state_bytes));
-        let is_log_long = self.applied_bytes >= LONG_LOG_BYTES && self.has_log_grown(size);
-        let is_mostly_deleted = self.snapshot_state_bytes >= 2 * state_bytes + LONG_LOG_BYTES;
+        let is_log_long = LONG_LOG_BYTES.is_reached_by(self.applied_bytes) && self.has_log_grown(size);
+        let is_mostly_deleted = LONG_LOG_BYTES.is_reached_by(self.snapshot_state_bytes.saturating_sub(2 * state_bytes));
         if is_log_long || is_mostly_deleted {
             self.take_snapshot(outputs);
         }
@@ -124,8 +125,8 @@ impl<F: Files, R: Rng> Replica<F, R> {
         let catching_up = self.catching_up_bytes(last.index);
         // A follower without room for the entries may still have room for the snapshot.
         self.raft.limit_trailing_bytes(match self.shortest_room() {
-            Some(room) => catching_up.min(room.max(LEAST_TRAILING_BYTES / 4)),
-            None => catching_up.max(LEAST_TRAILING_BYTES).max(size / TRAILING_FRACTION),
+            Some(room) => catching_up.min(room.max(LEAST_TRAILING_BYTES.get() / 4)),
+            None => catching_up.max(LEAST_TRAILING_BYTES.get()).max(size / TRAILING_FRACTION),
         });
         self.log.note_snapshot(SnapshotId { last, size, checksum: sum });
         // One that the leader sent may have come in between.
@@ -146,7 +147,7 @@ impl<F: Files, R: Rng> Replica<F, R> {
         let log = self.raft.log();
         let bytes_after = |position: LogIndex| {
             let mut sizes = log.slice(position.next()..=last).iter().map(Entry::size_bytes);
-            sizes.try_fold(0, |sum, size| Some(sum + size).filter(|sum| *sum <= MOST_CATCHING_UP_BYTES))
+            sizes.try_fold(0, |sum, size| Some(sum + size).filter(|sum| !MOST_CATCHING_UP_BYTES.is_exceeded_by(*sum)))
         };
         let positions = self.raft.positions_of_reachable_followers().filter(|position| *position >= log.base().index);
         positions.filter_map(bytes_after).max().unwrap_or(0)

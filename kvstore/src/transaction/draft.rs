@@ -6,12 +6,14 @@ use imbl::OrdSet;
 use super::guard::{Claim, digest};
 use super::{Call, Context, Guard, Listing, Reply, Totals, Transaction, Watch};
 use crate::bytes::Bytes;
+use crate::limits::Limit;
 use crate::machine::keyspace::Keyspace;
 
 /// The limits on the log entry: the bytes of the keys that were used and of the writes, and their number of words.
-const LARGEST: (usize, usize) = (8 << 20, 250_000);
+const LARGEST: (Limit, Limit) =
+    (Limit::new("limit_of_script_bytes", 8 << 20, 150), Limit::new("limit_of_script_words", 250_000, 20));
 /// The most bytes by which the writes may grow the data.
-const MOST_GROWTH: u64 = 64 << 20;
+const MOST_GROWTH: Limit = Limit::new("limit_of_script_data", 64 << 20, 60);
 
 /// A transaction in the making.
 pub struct Draft {
@@ -162,7 +164,9 @@ impl Draft {
 
     fn grow(&mut self, bytes: usize, words: usize) -> Result<(), Halt> {
         let size = (self.size.0 + bytes, self.size.1 + words);
-        if size.0 > LARGEST.0 || size.1 > LARGEST.1 || self.keys.size_bytes() > self.original.size_bytes() + MOST_GROWTH
+        if LARGEST.0.is_exceeded_by(size.0 as u64)
+            || LARGEST.1.is_exceeded_by(size.1 as u64)
+            || MOST_GROWTH.is_exceeded_by(self.keys.size_bytes().saturating_sub(self.original.size_bytes()))
         {
             return Err(Halt::TooLarge);
         }

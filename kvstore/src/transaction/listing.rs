@@ -52,7 +52,7 @@ fn listing(on: &mut Context<'_>, pattern: Bytes, page: Option<(u64, usize)>) -> 
     }
     // The copy keeps the values alive that the transaction has made so far.
     on.totals.returned.0 += COPY_BYTES + std::mem::take(&mut on.totals.appended_bytes);
-    if on.totals.returned.0 > super::LONGEST_REPLY {
+    if super::LONGEST_REPLY.is_exceeded_by(on.totals.returned.0 as u64) {
         return Err(too_many_bytes());
     }
     Ok(Reply::Listing(Box::new(Listing { keys: on.keys.clone(), clock_ms: on.clock_ms, pattern, page })))

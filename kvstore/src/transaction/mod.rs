@@ -33,6 +33,7 @@ pub(crate) use {numbers::integer, pattern::matches};
 use crate::bytes::Bytes;
 use crate::codec::{Malformed, Reader, Write};
 use crate::command::{LONGEST_KEY, LONGEST_VALUE};
+use crate::limits::Limit;
 use crate::machine::keyspace::{Item, Keyspace};
 
 /// The version of a transaction's log entry. Version 1 is a [`Command`](crate::Command), and 2 names the cluster.
@@ -40,7 +41,7 @@ pub(crate) const VERSION: u64 = 3;
 /// The version of a transaction with a [`Guard`]. Only these may have the calls that [`Call::needs_guard`] names.
 pub(crate) const GUARDED_VERSION: u64 = 4;
 /// The most bytes of values in one reply. Also the most bytes that a transaction returns of values that it has written itself.
-const LONGEST_REPLY: usize = 64 << 20;
+const LONGEST_REPLY: Limit = Limit::new("limit_of_reply_bytes", 64 << 20, (32 << 10) + 2);
 
 /// One command with its arguments.
 #[derive(Clone, Debug)]
@@ -306,7 +307,7 @@ impl Context<'_> {
         let Some(Item { value, revision, .. }) = self.keys.get(key) else { return Ok(Reply::Nil) };
         let (bytes, last) = self.totals.returned;
         if *revision > self.totals.first_revision && *revision != last {
-            if bytes + value.len() > LONGEST_REPLY {
+            if LONGEST_REPLY.is_exceeded_by((bytes + value.len()) as u64) {
                 return Err(too_many_bytes());
             }
             self.totals.returned = (bytes + value.len(), *revision);
@@ -316,7 +317,7 @@ impl Context<'_> {
 }
 
 fn too_many_bytes() -> Reply {
-    Reply::error(format!("ERR the values have more than {} MiB together: ask for fewer", LONGEST_REPLY >> 20))
+    Reply::error(format!("ERR the values have more than {} MiB together: ask for fewer", LONGEST_REPLY.get() >> 20))
 }
 
 /// An option of a command in lower case. All options are short, so a long argument is cut.

@@ -4,11 +4,12 @@ use super::numbers::integer;
 use super::{Context, LONGEST_REPLY, Replied, Reply, too_many_bytes};
 use crate::bytes::Bytes;
 use crate::command::LONGEST_VALUE;
+use crate::limits::Limit;
 
 /// A write copies its value, and the log waits meanwhile. This limit for one transaction is enough for any pipeline.
-const MOST_COPIED: u64 = 4 << 30;
+const MOST_COPIED: Limit = Limit::new("limit_of_copied_bytes", 4 << 30, 60);
 /// The most zeros that one transaction puts into gaps. A command of a few bytes can ask for megabytes of them.
-const MOST_PADDED: usize = 64 << 20;
+const MOST_PADDED: Limit = Limit::new("limit_of_padded_bytes", 64 << 20, 4);
 
 /// `GETRANGE key first last`. Negative offsets count from the end.
 pub(super) fn get(on: &mut Context<'_>, words: &[Bytes]) -> Replied {
@@ -19,7 +20,7 @@ pub(super) fn get(on: &mut Context<'_>, words: &[Bytes]) -> Replied {
     let is_reversed = first < 0 && first > last;
     let part = value.get(offset(first)..value.len().min(offset(last) + 1)).filter(|_| !is_reversed).unwrap_or_default();
     // A part is a copy, so it counts like a value that the transaction has written.
-    if on.totals.returned.0 + part.len() > LONGEST_REPLY {
+    if LONGEST_REPLY.is_exceeded_by((on.totals.returned.0 + part.len()) as u64) {
         return Err(too_many_bytes());
     }
     on.totals.returned.0 += part.len();
@@ -48,10 +49,10 @@ fn write_at(on: &mut Context<'_>, key: &Bytes, offset: usize, part: &[u8]) -> Re
     if length > LONGEST_VALUE {
         return Err(Reply::error("ERR the value would be longer than 4 MiB"));
     }
-    if on.totals.copied_bytes + length as u64 > MOST_COPIED {
+    if MOST_COPIED.is_exceeded_by(on.totals.copied_bytes + length as u64) {
         return Err(Reply::error("ERR the transaction appends too often to large values"));
     }
-    if on.totals.padded_bytes + gap > MOST_PADDED {
+    if MOST_PADDED.is_exceeded_by((on.totals.padded_bytes + gap) as u64) {
         return Err(Reply::error("ERR the transaction fills gaps of more than 64 MiB with zeros"));
     }
     let value = [&old[..offset - gap], &vec![0; gap], part, old.get(end..).unwrap_or_default()].concat();

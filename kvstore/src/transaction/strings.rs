@@ -151,7 +151,7 @@ pub(super) fn get_and_expire(on: &mut Context<'_>, words: &[Bytes]) -> Replied {
 pub(super) fn get_all(on: &mut Context<'_>, keys: &[Bytes]) -> Replied {
     let values = keys.iter().map(|key| on.value(key)).collect::<Result<Vec<_>, _>>()?;
     let length = |reply: &Reply| if let Reply::Bulk(value) = reply { value.len() } else { 0 };
-    if values.iter().map(length).sum::<usize>() > LONGEST_REPLY {
+    if LONGEST_REPLY.is_exceeded_by(values.iter().map(length).sum::<usize>() as u64) {
         return Err(too_many_bytes());
     }
     Ok(Reply::Array(values))

@@ -46,6 +46,13 @@ fn the_usual_campaign_has_2000_seeds() {
 }
 
 #[test]
+fn a_budget_of_events_is_not_capped_by_the_usual_seeds() {
+    let (_, json, _) = cargo_sim(&["fuzz", "--budget-events", "4600000", "--json"]);
+    let runs = json.lines().find_map(|line| line.trim().strip_prefix("\"runs\": ")?.trim_end_matches(',').parse().ok());
+    assert!(runs > Some(2_000), "{runs:?}");
+}
+
+#[test]
 fn printed_commands_use_the_alias() {
     let (code, text, _) = cargo_sim(&["fuzz", "--subject", "kvstore-go", "--count", "10", "--no-shrink"]);
     assert_eq!(code, Some(1), "{text}");

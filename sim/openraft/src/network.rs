@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use fragile::Fragile;
 use openraft::network::RaftNetworkFactory;
+use openraft::raft::AppendEntriesResponse;
 use sim::NodeId;
 
 use crate::disk::Image;
@@ -14,7 +15,7 @@ use crate::host::{Host, PeerOf};
 use crate::log_store::done;
 use crate::message::Message;
 use crate::service::Service;
-use crate::types::{DataOf, index, to_sim};
+use crate::types::{DataOf, VoteOf, index, number, to_sim};
 use crate::version::errors::NetworkError;
 
 /// Connects a node to all others. [`Node::network`](crate::Node::network) makes it.
@@ -62,8 +63,18 @@ impl<S: Service> Peer<S> {
             self.note_activity();
             NetworkError::new(&error)
         })?;
+        // Only a node that still leads waits for these replies. One that has campaigned may have gone on since.
+        match &reply {
+            Message::Appended(AppendEntriesResponse::HigherVote(vote), _) => self.hear(vote),
+            Message::Installed(response, _) => self.hear(&response.vote),
+            _ => {}
+        }
         self.check_for_stall(&reply);
         Ok(reply)
+    }
+
+    fn hear(&self, vote: &VoteOf<S::Types>) {
+        self.host.get().node.hears_term(number::<S::Types>(vote));
     }
 
     fn note_request(&self, request: &MessageOf<S>) {

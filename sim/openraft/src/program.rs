@@ -111,7 +111,7 @@ impl<S: Service> Program for Server<S> {
 
     fn name_in_hints(item: &str) -> Option<String> {
         let name = match item {
-            "Subject::CHECKERS" => "Service::CHECKERS",
+            "Subject::CHECKERS" | "Outputs::hears_term" => "Service::CHECKERS",
             "Subject::heartbeat_ns" => "Service::longest_heartbeat_pause",
             "Subject::access" => "Service::access",
             "Subject::command_digest" => "Service::digest",
@@ -171,6 +171,9 @@ async fn handle<S: Service>(host: Rc<Host<S>>, service: Rc<S>, received: Receive
         _ => None,
     };
     if let Some(reply) = reply {
+        if let Message::Appended(_, acknowledged) | Message::Installed(_, acknowledged) = &reply {
+            host.node.hears_term(acknowledged.leader);
+        }
         received.reply.send(reply);
     }
 }
@@ -198,7 +201,7 @@ async fn answer<S: Service>(host: Rc<Host<S>>, service: Rc<S>, request: Request<
     }
 }
 
-/// Does what an operator asks for. The operator learns only that it has ended.
+/// Does what an operator asks for. The operator learns that it has ended, and whether a change was given up.
 async fn operate<S: Service>(
     host: Rc<Host<S>>,
     service: Rc<S>,
@@ -215,12 +218,15 @@ async fn operate<S: Service>(
         Operation::ChangeMembership { voters, learners } => {
             let requested = Membership { voters, learners, ..Membership::default() };
             host.node.show(move |shown| shown.requested.push(requested));
-            let _ = change_members::<S>(service.raft(), voters, learners).await;
+            let result = change_members::<S>(service.raft(), voters, learners).await;
             host.node.show(move |shown| {
                 if let Some(place) = shown.requested.iter().position(|other| *other == requested) {
                     shown.requested.remove(place);
                 }
             });
+            if result.is_err() {
+                return operator.give_up();
+            }
         }
     }
     drop(operator);

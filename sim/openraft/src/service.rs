@@ -43,7 +43,7 @@ pub trait Service: Sized + 'static {
     /// The name of the service, as tapes and reports show it.
     const NAME: &'static str;
 
-    /// The checkers that apply only on request: [`sim::checkers::LEADER_DUTIES`] and [`sim::checkers::STRANDED_REQUESTS`].
+    /// The checkers that apply only on request: the constants of [`sim::checkers`], such as [`sim::checkers::MEMBERS_SERVE`].
     const CHECKERS: &'static [sim::checkers::About] = &[];
 
     /// True if [`start`](Self::start) calls [`Node::own_log_store`] instead of [`Node::log_store`].

@@ -132,6 +132,12 @@ impl Choice {
         choice
     }
 
+    /// Skips numbers, until the `bits` upper bits of the next one are `upper`.
+    pub(crate) fn skip_to(&mut self, upper: u64, bits: u32) {
+        while self.below(1 << bits) != upper {}
+        *self = self.at_position(self.position() - 2);
+    }
+
     /// A number from 0 to `bound - 1`, all equally likely; 0 if `bound` is 0. Takes exactly one number from the stream.
     ///
     /// It uses a widening multiplication of its own, because a library may change its sampling between releases.

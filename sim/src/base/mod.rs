@@ -42,7 +42,7 @@ pub(crate) use self::membership::Membership;
 pub(crate) use self::node::{MAX_NODES, NodeId, NodeSet, PerNode};
 pub(crate) use self::panics::{catch_panic, ignore_panic};
 pub(crate) use self::parallel::Threads;
-pub(crate) use self::points::Points;
+pub(crate) use self::points::{Points, is_small};
 pub(crate) use self::process_faults::TaskHold;
 pub(crate) use self::pulse::{Doing, Pulse, Scope};
 pub(crate) use self::queue::Queue;

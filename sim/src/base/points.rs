@@ -16,6 +16,10 @@ pub(crate) struct Points {
     features: Option<&'static [&'static str]>,
     /// For each group, one bit for each of its next calls, the lowest first: 1 if the call returns true. May be empty.
     next_calls: Vec<u64>,
+    /// One bit for each group whose knobs are small.
+    small_knobs: u64,
+    /// The small knobs that a timeline has named.
+    shown_knobs: Vec<&'static str>,
     /// By node. May be empty.
     of_nodes: Vec<ProcessFaults>,
     /// The fault points that have returned true in the current event, and other [remarks](Self::remark), in the words of a timeline.
@@ -63,6 +67,41 @@ pub fn buggify(name: &'static str) -> bool {
     LENT.try_with(fires).unwrap_or(false)
 }
 
+/// A size, count or interval that some runs shrink, as in FoundationDB. Runs are too short to reach most real limits.
+///
+/// ```
+/// let most_batch_bytes = sim::knob("batch bytes", 2 << 20, 200);
+/// # assert_eq!(most_batch_bytes, 2 << 20);
+/// ```
+///
+/// It returns `small` in about one run in five of a scenario [with fault points](crate::Scenario::with_buggify), and `usual`
+/// otherwise and outside a run. The result is the same on all nodes and for the whole run, also after the faults. So the protocol must
+/// work and make progress with `small`. Timelines name the small knobs, and shrinking keeps only those that a failure needs.
+#[must_use]
+pub fn knob<T>(name: &'static str, usual: T, small: T) -> T {
+    let _ = LENT.try_with(|points| points.borrow_mut().has_fault_points = true);
+    if is_small(name) { small } else { usual }
+}
+
+/// True if this [`knob`] is small in the run of this thread.
+pub(crate) fn is_small(name: &'static str) -> bool {
+    let look_up = |points: &RefCell<Points>| {
+        let Points { small_knobs, shown_knobs, fired, .. } = &mut *points.borrow_mut();
+        let is_small = *small_knobs != 0 && *small_knobs >> group_of_knob(name) & 1 == 1;
+        if let Some(fired) = fired.as_mut().filter(|_| is_small && !shown_knobs.contains(&name)) {
+            shown_knobs.push(name);
+            fired.push(format!("BUGGIFY the knob \"{name}\" is small"));
+        }
+        is_small
+    };
+    LENT.try_with(look_up).unwrap_or(false)
+}
+
+/// Faster than [`group_of`], since knobs are read in every step.
+fn group_of_knob(name: &str) -> u64 {
+    Fingerprint::of(name) >> 58
+}
+
 /// The same on every machine.
 fn group_of(name: &str) -> usize {
     (Fingerprint::of_words(&name) >> 58) as usize
@@ -98,8 +137,8 @@ pub fn sometimes(condition: bool, name: &'static str) {
 }
 
 impl Points {
-    pub(crate) fn new(features: &'static [&'static str]) -> Self {
-        Self { features: Some(features), ..Self::default() }
+    pub(crate) fn new(features: &'static [&'static str], small_knobs: u64) -> Self {
+        Self { features: Some(features), small_knobs, ..Self::default() }
     }
 
     /// Keeps what the points do, for [`take_fired`](Self::take_fired).

@@ -2,6 +2,7 @@
 
 use crate::base::{About, Failure, GROWTH};
 use crate::subject::SubjectInfo;
+use crate::world::healed::{CHANGES_END, LEFTOVERS, MEMBERS_SERVE, SPLIT_VOTES};
 use crate::world::is_failure_to_recover;
 
 /// The checkers of `sim`, and then those of `subject` itself.
@@ -27,6 +28,10 @@ pub(super) const OF_SIMULATOR: &[About] = &[
         name: "liveness",
         property: "after the faults, clients get replies and the protocol's own condition becomes true; a Raft quorum also elects a leader, commits, and stays stable",
     },
+    MEMBERS_SERVE,
+    CHANGES_END,
+    LEFTOVERS,
+    SPLIT_VOTES,
     About {
         name: GROWTH,
         property: "under steady load on a fixed set of keys, the memory and the disk of a node level off",

@@ -296,8 +296,10 @@ impl Observer for Checker {
     fn log_recorded(&mut self, cluster: &Cluster, change: &Change) -> Checked {
         let Some(membership) = change.now.membership else { return Ok(()) };
         let (node, configurations) = (change.node, &cluster.view.configurations);
-        let stands =
-            change.is_elected && !change.resumes || matches!(change.now.role, Role::PreCandidate | Role::Candidate);
+        // A node may learn during its campaign that its removal is committed. It need not give up before its next timeout.
+        let begins = change.before.role != change.now.role || change.is_new_term();
+        let stands = change.is_elected && !change.resumes
+            || begins && matches!(change.now.role, Role::PreCandidate | Role::Candidate);
         if stands && !configurations.may_be_needed(node, change.now.commit_index) {
             self::stands(node, membership, cluster.subject.only_members_campaign)?;
         }

@@ -22,6 +22,7 @@ pub mod election_timeout;
 pub mod handovers;
 mod heartbeats;
 mod invariant;
+mod later_terms;
 pub mod leader_append_only;
 pub mod leader_completeness;
 mod leader_duties;
@@ -47,7 +48,9 @@ pub mod steady_leader;
 mod stranded_requests;
 
 pub use crate::base::failure::About;
+pub use crate::world::healed::{CHANGES_END, MEMBERS_SERVE, SPLIT_VOTES};
 pub(crate) use about::{all_of, rule_of};
+pub use later_terms::LATER_TERMS;
 pub use leader_duties::LEADER_DUTIES;
 pub use stranded_requests::STRANDED_REQUESTS;
 
@@ -184,6 +187,7 @@ checkers! {
     heartbeats
     leader_duties
     stranded_requests
+    later_terms
     invariant
 }
 

@@ -129,11 +129,19 @@ pub struct OperatorRequest<P: Program> {
 /// An operator who waits until this is dropped, whatever the result.
 pub struct Operator<P: Program> {
     pub(super) node: Node<P>,
+    pub(super) is_given_up: bool,
+}
+
+impl<P: Program> Operator<P> {
+    /// Ends a change of members that is left unfinished. See [`Outputs::give_up_operation`](crate::Outputs::give_up_operation).
+    pub fn give_up(mut self) {
+        self.is_given_up = true;
+    }
 }
 
 impl<P: Program> Drop for Operator<P> {
     fn drop(&mut self) {
-        self.node.ask("ends an operation", Ask::EndOperation);
+        self.node.ask("ends an operation", if self.is_given_up { Ask::GiveUpOperation } else { Ask::EndOperation });
     }
 }
 

@@ -611,7 +611,7 @@ pub trait Program: Sized + 'static {
         Some(match item.split_once("::") {
             Some(("Subject", function)) if IN_VIEW.contains(&function) => format!("View::{function}"),
             Some(("Subject", function)) => format!("Program::{function}"),
-            Some(("Outputs", "write")) => "Node::write".to_owned(),
+            Some(("Outputs", function @ ("write" | "hears_term"))) => format!("Node::{function}"),
             Some(("Outputs", "respond")) => "Client::answer".to_owned(),
             Some(("Response", "Done")) => "Client::answer_at".to_owned(),
             _ => item.to_owned(),

@@ -52,6 +52,8 @@ pub(super) enum Ask<P: Program> {
     Respond(RequestId, Response<P::Answer>),
     GiveUp(RequestId),
     EndOperation,
+    GiveUpOperation,
+    HearsTerm(u64),
     Exercised(u8),
     Refuse(String),
     Stop(String),
@@ -252,7 +254,7 @@ impl<P: Program> Node<P> {
 
     fn poll_operation(&self, context: &Context<'_>) -> Poll<OperatorRequest<P>> {
         let operation = ready!(self.state().poll_operation(context));
-        Poll::Ready(OperatorRequest { operation, operator: Operator { node: self.clone() } })
+        Poll::Ready(OperatorRequest { operation, operator: Operator { node: self.clone(), is_given_up: false } })
     }
 
     /// Waits for the next message, request or operation, in the order in which they arrive.
@@ -288,6 +290,11 @@ impl<P: Program> Node<P> {
     /// What the node is doing, in a few words, such as `waits for n2`. Timelines show it each time it changes.
     pub fn show_status(&self, text: impl Into<Cow<'static, str>>) {
         self.state().set_status(text.into());
+    }
+
+    /// For a Raft: says that the node handles a message with this `term`. See [`Outputs::hears_term`](crate::Outputs::hears_term).
+    pub fn hears_term(&self, term: u64) {
+        self.ask("hears a term", Ask::HearsTerm(term));
     }
 
     /// Counts one use of a feature. `feature` is its index in [`Program::FEATURES`].

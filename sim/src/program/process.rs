@@ -143,6 +143,8 @@ impl<P: Program> Process<P> {
                 Ask::Respond(id, response) => out.respond(id, response),
                 Ask::GiveUp(id) => out.give_up(id),
                 Ask::EndOperation => out.end_operation(),
+                Ask::GiveUpOperation => out.give_up_operation(),
+                Ask::HearsTerm(term) => out.hears_term(term),
                 Ask::Exercised(feature) => out.exercised(feature),
                 Ask::Refuse(reason) => out.refuse(reason),
                 Ask::Violate(checker, detail) => out.violate(checker, detail),

@@ -9,11 +9,12 @@ use litemap::LiteMap;
 
 use super::adapter_hints::{hints_at, hints_in};
 use crate::base::{Choices, GROWTH, NodeId, PerNode, WIDTH, wrapped};
-use crate::checkers::{LEADER_DUTIES, STRANDED_REQUESTS, all_of};
+use crate::checkers::{CHANGES_END, LATER_TERMS, LEADER_DUTIES, MEMBERS_SERVE, SPLIT_VOTES, STRANDED_REQUESTS, all_of};
 use crate::plan::{Engine, PlanError};
 use crate::run::growth::{counts_memory, is_long};
 use crate::run::{AnyScenario, AnyWorld, NOT_AVAILABLE};
 use crate::subject::{AnyAdapter, RequestId, SubjectInfo, check_invariant_is_asked, has_own_invariant};
+use crate::world::healed::LEFTOVERS;
 
 use super::second_run;
 
@@ -43,8 +44,10 @@ enum Part {
     ConfirmedReads,
     Heal,
     Heartbeats,
-    LeaderDuties,
-    StrandedRequests,
+    HeardTerms,
+    /// The checker of this name, which a subject must ask for.
+    Asked(&'static str),
+    Leftovers,
     LongRuns,
     /// The scenario has long runs, but these seeds have none.
     MoreSeeds,
@@ -111,7 +114,9 @@ impl Part {
             Self::Once => "Subject::takes_effect_once",
             Self::ConfirmedReads => "Subject::is_confirmed_read",
             Self::Heartbeats => "Subject::heartbeat_ns",
-            Self::LeaderDuties | Self::StrandedRequests => "Subject::CHECKERS",
+            Self::HeardTerms => "Outputs::hears_term",
+            Self::Asked(_) => "Subject::CHECKERS",
+            Self::Leftovers => "Options::empty_when_idle",
             Self::LongRuns | Self::MoreSeeds | Self::Sizes => "Subject::sizes",
         }
     }
@@ -158,8 +163,16 @@ const NEEDS: &[(Part, &[&str])] = &[
     (Part::ConfirmedReads, &["read_confirmation"]),
     (Part::Heal, &["liveness"]),
     (Part::Heartbeats, &["heartbeats"]),
-    (Part::LeaderDuties, &[LEADER_DUTIES.name]),
-    (Part::StrandedRequests, &[STRANDED_REQUESTS.name]),
+    (Part::Asked(LEADER_DUTIES.name), &[LEADER_DUTIES.name]),
+    (Part::Asked(STRANDED_REQUESTS.name), &[STRANDED_REQUESTS.name]),
+    (Part::Asked(MEMBERS_SERVE.name), &[MEMBERS_SERVE.name]),
+    (Part::Asked(CHANGES_END.name), &[CHANGES_END.name]),
+    (Part::Asked(SPLIT_VOTES.name), &[SPLIT_VOTES.name]),
+    (Part::Asked(LATER_TERMS.name), &[LATER_TERMS.name]),
+    (Part::HeardTerms, &[LATER_TERMS.name]),
+    (Part::Leftovers, &[LEFTOVERS.name]),
+    (Part::Membership, &[CHANGES_END.name]),
+    (Part::Heal, &[MEMBERS_SERVE.name, CHANGES_END.name, SPLIT_VOTES.name, LEFTOVERS.name]),
     (Part::LongRuns, &[GROWTH]),
     (Part::Sizes, &[GROWTH]),
 ];
@@ -225,7 +238,7 @@ impl ActiveCheckers {
             if let Some(failure) = world.failure().filter(|_| hints.is_empty()) {
                 hints = hints_at(AnyWorld::new(scenario.plan(seed), seed)?, failure);
             }
-            if shown.len() == NEEDS.len() {
+            if NEEDS.iter().all(|(part, _)| shown.contains(part)) {
                 break;
             }
         }
@@ -255,7 +268,7 @@ impl ActiveCheckers {
         }));
         if has_fault_points && !scenario.source.has_fault_points {
             hints.push(
-                "the protocol calls `buggify`, but it never returns true here. Call `Scenario::with_buggify`"
+                "the protocol calls `buggify` or `knob`, but that has no effect here. Call `Scenario::with_buggify`"
                     .to_owned(),
             );
         }
@@ -396,8 +409,13 @@ fn look_at(world: &AnyWorld, adapter: &mut dyn AnyAdapter, seed: u64, shown: &mu
     add(Part::Following, view.shows_followers);
     add(Part::Limits, subject.has_limits);
     add(Part::Leadership, view.leader_contacts.has_any());
-    add(Part::LeaderDuties, view.shows_roles && subject.has_checker(LEADER_DUTIES.name));
-    add(Part::StrandedRequests, view.shows_roles && subject.has_checker(STRANDED_REQUESTS.name));
+    add(Part::HeardTerms, view.shows_roles && world.shows_heard_terms());
+    add(Part::Leftovers, view.shows_roles && !subject.options.empty_when_idle.is_empty());
+    for name in
+        [LEADER_DUTIES, STRANDED_REQUESTS, MEMBERS_SERVE, CHANGES_END, SPLIT_VOTES, LATER_TERMS].map(|about| about.name)
+    {
+        add(Part::Asked(name), view.shows_roles && subject.has_checker(name));
+    }
     add(Part::LongRuns, is_long(plan));
     add(Part::Sizes, counts_memory());
     add(Part::Heal, world.checks_progress());
@@ -489,7 +507,8 @@ mod tests {
             let (source, function) = match name.split_once("::") {
                 Some(("Program", function)) => (include_str!("../program/mod.rs"), function),
                 Some(("View", function)) => (include_str!("../program/view.rs"), function),
-                Some(("Observation", _)) => continue,
+                Some(("Node", function)) => (include_str!("../program/node.rs"), function),
+                Some(("Observation" | "Options", _)) => continue,
                 _ => panic!("a program has no {name}"),
             };
             assert!(

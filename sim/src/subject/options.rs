@@ -13,6 +13,7 @@ pub struct Options {
     pub(crate) allows_held_tasks: bool,
     pub(crate) may_fail_requests: bool,
     pub(crate) has_shutdowns: bool,
+    pub(crate) empty_when_idle: &'static [&'static str],
 }
 
 impl Options {
@@ -25,6 +26,7 @@ impl Options {
             allows_held_tasks: true,
             may_fail_requests: false,
             has_shutdowns: false,
+            empty_when_idle: &[],
         }
     }
 
@@ -57,6 +59,15 @@ impl Options {
     #[must_use]
     pub const fn with_shutdowns(self) -> Self {
         Self { has_shutdowns: true, ..self }
+    }
+
+    /// For a Raft: the `names` of those [sizes](crate::Subject::sizes) that measure work in progress, such as `"bytes in flight"`. Once
+    /// the cluster has recovered and is idle, each must come down to 0 on each member that works (`leftovers`).
+    ///
+    /// Other members may stay broken, so do not count what waits for them. For a size with a limit, count what is above the limit.
+    #[must_use]
+    pub const fn empty_when_idle(self, names: &'static [&'static str]) -> Self {
+        Self { empty_when_idle: names, ..self }
     }
 }
 

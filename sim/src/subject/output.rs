@@ -38,6 +38,20 @@ pub trait Outputs<S: Subject> {
     /// result.
     fn end_operation(&mut self);
 
+    /// Like [`end_operation`](Self::end_operation), for a change of members that the node has begun and leaves unfinished. This
+    /// matters only to [`CHANGES_END`](crate::checkers::CHANGES_END).
+    fn give_up_operation(&mut self) {
+        self.end_operation();
+    }
+
+    /// For a Raft: says that the node handles a request or a reply with this `term`. If that is later than its own, the node must have
+    /// adopted it by the end of this step, or once its writes are complete ([`LATER_TERMS`](crate::checkers::LATER_TERMS)).
+    ///
+    /// Leave out the messages that it may ignore: pre-votes that are asked for or granted, and vote requests under leader stickiness.
+    fn hears_term(&mut self, term: u64) {
+        let _ = term;
+    }
+
     /// Counts one use of a feature. `feature` is its index in [`Subject::FEATURES`].
     fn exercised(&mut self, feature: u8);
 

@@ -39,6 +39,8 @@ enum Effect<S: Subject> {
     Respond(RequestId, Response<S::Answer>),
     GiveUp(RequestId),
     EndOperation,
+    GiveUpOperation,
+    HearsTerm(u64),
     Exercised(u8),
     Refuse(String),
     Stop(String),
@@ -67,6 +69,14 @@ impl<S: Subject> Outputs<S> for CollectedOutputs<S> {
 
     fn end_operation(&mut self) {
         self.0.push_back(Effect::EndOperation);
+    }
+
+    fn give_up_operation(&mut self) {
+        self.0.push_back(Effect::GiveUpOperation);
+    }
+
+    fn hears_term(&mut self, term: u64) {
+        self.0.push_back(Effect::HearsTerm(term));
     }
 
     fn exercised(&mut self, feature: u8) {
@@ -104,6 +114,8 @@ impl<S: Subject> Synchronous<S> {
                 }
                 Effect::GiveUp(id) => out.give_up(id),
                 Effect::EndOperation => out.end_operation(),
+                Effect::GiveUpOperation => out.give_up_operation(),
+                Effect::HearsTerm(term) => out.hears_term(term),
                 Effect::Exercised(feature) => out.exercised(feature),
                 Effect::Refuse(reason) => out.refuse(reason),
                 Effect::Stop(reason) => out.stop(reason),

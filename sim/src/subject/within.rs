@@ -46,6 +46,14 @@ where
         self.outputs.end_operation();
     }
 
+    fn give_up_operation(&mut self) {
+        self.outputs.give_up_operation();
+    }
+
+    fn hears_term(&mut self, term: u64) {
+        self.outputs.hears_term(term);
+    }
+
     fn exercised(&mut self, feature: u8) {
         self.outputs.exercised(feature);
     }

@@ -13,7 +13,7 @@
 use std::collections::BTreeSet;
 
 use super::timeline::has_roles;
-use super::{Change, Record, StateChange, What};
+use super::{Change, Message, Record, StateChange, What};
 use crate::base::{Failure, FailureKind, MAX_NODES, NodeId, NodeSet};
 use crate::subject::{RequestId, Role};
 
@@ -81,6 +81,9 @@ impl Slice {
         search.run();
         if !has_roles(records) {
             search.add_whole_past();
+        }
+        if is_standstill {
+            search.add_last_messages(&failure.detail);
         }
         search.add_partitions();
         Self { events: search.found }
@@ -298,6 +301,23 @@ impl<'a> Search<'a> {
         own.chain(of_writer).filter(|event| *event <= until).for_each(|event| self.add(event));
     }
 
+    /// Adds the last message of each kind that the stuck node has sent or got after the faults, without their causes. That node
+    /// is the first that `detail` names.
+    fn add_last_messages(&mut self, detail: &str) {
+        let mut named = detail.split(|c: char| !c.is_ascii_alphanumeric()).map(|word| Named::find_in(word).nodes);
+        let Some(stuck) = named.find(|nodes| !nodes.is_empty()) else { return };
+        let mut kinds = Vec::new();
+        for record in self.records.iter().rev().take_while(|record| record.what != What::Heals) {
+            if let What::Delivery(Message { from, to, message, .. }) = record.what
+                && (stuck.contains(from) || stuck.contains(to))
+                && !kinds.contains(&(from, to, message))
+            {
+                kinds.push((from, to, message));
+                self.found.insert(record.event);
+            }
+        }
+    }
+
     /// Adds the faults that kept messages of the slice from arriving.
     fn add_partitions(&mut self) {
         let mut active: Vec<(usize, u64)> = Vec::new();
@@ -376,7 +396,7 @@ impl Named {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::trace::{Details, Message};
+    use crate::trace::Details;
 
     /// A run without roles, in which each event is the delivery of a message: its receiver, and the event that sent it.
     fn slice_of_deliveries(deliveries: impl IntoIterator<Item = (u8, u64)>) -> Vec<u64> {

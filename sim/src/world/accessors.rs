@@ -48,6 +48,11 @@ impl<O: Observer> Simulator<O> {
         self.points.has_fault_points
     }
 
+    /// True if a node has said which term it [hears](crate::Outputs::hears_term).
+    pub(crate) fn shows_heard_terms(&self) -> bool {
+        self.shows_heard_terms
+    }
+
     pub(crate) fn events(&self) -> u64 {
         self.trace.events
     }

@@ -3,7 +3,7 @@
 use super::recovery::Responders;
 use crate::base::Points;
 use crate::base::{Choices, Clock, NodeId, NodeSet, PerNode, Queue, Turn};
-use crate::plan::{Clients, Engine, FaultClass, FaultCounts, PlanError};
+use crate::plan::{Clients, Engine, Fault, FaultClass, FaultCounts, PlanError};
 use crate::subject::AnyPlan;
 use crate::trace::{FeatureCounts, Trace};
 use crate::world::{
@@ -55,10 +55,12 @@ impl<O: Observer> Simulator<O> {
             ends_ns: plan.duration_ns,
             is_healed: false,
             healed_phase: None,
+            member_changes: super::MemberChanges::default(),
+            shows_heard_terms: false,
             recovery: None,
             responders: Responders::default(),
             earlier_requests: None,
-            points: Points::new(plan.subject().features),
+            points: Points::new(plan.subject().features, small_knobs(&plan)),
             growth: Growth::new(),
             trace: Trace::new(),
             counts: FaultCounts::default(),
@@ -160,6 +162,12 @@ fn check_against_subject(plan: &AnyPlan) -> Result<(), PlanError> {
         return Err(PlanError { field: "disk.overtakes", problem });
     }
     Ok(())
+}
+
+/// The groups of [knobs](crate::knob) that are small in a run of `plan`.
+fn small_knobs(plan: &AnyPlan) -> u64 {
+    let at_start = plan.faults.iter().filter(|timed| timed.at_ns == 0 && timed.trigger.is_none());
+    at_start.fold(0, |all, timed| if let Fault::Buggify { groups, .. } = timed.fault { all | groups } else { all })
 }
 
 /// True if a fault of the plan sets or stops a clock.

@@ -46,6 +46,8 @@ macro_rules! with_facts {
         claimed(cluster: &Cluster, node: NodeId, claim: Claim, adapter: &dyn AnyAdapter) -> Checked;
         /// A node has been stepped with a vote request.
         vote_request_handled(cluster: &Cluster, request: &VoteRequest) -> Checked;
+        /// A node has [heard](crate::Outputs::hears_term) of a later term, has ended that step, and waits for no write.
+        term_handled(cluster: &Cluster, node: NodeId, heard: u64) -> Checked;
 
         // ---- Steps ----
         /// A node that leads has been stepped. Called before all methods below, and also where the node shows nothing new.

@@ -158,6 +158,18 @@ fn membership_is_told_of_learners_that_campaign() {
 }
 
 #[test]
+fn membership_lets_a_candidate_learn_of_its_demotion_but_not_campaign_again() {
+    let two = with_learners(voters(&[N1, N2]), &[N3]);
+    let demotes = |committed| (N1, Shows(leader(N1, 1, &[1, 1]).committed(committed).holds(2, two)));
+    let campaigns =
+        |term, committed| (N3, Shows(shows(term).campaigns().log(&[1, 1]).committed(committed).holds(2, two)));
+    let acts =
+        then(then(then(of_three(), [demotes(1)]), stores(&[1, 1])), [demotes(2), campaigns(2, 1), campaigns(2, 2)]);
+    assert_eq!(play_three(acts.clone()), None);
+    assert_failed(play_three(then(acts, [campaigns(3, 2)])), "membership", &["n3 stands for election"]);
+}
+
+#[test]
 fn membership_is_told_of_learners_that_win() {
     let two = with_learners(voters(&[N1, N2]), &[N3]);
     let acts = elects(N3, 2, &[N1, N2, N3], leader(N3, 2, &[]).goes_by(two));

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use sim::campaign::never_met;
 use sim::faults::Fault;
 use sim::program::{Node, Process, Program};
-use sim::{Nemesis, NoClients, Scenario, buggify, sometimes};
+use sim::{Nemesis, NoClients, Scenario, buggify, knob, sometimes};
 
 use super::{TIMEOUTS_NS, campaign, fails_with, shrunk};
 
@@ -14,6 +14,7 @@ use super::{TIMEOUTS_NS, campaign, fails_with, shrunk};
 enum Habit {
     HasBugOnRarePath,
     FailsOnRarePathAfterFaults,
+    HasBugAtLimit,
     MeetsAssertion,
     MissesAssertion,
     NeverReachesAssertion,
@@ -36,6 +37,8 @@ impl Program for Ticker {
 
     async fn run(node: Node<Self>) -> Result<(), String> {
         let has_restarted = !node.now().is_zero();
+        let limits = || (knob("harmless limit", 9, 1), knob("limit", 1_000, 1));
+        let at_start = limits();
         loop {
             node.sleep(Duration::from_millis(500)).await;
             let (_, is_rare) = (buggify("harmless"), buggify("rare path"));
@@ -43,6 +46,8 @@ impl Program for Ticker {
                 Habit::HasBugOnRarePath if is_rare => return Err("the bug".into()),
                 // The faults last for at most eight seconds.
                 Habit::FailsOnRarePathAfterFaults if is_rare && node.now().as_secs() > 8 => return Err("late".into()),
+                _ if limits() != at_start => return Err("a knob has changed".into()),
+                Habit::HasBugAtLimit if at_start.1 == 1 => return Err("the bug".into()),
                 Habit::MeetsAssertion => sometimes(has_restarted, "restarted"),
                 Habit::MissesAssertion => sometimes(false, "restarted"),
                 Habit::AssertsUnknownName => sometimes(true, "restartet"),
@@ -91,6 +96,20 @@ fn shrinking_leaves_one_call_of_one_fault_point_and_the_timeline_names_it() {
     let (world, _) = sim::run::record_tape::<Process<Ticker>>(&tape).expect("a plan");
     let records = format!("{:?}", world.records());
     assert!(records.contains("BUGGIFY rare path") && !records.contains("harmless"), "{records}");
+}
+
+#[test]
+fn a_knob_is_small_for_the_whole_of_some_runs_and_shrinking_keeps_only_the_one_that_matters() {
+    let scenario = standard(Habit::HasBugAtLimit);
+    let all = sim::Campaign { seeds: 0..100, jobs: 1, fail_fast: false };
+    let failures = all.run(&scenario, |_| true).expect("plans").failures;
+    assert!((10..30).contains(&failures.len()), "{}", failures.len());
+    assert!(failures.iter().all(|(_, failure)| failure.detail.contains("the bug")));
+    let tape = shrunk(&scenario, failures[0].0).tape;
+    let (world, report) = sim::run::record_tape::<Process<Ticker>>(&tape).expect("a plan");
+    let records = format!("{:?}", world.records());
+    assert!(report.failure.is_some() && records.contains("the knob") && !records.contains("harmless"), "{records}");
+    assert_eq!((campaign(&plain(Habit::HasBugAtLimit), 20).failures, knob("limit", 1_000, 1)), (Vec::new(), 1_000));
 }
 
 #[test]

@@ -55,6 +55,7 @@ fn mistakes_in_elections_are_found() {
 fn mistakes_in_replication_are_found() {
     for (mistake, rule) in [
         (Mistake::CommitsEarlierTerms, "commit_rule"),
+        (Mistake::IgnoresTermOfReplies, "later_terms"),
         (Mistake::CommitsWhatDiffers, "state_machine_safety"),
         (Mistake::AcknowledgesEarly, "durability"),
         (Mistake::CountsItselfEarly, "durability"),
@@ -63,6 +64,27 @@ fn mistakes_in_replication_are_found() {
         assert!(text.contains(rule), "{mistake:?}: {text}");
         assert!(!text.contains("Warning"), "the adapter is right: {text}");
     }
+}
+
+#[test]
+fn with_equal_timers_a_timeout_that_is_drawn_once_splits_the_vote_for_ever() {
+    let run = |mistake, groups| {
+        let mut plan = crate::harness::healed::plan(2, mistake, &[]);
+        plan.faults = vec![TimedFault::at(0, Fault::Buggify { groups, calls: 0 })];
+        plan.heal.iter_mut().for_each(|heal| heal.catch_up_ns = 100 * ELECTION_TIMEOUT_NS.1);
+        (plan.network.loss_ppm, plan.network.latency_ns) = (0, (10_000_000, 12_000_000));
+        sim::run_plan::<Raft>(&plan, 1).expect("a plan").failure.map(|failure| failure.checker)
+    };
+    assert_eq!(run(Mistake::DrawsTimeoutOnce, u64::MAX).as_deref(), Some("split_votes"));
+    assert_eq!([run(Mistake::DrawsTimeoutOnce, 0), run(Mistake::Nothing, u64::MAX)], [None, None]);
+}
+
+#[test]
+fn the_report_of_a_stall_has_the_last_message_of_each_kind_of_the_stuck_node() {
+    let text = failure(Mistake::IgnoresRejections);
+    let (_, timeline) = text.split_once("SETTLED").or(text.split_once("HEALED")).expect("a timeline");
+    let words = timeline.split_whitespace().collect::<Vec<_>>().join(" ");
+    assert!(words.contains("AppendEntries {") && words.contains("success: false"), "{text}");
 }
 
 #[test]

@@ -5,6 +5,7 @@
 use std::collections::VecDeque;
 
 use serde::{Deserialize, Serialize};
+use sim::checkers::{About, LATER_TERMS, SPLIT_VOTES};
 use sim::subject::{LogEntry, Observation, RequestId, Role, TermAndVote};
 use sim::{Choice, Disk, Input, NodeId, Outputs, Response, Setup, Subject};
 
@@ -22,6 +23,12 @@ pub(crate) enum Mistake {
     CountsLateVotes,
     /// The term of a reply to a candidate is not looked at: late votes count, and a later term deposes nobody.
     IgnoresTermOfVotes,
+    /// The term of a reply to a leader is not looked at (N2).
+    IgnoresTermOfReplies,
+    /// A leader does not go back in the log of a follower that rejects its entries.
+    IgnoresRejections,
+    /// The election timeout is drawn only at the start (F8).
+    DrawsTimeoutOnce,
     /// Logs are compared by their last terms alone (E7a).
     ComparesLastTermAlone,
     /// Half of an even number of voters is a quorum (E9a).
@@ -182,7 +189,9 @@ impl Raft {
     }
 
     fn wait_for_leader(&mut self, now_ns: u64) {
-        let timeout_ns = self.jitter.within(ELECTION_TIMEOUT_NS);
+        let jitter =
+            if self.mistake == Mistake::DrawsTimeoutOnce { &mut self.jitter.clone() } else { &mut self.jitter };
+        let timeout_ns = jitter.within(ELECTION_TIMEOUT_NS);
         self.pre_votes.clear();
         self.deadline_ns = match self.mistake {
             Mistake::AsksTooEarly => now_ns + timeout_ns / 2,
@@ -363,7 +372,10 @@ impl Raft {
                 }
             }
             Message::Appended { term, success, match_index } => {
-                self.follow_later_term(now_ns, term);
+                out.hears_term(term);
+                if self.mistake != Mistake::IgnoresTermOfReplies {
+                    self.follow_later_term(now_ns, term);
+                }
                 if self.role != Role::Leader || term != self.saved.term {
                     return;
                 }
@@ -377,7 +389,11 @@ impl Raft {
                 } else if success && was_silent && match_index < self.saved.log.len() {
                     // The follower has not got the entries, so they are sent again, once for each heartbeat.
                     self.append_to(from, true, out);
-                } else if !success && match_index > 0 && match_index + 1 == self.next[place] {
+                } else if !success
+                    && self.mistake != Mistake::IgnoresRejections
+                    && match_index > 0
+                    && match_index + 1 == self.next[place]
+                {
                     // The logs do not match there. Other replies come late, or twice.
                     self.next[place] = match_index;
                     self.append_to(from, true, out);
@@ -412,6 +428,7 @@ impl Subject for Raft {
 
     const NAME: &'static str = "small-raft";
     const MESSAGE_KINDS: &'static [&'static str] = &["RequestVote", "Vote", "AppendEntries", "Appended"];
+    const CHECKERS: &'static [About] = &[LATER_TERMS, SPLIT_VOTES];
 
     fn start(setup: Setup<'_, Mistake>, disk: &Saved) -> Result<Self, String> {
         let Setup { node, nodes, now_ns, settings: &mistake, jitter, .. } = setup;

@@ -5,11 +5,12 @@ use raft_core::{LogIndex, Term};
 use crate::answer::Answer;
 use crate::bytes::Bytes;
 use crate::codec::{Malformed, Reader, Write};
+use crate::limits::Limit;
 use crate::replica::{Completion, Outcome};
 use crate::transaction::Reply;
 
 /// Longer results are not sent. They would delay heartbeats, and the follower has the values itself.
-const LONGEST_RESULT: usize = 16 << 10;
+const LONGEST_RESULT: Limit = Limit::new("limit_of_result_bytes", 16 << 10, 24);
 
 /// Identifies a forwarded task: the follower's run, and the task's number in that run.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -80,7 +81,7 @@ fn write_completion(completion: &Completion, bytes: &mut Vec<u8>) -> Option<()> 
         Completion::Other(Outcome::Refused(why)) => write_text(6, why.as_bytes(), bytes)?,
         Completion::Other(_) => return None,
     }
-    (bytes.len() <= LONGEST_RESULT).then_some(())
+    (!LONGEST_RESULT.is_exceeded_by(bytes.len() as u64)).then_some(())
 }
 
 fn read_completion(reader: &mut Reader<'_>) -> Result<Completion, Malformed> {
@@ -126,7 +127,7 @@ fn read_reply(reader: &mut Reader<'_>, may_be_array: bool) -> Result<Reply, Malf
 }
 
 fn write_text(kind: u64, text: &[u8], bytes: &mut Vec<u8>) -> Option<()> {
-    (bytes.len() + text.len() <= LONGEST_RESULT).then(|| {
+    (!LONGEST_RESULT.is_exceeded_by((bytes.len() + text.len()) as u64)).then(|| {
         bytes.integer(kind);
         bytes.bytes(text);
     })
@@ -165,7 +166,7 @@ mod tests {
 
     #[test]
     fn long_results_are_not_sent() {
-        let completion = Completion::Replied(Some(vec![Reply::Bulk(vec![0; LONGEST_RESULT].into())]));
+        let completion = Completion::Replied(Some(vec![Reply::Bulk(vec![0; LONGEST_RESULT.get() as usize].into())]));
         assert_eq!(Message::Result { ticket: TICKET, completion }.encode(), None);
     }
 }

@@ -7,10 +7,11 @@ use raft_core::{NodeId, Term, Time};
 use super::message::{Message, Ticket};
 use crate::bytes::Bytes;
 use crate::command::Command;
+use crate::limits::Limit;
 use crate::replica::{Completion, Notice, Outcome, Task};
 
 /// Further tasks wait while those on their way have this many bytes. So they cannot fill the queue to the leader.
-const WINDOW_BYTES: usize = 4 << 20;
+const WINDOW_BYTES: Limit = Limit::new("limit_of_forwarded_bytes", 4 << 20, 1);
 /// A task counts with at least this many bytes, because that queue also limits the number of messages.
 const LEAST_BYTES: usize = 4 << 10;
 
@@ -85,6 +86,11 @@ impl Outbox {
         self.open.insert(number, Open { id, term: leadership.1, trace, entry: task.encode(0, trace), deadline });
     }
 
+    /// The bytes of the tasks on their way to the leader.
+    pub(in crate::replica) fn sent_bytes(&self) -> usize {
+        self.sent_bytes
+    }
+
     fn rewind(&mut self) {
         (self.unsent, self.sent_bytes, self.resend_at) = (self.first_of_term, 0, None);
     }
@@ -104,7 +110,7 @@ impl Outbox {
             && let Some((&oldest_open, _)) = self.open.range(self.first_of_term..).next()
         {
             for (&number, open) in self.open.range(self.unsent..) {
-                if self.sent_bytes >= WINDOW_BYTES {
+                if WINDOW_BYTES.is_reached_by(self.sent_bytes as u64) {
                     break;
                 }
                 (self.unsent, self.sent_bytes) = (number + 1, self.sent_bytes + open.window_bytes());

@@ -34,6 +34,9 @@ impl Family {
     pub(super) fn scenario<S: CatalogueSubject>(self, files: Option<&ClusterFiles>) -> Scenario<S> {
         let Self { name, about, mut nemesis, features, focus } = self;
         let has_one_server = files.is_some_and(|files| cluster_files::nodes(files) == 1);
+        if features.is_none() {
+            nemesis.faults.extend(S::SURVIVES);
+        }
         leave_out_what_does_not_apply::<S>(&mut nemesis);
         let most_nodes = files.map_or(sim::MAX_NODES as u8, cluster_files::nodes);
         let has_effect = |class: &FaultClass| class.least_nodes() <= most_nodes && !S::WITHOUT_EFFECT.contains(class);

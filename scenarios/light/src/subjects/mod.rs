@@ -73,6 +73,9 @@ pub trait CatalogueSubject: Subject + 'static {
     /// Whether the subject has [fault points](sim::buggify). Only the swarm enables them.
     const HAS_FAULT_POINTS: bool = false;
 
+    /// The faults outside Raft's contract that the subject promises to survive. Its swarm has them too.
+    const SURVIVES: &'static [FaultClass] = &[];
+
     /// The focuses that the subject supports. It takes no part in scenarios that have another focus.
     const FOCUSES: &'static [Focus];
 

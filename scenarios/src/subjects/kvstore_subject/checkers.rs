@@ -1,6 +1,6 @@
 //! The subject's own checkers.
 
-use sim::checkers::{About, LEADER_DUTIES, STRANDED_REQUESTS};
+use sim::checkers::{About, CHANGES_END, LATER_TERMS, LEADER_DUTIES, MEMBERS_SERVE, SPLIT_VOTES, STRANDED_REQUESTS};
 
 pub(super) const SESSIONS: About = About {
     name: "sessions",
@@ -12,12 +12,23 @@ pub(super) const WALL_CLOCKS: About = About {
 };
 pub(super) const REGISTRY: About = About {
     name: "registry",
-    property: "a server knows the addresses in its log, accepts its peers, and refuses one on an empty, other or copied directory",
+    property: "a server knows the addresses in its log, accepts its peers, forgets nothing about them, and refuses one on an empty, other or copied directory",
 };
 pub(super) const BACKUPS: About =
     About { name: "backups", property: "a backup of a server's disk restores to a new cluster with the same data" };
 pub(super) const SNAPSHOT_FILES: About =
     About { name: "snapshot_files", property: "the file of a new snapshot exists when the log names it" };
 
-pub(super) const ALL: &[About] =
-    &[LEADER_DUTIES, STRANDED_REQUESTS, SESSIONS, WALL_CLOCKS, REGISTRY, BACKUPS, SNAPSHOT_FILES];
+pub(super) const ALL: &[About] = &[
+    LEADER_DUTIES,
+    STRANDED_REQUESTS,
+    MEMBERS_SERVE,
+    CHANGES_END,
+    SPLIT_VOTES,
+    LATER_TERMS,
+    SESSIONS,
+    WALL_CLOCKS,
+    REGISTRY,
+    BACKUPS,
+    SNAPSHOT_FILES,
+];

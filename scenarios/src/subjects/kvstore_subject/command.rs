@@ -6,7 +6,7 @@ use kvstore::{Answer, Bytes, Condition, Operation};
 use sim::linearizability::{Access, Outcome, Value as InHistory, Verb};
 use sim::{Choice, RequestId};
 
-use super::{drill, operation_model, script};
+use super::{drill, mixed, operation_model, script};
 use crate::kv::{ReadPath, Value};
 use crate::subjects::raft_core_subject::Settings;
 
@@ -67,12 +67,13 @@ impl Asked {
         if settings.sessions {
             return Self::draw_in_session(settings, request, choice);
         }
-        if drill::has_drills(settings) {
-            // A drill removes all keys. So the only other request reads a key that nobody writes.
+        if drill::has_drills(settings) || mixed::is_mixed(settings) {
+            let draw = if drill::has_drills(settings) { drill::draw } else { mixed::draw };
+            // These remove all keys. So the only other request reads a key that nobody writes.
             let view = || Wish::Operate { operation: Operation::View { key: name(0) }, place: Place::Outside };
             return Self {
                 request,
-                wish: if choice.below(4) == 0 { view() } else { script::draw_wish(&drill::draw(choice), choice) },
+                wish: if choice.below(4) == 0 { view() } else { script::draw_wish(&draw(choice), choice) },
             };
         }
         if script::is_upgraded(settings) && choice.below(2) == 0 {

@@ -224,11 +224,16 @@ impl Disk for ByteDisk {
             let places = bytes.chunks(SECTOR).enumerate().filter(|(_, sector)| is_written(sector));
             places.map(|(place, sector)| (file, place * SECTOR, sector.len())).collect::<Vec<_>>()
         };
-        let sectors: Vec<_> = self.files.iter().flat_map(written).collect();
+        let mut sectors: Vec<_> = self.files.iter().flat_map(written).collect();
         if sectors.is_empty() {
             return false;
         }
-        let (file, start, length) = *choice.pick(&sectors);
+        // Most sectors are the log's, so the file is drawn first.
+        let mut files: Vec<_> = sectors.iter().map(|(file, _, _)| *file).collect();
+        files.dedup();
+        let file = *choice.pick(&files);
+        sectors.retain(|(other, _, _)| *other == file);
+        let (_, start, length) = *choice.pick(&sectors);
         let range = if choice.chance_ppm(500_000) { length.min(32) } else { length };
         let place = start + choice.below(range as u64) as usize;
         match self.files.bytes_mut(file).and_then(|bytes| bytes.get_mut(place)) {

@@ -25,6 +25,8 @@ pub(super) const PATTERNS: [(&str, &str); 12] = [
     ("x?", ""),
     ("*x*", "x"),
 ];
+/// A pattern that the server refuses.
+pub(super) const LONG_PATTERN: &str = "@4097";
 const MOST: &str = "9223372036854775807";
 const LEAST: &str = "-9223372036854775808";
 const FIRST: &str = "FLUSHALL";
@@ -32,7 +34,7 @@ const LAST: &str = "MGET x y z; PTTL x; PTTL y; PTTL z";
 
 /// Whether the clients of a run send drills. They remove all keys, so these runs have no other writes.
 pub(super) fn has_drills(settings: &Settings) -> bool {
-    settings.keys == 9 || settings.keys == 12
+    settings.keys == 9
 }
 
 pub(super) fn is_drill(script: &str) -> bool {
@@ -74,7 +76,7 @@ fn forms(name: &str) -> Option<&'static [&'static str]> {
     })
 }
 
-fn draw_command(name: &str, choice: &mut Choice) -> String {
+pub(super) fn draw_command(name: &str, choice: &mut Choice) -> String {
     let mut command = name.to_ascii_uppercase();
     for part in choice.pick(forms(name).unwrap_or(&["-"])).split(' ') {
         let ages = choice.within((1, 4)).cast_signed();
@@ -83,8 +85,9 @@ fn draw_command(name: &str, choice: &mut Choice) -> String {
             "k" => *choice.pick(&["x", "x", "y", "z"]),
             "v" => *choice.pick(&["@0", "0", "7", "7", "-3", MOST, LEAST, "1.5", "abc", "007", "@40"]),
             "i" => *choice.pick(&["0", "1", "-1", "2", "-2", "100", "-100", MOST, LEAST, "+1"]),
-            "d" => *choice.pick(&["0.5", "-1.25", "3", "1e2", "1e21", "inf", "abc"]),
+            "d" => *choice.pick(&["0.5", "-1.25", "3", "1e2", "1e21", "inf", "abc", "@5120"]),
             "o" => *choice.pick(&["0", "1", "5", "-1", "4194304"]),
+            "p" if choice.below(16) == 0 => LONG_PATTERN,
             "p" => choice.pick(&PATTERNS).0,
             "s" | "m" if choice.below(4) == 0 => *choice.pick(&["0", "-1", "abc"]),
             "s" if choice.below(8) == 0 => MOST,
@@ -97,6 +100,12 @@ fn draw_command(name: &str, choice: &mut Choice) -> String {
     command
 }
 
+/// Draws one of all commands that the server has.
+pub(super) fn draw_any_command(choice: &mut Choice) -> String {
+    let name = Call::names().nth(choice.below(Call::names().len() as u64) as usize).unwrap_or_default();
+    draw_command(name, choice)
+}
+
 pub(super) fn draw(choice: &mut Choice) -> String {
     if choice.below(50) == 0 {
         // The server refuses the whole transaction.
@@ -107,8 +116,7 @@ pub(super) fn draw(choice: &mut Choice) -> String {
         commands.push(draw_command(["getset", "psetex"][choice.below(2) as usize], choice));
     }
     for _ in 0..choice.within((1, 5)) {
-        let name = Call::names().nth(choice.below(Call::names().len() as u64) as usize).unwrap_or_default();
-        commands.push(draw_command(name, choice));
+        commands.push(draw_any_command(choice));
     }
     commands.join("; ") + "; " + LAST
 }

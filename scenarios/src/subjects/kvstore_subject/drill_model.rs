@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use sim::linearizability::{Model, Op, Verdict, check};
 
-use super::drill::{AGE_MS, KEYS, PATTERNS};
+use super::drill::{AGE_MS, KEYS, LONG_PATTERN, PATTERNS};
+use super::limits::is_small;
 use super::script::argument;
 
 /// A deadline in [ages](AGE_MS). 0 is the past, and `None` is never.
@@ -75,10 +76,46 @@ fn future(unit: &str, time: &str) -> Option<Deadline> {
     deadline(unit, time).filter(|ages| *ages > 0).map(Some)
 }
 
-#[derive(Default)]
-struct Keys<'a>(BTreeMap<&'a str, (Vec<u8>, Deadline)>);
+/// The keys, and how many bytes the current transaction has copied and padded.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Default)]
+pub(super) struct Keys<'a>(BTreeMap<&'a str, (Vec<u8>, Deadline)>, (usize, usize));
 
 impl<'a> Keys<'a> {
+    /// The same keys, at the start of a transaction.
+    pub(super) fn begin(self) -> Self {
+        Self(self.0, (0, 0))
+    }
+
+    pub(super) fn item(&self, key: &str) -> Option<&(Vec<u8>, Deadline)> {
+        self.0.get(key)
+    }
+
+    /// Carries out `command`, and returns whether it can have this `reply`. Any will do if it is not known.
+    pub(super) fn fits(&mut self, command: &'a str, reply: Option<&str>) -> bool {
+        // Which values count for this limit is not documented.
+        if reply.is_some_and(|reply| reply.ends_with("ask for fewer")) {
+            return is_small("limit_of_reply_bytes");
+        }
+        let words: Vec<&str> = command.split(' ').collect();
+        match (self.run(words[0], &words[1..]).unwrap_or(Expected::Error), reply) {
+            (_, None) => true,
+            (Expected::Text(text), Some(reply)) => reply == text,
+            (Expected::Time(ms, unit), Some(reply)) => {
+                reply.parse().is_ok_and(|time: i64| time.saturating_mul(unit).abs_diff(ms) < AGE_MS.unsigned_abs() / 2)
+            }
+            (Expected::Error, Some(reply)) => reply.starts_with("ERR"),
+            (Expected::Any, Some(reply)) => !reply.starts_with("ERR"),
+        }
+    }
+
+    /// Counts a new value of `length` bytes with a `gap` of zeros. `None` if a small limit refuses it.
+    fn copy(&mut self, length: usize, gap: usize) -> Option<()> {
+        let (copied, padded) = (self.1.0 + length, self.1.1 + gap);
+        let is_refused =
+            copied > 60 && is_small("limit_of_copied_bytes") || padded > 4 && is_small("limit_of_padded_bytes");
+        (!is_refused).then(|| self.1 = (copied, padded))
+    }
+
     fn value(&self, key: &str) -> Option<&[u8]> {
         self.0.get(key).map(|(value, _)| &value[..])
     }
@@ -157,6 +194,7 @@ impl<'a> Keys<'a> {
                 self.0.clear();
                 text("OK")
             }
+            ("KEYS" | "SCAN", [.., LONG_PATTERN]) => None,
             ("KEYS", [pattern]) => text(self.matching(pattern)),
             ("SCAN", ["0", "MATCH", pattern]) => text(format!("[0, {}]", self.matching(pattern))),
             ("SCAN", ["0"] | ["0", "COUNT", "100"] | ["0", "TYPE", "string"]) => self.run("SCAN", &["0", "MATCH", "*"]),
@@ -189,13 +227,16 @@ impl<'a> Keys<'a> {
                 text(value)
             }
             ("APPEND", [key, more]) => {
-                self.update(key, [bytes, &argument(more)].concat());
+                let value = [bytes, &argument(more)].concat();
+                self.copy(value.len(), 0)?;
+                self.update(key, value);
                 self.run("STRLEN", words)
             }
             ("SETRANGE", [key, offset, part]) => {
                 let (offset, part) = (usize::try_from(number(offset)?).ok()?, argument(part));
                 if !part.is_empty() {
                     let (mut value, end) = (bytes.to_vec(), Some(offset + part.len()).filter(|end| *end <= 4 << 20)?);
+                    self.copy(end.max(value.len()), offset.saturating_sub(value.len()))?;
                     value.resize(end.max(value.len()), 0);
                     value[offset..end].copy_from_slice(&part);
                     self.update(key, value);
@@ -274,18 +315,7 @@ fn fits(drill: &str, answer: &str) -> bool {
         return answer.starts_with("ERR") && !answer.contains("; ");
     }
     let (mut keys, mut replies) = (Keys::default(), answer.split("; "));
-    let is_right = |command| {
-        let words: Vec<&str> = str::split(command, ' ').collect();
-        match (keys.run(words[0], &words[1..]).unwrap_or(Expected::Error), replies.next()) {
-            (_, None) => false,
-            (Expected::Text(text), Some(reply)) => reply == text,
-            (Expected::Time(ms, unit), Some(reply)) => {
-                reply.parse().is_ok_and(|time: i64| time.saturating_mul(unit).abs_diff(ms) < AGE_MS.unsigned_abs() / 2)
-            }
-            (Expected::Error, Some(reply)) => reply.starts_with("ERR"),
-            (Expected::Any, Some(reply)) => !reply.starts_with("ERR"),
-        }
-    };
+    let is_right = |command| replies.next().is_some_and(|reply| keys.fits(command, Some(reply)));
     drill.split("; ").all(is_right) && replies.next().is_none()
 }
 

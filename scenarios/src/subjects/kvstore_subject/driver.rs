@@ -26,9 +26,10 @@ const OPENING: u64 = 1 << 59;
 const EARLY_REQUESTS: u64 = 60;
 const SHORT_SESSION_MS: u64 = 2_000;
 
-/// The replica's id for a client's request.
-fn number(id: RequestId) -> u64 {
-    u64::from(id.client) << 32 | u64::from(id.number)
+/// The replica's id for a client's request. A retry may arrive while the first attempt is under way, so the id also has the last
+/// bits of the number of `arrivals` at this server.
+fn number(id: RequestId, arrivals: u64) -> u64 {
+    (arrivals % (1 << 11)) << 48 | u64::from(id.client) << 32 | u64::from(id.number)
 }
 
 /// The reverse of [`number`].
@@ -47,7 +48,10 @@ impl Kvstore {
     ) -> Option<ReplicaInput> {
         Some(match input {
             Input::Receive { from, message } => return self.receive(clock, from, &Envelope::open(&message), out),
-            Input::Request { id, command } => return self.take_request(clock, number(id), command, out),
+            Input::Request { id, command } => {
+                self.arrivals += 1;
+                return self.take_request(clock, number(id, self.arrivals), command, out);
+            }
             Input::Operate { operation: Operation::TransferLeadership { to } } => {
                 self.asked_transfers += 1;
                 ReplicaInput::TransferLeadership { to: core_id(to) }

@@ -144,6 +144,12 @@ impl Greetings {
             Err(objection) => return Err(format!("it refuses server {peer}, which is no impostor: {objection:?}")),
         }
         let is_new = self.registry.remember(peer, &said);
+        // A run never loses its data, and its counter never falls.
+        if let Some(known) = known.filter(|known| is_new && known.run == start.run)
+            && self.registry.lineages().get(&peer).is_none_or(|now| now.start.number < known.number)
+        {
+            return Err(format!("a late greeting makes it forget what it knew of server {peer}"));
+        }
         // A change of what a peer knows of others is not stored: each store would make new greetings.
         self.is_dirty |= is_new && known != Some(start);
         if is_new && said.has_data && self.has_data { self.try_impostors(peer, theirs, &said) } else { Ok(()) }

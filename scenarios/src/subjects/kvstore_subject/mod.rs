@@ -13,6 +13,8 @@ mod eval;
 mod free_space;
 mod greetings;
 mod leftovers;
+mod limits;
+mod mixed;
 mod operation_model;
 mod plans;
 mod restore_test;
@@ -30,7 +32,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use kvstore::registry::ClusterId;
-use kvstore::replica::{Clock, Output, Replica, SnapshotPolicy};
+use kvstore::replica::{Clock, Input as ReplicaInput, Output, Replica, SnapshotPolicy};
 use kvstore::storage::{FileName, FileOperation, MemoryFiles, recover};
 use kvstore::{Answer, Bytes, Operation as Verb, StateMachine, decode_message};
 use raft_core::{LogIndex, Message, Payload, RoleName, Time};
@@ -38,8 +40,8 @@ use sim::checkers::About;
 use sim::engine::Fingerprint;
 use sim::linearizability::{self, Access, Op, Verdict};
 use sim::{
-    AppliedDigest, Choice, Claim, Input, LogEntry, Membership, NodeId, NodeSet, Observation, Outputs, RequestId, Setup,
-    Subject,
+    AppliedDigest, Choice, Claim, Input, LogEntry, Membership, NodeId, NodeSet, Observation, Options, Outputs,
+    RequestId, Setup, Subject,
 };
 
 use self::addresses::KnownAddresses;
@@ -56,7 +58,8 @@ use self::threads::Threads;
 use self::time_audit::{Moment, TimeAudit};
 use self::wall_clock::{WallClock, WrongClocks};
 use crate::subjects::raft_core_subject::{
-    Settings, claim_in, describe_message, membership, sim_id, sim_role, term_and_vote,
+    Settings, WORK_IN_PROGRESS, binding_term, claim_in, describe_message, membership, sim_id, sim_role, term_and_vote,
+    work_in_progress,
 };
 
 /// The size of a log segment. It holds a few dozen batches, so runs often begin and drop segments.
@@ -68,11 +71,21 @@ const OPERATION: u64 = 1 << 62;
 /// The first byte of a forwarded task or its result. Smaller ones are the kinds of Raft's messages.
 const FORWARDED: u8 = Message::<Bytes>::KINDS.len() as u8;
 /// Plans aim faults at kinds of messages. So another kind changes the trace hash of almost every run.
-const MESSAGE_KINDS: [&str; FORWARDED as usize + 1] = {
-    let mut kinds = ["Forwarded"; FORWARDED as usize + 1];
-    kinds.split_at_mut(FORWARDED as usize).0.copy_from_slice(Message::<Bytes>::KINDS);
-    kinds
-};
+const MESSAGE_KINDS: [&str; FORWARDED as usize + 1] = joined(Message::<Bytes>::KINDS, &["Forwarded"]);
+/// The sizes that must be 0 in an idle cluster: those of the core, and of [`Replica::work_in_progress`].
+const EMPTY_WHEN_IDLE: [&str; WORK_IN_PROGRESS.len() + 5] = joined(
+    &WORK_IN_PROGRESS,
+    &["bytes of held commands", "reserved bytes", "forwarded bytes in flight", "claims", "open reads"],
+);
+
+/// The names of `first`, and then those of `second`. They are `COUNT` together.
+const fn joined<const COUNT: usize>(first: &[&'static str], second: &[&'static str]) -> [&'static str; COUNT] {
+    let mut all = [""; COUNT];
+    let (start, end) = all.split_at_mut(first.len());
+    start.copy_from_slice(first);
+    end.copy_from_slice(second);
+    all
+}
 
 macro_rules! features {
     ($($feature:ident $name:literal,)*) => {
@@ -117,8 +130,14 @@ pub struct Kvstore {
     free_space: FreeSpace,
     /// The transfers that operators wait for. A server with a full disk also begins some by itself.
     asked_transfers: u32,
+    /// The number of requests that have arrived.
+    arrivals: u64,
     /// New voters join as learners, and are promoted once they have caught up.
     promotes: bool,
+    /// So many entries stay in the log behind a snapshot.
+    trailing_entries: u64,
+    /// It may ignore vote requests.
+    is_sticky: bool,
     /// The disk has lost durable entries. Then the server is right to stop when the leader notices.
     has_lost_entries: bool,
     /// The server has stopped for that reason, and this node does nothing any more.
@@ -159,7 +178,10 @@ impl Subject for Kvstore {
 
     const NAME: &'static str = "kvstore";
     const MESSAGE_KINDS: &'static [&'static str] = &MESSAGE_KINDS;
-    const FEATURES: &'static [&'static str] = Feature::NAMES;
+    const FEATURES: &'static [&'static str] =
+        &joined::<{ Feature::NAMES.len() + limits::NAMES.len() }>(Feature::NAMES, limits::NAMES);
+    const MARKS: &'static [&'static str] = limits::NAMES;
+    const OPTIONS: Options = Options::new().empty_when_idle(&EMPTY_WHEN_IDLE);
     const CHECKERS: &'static [About] = checkers::ALL;
     const ENDS_REQUESTS: bool = true;
     const PACED: bool = true;
@@ -168,6 +190,7 @@ impl Subject for Kvstore {
 
     fn start(mut setup: Setup<'_, Settings>, disk: &ByteDisk) -> Result<Self, String> {
         super::check_timeouts(setup.settings.election_timeout_ms, setup.settings.heartbeat_ms)?;
+        limits::install();
         let config = setup.settings.config(&setup);
         let mut recovered =
             recover(&ShortReads::of(disk.found()), config.id.0, SEGMENT_BYTES).map_err(|error| error.to_string())?;
@@ -188,7 +211,7 @@ impl Subject for Kvstore {
             );
         }
         let greetings = Greetings::start(&setup, disk.registry(), &recovered)?;
-        let policy = SnapshotPolicy { entries: snapshots.map(|(every, _)| every), growth_percent: 0 };
+        let policy = SnapshotPolicy { entries: setup.settings.snapshot_every(setup.node), growth_percent: 0 };
         // What the running server can read. It reads snapshots again, but not the log.
         let mut cache = MemoryFiles::default();
         for (file, bytes) in disk.found().iter().filter(|(file, _)| is_snapshot(*file)) {
@@ -224,8 +247,11 @@ impl Subject for Kvstore {
             replica,
             threads: Threads::default(),
             asked_transfers: 0,
+            arrivals: 0,
             free_space: FreeSpace::new(setup.settings.election_timeout_ms.0 * 1_000_000),
             promotes: setup.settings.promotes,
+            trailing_entries: config.trailing_entries,
+            is_sticky: config.check_quorum,
             has_lost_entries: disk.has_lost_entries(),
             has_stopped: false,
             torn_tail,
@@ -254,9 +280,12 @@ impl Subject for Kvstore {
 
     fn sizes(&self) -> Vec<(&'static str, u64)> {
         let machine = self.machine();
-        [("sessions", machine.open_sessions()), ("kept answers", machine.kept_answers()), ("keys", machine.len())]
-            .map(|(name, size)| (name, size as u64))
-            .into()
+        let kept =
+            [("sessions", machine.open_sessions()), ("kept answers", machine.kept_answers()), ("keys", machine.len())];
+        let mut sizes = work_in_progress(self.replica.raft(), self.trailing_entries);
+        sizes.extend(self.replica.work_in_progress());
+        sizes.extend(kept.map(|(name, size)| (name, size as u64)));
+        sizes
     }
 
     fn trusts_clocks(settings: &Settings) -> bool {
@@ -295,7 +324,12 @@ impl Subject for Kvstore {
             self.replica.allow_scripts(clock);
         }
         if let Some(input) = self.replica_input(clock, input, out) {
+            let term = match &input {
+                ReplicaInput::Receive { message, .. } => binding_term(message, self.is_sticky),
+                _ => None,
+            };
             self.replica.step(clock, input, &mut self.outputs);
+            term.filter(|_| !self.replica.may_have_dropped()).inspect(|term| out.hears_term(*term));
             self.name_cluster();
         }
         self.flush(clock, out);
@@ -351,6 +385,9 @@ impl Subject for Kvstore {
     fn check_model(history: &[Op<String, String>]) -> Verdict {
         if history.first().is_some_and(|op| drill::is_drill(&op.input)) {
             return drill_model::check_drills(history);
+        }
+        if history.first().is_some_and(|op| op.input.starts_with(mixed::MIXED)) {
+            return mixed::check_mixed(history);
         }
         let is_operation = |input: &str| input.starts_with(operation_model::PREFIX);
         let scripts = check_part(history, |input| !is_operation(input), script_model::check_scripts);

@@ -1,6 +1,7 @@
 //! What the catalogue needs to draw plans for `kvstore`: nearly the same as for `raft-core`.
 
-use sim::{Choice, FaultClass, Moment, OperationClass, Outside, Plan};
+use sim::faults::{Aim, Trigger};
+use sim::{Choice, Fault, FaultClass, Moment, OperationClass, Outside, Plan, Subject, TimedFault};
 
 use super::{Kvstore, largest_snapshot};
 use crate::cluster_files::Timeouts;
@@ -12,6 +13,7 @@ impl CatalogueSubject for Kvstore {
         "the server of this project, with its real encoding of messages and files, on a disk of sectors";
     const LONG_ONE_IN: u64 = 100;
     const HAS_FAULT_POINTS: bool = true;
+    const SURVIVES: &'static [FaultClass] = &[FaultClass::BitRot];
     const FOCUSES: &'static [Focus] = Focus::ALL;
 
     fn meets(class: FaultClass) -> bool {
@@ -60,6 +62,17 @@ impl CatalogueSubject for Kvstore {
 
     fn catch_up_ns(plan: &Plan<Settings>) -> u64 {
         snapshot_catch_up_ns(plan, largest_snapshot(&plan.settings))
+    }
+
+    /// A snapshot that is on its way is on a disk only for a moment. So in plans with bit rot, some of it strikes then.
+    fn adjust(plan: &mut Plan<Settings>, choice: &mut Choice) {
+        let kind = Self::MESSAGE_KINDS.iter().position(|kind| *kind == "InstallSnapshotReply").unwrap_or(0) as u8;
+        let rot = plan.faults.iter().find(|timed| matches!(timed.fault, Fault::BitRot { .. })).cloned();
+        for timed in rot.iter().cycle().take(3) {
+            let (at_ns, nth) = (choice.below(plan.duration_ns), choice.within((1, 3)) as u32);
+            let trigger = Some(Trigger { moment: Moment::Sent { kind }, nth, after_ns: 0, aim: Aim::There });
+            plan.faults.push(TimedFault { at_ns, trigger, fault: timed.fault });
+        }
     }
 
     fn trust_clocks(settings: &mut Settings, drift_ppm: u32) {

@@ -9,6 +9,7 @@ use sim::{Choice, RequestId};
 
 use super::command::{Place, Wish};
 use super::eval::{Eval, Step};
+use super::mixed::{EXEC, MIXED, NO_WATCH};
 use crate::subjects::raft_core_subject::Settings;
 
 /// [`Wish`] is public and cannot get another variant. So a script travels as an update of this key, which no server sees.
@@ -34,7 +35,7 @@ pub(super) fn draw(request: RequestId, choice: &mut Choice) -> Wish {
     let (key, other) = (format!("{one}{pair}"), format!("{other}{pair}"));
     let value = u64::from(request.number) * 100_000 + u64::from(request.client) * 1_000;
     let ms = *choice.pick(&[3, 40, 500, LASTING_MS]);
-    let script = match choice.below(13) {
+    let script = match choice.below(16) {
         0 => format!("SET {key} {value}; SET {other} {value}"),
         1 | 2 => format!("PSETEX {key} {ms} {value}"),
         3 => format!("INCRBY {key} 1; INCRBY {other} -1"),
@@ -43,6 +44,9 @@ pub(super) fn draw(request: RequestId, choice: &mut Choice) -> Wish {
         6 => format!("SETNX {key} {value}; PTTL {key}"),
         7 | 8 => format!("WATCH {key}; GET {key}; GET {key}; SET {other} {value}"),
         9 => return wish(&format!("{EVAL}KEYS [ab]{pair}; SET {key} {value}")),
+        // Two of these on different keys are a write skew, unless one sees the other.
+        10 | 11 => format!("GET {other}; SET {key} {value}"),
+        12 => format!("GETDEL {key}; GETDEL {other}"),
         _ => format!("GET {key}; PTTL {key}; GET {other}"),
     };
     draw_wish(&script, choice)
@@ -50,7 +54,11 @@ pub(super) fn draw(request: RequestId, choice: &mut Choice) -> Wish {
 
 /// The wish that carries `script`, sometimes after [`EVAL`].
 pub(super) fn draw_wish(script: &str, choice: &mut Choice) -> Wish {
-    if !script.contains("WATCH") && choice.below(3) == 0 { wish(&format!("{EVAL}{script}")) } else { wish(script) }
+    if !script.contains("WATCH") && !script.contains(EXEC) && choice.below(3) == 0 {
+        wish(&format!("{EVAL}{script}"))
+    } else {
+        wish(script)
+    }
 }
 
 fn wish(script: &str) -> Wish {
@@ -67,13 +75,15 @@ pub(super) fn of(wish: &Wish) -> Option<&str> {
     }
 }
 
-/// The scripts of several tasks that are under way at one server, by request id. A real server keeps this in the client's connection.
+/// The scripts of several tasks that are under way at one server, by request id, and the last `WATCH` of each client with the id
+/// of its request. A real server keeps this in the client's connection.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Scripts(BTreeMap<u64, Stage>);
+pub(super) struct Scripts(BTreeMap<u64, Stage>, BTreeMap<u64, (u64, Vec<Watch>)>);
 
 #[derive(Clone, Debug)]
 enum Stage {
     Watching { trace: u64, calls: Vec<Call> },
+    WatchingAlone(Call),
     Executing { earlier: Vec<Reply> },
     Evaluating(Eval),
 }
@@ -105,8 +115,19 @@ impl Scripts {
             Call::new(words.next().unwrap_or_default().as_bytes(), words.map(|word| argument(word).into()).collect())
         };
         let evaluated = script.strip_prefix(EVAL);
-        match evaluated.unwrap_or(script).split("; ").map(call).collect::<Result<Vec<_>, _>>() {
+        let script = evaluated.unwrap_or(script).trim_start_matches(MIXED);
+        match script.trim_start_matches(EXEC).split("; ").map(call).collect::<Result<Vec<_>, _>>() {
             Err(error) => Next::Answer(text(&error)),
+            Ok(calls) if script.starts_with(EXEC) => {
+                let watch = self.1.remove(&client_of(id));
+                let name = watch.as_ref().map_or(NO_WATCH.to_owned(), |(id, _)| name_of_watch(*id));
+                self.0.insert(id, Stage::Executing { earlier: vec![Reply::Bulk(name.as_str().into())] });
+                submit(trace, watch.unwrap_or_default().1, calls)
+            }
+            Ok(calls) if calls.len() == 1 && calls[0].name() == "watch" => {
+                self.0.insert(id, Stage::WatchingAlone(calls[0].clone()));
+                submit(trace, Vec::new(), calls)
+            }
             Ok(calls) if evaluated.is_some() => {
                 let (eval, step) = Eval::begin(trace, calls);
                 self.evaluate(id, eval, step)
@@ -134,6 +155,10 @@ impl Scripts {
                 self.0.insert(id, Stage::Executing { earlier });
                 return submit(trace, watches.unwrap_or_default(), calls[BEFORE_MULTI..].to_vec());
             }
+            (Some(Stage::WatchingAlone(call)), Some(replies)) => {
+                self.1.insert(client_of(id), (id, Watch::from_reply(&call, &replies[0]).unwrap_or_default()));
+                return Next::Answer(name_of_watch(id));
+            }
             (Some(Stage::Executing { earlier }), Some(replies)) => [earlier, replies].concat(),
             (None, Some(replies)) => replies,
         };
@@ -155,6 +180,14 @@ impl Scripts {
     pub(super) fn forget(&mut self, id: u64) {
         self.0.remove(&id);
     }
+}
+
+fn client_of(id: u64) -> u64 {
+    id >> 32 & 0xFFFF
+}
+
+fn name_of_watch(id: u64) -> String {
+    format!("watch {} of client {}", id as u32 + 1, client_of(id) + 1)
 }
 
 fn answer(replies: &[Reply]) -> Next {

@@ -12,6 +12,7 @@ use kvstore::transaction::Transaction;
 use kvstore::{Answer, Bytes, Command, Operation, Stamp, StateMachine};
 use raft_core::{Log, LogIndex, Payload};
 
+use super::limits::is_small;
 use super::session_trials::TrialSession;
 
 /// The audit tries a silence and retries after one in this many entries.
@@ -22,6 +23,9 @@ const OVERTAKING_EVERY: u64 = 16;
 const CROWD_EVERY: u64 = 2_048;
 /// How many of the last commands of a session it retries.
 const RETRIED: usize = 3;
+
+/// The most sessions, if that limit is small.
+const SMALL_LIMIT: usize = 12;
 
 /// The first byte of an entry that corrects the log's time, and what stands for its time here.
 const CORRECTION: u8 = 12;
@@ -62,7 +66,9 @@ impl SessionAudit {
         }
         let entries: Vec<_> =
             (followed.unwrap_or(applied) + 1..=applied).filter_map(|index| read(log, index)).collect();
-        if followed.is_none() || self.moves_time(entries.iter().map(|(_, time_ms, _)| *time_ms)) {
+        // Beyond the limit, a new session ends another one.
+        let may_be_full = self.open + entries.len() > SMALL_LIMIT && is_small("limit_of_sessions");
+        if followed.is_none() || may_be_full || self.moves_time(entries.iter().map(|(_, time_ms, _)| *time_ms)) {
             (self.log_time_ms, self.open) = (machine.now_ms(), machine.open_sessions());
             self.sessions.clear();
             return Ok(());

@@ -20,11 +20,11 @@ use std::sync::Arc;
 
 use raft::eraftpb::{ConfState, Entry, Message, MessageType};
 use raft::{RawNode, StateRole};
-use sim::checkers::{About, LEADER_DUTIES, STRANDED_REQUESTS};
+use sim::checkers::{About, LATER_TERMS, LEADER_DUTIES, MEMBERS_SERVE, SPLIT_VOTES, STRANDED_REQUESTS};
 use sim::linearizability::{Access, Outcome};
 use sim::{
-    AppliedDigest, Choice, Claim, Input, LogEntry, Membership, NodeId, NodeSet, Observation, Operation, Outputs,
-    Promise, RequestId, Role, Setup, Subject, TermAndVote,
+    AppliedDigest, Choice, Claim, Input, LogEntry, Membership, NodeId, NodeSet, Observation, Operation, Options,
+    Outputs, Promise, RequestId, Role, Setup, Subject, TermAndVote,
 };
 
 pub use self::settings::Settings;
@@ -33,6 +33,9 @@ pub use self::store::{Store, Write};
 use crate::kv::{Answer, Command, Map, ReadPath, Value, Verb};
 
 const MS: u64 = 1_000_000;
+/// The names of the sizes, which must be 0 in an idle cluster.
+const WORK_IN_PROGRESS: [&str; 3] =
+    ["leadership transfers", "pending reads", "appends in flight to followers that have all"];
 
 /// A simulated server: the crate's node, and the map that its log builds.
 pub struct TikvRaft {
@@ -108,7 +111,8 @@ impl Subject for TikvRaft {
     ];
     /// As the only voter, a node leads within the step in which it votes for itself.
     const LEADS_ONLY_BY_DURABLE_VOTES: bool = false;
-    const CHECKERS: &'static [About] = &[LEADER_DUTIES, STRANDED_REQUESTS];
+    const CHECKERS: &'static [About] = &[LEADER_DUTIES, STRANDED_REQUESTS, LATER_TERMS, MEMBERS_SERVE, SPLIT_VOTES];
+    const OPTIONS: Options = Options::new().empty_when_idle(&WORK_IN_PROGRESS);
     const FEATURES: &'static [&'static str] = &[
         "pre_votes",
         "transfers",
@@ -176,7 +180,10 @@ impl Subject for TikvRaft {
         match input {
             Input::Receive { message, .. } => {
                 // The crate refuses some messages, such as those of removed nodes. That is no failure.
-                let _ = self.node.step(message);
+                let term = self.binding_term(&message);
+                if let (Ok(()), Some(term)) = (self.node.step(message), term) {
+                    out.hears_term(term);
+                }
             }
             Input::Request { id, command } => self.request(id, &command, out),
             Input::Operate { operation: Operation::TransferLeadership { to } } => self.node.transfer_leader(id(to)),
@@ -296,6 +303,14 @@ impl Subject for TikvRaft {
         Some(settings.tick_ms * MS * settings.heartbeat_ticks as u64)
     }
 
+    fn sizes(&self) -> Vec<(&'static str, u64)> {
+        let raft = &self.node.raft;
+        let complete = raft.prs().iter().filter(|(_, progress)| progress.matched == raft.raft_log.last_index());
+        let in_flight = complete.map(|(_, progress)| progress.ins.count()).sum();
+        let sizes = [usize::from(raft.lead_transferee.is_some()), raft.pending_read_count(), in_flight];
+        WORK_IN_PROGRESS.into_iter().zip(sizes.map(|size| size as u64)).collect()
+    }
+
     fn observe(&mut self) -> Option<Observation> {
         let raft = &self.node.raft;
         let state = raft.prs().conf().to_conf_state();
@@ -344,6 +359,16 @@ impl Subject for TikvRaft {
 }
 
 impl TikvRaft {
+    /// The term that this node must adopt from `message`, if it is later than its own.
+    fn binding_term(&self, message: &Message) -> Option<u64> {
+        match message.get_msg_type() {
+            MessageType::MsgRequestPreVote => None,
+            MessageType::MsgRequestPreVoteResponse if !message.reject => None,
+            MessageType::MsgRequestVote if self.settings.check_quorum => None,
+            _ => Some(message.term),
+        }
+    }
+
     /// The entry at `index`, durable or not.
     fn entry(&self, index: u64) -> Option<&Entry> {
         let unstable = self.node.raft.raft_log.unstable_entries();

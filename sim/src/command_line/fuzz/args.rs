@@ -34,7 +34,7 @@ pub(in crate::command_line) struct FuzzArgs {
     /// Stop after this many failing seeds
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     pub(super) enough: Option<u64>,
-    /// Start no new seed after this many events in all runs together
+    /// Start no new seed after this many events in all runs together. Without --count or --seeds, nothing else limits the seeds
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     pub(super) budget_events: Option<u64>,
     /// For each seed, make two more runs, which continue an earlier run from a rare state with other faults

@@ -101,6 +101,7 @@ fn seeds_of(session: &Session, args: &FuzzArgs) -> Result<Range<u64>, String> {
         (None, Some(0)) => return Err("--count: 0 runs would test nothing; it must be at least 1".to_owned()),
         (None, Some(count)) => 0..count,
         (None, None) if args.forever => 0..u64::MAX,
+        (None, None) if args.budget_events.is_some() => session.environment.seeds_or(0..u64::MAX),
         (None, None) => session.environment.seeds_or(0..session.default_count),
     };
     if seeds.is_empty() {

@@ -292,7 +292,8 @@ pub enum Fault {
         /// How long the fault lasts.
         for_ns: u64,
     },
-    /// Some [fault points](crate::buggify) return true in some of their next calls, on any node.
+    /// Some [fault points](crate::buggify) return true in some of their next calls, on any node. At time 0 and without a trigger,
+    /// this also makes the [knobs](crate::knob) of these groups small for the whole run.
     Buggify {
         /// The fault points are divided into 64 groups by their names. One bit for each group that the fault is about.
         groups: u64,

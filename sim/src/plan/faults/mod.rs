@@ -97,8 +97,8 @@ classes! {
 }
 
 impl FaultClass {
-    /// True if Raft must survive this class. The default scenario has no other classes, so every failure in it is a
-    /// bug. Faults of the other classes do damage only if a quorum of the other nodes has everything that is committed.
+    /// True if Raft must survive this class. A default scenario has another class only if its protocol promises to
+    /// survive that, so every failure in it is a bug. Faults of the other classes do damage only if a quorum of the other nodes has everything that is committed.
     #[must_use]
     pub fn must_survive(self) -> bool {
         !matches!(self, Self::LostLog | Self::LyingSync | Self::BitRot)

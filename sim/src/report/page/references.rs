@@ -11,7 +11,7 @@ pub(super) fn of(checker: &str) -> &'static str {
         "commit_rule" => "Raft paper, section 5.4.2 and figure 8",
         "election_restriction" => "Raft paper, section 5.4.1",
         "leader_completeness" | "state_machine_safety" => "Raft paper, section 5.4.3 and figure 3",
-        "monotonic_term" => "Raft paper, section 5.1",
+        "monotonic_term" | "later_terms" => "Raft paper, section 5.1",
         "monotonic_commit" | "monotonic_applied" | "applied" | "progress_order" => "Raft paper, figure 2",
         "durability" | "promises" => "Raft paper, figure 2: persistent state",
         "same_state" => "Raft paper, section 2: replicated state machines",
@@ -25,7 +25,7 @@ pub(super) fn of(checker: &str) -> &'static str {
         "pre_vote" | "steady_leader" => "Raft dissertation, section 9.6",
         "handovers" => "Raft dissertation, section 3.10",
         "leader_duties" => "Raft dissertation, sections 4.2.1, 4.3 and 6.4.1",
-        "election_timeout" | "heartbeats" => "Raft paper, section 5.2",
+        "election_timeout" | "heartbeats" | "split_votes" => "Raft paper, section 5.2",
         _ => "",
     }
 }
@@ -47,6 +47,9 @@ mod tests {
         "restarts",
         "growth",
         "stranded_requests",
+        "members_serve",
+        "changes_end",
+        "leftovers",
     ];
 
     #[test]

@@ -60,7 +60,15 @@ impl<S: Subject> Outputs<S> for StepOutputs<'_, S> {
     }
 
     fn end_operation(&mut self) {
-        self.driver.end_operation(self.node);
+        self.driver.end_operation(self.node, false);
+    }
+
+    fn give_up_operation(&mut self) {
+        self.driver.end_operation(self.node, true);
+    }
+
+    fn hears_term(&mut self, term: u64) {
+        self.driver.hears_term(self.node, term);
     }
 
     fn exercised(&mut self, feature: u8) {

@@ -24,6 +24,8 @@ impl<O: Observer> Simulator<O> {
                 self.send_busy_write(adapter);
             } else if self.is_loading_client(client) {
                 self.continue_load(adapter);
+            } else {
+                self.continue_serving(adapter, client);
             }
             return Ok(());
         }

@@ -21,6 +21,7 @@ impl<O: Observer> Simulator<O> {
             self.note_response(node, id, kind);
             if self.is_healed() {
                 self.note_answer_after_faults(adapter, id, matches!(response, Response::Done { .. }));
+                self.note_service(adapter, id, &response);
             }
             let response = response.map(|answer| AnswerText(adapter.take_answer(answer, self.trace.is_recording())));
             self.send_response(node, id, response);

@@ -2,9 +2,10 @@
 
 use super::HealedPhase;
 use super::phase::{Demand, FinalRequest};
+use super::serving::ATTEMPTS;
 use crate::base::NodeId;
 use crate::subject::{AnyAdapter, Command, RequestId};
-use crate::world::{Event, MOST_DRAWS, Observer, Simulator};
+use crate::world::{ClientRequest, Event, MOST_DRAWS, Observer, Simulator};
 
 impl<O: Observer> Simulator<O> {
     /// Sends a request to each voter of the settled healed set. The leader also gets a write after one election
@@ -14,30 +15,48 @@ impl<O: Observer> Simulator<O> {
         // Only voters are asked. The leader may send nothing to other nodes of the healed set, and they would wait for
         // it in vain.
         for node in self.voters_of(leader, healed).collect::<Vec<_>>() {
-            self.send_final_request(adapter, node, 0, Demand::Answer);
+            self.send_final_request(adapter, node, 0, Demand::Answer, 1);
         }
-        self.send_final_request(adapter, leader, election_timeout_ns, Demand::Write);
-        self.send_final_request(adapter, leader, 2 * election_timeout_ns, Demand::Read);
+        self.send_final_request(adapter, leader, election_timeout_ns, Demand::Write, 1);
+        self.send_final_request(adapter, leader, 2 * election_timeout_ns, Demand::Read, 1);
     }
 
     /// Sends a request to `node`, which leaves the client after `after_ns`. Does nothing if the subject has no such
     /// command.
-    fn send_final_request(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, after_ns: u64, demand: Demand) {
+    fn send_final_request(
+        &mut self,
+        adapter: &mut dyn AnyAdapter,
+        node: NodeId,
+        after_ns: u64,
+        demand: Demand,
+        attempts: usize,
+    ) {
         let Some(HealedPhase { probe, .. }) = self.healed_phase else { return };
-        let network = self.client_network();
         let id = self.clients[usize::from(probe)].begin();
         let Some(command) = self.draw_command_for(adapter, id, demand) else { return };
         let request = self.make_request(adapter, id, command, false);
-        let delay_ns = self.clients[usize::from(probe)].delay_ns(&network);
-        self.trace_request(adapter, node, &request, delay_ns.is_none());
+        self.send_after_faults(adapter, node, request, after_ns);
+        if let Some(phase) = &mut self.healed_phase {
+            phase.final_requests.push(FinalRequest { node, id, demand, attempts, is_done: false });
+        }
+    }
+
+    /// Sends a request that nobody repeats. It leaves its client after `after_ns`.
+    pub(super) fn send_after_faults(
+        &mut self,
+        adapter: &mut dyn AnyAdapter,
+        to: NodeId,
+        request: ClientRequest,
+        after_ns: u64,
+    ) {
+        let network = self.client_network();
+        let delay_ns = self.clients[usize::from(request.id.client)].delay_ns(&network);
+        self.trace_request(adapter, to, &request, delay_ns.is_none());
         if let Some(delay_ns) = delay_ns {
-            let request = Event::Request { to: node, attempt: 0, request: Box::new(request) };
+            let request = Event::Request { to, attempt: 0, request: Box::new(request) };
             self.queue.push(self.cluster.now_ns + after_ns + delay_ns, request);
         } else {
             adapter.drop_command(request.command);
-        }
-        if let Some(phase) = &mut self.healed_phase {
-            phase.final_requests.push(FinalRequest { node, id, demand, is_done: false });
         }
     }
 
@@ -58,18 +77,21 @@ impl<O: Observer> Simulator<O> {
     /// Called when a node answers a request in the healed phase. `is_done` is false if it has refused the request.
     ///
     /// A leader may refuse a write or a read because it is busy, for example with a change of members that has begun
-    /// since. Then it gets another request, as long as there is time for an answer.
+    /// since. Then it gets another request, as long as there is time for an answer, and at least [`ATTEMPTS`] in all.
     pub(crate) fn note_answer_after_faults(&mut self, adapter: &mut dyn AnyAdapter, id: RequestId, is_done: bool) {
         let Some(phase) = &mut self.healed_phase else { return };
         let (election_timeout_ns, requests) = (phase.election_timeout_ns, &mut phase.final_requests);
         let Some(place) = requests.iter().position(|request| request.id == id) else { return };
         if is_done {
             requests[place].is_done = true;
-        } else if requests[place].demand != Demand::Answer
-            && self.cluster.now_ns + 3 * election_timeout_ns < self.ends_ns
+        } else if let FinalRequest { node, demand: demand @ (Demand::Write | Demand::Read), attempts, .. } =
+            requests[place]
+            && let needed_ns = self.cluster.now_ns + 3 * election_timeout_ns + 1
+            && (needed_ns <= self.ends_ns || attempts < ATTEMPTS)
         {
-            let FinalRequest { node, demand, .. } = requests.swap_remove(place);
-            self.send_final_request(adapter, node, election_timeout_ns, demand);
+            requests.swap_remove(place);
+            self.ends_ns = self.ends_ns.max(needed_ns);
+            self.send_final_request(adapter, node, election_timeout_ns, demand, attempts + 1);
         }
     }
 

@@ -128,13 +128,8 @@ impl<O: Observer> Simulator<O> {
 
     /// Sends a write whose answer nobody waits for.
     pub(super) fn send_write(&mut self, adapter: &mut dyn AnyAdapter, client: u16, to: NodeId) {
-        let (request, network) = (self.new_request(adapter, client), self.client_network());
-        let delay_ns = self.clients[usize::from(client)].delay_ns(&network);
-        self.trace_request(adapter, to, &request, delay_ns.is_none());
-        if let Some(delay_ns) = delay_ns {
-            let request = Event::Request { to, attempt: 0, request: Box::new(request) };
-            self.queue.push(self.cluster.now_ns + delay_ns, request);
-        }
+        let request = self.new_request(adapter, client);
+        self.send_after_faults(adapter, to, request, 0);
     }
 
     /// Says why the load goes on. `None` if there is none, or if it may end.

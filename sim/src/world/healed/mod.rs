@@ -9,19 +9,29 @@
 //! | A new voter while clients write | `growing.rs` |
 //! | Catching up and transfers while clients write | `load.rs` |
 //! | Who asks the healed set | `probe.rs` until it has settled, `final_requests.rs` afterwards |
+//! | Checkers that a subject must ask for | `serving.rs`, `changes.rs`, `leftovers.rs` and `split_votes.rs` |
 
 mod bound;
+mod changes;
 mod final_requests;
 mod growing;
+mod leftovers;
 mod livelock;
 mod load;
 mod members;
 mod phase;
 mod probe;
 mod quorums;
+mod serving;
 mod settling;
+mod split_votes;
 
+pub use changes::CHANGES_END;
+pub(crate) use changes::MemberChanges;
+pub(crate) use leftovers::LEFTOVERS;
 pub(crate) use phase::HealedPhase;
+pub use serving::MEMBERS_SERVE;
+pub use split_votes::SPLIT_VOTES;
 
 use crate::base::{Kind, NodeId, NodeSet, Points, Violation};
 use crate::plan::{Fault, FaultClass, Heal, Outside};
@@ -93,6 +103,9 @@ impl<O: Observer> Simulator<O> {
             settled_under: None,
             backlog: 0,
             final_requests: Vec::new(),
+            serving: None,
+            leftovers: None,
+            leaderless: self.cluster.subject.has_checker(SPLIT_VOTES.name).then(Default::default),
             stalled_since: None,
             livelock_ends_ns: None,
         });

@@ -1,8 +1,11 @@
 //! What is known of the healed phase while it lasts.
 
 use super::growing::Newcomer;
+use super::leftovers::Leftovers;
 use super::livelock::Sample;
 use super::load::Load;
+use super::serving::Serving;
+use super::split_votes::Leaderless;
 use crate::base::{NodeId, NodeSet};
 use crate::plan::OperationClass;
 use crate::subject::RequestId;
@@ -58,6 +61,12 @@ pub(crate) struct HealedPhase {
     pub(crate) backlog: u64,
     /// The requests that the nodes of the healed set got after it had settled. They must answer them.
     pub(crate) final_requests: Vec<FinalRequest>,
+    /// `None` unless members have yet to show that they serve.
+    pub(super) serving: Option<Serving>,
+    /// `None` unless the settled healed set has work in progress that it must end.
+    pub(super) leftovers: Option<Leftovers>,
+    /// `None` unless split votes are counted.
+    pub(super) leaderless: Option<Leaderless>,
     /// The first check for a livelock since the last commit.
     pub(super) stalled_since: Option<Sample>,
     /// The earlier deadline that a livelock has caused.
@@ -70,6 +79,8 @@ pub(crate) struct FinalRequest {
     pub(crate) node: NodeId,
     pub(crate) id: RequestId,
     pub(crate) demand: Demand,
+    /// How many requests the node has got for this demand, with this one.
+    pub(crate) attempts: usize,
     /// True once the node has answered that the command took effect.
     pub(crate) is_done: bool,
 }

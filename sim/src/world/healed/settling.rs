@@ -32,6 +32,9 @@ impl<O: Observer> Simulator<O> {
         };
         // `find_unsettled` would say the same, but it builds a text.
         let may_settle = write_index.is_some() && load.is_none() && newcomer.is_none();
+        if settled_under.is_none() {
+            self.count_leaderless_terms();
+        }
         match settled_under {
             None if may_settle && self.find_unsettled().is_none() => self.settle(adapter),
             Some(before) if !self.is_led_by(healed, before) => self.leader_changed(healed, before),
@@ -61,6 +64,7 @@ impl<O: Observer> Simulator<O> {
             (phase.settled_under, phase.backlog) = (Some((leader, term)), backlog);
         }
         self.send_final_requests(adapter, leader);
+        self.begin_serving(adapter, leader);
     }
 
     /// The healed set had settled under the leader and term `before`, and its nodes show something else now. Up to the
@@ -89,6 +93,9 @@ impl<O: Observer> Simulator<O> {
     /// settled. Makes the run fail if the healed set has not done so. Returns true if the phase goes on, because an
     /// operator asks the healed set for something.
     pub(crate) fn end_healed_phase(&mut self, adapter: &mut dyn AnyAdapter) -> bool {
+        if self.healed_phase.as_ref().is_some_and(|phase| phase.serving.is_some()) {
+            return self.allow_one_timeout();
+        }
         let problem = if self.has_recovered() {
             self.find_unanswered().or_else(|| self.find_unended()).or_else(|| self.find_failed_transfer())
         } else {
@@ -110,7 +117,21 @@ impl<O: Observer> Simulator<O> {
             self.fail(FailureKind::Liveness, &Violation::new(NAME, format!("{problem}; {verdict}")));
             return false;
         }
-        self.operate_on_healed_set(adapter)
+        if let Some(HealedPhase { settled_under: Some((leader, _)), .. }) = self.healed_phase {
+            for violation in [self.find_unapplied(leader), self.find_unfinished_change(leader)].into_iter().flatten() {
+                self.fail(FailureKind::Liveness, &violation);
+            }
+            if self.failure.is_none() && self.look_for_leftovers(adapter, leader) {
+                return self.allow_one_timeout();
+            }
+        }
+        self.failure.is_none() && self.operate_on_healed_set(adapter)
+    }
+
+    /// Lets the settled healed set go on for one more election timeout. Returns true.
+    fn allow_one_timeout(&mut self) -> bool {
+        self.ends_ns += self.healed_phase.as_ref().map_or(1, |phase| phase.election_timeout_ns.max(1));
+        true
     }
 
     /// Sends another write if the healed set has a new leader that has not committed the answered one. A Raft need not
@@ -155,7 +176,7 @@ impl<O: Observer> Simulator<O> {
         true
     }
 
-    fn backlog_of(&self, leader: NodeId) -> u64 {
+    pub(super) fn backlog_of(&self, leader: NodeId) -> u64 {
         let seen = self.cluster.seen(leader);
         seen.last_index.saturating_sub(seen.commit_index)
     }
@@ -304,8 +325,7 @@ impl<O: Observer> Simulator<O> {
                 "{leader} leads and has committed up to {last}, and an answered write stands at {write_index}"
             ));
         }
-        let mut followers = self.voters_of(leader, *healed).chain(self.learners_of(leader));
-        let behind = followers.find(|node| committed(*node) != last);
+        let behind = self.working_members(leader).find(|node| committed(*node) != last);
         behind
             .map(|node| format!("{node} has committed up to {}, and its leader {leader} up to {last}", committed(node)))
     }
@@ -316,11 +336,13 @@ impl<O: Observer> Simulator<O> {
         self.cluster.members(healed).filter(move |node| membership.is_voter(*node))
     }
 
-    /// The learners in the configuration of `leader` that work normally. They must keep up with it too.
-    fn learners_of(&self, leader: NodeId) -> impl Iterator<Item = NodeId> + use<O> {
+    /// Those voters, and then the learners in the configuration of `leader` that work normally. They must keep up with it too.
+    pub(super) fn working_members(&self, leader: NodeId) -> impl Iterator<Item = NodeId> + use<O> {
         let membership = self.cluster.membership_of(leader);
-        let working = self.healed_phase.as_ref().map(|phase| phase.healed.union(phase.bystanders)).unwrap_or_default();
-        self.cluster.members(working).filter(move |node| membership.is_learner(*node))
+        let (healed, bystanders) =
+            self.healed_phase.as_ref().map(|phase| (phase.healed, phase.bystanders)).unwrap_or_default();
+        let learners = self.cluster.members(healed.union(bystanders)).filter(move |node| membership.is_learner(*node));
+        self.voters_of(leader, healed).chain(learners)
     }
 
     /// True if all nodes of the healed set are in `term`, and only `leader` leads. A settled healed set is nearly
@@ -354,6 +376,7 @@ impl HealedPhase {
     /// The healed set must settle anew, and for that answer another write.
     fn unsettle(&mut self) {
         (self.settled_under, self.write_index) = (None, None);
+        (self.serving, self.leftovers) = (None, None);
         self.final_requests.clear();
     }
 }

@@ -36,6 +36,8 @@ pub(crate) struct Host {
     pub(crate) operations: u32,
     /// True during the step in which it gets an operation, which it may end at once.
     pub(crate) gets_operation: bool,
+    /// A later term than its own that the node has [heard](crate::Outputs::hears_term) of and that is yet to be judged, or 0.
+    pub(crate) later_term: u64,
     /// The unfinished writes, the oldest first.
     pub(crate) writes: VecDeque<Handle>,
     /// Grows when the events of all unfinished writes become void although the node stays up: the writes have failed,
@@ -89,6 +91,7 @@ impl Host {
             requests: Vec::new(),
             operations: 0,
             gets_operation: false,
+            later_term: 0,
             writes: VecDeque::new(),
             write_schedule: 0,
             writes_end_ns: 0,
@@ -120,7 +123,7 @@ impl Host {
         self.incarnation += 1;
         self.generation = self.generation.wrapping_add(1);
         self.requests.clear();
-        self.operations = 0;
+        (self.operations, self.later_term) = (0, 0);
         self.writes_end_ns = now_ns;
         std::mem::take(&mut self.backlog)
     }

@@ -223,6 +223,9 @@ impl<O: Observer> Simulator<O> {
         let is_operated = membership.is_some() && (self.hosts[node].operations > 0 || self.hosts[node].gets_operation);
         let appended = Appended { index, entry, previous_term, known, membership, is_operated };
         self.observer.appended(&self.cluster, change, &appended)?;
+        if is_operated && known.is_none() {
+            self.note_operated_entry(node, index, entry.term);
+        }
         let view = &mut self.cluster.view;
         if known.is_none() {
             view.links.add(index, Link { entry, previous_term });

@@ -103,9 +103,18 @@ impl<O: Observer> Driver for Simulator<O> {
         }
     }
 
-    fn end_operation(&mut self, node: NodeId) {
+    fn end_operation(&mut self, node: NodeId, is_given_up: bool) {
         if let Err(violation) = self.hosts[node].operation_ended(node) {
             self.complain(violation);
+        }
+        self.note_end_of_operation(node, is_given_up);
+    }
+
+    fn hears_term(&mut self, node: NodeId, term: u64) {
+        self.shows_heard_terms = true;
+        if term > self.cluster.seen(node).term_and_vote.term {
+            let later_term = &mut self.hosts[node].later_term;
+            *later_term = term.max(*later_term);
         }
     }
 

@@ -91,6 +91,7 @@ impl<O: Observer> Simulator<O> {
         operation: Operation,
     ) -> Checked {
         if self.cluster.running.contains(node) {
+            self.note_operation(node, operation);
             self.hosts[node].operations += 1;
             self.note_large_change();
         }
@@ -109,6 +110,10 @@ impl<O: Observer> Simulator<O> {
         let is_new_alarm = self.set_alarm_of(node, deadline_ns);
         self.observe(adapter, node, subject, &shown, is_new_alarm)?;
         self.observer.step_ended(&self.cluster, node, deadline_ns)?;
+        let Host { later_term, writes, failing, .. } = &mut self.hosts[node];
+        if *later_term > 0 && shown.is_visible && writes.is_empty() && failing.is_none() {
+            self.observer.term_handled(&self.cluster, node, std::mem::take(later_term))?;
+        }
         // The checkers hear of this step's answers only afterwards.
         if deadline_ns.is_none() && self.unfinished.responses.is_empty() {
             let Host { requests, writes, failing, .. } = &self.hosts[node];
@@ -137,7 +142,8 @@ impl<O: Observer> Simulator<O> {
         self.trace.enter_node(node);
         let host = &mut self.hosts[node];
         self.torn_writes_found += u64::from(std::mem::take(&mut host.has_torn_write));
-        let jitter = self.choices.jitter(node, host.incarnation, self.turn.clone());
+        let mut jitter = self.choices.jitter(node, host.incarnation, self.turn.clone());
+        self.equalise_timers(&mut jitter);
         self.boot(node);
         let started = adapter.start(self.cluster.setup(node, jitter));
         self.leave_node(node);

@@ -30,7 +30,7 @@ macro_rules! copy_fields {
 
 fn copy_host(into: &mut Host, from: &Host) {
     copy_fields!(into = from: Host {
-        incarnation, generation, downed_by, paused_by, backlog, requests, operations, gets_operation, writes,
+        incarnation, generation, downed_by, paused_by, backlog, requests, operations, gets_operation, later_term, writes,
         write_schedule, writes_end_ns, writes_due_ns, delay_choice, crash_choice, slow, stalled_until_ns, failing,
         disk_before_lie, is_rotten, has_torn_write, status, shown_reached
     });
@@ -108,6 +108,8 @@ impl<O: SearchedObserver> Simulator<O> {
             torn_writes_found: _,
             write_ns: _,
             causes_of_exits: _,
+            member_changes: _,
+            shows_heard_terms: _,
         } = other;
         (self.cluster.now_ns, self.cluster.running, self.responders) = (*now_ns, *running, *responders);
         self.alarms.clone_from(alarms);

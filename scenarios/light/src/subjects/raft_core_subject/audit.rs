@@ -2,7 +2,7 @@
 //! only some starts of a server have them. They never change what a server does.
 
 use raft_core::{Config, Effect, Input, InputError, Raft, Restored, RoleName, Time};
-use sim::checkers::{About, LEADER_DUTIES, STRANDED_REQUESTS};
+use sim::checkers::{About, CHANGES_END, LATER_TERMS, LEADER_DUTIES, MEMBERS_SERVE, SPLIT_VOTES, STRANDED_REQUESTS};
 use sim::{Choice, Outputs, Setup};
 
 use super::RaftCore;
@@ -35,9 +35,21 @@ const LARGE_NUMBERS: About = About {
     property: "a server behaves the same if its terms, indexes and clock start just below a limit such as 2^32",
 };
 
-/// Two checkers of `sim` that a subject must ask for, and then its own.
-pub(super) const CHECKERS: &[About] =
-    &[LEADER_DUTIES, STRANDED_REQUESTS, FOLLOWERS, DISK_HANDOVERS, LAST_OUTCOMES, CONFIGURED, LARGE_NUMBERS, REFUSALS];
+/// Six checkers of `sim` that a subject must ask for, and then its own.
+pub(super) const CHECKERS: &[About] = &[
+    LEADER_DUTIES,
+    STRANDED_REQUESTS,
+    MEMBERS_SERVE,
+    CHANGES_END,
+    SPLIT_VOTES,
+    LATER_TERMS,
+    FOLLOWERS,
+    DISK_HANDOVERS,
+    LAST_OUTCOMES,
+    CONFIGURED,
+    LARGE_NUMBERS,
+    REFUSALS,
+];
 
 /// True for one start in five. `jitter` is a copy of the core's random numbers, so the core keeps them. The remainder is
 /// independent of the timeout that the core makes of the first one.
@@ -90,7 +102,7 @@ impl Audit {
 
     /// False if all these checks are switched off.
     pub(super) fn is_needed(out: &impl Outputs<RaftCore>) -> bool {
-        CHECKERS[2..].iter().any(|checker| out.is_checked(checker.name))
+        CHECKERS[6..].iter().any(|checker| out.is_checked(checker.name))
     }
 
     /// Calls [`Raft::step`], and fails the run if a check does not hold. `effects` must be empty.

@@ -46,6 +46,8 @@ impl Explorable for RaftCore {
             wrong_start: _,
             effects: _,
             inputs: _,
+            trailing_entries: _,
+            is_sticky: _,
         } = self;
         raft.fingerprint(into);
         (applied, reads, staged, has_lost_entries, has_stopped).hash(into);

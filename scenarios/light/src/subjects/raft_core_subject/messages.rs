@@ -93,6 +93,17 @@ pub fn says_of_leader<P>(message: &Message<P>) -> Option<LeadershipMessage> {
     }
 }
 
+/// The term that the receiver of `message` must adopt, if it is later than its own. A receiver with CheckQuorum `is_sticky`.
+#[inline]
+pub fn binding_term<P>(message: &Message<P>, is_sticky: bool) -> Option<u64> {
+    match message {
+        Message::PreVote(_) => None,
+        Message::PreVoteReply(reply) if reply.granted => None,
+        Message::RequestVote(request) if is_sticky && !request.is_transfer => None,
+        _ => Some(message.term().0),
+    }
+}
+
 /// The leader's term, if `message` tells a leader that its sender follows it.
 pub(crate) fn follows_leader_of<P>(message: &Message<P>) -> Option<u64> {
     match message {

@@ -8,6 +8,7 @@ mod explored;
 mod features;
 mod habits;
 mod ids;
+mod leftovers;
 mod limits;
 mod members;
 mod messages;
@@ -30,7 +31,7 @@ use sim::checkers::About;
 use sim::linearizability::{Access, Outcome};
 use sim::{
     AppliedDigest, Choice, Claim, Input, LeadershipMessage, LogEntry, Membership, NodeId, NodeSet, Observation,
-    Operation, Outputs, RequestId, Response, Setup, Silence, Subject,
+    Operation, Options, Outputs, RequestId, Response, Setup, Silence, Subject,
 };
 
 use self::audit::Audit;
@@ -48,8 +49,9 @@ pub use self::{
     disk::term_and_vote,
     explored::explored_settings,
     ids::{core_id, sim_id, sim_role},
+    leftovers::{WORK_IN_PROGRESS, work_in_progress},
     members::{changes_between, membership},
-    messages::{claim_in, describe_message, says_of_leader},
+    messages::{binding_term, claim_in, describe_message, says_of_leader},
     plans::snapshot_catch_up_ns,
 };
 use crate::kv::{Answer, Command, Map, ReadPath, Value, Verb};
@@ -73,6 +75,10 @@ pub struct RaftCore {
     buffer: Vec<u8>,
     /// A snapshot is taken after this many entries. `None`: never.
     snapshot_every: Option<u64>,
+    /// So many entries stay in the log then.
+    trailing_entries: u64,
+    /// It may ignore vote requests.
+    is_sticky: bool,
     /// A snapshot that this node took, until the core has recorded it.
     new_snapshot: Option<Arc<TakenSnapshot>>,
     /// While the disk writes `new_snapshot`: the last write of the core before it.
@@ -127,6 +133,7 @@ impl Subject for RaftCore {
     const PROGRESSES_UNDER_LOAD: bool = true;
     const HAS_LIMITS: bool = true;
     const CHECKERS: &'static [About] = audit::CHECKERS;
+    const OPTIONS: Options = Options::new().empty_when_idle(&WORK_IN_PROGRESS);
 
     fn start(setup: Setup<'_, Settings>, disk: &RaftDisk) -> Result<Self, String> {
         super::check_timeouts(setup.settings.election_timeout_ms, setup.settings.heartbeat_ms)?;
@@ -155,7 +162,9 @@ impl Subject for RaftCore {
             snapshots,
             staged: disk.staged_bytes().to_vec(),
             buffer: Vec::new(),
-            snapshot_every: setup.settings.snapshots.map(|(every, _)| every),
+            snapshot_every: setup.settings.snapshot_every(setup.node),
+            trailing_entries: config.trailing_entries,
+            is_sticky: config.check_quorum,
             new_snapshot: None,
             write_before_snapshot: None,
             last_asked: Sequence(0),
@@ -190,6 +199,7 @@ impl Subject for RaftCore {
         }
         // Most inputs are messages. The `Option` of `core_input` would make the compiler copy them field by field.
         if let Input::Receive { from, message } = input {
+            binding_term(&message, self.is_sticky).inspect(|term| out.hears_term(*term));
             self.step_core(Time(now_ns), CoreInput::Receive { from: core_id(from), message }, out);
             return;
         }
@@ -298,6 +308,10 @@ impl Subject for RaftCore {
 
     fn is_bounded(settings: &Settings) -> bool {
         settings.snapshots.is_some()
+    }
+
+    fn sizes(&self) -> Vec<(&'static str, u64)> {
+        work_in_progress(&self.raft, self.trailing_entries)
     }
 
     #[inline]

@@ -178,9 +178,15 @@ impl Settings {
     /// The largest size of a snapshot with this many keys and clients, in bytes.
     #[must_use]
     pub fn largest_snapshot(keys: u64, clients: u64) -> u64 {
-        super::snapshot::encode(&Map::default(), AppliedDigest::default(), &mut Vec::new()).len() as u64
+        super::snapshot::encode(&Map::default(), AppliedDigest::default(), 0, &mut Vec::new()).len() as u64
             + keys * Map::RECORD as u64
             + clients * Map::SESSION as u64
+    }
+
+    /// After how many entries `node` takes a snapshot. `None`: never.
+    #[doc(hidden)]
+    pub fn snapshot_every(&self, node: NodeId) -> Option<u64> {
+        self.snapshots.map(|(every, _)| every + difference(node))
     }
 
     /// The core's configuration for one node.
@@ -190,26 +196,34 @@ impl Settings {
         let is_initial = setup.members.contains(setup.node);
         let voters: Vec<_> =
             NodeId::all(setup.nodes).filter(|node| setup.members.contains(*node)).map(core_id).collect();
+        // No node gets slower than these settings, or sends more at once.
+        let own = difference(setup.node);
+        let (chunk, in_flight, per_heartbeat) = self.snapshot_bytes;
         Config {
             election_timeout: timeout(self.election_timeout_ms.0)..timeout(self.election_timeout_ms.1),
-            heartbeat_interval: timeout(self.heartbeat_ms),
+            heartbeat_interval: timeout(self.heartbeat_ms.saturating_sub(own).max(self.heartbeat_ms.min(1))),
             pre_vote: self.pre_vote.contains(setup.node),
             check_quorum: self.check_quorum.contains(setup.node),
             lease_clock_drift_ppm: self.lease_clock_drift_ppm,
             priority: u32::from(self.preferred.contains(setup.node)),
-            forward_reads: self.forward_reads,
-            max_entries_per_append: self.append.0,
+            forward_reads: self.forward_reads && own != 1,
+            max_entries_per_append: self.append.0 - self.append.0 / 4 * own as usize,
             max_bytes_per_append: self.append.1,
-            max_appends_in_flight: self.in_flight.0,
+            max_appends_in_flight: self.in_flight.0 + own as usize,
             max_bytes_in_flight: self.in_flight.1,
             max_uncommitted_bytes: self.max_uncommitted_bytes,
-            trailing_entries: self.snapshots.map_or(0, |(_, trailing)| trailing),
-            snapshot_chunk_bytes: self.snapshot_bytes.0,
-            snapshot_bytes_in_flight: self.snapshot_bytes.1,
-            snapshot_bytes_per_heartbeat: self.snapshot_bytes.2,
+            trailing_entries: self.snapshots.map_or(0, |(_, trailing)| trailing + own),
+            snapshot_chunk_bytes: chunk + own,
+            snapshot_bytes_in_flight: in_flight + own,
+            snapshot_bytes_per_heartbeat: per_heartbeat + own,
             ..Config::new(core_id(setup.node), if is_initial { voters } else { Vec::new() })
         }
     }
+}
+
+/// By how much the settings of `node` differ from those of the cluster: 0, or in some runs up to 2.
+fn difference(node: NodeId) -> u64 {
+    sim::knob("likeness of settings", 0, u64::from(node.0 % 3))
 }
 
 /// All nodes that a cluster can have, or none.

@@ -17,10 +17,11 @@ pub struct TakenSnapshot {
 }
 
 /// Encodes the state machine: the digest of all entries that it was given, and the map. `buffer` is left empty, and
-/// keeps its memory for the next call.
-pub(super) fn encode(map: &Map, applied: AppliedDigest, buffer: &mut Vec<u8>) -> Arc<[u8]> {
+/// keeps its memory for the next call. In some runs the `author` comes first, so that snapshots of the same state differ.
+pub(super) fn encode(map: &Map, applied: AppliedDigest, author: u8, buffer: &mut Vec<u8>) -> Arc<[u8]> {
     // Enough for most maps.
     buffer.reserve(512);
+    buffer.extend(has_author().then_some(author));
     buffer.extend(applied.to_bits().to_le_bytes());
     map.encode(buffer);
     let bytes = buffer.as_slice().into();
@@ -28,9 +29,13 @@ pub(super) fn encode(map: &Map, applied: AppliedDigest, buffer: &mut Vec<u8>) ->
     bytes
 }
 
+fn has_author() -> bool {
+    sim::knob("likeness of snapshots", false, true)
+}
+
 /// The reverse of [`encode`]. `None` if the bytes are damaged.
 fn decode(bytes: &[u8]) -> Option<(Map, AppliedDigest)> {
-    let (applied, map) = bytes.split_first_chunk()?;
+    let (applied, map) = bytes.get(usize::from(has_author())..)?.split_first_chunk()?;
     Some((Map::decode(map)?, AppliedDigest::from_bits(u64::from_le_bytes(*applied))))
 }
 
@@ -89,7 +94,8 @@ impl RaftCore {
     #[inline(never)]
     pub(super) fn take_snapshot(&mut self, out: &mut impl Outputs<Self>) {
         let last_index = self.raft.last_applied();
-        let taken = Arc::new(TakenSnapshot { last_index, bytes: encode(&self.map, self.applied, &mut self.buffer) });
+        let bytes = encode(&self.map, self.applied, self.raft.id().0 as u8, &mut self.buffer);
+        let taken = Arc::new(TakenSnapshot { last_index, bytes });
         self.new_snapshot = Some(taken.clone());
         self.write_before_snapshot = Some(self.last_asked);
         out.write(Write::Snapshot(taken));

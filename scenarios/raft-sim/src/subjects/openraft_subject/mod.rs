@@ -14,7 +14,7 @@ use openraft::raft::SnapshotResponse;
 use openraft::type_config::alias::VoteOf;
 use openraft::{Config, ReadPolicy, SnapshotPolicy};
 use serde::{Deserialize, Serialize};
-use sim::checkers::{About, LEADER_DUTIES, STRANDED_REQUESTS};
+use sim::checkers::{About, CHANGES_END, LATER_TERMS, LEADER_DUTIES, MEMBERS_SERVE, SPLIT_VOTES, STRANDED_REQUESTS};
 use sim::linearizability::{Access, Outcome};
 use sim::{Choice, RequestId};
 use sim_openraft::{LogStore, Node, Raft, ReadResult, Request, Service, Simulated, Snapshot};
@@ -87,7 +87,8 @@ impl Service for Server {
     type Settings = Settings;
 
     const NAME: &'static str = "openraft";
-    const CHECKERS: &'static [About] = &[LEADER_DUTIES, STRANDED_REQUESTS];
+    const CHECKERS: &'static [About] =
+        &[LEADER_DUTIES, STRANDED_REQUESTS, CHANGES_END, LATER_TERMS, MEMBERS_SERVE, SPLIT_VOTES];
 
     async fn start(node: Node<Self>) -> Result<Self, Box<dyn Error>> {
         let (config, machine) = (Arc::new(node.settings().config().validate()?), Machine::default());

@@ -1,0 +1,32 @@
+//! The work in progress of the core, of which nothing may be left in an idle cluster.
+
+use raft_core::{FlowStatus, Raft};
+
+/// The names of the sizes that [`work_in_progress`] returns.
+pub const WORK_IN_PROGRESS: [&str; 5] = [
+    "leadership transfers",
+    "uncommitted bytes",
+    "appends or bytes in flight to followers that have all",
+    "snapshots on their way to followers that have all",
+    "entries too many behind the snapshot",
+];
+
+/// `trailing_entries` may stay in the log behind a snapshot.
+pub fn work_in_progress<P, R>(raft: &Raft<P, R>, trailing_entries: u64) -> Vec<(&'static str, u64)> {
+    let status = raft.status();
+    let (mut in_flight, mut snapshots) = (0, 0);
+    // Other followers may be down.
+    for follower in status.followers.iter().filter(|follower| follower.match_index == status.last) {
+        match follower.flow {
+            FlowStatus::Replicate { appends_in_flight, bytes_in_flight } => {
+                in_flight += bytes_in_flight.max(appends_in_flight as u64);
+            }
+            FlowStatus::Snapshot { .. } => snapshots += 1,
+            FlowStatus::Probe | FlowStatus::Lost => {}
+        }
+    }
+    let behind = raft.snapshot().map_or(0, |snapshot| snapshot.last.index.0 - status.compacted.0);
+    let transfers = u64::from(status.transfer_to.is_some());
+    let sizes = [transfers, raft.uncommitted_bytes(), in_flight, snapshots, behind.saturating_sub(trailing_entries)];
+    WORK_IN_PROGRESS.into_iter().zip(sizes).collect()
+}

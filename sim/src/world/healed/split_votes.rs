@@ -1,0 +1,60 @@
+//! The checker [`SPLIT_VOTES`]: the healed set does not spend term after term on elections that nobody wins.
+
+use super::HealedPhase;
+use crate::base::{About, Choice, FailureKind, Violation, is_small};
+use crate::world::{Observer, Simulator};
+
+/// A checker for [`Subject::CHECKERS`](crate::Subject::CHECKERS) of a Raft.
+///
+/// After the faults, voters that agree on the configuration may begin at most 24 terms in a row without a leader. In some runs
+/// [with fault points](crate::Scenario::with_buggify), the first random number of each start is nearly the same on all nodes. A Raft
+/// that draws its election timeout from it then starts with equal timers.
+pub const SPLIT_VOTES: About = About {
+    name: "split_votes",
+    property: "after the faults, few terms in a row pass without a leader, even if all timers start equal",
+};
+
+/// One of 40,000 runs of `raft-core` has more than 8. Even if every second election fails, a correct Raft exceeds this in fewer than
+/// one of ten million.
+const MOST_TERMS: u64 = 24;
+
+/// With equal timers, so many upper bits of the first random numbers are equal.
+const EQUAL_BITS: u32 = 10;
+
+/// The terms that the healed set has begun since it last had a leader.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Leaderless {
+    latest: u64,
+    terms: u64,
+}
+
+impl<O: Observer> Simulator<O> {
+    /// Called with the random numbers of a node that starts. They stay different from those of all other starts.
+    pub(crate) fn equalise_timers(&self, jitter: &mut Choice) {
+        if self.cluster.subject.has_checker(SPLIT_VOTES.name) && is_small("spread of first timers") {
+            jitter.skip_to(self.choices.plan().below(1 << EQUAL_BITS), EQUAL_BITS);
+        }
+    }
+
+    /// Called after each event while the healed set has not settled.
+    #[inline]
+    pub(super) fn count_leaderless_terms(&mut self) {
+        let Some(HealedPhase { healed, leaderless: Some(leaderless), .. }) = &mut self.healed_phase else { return };
+        let (cluster, healed) = (&self.cluster, *healed);
+        let all = || cluster.members(healed).map(|node| cluster.seen(node));
+        let latest = all().map(|seen| seen.term_and_vote.term).max().unwrap_or(0);
+        let before = std::mem::replace(&mut leaderless.latest, latest);
+        if latest <= before {
+            return;
+        }
+        // A server with an old configuration can keep others from winning for long (dissertation §4.2.3).
+        let first = all().next().and_then(|seen| seen.membership);
+        let is_wasted = cluster.view.latest_led < before && all().all(|seen| seen.membership == first);
+        leaderless.terms = if is_wasted { leaderless.terms + 1 } else { 0 };
+        if leaderless.terms > MOST_TERMS {
+            let detail =
+                format!("the core {healed:?} has begun more than {MOST_TERMS} terms in a row without a leader");
+            self.fail(FailureKind::Liveness, &Violation::new(SPLIT_VOTES.name, detail));
+        }
+    }
+}

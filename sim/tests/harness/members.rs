@@ -1,0 +1,193 @@
+//! `members_serve`, `changes_end` and `leftovers`, with a single voter that leads for ever, and two learners.
+
+use serde::{Deserialize, Serialize};
+use sim::checkers::{About, CHANGES_END, MEMBERS_SERVE};
+use sim::linearizability::{Access, Verb};
+use sim::plan::TimedOperation;
+use sim::{
+    Choice, Input, LogEntry, Membership, NodeId, NodeSet, Observation, Operation, Options, Outputs, Outside, Response,
+    Role, Setup, Subject, TermAndVote,
+};
+
+use crate::harness::healed::{MS, healed, plan};
+use crate::harness::toy::NoDisk;
+
+const LEADER: NodeId = NodeId(0);
+const FIRST: Membership = Membership { voters: NodeSet(0b001), outgoing: NodeSet(0), learners: NodeSet(0b110) };
+
+#[derive(Clone, Copy, PartialEq, Debug, Serialize, Deserialize)]
+enum Habit {
+    Usual,
+    /// A learner refuses so many reads in a row before it redirects one.
+    RefusesReads(u32),
+    NamesNoLeader,
+    DoesNotApply,
+    /// The leader accepts a change of members, but its entry changes nothing. It says so, or not.
+    KeepsMembers {
+        gives_up: bool,
+    },
+    /// The leader has bytes in flight, except in one of so many election timeouts.
+    IsBusy(u64),
+}
+
+type Log = Vec<(u64, Option<Membership>)>;
+
+#[derive(Clone, Debug)]
+struct Monarchy<const ASKS: bool> {
+    node: NodeId,
+    habit: Habit,
+    log: Log,
+    refused: u32,
+    heartbeat_ns: u64,
+}
+
+impl<const ASKS: bool> Subject for Monarchy<ASKS> {
+    type Settings = Habit;
+    type Message = Log;
+    /// Odd numbers are reads.
+    type Command = u64;
+    type Answer = ();
+    type Disk = NoDisk;
+
+    const NAME: &'static str = "monarchy";
+    const CHECKERS: &'static [About] = if ASKS { &[MEMBERS_SERVE, CHANGES_END] } else { &[] };
+    const OPTIONS: Options = Options::new().empty_when_idle(if ASKS { &["bytes in flight"] } else { &[] });
+
+    fn start(setup: Setup<'_, Habit>, _: &NoDisk) -> Result<Self, String> {
+        Ok(Self { node: setup.node, habit: *setup.settings, log: Vec::new(), refused: 0, heartbeat_ns: 0 })
+    }
+
+    fn step(&mut self, now_ns: u64, input: Input<Self>, out: &mut impl Outputs<Self>) {
+        match input {
+            Input::Receive { message, .. } if message.len() > self.log.len() => self.log = message,
+            Input::Request { id, command } if self.node == LEADER => {
+                let is_write = command.is_multiple_of(2);
+                self.log.extend(is_write.then_some((command, None)));
+                out.respond(id, Response::Done { answer: (), index: is_write.then_some(self.log.len() as u64) });
+            }
+            Input::Request { id, command } => {
+                let refuses =
+                    matches!(self.habit, Habit::RefusesReads(most) if command % 2 == 1 && self.refused < most);
+                self.refused = if refuses { self.refused + 1 } else { 0 };
+                let leader = Some(LEADER).filter(|_| self.habit != Habit::NamesNoLeader);
+                out.respond(id, if refuses { Response::NoEffect } else { Response::NotLeader { leader } });
+            }
+            Input::Operate { operation: Operation::ChangeMembership { learners, .. } } => {
+                let keeps = matches!(self.habit, Habit::KeepsMembers { .. });
+                self.log
+                    .push((LogEntry::NO_COMMAND, Some(if keeps { FIRST } else { Membership { learners, ..FIRST } })));
+                match self.habit {
+                    Habit::KeepsMembers { gives_up: true } => out.give_up_operation(),
+                    _ => out.end_operation(),
+                }
+            }
+            Input::DeadlineReached => {
+                self.heartbeat_ns = now_ns + 50 * MS;
+                (1..3).for_each(|to| out.send(NodeId(to), self.log.clone()));
+            }
+            _ => {}
+        }
+    }
+
+    fn deadline_ns(&self) -> Option<u64> {
+        (self.node == LEADER).then_some(self.heartbeat_ns)
+    }
+
+    fn draw_command(_: &Habit, client: u16, number: u32, choice: &mut Choice) -> u64 {
+        u64::from(client + 1) << 32 | u64::from(number) << 1 | choice.below(2)
+    }
+
+    fn command_digest(command: &u64) -> u64 {
+        *command
+    }
+
+    fn access(command: &u64) -> Option<Access> {
+        (command % 2 == 1).then_some(Access { key: 0, verb: Verb::Get })
+    }
+
+    fn sizes(&self) -> Vec<(&'static str, u64)> {
+        let is_busy =
+            matches!(self.habit, Habit::IsBusy(every) if !(self.heartbeat_ns / (200 * MS)).is_multiple_of(every));
+        vec![("bytes in flight", 7 * u64::from(is_busy)), ("entries", self.log.len() as u64)]
+    }
+
+    fn observe(&mut self) -> Option<Observation> {
+        let (last_index, leads) = (self.log.len() as u64, self.node == LEADER);
+        Some(Observation {
+            term_and_vote: TermAndVote { term: 1, voted_for: Some(LEADER) },
+            role: if leads && self.heartbeat_ns > 0 { Role::Leader } else { Role::Follower },
+            commit_index: last_index,
+            applied_index: if leads || self.habit != Habit::DoesNotApply { last_index } else { 0 },
+            last_index,
+            membership: self.log.iter().rev().find_map(|(_, membership)| *membership).or(Some(FIRST)),
+            ..Observation::default()
+        })
+    }
+
+    fn log_entry(&self, index: u64) -> Option<LogEntry> {
+        self.log.get(index as usize - 1).map(|(digest, _)| LogEntry { term: 1, digest: *digest })
+    }
+
+    fn log_membership(&self, index: u64) -> Option<Membership> {
+        self.log.get(index as usize - 1)?.1
+    }
+}
+
+/// The checker and its words, or an empty text. An operator asks for a change to `goal`, and the learners end up `outside`.
+fn verdict_of<const ASKS: bool>(habit: Habit, goal: Membership, outside: Outside) -> String {
+    let operation = Operation::ChangeMembership { voters: goal.voters, learners: goal.learners };
+    let mut plan = plan(3, habit, &[outside]);
+    plan.operations = vec![TimedOperation { at_ns: 1_000 * MS, operation }];
+    let (world, _) = healed::<Monarchy<ASKS>>(plan, 1);
+    world.failure().map_or(String::new(), |failure| format!("{}: {}", failure.checker, failure.detail))
+}
+
+/// Without the checkers, every habit passes.
+fn verdict_after(habit: Habit, goal: Membership, outside: Outside) -> String {
+    assert_eq!(verdict_of::<false>(habit, goal, outside), "");
+    verdict_of::<true>(habit, goal, outside)
+}
+
+fn verdict(habit: Habit) -> String {
+    verdict_after(habit, FIRST, Outside::Connected)
+}
+
+#[track_caller]
+fn assert_begins(verdict: &str, words: &str) {
+    assert!(verdict.starts_with(words), "{verdict:?}");
+}
+
+#[test]
+fn a_learner_must_serve_or_redirect_one_of_five_attempts() {
+    assert_eq!([verdict(Habit::Usual), verdict(Habit::RefusesReads(4))], ["", ""]);
+    let words = "members_serve: the learner n3 has neither carried out nor redirected any of 5 reads";
+    assert_begins(&verdict(Habit::RefusesReads(u32::MAX)), words);
+    assert_begins(&verdict(Habit::NamesNoLeader), words);
+    assert_eq!(verdict_after(Habit::NamesNoLeader, FIRST, Outside::CutOff), "", "it does not work");
+}
+
+#[test]
+fn a_learner_must_apply_what_is_committed() {
+    assert_begins(&verdict(Habit::DoesNotApply), "members_serve: n2 has applied up to 0");
+}
+
+#[test]
+fn an_accepted_change_must_reach_its_goal_unless_it_is_given_up() {
+    let after = |habit| verdict_after(habit, Membership { learners: NodeSet(0b010), ..FIRST }, Outside::Connected);
+    assert_eq!([after(Habit::Usual), after(Habit::KeepsMembers { gives_up: true })], ["", ""]);
+    assert_begins(&after(Habit::KeepsMembers { gives_up: false }), "changes_end: n1 has accepted the change to");
+}
+
+#[test]
+fn a_new_voter_may_stay_a_learner_only_while_it_is_broken() {
+    let goal = Membership { voters: NodeSet(0b011), learners: NodeSet(0b100), ..FIRST };
+    let with = |outside| verdict_after(Habit::KeepsMembers { gives_up: false }, goal, outside);
+    assert_eq!(with(Outside::CutOff), "");
+    assert_begins(&with(Outside::Connected), "changes_end: ");
+}
+
+#[test]
+fn work_in_progress_must_end_now_and_then() {
+    assert_eq!(verdict(Habit::IsBusy(8)), "");
+    assert_begins(&verdict(Habit::IsBusy(1_000)), "leftovers: n1 still has 7 bytes in flight");
+}
