@@ -30,7 +30,7 @@ pub(crate) struct Host<S: Service> {
     /// By follower, what this node has sent to it as the leader.
     pub(crate) replications: RefCell<[Replication; sim::MAX_NODES]>,
     /// The term and the role that the checkers see.
-    role: Cell<(u64, Role)>,
+    pub(crate) role: Cell<(u64, Role)>,
     /// The last entry that openraft has reported as committed.
     reported_commit: RefCell<Option<LogIdOf<S::Types>>>,
     applied: Applied,

@@ -8,14 +8,14 @@ use std::time::Duration;
 use fragile::Fragile;
 use openraft::network::RaftNetworkFactory;
 use openraft::raft::AppendEntriesResponse;
-use sim::NodeId;
+use sim::{NodeId, Role};
 
 use crate::disk::Image;
 use crate::host::{Host, PeerOf};
 use crate::log_store::done;
 use crate::message::Message;
 use crate::service::Service;
-use crate::types::{DataOf, VoteOf, index, number, to_sim};
+use crate::types::{DataOf, index, number, to_sim};
 use crate::version::errors::NetworkError;
 
 /// Connects a node to all others. [`Node::network`](crate::Node::network) makes it.
@@ -63,18 +63,23 @@ impl<S: Service> Peer<S> {
             self.note_activity();
             NetworkError::new(&error)
         })?;
-        // Only a node that still leads waits for these replies. One that has campaigned may have gone on since.
-        match &reply {
-            Message::Appended(AppendEntriesResponse::HigherVote(vote), _) => self.hear(vote),
-            Message::Installed(response, _) => self.hear(&response.vote),
-            _ => {}
-        }
+        self.report_later_term(&reply);
         self.check_for_stall(&reply);
         Ok(reply)
     }
 
-    fn hear(&self, vote: &VoteOf<S::Types>) {
-        self.host.get().node.hears_term(number::<S::Types>(vote));
+    /// A leader must give up its term if a reply has a later one. openraft ignores further replies to that leader, so the
+    /// checker is told only of the next term.
+    fn report_later_term(&self, reply: &MessageOf<S>) {
+        let (heard, acknowledged) = match reply {
+            Message::Appended(AppendEntriesResponse::HigherVote(vote), acknowledged) => (vote, acknowledged),
+            Message::Installed(response, acknowledged) => (&response.vote, acknowledged),
+            _ => return,
+        };
+        let (host, led) = (self.host.get(), acknowledged.leader);
+        if host.role.get() == (led, Role::Leader) {
+            host.node.hears_term(number::<S::Types>(heard).min(led + 1));
+        }
     }
 
     fn note_request(&self, request: &MessageOf<S>) {
