@@ -4,13 +4,14 @@
 use super::StateMachine;
 use crate::bytes::Bytes;
 use crate::codec::{Malformed, Reader, Write};
+use crate::limits::Limit;
 
 /// The version of a correction's log entry.
 pub(crate) const VERSION: u64 = 12;
 /// A shorter setback is not remembered, since a quiet cluster's time makes such steps.
 const SHORTEST_SETBACK_MS: u64 = 60_000;
 /// How long a setback is remembered, in the log's time.
-const REMEMBERED_MS: u64 = 3_600_000;
+const REMEMBERED_MS: Limit = Limit::new("limit_of_setback_time", 3_600_000, 2_000);
 /// While a setback is remembered, the leader advances the log's time at least this often.
 const LONGEST_STEP_MS: u64 = SHORTEST_SETBACK_MS / 2;
 /// A jump that undoes a setback may be shorter than it by this much.
@@ -79,8 +80,8 @@ impl StateMachine {
         self.advance(from_ms);
         let by_ms = self.now_ms().saturating_sub(to_ms);
         self.set_time(to_ms);
-        self.setback =
-            (by_ms >= SHORTEST_SETBACK_MS).then_some(Setback { by_ms, until_ms: to_ms.saturating_add(REMEMBERED_MS) });
+        self.setback = (by_ms >= SHORTEST_SETBACK_MS)
+            .then_some(Setback { by_ms, until_ms: to_ms.saturating_add(REMEMBERED_MS.get()) });
     }
 
     /// Undoes or forgets the last setback, before the log's time advances to `time_ms`.
@@ -90,6 +91,7 @@ impl StateMachine {
             self.set_time(self.now_ms().saturating_add(by_ms).min(time_ms));
             self.setback = None;
         } else if time_ms >= until_ms {
+            REMEMBERED_MS.note_reached();
             self.setback = None;
         }
     }

@@ -13,6 +13,7 @@ use rand_chacha::rand_core::Rng;
 
 use super::{Input, Outcome, Output, Replica, Task};
 use crate::command::{LONGEST_VALUE, Operation};
+use crate::limits::Limit;
 use crate::storage::Files;
 use crate::transaction::Call;
 
@@ -24,7 +25,7 @@ const MARGIN_BYTES: u64 = 2 << 20;
 /// What the log needs while a snapshot is written.
 const BESIDE_SNAPSHOT_BYTES: u64 = 128 << 10;
 /// A snapshot is taken early only if it frees this much, and a sixteenth of the data's size.
-const LEAST_FREED_BYTES: u64 = 512 << 10;
+const LEAST_FREED_BYTES: Limit = Limit::new("limit_of_freed_bytes", 512 << 10, 8 << 10);
 /// With less room than this, a server keeps little log behind its snapshots, and reports its room often.
 const SHORT_BYTES: u64 = 32 << 20;
 /// A server has ample room if it has this much, and a quarter of the data's size. Servers on equal disks differ by less.
@@ -145,7 +146,8 @@ impl<F: Files, R: Rng> Replica<F, R> {
         let state_bytes = self.machine.size_bytes();
         let on_disk = self.snapshot_state_bytes + self.log.written_bytes() - self.written_at_snapshot;
         let freed = on_disk.saturating_sub(state_bytes);
-        freed >= LEAST_FREED_BYTES + state_bytes / 16 && self.room_bytes().is_some_and(|room| freed >= room)
+        self.room_bytes().is_some_and(|room| freed >= room)
+            && LEAST_FREED_BYTES.is_reached_by(freed.saturating_sub(state_bytes / 16))
     }
 
     /// Returns by how many bytes a task may grow the data.
@@ -207,7 +209,7 @@ impl<F: Files, R: Rng> Replica<F, R> {
             return false;
         };
         let ample_from = space.admitted + AMPLE_BYTES + self.machine.size_bytes() / 4;
-        space.is_paused = free < needed.saturating_add(LEAST_FREED_BYTES)
+        space.is_paused = free < needed.saturating_add(LEAST_FREED_BYTES.get())
             && space.limits(members, now).filter(|(_, limit)| *limit >= ample_from).count()
                 > members.voters().count() / 2;
         space.is_paused

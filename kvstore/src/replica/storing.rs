@@ -36,7 +36,7 @@ pub(super) const LEAST_TRAILING_BYTES: Limit = Limit::new("limit_of_trailing_byt
 const TRAILING_FRACTION: u64 = 4;
 /// While a follower catches up, this many bytes of entries may stay in the log for it. With less, steady large writes would
 /// compact the next entry that it needs before it has installed a snapshot, and it would get one snapshot after the other.
-const MOST_CATCHING_UP_BYTES: Limit = Limit::new("limit_of_catching_up_bytes", 16 << 20, 200);
+const MOST_CATCHING_UP_BYTES: Limit = Limit::new("limit_of_catch_up_bytes", 16 << 20, 200);
 
 /// How many bytes of commands, or of a snapshot, a write puts on the disk.
 pub(super) fn data_bytes(write: &Persist<Bytes>) -> usize {

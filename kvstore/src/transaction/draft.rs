@@ -11,9 +11,9 @@ use crate::machine::keyspace::Keyspace;
 
 /// The limits on the log entry: the bytes of the keys that were used and of the writes, and their number of words.
 const LARGEST: (Limit, Limit) =
-    (Limit::new("limit_of_script_bytes", 8 << 20, 150), Limit::new("limit_of_script_words", 250_000, 20));
+    (Limit::new("limit_of_script_bytes", 8 << 20, 60), Limit::new("limit_of_script_words", 250_000, 14));
 /// The most bytes by which the writes may grow the data.
-const MOST_GROWTH: Limit = Limit::new("limit_of_script_data", 64 << 20, 60);
+const MOST_GROWTH: Limit = Limit::new("limit_of_script_data", 64 << 20, 30);
 
 /// A transaction in the making.
 pub struct Draft {

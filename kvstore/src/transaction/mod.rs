@@ -41,7 +41,7 @@ pub(crate) const VERSION: u64 = 3;
 /// The version of a transaction with a [`Guard`]. Only these may have the calls that [`Call::needs_guard`] names.
 pub(crate) const GUARDED_VERSION: u64 = 4;
 /// The most bytes of values in one reply. Also the most bytes that a transaction returns of values that it has written itself.
-const LONGEST_REPLY: Limit = Limit::new("limit_of_reply_bytes", 64 << 20, (32 << 10) + 2);
+const LONGEST_REPLY: Limit = Limit::new("limit_of_reply_bytes", 64 << 20, (16 << 10) + 2);
 
 /// One command with its arguments.
 #[derive(Clone, Debug)]

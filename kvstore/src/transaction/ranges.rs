@@ -7,7 +7,7 @@ use crate::command::LONGEST_VALUE;
 use crate::limits::Limit;
 
 /// A write copies its value, and the log waits meanwhile. This limit for one transaction is enough for any pipeline.
-const MOST_COPIED: Limit = Limit::new("limit_of_copied_bytes", 4 << 30, 60);
+const MOST_COPIED: Limit = Limit::new("limit_of_copied_bytes", 4 << 30, 30);
 /// The most zeros that one transaction puts into gaps. A command of a few bytes can ask for megabytes of them.
 const MOST_PADDED: Limit = Limit::new("limit_of_padded_bytes", 64 << 20, 4);
 

@@ -112,7 +112,7 @@ impl<'a> Keys<'a> {
     fn copy(&mut self, length: usize, gap: usize) -> Option<()> {
         let (copied, padded) = (self.1.0 + length, self.1.1 + gap);
         let is_refused =
-            copied > 60 && is_small("limit_of_copied_bytes") || padded > 4 && is_small("limit_of_padded_bytes");
+            copied > 30 && is_small("limit_of_copied_bytes") || padded > 4 && is_small("limit_of_padded_bytes");
         (!is_refused).then(|| self.1 = (copied, padded))
     }
 

@@ -4,11 +4,12 @@
 pub(super) const NAMES: &[&str] = &[
     "limit_of_answer_bytes",
     "limit_of_batch_bytes",
-    "limit_of_catching_up_bytes",
+    "limit_of_catch_up_bytes",
     "limit_of_claim_time",
     "limit_of_claim_waits",
     "limit_of_copied_bytes",
     "limit_of_forwarded_bytes",
+    "limit_of_freed_bytes",
     "limit_of_held_bytes",
     "limit_of_log_bytes",
     "limit_of_padded_bytes",
@@ -19,6 +20,7 @@ pub(super) const NAMES: &[&str] = &[
     "limit_of_script_data",
     "limit_of_script_words",
     "limit_of_sessions",
+    "limit_of_setback_time",
     "limit_of_swept_keys",
 ];
 

@@ -39,7 +39,10 @@ pub(super) fn draw(choice: &mut Choice) -> String {
         2..=4 => ("", 1),
         _ => ("", choice.within((2, 3))),
     };
-    format!("{MIXED}{start}{}", (0..count).map(|_| one(choice)).collect::<Vec<_>>().join("; "))
+    let mut commands: Vec<_> = (0..count).map(|_| one(choice)).collect();
+    // After a listing, a small limit may refuse a write. If the answer is lost, the model could not tell.
+    commands.sort_by_key(|command| command.starts_with("KEYS") || command.starts_with("SCAN"));
+    format!("{MIXED}{start}{}", commands.join("; "))
 }
 
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Default)]
