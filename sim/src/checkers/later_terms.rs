@@ -17,7 +17,7 @@ pub(crate) struct Checker;
 impl Observer for Checker {
     fn term_handled(&mut self, cluster: &Cluster, node: NodeId, heard: u64) -> Checked {
         let own = cluster.seen(node).term_and_vote.term;
-        if own >= heard || !cluster.subject.has_checker(LATER_TERMS.name) {
+        if own >= heard || !cluster.subject.asks_for(LATER_TERMS) {
             return Ok(());
         }
         Err(Violation::new(

@@ -39,7 +39,7 @@ impl Hash for Checker {
 /// Fails if the subject has asked for this checker.
 #[cold]
 fn neglects(cluster: &Cluster, node: NodeId, what: &str) -> Checked {
-    match cluster.subject.has_checker(LEADER_DUTIES.name) {
+    match cluster.subject.asks_for(LEADER_DUTIES) {
         true => Err(Violation::new(LEADER_DUTIES.name, format!("{node}: {what}"))),
         false => Ok(()),
     }

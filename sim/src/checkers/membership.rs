@@ -211,6 +211,10 @@ pub fn stands(node: NodeId, membership: Membership, only_members: bool) -> Resul
     Ok(())
 }
 
+fn is_campaigning(node: &Observation) -> bool {
+    matches!(node.role, Role::PreCandidate | Role::Candidate)
+}
+
 /// Checks that the entry at `index`, which held the configuration `known`, still does. `node` says that it holds
 /// `told`.
 ///
@@ -260,6 +264,8 @@ pub(crate) struct Checker {
     /// By node: the number of [changes](Memberships::changes) up to which the node is known to use the last
     /// configuration in its log.
     checked: PerNode<u64>,
+    /// During the step of a candidate whose deadline has come: whether it has sent a message.
+    has_spoken: Option<bool>,
 }
 
 /// The hash ignores when a node was last checked.
@@ -268,6 +274,30 @@ impl Hash for Checker {
 }
 
 impl Observer for Checker {
+    #[inline]
+    fn woken(&mut self, cluster: &Cluster, node: NodeId) {
+        self.has_spoken = is_campaigning(cluster.seen(node)).then_some(false);
+    }
+
+    #[inline(always)]
+    fn speaks(&mut self, _: &Cluster, _: NodeId, _: NodeId) {
+        self.has_spoken = self.has_spoken.and(Some(true));
+    }
+
+    /// A new round of pre-votes changes neither role nor term.
+    #[inline]
+    fn deadline_handled(&mut self, cluster: &Cluster, node: NodeId) -> Checked {
+        let now = cluster.seen(node);
+        if self.has_spoken.take() == Some(true)
+            && is_campaigning(now)
+            && let Some(membership) = now.membership
+            && !cluster.view.configurations.may_be_needed(node, now.commit_index)
+        {
+            return stands(node, membership, cluster.subject.only_members_campaign);
+        }
+        Ok(())
+    }
+
     #[inline]
     fn appended(&mut self, cluster: &Cluster, change: &Change, appended: &Appended) -> Checked {
         let &Appended { index, entry, known, membership, .. } = appended;
@@ -298,8 +328,7 @@ impl Observer for Checker {
         let (node, configurations) = (change.node, &cluster.view.configurations);
         // A node may learn during its campaign that its removal is committed. It need not give up before its next timeout.
         let begins = change.before.role != change.now.role || change.is_new_term();
-        let stands = change.is_elected && !change.resumes
-            || begins && matches!(change.now.role, Role::PreCandidate | Role::Candidate);
+        let stands = change.is_elected && !change.resumes || begins && is_campaigning(change.now);
         if stands && !configurations.may_be_needed(node, change.now.commit_index) {
             self::stands(node, membership, cluster.subject.only_members_campaign)?;
         }

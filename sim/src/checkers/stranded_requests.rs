@@ -53,7 +53,7 @@ impl Observer for Checker {
 
     fn waits_for_peers(&mut self, cluster: &Cluster, node: NodeId, open: &[(RequestId, bool)]) -> Checked {
         // A node whose disk has lost a part of the log may have to stop for ever.
-        if !cluster.subject.has_checker(STRANDED_REQUESTS.name)
+        if !cluster.subject.asks_for(STRANDED_REQUESTS)
             || !cluster.view.shows_roles
             || cluster.seen(node).role == Role::Leader
             || cluster.view.nodes[node].lost_log_in.is_some()

@@ -411,10 +411,8 @@ fn look_at(world: &AnyWorld, adapter: &mut dyn AnyAdapter, seed: u64, shown: &mu
     add(Part::Leadership, view.leader_contacts.has_any());
     add(Part::HeardTerms, view.shows_roles && world.shows_heard_terms());
     add(Part::Leftovers, view.shows_roles && !subject.options.empty_when_idle.is_empty());
-    for name in
-        [LEADER_DUTIES, STRANDED_REQUESTS, MEMBERS_SERVE, CHANGES_END, SPLIT_VOTES, LATER_TERMS].map(|about| about.name)
-    {
-        add(Part::Asked(name), view.shows_roles && subject.has_checker(name));
+    for checker in [LEADER_DUTIES, STRANDED_REQUESTS, MEMBERS_SERVE, CHANGES_END, SPLIT_VOTES, LATER_TERMS] {
+        add(Part::Asked(checker.name), view.shows_roles && subject.asks_for(checker));
     }
     add(Part::LongRuns, is_long(plan));
     add(Part::Sizes, counts_memory());

@@ -196,6 +196,7 @@ pub fn shrink_summary<Settings>(shrunk: &Shrunk<Settings>) -> String {
         (Otherwise::Seed | Otherwise::Benign, _) => {
             "single steps cannot be left out, since the failure depends on the random numbers of the seed"
         }
+        (Otherwise::Nothing, _) if after == 0 => "the run fails without any",
         (Otherwise::Nothing, true) => "no step of them can be left out",
         (Otherwise::Nothing, false) => "there was no time for more",
     };

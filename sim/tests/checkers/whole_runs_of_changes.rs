@@ -166,7 +166,10 @@ fn membership_lets_a_candidate_learn_of_its_demotion_but_not_campaign_again() {
     let acts =
         then(then(then(of_three(), [demotes(1)]), stores(&[1, 1])), [demotes(2), campaigns(2, 1), campaigns(2, 2)]);
     assert_eq!(play_three(acts.clone()), None);
-    assert_failed(play_three(then(acts, [campaigns(3, 2)])), "membership", &["n3 stands for election"]);
+    // A new round of pre-votes shows only in the messages of a timer.
+    for again in [campaigns(3, 2), (N3, Act::WouldVote(3, N1))] {
+        assert_failed(play_three(then(acts.clone(), [again])), "membership", &["n3 stands for election"]);
+    }
 }
 
 #[test]

@@ -22,12 +22,19 @@ enum Habit {
     RefusesReads(u32),
     NamesNoLeader,
     DoesNotApply,
-    /// The leader accepts a change of members, but its entry changes nothing. It says so, or not.
-    KeepsMembers {
-        gives_up: bool,
-    },
+    /// The leader accepts a change of members, but its entry changes nothing.
+    KeepsMembers(Says),
+    /// The leader ends the operation of its second change at once, and appends the entry with its next heartbeat.
+    DefersSecondChange,
     /// The leader has bytes in flight, except in one of so many election timeouts.
     IsBusy(u64),
+}
+
+#[derive(Clone, Copy, PartialEq, Debug, Serialize, Deserialize)]
+enum Says {
+    Ended,
+    GivenUp,
+    Nothing,
 }
 
 type Log = Vec<(u64, Option<Membership>)>;
@@ -37,6 +44,7 @@ struct Monarchy<const ASKS: bool> {
     node: NodeId,
     habit: Habit,
     log: Log,
+    deferred: Option<Membership>,
     refused: u32,
     heartbeat_ns: u64,
 }
@@ -50,11 +58,19 @@ impl<const ASKS: bool> Subject for Monarchy<ASKS> {
     type Disk = NoDisk;
 
     const NAME: &'static str = "monarchy";
-    const CHECKERS: &'static [About] = if ASKS { &[MEMBERS_SERVE, CHANGES_END] } else { &[] };
+    const CHECKERS: &'static [About] =
+        if ASKS { &[MEMBERS_SERVE, CHANGES_END] } else { &[About { name: "members_serve", property: "its own" }] };
     const OPTIONS: Options = Options::new().empty_when_idle(if ASKS { &["bytes in flight"] } else { &[] });
 
     fn start(setup: Setup<'_, Habit>, _: &NoDisk) -> Result<Self, String> {
-        Ok(Self { node: setup.node, habit: *setup.settings, log: Vec::new(), refused: 0, heartbeat_ns: 0 })
+        Ok(Self {
+            node: setup.node,
+            habit: *setup.settings,
+            log: Vec::new(),
+            deferred: None,
+            refused: 0,
+            heartbeat_ns: 0,
+        })
     }
 
     fn step(&mut self, now_ns: u64, input: Input<Self>, out: &mut impl Outputs<Self>) {
@@ -73,15 +89,21 @@ impl<const ASKS: bool> Subject for Monarchy<ASKS> {
                 out.respond(id, if refuses { Response::NoEffect } else { Response::NotLeader { leader } });
             }
             Input::Operate { operation: Operation::ChangeMembership { learners, .. } } => {
-                let keeps = matches!(self.habit, Habit::KeepsMembers { .. });
-                self.log
-                    .push((LogEntry::NO_COMMAND, Some(if keeps { FIRST } else { Membership { learners, ..FIRST } })));
+                let keeps = matches!(self.habit, Habit::KeepsMembers(_));
+                let goal = Some(if keeps { FIRST } else { Membership { learners, ..FIRST } });
+                if self.habit == Habit::DefersSecondChange && self.log.iter().any(|entry| entry.1.is_some()) {
+                    self.deferred = goal;
+                } else {
+                    self.log.push((LogEntry::NO_COMMAND, goal));
+                }
                 match self.habit {
-                    Habit::KeepsMembers { gives_up: true } => out.give_up_operation(),
+                    Habit::KeepsMembers(Says::GivenUp) => out.give_up_operation(),
+                    Habit::KeepsMembers(Says::Nothing) => {}
                     _ => out.end_operation(),
                 }
             }
             Input::DeadlineReached => {
+                self.log.extend(self.deferred.take().map(|goal| (LogEntry::NO_COMMAND, Some(goal))));
                 self.heartbeat_ns = now_ns + 50 * MS;
                 (1..3).for_each(|to| out.send(NodeId(to), self.log.clone()));
             }
@@ -133,23 +155,30 @@ impl<const ASKS: bool> Subject for Monarchy<ASKS> {
     }
 }
 
-/// The checker and its words, or an empty text. An operator asks for a change to `goal`, and the learners end up `outside`.
-fn verdict_of<const ASKS: bool>(habit: Habit, goal: Membership, outside: Outside) -> String {
-    let operation = Operation::ChangeMembership { voters: goal.voters, learners: goal.learners };
+/// The checker and its words, or an empty text. An operator asks for changes to `goals`, and the learners end up `outside`.
+fn verdict_of<const ASKS: bool>(habit: Habit, goals: &[Membership], outside: Outside, seed: u64) -> String {
     let mut plan = plan(3, habit, &[outside]);
-    plan.operations = vec![TimedOperation { at_ns: 1_000 * MS, operation }];
-    let (world, _) = healed::<Monarchy<ASKS>>(plan, 1);
+    for (Membership { voters, learners, .. }, at_ms) in goals.iter().copied().zip([500, 1_000]) {
+        let operation = Operation::ChangeMembership { voters, learners };
+        plan.operations.push(TimedOperation { at_ns: at_ms * MS, operation });
+    }
+    let (world, _) = healed::<Monarchy<ASKS>>(plan, seed);
     world.failure().map_or(String::new(), |failure| format!("{}: {}", failure.checker, failure.detail))
 }
 
 /// Without the checkers, every habit passes.
-fn verdict_after(habit: Habit, goal: Membership, outside: Outside) -> String {
-    assert_eq!(verdict_of::<false>(habit, goal, outside), "");
-    verdict_of::<true>(habit, goal, outside)
+fn verdict_after(habit: Habit, goals: &[Membership]) -> String {
+    assert_eq!(verdict_of::<false>(habit, goals, Outside::Connected, 1), "");
+    verdict_of::<true>(habit, goals, Outside::Connected, 1)
 }
 
 fn verdict(habit: Habit) -> String {
-    verdict_after(habit, FIRST, Outside::Connected)
+    verdict_after(habit, &[FIRST])
+}
+
+/// How many of 40 runs fail if the plan cuts off all nodes outside the healed set.
+fn failures_without_bystanders(habit: Habit, goal: Membership) -> usize {
+    (0..40).filter(|seed| !verdict_of::<true>(habit, &[goal], Outside::CutOff, *seed).is_empty()).count()
 }
 
 #[track_caller]
@@ -163,7 +192,6 @@ fn a_learner_must_serve_or_redirect_one_of_five_attempts() {
     let words = "members_serve: the learner n3 has neither carried out nor redirected any of 5 reads";
     assert_begins(&verdict(Habit::RefusesReads(u32::MAX)), words);
     assert_begins(&verdict(Habit::NamesNoLeader), words);
-    assert_eq!(verdict_after(Habit::NamesNoLeader, FIRST, Outside::CutOff), "", "it does not work");
 }
 
 #[test]
@@ -172,18 +200,39 @@ fn a_learner_must_apply_what_is_committed() {
 }
 
 #[test]
-fn an_accepted_change_must_reach_its_goal_unless_it_is_given_up() {
-    let after = |habit| verdict_after(habit, Membership { learners: NodeSet(0b010), ..FIRST }, Outside::Connected);
-    assert_eq!([after(Habit::Usual), after(Habit::KeepsMembers { gives_up: true })], ["", ""]);
-    assert_begins(&after(Habit::KeepsMembers { gives_up: false }), "changes_end: n1 has accepted the change to");
+fn learners_are_judged_in_some_runs_although_the_plan_has_no_bystanders() {
+    assert_eq!(failures_without_bystanders(Habit::Usual, FIRST), 0);
+    assert!((20..40).contains(&failures_without_bystanders(Habit::NamesNoLeader, FIRST)));
 }
 
 #[test]
-fn a_new_voter_may_stay_a_learner_only_while_it_is_broken() {
-    let goal = Membership { voters: NodeSet(0b011), learners: NodeSet(0b100), ..FIRST };
-    let with = |outside| verdict_after(Habit::KeepsMembers { gives_up: false }, goal, outside);
-    assert_eq!(with(Outside::CutOff), "");
-    assert_begins(&with(Outside::Connected), "changes_end: ");
+fn an_accepted_change_must_reach_its_goal_unless_it_is_given_up() {
+    let after = |habit| verdict_after(habit, &[Membership { learners: NodeSet(0b010), ..FIRST }]);
+    assert_eq!([after(Habit::Usual), after(Habit::KeepsMembers(Says::GivenUp))], ["", ""]);
+    for says in [Says::Ended, Says::Nothing] {
+        assert_begins(&after(Habit::KeepsMembers(says)), "changes_end: n1 has accepted the change to");
+    }
+}
+
+#[test]
+fn a_change_may_wait_as_a_whole_but_only_while_a_new_voter_is_broken() {
+    let goal = Membership { voters: NodeSet(0b011), ..Membership::default() };
+    assert!((10..30).contains(&failures_without_bystanders(Habit::KeepsMembers(Says::Ended), goal)));
+    assert_begins(&verdict_after(Habit::KeepsMembers(Says::Ended), &[goal]), "changes_end: ");
+}
+
+#[test]
+fn the_goal_of_a_later_change_counts_even_if_its_entry_comes_after_its_operation() {
+    assert_eq!(
+        verdict_after(Habit::DefersSecondChange, &[FIRST, Membership { learners: NodeSet(0b010), ..FIRST }]),
+        ""
+    );
+}
+
+#[test]
+fn a_checker_of_the_subject_may_have_the_name_of_ours() {
+    assert_eq!(Monarchy::<false>::CHECKERS[0].name, MEMBERS_SERVE.name);
+    assert_eq!(verdict_of::<false>(Habit::NamesNoLeader, &[], Outside::Connected, 1), "");
 }
 
 #[test]

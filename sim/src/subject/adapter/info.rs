@@ -156,6 +156,11 @@ impl SubjectInfo {
         self.checkers.iter().any(|about| about.name == name)
     }
 
+    /// True if [`Subject::CHECKERS`] has this checker of ours. One of the subject's own may have the same name.
+    pub(crate) fn asks_for(&self, checker: About) -> bool {
+        self.checkers.iter().any(|about| (about.name, about.property) == (checker.name, checker.property))
+    }
+
     /// The name of a message type.
     pub(crate) fn message_name(&self, kind: u8) -> &'static str {
         self.message_kinds.get(usize::from(kind)).copied().unwrap_or("message")

@@ -7,10 +7,12 @@ use crate::world::{Observer, Simulator};
 /// A checker for [`Subject::CHECKERS`](crate::Subject::CHECKERS) of a Raft. It needs
 /// [`log_membership`](crate::Subject::log_membership).
 ///
-/// A change of members is accepted if a configuration that the leader has appended for it is committed, and the leader has
-/// [ended the operation](crate::Outputs::end_operation) without [giving it up](crate::Outputs::give_up_operation). After the faults,
-/// the cluster must have the voters and learners of the last such change. A new voter may stay a learner while it is broken.
-/// A change is not judged if its leader had another operation open.
+/// A change of members is accepted if a configuration is committed that the leader has appended before it
+/// [ended the operation](crate::Outputs::end_operation). After the faults, the cluster must have the voters and learners of the last
+/// accepted change, or of one that was asked for later.
+///
+/// A change may wait for ever if one of its new voters is broken, or half of all its voters. It is not judged if its leader has
+/// [given it up](crate::Outputs::give_up_operation), had another operation open, or failed before it ended the operation.
 pub const CHANGES_END: About = About {
     name: "changes_end",
     property: "an accepted change of members reaches its goal after the faults, or is reported as given up",
@@ -23,6 +25,8 @@ pub(crate) struct MemberChanges {
     goals: PerNode<Option<Membership>>,
     /// The configurations that nodes have appended while they had operations open, the latest last.
     appended: Vec<Begun>,
+    /// The goals of all changes so far. A protocol may queue or forward one, and then its entries cannot be told from others.
+    asked: Vec<Membership>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -34,21 +38,25 @@ struct Begun {
     /// `None` if it is not known, or was given up.
     goal: Option<Membership>,
     has_ended: bool,
+    /// How many changes had been asked for by then.
+    asked: usize,
 }
 
 impl<O: Observer> Simulator<O> {
     fn follows_changes(&self) -> bool {
-        !self.cluster.is_searched && self.cluster.subject.has_checker(CHANGES_END.name)
+        !self.cluster.is_searched && self.cluster.subject.asks_for(CHANGES_END)
     }
 
     /// Called before `node` gets an operation.
     pub(crate) fn note_operation(&mut self, node: NodeId, operation: Operation) {
-        self.member_changes.goals[node] = match operation {
-            Operation::ChangeMembership { voters, learners } if self.hosts[node].operations == 0 => {
+        let goal = match operation {
+            Operation::ChangeMembership { voters, learners } if self.follows_changes() => {
                 Some(Membership { voters, learners: learners.difference(voters), ..Membership::default() })
             }
             _ => None,
         };
+        self.member_changes.asked.extend(goal);
+        self.member_changes.goals[node] = goal.filter(|_| self.hosts[node].operations == 0);
     }
 
     /// `node` appends a new configuration, and has an operation open or has just ended one.
@@ -56,14 +64,15 @@ impl<O: Observer> Simulator<O> {
     pub(crate) fn note_operated_entry(&mut self, node: NodeId, index: u64, term: u64) {
         if self.follows_changes() {
             let (host, goal) = (&self.hosts[node], self.member_changes.goals[node]);
-            let begun = Begun { by: (node, host.incarnation), index, term, goal, has_ended: host.operations == 0 };
+            let (has_ended, asked) = (host.operations == 0, self.member_changes.asked.len());
+            let begun = Begun { by: (node, host.incarnation), index, term, goal, has_ended, asked };
             self.member_changes.appended.push(begun);
         }
     }
 
     /// `node` has ended an operation.
     pub(crate) fn note_end_of_operation(&mut self, node: NodeId, is_given_up: bool) {
-        let (host, MemberChanges { goals, appended }) = (&self.hosts[node], &mut self.member_changes);
+        let (host, MemberChanges { goals, appended, .. }) = (&self.hosts[node], &mut self.member_changes);
         goals[node].take_if(|_| is_given_up);
         for begun in appended.iter_mut().filter(|begun| begun.by == (node, host.incarnation) && !begun.has_ended) {
             begun.goal.take_if(|_| is_given_up);
@@ -75,13 +84,18 @@ impl<O: Observer> Simulator<O> {
     pub(super) fn find_unfinished_change(&self, leader: NodeId) -> Option<Box<Violation>> {
         let committed = &self.cluster.view.committed;
         let is_committed = |begun: &&Begun| committed.at(begun.index).is_some_and(|entry| entry.term == begun.term);
-        let last = self.member_changes.appended.iter().rfind(is_committed).filter(|begun| begun.has_ended)?;
-        let (goal, now) = (last.goal?, self.cluster.membership_of(leader));
-        let broken = self.working_members(leader).fold(now.learners, |broken, node| broken.without(node));
-        let waiting = broken.intersection(goal.voters);
-        let is_reached = (now.voters.union(waiting), now.learners.difference(waiting)) == (goal.voters, goal.learners);
-        (!is_reached).then(|| {
-            let (node, index) = (last.by.0, last.index);
+        let last = self.member_changes.appended.iter().rfind(is_committed)?;
+        let ((node, incarnation), index) = (last.by, last.index);
+        let (now, working) = (self.cluster.membership_of(leader), self.working_nodes());
+        let could_have_ended =
+            self.working_members(leader).any(|member| member == node) && self.hosts[node].incarnation == incarnation;
+        let goal = last.goal.filter(|_| last.has_ended || could_have_ended)?;
+        let is_excused = |goal: &Membership| {
+            let may_wait =
+                !goal.voters.difference(now.voters).difference(working).is_empty() || !goal.is_quorum(working);
+            may_wait || (now.voters, now.learners) == (goal.voters, goal.learners)
+        };
+        (!is_excused(&goal) && !self.member_changes.asked[last.asked..].iter().any(is_excused)).then(|| {
             let detail = format!(
                 "{node} has accepted the change to {goal} at index {index}, but {leader} leads the settled core with {now}"
             );

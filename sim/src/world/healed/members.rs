@@ -20,19 +20,21 @@ impl<O: Observer> Simulator<O> {
             return Ok(());
         }
         let healed = self.healed_after_change(adapter, before, bystanders);
-        let left = before.difference(healed);
-        let stay = if may_have_bystanders { left } else { NodeSet::default() };
-        let bystanders = bystanders.union(stay).difference(healed);
+        let others = before.union(bystanders).difference(healed);
+        // Where nodes without a vote can disturb the protocol, they are cut off, except learners that have not been voters.
+        let bystanders = match may_have_bystanders {
+            true => others,
+            false => self.learners_among(adapter, bystanders.difference(healed), healed),
+        };
+        let broken = others.difference(bystanders);
         if let Some(phase) = &mut self.healed_phase {
             (phase.membership_changes, phase.healed, phase.bystanders) = (changes, healed, bystanders);
         }
-        if healed == before {
-            return Ok(());
+        if healed != before {
+            self.trace.remark(|| format!("the core is {healed:?} now"));
+            self.links.calm(healed.union(others).union(hung));
         }
-        self.trace.remark(|| format!("the core is {healed:?} now"));
-        self.links.calm(healed.union(left).union(bystanders).union(hung));
-        // Where nodes without a vote can disturb the protocol, a node that has left the healed set is cut off.
-        for node in self.cluster.members(left).filter(|_| !may_have_bystanders) {
+        for node in self.cluster.members(broken) {
             self.break_for_good(adapter, node, Outside::CutOff)?;
         }
         Ok(())

@@ -43,6 +43,8 @@ use crate::world::{Checked, Client, FOR_GOOD, Observer, Simulator};
 const IDLE_PPM: u32 = 250_000;
 /// The extra chance that the disk of a leader outside the healed set hangs, in a million.
 const HUNG_LEADER_PPM: u32 = 500_000;
+/// The extra chance that a learner works, in a million, if the subject has asked for a checker of learners.
+const WORKING_LEARNER_PPM: u32 = 500_000;
 
 /// The nodes outside the healed set.
 #[derive(Default)]
@@ -105,7 +107,7 @@ impl<O: Observer> Simulator<O> {
             final_requests: Vec::new(),
             serving: None,
             leftovers: None,
-            leaderless: self.cluster.subject.has_checker(SPLIT_VOTES.name).then(Default::default),
+            leaderless: self.cluster.subject.asks_for(SPLIT_VOTES).then(Default::default),
             stalled_since: None,
             livelock_ends_ns: None,
         });
@@ -201,15 +203,32 @@ impl<O: Observer> Simulator<O> {
             Outside::Recovered => false,
         };
         let states: Vec<Outside> = heal.outside.iter().copied().filter(is_harmless).collect();
-        if states.is_empty() || self.damage_budget.gone().contains(node) {
+        if self.damage_budget.gone().contains(node) {
             return Outside::Down;
         }
         let mut choice = self.choices.of_node(Kind::HealOutside, node);
+        // Such a learner starts no elections, so it disturbs no protocol.
+        if self.judges_learners()
+            && is_harmless(&Outside::Connected)
+            && !own_memberships.iter().any(|membership| membership.is_voter(node))
+            && !self.learners_among(adapter, NodeSet::default().with(node), healed).is_empty()
+            && choice.chance_ppm(WORKING_LEARNER_PPM)
+        {
+            return Outside::Connected;
+        }
+        if states.is_empty() {
+            return Outside::Down;
+        }
         // A hung disk matters most on a leader, and must be tried there with and without load.
         let may_hang = self.cluster.subject.progresses_under_load
             && self.current_leader() == Some(node)
             && states.contains(&Outside::HungDisk);
         if may_hang && choice.chance_ppm(HUNG_LEADER_PPM) { Outside::HungDisk } else { *choice.pick(&states) }
+    }
+
+    fn judges_learners(&self) -> bool {
+        let subject = self.cluster.subject;
+        subject.asks_for(MEMBERS_SERVE) || subject.asks_for(CHANGES_END) || !subject.options.empty_when_idle.is_empty()
     }
 
     /// Loses all messages of `node` that are under way. Messages of nodes that have crashed since they sent them are

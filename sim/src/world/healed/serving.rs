@@ -57,7 +57,7 @@ pub(crate) struct Serving {
 impl<O: Observer> Simulator<O> {
     /// Called when the healed set has settled under `leader`.
     pub(super) fn begin_serving(&mut self, adapter: &mut dyn AnyAdapter, leader: NodeId) {
-        if !self.cluster.subject.has_checker(MEMBERS_SERVE.name) {
+        if !self.cluster.subject.asks_for(MEMBERS_SERVE) {
             return;
         }
         let open = self.working_members(leader).flat_map(|node| Kind::ALL.map(|kind| (node, kind))).collect();
@@ -96,10 +96,11 @@ impl<O: Observer> Simulator<O> {
         self.healed_phase.iter_mut().for_each(|phase| phase.serving = None);
     }
 
-    /// A node may lose its vote after the healed set has settled, and then be cut off.
+    /// A node may lose its vote after the healed set has settled, and then be cut off. Without a quorum, nobody can serve.
     fn spare_former_members(&mut self) {
         let Some(HealedPhase { settled_under: Some((leader, _)), .. }) = self.healed_phase else { return };
-        let members = self.working_members(leader).fold(NodeSet::default(), NodeSet::with);
+        let can_serve = self.has_working_quorum(leader);
+        let members = self.working_members(leader).filter(|_| can_serve).fold(NodeSet::default(), NodeSet::with);
         let Some(Serving { open, attempts, .. }) = self.serving() else { return };
         if open.last().is_some_and(|(node, _)| !members.contains(*node)) {
             attempts.clear();
@@ -153,7 +154,7 @@ impl<O: Observer> Simulator<O> {
         if before > MOST_UNCOMMITTED && backlog < before {
             return self.queue.push(now_ns + patience_ns, Event::ClientWakes { client });
         }
-        if serving.attempts.len() < ATTEMPTS {
+        if serving.attempts.len() < ATTEMPTS || !self.has_working_quorum(leader) {
             self.queue.push(now_ns + patience_ns, Event::ClientWakes { client });
             return self.ask_member(adapter);
         }
@@ -171,7 +172,7 @@ impl<O: Observer> Simulator<O> {
     pub(super) fn find_unapplied(&self, leader: NodeId) -> Option<Box<Violation>> {
         let applied = |node| self.cluster.seen(node).applied_index;
         let index = self.healed_phase.as_ref()?.write_index?;
-        let is_checked = self.cluster.subject.has_checker(MEMBERS_SERVE.name) && applied(leader) > 0;
+        let is_checked = self.cluster.subject.asks_for(MEMBERS_SERVE) && applied(leader) > 0;
         let node = self.working_members(leader).find(|node| is_checked && applied(*node) < index)?;
         let detail = format!("{node} has applied up to {}, and entry {index} has long been committed", applied(node));
         Some(Violation::new(MEMBERS_SERVE.name, detail))

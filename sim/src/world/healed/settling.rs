@@ -117,7 +117,9 @@ impl<O: Observer> Simulator<O> {
             self.fail(FailureKind::Liveness, &Violation::new(NAME, format!("{problem}; {verdict}")));
             return false;
         }
-        if let Some(HealedPhase { settled_under: Some((leader, _)), .. }) = self.healed_phase {
+        if let Some(HealedPhase { settled_under: Some((leader, _)), .. }) = self.healed_phase
+            && self.has_working_quorum(leader)
+        {
             for violation in [self.find_unapplied(leader), self.find_unfinished_change(leader)].into_iter().flatten() {
                 self.fail(FailureKind::Liveness, &violation);
             }
@@ -336,12 +338,21 @@ impl<O: Observer> Simulator<O> {
         self.cluster.members(healed).filter(move |node| membership.is_voter(*node))
     }
 
+    /// The healed set and the bystanders.
+    pub(super) fn working_nodes(&self) -> NodeSet {
+        self.healed_phase.as_ref().map(|phase| phase.healed.union(phase.bystanders)).unwrap_or_default()
+    }
+
+    /// False if a change that was asked for during the faults has since given the quorum of `leader` to broken nodes.
+    pub(super) fn has_working_quorum(&self, leader: NodeId) -> bool {
+        self.cluster.membership_of(leader).is_quorum(self.working_nodes())
+    }
+
     /// Those voters, and then the learners in the configuration of `leader` that work normally. They must keep up with it too.
     pub(super) fn working_members(&self, leader: NodeId) -> impl Iterator<Item = NodeId> + use<O> {
         let membership = self.cluster.membership_of(leader);
-        let (healed, bystanders) =
-            self.healed_phase.as_ref().map(|phase| (phase.healed, phase.bystanders)).unwrap_or_default();
-        let learners = self.cluster.members(healed.union(bystanders)).filter(move |node| membership.is_learner(*node));
+        let healed = self.healed_phase.as_ref().map(|phase| phase.healed).unwrap_or_default();
+        let learners = self.cluster.members(self.working_nodes()).filter(move |node| membership.is_learner(*node));
         self.voters_of(leader, healed).chain(learners)
     }
 

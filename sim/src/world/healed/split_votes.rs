@@ -31,7 +31,7 @@ pub(crate) struct Leaderless {
 impl<O: Observer> Simulator<O> {
     /// Called with the random numbers of a node that starts. They stay different from those of all other starts.
     pub(crate) fn equalise_timers(&self, jitter: &mut Choice) {
-        if self.cluster.subject.has_checker(SPLIT_VOTES.name) && is_small("spread of first timers") {
+        if self.cluster.subject.asks_for(SPLIT_VOTES) && is_small("spread of first timers") {
             jitter.skip_to(self.choices.plan().below(1 << EQUAL_BITS), EQUAL_BITS);
         }
     }
