@@ -18,6 +18,8 @@ const GROWS_PPM: u32 = 500_000;
 const MOST_WRITES: u64 = 400;
 /// The busy client waits while one of the nodes lacks more entries than this.
 const MOST_LACKING: u64 = 64;
+/// So many short rounds in a row contain a whole round of the leader's own, wherever those begin and end.
+const SHORT_ROUNDS: u64 = 4;
 
 /// A node that an operator has asked a vote for.
 #[derive(Clone, Copy, Debug)]
@@ -30,8 +32,8 @@ pub(crate) struct Newcomer {
     /// What the leader had when the newcomer last had caught up with it, and the time then.
     target: u64,
     began_ns: u64,
-    /// How long the newcomer needed for the target before this one.
-    last_round_ns: u64,
+    /// How many of the targets before this one it has reached quickly, in a row.
+    short_rounds: u64,
 }
 
 impl<O: Observer> Simulator<O> {
@@ -57,7 +59,7 @@ impl<O: Observer> Simulator<O> {
         self.clients.push(Client::new(self.choices, client));
         if let Some(phase) = &mut self.healed_phase {
             phase.newcomer =
-                Some(Newcomer { node, client, is_idle, target: 0, began_ns: self.cluster.now_ns, last_round_ns: 0 });
+                Some(Newcomer { node, client, is_idle, target: 0, began_ns: self.cluster.now_ns, short_rounds: 0 });
         }
         if !is_idle {
             self.send_busy_write(adapter);
@@ -111,8 +113,8 @@ impl<O: Observer> Simulator<O> {
             // It votes. Or the leader did not do what the operator has asked for, as it may.
             None
         } else if last(newcomer.node) >= newcomer.target {
-            let last_round_ns = now_ns - newcomer.began_ns;
-            Some(Newcomer { target: last(leader), began_ns: now_ns, last_round_ns, ..newcomer })
+            let short_rounds = if self.is_short_round(newcomer.began_ns) { newcomer.short_rounds + 1 } else { 0 };
+            Some(Newcomer { target: last(leader), began_ns: now_ns, short_rounds, ..newcomer })
         } else {
             return;
         };
@@ -127,6 +129,11 @@ impl<O: Observer> Simulator<O> {
         }
     }
 
+    fn is_short_round(&self, began_ns: u64) -> bool {
+        let shortest_ns = self.cluster.plan.heal.as_ref().map_or(0, |heal| heal.election_timeout_ns.0);
+        self.cluster.now_ns - began_ns <= shortest_ns / 2
+    }
+
     /// Says that the newcomer is still a learner. `None` if there is no newcomer.
     pub(super) fn find_waiting_newcomer(&self, leader: NodeId) -> Option<String> {
         let Newcomer { node, is_idle, .. } = self.newcomer()?;
@@ -138,10 +145,8 @@ impl<O: Observer> Simulator<O> {
     /// stops, and the healed set gets its time again. Some settings let a node get only one entry in each round trip.
     /// Returns true if the healed set goes on.
     pub(super) fn relieve_newcomer(&mut self, adapter: &mut dyn AnyAdapter) -> bool {
-        let Some(Newcomer { began_ns, last_round_ns, .. }) = self.newcomer() else { return false };
-        let now_ns = self.cluster.now_ns;
-        let shortest_ns = self.cluster.plan.heal.as_ref().map_or(0, |heal| heal.election_timeout_ns.0);
-        if last_round_ns.max(now_ns - began_ns) <= shortest_ns / 2 {
+        let Some(Newcomer { began_ns, short_rounds, .. }) = self.newcomer() else { return false };
+        if short_rounds >= SHORT_ROUNDS && self.is_short_round(began_ns) {
             return false;
         }
         if let Some(phase) = &mut self.healed_phase {
