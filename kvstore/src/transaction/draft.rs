@@ -4,7 +4,7 @@
 use imbl::OrdSet;
 
 use super::guard::{Claim, digest};
-use super::{Call, Context, Guard, Listing, Reply, Totals, Transaction, Watch};
+use super::{Call, Context, Guard, Listing, Reply, Totals, Transaction, Watch, expiry};
 use crate::bytes::Bytes;
 use crate::limits::Limit;
 use crate::machine::keyspace::Keyspace;
@@ -28,6 +28,8 @@ pub struct Draft {
     guard: Guard,
     /// What counts against [`LARGEST`].
     size: (usize, usize),
+    /// The copy was made by a log entry, so its time is the log's. Otherwise it is that of this server's clock.
+    is_from_log: bool,
 }
 
 /// The state of a draft's writes, for [`Draft::undo`].
@@ -42,8 +44,8 @@ pub(crate) struct Savepoint {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub enum Halt {
-    /// A key has expired by this server's clock, but not by the log's time. The keys must be read through the log.
-    Overdue,
+    /// The result depends on the time, on which only the log agrees with all servers. The keys must be read through the log.
+    NeedsLog,
     /// The log entry or the data would be too large.
     TooLarge,
 }
@@ -75,26 +77,20 @@ impl Draft {
     /// the moment of these replies.
     pub fn from_replies(replies: Option<Vec<Reply>>, is_from_log: bool) -> Option<Self> {
         let Reply::Listing(copy) = replies?.into_iter().next()? else { return None };
-        Some(Self::new(copy.keys, if is_from_log { 0 } else { copy.clock_ms }))
-    }
-
-    /// A new draft of the same moment.
-    #[cfg(feature = "server")]
-    pub(crate) fn restart(self) -> Self {
-        Self::new(self.original, self.keys.now_ms())
-    }
-
-    fn new(original: Keyspace, clock_ms: u64) -> Self {
-        let mut keys = original.clone();
-        if clock_ms > keys.now_ms() {
-            keys.advance(clock_ms);
+        let (original, mut keys) = (copy.keys.clone(), copy.keys);
+        if !is_from_log && copy.clock_ms > keys.now_ms() {
+            keys.advance(copy.clock_ms);
         }
         let (totals, guard) = (Totals::since(&keys), Guard::default());
-        Self { original, keys, totals, used: OrdSet::new(), writes: Vec::new(), guard, size: (0, 0) }
+        Some(Self { original, keys, totals, used: OrdSet::new(), writes: Vec::new(), guard, size: (0, 0), is_from_log })
     }
 
-    /// The time, in milliseconds since 1970.
-    pub(crate) fn now_ms(&self) -> u64 {
+    /// The time for a script, in milliseconds since 1970.
+    pub fn time_ms(&self) -> Result<u64, Halt> {
+        if self.is_from_log { Ok(self.now_ms()) } else { Err(Halt::NeedsLog) }
+    }
+
+    fn now_ms(&self) -> u64 {
         self.keys.now_ms()
     }
 
@@ -102,7 +98,7 @@ impl Draft {
     #[cfg(feature = "server")]
     pub(crate) fn watch(&mut self, watch: &Watch) -> Result<bool, Halt> {
         self.use_key(&watch.key)?;
-        Ok(!watch.has_changed(&self.original))
+        Ok(!watch.has_changed(&self.keys))
     }
 
     /// Carries out a command on the copy. After [`Halt::TooLarge`], the caller must `undo` it.
@@ -110,6 +106,9 @@ impl Draft {
     /// `KEYS` and `SCAN` report their work to `may_spend`. If that returns false, the caller must drop the reply.
     pub fn run(&mut self, call: Call, may_spend: &dyn Fn(u64) -> bool) -> Result<Reply, Halt> {
         call.keys().try_for_each(|key| self.use_key(key))?;
+        if expiry::shows_time(&call, &self.keys) {
+            self.time_ms()?;
+        }
         let (before, clock_ms) = ((self.keys.revision(), self.keys.len()), self.now_ms());
         let reply =
             Context { keys: &mut self.keys, name: "", clock_ms, has_guard: true, totals: &mut self.totals }.run(&call);
@@ -150,16 +149,17 @@ impl Draft {
         self.guard.revision = Some(self.original.revision());
         let is_ahead = self.now_ms() > self.original.now_ms();
         let is_overdue = is_ahead && self.original.next_deadline_ms().is_some_and(|deadline| deadline <= self.now_ms());
-        if is_overdue { Err(Halt::Overdue) } else { Ok(()) }
+        if is_overdue { Err(Halt::NeedsLog) } else { Ok(()) }
     }
 
-    fn use_key(&mut self, key: &Bytes) -> Result<(), Halt> {
+    /// Adds a key to those that the transaction watches, or claims.
+    pub(crate) fn use_key(&mut self, key: &Bytes) -> Result<(), Halt> {
         if !self.used.contains(key) {
             self.grow(key.len(), 1)?;
             self.used.insert(key.clone());
         }
         let is_overdue = self.original.get(key).is_some_and(|item| item.expires_ms <= self.now_ms());
-        if is_overdue { Err(Halt::Overdue) } else { Ok(()) }
+        if is_overdue { Err(Halt::NeedsLog) } else { Ok(()) }
     }
 
     fn grow(&mut self, bytes: usize, words: usize) -> Result<(), Halt> {
@@ -184,6 +184,13 @@ impl Draft {
     pub(crate) fn undo(&mut self, savepoint: Savepoint) {
         (self.keys, self.guard.replies) = (savepoint.keys, savepoint.replies);
         self.writes.truncate(savepoint.writes);
+    }
+
+    /// Whether it is far from all limits on a transaction, so that none can have taken effect.
+    #[cfg(feature = "server")]
+    pub(crate) fn is_small(&self) -> bool {
+        let Totals { returned, copied_bytes, .. } = self.totals;
+        self.size.0 + 64 * self.size.1 + returned.0 + copied_bytes as usize <= 1 << 20
     }
 
     /// The keys that commands have named or listed, in their order.

@@ -1,9 +1,9 @@
 //! Commands that set and show the deadlines of keys.
 
 use super::numbers::integer;
-use super::{Context, Replied, Reply, option};
+use super::{Call, Context, Replied, Reply, option};
 use crate::bytes::Bytes;
-use crate::machine::keyspace::NEVER;
+use crate::machine::keyspace::{Keyspace, NEVER};
 
 /// How a command gives a time: from now on, or since 1970.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -34,6 +34,23 @@ impl Unit {
             Self::UnixSeconds => (1_000, 0),
             Self::UnixMilliseconds => (1, 0),
         }
+    }
+}
+
+/// Whether the reply or the effect of a command would tell a script something about the current time.
+pub(super) fn shows_time(call: &Call, keys: &Keyspace) -> bool {
+    let has_option = |first: usize, names: [&str; 2]| {
+        call.arguments()[first..].iter().any(|word| names.iter().any(|name| word.eq_ignore_ascii_case(name.as_bytes())))
+    };
+    match call.name() {
+        "ttl" | "pttl" | "expiretime" | "pexpiretime" => {
+            keys.get(&call.arguments()[0]).is_some_and(|item| item.expires_ms != NEVER)
+        }
+        "expireat" | "pexpireat" => true,
+        "expire" | "pexpire" => has_option(2, ["gt", "lt"]),
+        "set" => has_option(2, ["exat", "pxat"]),
+        "getex" => has_option(1, ["exat", "pxat"]),
+        _ => false,
     }
 }
 

@@ -5,7 +5,7 @@
 //! | One client's commands, in their order | `connection.rs`, `multi.rs` |
 //! | Commands that need the replica | `asking.rs` (retries and redirects), `operations.rs` (`KV.` commands), `relay.rs` (to older leaders) |
 //! | Commands that the server answers itself | `catalogue.rs` (their table), `profile.rs` (about the connection), `about.rs` (about the server), `topology.rs` (`CLUSTER`) |
-//! | Scripts | `scripting.rs` (their commands), `evaluating.rs` (threads, conflicts and retries) |
+//! | Scripts | `scripting.rs` (their commands), `groups.rs` (those with the same keys), `evaluating.rs` (batches, threads and conflicts) |
 //! | Bytes, and limits on memory | `intake.rs`, `backlog.rs`, `replies.rs`, `memory.rs` |
 
 mod about;
@@ -14,6 +14,7 @@ mod backlog;
 mod catalogue;
 mod connection;
 mod evaluating;
+mod groups;
 mod intake;
 mod memory;
 mod multi;

@@ -2,12 +2,15 @@
 
 use std::fmt::{self, Display};
 
+use mlua::debug::Debug;
 use mlua::{Error, Lua, Value};
 
 use super::meter::{Meter, Stop};
 
 /// The name of a script in Lua's messages.
 pub(super) const SCRIPT_NAME: &str = "user_script";
+/// The name of `sandbox.lua` in Lua's messages.
+pub(super) const SANDBOX_NAME: &str = "kvstore's sandbox";
 /// Catching an error costs this many steps, since mlua makes a traceback for each.
 const CATCH_STEPS: u64 = 100;
 
@@ -35,7 +38,11 @@ pub(super) fn of_library(lua: &Lua, text: impl Display) -> Error {
 /// The error for the argument at `position`, from 1. `found` is `None` if it is missing.
 pub(super) fn of_argument(lua: &Lua, function: &str, position: usize, expected: &str, found: Option<&Value>) -> Error {
     let found = found.map_or("no value", type_name);
-    of_library(lua, format!("bad argument #{position} to '{function}' ({expected} expected, got {found})"))
+    of_bad_argument(lua, function, position, &format!("{expected} expected, got {found}"))
+}
+
+pub(super) fn of_bad_argument(lua: &Lua, function: &str, position: usize, problem: &str) -> Error {
+    of_library(lua, format!("bad argument #{position} to '{function}' ({problem})"))
 }
 
 pub(super) fn type_name(value: &Value) -> &'static str {
@@ -46,12 +53,42 @@ pub(super) fn type_name(value: &Value) -> &'static str {
     }
 }
 
+/// The line at which the script has last called a function of `sandbox.lua`. The stack does not show it after a tail call.
+struct CallingLine(usize);
+
+fn is_of(frame: &Debug<'_>, name: &str) -> bool {
+    frame.source().short_src.as_deref() == Some(name)
+}
+
+/// Called when the function of `frame` begins.
+pub(super) fn note_call(lua: &Lua, frame: &Debug<'_>) {
+    let line = |caller: &Debug<'_>| caller.current_line().filter(|_| is_of(caller, SCRIPT_NAME));
+    if is_of(frame, SANDBOX_NAME)
+        && let Some(line) = lua.inspect_stack(1, line).flatten()
+    {
+        lua.set_app_data(CallingLine(line));
+    }
+}
+
+fn calling_line(lua: &Lua) -> Option<usize> {
+    lua.app_data_ref::<CallingLine>().map(|line| line.0)
+}
+
 /// The line of the script that is running, if it is near the top of the stack.
 pub(super) fn script_line(lua: &Lua) -> Option<usize> {
-    let line = |frame: &mlua::debug::Debug<'_>| {
-        frame.current_line().filter(|_| frame.source().short_src.as_deref() == Some(SCRIPT_NAME))
+    let line = |frame: &Debug<'_>| match is_of(frame, SCRIPT_NAME) {
+        true => frame.current_line(),
+        false => calling_line(lua).filter(|_| frame.source().what == "tail"),
     };
     (1..16).find_map(|level| lua.inspect_stack(level, line).flatten())
+}
+
+/// Replaces a place in `sandbox.lua` at the start of a message with that of the call in the script.
+fn at_calling_line(lua: &Lua, message: &[u8]) -> Option<Vec<u8>> {
+    let rest =
+        message.strip_prefix(SANDBOX_NAME.as_bytes())?.splitn(3, |byte| *byte == b':').nth(2)?.strip_prefix(b" ")?;
+    let place = calling_line(lua).map_or(String::new(), |line| format!("{SCRIPT_NAME}:{line}: "));
+    Some([place.as_bytes(), rest].concat())
 }
 
 /// Turns what `pcall` has caught into the value that Redis would show: a string, or a table with `err` for a command's error.
@@ -60,6 +97,9 @@ pub(super) fn catch(lua: &Lua, meter: &Meter, thrown: Value) -> mlua::Result<Val
     meter.charge(CATCH_STEPS)?;
     match thrown {
         Value::String(text) if text == "not enough memory" => Err(meter.stop(Stop::Memory)),
+        Value::String(text) if let Some(text) = at_calling_line(lua, &text.as_bytes()) => {
+            lua.create_string(text).map(Value::String)
+        }
         Value::Error(error) => match cause(&error) {
             Error::MemoryError(_) => Err(meter.stop(Stop::Memory)),
             Error::RuntimeError(text) => lua.pack(text.as_str()),

@@ -1,10 +1,10 @@
-//! Runs Lua scripts on a [`Draft`], a private copy of the keys. `clients/scripting.rs` gets their writes into the log.
+//! Runs Lua scripts on a [`Draft`], a private copy of the keys. `clients/evaluating.rs` gets their writes into the log.
 //!
 //! | Concern | Files |
 //! |---|---|
 //! | Scripts by their SHA-1 | `script.rs`, `cache.rs` |
 //! | One run | `sandbox.rs` and `sandbox.lua` (what a script can reach), `meter.rs` (its limits), `errors.rs` |
-//! | Libraries | `redis.rs`, `values.rs` (replies as Lua values, and back), `search.rs` and `pattern.rs` (string patterns), `json.rs` |
+//! | Libraries | `redis.rs`, `values.rs` (replies as Lua values, and back), `search.rs` and `pattern.rs` (string patterns), `json/` |
 
 mod cache;
 mod errors;
@@ -57,17 +57,26 @@ pub(super) struct Job {
 pub(super) enum Rerun {
     /// It needs more than [`Budget::SHORT`].
     WithFullBudget,
-    /// See [`Halt::Overdue`].
+    /// See [`Halt::NeedsLog`].
     ThroughLog,
 }
 
 impl Job {
+    /// The keys that the client has named in steps that may write.
+    pub(super) fn keys_to_write(&self) -> impl Iterator<Item = &Bytes> {
+        self.steps.iter().flat_map(|step| match step {
+            Step::Call(call) if call.writes() => call.keys().collect(),
+            Step::Script(invocation) if invocation.may_write => invocation.keys.iter().collect(),
+            _ => Vec::new(),
+        })
+    }
+
     /// Returns a reply for each step, or `None` if a watched key has changed. This blocks for up to the time of `budget`.
     pub(super) fn run(&self, draft: &mut Draft, budget: Budget) -> Result<Option<Vec<Reply>>, Rerun> {
         for watch in &self.watches {
             match draft.watch(watch) {
                 Ok(true) => {}
-                Err(Halt::Overdue) => return Err(Rerun::ThroughLog),
+                Err(Halt::NeedsLog) => return Err(Rerun::ThroughLog),
                 Ok(false) | Err(Halt::TooLarge) => return Ok(None),
             }
         }
@@ -80,8 +89,10 @@ impl Job {
                 Step::Done(reply) => Ok(reply.clone()),
             });
             ended.or_else(|stop| match stop {
-                Stop::Draft(Halt::Overdue) => Err(Rerun::ThroughLog),
-                Stop::Steps | Stop::Time | Stop::Memory if budget == Budget::SHORT => Err(Rerun::WithFullBudget),
+                Stop::Draft(Halt::NeedsLog) => Err(Rerun::ThroughLog),
+                Stop::Steps | Stop::Time | Stop::Memory | Stop::Draft(_) if budget == Budget::SHORT => {
+                    Err(Rerun::WithFullBudget)
+                }
                 stop => {
                     draft.undo(savepoint);
                     Ok(stop.into_reply())

@@ -4,13 +4,13 @@ use std::cell::RefCell;
 
 use mlua::{Lua, MultiValue, Scope, Table, Value};
 
-use super::meter::Meter;
+use super::meter::{Meter, Stop};
 use super::script::sha1;
 use super::{errors, values};
 use crate::bytes::Bytes;
 use crate::server::clients::{REDIS_VERSION, is_local_command};
 use crate::server::resp::LONGEST_COMMAND;
-use crate::transaction::{Call, Draft, Reply, option, table};
+use crate::transaction::{Call, Draft, Halt, Reply, option, table};
 
 /// A command costs this many steps, and one more for each 64 bytes of its arguments.
 const COMMAND_STEPS: u64 = 100;
@@ -48,7 +48,7 @@ pub(super) fn library<'scope>(
     redis.raw_set("error_reply", lua.create_function(|lua, arguments| reply_table(lua, "err", &arguments))?)?;
     redis.raw_set("status_reply", lua.create_function(|lua, arguments| reply_table(lua, "ok", &arguments))?)?;
     redis.raw_set("sha1hex", scope.create_function(|lua, arguments| sha1hex(lua, meter, arguments))?)?;
-    redis.raw_set("log", lua.create_function(|_, arguments| log(&arguments))?)?;
+    redis.raw_set("log", lua.create_function(|lua, arguments| log(lua, &arguments))?)?;
     // The log always gets a script's writes, and never the script.
     redis.raw_set("replicate_commands", lua.create_function(|_, ()| Ok(true))?)?;
     for (name, only) in [("setresp", 2.0), ("set_repl", 3.0)] {
@@ -82,7 +82,7 @@ fn run(draft: &mut Draft, meter: &Meter, may_write: bool, mut words: Vec<Bytes>)
     meter.charge(COMMAND_STEPS + words.iter().map(|word| 1 + word.len() as u64 / 64).sum::<u64>())?;
     let name = words.remove(0);
     let Some(command) = table::find(&name).filter(|command| command.name != "watch") else {
-        return Ok(run_without_keys(&option(&name), &words, draft.now_ms()));
+        return run_without_keys(&option(&name), &words, draft).map_err(|halt| meter.stop(Stop::Draft(halt)));
     };
     if table::check_arity(command.name, command.arity, words.len()).is_err() {
         return Ok(wrong_count());
@@ -93,9 +93,10 @@ fn run(draft: &mut Draft, meter: &Meter, may_write: bool, mut words: Vec<Bytes>)
     Call::new(&name, words).map_or_else(Ok, |call| meter.run(draft, call).map_err(|stop| meter.stop(stop)))
 }
 
-fn run_without_keys(name: &str, arguments: &[Bytes], now_ms: u64) -> Reply {
-    match (name, arguments) {
+fn run_without_keys(name: &str, arguments: &[Bytes], draft: &Draft) -> Result<Reply, Halt> {
+    Ok(match (name, arguments) {
         ("time", []) => {
+            let now_ms = draft.time_ms()?;
             Reply::Array([now_ms / 1_000, now_ms % 1_000 * 1_000].map(|part| Reply::bulk(part.to_string())).into())
         }
         ("ping", []) => Reply::status("PONG"),
@@ -107,7 +108,7 @@ fn run_without_keys(name: &str, arguments: &[Bytes], now_ms: u64) -> Reply {
             Reply::error("ERR This Redis command is not allowed from script")
         }
         _ => Reply::error("ERR Unknown Redis command called from script"),
-    }
+    })
 }
 
 fn wrong_count() -> Reply {
@@ -139,9 +140,12 @@ fn sha1hex(lua: &Lua, meter: &Meter, mut arguments: MultiValue) -> mlua::Result<
 }
 
 /// `redis.log(level, text...)`. All levels count as debug, and the line is cut, so a script cannot flood the server's log.
-fn log(arguments: &MultiValue) -> mlua::Result<()> {
+fn log(lua: &Lua, arguments: &MultiValue) -> mlua::Result<()> {
     if arguments.len() < 2 {
         return Err(errors::of_command("ERR redis.log() requires two arguments or more."));
+    }
+    if lua.coerce_number(arguments[0].clone())?.is_none() {
+        return Err(errors::of_command("ERR First argument must be a number (log level)."));
     }
     let show = |value: &Value| match value {
         Value::String(text) => Some(Reply::quote(&text.as_bytes()).into_owned()),

@@ -12,6 +12,17 @@ local find, char, format, max, min, modf = host.find, string.char, string.format
 
 -- Errors
 
+local function bad_argument(name, position, problem)
+    fail("bad argument #" .. position .. " to '" .. name .. "' (" .. problem .. ")")
+end
+
+-- The argument at `position` among the others, as an integer.
+local function integer(name, position, ...)
+    local value = select(position, ...)
+    if tonumber(value) then return (modf(value)) end
+    bad_argument(name, position, "number expected, got " .. (select("#", ...) < position and "no value" or type(value)))
+end
+
 local function checked(is_ok, ...)
     if is_ok then return true, ... end
     return false, catch((...))
@@ -49,6 +60,7 @@ end
 coroutine.resume = counted_resume
 
 function coroutine.wrap(body)
+    if type(body) ~= "function" then bad_argument("wrap", 1, "Lua function expected") end
     local thread = create(body)
     return function(...) return rethrown(counted_resume(thread, ...)) end
 end
@@ -76,9 +88,9 @@ function string.format(...) charge_strings(...) return format(...) end
 
 string.find, string.match = find, host.match
 
-function string.rep(piece, count)
-    if piece == "" then return "" end
-    return rep(piece, count)
+function string.rep(...)
+    if (...) == "" and integer("rep", 2, ...) then return "" end
+    return rep(...)
 end
 
 function string.gmatch(subject, pattern)
@@ -113,9 +125,9 @@ function string.gsub(subject, pattern, replacement, most)
     local kind, is_anchored = type(replacement), sub(pattern, 1, 1) == "^"
     if kind == "number" then kind, replacement = "string", replacement .. "" end
     if kind ~= "string" and kind ~= "table" and kind ~= "function" then
-        fail("bad argument #3 to 'gsub' (string/function/table expected)")
+        bad_argument("gsub", 3, "string/function/table expected")
     end
-    most = most == nil and #subject + 1 or tonumber(most) or fail("bad argument #4 to 'gsub' (number expected)")
+    most = most == nil and #subject + 1 or integer("gsub", 4, subject, pattern, replacement, most)
     local is_constant = kind == "string" and not find(replacement, "%", 1, true)
     local pieces, count, from, copied = {}, 0, 1, 0
     local function replace(first, last, ...)
@@ -171,13 +183,14 @@ end
 
 function table.sort(list, is_less)
     if is_less == nil then return sort(list, function(a, b) return a < b end) end
-    return sort(list, function(a, b) return is_less(a, b) end)
+    return sort(list, type(is_less) == "function" and function(a, b) return is_less(a, b) end or is_less)
 end
 
-function globals.unpack(list, first, last)
+function globals.unpack(...)
+    local _, first, last = ...
     check_index(first)
     check_index(last)
-    return unpack(list, first, last)
+    return unpack(...)
 end
 
 table.foreach, table.foreachi = nil, nil
@@ -186,14 +199,8 @@ table.foreach, table.foreachi = nil, nil
 
 local HALF, LARGEST, state = 2 ^ 24, 2 ^ 31 - 1, nil
 
-local function integer(name, position, value)
-    local number = tonumber(value)
-    if number then return (modf(number)) end
-    fail("bad argument #" .. position .. " to '" .. name .. "' (number expected, got " .. type(value) .. ")")
-end
-
-function math.randomseed(seed)
-    seed = integer("randomseed", 1, seed)
+function math.randomseed(...)
+    local seed = integer("randomseed", 1, ...)
     state = (abs(seed) < 2 ^ 63 and seed % 2 ^ 32 or 0) * 2 ^ 16 + 0x330E
 end
 
@@ -206,12 +213,12 @@ local function next_fraction()
     return floor(state / 2 ^ 17) % LARGEST / LARGEST
 end
 
-function math.random(low, high)
-    local fraction = next_fraction()
-    if not low then return fraction end
-    low = integer("random", 1, low)
-    if high then high = integer("random", 2, high) else low, high = 1, low end
-    if low > high then fail("bad argument to 'random' (interval is empty)") end
+function math.random(...)
+    local fraction, count = next_fraction(), select("#", ...)
+    if count == 0 then return fraction end
+    if count > 2 then fail("wrong number of arguments") end
+    local low, high = count == 2 and integer("random", 1, ...) or 1, integer("random", count, ...)
+    if low > high then bad_argument("random", count, "interval is empty") end
     return low + floor(fraction * (high - low + 1))
 end
 

@@ -2,11 +2,13 @@
 
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
+use std::sync::OnceLock;
 
 use mlua::chunk::ChunkMode;
+use mlua::debug::DebugEvent;
 use mlua::{Error, Function, HookTriggers, Lua, LuaOptions, LuaString, StdLib, Table, Value, VmState};
 
-use super::errors::{self, SCRIPT_NAME};
+use super::errors::{self, SANDBOX_NAME, SCRIPT_NAME};
 use super::meter::{Budget, Meter, Stop};
 use super::script::LONGEST_SOURCE;
 use super::{Invocation, Script, json, redis, search, values};
@@ -27,6 +29,17 @@ fn new_state(libraries: StdLib, budget: Budget) -> mlua::Result<Lua> {
 /// Takes text only. Lua does not verify bytecode, so that could reach any memory.
 fn compile(lua: &Lua, name: &str, code: &[u8]) -> mlua::Result<Function> {
     lua.load(code).set_name(name).set_mode(ChunkMode::Text).into_function()
+}
+
+/// Compiles `sandbox.lua` only once, since that takes longer than most scripts.
+fn load_sandbox(lua: &Lua) -> mlua::Result<Function> {
+    static BYTECODE: OnceLock<Vec<u8>> = OnceLock::new();
+    if let Some(bytecode) = BYTECODE.get() {
+        return lua.load(bytecode).set_name(SANDBOX_NAME).set_mode(ChunkMode::Binary).into_function();
+    }
+    let sandbox = compile(lua, &format!("={SANDBOX_NAME}"), include_bytes!("sandbox.lua"))?;
+    BYTECODE.get_or_init(|| sandbox.dump(false));
+    Ok(sandbox)
 }
 
 fn compiler_message(error: Error) -> mlua::Result<String> {
@@ -66,8 +79,7 @@ fn run_in_new_state(invocation: &Invocation, draft: &mut Draft, meter: &Rc<Meter
         for (name, words) in [("KEYS", &invocation.keys), ("ARGV", &invocation.arguments)] {
             ours.raw_set(name, strings(lua, meter, words)?)?;
         }
-        let globals: Table =
-            compile(lua, "=sandbox", include_bytes!("sandbox.lua"))?.call((host(lua, meter)?, ours))?;
+        let globals: Table = load_sandbox(lua)?.call((host(lua, meter)?, ours))?;
         let script = compile(lua, &format!("@{SCRIPT_NAME}"), invocation.script.code())?;
         script.set_environment(globals)?;
         // Lua may run a handler with the hook turned off, so this one must not run any code of the script.
@@ -77,8 +89,12 @@ fn run_in_new_state(invocation: &Invocation, draft: &mut Draft, meter: &Rc<Meter
         })?;
         // Coroutines inherit a global hook.
         let counting = meter.clone();
-        lua.set_global_hook(HookTriggers::new().every_nth_instruction(CHECK_EVERY), move |_, _| {
-            counting.charge(CHECK_EVERY.into()).map(|()| VmState::Continue)
+        lua.set_global_hook(HookTriggers::new().every_nth_instruction(CHECK_EVERY).on_calls(), move |lua, frame| {
+            match frame.event() {
+                DebugEvent::Call => errors::note_call(lua, frame),
+                _ => counting.charge(CHECK_EVERY.into())?,
+            }
+            Ok(VmState::Continue)
         })?;
         match lua.globals().raw_get::<Function>("xpcall")?.call((script, note_line))? {
             (true, result) => values::to_reply(meter, &result, 0),

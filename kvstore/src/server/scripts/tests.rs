@@ -37,6 +37,11 @@ fn draft_at(machine: &mut StateMachine, clock_ms: u64) -> Draft {
     Draft::from_replies(machine.read(&Draft::read(), clock_ms).flatten(), false).expect("a copy")
 }
 
+fn draft_from_log(machine: &mut StateMachine, time_ms: u64) -> Draft {
+    let claim = draft_at(machine, 0).claim(1, 0);
+    Draft::from_replies(apply(machine, time_ms, &claim), true).expect("a copy")
+}
+
 fn script(text: &str) -> Arc<Script> {
     Arc::new(Script::new(text.into()).expect("a script"))
 }
@@ -186,7 +191,7 @@ fn library_functions_neither_hang_nor_overflow_the_stack() {
         ("local function f() return (('a'):gsub('a', f)) end return f()", "stack overflow"),
         ("local function f() coroutine.wrap(f)() end f()", "stack overflow"),
         ("local t = {} t[1] = t return cjson.encode(t)", "excessive nesting"),
-        ("return cjson.decode(('['):rep(1e5))", "invalid JSON"),
+        ("return cjson.decode(('['):rep(1e5))", "too many nested data structures (1001)"),
         ("return select(2, loadstring(string.dump(function() end)))", "binary chunk"),
         ("setmetatable({}, {__gc = function() while true do end end}) collectgarbage() return 1", "Integer(1)"),
         ("error(setmetatable({}, {__tostring = function() while true do end end}))", "unknown error"),
@@ -234,7 +239,7 @@ fn a_script_takes_effect_only_if_what_it_has_read_still_holds() {
         ("redis.call('set', 'n', 5, 'pxat', 1500) redis.call('incr', 'n')", "", false),
     ] {
         let mut machine = after("SET a 1; SET soon 1 PX 500; SET late 1 PX 9000");
-        let mut draft = draft_at(&mut machine, 1_000);
+        let mut draft = draft_from_log(&mut machine, 1_000);
         run_all(&mut draft, SMALL, &[&format!("redis.call('set', 'done', 1) {reads}")]).expect("replies");
         run_commands(&mut machine, 1_000, between);
         let is_applied = apply(&mut machine, 2_000, &draft.commit(1)).is_some();
@@ -245,7 +250,7 @@ fn a_script_takes_effect_only_if_what_it_has_read_still_holds() {
 #[test]
 fn time_stands_still_in_a_script_and_its_deadlines_count_from_the_commit() {
     let mut machine = after("SET lock 1 PX 500");
-    let mut draft = draft_at(&mut machine, 1_200);
+    let mut draft = draft_from_log(&mut machine, 1_200);
     let text = "redis.call('pexpire', 'lock', redis.call('pttl', 'lock') + 1000) return {redis.call('pttl', 'lock'), unpack(redis.call('time'))}";
     let expected = Reply::Array(vec![Reply::Integer(1_300), Reply::bulk("1"), Reply::bulk("200000")]);
     assert_eq!(run_all(&mut draft, SMALL, &[text]), Ok(vec![expected]));
@@ -260,6 +265,21 @@ fn a_key_that_has_expired_only_by_this_clock_is_read_through_the_log() {
         ["return redis.pcall('get', 'a')", "return pcall(redis.call, 'keys', '*')", "return redis.call('dbsize')"]
     {
         assert_eq!(run_all(&mut draft_at(&mut machine, 1_500), SMALL, &[text]), Err(Rerun::ThroughLog), "{text}");
+    }
+}
+
+#[test]
+fn only_the_log_tells_a_script_the_time() {
+    let mut machine = after("SET lock 1 PX 5000; SET plain 1");
+    let mut needs_log = |words: &str| {
+        let text = format!("pcall(redis.call, '{}')", words.replace(' ', "', '"));
+        run_all(&mut draft_at(&mut machine, 1_300), SMALL, &[&text]) == Err(Rerun::ThroughLog)
+    };
+    for words in ["time", "pttl lock", "expiretime lock", "pexpireat plain 9", "expire lock 1 GT", "set k v PXAT 9"] {
+        assert!(needs_log(words), "{words}");
+    }
+    for words in ["get lock", "ttl plain", "ttl none", "expire lock 1 xx", "set k pxat px 9"] {
+        assert!(!needs_log(words), "{words}");
     }
 }
 

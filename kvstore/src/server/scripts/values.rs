@@ -5,8 +5,8 @@ use mlua::{Lua, Table, Value};
 use super::meter::{Meter, Stop};
 use crate::transaction::Reply;
 
-/// The most levels of tables in a reply, and in JSON. A table may contain itself.
-pub(super) const DEEPEST: usize = 100;
+/// The most levels of tables in a reply. A table may contain itself.
+const DEEPEST: usize = 100;
 
 /// What `redis.call` returns for a reply.
 pub(super) fn from_reply(lua: &Lua, meter: &Meter, reply: Reply) -> mlua::Result<Value> {

@@ -12,7 +12,7 @@ use super::envelope::Envelope;
 use super::script::{self, Next};
 use super::session_audit::SessionAudit;
 use super::threads::Begun;
-use super::{FORWARDED, Feature, Kvstore, OPERATION, checkers, is_snapshot};
+use super::{FORWARDED, Feature, Kvstore, OPERATION, checkers, is_snapshot, script_time};
 use crate::subjects::raft_core_subject::{changes_between, core_id, membership, read_mode, sim_id};
 
 /// The number of answers that a client confirms together.
@@ -123,7 +123,7 @@ impl Kvstore {
         out: &mut impl Outputs<Self>,
     ) -> Option<ReplicaInput> {
         if let Some(script) = script::of(&asked.wish) {
-            let next = self.scripts.begin(id, asked.digest(), script);
+            let next = self.scripts.begin(id, asked.digest(), script, self.replica.raft().last_applied().0);
             self.pursue_script(clock, id, next, out);
             return None;
         }
@@ -151,6 +151,10 @@ impl Kvstore {
         match next {
             Next::Submit(trace, task) => self.replica.submit(clock, id, trace, task, &mut self.outputs),
             Next::NoEffect => out.respond(request_id(id), Response::NoEffect),
+            Next::Time(time, begun) => {
+                let text = time + &script_time::explain(begun, self.replica.raft());
+                self.pursue_script(clock, id, Next::Answer(text), out);
+            }
             Next::Answer(text) => {
                 out.exercised(
                     if text == script::CONFLICT { Feature::WatchConflict } else { Feature::Transaction } as u8

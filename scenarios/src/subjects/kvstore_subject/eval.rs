@@ -12,6 +12,7 @@ const CLAIM_MS: u64 = 20;
 pub(super) struct Eval {
     /// The trace of the client's request, which also owns the claims.
     trace: u64,
+    /// Empty if the script only asks for the time.
     calls: Vec<Call>,
     conflicts: u64,
     awaited: Awaited,
@@ -52,7 +53,10 @@ impl Eval {
     }
 
     fn run(&mut self, mut draft: Draft) -> Step {
-        let replies: Result<Vec<_>, _> = self.calls.iter().map(|call| draft.run(call.clone(), &|_| true)).collect();
+        let replies: Result<Vec<_>, _> = match self.calls.as_slice() {
+            [] => draft.time_ms().map(|ms| vec![Reply::Integer(ms.cast_signed())]),
+            calls => calls.iter().map(|call| draft.run(call.clone(), &|_| true)).collect(),
+        };
         let claim = draft.claim(self.trace, CLAIM_MS);
         match replies {
             Err(_) => self.retry(claim),

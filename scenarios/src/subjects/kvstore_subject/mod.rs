@@ -20,6 +20,7 @@ mod plans;
 mod restore_test;
 mod script;
 mod script_model;
+mod script_time;
 mod session_audit;
 mod session_trials;
 mod short_reads;
@@ -390,11 +391,14 @@ impl Subject for Kvstore {
             return mixed::check_mixed(history);
         }
         let is_operation = |input: &str| input.starts_with(operation_model::PREFIX);
-        let scripts = check_part(history, |input| !is_operation(input), script_model::check_scripts);
-        match (scripts, check_part(history, is_operation, operation_model::check_operations)) {
-            (scripts @ Verdict::Violated(_), _) | (scripts, Verdict::Linearizable) => scripts,
-            (_, operations) => operations,
-        }
+        let is_time = |input: &str| input == script_time::TIME;
+        let verdicts = [
+            check_part(history, |input| !is_operation(input) && !is_time(input), script_model::check_scripts),
+            check_part(history, is_operation, operation_model::check_operations),
+            check_part(history, is_time, script_time::check_times),
+        ];
+        let worst = verdicts.into_iter().min_by_key(|it| (!matches!(it, Verdict::Violated(_)), it.is_linearizable()));
+        worst.unwrap_or(Verdict::Linearizable)
     }
 
     fn takes_effect_once(command: &Asked) -> bool {

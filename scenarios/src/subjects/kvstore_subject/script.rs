@@ -10,6 +10,7 @@ use sim::{Choice, RequestId};
 use super::command::{Place, Wish};
 use super::eval::{Eval, Step};
 use super::mixed::{EXEC, MIXED, NO_WATCH};
+use super::script_time::TIME;
 use crate::subjects::raft_core_subject::Settings;
 
 /// [`Wish`] is public and cannot get another variant. So a script travels as an update of this key, which no server sees.
@@ -47,6 +48,7 @@ pub(super) fn draw(request: RequestId, choice: &mut Choice) -> Wish {
         // Two of these on different keys are a write skew, unless one sees the other.
         10 | 11 => format!("GET {other}; SET {key} {value}"),
         12 => format!("GETDEL {key}; GETDEL {other}"),
+        13 => return wish(TIME),
         _ => format!("GET {key}; PTTL {key}; GET {other}"),
     };
     draw_wish(&script, choice)
@@ -82,10 +84,16 @@ pub(super) struct Scripts(BTreeMap<u64, Stage>, BTreeMap<u64, (u64, Vec<Watch>)>
 
 #[derive(Clone, Debug)]
 enum Stage {
-    Watching { trace: u64, calls: Vec<Call> },
+    Watching {
+        trace: u64,
+        calls: Vec<Call>,
+    },
     WatchingAlone(Call),
-    Executing { earlier: Vec<Reply> },
-    Evaluating(Eval),
+    Executing {
+        earlier: Vec<Reply>,
+    },
+    /// For [`TIME`], with the last entry that was applied when it arrived.
+    Evaluating(Eval, Option<u64>),
 }
 
 /// What a script needs next.
@@ -93,6 +101,8 @@ pub(super) enum Next {
     /// A task for the replica, with its trace.
     Submit(u64, Task),
     Answer(String),
+    /// The answer to [`TIME`], and the last entry that was applied when it arrived.
+    Time(String, u64),
     NoEffect,
 }
 
@@ -109,7 +119,12 @@ fn submit(trace: u64, watches: Vec<Watch>, calls: Vec<Call>) -> Next {
 }
 
 impl Scripts {
-    pub(super) fn begin(&mut self, id: u64, trace: u64, script: &str) -> Next {
+    /// `applied` is the last entry that the server has applied.
+    pub(super) fn begin(&mut self, id: u64, trace: u64, script: &str, applied: u64) -> Next {
+        if script == TIME {
+            let (eval, step) = Eval::begin(trace, Vec::new());
+            return self.evaluate(id, eval, step, Some(applied));
+        }
         let call = |line: &str| {
             let mut words = line.split(' ');
             Call::new(words.next().unwrap_or_default().as_bytes(), words.map(|word| argument(word).into()).collect())
@@ -130,7 +145,7 @@ impl Scripts {
             }
             Ok(calls) if evaluated.is_some() => {
                 let (eval, step) = Eval::begin(trace, calls);
-                self.evaluate(id, eval, step)
+                self.evaluate(id, eval, step, None)
             }
             Ok(calls) if calls.len() > BEFORE_MULTI && calls[0].name() == "watch" => {
                 // The read may go through the log. The checkers must not take its entry for that of the request.
@@ -145,9 +160,9 @@ impl Scripts {
     /// Takes the replies to the latest task of a script.
     pub(super) fn go_on(&mut self, id: u64, replies: Option<Vec<Reply>>) -> Next {
         let all = match (self.0.remove(&id), replies) {
-            (Some(Stage::Evaluating(mut eval)), replies) => {
+            (Some(Stage::Evaluating(mut eval, begun)), replies) => {
                 let step = eval.go_on(replies);
-                return self.evaluate(id, eval, step);
+                return self.evaluate(id, eval, step, begun);
             }
             (_, None) => return Next::Answer(CONFLICT.to_owned()),
             (Some(Stage::Watching { trace, calls }), Some(mut earlier)) => {
@@ -165,13 +180,15 @@ impl Scripts {
         answer(&all)
     }
 
-    fn evaluate(&mut self, id: u64, eval: Eval, step: Step) -> Next {
+    fn evaluate(&mut self, id: u64, eval: Eval, step: Step, begun: Option<u64>) -> Next {
         match step {
             Step::Submit(trace, transaction) => {
-                self.0.insert(id, Stage::Evaluating(eval));
+                self.0.insert(id, Stage::Evaluating(eval, begun));
                 Next::Submit(trace, Task::Transaction(transaction.into()))
             }
-            Step::Answer(replies) => answer(&replies),
+            Step::Answer(replies) => {
+                begun.map_or_else(|| answer(&replies), |begun| Next::Time(text(&replies[0]), begun))
+            }
             Step::NoEffect => Next::NoEffect,
         }
     }
