@@ -56,6 +56,8 @@ mod cluster_name;
 mod codec;
 mod command;
 mod machine;
+#[cfg(feature = "server")]
+mod pem;
 mod raft_codec;
 #[cfg(feature = "server")]
 mod tls;

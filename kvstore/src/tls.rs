@@ -5,10 +5,11 @@ use std::path::Path;
 use std::sync::Arc;
 
 use rustls::crypto::CryptoProvider;
-use rustls::pki_types::pem::{self, PemObject};
-use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
+use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{AlertDescription, CertificateError, ClientConfig, Error, RootCertStore};
+
+use crate::pem::{read_certificates, read_key};
 
 /// What a server says in clear to a client or an operator that connects without TLS.
 pub(crate) const NEEDS_TLS: &str = "this port needs TLS: use rediss:// or https://, or --tls-ca-file";
@@ -18,45 +19,30 @@ pub(crate) fn provider() -> Arc<CryptoProvider> {
     Arc::new(rustls::crypto::ring::default_provider())
 }
 
-/// The bytes of a file, without a byte-order mark.
-fn read(path: &Path) -> Result<Vec<u8>, String> {
-    let bytes = std::fs::read(path).map_err(|error| format!("{}: {error}", path.display()))?;
-    Ok(bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&bytes).to_vec())
-}
-
-/// All certificates of a PEM file: at least one.
-fn read_certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, String> {
-    match CertificateDer::pem_slice_iter(&read(path)?).collect::<Result<Vec<_>, _>>() {
-        Ok(all) if all.is_empty() => Err(format!("{}: it has no certificate in PEM format", path.display())),
-        Ok(all) => Ok(all),
-        Err(_) => Err(damaged(path)),
-    }
-}
-
-/// The parser's own message would quote a line, which may be part of a key.
-fn damaged(path: &Path) -> String {
-    format!("{}: the PEM format is damaged, or the file is cut off", path.display())
-}
-
 /// Reads the certificates of the authorities that are trusted.
 pub(crate) fn read_authorities(path: &Path) -> Result<Arc<RootCertStore>, String> {
+    trust(path, &read_certificates(path)?)
+}
+
+/// Trusts these certificates, which are from the file at `path`.
+pub(crate) fn trust(path: &Path, certificates: &[CertificateDer<'static>]) -> Result<Arc<RootCertStore>, String> {
     let mut authorities = RootCertStore::empty();
-    for (index, certificate) in read_certificates(path)?.into_iter().enumerate() {
-        let added = authorities.add(certificate);
-        added.map_err(|error| format!("{}: certificate {}: {}", path.display(), index + 1, describe(&error)))?;
+    for (number, certificate) in (1..).zip(certificates) {
+        let added = authorities.add(certificate.clone());
+        added.map_err(|error| format!("{}: certificate {number}: {}", path.display(), describe(&error)))?;
     }
     Ok(Arc::new(authorities))
 }
 
 /// Reads a chain of certificates, and the key that belongs to the first of them.
 pub(crate) fn read_identity(certificate: &Path, key: &Path) -> Result<Arc<CertifiedKey>, String> {
-    let chain = read_certificates(certificate)?;
-    let (of_certificate, of_key) = (certificate.display(), key.display());
-    let key = PrivateKeyDer::from_pem_slice(&read(key)?).map_err(|error| match error {
-        pem::Error::NoItemsFound => format!("{of_key}: it has no private key in PEM format, or the key is encrypted"),
-        _ => damaged(key),
-    })?;
-    CertifiedKey::from_der(chain, key, &provider()).map(Arc::new).map_err(|error| match error {
+    let (chain, of_certificate, of_key) = (read_certificates(certificate)?, certificate.display(), key.display());
+    let key = read_key(key)?;
+    let from = |first: usize| CertifiedKey::from_der(chain[first..].to_vec(), key.clone_key(), &provider());
+    from(0).map(Arc::new).map_err(|error| match error {
+        Error::InconsistentKeys(_) if let Some(own) = (1..chain.len()).find(|first| from(*first).is_ok()) => {
+            format!("{of_certificate}: the key in {of_key} is that of certificate {}, which must come first", own + 1)
+        }
         Error::InconsistentKeys(_) => format!("{of_key}: this is not the key of the certificate in {of_certificate}"),
         Error::InvalidCertificate(_) => format!("{of_certificate}: {}", describe(&error)),
         _ => format!("{of_key}: the key is not RSA with 2048 to 4096 bits, ECDSA P-256 or P-384, or Ed25519"),

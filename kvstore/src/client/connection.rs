@@ -23,6 +23,9 @@ impl fmt::Debug for Access {
     }
 }
 
+/// What a server says before it closes a connection for which it has no place. Redis has the same words.
+pub(crate) const TOO_MANY_CLIENTS: &str = "max number of clients reached";
+
 #[derive(Debug)]
 pub(super) struct Connection {
     transport: Transport,
@@ -49,6 +52,7 @@ impl Connection {
             Frame::Error(error) if error.starts_with("WRONGPASS") => "WRONGPASS the password is wrong",
             Frame::Error(error) if error.starts_with("NOAUTH") => "NOAUTH it needs a password: see --password-file",
             Frame::Error(error) if error.ends_with(NEEDS_TLS) => NEEDS_TLS,
+            Frame::Error(error) if error.ends_with(TOO_MANY_CLIENTS) => return Err(io::Error::other(TOO_MANY_CLIENTS)),
             _ => return Ok(()),
         };
         Err(io::Error::new(io::ErrorKind::PermissionDenied, problem))

@@ -50,19 +50,28 @@ async fn stdin_closed() {
 }
 
 pub(super) fn run(args: &Args, log: &LogOutput) -> Result<(), Problem> {
+    let runtime = tokio::runtime::Builder::new_multi_thread()
+        .worker_threads(2)
+        .enable_all()
+        .build()
+        .map_err(|error| Problem::Failed(format!("cannot start a runtime: {error}")))?;
+    let failed = |error: std::io::Error| Problem::Failed(format!("signals: {error}"));
+    // First of all, since reading the options may have to wait for a name server.
+    let mut hangup = runtime.block_on(async { signal(SignalKind::hangup()) }).map_err(failed)?;
     let mut settings = args.options.settings().map_err(Problem::Usage)?;
     settings.forward = !args.no_forward;
     let clients = &settings.listen.clients;
     let announced = args.announce.as_ref().map_or_else(|| Ok(clients.clone()), |given| announced(given, clients))?;
     let security = args.security.security().map_err(Problem::Usage)?;
     start_log(log)?;
-    let runtime = tokio::runtime::Builder::new_multi_thread()
-        .worker_threads(2)
-        .enable_all()
-        .build()
-        .map_err(|error| Problem::Failed(format!("cannot start a runtime: {error}")))?;
+    let reloaded = security.clone();
+    runtime.spawn(async move {
+        while hangup.recv().await.is_some() {
+            info!("SIGHUP: the server goes on, and reads its passwords and certificates again");
+            reloaded.reload();
+        }
+    });
     let ended = runtime.block_on(async {
-        let failed = |error: std::io::Error| Problem::Failed(format!("signals: {error}"));
         let mut terminate = signal(SignalKind::terminate()).map_err(failed)?;
         let mut interrupt = signal(SignalKind::interrupt()).map_err(failed)?;
         let server = Server::start_secured(settings, announced, security).await.map_err(Problem::Failed)?;

@@ -333,6 +333,23 @@ impl Book {
         }
     }
 
+    /// The peers that may still connect without this server's password.
+    pub(super) fn peers_without_password(&self) -> BTreeSet<u64> {
+        self.read().registry.peers_without_password()
+    }
+
+    pub(super) fn demand_password_of(&self, peer: NodeId, is_closed: bool) {
+        if self.update(|registry| registry.demand_password_of(peer.0, is_closed)) {
+            self.0.news.send_replace(());
+        }
+    }
+
+    /// Waits until `peer` may no longer connect without the password.
+    pub(super) async fn password_demanded_of(&self, peer: NodeId) {
+        let mut news = self.news();
+        while self.peers_without_password().contains(&peer.0) && news.changed().await.is_ok() {}
+    }
+
     /// Notes the version of the handshake that a peer speaks.
     pub(super) fn note_version(&self, peer: NodeId, version: u16) {
         if self.read().versions.get(&peer) != Some(&version) {

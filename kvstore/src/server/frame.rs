@@ -63,7 +63,7 @@ impl fmt::Display for Refusal {
             Self::Version(version) => write!(f, "it speaks version {version}, which this server does not know"),
             Self::WrongServer(id) => write!(f, "it wanted server {id}"),
             Self::Unknown(id) => write!(f, "server {id} is not known here"),
-            Self::Proof => write!(f, "it has another secret"),
+            Self::Proof => write!(f, "it has another secret, or with --insecure another password"),
             Self::Checksum => write!(f, "a frame was changed, left out or sent again"),
             Self::TooLong(length) => write!(f, "a frame of {length} bytes, and {LONGEST_FRAME} is the most"),
             Self::Content(problem) => write!(f, "a frame's content: {problem}"),

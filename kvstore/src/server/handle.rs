@@ -12,10 +12,9 @@ use tracing::{error, info};
 
 use super::admin::Admin;
 use super::book::Book;
-use super::clients::{Clients, LONGEST_ANSWER};
+use super::clients::{Clients, LONGEST_ANSWER, Scripts};
 use super::disk::{self, Disk};
 use super::file_limit::Shares;
-use super::handshake::Secret;
 use super::keepalive::longest_silence;
 use super::leaderless;
 use super::link::{Dialer, Links, nonce};
@@ -24,10 +23,11 @@ use super::node::{Event, Leadership, Node, now};
 use super::objections::removed;
 use super::operators::Operators;
 use super::options::Settings;
+use super::peer_secret::PeerSecret;
 use super::peers::Peers;
-use super::permission::Credential;
 use super::ports::Ports;
 use super::registry_file;
+use super::reloading;
 use super::rescue;
 use super::runs::Runs;
 use super::security::Security;
@@ -83,10 +83,13 @@ impl Server {
         let (events, inbox) = mpsc::channel(QUEUE);
         let runs = Runs::default();
         let shares = Shares::of_process();
-        security.warn_of_tls([&settings.listen.peers, &announced, &settings.listen.admin]);
+        let addresses = [&settings.listen.peers, &announced, &settings.listen.admin].map(String::clone);
+        let reloading = Task::spawn(reloading::watch(security.clone(), addresses, metrics.clone()));
+        let secret = PeerSecret { of_cluster: settings.secret.clone(), security: security.clone() };
+        let needs_password = secret.is_password();
         let dialer = Dialer {
             own: settings.id,
-            secret: settings.secret.clone().unwrap_or_else(|| Secret::new(b"")),
+            secret,
             security: security.clone(),
             clients: announced.clone(),
             needs_loopback: settings.secret.is_none() && peers.is_on_loopback(),
@@ -100,10 +103,9 @@ impl Server {
         };
         // Probes are answered while the server reads its data.
         let (started, takes_clients) = (watch::Sender::new(None), watch::Sender::new(false));
-        let password = security.password.as_ref().map(|password| Credential::password(password.hash.clone()));
         let operators = Operators {
             address: settings.listen.admin.clone(),
-            credential: settings.secret.clone().map(Credential::secret).or(password),
+            secret: settings.secret.clone(),
             security: security.clone(),
             metrics: metrics.clone(),
             admin: started.subscribe(),
@@ -112,7 +114,11 @@ impl Server {
         let operators = Task::spawn(operators.listen(admin, shares.operators));
 
         // This server may need long to read its data. Meanwhile it already answers peers that have lost theirs.
-        let early = if disk::remove_temporary(&settings.data) { open_book_early(&settings, &store)? } else { None };
+        let early = if disk::remove_temporary(&settings.data) {
+            open_book_early(&settings, &store, needs_password)?
+        } else {
+            None
+        };
         let (early_task, later_peers) = match &early {
             Some(book) => (Some(meet_peers(peers, book)), None),
             None => (None, Some(peers)),
@@ -132,7 +138,7 @@ impl Server {
                 }
                 book
             }
-            None => open_book(&settings, &recovered)?,
+            None => open_book(&settings, &recovered, needs_password)?,
         };
         let mut tasks: Vec<Task> =
             early_task.into_iter().chain(later_peers.map(|peers| meet_peers(peers, &book))).collect();
@@ -156,7 +162,7 @@ impl Server {
             clients = settings.listen.clients,
             admin = settings.listen.admin,
             secret = settings.secret.is_some(),
-            password = security.password.is_some(),
+            password = security.has_password(),
             tls = security.tls().is_some(),
             "listening"
         );
@@ -171,13 +177,13 @@ impl Server {
             runs: runs.clone(),
             security,
             waits: true,
-            scripts: Arc::default(),
+            scripts: Arc::new(Scripts::new(metrics.clone())),
             patience: (3 * election).clamp(Duration::from_secs(3), LONGEST_ANSWER),
         };
         let for_operators =
             Admin { own, book: book.clone(), events: events.clone(), metrics: metrics.clone(), runs: runs.clone() };
         started.send_replace(Some(for_operators));
-        tasks.push(operators);
+        tasks.extend([operators, reloading]);
         tasks.push(Task::spawn(for_clients.listen(clients, shares.clients, takes_clients)));
         tasks.push(Task::spawn(renew(book.clone())));
         tasks.push(Task::spawn(leaderless::watch(leadership_seen, book.clone(), runs)));
@@ -290,17 +296,17 @@ fn recover_log(store: &Directory, settings: &Settings) -> Result<Recovered, Stor
 
 /// Begins a run before the log is read, where it is clear already that the server has data: its cluster has an identity, and there is
 /// a log. `None` for every other server.
-fn open_book_early(settings: &Settings, store: &Directory) -> Result<Option<Book>, String> {
+fn open_book_early(settings: &Settings, store: &Directory, needs_password: bool) -> Result<Option<Book>, String> {
     match registry_file::load(&settings.data, settings.id.0) {
         Ok(Some(registry)) if registry.cluster().is_some() && owner(store).is_ok_and(|owner| owner.is_some()) => {
-            begin_run(settings, registry, true).map(Some)
+            begin_run(settings, registry, true, needs_password).map(Some)
         }
         _ => Ok(None),
     }
 }
 
 /// Reads what the server remembers apart from its log, and begins a run. A directory of an older version gets a registry now.
-fn open_book(settings: &Settings, recovered: &Recovered) -> Result<Book, String> {
+fn open_book(settings: &Settings, recovered: &Recovered, needs_password: bool) -> Result<Book, String> {
     let own = settings.id.0;
     if !recovered.has_data() && !settings.join && rescue::find(&settings.data).is_some() {
         let advice = format!(
@@ -323,7 +329,7 @@ fn open_book(settings: &Settings, recovered: &Recovered) -> Result<Book, String>
             Registry::new(own, directory, settings.founders(), last_index, &in_log)
         }
     };
-    begin_run(settings, registry, recovered.has_data())
+    begin_run(settings, registry, recovered.has_data(), needs_password)
 }
 
 /// What the operator is told if a part of the log is missing.
@@ -337,7 +343,12 @@ fn incomplete(settings: &Settings, problem: &str) -> String {
     rescue::mention(&settings.data, &advice)
 }
 
-fn begin_run(settings: &Settings, mut registry: Registry, has_data: bool) -> Result<Book, String> {
+fn begin_run(
+    settings: &Settings,
+    mut registry: Registry,
+    has_data: bool,
+    needs_password: bool,
+) -> Result<Book, String> {
     let failed = |error: std::io::Error| format!("{}: {error}", settings.data.display());
     if registry.is_removed() && !settings.join {
         return Err(removed(settings.id, &settings.data.display().to_string()));
@@ -346,6 +357,7 @@ fn begin_run(settings: &Settings, mut registry: Registry, has_data: bool) -> Res
     if !has_data {
         registry.set_founders(settings.founders());
     }
+    registry.set_needs_password(needs_password, has_data, settings.peers.iter().map(|(id, _)| id.0).collect());
     let in_file = settings.peers.iter().map(|(id, address)| (id.0, address.clone())).collect();
     registry.begin(RunId(u64::from_le_bytes(nonce()?)), in_file);
     // No peer may hear of this run before it is on the disk: the next one must have a higher number.

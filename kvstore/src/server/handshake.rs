@@ -38,7 +38,7 @@ pub const HELLO: usize = 6 + 2 + 8 + 8 + NONCE;
 pub const WELCOME: usize = 6 + 2 + 8 + NONCE + PROOF;
 /// See [`HELLO`].
 pub const PROOF: usize = 32;
-const NONCE: usize = 16;
+pub(super) const NONCE: usize = 16;
 
 /// What all servers of a cluster know and nobody else.
 #[derive(Clone)]
@@ -65,6 +65,11 @@ impl Secret {
 
     fn prove(&self, who: &[u8], hello: &[u8; HELLO], welcome: &[u8]) -> blake3::Hash {
         blake3::Hasher::new_keyed(&self.0).update(who).update(hello).update(welcome).finalize()
+    }
+
+    /// A keyed hash for the nonce of a hello (`peer_secret.rs`).
+    pub(super) fn mark(&self, random: &[u8], flag: bool) -> [u8; 32] {
+        *blake3::Hasher::new_keyed(&self.0).update(b"marks").update(random).update(&[flag.into()]).finalize().as_bytes()
     }
 
     fn session(&self, hello: &[u8; HELLO], welcome: &[u8; WELCOME]) -> [u8; 32] {

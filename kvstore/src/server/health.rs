@@ -1,4 +1,5 @@
-//! Tells peers about this server's clock and disk, and tells operators of wrong clocks and of disks that are slow or full.
+//! Tells peers about this server's clock and disk, and tells operators of wrong clocks, of disks that are slow or full, and of other
+//! states that need them.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -11,6 +12,7 @@ use super::handshake::WITH_SCRIPTS;
 use super::link::{Links, Outgoing};
 use super::metrics::Metrics;
 use super::node::now;
+use super::overload::SESSION_DROPPED;
 use crate::bytes::Bytes;
 use crate::replica::Clock;
 use crate::storage::DirectoryReader;
@@ -33,6 +35,7 @@ enum Warning {
     FullDisk,
     Paused,
     RefusedWrites,
+    PeersWithoutPassword,
 }
 
 pub(super) struct Health {
@@ -44,13 +47,22 @@ pub(super) struct Health {
     last_slow_write: Option<Instant>,
     /// When each warning was last logged.
     warned: BTreeMap<Warning, Instant>,
+    /// The state machine's count at the last check.
+    dropped_sessions: u64,
 }
 
 impl Health {
     /// `election` is the shortest election timeout. An election needs two writes in a row.
     pub(super) fn new(election: Duration) -> Self {
         let slow = (election / 2).clamp(Duration::from_millis(100), Duration::from_secs(1));
-        Self { due: now(), slow, writing_since: None, last_slow_write: None, warned: BTreeMap::new() }
+        Self {
+            due: now(),
+            slow,
+            writing_since: None,
+            last_slow_write: None,
+            warned: BTreeMap::new(),
+            dropped_sessions: 0,
+        }
     }
 
     pub(super) fn begin_write(&mut self) {
@@ -108,6 +120,21 @@ impl Health {
         self.check_clocks(replica, &links.metrics);
         self.check_speed(&links.metrics);
         self.check_room(replica, &links.metrics);
+        self.check_passwords(links);
+        let before = std::mem::replace(&mut self.dropped_sessions, replica.machine().dropped_sessions());
+        links.metrics.limits.note_times(SESSION_DROPPED, self.dropped_sessions.saturating_sub(before));
+    }
+
+    fn check_passwords(&mut self, links: &Links) {
+        let peers = links.book.peers_without_password();
+        links.metrics.peers_without_password.set(peers.len() as u64);
+        if !peers.is_empty() && self.may_warn(Warning::PeersWithoutPassword) {
+            warn!(
+                ?peers,
+                "these members have not proved the password yet, so any user of this machine can pass for them. Start them with \
+                 this version and --password-file, or remove them"
+            );
+        }
     }
 
     fn check_clocks(&mut self, replica: &Replica, metrics: &Metrics) {

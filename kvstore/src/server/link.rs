@@ -15,11 +15,13 @@ use tracing::{debug, info, warn};
 use super::book::Book;
 use super::frame::{ALIVE, Content, FORWARDED, GREETING, OPERATORS, Refusal, Seal, VERDICT};
 use super::greeting::{Greeting, write_objection};
-use super::handshake::{self, LATEST, Secret, WELCOME, WITH_IDENTITY, WITH_KEEPALIVE, WITH_TRANSACTIONS};
+use super::handshake::{self, LATEST, WELCOME, WITH_IDENTITY, WITH_KEEPALIVE, WITH_TRANSACTIONS};
 use super::keepalive;
 use super::metrics::Metrics;
 use super::node::Event;
 use super::objections::{describe, reason_to_stop};
+use super::overload;
+use super::peer_secret::{self, Chosen, PeerSecret};
 use super::peers::{Closed, SLOWEST_GREETING, TLS_MISMATCH, read_frame};
 use super::ports::resolve;
 use super::security::Security;
@@ -54,7 +56,7 @@ pub(super) struct Links {
 #[derive(Clone, Debug)]
 pub(super) struct Dialer {
     pub(super) own: NodeId,
-    pub(super) secret: Secret,
+    pub(super) secret: PeerSecret,
     pub(super) security: Security,
     /// Where clients reach this server.
     pub(super) clients: String,
@@ -124,6 +126,7 @@ impl Links {
     pub(super) fn send(&mut self, to: NodeId, message: Outgoing) {
         if !self.open(to).push(message) {
             self.metrics.messages_dropped.add(1);
+            self.metrics.limits.note(overload::PEER_QUEUE);
         }
     }
 
@@ -271,10 +274,12 @@ impl Link {
     async fn connect_at(&self, address: &str) -> Result<Connection, String> {
         let connected = async {
             let mut connected = Err(Failure::Other("this name has no address".to_owned()));
-            for resolved in resolve(address, self.dialer.needs_loopback).await? {
-                connected = self.agree_on_version(address, resolved).await;
-                if connected.is_ok() {
-                    break;
+            'addresses: for resolved in resolve(address, self.dialer.needs_loopback).await? {
+                for secret in self.dialer.secret.all() {
+                    connected = self.agree_on_version(address, resolved, &secret).await;
+                    if connected.is_ok() {
+                        break 'addresses;
+                    }
                 }
             }
             self.introduce(connected?).await
@@ -283,9 +288,18 @@ impl Link {
     }
 
     /// Shakes hands in the latest version that the peer knows. Older servers hang up on a version that they do not know.
-    async fn agree_on_version(&self, address: &str, resolved: SocketAddr) -> Result<Connection, Failure> {
+    async fn agree_on_version(
+        &self,
+        address: &str,
+        resolved: SocketAddr,
+        secret: &Chosen,
+    ) -> Result<Connection, Failure> {
         let try_version = |version| async move {
-            let shaking = self.shake_hands(version, Stream::connect(address, resolved, &self.dialer.security).await?);
+            let shaking = self.shake_hands(
+                version,
+                secret.clone(),
+                Stream::connect(address, resolved, &self.dialer.security).await?,
+            );
             timeout(HANDSHAKE, shaking).await.map_err(|_| Failure::Other("no answer".to_owned()))?
         };
         let mut shaken = try_version(LATEST).await;
@@ -322,10 +336,10 @@ impl Link {
     async fn shake_hands(
         &self,
         version: u16,
+        tried: Chosen,
         (mut stream, tls_failure): (Stream, Option<io::Error>),
     ) -> Result<Connection, Failure> {
-        let Dialer { own, secret, .. } = &self.dialer;
-        let hello = handshake::hello_in_version(version, *own, self.to, nonce()?);
+        let hello = handshake::hello_in_version(version, self.dialer.own, self.to, tried.nonce(&self.book)?);
         send(&mut stream, &hello).await?;
         let mut welcome = [0; WELCOME];
         match stream.read_exact(&mut welcome).await {
@@ -336,9 +350,10 @@ impl Link {
             Err(error) if error.kind() == io::ErrorKind::PermissionDenied => return Err(error.into()),
             Err(error) => return Err(Failure::HungUp(format!("it hung up: {error}"))),
         }
-        let (proof, seal) = handshake::accept_welcome(secret, self.to, &hello, &welcome)?;
+        let (chosen, proof, seal) = peer_secret::accept_welcome(tried, (self.to, &self.book), &hello, &welcome)?;
+        chosen.note_proved(self.to, &self.book);
         send(&mut stream, &proof).await?;
-        let answers = (version >= WITH_IDENTITY).then(|| secret.seal_of_answers(&hello, &welcome));
+        let answers = (version >= WITH_IDENTITY).then(|| chosen.secret.seal_of_answers(&hello, &welcome));
         Ok(Connection { stream, tls_failure, seal, answers, version })
     }
 

@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use super::log_output;
+use super::overload::Limits;
 
 /// What this server has counted since it started.
 #[derive(Debug, Default)]
@@ -26,6 +27,14 @@ pub(super) struct Metrics {
     pub(super) free_bytes: Gauge,
     pub(super) room_bytes: Gauge,
     pub(super) clock_error_ms: Gauge,
+    pub(super) open_clients: Gauge,
+    pub(super) most_clients: Gauge,
+    pub(super) has_reload_failed: Gauge,
+    /// 0 without TLS.
+    pub(super) certificate_expiry: Gauge,
+    pub(super) is_certificate_expiring: Gauge,
+    pub(super) peers_without_password: Gauge,
+    pub(super) limits: Limits,
     pub(super) fsyncs: Histogram,
     pub(super) answers: Histogram,
 }
@@ -60,6 +69,14 @@ impl Gauge {
         self.0.store(value, Ordering::Relaxed);
     }
 
+    pub(super) fn replace(&self, value: u64) -> u64 {
+        self.0.swap(value, Ordering::Relaxed)
+    }
+
+    pub(super) fn add(&self, change: i64) {
+        self.0.fetch_add(change.cast_unsigned(), Ordering::Relaxed);
+    }
+
     pub(super) fn get(&self) -> u64 {
         self.0.load(Ordering::Relaxed)
     }
@@ -72,18 +89,15 @@ const BUCKETS_US: [u64; 13] =
 /// How often something took how long.
 #[derive(Debug, Default)]
 pub(super) struct Histogram {
-    buckets: [Counter; BUCKETS_US.len()],
-    count: Counter,
+    /// The last one has no bound. The count is their sum, so no scrape sees it below a bucket.
+    buckets: [Counter; BUCKETS_US.len() + 1],
     sum_us: Counter,
 }
 
 impl Histogram {
     pub(super) fn observe(&self, took: Duration) {
         let took_us = u64::try_from(took.as_micros()).unwrap_or(u64::MAX);
-        if let Some(bucket) = BUCKETS_US.iter().position(|bound| took_us <= *bound) {
-            self.buckets[bucket].add(1);
-        }
-        self.count.add(1);
+        self.buckets[BUCKETS_US.partition_point(|bound| *bound < took_us)].add(1);
         self.sum_us.add(took_us);
     }
 
@@ -94,7 +108,7 @@ impl Histogram {
             below += bucket.get();
             writeln!(out, "{name}_bucket{{le=\"{}\"}} {below}", seconds(*bound_us))?;
         }
-        let count = self.count.get();
+        let count = below + self.buckets[BUCKETS_US.len()].get();
         writeln!(out, "{name}_bucket{{le=\"+Inf\"}} {count}")?;
         writeln!(out, "{name}_sum {}\n{name}_count {count}", seconds(self.sum_us.get()))
     }
@@ -129,8 +143,27 @@ impl Metrics {
                 "How far this server's clock is from the cluster's time; 0 if they agree.",
                 &self.clock_error_ms,
             ),
+            ("kvstore_client_connections", "Open connections of clients.", &self.open_clients),
+            ("kvstore_client_connections_limit", "The most connections of clients.", &self.most_clients),
+            (
+                "kvstore_reload_failed",
+                "1 if a changed file for passwords or TLS cannot be used.",
+                &self.has_reload_failed,
+            ),
+            ("kvstore_peers_without_password", "Members that need no password yet.", &self.peers_without_password),
         ];
-        for (name, about, value) in gauges.iter().chain(&own.map(|(name, about, gauge)| (name, about, gauge.get()))) {
+        let of_tls = [
+            (
+                "kvstore_certificate_expiry_timestamp_seconds",
+                "When the first certificate of this server's chain expires.",
+                &self.certificate_expiry,
+            ),
+            ("kvstore_certificate_expires_soon", "1 if that is within 14 days.", &self.is_certificate_expiring),
+        ];
+        let own = own.into_iter().chain(of_tls.into_iter().filter(|_| self.certificate_expiry.get() > 0));
+        for (name, about, value) in
+            gauges.iter().copied().chain(own.map(|(name, about, gauge)| (name, about, gauge.get())))
+        {
             writeln!(out, "# HELP {name} {about}\n# TYPE {name} gauge\n{name} {value}")?;
         }
         let counters = [
@@ -170,7 +203,39 @@ impl Metrics {
         for (name, about, counter) in counters {
             writeln!(out, "# HELP {name} {about}\n# TYPE {name} counter\n{name} {}", counter.get())?;
         }
+        self.limits.write(out)?;
         self.fsyncs.write("kvstore_batch_seconds", "Time to write a batch to the disk and sync it.", out)?;
         self.answers.write("kvstore_answer_seconds", "Time from a request of a client or operator to its answer.", out)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::atomic::AtomicBool;
+
+    use super::*;
+
+    #[test]
+    #[expect(clippy::disallowed_methods, reason = "the race needs a real thread")]
+    fn no_scrape_sees_a_bucket_above_the_next() {
+        let (histogram, is_over) = (Histogram::default(), AtomicBool::new(false));
+        histogram.observe(Duration::from_secs(60));
+        let is_ordered = || {
+            let mut page = String::new();
+            histogram.write("h", "", &mut page).expect("a page");
+            let counts = page.lines().filter(|line| line.starts_with("h_bucket") || line.starts_with("h_count"));
+            let counts: Vec<u64> = counts.filter_map(|line| line.rsplit(' ').next()?.parse().ok()).collect();
+            counts.is_sorted() && counts[13..] == [counts[12] + 1; 2]
+        };
+        std::thread::scope(|scope| {
+            scope.spawn(|| {
+                while !is_over.load(Ordering::Relaxed) {
+                    histogram.observe(Duration::from_micros(100));
+                }
+            });
+            let is_always_ordered = (0..2_000).all(|_| is_ordered());
+            is_over.store(true, Ordering::Relaxed);
+            assert!(is_always_ordered);
+        });
     }
 }

@@ -16,12 +16,13 @@ use tokio::time::timeout;
 use tracing::warn;
 
 use super::admin::Admin;
-use super::handshake::OperatorNonce;
+use super::handshake::{OperatorNonce, Secret};
 use super::http::{Head, Reply};
 use super::link::nonce;
 use super::metrics::Metrics;
+use super::overload::TOO_MANY_OPERATORS;
 use super::permission::{self, Credential, Permission};
-use super::places::{Place, Places};
+use super::places::{Overflow, Place, Places};
 use super::ports::Port;
 use super::security::Security;
 use super::transport::Stream;
@@ -40,7 +41,7 @@ const SLOWEST_READ: Duration = Duration::from_millis(900);
 pub(super) struct Operators {
     /// Where this server listens for operators, as `host:port`.
     pub(super) address: String,
-    pub(super) credential: Option<Credential>,
+    pub(super) secret: Option<Secret>,
     pub(super) security: Security,
     pub(super) metrics: Arc<Metrics>,
     /// `None` while the server reads its log.
@@ -64,10 +65,13 @@ impl Operators {
     /// Serves up to `count` connections at once.
     pub(super) async fn listen(self, port: Port, count: usize) {
         let (listener, mut places) = (port.listener().await, Places::new(count, GRACE));
+        let (security, metrics) = (self.security.clone(), self.metrics.clone());
+        let encode = |reason: &str| Reply::plain(503, reason).encode();
+        let overflow = Overflow { reason: TOO_MANY_OPERATORS, encode, security, metrics };
         // Commands may take long, and must leave places for probes.
         let commands = Arc::new(Semaphore::new(count * 3 / 4));
         loop {
-            let (socket, from, place) = places.accept(&listener).await;
+            let (socket, from, place) = places.accept(&listener, &overflow).await;
             tokio::spawn(self.clone().serve(socket, from, place, commands.clone()));
         }
     }
@@ -100,6 +104,9 @@ impl Operators {
             }
             Entry::Unproved => return self.note_refusal(from, "it does not prove that it knows the secret"),
         };
+        if reply.status >= 400 {
+            self.metrics.limits.note(&reply.line());
+        }
         // The caller may be gone.
         let _ = reply.finish(has_body, &mut stream).await;
     }
@@ -132,7 +139,8 @@ impl Operators {
     async fn check_command(&self, head: Head, stream: &mut Stream, from: SocketAddr) -> Result<Entry, Reply> {
         let admin = self.started().await?;
         let known = admin.book.get(admin.own).map_or(String::new(), |addresses| addresses.peers);
-        let credential = self.credential.as_ref();
+        let credential = Credential::of(self.secret.as_ref(), &self.security);
+        let credential = credential.as_ref();
         let permission = permission::check(&head, from.ip(), credential, &[&self.address, &known])?;
         let (Permission::ToBeProved, Some(credential)) = (permission, credential) else {
             return Ok(Entry::Request(head, admin));

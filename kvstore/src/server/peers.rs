@@ -20,7 +20,9 @@ use super::link::nonce;
 use super::metrics::Metrics;
 use super::node::{Event, since_1970};
 use super::objections::{describe, reason_to_stop};
-use super::places::{Place, Places};
+use super::overload::TOO_MANY_PEERS;
+use super::peer_secret::PeerSecret;
+use super::places::{Overflow, Place, Places};
 use super::ports::Port;
 use super::runs::{OpenRun, Runs};
 use super::security::Security;
@@ -42,7 +44,7 @@ pub(super) const TLS_MISMATCH: &[u8] = b"TLS?\n";
 #[derive(Clone)]
 pub(super) struct Peers {
     pub(super) own: NodeId,
-    pub(super) secret: Secret,
+    pub(super) secret: PeerSecret,
     pub(super) book: Book,
     pub(super) events: mpsc::Sender<Event>,
     pub(super) metrics: Arc<Metrics>,
@@ -81,9 +83,11 @@ impl Peers {
     /// Serves up to `count` connections at once.
     pub(super) async fn listen(self, port: Port, count: usize) {
         let (listener, mut places) = (port.listener().await, Places::new(count, GRACE));
+        let (security, metrics) = (self.security.clone(), self.metrics.clone());
+        let overflow = Overflow { reason: TOO_MANY_PEERS, encode: |_| Vec::new(), security, metrics };
         let last_warning = Arc::new(Mutex::new(None));
         loop {
-            let (socket, address, place) = places.accept(&listener).await;
+            let (socket, address, place) = places.accept(&listener, &overflow).await;
             let (peers, last_warning) = (self.clone(), last_warning.clone());
             tokio::spawn(async move {
                 let closed = match peers.serve(socket, place).await {
@@ -113,7 +117,7 @@ impl Peers {
     async fn serve(&self, socket: TcpStream, mut place: Place) -> Result<(), Closed> {
         let entered = place.admit_after(timeout(HANDSHAKE, self.enter(socket))).await;
         let (mut stream, shaken) = entered.and_then(Result::ok).ok_or(Closed::Slow)??;
-        let Shaken { from, version, mut seal, mut answers } = shaken;
+        let Shaken { from, version, mut seal, mut answers, lacks_password } = shaken;
         let (identity, run) = match &mut answers {
             Some(answers) => Some(self.greet((from, version), &mut stream, &mut seal, answers).await?),
             None => {
@@ -128,6 +132,7 @@ impl Peers {
         tokio::select! {
             ended = self.receive((from, version), identity, BufReader::with_capacity(PIECE, input), seal) => ended,
             Some(()) = async { run?.closed().await; Some(()) } => Ok(()),
+            () = self.book.password_demanded_of(from), if lacks_password => Err(Refusal::Proof.into()),
             Some(error) = async { Some(keepalive::beat(output, answers?).await) } => Err(error.into()),
         }
     }
@@ -200,14 +205,19 @@ impl Peers {
     async fn shake_hands(&self, stream: &mut Stream) -> Result<Shaken, Closed> {
         let mut hello = [0; HELLO];
         stream.read_exact(&mut hello).await?;
-        let nonce = nonce().map_err(io::Error::other)?;
-        let welcome = handshake::welcome(&self.secret, self.own, &hello, nonce);
-        let from = handshake::read_hello(self.own, &hello);
-        if matches!(from, Err(Refusal::WrongServer(_))) {
-            // The welcome names this server. So the dialer can tell its operator whose address it has.
-            send(stream, &welcome).await?;
+        let random = || nonce().map_err(io::Error::other);
+        let from = match handshake::read_hello(self.own, &hello) {
+            Ok(from) => {
+                self.secret.for_hello(&hello, from, &self.book).map(|chosen| (from, chosen)).ok_or(Refusal::Proof)
+            }
+            Err(refusal) => Err(refusal),
+        };
+        if matches!(from, Err(Refusal::WrongServer(_) | Refusal::Proof)) {
+            // The welcome names this server and proves nothing. So the dialer can tell its operator what is wrong.
+            send(stream, &handshake::welcome(&Secret::new(&random()?), self.own, &hello, random()?)).await?;
         }
-        let from = from?;
+        let (from, chosen) = from?;
+        let welcome = handshake::welcome(&chosen.secret, self.own, &hello, random()?);
         let version = handshake::version_of(&hello);
         let tells_identity = version >= WITH_IDENTITY;
         // A peer of this version also tells addresses, perhaps its own.
@@ -217,9 +227,9 @@ impl Peers {
         send(stream, &welcome).await?;
         let mut proof = [0; PROOF];
         stream.read_exact(&mut proof).await?;
-        let seal = handshake::accept_proof(&self.secret, &hello, &welcome, &proof)?;
-        let answers = tells_identity.then(|| self.secret.seal_of_answers(&hello, &welcome));
-        Ok(Shaken { from, version, seal, answers })
+        let seal = handshake::accept_proof(&chosen.secret, &hello, &welcome, &proof)?;
+        let answers = tells_identity.then(|| chosen.secret.seal_of_answers(&hello, &welcome));
+        Ok(Shaken { from, version, seal, answers, lacks_password: chosen.note_proved(from, &self.book) })
     }
 
     /// Hears who the peer is, and answers with this server's own identity and whether it accepts the peer.
@@ -296,6 +306,8 @@ struct Shaken {
     seal: Seal,
     /// The seal of this server's own frames, where the peer speaks a version in which there are any.
     answers: Option<Seal>,
+    /// It has got in without the password, as a member from before it.
+    lacks_password: bool,
 }
 
 /// Reads one frame, header and all, into `bytes`.

@@ -18,31 +18,34 @@ use std::net::IpAddr;
 
 use super::handshake::{OperatorNonce, Secret};
 use super::http::{Head, Reply};
+use super::security::Security;
 
 /// What the sender of a command must know.
 #[derive(Clone)]
 pub(super) struct Credential {
-    secret: Secret,
+    /// Any of them will do.
+    secrets: Vec<Secret>,
     name: &'static str,
     /// The option of `kvstore admin` that supplies it.
     option: &'static str,
 }
 
 impl Credential {
-    pub(super) fn secret(secret: Secret) -> Self {
-        Self { secret, name: "the cluster's secret", option: "--secret-file" }
-    }
-
-    pub(super) fn password(password: Secret) -> Self {
-        Self { secret: password, name: "the clients' password", option: "--password-file" }
+    /// `None` if the server has neither a secret nor a password.
+    pub(super) fn of(secret: Option<&Secret>, security: &Security) -> Option<Self> {
+        let secrets = Some(security.secrets(secret)).filter(|secrets| !secrets.is_empty())?;
+        Some(match secret {
+            Some(_) => Self { secrets, name: "the cluster's secret", option: "--secret-file" },
+            None => Self { secrets, name: "the clients' password", option: "--password-file" },
+        })
     }
 
     pub(super) fn missing(&self) -> Reply {
         Reply::plain(401, format!("show {}: {}", self.name, self.option))
     }
 
-    fn accept_if(&self, is_right: bool) -> Result<(), Reply> {
-        if is_right {
+    fn accept_if(&self, is_right: impl Fn(&Secret) -> bool) -> Result<(), Reply> {
+        if self.secrets.iter().any(is_right) {
             Ok(())
         } else {
             Err(Reply::plain(401, format!("this is not {}: see {}", self.name, self.option)))
@@ -89,7 +92,7 @@ pub(super) fn check(
              server's own machine",
         ));
     }
-    credential.accept_if(credential.secret.is(shown)).map(|()| Permission::Granted)
+    credential.accept_if(|secret| secret.is(shown)).map(|()| Permission::Granted)
 }
 
 /// Checks a command that follows the challenge `nonce`.
@@ -101,7 +104,7 @@ pub(super) fn check_proof(head: &Head, credential: &Credential, nonce: &Operator
     let Some(proof) = head.header("authorization").and_then(|value| value.strip_prefix(b"kvstore ")) else {
         return Err(credential.missing());
     };
-    credential.accept_if(credential.secret.accepts_operator(nonce, &head.method, &head.target, proof))
+    credential.accept_if(|secret| secret.accepts_operator(nonce, &head.method, &head.target, proof))
 }
 
 fn check_is_no_page(head: &Head) -> Result<(), Reply> {
@@ -146,8 +149,12 @@ mod tests {
     }
 
     fn status(header: &str, from: IpAddr, secret: Option<&Secret>) -> u16 {
-        match check(&command(header), from, secret.cloned().map(Credential::secret).as_ref(), &["kv1.example.com:8002"])
-        {
+        match check(
+            &command(header),
+            from,
+            Credential::of(secret, &Security::default()).as_ref(),
+            &["kv1.example.com:8002"],
+        ) {
             Ok(Permission::Granted) => 200,
             Ok(Permission::ToBeProved) => 0,
             Err(reply) => reply.status,
@@ -183,7 +190,7 @@ mod tests {
     fn a_proof_holds_for_one_nonce_and_one_command() {
         let secret = Secret::new(b"open sesame");
         let (nonce, other) = (OperatorNonce::new([1; 32]), OperatorNonce::new([2; 32]));
-        let credential = Credential::secret(secret.clone());
+        let credential = Credential::of(Some(&secret), &Security::default()).expect("a secret");
         let proves = |proof: String| {
             check_proof(&command(&format!("authorization: kvstore {proof}")), &credential, &nonce).is_ok()
         };

@@ -1,20 +1,40 @@
 //! Limits the connections of one port, so that they leave file descriptors for the log.
 //!
 //! A connection is a stranger's until it is admitted: after the handshake of a peer, the password of a client, or the complete
-//! request of an operator. If all places are taken, a new connection displaces the oldest stranger. Otherwise it waits.
+//! request of an operator. If all places are taken, a new connection displaces the oldest stranger. If there is
+//! none, it is told so and closed.
 
 use std::collections::BTreeMap;
+use std::io::Write;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
-use tokio::time::{Instant, sleep, timeout_at};
+use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tracing::warn;
+
+use super::metrics::Metrics;
+use super::overload::CANNOT_ACCEPT;
+use super::security::Security;
+use super::transport::{LINGER, Stream, close_with};
 
 /// The pause after a failed `accept`.
 const PAUSE: Duration = Duration::from_millis(100);
+/// The shortest wait for a place. A client may have closed another connection a moment ago.
+const SHORTEST_WAIT: Duration = Duration::from_millis(2);
+/// How many connections of a port make a TLS handshake at once, only to be told that there is no place.
+const MOST_REFUSALS: usize = 3;
+
+/// What becomes of connections that get no place.
+pub(super) struct Overflow {
+    pub(super) reason: &'static str,
+    /// Puts the reason into the port's protocol.
+    pub(super) encode: fn(&str) -> Vec<u8>,
+    pub(super) security: Security,
+    pub(super) metrics: Arc<Metrics>,
+}
 
 /// When a stranger came, and what closes its connection when it is dropped.
 type Stranger = (Instant, oneshot::Sender<()>);
@@ -35,6 +55,9 @@ pub(super) struct Places {
     /// A stranger is not displaced before it has had this long to be admitted.
     grace: Duration,
     last_number: u64,
+    /// Since when no connection has got a place. For `grace`, new ones wait.
+    full_since: Option<Instant>,
+    refusals: Arc<Semaphore>,
 }
 
 /// The place of one connection, which is free again when this is dropped.
@@ -48,7 +71,8 @@ pub(super) struct Place {
 
 impl Places {
     pub(super) fn new(count: usize, grace: Duration) -> Self {
-        Self { free: Arc::new(Semaphore::new(count)), strangers: Strangers::default(), grace, last_number: 0 }
+        let [free, refusals] = [count, MOST_REFUSALS].map(|count| Arc::new(Semaphore::new(count)));
+        Self { free, strangers: Strangers::default(), grace, last_number: 0, full_since: None, refusals }
     }
 
     /// The free places, for connections that the port's users cause elsewhere.
@@ -56,39 +80,65 @@ impl Places {
         self.free.clone()
     }
 
-    /// Waits for the next connection, and for a place for it.
-    pub(super) async fn accept(&mut self, listener: &TcpListener) -> (TcpStream, SocketAddr, Place) {
+    /// Waits for the next connection that gets a place.
+    pub(super) async fn accept(
+        &mut self,
+        listener: &TcpListener,
+        overflow: &Overflow,
+    ) -> (TcpStream, SocketAddr, Place) {
         loop {
             match listener.accept().await {
-                Ok((socket, address)) => return (socket, address, self.take().await),
+                Ok((socket, address)) => match self.take().await {
+                    Some(place) => return (socket, address, place),
+                    None => self.refuse(socket, overflow).await,
+                },
                 Err(error) => {
                     warn!(%error, port = listener.local_addr().ok().map(|at| at.port()), "cannot accept a connection");
+                    overflow.metrics.limits.note(CANNOT_ACCEPT);
                     sleep(PAUSE).await;
                 }
             }
         }
     }
 
-    async fn take(&mut self) -> Place {
+    async fn refuse(&self, socket: TcpStream, Overflow { reason, encode, security, metrics }: &Overflow) {
+        metrics.limits.note(reason);
+        metrics.connections_refused.add(1);
+        let (words, security) = (encode(reason), security.clone());
+        if security.tls().is_none() {
+            // As Redis does: at once, whether or not the other side has spoken. It may be gone.
+            let _ = socket.into_std().and_then(|mut socket| socket.write(&words));
+            return;
+        }
+        let permit = self.refusals.clone().acquire_owned().await;
+        tokio::spawn(timeout(LINGER, async move {
+            let _permit = permit;
+            if let Ok(stream) = Stream::accept(socket, &security).await {
+                close_with(stream, &words).await;
+            }
+        }));
+    }
+
+    async fn take(&mut self) -> Option<Place> {
         let permit = loop {
             // A wait whose deadline has passed may fail even though a place is free.
             if let Ok(permit) = self.free.clone().try_acquire_owned() {
                 break permit;
             }
             let oldest = self.strangers.lock().first_key_value().map(|(number, (since, _))| (*number, *since));
-            let until = oldest.map_or_else(Instant::now, |(_, since)| since) + self.grace;
-            if let Some(permit) = self.wait_until(until).await {
+            let since = oldest.map_or_else(|| *self.full_since.get_or_insert_with(Instant::now), |(_, since)| since);
+            if let Some(permit) = self.wait_until((since + self.grace).max(Instant::now() + SHORTEST_WAIT)).await {
                 break permit;
             }
-            let is_displaced = oldest.is_some_and(|(number, _)| self.strangers.lock().remove(&number).is_some());
+            let is_displaced = self.strangers.lock().remove(&oldest?.0).is_some();
             if is_displaced && let Some(permit) = self.wait_until(Instant::now() + self.grace).await {
                 break permit;
             }
         };
         let (close, displaced) = oneshot::channel();
-        self.last_number += 1;
+        (self.last_number, self.full_since) = (self.last_number + 1, None);
         self.strangers.lock().insert(self.last_number, (Instant::now(), close));
-        Place { number: self.last_number, strangers: self.strangers.clone(), displaced, _permit: permit }
+        Some(Place { number: self.last_number, strangers: self.strangers.clone(), displaced, _permit: permit })
     }
 
     async fn wait_until(&self, until: Instant) -> Option<OwnedSemaphorePermit> {
@@ -124,8 +174,6 @@ impl Drop for Place {
 mod tests {
     use std::future::pending;
 
-    use tokio::time::timeout;
-
     use super::*;
 
     const GRACE: Duration = Duration::from_secs(1);
@@ -133,9 +181,9 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn the_oldest_stranger_is_displaced_after_its_grace() {
         let mut places = Places::new(3, GRACE);
-        let admitted = places.take().await;
+        let admitted = places.take().await.expect("a place");
         admitted.admit();
-        let (mut older, mut newer) = (places.take().await, places.take().await);
+        let (mut older, mut newer) = (places.take().await.expect("a place"), places.take().await.expect("a place"));
         let begun = Instant::now();
         let (_place, entered) = tokio::join!(places.take(), async move { older.admit_after(pending::<()>()).await });
         assert_eq!((entered, begun.elapsed()), (None, GRACE));
@@ -143,12 +191,14 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_new_connection_waits_for_an_admitted_one_to_end() {
+    async fn only_the_first_connection_waits_before_it_is_refused() {
         let mut places = Places::new(1, GRACE);
-        let admitted = places.take().await;
+        let admitted = places.take().await.expect("a place");
         admitted.admit();
-        assert!(timeout(9 * GRACE, places.take()).await.is_err());
+        let begun = Instant::now();
+        assert!(places.take().await.is_none() && begun.elapsed() == GRACE);
+        assert!(places.take().await.is_none() && begun.elapsed() == GRACE + SHORTEST_WAIT);
         drop(admitted);
-        assert!(timeout(Duration::ZERO, places.take()).await.is_ok());
+        assert!(places.take().await.is_some());
     }
 }

@@ -12,7 +12,8 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
 
-use super::security::{Security, Tls};
+use super::certificates::Tls;
+use super::security::Security;
 use crate::tls::{NEEDS_TLS, explain, server_name};
 
 /// The first byte of a TLS handshake. No protocol of a server's ports begins with it.
@@ -22,7 +23,7 @@ const SLOWEST_HANDSHAKE: Duration = Duration::from_secs(10);
 /// The longest time for an outgoing connection, and again for its TLS handshake. TCP's pauses between attempts grow after that.
 const SLOWEST_CONNECT: Duration = Duration::from_secs(3);
 /// How long a refused connection stays open, so that the other side can read why.
-const LINGER: Duration = Duration::from_secs(1);
+pub(super) const LINGER: Duration = Duration::from_secs(1);
 /// How many of TCP's keepalive probes must go unanswered.
 const PROBES: u32 = 3;
 
@@ -58,18 +59,22 @@ impl Rejected {
 
     /// Closes the connection. `encode` puts the reason into the port's own protocol.
     pub(super) async fn close(self, encode: fn(&str) -> Vec<u8>) {
-        let Some(mut socket) = self.socket else { return };
-        let last_words = if self.is_mismatch { encode(&self.reason) } else { Vec::new() };
-        let closing = async {
-            socket.write_all(&last_words).await?;
-            socket.shutdown().await?;
-            // Unread bytes would reset the connection, and the other side would lose the reason.
-            while socket.read(&mut [0; 1024]).await? > 0 {}
-            io::Result::Ok(())
-        };
-        // The other side may be gone.
-        let _ = timeout(LINGER, closing).await;
+        let Some(socket) = self.socket else { return };
+        close_with(socket, &if self.is_mismatch { encode(&self.reason) } else { Vec::new() }).await;
     }
+}
+
+/// Sends `last_words`, and closes a connection.
+pub(super) async fn close_with(mut stream: impl AsyncRead + AsyncWrite + Unpin, last_words: &[u8]) {
+    let closing = async {
+        stream.write_all(last_words).await?;
+        stream.shutdown().await?;
+        // Unread bytes would reset the connection, and the other side would lose the reason.
+        while stream.read(&mut [0; 1024]).await? > 0 {}
+        io::Result::Ok(())
+    };
+    // The other side may be gone.
+    let _ = timeout(LINGER, closing).await;
 }
 
 impl Stream {
@@ -77,15 +82,15 @@ impl Stream {
     pub(super) async fn accept(socket: TcpStream, security: &Security) -> Result<Self, Rejected> {
         // If this fails, the other side has hung up, and the first read says so.
         let _ = socket.set_nodelay(true);
-        let tls = security.tls();
-        let needs_tls = tls.is_some_and(|tls| !tls.is_optional);
+        let needs_tls = security.tls().is_some_and(|tls| !tls.is_optional);
         let mut first = [0];
         let peeked = match needs_tls {
             true => timeout(SLOWEST_HANDSHAKE, socket.peek(&mut first)).await.map_err(|_| Rejected::too_slow())?,
             false => socket.peek(&mut first).await,
         };
-        match (first == [TLS_HANDSHAKE], tls) {
-            (true, Some(tls)) => Self::accept_tls(socket, tls).await,
+        // The certificate may have been replaced meanwhile.
+        match (first == [TLS_HANDSHAKE], security.tls()) {
+            (true, Some(tls)) => Self::accept_tls(socket, &tls).await,
             (true, None) => Err(Rejected::mismatch(socket, "this is TLS, and the server has no --tls-cert-file")),
             // A load balancer that only checks the port hangs up without a byte. That is not worth a warning.
             (false, _) if !needs_tls || matches!(peeked, Ok(0)) => Ok(Self::Plain(socket)),

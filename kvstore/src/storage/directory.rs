@@ -15,7 +15,7 @@ pub struct Directory {
     path: PathBuf,
     /// To make names durable.
     itself: File,
-    _lock: File,
+    lock: File,
     /// The file that was written last, which most often is the one that is written next.
     open: Option<(FileName, File)>,
     spare: Option<Spare>,
@@ -50,7 +50,7 @@ impl Directory {
         let lock = lock(private::open(&path.join("lock"))?, File::try_lock)?;
         let itself = lock_directory(path, File::try_lock)?;
         itself.sync_all()?;
-        Ok(Self { path: path.to_owned(), itself, _lock: lock, open: None, spare: None })
+        Ok(Self { path: path.to_owned(), itself, lock, open: None, spare: None })
     }
 
     /// The files of a stopped server, to read only, and a shared lock: no server starts on the directory as long as it is kept.
@@ -173,6 +173,8 @@ impl Drop for Directory {
     /// Nobody else may open the directory while a file is still made ready in it: two that fill the same spare would write zeros over a log.
     fn drop(&mut self) {
         self.wait_for_spare();
+        // Closing is not enough: a child process that another thread is just starting shares the locks for a moment.
+        let _ = (self.itself.unlock(), self.lock.unlock());
     }
 }
 

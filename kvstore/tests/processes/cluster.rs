@@ -226,7 +226,7 @@ impl Cluster {
         TcpStream::connect(("127.0.0.1", self.ports[&id].clients)).is_ok()
     }
 
-    fn signal(&self, id: u64, signal: &str) {
+    pub(crate) fn signal(&self, id: u64, signal: &str) {
         let pid = self.children[&id].id().to_string();
         assert!(Command::new("kill").args([signal, &pid]).status().expect("kill").success());
     }

@@ -14,7 +14,7 @@ use super::passwords::{authenticated, with_password};
 use super::wire::Client;
 
 /// Runs the command of a server as the arguments of a shell script, which `wrapper` starts.
-fn spawn_within(wrapper: &[&str], script: &str, server: &Command, log: fs::File) -> io::Result<Child> {
+pub(super) fn spawn_within(wrapper: &[&str], script: &str, server: &Command, log: fs::File) -> io::Result<Child> {
     let mut command = Command::new("env");
     command.args(wrapper).args(["sh", "-c", &format!("{script} && exec \"$@\""), "sh"]);
     command.arg(server.get_program()).args(server.get_args()).stderr(log).spawn()

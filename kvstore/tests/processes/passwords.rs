@@ -148,7 +148,8 @@ fn a_password_file_that_makes_no_sense_stops_the_start() {
     let (mut cluster, file) = with_password(&[1]);
     for (content, problem) in [
         (&b" \r\n"[..], "the password is empty"),
-        (b"one\ntwo\n", "the file has more than one line"),
+        (b"one\ntwo\nthree", "the file has more than two lines"),
+        (b"# for clients\none", "a line looks like a comment, but would be a password"),
         (b"\xFF\xFEp\0w\0", "the file is in UTF-16: save it in UTF-8"),
         (&[b'x'; 5_000], "the password is longer than 4 KiB"),
     ] {
@@ -157,4 +158,62 @@ fn a_password_file_that_makes_no_sense_stops_the_start() {
         assert_eq!(cluster.wait_for_end(1), Some(2));
         assert!(cluster.log(1).ends_with(&format!("kvstore: {file}: {problem}\n")), "{}", cluster.log(1));
     }
+}
+
+/// Starts server `id` without a password, and waits until it is refused.
+fn assert_refused_without_password(cluster: &mut Cluster, id: u64) {
+    let before = cluster.log(id).len();
+    cluster.start_server_with(id, &["--insecure"]);
+    until("it is told why", || {
+        cluster.log(id)[before..].contains("with --insecure another password") && cluster.is_up(id)
+    });
+    let mut stranger = Client::connect(cluster, id);
+    assert_eq!(stranger.ask("CLIENT NO-WAIT"), "+OK");
+    assert!(stranger.ask("GET private").starts_with("-CLUSTERDOWN"));
+    cluster.stop(id);
+}
+
+#[test]
+fn a_member_that_is_missing_cannot_be_started_without_the_password() {
+    let (mut cluster, _) = with_password(&[1, 2, 3]);
+    cluster.start_servers(&[1, 2]);
+    cluster.leader_of_all();
+    assert_refused_without_password(&mut cluster, 3);
+    assert!(cluster.log(1).contains("another password"));
+    cluster.start_server(3);
+    cluster.all_apply_the_same(&[1, 2, 3]);
+}
+
+/// An upgrade from a version whose peers prove no password takes the same steps.
+#[test]
+fn a_running_cluster_gets_its_password_server_by_server_and_then_demands_it_of_all() {
+    const GAUGE: &str = "kvstore_peers_without_password";
+    let (mut cluster, _) = with_password(&[1, 2, 3, 4]);
+    // Server 4 never takes part.
+    [1, 2, 3].into_iter().for_each(|id| cluster.start_server_with(id, &["--insecure"]));
+    let mut client = cluster.client().with_password(PASSWORD.as_bytes());
+    for (id, left) in [(1, 2), (2, 1), (3, 0)] {
+        until("a write, which needs all three", || client.command("put", &[b"private", b"value"]).is_ok());
+        cluster.stop(id);
+        cluster.start_server(id);
+        until("both know who lacks it", || [1, id].iter().all(|id| cluster.metric(*id, GAUGE) == Some(left)));
+    }
+    assert!(cluster.log(1).contains("have not proved the password yet"));
+    cluster.leader_of_all();
+    assert_refused_without_password(&mut cluster, 4);
+    [1, 2, 3].into_iter().for_each(|id| cluster.kill(id));
+    cluster.start_servers(&[1, 2]);
+    assert_refused_without_password(&mut cluster, 3);
+}
+
+#[test]
+fn a_server_that_joins_demands_the_password_of_all_once_its_cluster_does() {
+    let (mut cluster, file) = with_password(&[1, 2, 3]);
+    cluster.named_for.insert(1, vec![1]);
+    cluster.start_server(1);
+    cluster.leader();
+    cluster.start_server_with(2, &["--insecure", "--password-file", &file, "--join"]);
+    until("it takes any cluster", || cluster.metric(2, "kvstore_peers_without_password") == Some(2));
+    let add = ["add", "2", &format!("127.0.0.1:{}", cluster.ports(2).peers), "--password-file", &file];
+    cluster.admin_until(&add, "it is closed", |cluster| cluster.metric(2, "kvstore_peers_without_password") == Some(0));
 }

@@ -1,9 +1,9 @@
 //! Scripts on real servers: contention, limits, and changes of leader.
 
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread;
 
-use super::cluster::{Cluster, Timing, until};
+use super::cluster::{Cluster, SOON, Timing, is_within, until};
 use super::redis::follower_and_leader;
 use super::wire::Client;
 
@@ -36,6 +36,66 @@ fn scripts_of_all_servers_get_their_turn_at_a_counter_that_plain_writes_keep_cha
     });
     counts.sort_unstable();
     assert!(counts.iter().copied().eq(1..=counts.len() as u64), "an update was lost or repeated: {counts:?}");
+}
+
+#[test]
+fn scripts_on_one_key_share_log_entries_even_if_they_do_not_name_it() {
+    const LIMITER: &str = "local t = redis.call('time') redis.call('set', 'at', t[1]) return redis.call('incr', 'n')";
+    let cluster = &Cluster::start_with(3, Timing::STEADY, &["--insecure"]);
+    let leader = cluster.leader_of_all();
+    let entries = || cluster.metric(leader, "kvstore_raft_last_index").expect("a metric");
+    for line in [ADD, &format!("EVAL \"{LIMITER}\" 0")] {
+        let before = entries();
+        thread::scope(|scope| {
+            for number_of_client in 0..60 {
+                let mut client = Client::connect(cluster, 1 + number_of_client % 3);
+                scope.spawn(move || (0..10).for_each(|_| _ = number(&client.ask(line))));
+            }
+        });
+        assert!(entries() - before < 600, "{} entries for 600 times {line}", entries() - before);
+    }
+    assert_eq!(Client::connect(cluster, 1).ask("GET n"), "$4|1200");
+}
+
+#[test]
+fn scripts_in_batches_stay_linearizable_and_on_one_clock_through_changes_of_leader() {
+    const NEXT: &str = "EVAL \"local t, n = redis.call('time'), (redis.call('get', KEYS[1]) or 0) + 1 \
+                        redis.call('set', KEYS[1], n) return {n, t[1] * 1e6 + t[2]}\" 1 n";
+    let cluster = &Cluster::start(3);
+    let (latest, is_over) = (&[AtomicU64::new(0), AtomicU64::new(0)], &AtomicBool::new(false));
+    let count = || latest[0].load(Ordering::SeqCst);
+    let run = move |id| {
+        let (mut client, mut counts, mut unknown) = (Client::connect(cluster, id), Vec::new(), 0);
+        while !is_over.load(Ordering::SeqCst) {
+            let before = latest.each_ref().map(|seen| seen.load(Ordering::SeqCst));
+            let reply = client.ask(NEXT);
+            unknown += u64::from(reply.starts_with("-UNKNOWN"));
+            let [_, count, time] = reply.split('|').collect::<Vec<_>>()[..] else { continue };
+            let seen = [count, time].map(number);
+            assert!(seen[0] > before[0] && seen[1] >= before[1], "{seen:?} after {before:?}");
+            latest.iter().zip(seen).for_each(|(latest, seen)| _ = latest.fetch_max(seen, Ordering::SeqCst));
+            counts.push(seen[0]);
+        }
+        (counts, unknown)
+    };
+    let (counts, unknown): (Vec<_>, Vec<u64>) = thread::scope(|scope| {
+        let clients: Vec<_> = (0..12).map(|client| scope.spawn(move || run(1 + client % 3))).collect();
+        for round in 0..4 {
+            let (leader, goal) = (cluster.leader(), count() + 50);
+            match round {
+                1 => cluster.cut_off(leader),
+                _ => _ = cluster.admin(&["transfer", &(1 + leader % 3).to_string()]),
+            }
+            is_within(SOON, || count() > goal && (round != 1 || cluster.leader() != leader));
+            cluster.heal();
+        }
+        is_over.store(true, Ordering::SeqCst);
+        clients.into_iter().map(|client| client.join().expect("no reply out of order")).unzip()
+    });
+    let (mut counts, unknown) = (counts.concat(), unknown.iter().sum::<u64>());
+    counts.sort_unstable();
+    assert!(counts.len() > 150 && counts.is_sorted_by(|a, b| a < b), "a count was given twice: {counts:?}");
+    assert!(count() <= counts.len() as u64 + unknown, "a refused script has taken effect");
 }
 
 #[test]

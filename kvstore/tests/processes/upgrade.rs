@@ -26,7 +26,10 @@ fn replaces_all(old: PathBuf, is_next: impl Fn(u64, u64) -> bool) {
     cluster.start_servers(&[1, 2, 3]);
     cluster.all_apply_the_same(&[1, 2, 3]);
     cluster.program = new;
-    let has_counters = Client::connect(&cluster, cluster.leader()).ask("COMMAND INFO incr").contains("|incr|");
+    let knows = |name| {
+        Client::connect(&cluster, cluster.leader()).ask(&format!("COMMAND INFO {name}")).contains(&format!("|{name}|"))
+    };
+    let (has_counters, has_scripts) = (knows("incr"), knows("eval"));
     let load = Load::start(&cluster, 4, 8);
     load.wait_for(100);
     let mut left = vec![1, 2, 3];
@@ -47,7 +50,7 @@ fn replaces_all(old: PathBuf, is_next: impl Fn(u64, u64) -> bool) {
         load.wait_for(50);
         let mut client = Client::connect(&cluster, id);
         until("a new server takes plain writes", || client.ask("SET plain 1") == "+OK");
-        if !left.is_empty() {
+        if !left.is_empty() && !has_scripts {
             for line in
                 ["SETRANGE plain 0 2", "SET plain 2 IFEQ 1", "DELEX plain", "EVAL \"redis.call('del', 'plain')\" 0"]
             {

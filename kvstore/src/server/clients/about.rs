@@ -71,11 +71,19 @@ impl Clients {
                 "Server",
                 format!("server_name:kvstore version:{version} redis_version:{REDIS_VERSION} redis_mode:cluster"),
             ),
+            (
+                "Clients",
+                format!(
+                    "connected_clients:{} maxclients:{}",
+                    self.metrics.open_clients.get(),
+                    self.metrics.most_clients.get()
+                ),
+            ),
             ("Persistence", "loading:0".to_owned()),
             ("Replication", self.replication(status.leader.map(NodeId))),
             ("Cluster", "cluster_enabled:1".to_owned()),
             ("Raft", raft),
-            ("Keyspace", format!("db0:keys={keys},expires={expiring}")),
+            ("Keyspace", if keys > 0 { format!("db0:keys={keys},expires={expiring}") } else { String::new() }),
         ];
         // Scripts for commit 5e7105b find the section Raft whatever they ask for.
         let is_shown = |title: &str| {
@@ -85,8 +93,8 @@ impl Clients {
             asked.is_empty() || title == "Raft" || asked.iter().any(names)
         };
         let shown = sections.iter().filter(|(title, _)| is_shown(title));
-        let texts: Vec<_> =
-            shown.map(|(title, fields)| format!("# {title}\r\n{}\r\n", fields.replace(' ', "\r\n"))).collect();
+        let lines = |fields: &str| fields.split_terminator(' ').flat_map(|field| [field, "\r\n"]).collect::<String>();
+        let texts: Vec<_> = shown.map(|(title, fields)| format!("# {title}\r\n{}", lines(fields))).collect();
         Ok(Reply::Text(texts.join("\r\n")))
     }
 }

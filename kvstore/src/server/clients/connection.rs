@@ -42,6 +42,12 @@ enum Parsed {
     Local(LocalCall),
 }
 
+impl Drop for Connection {
+    fn drop(&mut self) {
+        self.server.metrics.open_clients.add(-1);
+    }
+}
+
 impl Connection {
     pub(super) fn new(
         server: Clients,
@@ -52,13 +58,15 @@ impl Connection {
         free_places: Arc<Semaphore>,
     ) -> Self {
         let local_address = stream.socket().local_addr().unwrap_or(address);
-        let profile = Profile::new(id, address, local_address, server.security.password.clone());
+        let profile = Profile::new(id, address, local_address, server.security.clone());
         let (input, output) = tokio::io::split(stream);
         let backlog = Backlog::shared(input);
+        let metrics = server.metrics.clone();
+        metrics.open_clients.add(1);
         Self {
             server,
             // The memory for reading ahead is shared, so it is not for strangers.
-            replies: Replies::new(output, profile.is_authenticated.then(|| backlog.clone()), memory.clone()),
+            replies: Replies::new(output, profile.is_authenticated.then(|| backlog.clone()), memory.clone(), metrics),
             profile,
             intake: Intake::new(backlog, memory.clone()),
             multi: Multi::default(),
@@ -99,11 +107,16 @@ impl Connection {
                 }
             }
         };
-        self.server.note_refusal(self.profile.address, &refusal);
-        self.replies.send(Reply::error(format!("ERR {refusal}"))).await?;
-        self.replies.finish().await?;
+        self.refuse(&refusal).await?;
         self.intake.discard_rest().await;
         Err(Closed::ByClient)
+    }
+
+    /// Tells the client and the operator why nothing follows.
+    pub(super) async fn refuse(&mut self, reason: &str) -> Result<(), Closed> {
+        self.server.note_refusal(self.profile.address, reason);
+        self.replies.send(Reply::error(format!("ERR {reason}"))).await?;
+        self.replies.finish().await
     }
 
     /// Answers a command, or adds it to those that wait.

@@ -102,7 +102,7 @@ impl Batch {
             let (savepoint, is_alone) = (self.draft.savepoint(), next.is_alone);
             let ended = next.job.run(&mut self.draft, if next.is_long { Budget::FULL } else { Budget::SHORT });
             if is_first && self.draft.has_writes() {
-                next.keys = self.draft.used_keys().take(MOST_KEYS).cloned().collect();
+                next.keys = next.job.keys_to_write().chain(self.draft.used_keys().cloned()).take(MOST_KEYS).collect();
             }
             match ended {
                 Err(Rerun::ThroughLog) => {
@@ -162,7 +162,7 @@ impl Clients {
     pub(super) async fn evaluate(&self, job: Job) -> Result<Replies, Reply> {
         let (answer, pending) = oneshot::channel();
         self.enqueue(Waiting {
-            keys: job.keys_to_write().take(MOST_KEYS).cloned().collect(),
+            keys: job.keys_to_write().take(MOST_KEYS).collect(),
             job,
             is_long: false,
             is_alone: false,

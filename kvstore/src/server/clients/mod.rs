@@ -36,22 +36,24 @@ use std::time::Duration;
 use raft_core::NodeId;
 use tokio::net::TcpStream;
 use tokio::sync::{Semaphore, mpsc, watch};
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 use tracing::warn;
 
 pub(super) use self::about::REDIS_VERSION;
 pub(super) use self::catalogue::is_local_command;
 use self::connection::Connection;
 use self::memory::Memory;
-use self::scripting::Scripts;
+pub(super) use self::scripting::Scripts;
 use super::book::Book;
 use super::metrics::Metrics;
 use super::node::{Event, Leadership};
-use super::places::{Place, Places};
+use super::overload::DISPLACED;
+use super::places::{Overflow, Place, Places};
 use super::ports::Port;
 use super::runs::Runs;
 use super::security::Security;
 use super::transport::{Stream, set_keepalive};
+use crate::client::TOO_MANY_CLIENTS;
 
 /// The most commands of one client that are under way at once.
 const AHEAD: usize = 1_024;
@@ -108,10 +110,12 @@ impl Clients {
         if let Ok(address) = listener.local_addr() {
             self.security.warn_if_open(address);
         }
-        let memory = Arc::new(Memory::default());
+        self.metrics.most_clients.set(count as u64);
+        let (memory, security, metrics) = (Arc::new(Memory::default()), self.security.clone(), self.metrics.clone());
+        let overflow = Overflow { reason: TOO_MANY_CLIENTS, encode: encode_error, security, metrics };
         loop {
             let (socket, address, place) = tokio::select! {
-                accepted = places.accept(&listener) => accepted,
+                accepted = places.accept(&listener, &overflow) => accepted,
                 never = return_memory_while_quiet() => match never {},
             };
             self.metrics.clients.add(1);
@@ -119,6 +123,7 @@ impl Clients {
             let (server, memory, free_places) = (self.clone(), memory.clone(), places.free());
             tokio::spawn(async move {
                 if let Err(Closed::Refused(reason)) = server.serve(socket, address, place, &memory, free_places).await {
+                    server.metrics.limits.note(&reason);
                     server.note_refusal(address, &reason);
                 }
             });
@@ -134,36 +139,45 @@ impl Clients {
         free_places: Arc<Semaphore>,
     ) -> Result<(), Closed> {
         // Without a password or TLS, a client that has sent nothing yet is as good as any.
-        let is_open_to_all = self.security.password.is_none() && self.security.tls().is_none_or(|tls| tls.is_optional);
-        let id = place.number;
+        let is_open_to_all = !self.security.has_password() && self.security.tls().is_none_or(|tls| tls.is_optional);
+        let (id, mut connection) = (place.number, None);
         let entry = async {
             let stream = match Stream::accept(socket, &self.security).await {
                 Ok(stream) => stream,
                 Err(rejected) => {
                     self.note_refusal(address, &rejected.to_string());
-                    rejected.close(|reason| format!("-ERR {reason}\r\n").into()).await;
+                    rejected.close(encode_error).await;
                     return Err(Closed::ByClient);
                 }
             };
-            let mut connection = Connection::new(self.clone(), id, stream, address, memory, free_places);
-            connection.serve_until(Connection::is_authenticated).await.map(|()| connection)
+            let connection = connection.insert(Connection::new(self.clone(), id, stream, address, memory, free_places));
+            connection.serve_until(Connection::is_authenticated).await
         };
         // On the heap, since most of a connection's life comes after it.
         let entry = Box::pin(entry);
         let entered = match is_open_to_all {
             true => {
                 place.admit();
-                entry.await
+                Some(entry.await)
             }
-            false => place.admit_after(entry).await.ok_or("it has not authenticated, and others need its place")?,
+            false => place.admit_after(entry).await,
         };
-        entered?.serve_until(|_| false).await
+        match (entered.transpose()?, &mut connection) {
+            (Some(()), Some(connection)) => connection.serve_until(|_| false).await,
+            // Its place is needed now, so the error is sent only if that takes no wait.
+            (None, Some(connection)) => timeout(Duration::ZERO, connection.refuse(DISPLACED)).await.unwrap_or(Ok(())),
+            (_, None) => Err(DISPLACED.into()),
+        }
     }
 
     fn note_refusal(&self, address: SocketAddr, reason: &str) {
         self.metrics.connections_refused.add(1);
         warn!(%address, reason, "client's connection closed");
     }
+}
+
+fn encode_error(reason: &str) -> Vec<u8> {
+    format!("-ERR {reason}\r\n").into()
 }
 
 async fn return_memory_while_quiet() -> Infallible {

@@ -1,7 +1,6 @@
 //! The settings of a connection, and the commands that show and change them.
 
 use std::net::SocketAddr;
-use std::sync::Arc;
 
 use bytes::Bytes as Wire;
 use tracing::warn;
@@ -9,7 +8,7 @@ use tracing::warn;
 use super::about::{REDIS_VERSION, map};
 use super::catalogue::LocalCall;
 use crate::bytes::Bytes;
-use crate::server::security::Password;
+use crate::server::security::Security;
 use crate::transaction::{Call, Reply, integer, option, table};
 
 /// The longest name of a client or its library, in bytes.
@@ -26,7 +25,7 @@ pub(super) struct Profile {
     pub(super) speaks_resp3: bool,
     /// After `READONLY`, a follower that redirects clients answers reads itself.
     pub(super) reads_here: bool,
-    password: Option<Arc<Password>>,
+    security: Security,
     /// The client has given the password, or the server has none.
     pub(super) is_authenticated: bool,
     /// Only the first wrong password of a connection is logged.
@@ -34,12 +33,7 @@ pub(super) struct Profile {
 }
 
 impl Profile {
-    pub(super) fn new(
-        id: u64,
-        address: SocketAddr,
-        local_address: SocketAddr,
-        password: Option<Arc<Password>>,
-    ) -> Self {
+    pub(super) fn new(id: u64, address: SocketAddr, local_address: SocketAddr, security: Security) -> Self {
         Self {
             id,
             address,
@@ -49,15 +43,15 @@ impl Profile {
             library_version: String::new(),
             speaks_resp3: false,
             reads_here: false,
-            is_authenticated: password.is_none(),
-            password,
+            is_authenticated: !security.has_password(),
+            security,
             has_failed_to_authenticate: false,
         }
     }
 
     /// `RESET`, after which the client must authenticate again.
     pub(super) fn reset(&mut self) {
-        *self = Self::new(self.id, self.address, self.local_address, self.password.take());
+        *self = Self::new(self.id, self.address, self.local_address, self.security.clone());
     }
 
     /// Every command passes here first. Before the password, only four are allowed.
@@ -79,7 +73,8 @@ impl Profile {
 
     /// The server has one user. Like a Redis without a password, it then takes any password for that user.
     fn authenticate(&mut self, user: &[u8], given: &[u8]) -> Result<(), Reply> {
-        if self.password.as_ref().is_none_or(|password| password.hash.is(given)) && user == b"default" {
+        let passwords = self.security.passwords();
+        if passwords.is_none_or(|passwords| passwords.hashes.iter().any(|hash| hash.is(given))) && user == b"default" {
             self.is_authenticated = true;
             return Ok(());
         }
@@ -111,7 +106,7 @@ impl Profile {
             ("select", [database]) if integer(database)? != 0 => {
                 return Err(Reply::error("ERR DB index is out of range"));
             }
-            ("auth", [_]) if self.password.is_none() => return Err(no_password()),
+            ("auth", [_]) if !self.security.has_password() => return Err(no_password()),
             ("auth", [password]) => self.authenticate(b"default", password)?,
             ("auth", [user, password]) => self.authenticate(user, password)?,
             ("readonly" | "readwrite", _) => self.reads_here = call.name == "readonly",

@@ -86,9 +86,14 @@ async fn connect(server: &Clients, leader: NodeId, replies: &Replies, place: Own
         }
     }
     let (input, output) = tokio::io::split(stream?.0);
-    let mut way = Way { leader, input, output: Replies::new(output, None, replies.memory().clone()), _place: place };
-    if let Some(password) = &server.security.password {
-        let words = [b"AUTH".as_slice(), b"default", &password.text];
+    let mut way = Way {
+        leader,
+        input,
+        output: Replies::new(output, None, replies.memory().clone(), server.metrics.clone()),
+        _place: place,
+    };
+    if let Some(passwords) = server.security.passwords() {
+        let words = [b"AUTH".as_slice(), b"default", &passwords.first];
         // The reply does not matter. A leader without a password may not know the command, and one with another refuses the next.
         let mut reply = way.ask(Reply::Array(words.map(|word| Reply::Bulk(word.into())).into())).await?;
         while !reply.ends_with(b"\n") {

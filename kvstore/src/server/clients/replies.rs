@@ -13,6 +13,7 @@ use super::backlog::SharedBacklog;
 use super::memory::Memory;
 use super::{Closed, SLOWEST};
 use crate::bytes::Bytes;
+use crate::server::metrics::Metrics;
 use crate::server::transport::Stream;
 use crate::transaction::Reply;
 
@@ -33,12 +34,18 @@ pub(super) struct Replies {
     /// Where a client's further commands go while a write waits.
     pub(super) backlog: Option<SharedBacklog>,
     memory: Arc<Memory>,
+    metrics: Arc<Metrics>,
     pub(super) speaks_resp3: bool,
 }
 
 impl Replies {
-    pub(super) fn new(stream: WriteHalf<Stream>, backlog: Option<SharedBacklog>, memory: Arc<Memory>) -> Self {
-        Self { stream, backlog, output: BytesMut::new(), memory, speaks_resp3: false }
+    pub(super) fn new(
+        stream: WriteHalf<Stream>,
+        backlog: Option<SharedBacklog>,
+        memory: Arc<Memory>,
+        metrics: Arc<Metrics>,
+    ) -> Self {
+        Self { stream, backlog, output: BytesMut::new(), memory, metrics, speaks_resp3: false }
     }
 
     pub(super) fn memory(&self) -> &Arc<Memory> {
@@ -62,7 +69,10 @@ impl Replies {
         let is_resp3 = self.speaks_resp3;
         match reply {
             Reply::Status(text) => self.line('+', text),
-            Reply::Error(text) => self.line('-', text),
+            Reply::Error(text) => {
+                self.metrics.limits.note(&text);
+                self.line('-', text);
+            }
             Reply::Integer(number) => self.line(':', number),
             Reply::Nil | Reply::NilArray if is_resp3 => self.line('_', ""),
             Reply::Nil => self.line('$', -1),

@@ -9,6 +9,8 @@ use super::catalogue::LocalCall;
 use super::evaluating::{LONGEST_WAIT, Queues, on_thread};
 use super::multi::Block;
 use crate::bytes::Bytes;
+use crate::server::metrics::Metrics;
+use crate::server::overload::SCRIPT_DROPPED;
 use crate::server::scripts::{Cache, Invocation, Job, Script, Step, check_syntax};
 use crate::transaction::{Reply, integer, option};
 
@@ -20,9 +22,14 @@ const SHORT_TEXT: usize = 32 << 10;
 pub(in crate::server) struct Scripts {
     cache: Mutex<Cache>,
     pub(super) queues: Queues,
+    metrics: Arc<Metrics>,
 }
 
 impl Scripts {
+    pub(in crate::server) fn new(metrics: Arc<Metrics>) -> Self {
+        Self { metrics, ..Self::default() }
+    }
+
     fn cache(&self) -> MutexGuard<'_, Cache> {
         self.cache.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -34,7 +41,8 @@ impl Scripts {
             let threads = if text.len() <= SHORT_TEXT { &self.queues.short } else { &self.queues.long };
             let checked = script.clone();
             on_thread(threads, Instant::now() + LONGEST_WAIT, move || check_syntax(&checked)).await??;
-            self.cache().insert(script.clone());
+            let dropped = self.cache().insert(script.clone());
+            self.metrics.limits.note_times(SCRIPT_DROPPED, dropped as u64);
         }
         Ok(script)
     }

@@ -208,7 +208,8 @@ async fn a_client_has_30_s_to_accept_a_reply_and_5_s_while_all_replies_exceed_12
         let ((_client, backlog, output), memory) = (Client::connect(), Arc::new(Memory::default()));
         let _others = memory.hold_for_replies(values.iter().cycle().take(others_mib));
         let eight_mib = values.iter().cycle().take(8).cloned().map(Reply::Bulk).collect();
-        let (sent, seconds) = timed(Replies::new(output, Some(backlog), memory.clone()).send_all(eight_mib)).await;
+        let (sent, seconds) =
+            timed(Replies::new(output, Some(backlog), memory.clone(), Arc::default()).send_all(eight_mib)).await;
         assert!(matches!(sent, Err(Closed::Refused(_))) && expected.contains(&seconds), "{sent:?} after {seconds} s");
     }
 }

@@ -31,10 +31,12 @@ impl Cache {
         Some(script)
     }
 
-    pub(in crate::server) fn insert(&mut self, script: Arc<Script>) {
+    /// Returns how many other scripts it has dropped.
+    pub(in crate::server) fn insert(&mut self, script: Arc<Script>) -> usize {
         if self.get(script.sha.as_bytes()).is_some() {
-            return;
+            return 0;
         }
+        let count = self.scripts.len() + 1;
         self.uses += 1;
         self.bytes += script.text.len();
         self.last_uses.insert(script.sha.clone(), self.uses);
@@ -45,5 +47,6 @@ impl Cache {
             self.bytes -= oldest.text.len();
             self.last_uses.remove(&oldest.sha);
         }
+        count - self.scripts.len()
     }
 }

@@ -62,11 +62,14 @@ pub(super) enum Rerun {
 }
 
 impl Job {
-    /// The keys that the client has named in steps that may write.
-    pub(super) fn keys_to_write(&self) -> impl Iterator<Item = &Bytes> {
+    /// The keys that the client has named in steps that may write. A script that names none stands for itself, by its SHA-1.
+    pub(super) fn keys_to_write(&self) -> impl Iterator<Item = Bytes> {
         self.steps.iter().flat_map(|step| match step {
-            Step::Call(call) if call.writes() => call.keys().collect(),
-            Step::Script(invocation) if invocation.may_write => invocation.keys.iter().collect(),
+            Step::Call(call) if call.writes() => call.keys().cloned().collect(),
+            Step::Script(Invocation { script, keys, may_write: true, .. }) => match keys.as_slice() {
+                [] => vec![script.sha.as_str().into()],
+                keys => keys.to_vec(),
+            },
             _ => Vec::new(),
         })
     }

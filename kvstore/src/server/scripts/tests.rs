@@ -316,7 +316,7 @@ fn the_cache_holds_at_most_16_mib() {
     let mut cache = Cache::default();
     let scripts: Vec<_> =
         (0..65).map(|number| script(&format!("--{number:02}{}", " ".repeat((256 << 10) - 4)))).collect();
-    scripts.iter().for_each(|script| cache.insert(script.clone()));
+    assert_eq!(scripts.iter().map(|script| cache.insert(script.clone())).sum::<usize>(), 1);
     assert!(cache.get(scripts[0].sha.as_bytes()).is_none() && cache.get(scripts[1].sha.as_bytes()).is_some());
 }
 

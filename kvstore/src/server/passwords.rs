@@ -1,0 +1,60 @@
+//! The file with the clients' password. During a rotation, it has two.
+
+use std::fmt;
+use std::path::Path;
+
+use super::handshake::Secret;
+use super::options::read_secret;
+
+/// The longest password, in bytes. `HELLO` with it must fit into what a client may send before it has authenticated.
+const LONGEST: usize = 4 << 10;
+
+/// What clients must know one of.
+pub(super) struct Passwords {
+    /// For a leader to which this server relays commands.
+    pub(super) first: Vec<u8>,
+    /// They compare in constant time.
+    pub(super) hashes: Vec<Secret>,
+}
+
+impl fmt::Debug for Passwords {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Passwords")
+    }
+}
+
+impl Passwords {
+    pub(super) fn read(path: &Path) -> Result<Self, String> {
+        let text = read_secret(path)?;
+        // Each of two files that were joined may have a byte-order mark.
+        let lines =
+            text.split(|byte| *byte == b'\n').map(|line| line.strip_prefix("\u{feff}".as_bytes()).unwrap_or(line));
+        let lines: Vec<&[u8]> = lines.map(<[u8]>::trim_ascii).filter(|line| !line.is_empty()).collect();
+        let has = |is: fn(&[u8]) -> bool| lines.iter().copied().any(is);
+        let problem = match lines.len() {
+            0 => "the password is empty",
+            _ if has(|line| matches!(line, [0xFF, 0xFE, ..] | [0xFE, 0xFF, ..])) => {
+                "the file is in UTF-16: save it in UTF-8"
+            }
+            _ if has(|line| line.len() > LONGEST) => "the password is longer than 4 KiB",
+            3.. => "the file has more than two lines",
+            2 if has(|line| line.starts_with(b"# ")) => "a line looks like a comment, but would be a password",
+            _ => {
+                return Ok(Self {
+                    first: lines[0].to_vec(),
+                    hashes: lines.iter().map(|line| Secret::new(line)).collect(),
+                });
+            }
+        };
+        Err(format!("{}: {problem}", path.display()))
+    }
+}
+
+/// Reads the clients' password from a file, or the first of two. White space around it, and a byte-order mark in UTF-8, are not
+/// part of it.
+///
+/// # Errors
+/// If the file cannot be read, or has not one or two lines of at most 4 KiB. The message names the file, and not its content.
+pub fn read_password(path: &Path) -> Result<Vec<u8>, String> {
+    Passwords::read(path).map(|passwords| passwords.first)
+}

@@ -1,0 +1,99 @@
+//! The secret of a handshake between peers.
+//!
+//! With `--insecure` it is empty, unless the server has a password. Then that takes its place, since a peer gets all data. Members
+//! from before the password, or before the upgrade to this rule, may use the empty secret until they have proved the password once.
+//!
+//! The nonce of a hello ends with a keyed hash of its start. So the other side sees which of two passwords the dialer tries, and
+//! tells a stranger nothing that depends on one. Older servers take it for any nonce.
+
+use raft_core::NodeId;
+
+use super::book::Book;
+use super::frame::{Refusal, Seal};
+use super::handshake::{self, HELLO, NONCE, PROOF, Secret, WELCOME};
+use super::link::nonce;
+use super::security::Security;
+
+/// The bytes of a nonce that are random.
+const RANDOM: usize = 12;
+
+#[derive(Clone, Debug)]
+pub(super) struct PeerSecret {
+    pub(super) of_cluster: Option<Secret>,
+    pub(super) security: Security,
+}
+
+/// The secret that one handshake uses.
+#[derive(Clone)]
+pub(super) struct Chosen {
+    pub(super) secret: Secret,
+    /// It is a password, so the peer must always prove one from now on.
+    is_password: bool,
+    /// The dialer has data, and lets nobody in without the password.
+    is_closed: bool,
+}
+
+fn mark(secret: &Secret, random: &[u8], is_closed: bool) -> [u8; NONCE] {
+    let (mut marked, hash) = ([0; NONCE], secret.mark(random, is_closed));
+    marked[..RANDOM].copy_from_slice(random);
+    marked[RANDOM..].copy_from_slice(&hash[..NONCE - RANDOM]);
+    marked
+}
+
+impl Chosen {
+    fn empty() -> Self {
+        Self { secret: Secret::new(b""), is_password: false, is_closed: false }
+    }
+
+    /// The nonce for a hello.
+    pub(super) fn nonce(&self, book: &Book) -> Result<[u8; NONCE], String> {
+        Ok(mark(&self.secret, &nonce::<RANDOM>()?, book.has_data() && book.peers_without_password().is_empty()))
+    }
+
+    /// Called when `peer` has proved this secret. Returns whether it has got in without a password that this server has.
+    pub(super) fn note_proved(&self, peer: NodeId, book: &Book) -> bool {
+        if self.is_password {
+            book.demand_password_of(peer, self.is_closed);
+        }
+        book.peers_without_password().contains(&peer.0)
+    }
+}
+
+impl PeerSecret {
+    pub(super) fn is_password(&self) -> bool {
+        self.of_cluster.is_none() && self.security.has_password()
+    }
+
+    /// The secrets that a dialer tries, one after the other. At least one.
+    pub(super) fn all(&self) -> Vec<Chosen> {
+        let secrets = self.security.secrets(self.of_cluster.as_ref()).into_iter();
+        let all: Vec<_> =
+            secrets.map(|secret| Chosen { secret, is_password: self.is_password(), is_closed: false }).collect();
+        if all.is_empty() { vec![Chosen::empty()] } else { all }
+    }
+
+    /// The secret with which to answer the hello of `peer`. `None` if it cannot know one that will do.
+    pub(super) fn for_hello(&self, hello: &[u8; HELLO], peer: NodeId, book: &Book) -> Option<Chosen> {
+        let nonce = &hello[HELLO - NONCE..];
+        let is_marked = |chosen: &Chosen, is_closed| mark(&chosen.secret, &nonce[..RANDOM], is_closed) == nonce;
+        let marked = self.all().into_iter().find(|it| !it.is_password || is_marked(it, true) || is_marked(it, false));
+        let marked = marked.map(|chosen| Chosen { is_closed: is_marked(&chosen, true), ..chosen });
+        marked.or_else(|| book.peers_without_password().contains(&peer.0).then(Chosen::empty))
+    }
+}
+
+/// Like [`handshake::accept_welcome`]. Also returns the secret that the peer has used: the one that was `tried`, or none if it may.
+pub(super) fn accept_welcome(
+    tried: Chosen,
+    (peer, book): (NodeId, &Book),
+    hello: &[u8; HELLO],
+    welcome: &[u8; WELCOME],
+) -> Result<(Chosen, [u8; PROOF], Seal), Refusal> {
+    let accept = |chosen: Chosen| {
+        handshake::accept_welcome(&chosen.secret, peer, hello, welcome).map(|(proof, seal)| (chosen, proof, seal))
+    };
+    match accept(tried) {
+        Err(Refusal::Proof) if book.peers_without_password().contains(&peer.0) => accept(Chosen::empty()),
+        accepted => accepted,
+    }
+}

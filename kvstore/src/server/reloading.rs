@@ -1,0 +1,159 @@
+//! Reads passwords and certificates again while the server runs, and warns before a certificate expires.
+//!
+//! Files are compared by their content. So it makes no difference how they are replaced: in place, by a rename, or by a link.
+
+use std::fmt;
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use tokio::time::timeout;
+use tracing::{error, info, warn};
+
+use super::certificates::Expiry;
+use super::metrics::Metrics;
+use super::node::since_1970;
+use super::security::Security;
+
+/// How often the files are read.
+const INTERVAL: Duration = Duration::from_millis(500);
+const HOUR_S: u64 = 3_600;
+/// The warnings begin this long before a certificate expires.
+const NOTICE_S: u64 = 14 * 24 * HOUR_S;
+
+type Read<T> = dyn Fn(&[PathBuf]) -> Result<T, String> + Send + Sync;
+
+/// What was last read from some files without an error.
+pub(super) struct Reloaded<T> {
+    paths: Vec<PathBuf>,
+    read: Box<Read<T>>,
+    state: Mutex<State<T>>,
+}
+
+struct State<T> {
+    value: Arc<T>,
+    /// The hashes of the files from which `value` is, of those at the last look, and of those that could not be used.
+    used: Option<blake3::Hash>,
+    seen: Option<blake3::Hash>,
+    refused: Option<blake3::Hash>,
+}
+
+impl<T> fmt::Debug for Reloaded<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.paths.fmt(f)
+    }
+}
+
+/// `None` if one of the files is a pipe or the like, which can be read only once.
+fn hash(paths: &[PathBuf]) -> Option<blake3::Hash> {
+    let mut hasher = blake3::Hasher::new();
+    for path in paths {
+        if path.metadata().is_ok_and(|file| !file.is_file() && !file.is_dir()) {
+            return None;
+        }
+        hasher.update(blake3::hash(&std::fs::read(path).unwrap_or_default()).as_bytes());
+    }
+    Some(hasher.finalize())
+}
+
+impl<T> Reloaded<T> {
+    pub(super) fn new(
+        paths: Vec<PathBuf>,
+        read: impl Fn(&[PathBuf]) -> Result<T, String> + Send + Sync + 'static,
+    ) -> Result<Self, String> {
+        let used = hash(&paths);
+        let state = State { value: Arc::new(read(&paths)?), used, seen: used, refused: None };
+        Ok(Self { paths, read: Box::new(read), state: Mutex::new(state) })
+    }
+
+    fn lock(&self) -> MutexGuard<'_, State<T>> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn get(&self) -> Arc<T> {
+        self.lock().value.clone()
+    }
+
+    fn is_refused(&self) -> bool {
+        self.lock().refused.is_some()
+    }
+
+    /// Reads the files if `is_asked`, or if they have changed and stayed the same since the last look: until then, they may be
+    /// half written. Returns the new value.
+    fn look(&self, what: &str, is_asked: bool) -> Option<Arc<T>> {
+        let now = hash(&self.paths);
+        let (before, used) = {
+            let mut state = self.lock();
+            (std::mem::replace(&mut state.seen, now), state.used)
+        };
+        if now.is_none() {
+            if is_asked {
+                warn!(files = ?self.paths, "cannot read the {what} again: only regular files can be");
+            }
+            return None;
+        }
+        if now == used {
+            self.lock().refused = None;
+        }
+        if !is_asked && (now == used || now != before) {
+            return None;
+        }
+        // Files that were refused are tried again: a certificate may not be valid yet.
+        let read = (self.read)(&self.paths);
+        let mut state = self.lock();
+        match read {
+            Ok(value) => {
+                *state = State { value: Arc::new(value), used: now, seen: now, refused: None };
+                info!(files = ?self.paths, "reloaded the {what}");
+                return Some(state.value.clone());
+            }
+            Err(problem) if std::mem::replace(&mut state.refused, now) != now || is_asked => {
+                error!(problem, "cannot reload the {what}: the old ones stay in use");
+            }
+            Err(_) => {}
+        }
+        None
+    }
+}
+
+/// Runs as long as the server. `addresses` are those that its certificate should name.
+pub(super) async fn watch(security: Security, addresses: [String; 3], metrics: Arc<Metrics>) {
+    let (mut new_tls, mut warned) = (security.tls(), None);
+    loop {
+        if let Some(tls) = new_tls {
+            tls.warn_of_weaknesses(&addresses);
+        }
+        if let Some(tls) = security.tls() {
+            check_expiry(tls.expiry.as_ref(), &mut warned, &metrics);
+        }
+        let is_asked = timeout(INTERVAL, security.sources().wants_reload.notified()).await.is_ok();
+        let (security, metrics) = (security.clone(), metrics.clone());
+        let look = move || {
+            let sources = security.sources();
+            let (passwords, tls) = (sources.passwords.as_ref(), sources.tls.as_ref());
+            passwords.and_then(|passwords| passwords.look("passwords", is_asked));
+            let new_tls = tls.and_then(|tls| tls.look("certificates", is_asked));
+            let has_failed = passwords.is_some_and(Reloaded::is_refused) || tls.is_some_and(Reloaded::is_refused);
+            metrics.has_reload_failed.set(has_failed.into());
+            new_tls
+        };
+        new_tls = tokio::task::spawn_blocking(look).await.ok().flatten();
+    }
+}
+
+/// Warns each time that the certificate has an hour less. `warned` has its end and those hours, as of the last warning.
+fn check_expiry(expiry: Option<&Expiry>, warned: &mut Option<(u64, i64)>, metrics: &Metrics) {
+    let Some(Expiry { at, certificate }) = expiry else { return };
+    let seconds_left = at.cast_signed() - since_1970().as_secs().cast_signed();
+    let (is_soon, hours) = (seconds_left < NOTICE_S.cast_signed(), seconds_left.div_euclid(HOUR_S.cast_signed()));
+    metrics.certificate_expiry.set(*at);
+    metrics.is_certificate_expiring.set(is_soon.into());
+    if !is_soon || warned.replace((*at, hours)) == Some((*at, hours)) {
+        return;
+    }
+    match hours {
+        ..0 => error!(certificate, "a certificate has expired, and new connections will fail: renew it"),
+        0 => warn!(certificate, seconds_left, "a certificate expires within an hour: renew it"),
+        _ => warn!(certificate, "a certificate expires in {} days and {} hours: renew it", hours / 24, hours % 24),
+    }
+}

@@ -1,0 +1,96 @@
+//! Passwords and certificates that change while their servers run.
+
+use std::fs;
+use std::path::Path;
+
+use kvstore::client::{Tls, Transport};
+
+use super::cluster::{Cluster, PATIENCE, Timing, until};
+use super::passwords::{PASSWORD, authenticated, with_password};
+use super::tls::file;
+use super::wire::Client;
+
+/// The page `/metrics` of server 1, or an empty text if its certificate is not valid for its IP address.
+fn metrics_over_tls(cluster: &Cluster) -> String {
+    let tls = Tls::from_files(Path::new(&file("ca.pem")), None).expect("a CA file");
+    let Ok(mut transport) = Transport::open(&format!("127.0.0.1:{}", cluster.ports(1).admin), Some(&tls), PATIENCE)
+    else {
+        return String::new();
+    };
+    transport.send(b"GET /metrics HTTP/1.1\r\n\r\n").expect("sent");
+    let (mut page, mut piece) = (Vec::new(), [0; 4_096]);
+    while let Ok(count @ 1..) = transport.receive(&mut piece) {
+        page.extend(&piece[..count]);
+    }
+    String::from_utf8_lossy(&page).into_owned()
+}
+
+#[test]
+fn a_new_certificate_is_used_and_a_bad_one_is_not() {
+    let mut cluster = Cluster::without_proxies(&[1], Timing::USUAL, &["--insecure"]);
+    let path = cluster.directory.join("chain.pem");
+    let write = |names: &[&str]| {
+        let texts = names.iter().map(|name| fs::read_to_string(file(name)).expect("a file"));
+        fs::write(&path, texts.collect::<String>()).expect("a file");
+    };
+    let [ca, key, chain] = [file("ca.pem"), file("server.key"), path.display().to_string()];
+    cluster.flags.extend(["--tls-ca-file", &ca, "--tls-key-file", &key, "--tls-cert-file", &chain].map(str::to_owned));
+    write(&["server.pem", "old-ca.pem"]);
+    cluster.start_server(1);
+    let shows = |line: &str| until(line, || metrics_over_tls(&cluster).contains(&format!("\nkvstore_{line}\n")));
+    let logs = |words: &str| until(words, || cluster.log(1).contains(words));
+    shows("certificate_expires_soon 1");
+    logs("chain.pem: certificate 2");
+
+    write(&["server.pem", "ca.pem"]);
+    shows("certificate_expires_soon 0");
+    shows("certificate_expiry_timestamp_seconds 4733510400");
+    for (names, problem) in [
+        (&["expired.pem"][..], "chain.pem: certificate expired"),
+        (&["expired.pem", "ca.pem"], "chain.pem: certificate 1 has expired"),
+        (&["ca.pem", "server.pem"], "is that of certificate 2, which must come first"),
+        (&["server.pem", "by-name.pem"], "certificate 2 is of no authority"),
+    ] {
+        write(names);
+        logs(problem);
+        shows("reload_failed 1");
+    }
+    write(&["by-name.pem"]);
+    cluster.signal(1, "-HUP");
+    logs("peers will refuse this server's certificate");
+    assert_eq!(metrics_over_tls(&cluster), "");
+}
+
+#[test]
+fn a_password_is_rotated_without_a_restart_and_peers_need_only_one_in_common() {
+    let (mut cluster, path) = with_password(&[1, 2]);
+    cluster.start_servers(&[1, 2]);
+    cluster.leader_of_all();
+    let mut connected = authenticated(&cluster, 1);
+    let takes =
+        |cluster: &Cluster, password: &str| Client::connect(cluster, 1).ask(&format!("AUTH {password}")) == "+OK";
+    fs::write(&path, format!("{PASSWORD}\r\nsecond\r\n")).expect("a file");
+    until("both are valid", || takes(&cluster, "second") && takes(&cluster, PASSWORD));
+
+    let own = cluster.directory.join("own").display().to_string();
+    fs::write(&own, "second").expect("a file");
+    cluster.stop(2);
+    cluster.start_server_with(2, &["--insecure", "--password-file", &own]);
+    until("a write, which needs both", || connected.ask("SET a 1") == "+OK");
+    assert!(cluster.admin_at(&[1], &["snapshot", "--password-file", &own]).0);
+
+    fs::write(&path, "").expect("a file");
+    until("an error", || cluster.metric(1, "kvstore_reload_failed") == Some(1) && cluster.log(1).contains("is empty"));
+    assert!(takes(&cluster, PASSWORD) && !takes(&cluster, "\"\""));
+    fs::write(&path, "second").expect("a file");
+    until("only the new one is valid", || !takes(&cluster, PASSWORD) && takes(&cluster, "second"));
+    assert_eq!(connected.ask("GET a"), "$1|1");
+}
+
+#[test]
+fn sighup_ends_no_server() {
+    let cluster = super::recovery::start(&[1]);
+    cluster.signal(1, "-HUP");
+    until("it has got the signal", || cluster.log(1).contains("SIGHUP"));
+    assert_eq!(Client::connect(&cluster, 1).ask("SET a 1"), "+OK");
+}
