@@ -8,10 +8,13 @@ use std::sync::OnceLock;
 /// servers of a cluster, and for all time: some limits are part of the state machine.
 pub type Knob = fn(&'static str, u64, u64) -> u64;
 
-static HOOKS: OnceLock<(Knob, fn(&'static str))> = OnceLock::new();
+/// Gets the name of a limit that takes effect.
+pub type Reached = fn(&'static str);
 
-/// Lets `knob` choose all limits in this process. `reached` gets the name of each limit that takes effect. Only the first call counts.
-pub fn install(knob: Knob, reached: fn(&'static str)) {
+static HOOKS: OnceLock<(Knob, Reached)> = OnceLock::new();
+
+/// Lets `knob` choose all limits in this process. Only the first call counts.
+pub fn install(knob: Knob, reached: Reached) {
     HOOKS.get_or_init(|| (knob, reached));
 }
 

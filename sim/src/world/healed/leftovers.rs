@@ -2,7 +2,7 @@
 
 use super::bound::STABLE_FOR;
 use crate::base::{About, FailureKind, NodeId, Violation};
-use crate::subject::AnyAdapter;
+use crate::subject::{AnyAdapter, AnyNode};
 use crate::world::{Observer, Simulator};
 
 pub(crate) const LEFTOVERS: About = About {
@@ -24,7 +24,7 @@ impl<O: Observer> Simulator<O> {
         let names = self.cluster.subject.options.empty_when_idle;
         let mut sizes = Vec::new();
         for node in self.working_members(leader).filter(|_| !names.is_empty()) {
-            let all = self.cluster.node(adapter, node).map(|node| node.sizes()).unwrap_or_default();
+            let all = self.cluster.node(adapter, node).map(AnyNode::sizes).unwrap_or_default();
             if let Some(name) = names.iter().find(|name| all.iter().all(|(other, _)| other != *name)) {
                 let detail =
                     format!("Options::empty_when_idle names {name:?}, but the sizes of {node} have no such name");
