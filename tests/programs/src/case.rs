@@ -95,9 +95,11 @@ pub fn verdict<S: sim::Subject>(scenario: &Scenario<S>, seeds: u64) -> Option<St
 /// `sim::check` must fail, and say all of `words`.
 #[track_caller]
 pub fn fails_with<S: sim::Subject>(scenario: &Scenario<S>, seeds: u64, words: &[&str]) {
-    let text = verdict(scenario, seeds).expect("sim::check passed");
+    // Where the lines of a report break depends on the length of the paths in it.
+    let in_one_line = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ");
+    let text = in_one_line(&verdict(scenario, seeds).expect("sim::check passed"));
     for word in words {
-        assert!(text.contains(word), "the report does not say {word:?}");
+        assert!(text.contains(&in_one_line(word)), "the report does not say {word:?}");
     }
 }
 
