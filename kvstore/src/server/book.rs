@@ -338,8 +338,8 @@ impl Book {
         self.read().registry.peers_without_password()
     }
 
-    pub(super) fn demand_password_of(&self, peer: NodeId, is_closed: bool) {
-        if self.update(|registry| registry.demand_password_of(peer.0, is_closed)) {
+    pub(super) fn demand_password_of(&self, peer: NodeId) {
+        if self.update(|registry| registry.demand_password_of(peer.0)) {
             self.0.news.send_replace(());
         }
     }

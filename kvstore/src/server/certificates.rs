@@ -1,17 +1,17 @@
-//! A server's certificate and authorities: their checks, and when they expire.
+//! A server's certificate and authorities, and their checks.
 
 use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
 
 use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
-use rustls::pki_types::{CertificateDer, UnixTime};
+use rustls::pki_types::UnixTime;
 use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
-use rustls::{CertificateError, ClientConfig, Error, RootCertStore, ServerConfig};
+use rustls::{ClientConfig, Error, ServerConfig};
 use tracing::warn;
 
+use super::chain::{Expiry, first_expiry, links};
 use super::security::SecurityOptions;
 use crate::{pem, tls};
 
@@ -23,51 +23,8 @@ pub(super) struct Tls {
     pub(super) is_optional: bool,
     pub(super) authenticates_clients: bool,
     identity: Arc<CertifiedKey>,
-    /// Of the certificate that expires first: this server's, one of its chain, or that of its authority.
-    pub(super) expiry: Option<Expiry>,
-}
-
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub(super) struct Expiry {
-    /// In seconds since 1970.
-    pub(super) at: u64,
-    /// The file, and the place in it.
-    pub(super) certificate: String,
-}
-
-fn verify(chain: &[CertificateDer<'_>], trusted: &RootCertStore, now: UnixTime) -> Result<(), Error> {
-    let (own, rest) = chain.split_first().ok_or(Error::NoCertificatesPresented)?;
-    let algorithms = tls::provider().signature_verification_algorithms.all;
-    verify_server_cert_signed_by_trust_anchor(&ParsedCertificate::try_from(own)?, trusted, rest, now, algorithms)
-}
-
-/// The error for a certificate that nobody trusts. rustls tells dates and the kind of a certificate in no other way.
-fn examine(certificate: &CertificateDer<'_>, seconds: u64) -> Option<Error> {
-    let at = UnixTime::since_unix_epoch(Duration::from_secs(seconds));
-    verify(std::slice::from_ref(certificate), &RootCertStore::empty(), at).err()
-}
-
-/// `None` for a certificate older than X.509 version 3.
-fn expiry(path: &Path, (number, certificate): (usize, &CertificateDer<'_>)) -> Option<Expiry> {
-    let Error::InvalidCertificate(CertificateError::ExpiredContext { not_after, .. }) = examine(certificate, u64::MAX)?
-    else {
-        return None;
-    };
-    Some(Expiry { at: not_after.as_secs(), certificate: format!("{}: certificate {number}", path.display()) })
-}
-
-/// Only the first certificate of a file is shown as the server's own, so all others must be those of authorities.
-fn check_chain(path: &Path, chain: &[CertificateDer<'_>]) -> Result<(), String> {
-    for other in (1..).zip(chain).filter(|(_, other)| **other != chain[0]) {
-        if let Some(Expiry { at, certificate }) = expiry(path, other)
-            && examine(other.1, at) == Some(CertificateError::UnknownIssuer.into())
-        {
-            return Err(format!(
-                "{certificate} is of no authority, and would not be used: a server has one of its own"
-            ));
-        }
-    }
-    Ok(())
+    /// Of the certificate that expires first: this server's, or one of its issuers'.
+    pub(super) expiry: Expiry,
 }
 
 impl Tls {
@@ -75,12 +32,16 @@ impl Tls {
         let (identity, roots) = (tls::read_identity(certificate, key)?, pem::read_certificates(authorities)?);
         let (chain, trusted, now) = (&identity.cert, tls::trust(authorities, &roots)?, UnixTime::now());
         let invalid = |error: Error| format!("{}: {}", certificate.display(), tls::describe(&error));
-        let expiries = || (1..).zip(chain).filter_map(|one| expiry(certificate, one));
-        check_chain(certificate, chain)?;
-        verify(chain, &trusted, now).map_err(|error| match expiries().find(|expiry| expiry.at < now.as_secs()) {
-            Some(expired) if chain.len() > 1 => format!("{} has expired", expired.certificate),
-            _ => invalid(error),
-        })?;
+        let expiry = first_expiry(&links(certificate, chain)?, &links(authorities, &roots)?)?;
+        let (own, algorithms) =
+            (ParsedCertificate::try_from(&chain[0]), tls::provider().signature_verification_algorithms.all);
+        match verify_server_cert_signed_by_trust_anchor(&own.map_err(invalid)?, &trusted, &chain[1..], now, algorithms)
+        {
+            Err(_) if chain.len() > 1 && expiry.at < now.as_secs() => {
+                return Err(format!("{} has expired", expiry.certificate));
+            }
+            verified => verified.map_err(invalid)?,
+        }
         let verifier = if options.tls_auth_clients {
             let verifier = WebPkiClientVerifier::builder_with_provider(trusted.clone(), tls::provider()).build();
             let verifier = verifier.map_err(|error| format!("{}: {error}", authorities.display()))?;
@@ -96,17 +57,12 @@ impl Tls {
             .map_err(invalid)?
             .with_client_cert_verifier(verifier)
             .with_cert_resolver(Arc::new(SingleCertAndKey::from(identity.clone())));
-        // The file may have an authority twice, before and after its renewal.
-        let has_signed = |(_, root): &(usize, &CertificateDer<'static>)| {
-            tls::trust(authorities, std::slice::from_ref(root)).is_ok_and(|root| verify(chain, &root, now).is_ok())
-        };
-        let of_authority = (1..).zip(&roots).filter(has_signed).filter_map(|root| expiry(authorities, root)).max();
         Ok(Self {
             accepting: Arc::new(accepting),
             connecting: tls::client_config(trusted, Some(identity.clone()))?,
             is_optional: options.tls_optional,
             authenticates_clients: options.tls_auth_clients,
-            expiry: expiries().chain(of_authority).min(),
+            expiry,
             identity,
         })
     }
@@ -119,15 +75,25 @@ impl Tls {
                 "connections without TLS are allowed: restart without --tls-optional once all servers and clients use TLS"
             );
         }
-        let Ok(own) = self.identity.end_entity_cert().and_then(ParsedCertificate::try_from) else { return };
         let users = ["peers", "clients that follow MOVED or CLUSTER SLOTS (see --announce)", "operators"];
         for (address, users) in addresses.iter().zip(users) {
-            let is_everywhere = address.parse::<SocketAddr>().is_ok_and(|address| address.ip().is_unspecified());
-            if let (false, Ok(name)) = (is_everywhere, tls::server_name(address))
-                && let Err(error) = verify_server_name(&own, &name)
-            {
-                warn!(address, problem = tls::describe(&error), "{users} will refuse this server's certificate");
+            if let Some(problem) = self.find_wrong_name(address) {
+                warn!(address, problem, "{users} will refuse this server's certificate");
             }
         }
+    }
+
+    /// Says why the certificate is not valid at `address`.
+    fn find_wrong_name(&self, address: &str) -> Option<String> {
+        let own = self.identity.end_entity_cert().and_then(ParsedCertificate::try_from).ok()?;
+        let is_everywhere = address.parse::<SocketAddr>().is_ok_and(|address| address.ip().is_unspecified());
+        let name = tls::server_name(address).ok().filter(|_| !is_everywhere)?;
+        verify_server_name(&own, &name).err().map(|error| tls::describe(&error))
+    }
+
+    /// Fails if peers, which reach this server at `address`, accept its certificate and would refuse `new`.
+    pub(super) fn check_successor(&self, new: &Self, address: &str) -> Result<(), String> {
+        let problem = new.find_wrong_name(address).filter(|_| self.find_wrong_name(address).is_none());
+        problem.map_or(Ok(()), |problem| Err(format!("peers would refuse the new certificate: {problem}")))
     }
 }

@@ -68,8 +68,8 @@ impl Secret {
     }
 
     /// A keyed hash for the nonce of a hello (`peer_secret.rs`).
-    pub(super) fn mark(&self, random: &[u8], flag: bool) -> [u8; 32] {
-        *blake3::Hasher::new_keyed(&self.0).update(b"marks").update(random).update(&[flag.into()]).finalize().as_bytes()
+    pub(super) fn mark(&self, random: &[u8]) -> [u8; 32] {
+        *blake3::Hasher::new_keyed(&self.0).update(b"marks").update(random).finalize().as_bytes()
     }
 
     fn session(&self, hello: &[u8; HELLO], welcome: &[u8; WELCOME]) -> [u8; 32] {

@@ -339,7 +339,7 @@ impl Link {
         tried: Chosen,
         (mut stream, tls_failure): (Stream, Option<io::Error>),
     ) -> Result<Connection, Failure> {
-        let hello = handshake::hello_in_version(version, self.dialer.own, self.to, tried.nonce(&self.book)?);
+        let hello = handshake::hello_in_version(version, self.dialer.own, self.to, tried.nonce()?);
         send(&mut stream, &hello).await?;
         let mut welcome = [0; WELCOME];
         match stream.read_exact(&mut welcome).await {

@@ -216,7 +216,6 @@ mod tests {
     use super::*;
 
     #[test]
-    #[expect(clippy::disallowed_methods, reason = "the race needs a real thread")]
     fn no_scrape_sees_a_bucket_above_the_next() {
         let (histogram, is_over) = (Histogram::default(), AtomicBool::new(false));
         histogram.observe(Duration::from_secs(60));

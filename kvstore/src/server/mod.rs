@@ -12,6 +12,7 @@
 mod admin;
 mod book;
 mod certificates;
+mod chain;
 mod clients;
 mod disk;
 mod file_guard;

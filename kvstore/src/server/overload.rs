@@ -21,7 +21,7 @@ pub(super) const SCRIPT_DROPPED: &str = "a script is dropped from the full cache
 pub(super) const SESSION_DROPPED: &str = "a session is closed, since too many are open";
 
 /// Errors may be long, and say what they are at their start.
-const SEARCHED_BYTES: usize = 256;
+pub(super) const SEARCHED_BYTES: usize = 256;
 
 /// The name of each limit, and words of its errors. The first that matches counts.
 const LIMITS: [(&str, &[&str]); 31] = [
@@ -43,7 +43,7 @@ const LIMITS: [(&str, &[&str]); 31] = [
     ("reply_memory", &["the replies to other clients take all the memory"]),
     ("pipeline", &["too many commands were sent before"]),
     ("pattern", &["the pattern is longer than", "pattern too complex"]),
-    ("script_size", &["the script is longer than", "the JSON text is longer than"]),
+    ("script_size", &["the script is longer than", "too many nested data structures", "excessive nesting"]),
     ("script_work", &["the script was stopped and had no effect"]),
     ("script_wait", &["too many scripts wait to run"]),
     ("script_conflicts", &["other clients keep changing its keys", "slow scripts use the keys"]),

@@ -38,7 +38,7 @@ impl Passwords {
             }
             _ if has(|line| line.len() > LONGEST) => "the password is longer than 4 KiB",
             3.. => "the file has more than two lines",
-            2 if has(|line| line.starts_with(b"# ")) => "a line looks like a comment, but would be a password",
+            2 if has(|line| line.starts_with(b"#")) => "a line begins with #, but would be a password and no comment",
             _ => {
                 return Ok(Self {
                     first: lines[0].to_vec(),

@@ -29,12 +29,10 @@ pub(super) struct Chosen {
     pub(super) secret: Secret,
     /// It is a password, so the peer must always prove one from now on.
     is_password: bool,
-    /// The dialer has data, and lets nobody in without the password.
-    is_closed: bool,
 }
 
-fn mark(secret: &Secret, random: &[u8], is_closed: bool) -> [u8; NONCE] {
-    let (mut marked, hash) = ([0; NONCE], secret.mark(random, is_closed));
+fn mark(secret: &Secret, random: &[u8]) -> [u8; NONCE] {
+    let (mut marked, hash) = ([0; NONCE], secret.mark(random));
     marked[..RANDOM].copy_from_slice(random);
     marked[RANDOM..].copy_from_slice(&hash[..NONCE - RANDOM]);
     marked
@@ -42,18 +40,18 @@ fn mark(secret: &Secret, random: &[u8], is_closed: bool) -> [u8; NONCE] {
 
 impl Chosen {
     fn empty() -> Self {
-        Self { secret: Secret::new(b""), is_password: false, is_closed: false }
+        Self { secret: Secret::new(b""), is_password: false }
     }
 
     /// The nonce for a hello.
-    pub(super) fn nonce(&self, book: &Book) -> Result<[u8; NONCE], String> {
-        Ok(mark(&self.secret, &nonce::<RANDOM>()?, book.has_data() && book.peers_without_password().is_empty()))
+    pub(super) fn nonce(&self) -> Result<[u8; NONCE], String> {
+        Ok(mark(&self.secret, &nonce::<RANDOM>()?))
     }
 
     /// Called when `peer` has proved this secret. Returns whether it has got in without a password that this server has.
     pub(super) fn note_proved(&self, peer: NodeId, book: &Book) -> bool {
         if self.is_password {
-            book.demand_password_of(peer, self.is_closed);
+            book.demand_password_of(peer);
         }
         book.peers_without_password().contains(&peer.0)
     }
@@ -67,17 +65,14 @@ impl PeerSecret {
     /// The secrets that a dialer tries, one after the other. At least one.
     pub(super) fn all(&self) -> Vec<Chosen> {
         let secrets = self.security.secrets(self.of_cluster.as_ref()).into_iter();
-        let all: Vec<_> =
-            secrets.map(|secret| Chosen { secret, is_password: self.is_password(), is_closed: false }).collect();
+        let all: Vec<_> = secrets.map(|secret| Chosen { secret, is_password: self.is_password() }).collect();
         if all.is_empty() { vec![Chosen::empty()] } else { all }
     }
 
     /// The secret with which to answer the hello of `peer`. `None` if it cannot know one that will do.
     pub(super) fn for_hello(&self, hello: &[u8; HELLO], peer: NodeId, book: &Book) -> Option<Chosen> {
         let nonce = &hello[HELLO - NONCE..];
-        let is_marked = |chosen: &Chosen, is_closed| mark(&chosen.secret, &nonce[..RANDOM], is_closed) == nonce;
-        let marked = self.all().into_iter().find(|it| !it.is_password || is_marked(it, true) || is_marked(it, false));
-        let marked = marked.map(|chosen| Chosen { is_closed: is_marked(&chosen, true), ..chosen });
+        let marked = self.all().into_iter().find(|it| !it.is_password || mark(&it.secret, &nonce[..RANDOM]) == nonce);
         marked.or_else(|| book.peers_without_password().contains(&peer.0).then(Chosen::empty))
     }
 }

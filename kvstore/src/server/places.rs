@@ -4,7 +4,7 @@
 //! request of an operator. If all places are taken, a new connection displaces the oldest stranger. If there is
 //! none, it is told so and closed.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::io::Write;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -12,6 +12,8 @@ use std::time::Duration;
 
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
+use tokio::task::JoinHandle;
+use tokio::time::error::Elapsed;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tracing::warn;
 
@@ -26,6 +28,8 @@ const PAUSE: Duration = Duration::from_millis(100);
 const SHORTEST_WAIT: Duration = Duration::from_millis(2);
 /// How many connections of a port make a TLS handshake at once, only to be told that there is no place.
 const MOST_REFUSALS: usize = 3;
+/// A further one waits this long for the oldest of them, and then ends it.
+const REFUSAL_WAIT: Duration = Duration::from_millis(30);
 
 /// What becomes of connections that get no place.
 pub(super) struct Overflow {
@@ -57,7 +61,7 @@ pub(super) struct Places {
     last_number: u64,
     /// Since when no connection has got a place. For `grace`, new ones wait.
     full_since: Option<Instant>,
-    refusals: Arc<Semaphore>,
+    refusals: VecDeque<JoinHandle<Result<(), Elapsed>>>,
 }
 
 /// The place of one connection, which is free again when this is dropped.
@@ -71,7 +75,7 @@ pub(super) struct Place {
 
 impl Places {
     pub(super) fn new(count: usize, grace: Duration) -> Self {
-        let [free, refusals] = [count, MOST_REFUSALS].map(|count| Arc::new(Semaphore::new(count)));
+        let (free, refusals) = (Arc::new(Semaphore::new(count)), VecDeque::new());
         Self { free, strangers: Strangers::default(), grace, last_number: 0, full_since: None, refusals }
     }
 
@@ -101,7 +105,7 @@ impl Places {
         }
     }
 
-    async fn refuse(&self, socket: TcpStream, Overflow { reason, encode, security, metrics }: &Overflow) {
+    async fn refuse(&mut self, socket: TcpStream, Overflow { reason, encode, security, metrics }: &Overflow) {
         metrics.limits.note(reason);
         metrics.connections_refused.add(1);
         let (words, security) = (encode(reason), security.clone());
@@ -110,13 +114,17 @@ impl Places {
             let _ = socket.into_std().and_then(|mut socket| socket.write(&words));
             return;
         }
-        let permit = self.refusals.clone().acquire_owned().await;
-        tokio::spawn(timeout(LINGER, async move {
-            let _permit = permit;
+        if self.refusals.len() == MOST_REFUSALS
+            && let Some(mut oldest) = self.refusals.pop_front()
+            && timeout(REFUSAL_WAIT, &mut oldest).await.is_err()
+        {
+            oldest.abort();
+        }
+        self.refusals.push_back(tokio::spawn(timeout(LINGER, async move {
             if let Ok(stream) = Stream::accept(socket, &security).await {
                 close_with(stream, &words).await;
             }
-        }));
+        })));
     }
 
     async fn take(&mut self) -> Option<Place> {

@@ -10,7 +10,7 @@ use std::time::Duration;
 use tokio::time::timeout;
 use tracing::{error, info, warn};
 
-use super::certificates::Expiry;
+use super::chain::Expiry;
 use super::metrics::Metrics;
 use super::node::since_1970;
 use super::security::Security;
@@ -80,7 +80,7 @@ impl<T> Reloaded<T> {
 
     /// Reads the files if `is_asked`, or if they have changed and stayed the same since the last look: until then, they may be
     /// half written. Returns the new value.
-    fn look(&self, what: &str, is_asked: bool) -> Option<Arc<T>> {
+    fn look(&self, what: &str, is_asked: bool, may_replace: impl Fn(&T, &T) -> Result<(), String>) -> Option<Arc<T>> {
         let now = hash(&self.paths);
         let (before, used) = {
             let mut state = self.lock();
@@ -99,7 +99,7 @@ impl<T> Reloaded<T> {
             return None;
         }
         // Files that were refused are tried again: a certificate may not be valid yet.
-        let read = (self.read)(&self.paths);
+        let read = (self.read)(&self.paths).and_then(|new| may_replace(&self.get(), &new).map(|()| new));
         let mut state = self.lock();
         match read {
             Ok(value) => {
@@ -124,15 +124,16 @@ pub(super) async fn watch(security: Security, addresses: [String; 3], metrics: A
             tls.warn_of_weaknesses(&addresses);
         }
         if let Some(tls) = security.tls() {
-            check_expiry(tls.expiry.as_ref(), &mut warned, &metrics);
+            check_expiry(&tls.expiry, &mut warned, &metrics);
         }
         let is_asked = timeout(INTERVAL, security.sources().wants_reload.notified()).await.is_ok();
-        let (security, metrics) = (security.clone(), metrics.clone());
+        let (security, metrics, of_peers) = (security.clone(), metrics.clone(), addresses[0].clone());
         let look = move || {
             let sources = security.sources();
             let (passwords, tls) = (sources.passwords.as_ref(), sources.tls.as_ref());
-            passwords.and_then(|passwords| passwords.look("passwords", is_asked));
-            let new_tls = tls.and_then(|tls| tls.look("certificates", is_asked));
+            passwords.and_then(|passwords| passwords.look("passwords", is_asked, |_, _| Ok(())));
+            let new_tls =
+                tls.and_then(|tls| tls.look("certificates", is_asked, |old, new| old.check_successor(new, &of_peers)));
             let has_failed = passwords.is_some_and(Reloaded::is_refused) || tls.is_some_and(Reloaded::is_refused);
             metrics.has_reload_failed.set(has_failed.into());
             new_tls
@@ -142,8 +143,7 @@ pub(super) async fn watch(security: Security, addresses: [String; 3], metrics: A
 }
 
 /// Warns each time that the certificate has an hour less. `warned` has its end and those hours, as of the last warning.
-fn check_expiry(expiry: Option<&Expiry>, warned: &mut Option<(u64, i64)>, metrics: &Metrics) {
-    let Some(Expiry { at, certificate }) = expiry else { return };
+fn check_expiry(Expiry { at, certificate }: &Expiry, warned: &mut Option<(u64, i64)>, metrics: &Metrics) {
     let seconds_left = at.cast_signed() - since_1970().as_secs().cast_signed();
     let (is_soon, hours) = (seconds_left < NOTICE_S.cast_signed(), seconds_left.div_euclid(HOUR_S.cast_signed()));
     metrics.certificate_expiry.set(*at);
@@ -152,7 +152,7 @@ fn check_expiry(expiry: Option<&Expiry>, warned: &mut Option<(u64, i64)>, metric
         return;
     }
     match hours {
-        ..0 => error!(certificate, "a certificate has expired, and new connections will fail: renew it"),
+        ..0 => error!(certificate, "a certificate has expired, and new connections may fail: renew it"),
         0 => warn!(certificate, seconds_left, "a certificate expires within an hour: renew it"),
         _ => warn!(certificate, "a certificate expires in {} days and {} hours: renew it", hours / 24, hours % 24),
     }

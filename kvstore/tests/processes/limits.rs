@@ -43,6 +43,7 @@ fn a_client_without_a_place_is_told_so_over_tls() {
     let files = options(&["ca.pem", "server.pem", "server.key"]);
     let files: Vec<&str> = files.iter().map(String::as_str).collect();
     let (cluster, _held) = full_server(&[&["--insecure", "--tls-optional"], &files[..]].concat());
+    let _silent: Vec<_> = (0..12).map(|_| Client::connect(&cluster, 1)).collect();
     let (code, text) =
         kvstore(&["client", "--servers", &cluster.addresses()[0], files[0], files[1], "--timeout", "3000", "get", "a"]);
     assert!(code == Some(1) && text.contains(FULL), "{text}");
@@ -60,6 +61,14 @@ fn limits_of_connections_scripts_and_the_state_machine_are_counted() {
         ("pattern", &[b"KEYS", &long(5_000)]),
         ("script_size", &[b"EVAL", &long(300_000), b"0"]),
         ("script_work", &[b"EVAL", b"return ('x'):rep(1e9)", b"0"]),
+        (
+            "transaction_work",
+            &[
+                b"EVAL",
+                b"for i = 1, 17 do redis.pcall('setrange', 'k', 4e6, 'x') redis.call('del', 'k') end error('hidden')",
+                b"0",
+            ],
+        ),
         ("command_size", &[&b"MSET"[..], b"a", &long(4 << 20), b"b", &long(4 << 20)]),
     ] {
         std::io::Write::write_all(&mut client.0, &command(words)).expect("sent");

@@ -149,7 +149,7 @@ fn a_password_file_that_makes_no_sense_stops_the_start() {
     for (content, problem) in [
         (&b" \r\n"[..], "the password is empty"),
         (b"one\ntwo\nthree", "the file has more than two lines"),
-        (b"# for clients\none", "a line looks like a comment, but would be a password"),
+        (b"# for clients\none", "a line begins with #, but would be a password and no comment"),
         (b"\xFF\xFEp\0w\0", "the file is in UTF-16: save it in UTF-8"),
         (&[b'x'; 5_000], "the password is longer than 4 KiB"),
     ] {
@@ -207,13 +207,15 @@ fn a_running_cluster_gets_its_password_server_by_server_and_then_demands_it_of_a
 }
 
 #[test]
-fn a_server_that_joins_demands_the_password_of_all_once_its_cluster_does() {
-    let (mut cluster, file) = with_password(&[1, 2, 3]);
+fn a_server_that_waits_to_be_added_joins_no_cluster_without_the_password() {
+    let (mut cluster, file) = with_password(&[1, 2]);
     cluster.named_for.insert(1, vec![1]);
-    cluster.start_server(1);
-    cluster.leader();
+    cluster.start_server_with(1, &["--insecure"]);
     cluster.start_server_with(2, &["--insecure", "--password-file", &file, "--join"]);
-    until("it takes any cluster", || cluster.metric(2, "kvstore_peers_without_password") == Some(2));
-    let add = ["add", "2", &format!("127.0.0.1:{}", cluster.ports(2).peers), "--password-file", &file];
-    cluster.admin_until(&add, "it is closed", |cluster| cluster.metric(2, "kvstore_peers_without_password") == Some(0));
+    cluster.add_at(2, cluster.ports(2).peers);
+    until("it refuses", || cluster.log(2).contains("another password"));
+    assert_eq!(cluster.metric(2, "kvstore_raft_last_index"), Some(0));
+    cluster.stop(1);
+    cluster.start_server(1);
+    cluster.all_apply_the_same(&[1, 2]);
 }

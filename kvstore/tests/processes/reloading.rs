@@ -10,9 +10,9 @@ use super::passwords::{PASSWORD, authenticated, with_password};
 use super::tls::file;
 use super::wire::Client;
 
-/// The page `/metrics` of server 1, or an empty text if its certificate is not valid for its IP address.
-fn metrics_over_tls(cluster: &Cluster) -> String {
-    let tls = Tls::from_files(Path::new(&file("ca.pem")), None).expect("a CA file");
+/// The page `/metrics` of server 1, or an empty text unless this authority has issued its certificate.
+fn metrics_over_tls(cluster: &Cluster, authority: &str) -> String {
+    let tls = Tls::from_files(Path::new(&file(authority)), None).expect("a CA file");
     let Ok(mut transport) = Transport::open(&format!("127.0.0.1:{}", cluster.ports(1).admin), Some(&tls), PATIENCE)
     else {
         return String::new();
@@ -28,37 +28,43 @@ fn metrics_over_tls(cluster: &Cluster) -> String {
 #[test]
 fn a_new_certificate_is_used_and_a_bad_one_is_not() {
     let mut cluster = Cluster::without_proxies(&[1], Timing::USUAL, &["--insecure"]);
-    let path = cluster.directory.join("chain.pem");
-    let write = |names: &[&str]| {
+    let [chain, authorities] = ["chain.pem", "all.pem"].map(|name| cluster.directory.join(name).display().to_string());
+    let write = |path: &str, names: &[&str]| {
         let texts = names.iter().map(|name| fs::read_to_string(file(name)).expect("a file"));
-        fs::write(&path, texts.collect::<String>()).expect("a file");
+        fs::write(path, texts.collect::<String>()).expect("a file");
     };
-    let [ca, key, chain] = [file("ca.pem"), file("server.key"), path.display().to_string()];
-    cluster.flags.extend(["--tls-ca-file", &ca, "--tls-key-file", &key, "--tls-cert-file", &chain].map(str::to_owned));
-    write(&["server.pem", "old-ca.pem"]);
+    let options = ["--tls-ca-file", &authorities, "--tls-key-file", &file("server.key"), "--tls-cert-file", &chain];
+    cluster.flags.extend(options.map(str::to_owned));
+    write(&authorities, &["ca.pem", "old-ca.pem"]);
+    write(&chain, &["of-old-ca.pem"]);
     cluster.start_server(1);
-    let shows = |line: &str| until(line, || metrics_over_tls(&cluster).contains(&format!("\nkvstore_{line}\n")));
+    let shows = |authority: &str, line: &str| {
+        until(line, || metrics_over_tls(&cluster, authority).contains(&format!("\nkvstore_{line}\n")));
+    };
     let logs = |words: &str| until(words, || cluster.log(1).contains(words));
-    shows("certificate_expires_soon 1");
-    logs("chain.pem: certificate 2");
+    shows("old-ca.pem", "certificate_expires_soon 1");
+    logs("all.pem: certificate 2");
 
-    write(&["server.pem", "ca.pem"]);
-    shows("certificate_expires_soon 0");
-    shows("certificate_expiry_timestamp_seconds 4733510400");
+    write(&chain, &["server.pem", "ca.pem"]);
+    shows("ca.pem", "certificate_expires_soon 0");
+    shows("ca.pem", "certificate_expiry_timestamp_seconds 4733510400");
     for (names, problem) in [
         (&["expired.pem"][..], "chain.pem: certificate expired"),
         (&["expired.pem", "ca.pem"], "chain.pem: certificate 1 has expired"),
         (&["ca.pem", "server.pem"], "is that of certificate 2, which must come first"),
-        (&["server.pem", "by-name.pem"], "certificate 2 is of no authority"),
+        (&["server.pem", "other-ca.pem"], "certificate 2 would not be used"),
+        (&["by-name.pem"], "peers would refuse the new certificate"),
     ] {
-        write(names);
+        write(&chain, names);
         logs(problem);
-        shows("reload_failed 1");
+        shows("ca.pem", "reload_failed 1");
     }
-    write(&["by-name.pem"]);
+    write(&chain, &["server.pem"]);
+    shows("ca.pem", "reload_failed 0");
+    let reloads = || cluster.log(1).matches("reloaded the certificates").count();
+    until("both reloads are logged", || reloads() == 2);
     cluster.signal(1, "-HUP");
-    logs("peers will refuse this server's certificate");
-    assert_eq!(metrics_over_tls(&cluster), "");
+    until("it reads files that have not changed", || reloads() == 3);
 }
 
 #[test]

@@ -99,7 +99,9 @@ impl Clients {
         match self.scripts.prepare(call).await? {
             Step::Done(reply) => Ok(reply),
             step => {
-                let replies = self.evaluate(Job { watches: Vec::new(), steps: vec![step] }).await?;
+                let replies = self
+                    .evaluate(Job { watches: Vec::new(), steps: vec![step], metrics: self.metrics.clone() })
+                    .await?;
                 Ok(replies.and_then(|mut replies| replies.pop()).unwrap_or(Reply::Nil))
             }
         }
@@ -117,6 +119,6 @@ impl Clients {
             }
         }
         steps.extend(calls);
-        self.evaluate(Job { watches: block.transaction.watches().to_vec(), steps }).await
+        self.evaluate(Job { watches: block.transaction.watches().to_vec(), steps, metrics: self.metrics.clone() }).await
     }
 }

@@ -1,9 +1,14 @@
 //! The limits of scripts. Once a script has reached one, each further step fails, so `pcall` cannot keep it alive.
 
 use std::cell::{Cell, RefCell};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use mlua::{LuaString, Value};
+
+use crate::server::metrics::Metrics;
 use crate::server::node::now;
+use crate::server::overload::SEARCHED_BYTES;
 use crate::transaction::{Call, Draft, Halt, Reply};
 
 /// The most bytes in the replies of all scripts of a job.
@@ -62,10 +67,11 @@ pub(super) struct Meter {
     steps_left: Cell<u64>,
     reply_bytes: Cell<usize>,
     stop: RefCell<Option<Stop>>,
+    metrics: Arc<Metrics>,
 }
 
 impl Meter {
-    pub(super) fn new(budget: Budget) -> Self {
+    pub(super) fn new(budget: Budget, metrics: Arc<Metrics>) -> Self {
         let deadline = now() + budget.time;
         Self {
             budget,
@@ -73,6 +79,7 @@ impl Meter {
             steps_left: Cell::new(budget.steps),
             reply_bytes: Cell::new(0),
             stop: RefCell::new(None),
+            metrics,
         }
     }
 
@@ -95,6 +102,18 @@ impl Meter {
         let reply = draft.run(call, &|steps| self.charge(steps).is_ok());
         self.check()?;
         reply.map_err(Stop::Draft)
+    }
+
+    /// Called when a script gets an error as a value. Its client may never see it.
+    pub(super) fn note_caught(&self, error: &Value) -> mlua::Result<()> {
+        let text = match error {
+            Value::Table(table) => table.raw_get("err")?,
+            other => other.clone(),
+        };
+        if let Some(text) = text.as_string().map(LuaString::as_bytes) {
+            self.metrics.limits.note(&String::from_utf8_lossy(&text[..text.len().min(SEARCHED_BYTES)]));
+        }
+        Ok(())
     }
 
     pub(super) fn charge_reply(&self, bytes: usize) -> mlua::Result<()> {

@@ -27,6 +27,7 @@ pub(super) use self::meter::Budget;
 use self::meter::{Meter, Stop};
 pub(super) use self::sandbox::check_syntax;
 pub(super) use self::script::Script;
+use super::metrics::Metrics;
 use crate::bytes::Bytes;
 use crate::transaction::{Call, Draft, Halt, Reply, Watch};
 
@@ -50,6 +51,8 @@ pub(super) enum Step {
 pub(super) struct Job {
     pub(super) watches: Vec<Watch>,
     pub(super) steps: Vec<Step>,
+    /// For limits whose errors a script catches.
+    pub(super) metrics: Arc<Metrics>,
 }
 
 /// Why a job has to run again.
@@ -83,7 +86,7 @@ impl Job {
                 Ok(false) | Err(Halt::TooLarge) => return Ok(None),
             }
         }
-        let meter = Rc::new(Meter::new(budget));
+        let meter = Rc::new(Meter::new(budget, self.metrics.clone()));
         let run = |step: &Step| {
             let savepoint = draft.savepoint();
             let ended = meter.begin().and_then(|()| match step {

@@ -40,6 +40,10 @@ pub(super) fn library<'scope>(
             };
             match reply {
                 Reply::Error(text) if raises => Err(errors::of_command(text)),
+                error @ Reply::Error(_) => {
+                    let error = values::from_reply(lua, meter, error)?;
+                    meter.note_caught(&error).map(|()| error)
+                }
                 reply => values::from_reply(lua, meter, reply),
             }
         };

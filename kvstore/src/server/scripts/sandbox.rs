@@ -118,7 +118,13 @@ fn host(lua: &Lua, meter: &Rc<Meter>) -> mlua::Result<Table> {
     let counting = meter.clone();
     host.raw_set("charge", lua.create_function(move |_, steps: f64| counting.charge(steps as u64))?)?;
     let catching = meter.clone();
-    host.raw_set("catch", lua.create_function(move |lua, thrown| errors::catch(lua, &catching, thrown))?)?;
+    host.raw_set(
+        "catch",
+        lua.create_function(move |lua, thrown| {
+            let caught = errors::catch(lua, &catching, thrown)?;
+            catching.note_caught(&caught).map(|()| caught)
+        })?,
+    )?;
     host.raw_set("fail", lua.create_function(|lua, text: String| Err::<(), _>(errors::of_library(lua, text)))?)?;
     let compiling = meter.clone();
     let load = move |lua: &Lua, (code, name): (LuaString, LuaString)| {

@@ -50,7 +50,7 @@ fn run_all(draft: &mut Draft, budget: Budget, texts: &[&str]) -> Result<Vec<Repl
     let step = |text: &&str| {
         Step::Script(Invocation { script: script(text), keys: Vec::new(), arguments: Vec::new(), may_write: true })
     };
-    Job { watches: Vec::new(), steps: texts.iter().map(step).collect() }
+    Job { watches: Vec::new(), steps: texts.iter().map(step).collect(), metrics: Arc::default() }
         .run(draft, budget)
         .map(Option::unwrap_or_default)
 }
@@ -303,12 +303,13 @@ fn the_cache_drops_the_scripts_that_were_not_used_for_longest() {
 }
 
 #[test]
-fn the_text_of_a_script_and_its_json_have_limits() {
+fn the_text_of_a_script_has_a_limit_and_json_only_that_of_memory() {
     let is_taken = |length: usize| Script::new(vec![b' '; length].into()).is_ok();
     assert!(is_taken(256 << 10) && !is_taken((256 << 10) + 1));
-    let (budget, text) = (Budget { time: SMALL.time, ..Budget::FULL }, "return cjson.decode((' '):rep(2^20) .. '1')");
-    let replies = format!("{:?}", run_all(&mut draft_at(&mut after(""), 0), budget, &[text]));
-    assert!(replies.contains("longer than 1 MiB"), "{replies}");
+    let (budget, text) = (Budget { steps: u64::MAX, ..SMALL }, "return cjson.decode((' '):rep(2^20) .. '1')");
+    let ample = Budget { memory_bytes: 16 << 20, ..budget };
+    assert_eq!(run_all(&mut draft_at(&mut after(""), 0), ample, &[text]), Ok(vec![Reply::Integer(1)]));
+    assert_stopped(budget, "of memory", "local s = ('x'):rep(1e6) pcall(cjson.encode, {s, s, s, s, s})");
 }
 
 #[test]

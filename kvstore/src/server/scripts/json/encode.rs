@@ -2,10 +2,9 @@
 
 use mlua::{Function, Lua, LuaString, Table, Value};
 
-use super::check_length;
 use super::decode::ESCAPES;
 use super::settings::{Setting, Settings};
-use crate::server::scripts::meter::Meter;
+use crate::server::scripts::meter::{Meter, Stop};
 use crate::server::scripts::{errors, values};
 
 pub(super) fn encode(lua: &Lua, meter: &Meter, settings: &Settings, value: Value) -> mlua::Result<LuaString> {
@@ -18,7 +17,7 @@ pub(super) fn encode(lua: &Lua, meter: &Meter, settings: &Settings, value: Value
             Some(value) => encoder.scalar(&value)?,
             None => drop(open.pop()),
         }
-        check_length(lua, encoder.text.len())?;
+        encoder.make_room(0)?;
         let Some(inner) = open.last_mut() else { return lua.create_string(encoder.text) };
         next = encoder.advance(inner)?;
     }
@@ -43,6 +42,15 @@ struct Encoder<'a> {
 }
 
 impl Encoder<'_> {
+    /// The text is outside the memory that Lua counts.
+    fn make_room(&self, bytes: usize) -> mlua::Result<()> {
+        if self.text.len() + bytes > self.meter.budget.memory_bytes {
+            Err(self.meter.stop(Stop::Memory))
+        } else {
+            Ok(())
+        }
+    }
+
     fn refuse(&self, what: &str, why: &str) -> mlua::Error {
         errors::of_library(self.lua, format!("Cannot serialise {what}: {why}"))
     }
@@ -68,7 +76,7 @@ impl Encoder<'_> {
     }
 
     fn string(&mut self, bytes: &[u8]) -> mlua::Result<()> {
-        check_length(self.lua, self.text.len() + bytes.len())?;
+        self.make_room(bytes.len())?;
         self.meter.charge(bytes.len() as u64)?;
         self.text.push(b'"');
         for &byte in bytes {
@@ -92,12 +100,12 @@ impl Encoder<'_> {
         Ok(Open { table, length, key: Value::Nil })
     }
 
-    /// A table is an array if it has keys, and all are positive integers.
+    /// A table is an array if it has keys, and all are positive integers of 32 bits.
     fn length_of_array(&self, table: &Table) -> mlua::Result<Option<i64>> {
         let (mut count, mut highest) = (0, Some(0));
         for entry in table.pairs::<Value, Value>() {
             self.meter.charge(1)?;
-            let index = entry?.0.as_integer().filter(|index| *index > 0);
+            let index = entry?.0.as_integer().filter(|index| (1..=i32::MAX.into()).contains(index));
             (count, highest) = (count + 1, highest.zip(index).map(|(highest, index)| index.max(highest)));
         }
         let [ratio, safe] = [Setting::SparseRatio, Setting::SafeLength].map(|setting| self.settings.get(setting));

@@ -13,9 +13,6 @@ use super::errors;
 use super::meter::Meter;
 use super::search::text_argument;
 
-/// The longest JSON text, in bytes. While it is written, it is outside the memory that Lua counts.
-const LONGEST: usize = 1 << 20;
-
 pub(super) fn library(lua: &Lua, meter: &Rc<Meter>) -> mlua::Result<Table> {
     let cjson = lua.create_table_from([("_NAME", "cjson"), ("_VERSION", "2.1.0")])?;
     let settings = Settings::add_to(lua, &cjson)?;
@@ -25,7 +22,6 @@ pub(super) fn library(lua: &Lua, meter: &Rc<Meter>) -> mlua::Result<Table> {
     let shared = (meter.clone(), settings);
     let decode = move |lua: &Lua, arguments| {
         let text = text_argument(lua, "decode", 1, Some(&only_argument(lua, "decode", arguments)?))?.as_bytes();
-        check_length(lua, text.len())?;
         decode::decode(lua, &shared.0, &shared.1, &text)
     };
     let meter = meter.clone();
@@ -40,8 +36,4 @@ pub(super) fn library(lua: &Lua, meter: &Rc<Meter>) -> mlua::Result<Table> {
 fn only_argument(lua: &Lua, function: &str, mut arguments: MultiValue) -> mlua::Result<Value> {
     let only = arguments.pop_front().filter(|_| arguments.is_empty());
     only.ok_or_else(|| errors::of_bad_argument(lua, function, 1, "expected 1 argument"))
-}
-
-fn check_length(lua: &Lua, length: usize) -> mlua::Result<()> {
-    if length > LONGEST { Err(errors::of_library(lua, "the JSON text is longer than 1 MiB")) } else { Ok(()) }
 }
