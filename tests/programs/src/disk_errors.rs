@@ -74,12 +74,16 @@ fn after_a_disk_error_a_program_may_return_at_any_time_but_panic_only_at_once() 
         node.sleep(100 * MS).await;
         Ok(result?)
     });
-    let panics = failure_under(FULL, async |_| Ok(fs::write("file", "four").await.expect("the disk is full")));
+    let panics = failure_under(FULL, async |_| {
+        fs::write("file", "four").await.expect("the disk is full");
+        Ok(())
+    });
     assert_eq!((returns, panics), (None, None));
     let late = failure_under(FULL, async |node| {
         let result = fs::write("file", "four").await;
         node.sleep(MS).await;
-        Ok(result.expect("it is too late"))
+        result.expect("it is too late");
+        Ok(())
     });
     assert!(late.unwrap().detail.contains("it is too late"));
 }

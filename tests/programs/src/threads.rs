@@ -1,4 +1,5 @@
 //! Blocking work has threads that take turns with the tasks of its node.
+#![expect(clippy::disallowed_methods, reason = "the threads of a node sleep in virtual time")]
 
 use std::io;
 use std::sync::{Arc, Condvar, Mutex};
@@ -185,6 +186,9 @@ fn work_beyond_the_limit_of_threads_waits_for_one() {
 
 #[test]
 fn blocking_in_a_task_fails_with_advice() {
-    let scenario = service::<0, _>(calm(1), (), async |_| Ok(*tokio::sync::Mutex::new(()).blocking_lock()));
+    let scenario = service::<0, _>(calm(1), (), async |_| {
+        drop(tokio::sync::Mutex::new(()).blocking_lock());
+        Ok(())
+    });
     assert_fails(&scenario, 1, &["sim::fs::spawn_blocking"]);
 }
