@@ -56,6 +56,14 @@ fn a_sole_voter_that_is_deposed_after_a_commit_and_wins_at_once_raises_no_false_
 }
 
 #[test]
+fn a_leader_without_a_vote_raises_no_false_alarm() {
+    for tape in ["learner-leads-on", "removed-leader-steps-down"] {
+        let (is_clean, text) = raft_sim(&format!("replay --tape tests/tapes/{tape}.json"));
+        assert!(is_clean, "{tape}: {text}");
+    }
+}
+
+#[test]
 fn processes_with_one_job_and_with_two_have_one_hash() {
     let hash = |jobs: u8| {
         let (_, text) = raft_sim(&format!("fuzz --subject openraft --count 500 --no-shrink --json --jobs {jobs}"));

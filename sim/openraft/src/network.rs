@@ -69,7 +69,7 @@ impl<S: Service> Peer<S> {
     }
 
     /// A leader must give up its term if a reply has a later one. openraft ignores further replies to that leader, so the
-    /// checker is told only of the next term.
+    /// checker is told only of the next term. A leader that has removed itself may step down first, and ignore them all.
     fn report_later_term(&self, reply: &MessageOf<S>) {
         let (heard, acknowledged) = match reply {
             Message::Appended(AppendEntriesResponse::HigherVote(vote), acknowledged) => (vote, acknowledged),
@@ -77,7 +77,8 @@ impl<S: Service> Peer<S> {
             _ => return,
         };
         let (host, led) = (self.host.get(), acknowledged.leader);
-        if host.role.get() == (led, Role::Leader) {
+        let has_vote = || host.stored.borrow().membership(host.node.members()).is_voter(host.node.id());
+        if host.role.get() == (led, Role::Leader) && has_vote() {
             host.node.hears_term(number::<S::Types>(heard).min(led + 1));
         }
     }

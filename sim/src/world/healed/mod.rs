@@ -35,7 +35,7 @@ pub use split_votes::SPLIT_VOTES;
 
 use crate::base::{Kind, NodeId, NodeSet, Points, Violation};
 use crate::plan::{Fault, FaultClass, Heal, Outside};
-use crate::subject::AnyAdapter;
+use crate::subject::{AnyAdapter, Role};
 use crate::trace::{Source, What};
 use crate::world::{Checked, Client, FOR_GOOD, Observer, Simulator};
 
@@ -191,9 +191,11 @@ impl<O: Observer> Simulator<O> {
         // use it too.
         let own_memberships = self.memberships_used_by(adapter, NodeSet::default().with(node));
         let is_foreign = own_memberships.iter().any(|membership| !membership.is_quorum(healed));
+        let leads_on = self.cluster.subject.leads_without_vote && self.cluster.seen(node).role == Role::Leader;
         let is_harmless = |state: &Outside| match state {
             // The healed set must do without the votes of all other nodes, so a voter outside must not work normally.
-            Outside::Connected => !has_vote && !is_foreign,
+            // It must also elect a leader of its own.
+            Outside::Connected => !has_vote && !is_foreign && !leads_on,
             // What a learner sends could still make the leader turn it into a voter. Then the healed set might be no
             // quorum any more.
             Outside::Deaf => !is_learner && !is_foreign,
