@@ -211,7 +211,7 @@ fn what_makes_no_sense_is_refused_with_its_field() {
     assert!(with("\"duration_ns\": ", "\"duration_ns\": -").contains("plan.duration_ns"));
     let decided = |decision: &str| with("\"decisions\": {}", &format!("\"decisions\": {{{decision}}}"));
     assert!(decided("\"timer n1 #1\": 18446744073709551615").contains("timer n1 #1"));
-    assert!(decided("\"timer n8 #1\": 1").contains("'n8' is not a node"));
+    assert!(decided("\"timer n65 #1\": 1").contains("'n65' is not a node"));
     assert!(decided("\"latency n1->n2 Gossip #1\": 1").contains("there are no messages 'Gossip'"));
     assert!(decided("\"loss n1->n2 AppendEntries #1\": 2").contains("2 is not between 0 and 1"));
     assert!(decided("\"timer n1 #1\": 1, \"timer n1 #1\": 2").contains("twice"));

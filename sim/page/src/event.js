@@ -1,6 +1,7 @@
 // What happened in an event, with buttons to its cause and to what it caused.
 
 import { element } from './dom.js';
+import { nodeName } from './run.js';
 
 /** More effects than these are only counted. */
 const MOST_EFFECTS = 12;
@@ -14,7 +15,7 @@ export function eventDetails(run, number, choose) {
     element('p', { class: 'happened' }, words),
     changes.length ? element('ul', {}, ...changes.map((change) => element('li', {}, change))) : null,
     lines.length ? element('div', { class: 'log', tabindex: 0, role: 'group', 'aria-label': 'Log lines' }, ...lines.map((line) => element('div', {}, line))) : null,
-    lost.length ? element('p', {}, `Sent and lost: ${lost.map(([to, says]) => `${says} to n${to + 1}`).join('; ')}`) : null,
+    lost.length ? element('p', {}, `Sent and lost: ${lost.map(([to, says]) => `${says} to ${nodeName(to)}`).join('; ')}`) : null,
     cause !== undefined && cause !== number ? element('p', {}, `Caused ${delay(run.events[cause], run.events[number])}by `, link(cause)) : null,
     effects.length
       ? element('p', {}, 'Leads to ', ...effects.slice(0, MOST_EFFECTS).map(link),

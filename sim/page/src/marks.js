@@ -1,7 +1,7 @@
 // What the timeline draws: arrows for messages and requests, and bars for faults, writes and requests. Each mark goes from
 // one event to another.
 
-import { nodeName } from './run.js';
+import { nodeNames } from './run.js';
 
 /** More rows would push the nodes off the screen. */
 const MOST_CLIENTS = 8;
@@ -125,7 +125,7 @@ export function cutsOf(run) {
     if (!blocked) return;
     open.forEach((cut, node) => {
       const others = new Set(blocked.filter((link) => link.includes(node)).map(([from, to]) => (from === node ? to : from)));
-      const label = [...others].sort().map(nodeName).join(' ');
+      const label = nodeNames([...others].sort((one, other) => one - other));
       if (cut?.label === label) return;
       if (cut) cut.to = event;
       open[node] = label ? { node, from: event, to: run.last, label } : null;

@@ -8,7 +8,11 @@ const STORED_EVERY = 2000;
 const TERM_COLOURS = 8;
 
 export const termColour = (term) => `term-${term % TERM_COLOURS}`;
-export const nodeName = (node) => `n${node + 1}`;
+/** The names of the hosts. Empty if the nodes have none. */
+let names = [];
+export const nodeName = (node) => names[node] ?? `n${node + 1}`;
+/** The names of `nodes`, in order. Of more than seven, it names the first, and counts the others. */
+export const nodeNames = (nodes) => (nodes.length > 7 ? `${nodeName(nodes[0])} and ${nodes.length - 1} more` : nodes.map(nodeName).join(' '));
 export const clientName = (client) => `c${client + 1}`;
 /** Text as the search compares it: in lower case, and with single spaces, as the browser shows it. */
 export const searchable = (text) => text.toLowerCase().replace(/ {2,}/g, ' ');
@@ -18,6 +22,7 @@ export class Run {
     this.data = data;
     this.events = data.events;
     this.nodes = data.nodes;
+    names = data.names ?? [];
     this.last = this.events.length - 1;
     // The page names events by their index in `events`. Readers see their numbers in the run, which are higher after a gap.
     // A gap stands for events that are left out, and has the number of the last of them.

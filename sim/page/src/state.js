@@ -5,6 +5,8 @@ import { nodeName, termColour } from './run.js';
 
 /** The number of log entries that are shown at a time. */
 const ENTRIES = 10;
+/** More blocked links than these are only counted. Seven nodes have no more. */
+const MOST_LINKS = 21;
 
 /** The table of nodes after an event. The logs are shown up to the index `until`; `showUntil` is called to change it. */
 export function stateTable(run, event, until, showUntil) {
@@ -104,12 +106,13 @@ function entry({ isUp, log, commit, applied, durable, snapshot }, index, showsDi
 
 /** The blocked links in words. Two nodes that hear nothing of each other are named once. */
 export function blockedLinks({ blocked }) {
-  const isBlocked = (from, to) => blocked.some(([one, other]) => one === from && other === to);
+  const all = new Set(blocked.map(String));
   const words = blocked.flatMap(([from, to]) => {
-    if (!isBlocked(to, from)) return [`${nodeName(from)} → ${nodeName(to)}`];
+    if (!all.has(String([to, from]))) return [`${nodeName(from)} → ${nodeName(to)}`];
     return from < to ? [`${nodeName(from)} ↔ ${nodeName(to)}`] : [];
   });
-  return words.length ? `No message arrives on these links now: ${words.join(', ')}` : '';
+  const more = words.length > MOST_LINKS ? ` and ${words.length - MOST_LINKS} more` : '';
+  return words.length ? `No message arrives on these links now: ${words.slice(0, MOST_LINKS).join(', ')}${more}` : '';
 }
 
 /** The faults that are in effect after an event, in words. The timeline has no room for all of them. */

@@ -8,7 +8,7 @@ import { drawBars } from './bars.js';
 import { arrowsOf, clientsOf, cutsOf, faultsOf, operationsOf, requestsOf, stallsOf, writesOf } from './marks.js';
 import { clientName, nodeName } from './run.js';
 import { line } from './shapes.js';
-import { BAND, BAR, CLIENT, FAULT, LANE, LEFT, TOP } from './sizes.js';
+import { BAND, BAR, CLIENT, FAULT, LANE, LEFT, NARROW_LANE, TOP, makeRoomForName } from './sizes.js';
 
 /** The time in view at the highest zoom, in ms. */
 const LEAST_MS = 0.02;
@@ -44,8 +44,14 @@ export class Timeline {
     this.rows = new Map();
     this.operationsY = TOP + this.faults.rows * FAULT;
     let y = this.operationsY + (this.operations.length ? FAULT : 0) + 4;
-    const lane = LANE + (this.stalls.length && this.cuts.length ? BAR : 0);
-    for (let node = 0; node < this.run.nodes; node++, y += lane) this.rows.set(`n${node}`, y);
+    const has = (marks, node) => marks.some((mark) => mark.node === node);
+    for (let node = 0; node < this.run.nodes; node++) {
+      this.rows.set(`n${node}`, y);
+      makeRoomForName(nodeName(node).length);
+      // Cuts are drawn below stalls.
+      const bars = has(this.cuts, node) ? 1 + Math.sign(this.stalls.length) : Number(has(this.stalls, node));
+      y += this.run.nodes > 7 ? NARROW_LANE + bars * BAR : LANE + (this.stalls.length && this.cuts.length ? BAR : 0);
+    }
     for (const client of this.clients) {
       this.rows.set(`c${client}`, y);
       y += CLIENT;
@@ -240,7 +246,7 @@ export class Timeline {
       const number = Number(row.slice(1));
       const isNode = row.startsWith('n');
       context.font = isNode ? 'bold 13px system-ui, sans-serif' : '12px system-ui, sans-serif';
-      context.fillText(isNode ? nodeName(number) : clientName(number), LEFT - 8, y + (isNode ? 11 : 8));
+      context.fillText(isNode ? nodeName(number) : clientName(number), LEFT - 8, y + (isNode ? 11 : 8), LEFT - 10);
     }
   }
 }

@@ -5,7 +5,10 @@ use std::ops::{Index, IndexMut};
 
 use serde::{Deserialize, Serialize};
 
-/// The largest number of nodes in a cluster.
+use super::hosts::{HostSet, Names};
+
+/// The largest number of nodes in a [`NodeSet`], and in the cluster of a Raft. Other protocols may have
+/// [`MAX_HOSTS`](crate::subject::MAX_HOSTS).
 pub const MAX_NODES: usize = 7;
 
 /// A node of the simulated cluster. The number counts from 0, and is printed from 1: `n1` is `NodeId(0)`.
@@ -16,6 +19,11 @@ impl NodeId {
     #[inline]
     pub(crate) fn index(self) -> usize {
         usize::from(self.0)
+    }
+
+    /// Its number after `gone` has left the cluster.
+    pub(crate) fn renumbered_without(self, gone: Self) -> Self {
+        Self(self.0 - u8::from(self > gone))
     }
 
     /// The nodes of a cluster with this many nodes.
@@ -32,7 +40,7 @@ impl From<NodeId> for u16 {
 
 impl fmt::Display for NodeId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "n{}", self.0 + 1)
+        Names::write(*self, f).unwrap_or_else(|| write!(f, "n{}", self.0 + 1))
     }
 }
 
@@ -42,10 +50,10 @@ impl fmt::Debug for NodeId {
     }
 }
 
-/// One value for each possible node.
+/// One value for each possible node of a Raft.
 ///
 /// Every event looks up several of these. The length is a power of two, so that an index can be masked instead of
-/// checked.
+/// checked. The nodes of a larger cluster share values, which stay as they are: such a cluster shows no state of a Raft.
 #[derive(Clone, PartialEq, Hash, Debug, Default)]
 pub(crate) struct PerNode<T>([T; PER_NODE]);
 
@@ -59,12 +67,12 @@ impl<T> PerNode<T> {
 
     /// The values for a cluster of `nodes` nodes, in order.
     pub(crate) fn first(&self, nodes: u8) -> &[T] {
-        &self.0[..usize::from(nodes)]
+        &self.0[..usize::from(nodes).min(MAX_NODES)]
     }
 
     /// Like `first`, but mutable.
     pub(crate) fn first_mut(&mut self, nodes: u8) -> &mut [T] {
-        &mut self.0[..usize::from(nodes)]
+        &mut self.0[..usize::from(nodes).min(MAX_NODES)]
     }
 }
 
@@ -73,7 +81,6 @@ impl<T> Index<NodeId> for PerNode<T> {
 
     #[inline]
     fn index(&self, node: NodeId) -> &T {
-        debug_assert!(node.index() < MAX_NODES, "{node}");
         &self.0[node.index() % PER_NODE]
     }
 }
@@ -81,7 +88,6 @@ impl<T> Index<NodeId> for PerNode<T> {
 impl<T> IndexMut<NodeId> for PerNode<T> {
     #[inline]
     fn index_mut(&mut self, node: NodeId) -> &mut T {
-        debug_assert!(node.index() < MAX_NODES, "{node}");
         &mut self.0[node.index() % PER_NODE]
     }
 }
@@ -91,16 +97,16 @@ impl<T> IndexMut<NodeId> for PerNode<T> {
 pub struct NodeSet(pub u8);
 
 impl NodeSet {
-    /// All nodes of a cluster of `nodes`, at most 7.
+    /// All nodes of a cluster of `nodes`, at most 7. Of a larger cluster, the first seven.
     #[must_use]
     pub fn all(nodes: u8) -> Self {
-        Self((0xFF_u16 >> (8 - nodes)) as u8)
+        Self((0xFF_u16 >> (8 - nodes.min(MAX_NODES as u8))) as u8)
     }
 
     /// True if `node` is in the set.
     #[must_use]
     pub fn contains(self, node: NodeId) -> bool {
-        self.0 >> node.0 & 1 == 1
+        HostSet::from(self).contains(node)
     }
 
     /// This set with `node` added.
@@ -112,7 +118,7 @@ impl NodeSet {
     /// This set without `node`.
     #[must_use]
     pub fn without(self, node: NodeId) -> Self {
-        Self(self.0 & !(1 << node.0))
+        HostSet::from(self).without(node).narrow()
     }
 
     /// True if every node of this set is also in `other`.
@@ -137,6 +143,11 @@ impl NodeSet {
     #[must_use]
     pub fn difference(self, other: Self) -> Self {
         Self(self.0 & !other.0)
+    }
+
+    /// See [`HostSet::renumbered_without`].
+    pub(crate) fn renumbered_without(self, gone: NodeId) -> Self {
+        HostSet::from(self).renumbered_without(gone).narrow()
     }
 
     /// The nodes of the set, in order.

@@ -2,9 +2,10 @@
 //! simulator. So the simulator lends their state to the thread that executes the run.
 
 use std::cell::RefCell;
+use std::collections::VecDeque;
 
-use super::process_faults::ProcessFaults;
-use super::{Fingerprint, MAX_NODES, NodeId};
+use super::process_faults::{ProcessFaults, Signal};
+use super::{Fingerprint, NodeId, Order};
 
 /// The fault points are divided into this many groups, by the hash of their names.
 const GROUPS: usize = 64;
@@ -22,6 +23,8 @@ pub(crate) struct Points {
     shown_knobs: Vec<&'static str>,
     /// By node. May be empty.
     of_nodes: Vec<ProcessFaults>,
+    /// What scripts have asked for, the oldest first.
+    orders: VecDeque<Order>,
     /// The fault points that have returned true in the current event, and other [remarks](Self::remark), in the words of a timeline.
     /// `None` unless the run is recorded.
     fired: Option<Vec<String>>,
@@ -169,24 +172,32 @@ impl Points {
     /// For the lent points: the faults inside the process of `node`.
     #[inline]
     pub(crate) fn of_node(node: NodeId) -> ProcessFaults {
-        LENT.with_borrow(|points| points.of_nodes.get(node.index()).copied().unwrap_or_default())
+        let faults = LENT.with_borrow(|points| points.of_nodes.get(node.index()).copied().unwrap_or_default());
+        if faults.is_hurried { ProcessFaults { hold: None, file_delay: None, ..faults } } else { faults }
     }
 
     /// For the lent points: changes those faults.
     pub(crate) fn change(node: NodeId, change: impl FnOnce(&mut ProcessFaults)) {
         LENT.with_borrow_mut(|points| {
-            points.of_nodes.resize(MAX_NODES, ProcessFaults::default());
+            points.of_nodes.resize(points.of_nodes.len().max(node.index() + 1), ProcessFaults::default());
             change(&mut points.of_nodes[node.index()]);
         });
     }
 
-    /// For the lent points: returns true once after `node` was sent a signal.
-    pub(crate) fn take_signal(node: NodeId) -> bool {
-        let has_signal = Self::of_node(node).has_signal;
-        if has_signal {
-            Self::change(node, |faults| faults.has_signal = false);
-        }
-        has_signal
+    /// For the lent points: returns the signal that `node` was sent, once.
+    pub(crate) fn take_signal(node: NodeId) -> Option<Signal> {
+        LENT.with_borrow_mut(|points| points.of_nodes.get_mut(node.index())?.signal.take())
+    }
+
+    /// For the lent points: leaves an order for the simulator, which takes it after the current event.
+    #[cfg(all(feature = "io", feature = "tokio"))]
+    pub(crate) fn order(order: Order) {
+        LENT.with_borrow_mut(|points| points.orders.push_back(order));
+    }
+
+    /// For the lent points: removes the oldest order.
+    pub(crate) fn take_order() -> Option<Order> {
+        LENT.with_borrow_mut(|points| points.orders.pop_front())
     }
 
     /// For the lent points: true if the run is recorded.

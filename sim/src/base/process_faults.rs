@@ -11,8 +11,22 @@ pub(crate) struct ProcessFaults {
     pub(crate) file_delay: Option<(u64, u64)>,
     /// The bytes by which files can still grow. `None` unless the disk is full.
     pub(crate) room_bytes: Option<u64>,
-    /// True from [`Fault::Terminate`](crate::faults::Fault::Terminate) until the process has taken the signal.
-    pub(crate) has_signal: bool,
+    /// `Some` until the process has taken it.
+    pub(crate) signal: Option<Signal>,
+    /// True if a script has ended the process. The node then starts without its program.
+    pub(crate) is_stopped: bool,
+    /// True while a script waits for the node to start. No task is held then, and no operation on a file is delayed.
+    pub(crate) is_hurried: bool,
+}
+
+/// What a process is told in a step for a deadline.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Signal {
+    /// See [`Fault::Terminate`](crate::faults::Fault::Terminate).
+    Terminate,
+    Kill,
+    /// What a script or a condition waits for has happened.
+    GoOn,
 }
 
 /// What [`Fault::HoldTasks`](crate::faults::Fault::HoldTasks) asks of one node.

@@ -2,7 +2,7 @@
 
 use std::cell::Cell;
 use std::fmt;
-use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU32, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU16, AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use sim_system::{IS_HERMETIC, Machine, ThreadId};
@@ -12,29 +12,29 @@ use super::node::NodeId;
 
 /// What a thread does within a run. Values below 16 are the step of the node with that number.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct Doing(u8);
+pub(crate) struct Doing(u16);
 
 impl Doing {
-    const DROPS: u8 = 0x10;
+    const DROPS: u16 = 0x100;
     /// It executes an event, outside of any step.
-    pub(crate) const EVENT: Self = Self(0x20);
+    pub(crate) const EVENT: Self = Self(0x200);
     /// It checks the run as a whole.
-    pub(crate) const LAST_CHECK: Self = Self(0x21);
+    pub(crate) const LAST_CHECK: Self = Self(0x201);
     /// The watchdog sets this bit, and the next [beat](Pulse::beat) clears it.
-    const SEEN: u8 = 0x80;
+    const SEEN: u16 = 0x800;
 
     #[inline(always)]
     pub(crate) fn step(node: NodeId) -> Self {
-        Self(node.0)
+        Self(node.0.into())
     }
 
     /// It runs the destructors of `node`.
     pub(crate) fn drop(node: NodeId) -> Self {
-        Self(Self::DROPS | node.0)
+        Self(Self::DROPS | u16::from(node.0))
     }
 
     pub(crate) fn node(self) -> Option<NodeId> {
-        (self.0 < Self::EVENT.0).then_some(NodeId(self.0 & !Self::DROPS))
+        (self.0 < Self::EVENT.0).then_some(NodeId(self.0 as u8))
     }
 
     pub(super) fn is_drop(self) -> bool {
@@ -57,7 +57,7 @@ pub(super) struct Run {
 // Each has a cache line of its own, since its thread writes to it in every event.
 #[repr(align(128))]
 pub(crate) struct Pulse {
-    doing: AtomicU8,
+    doing: AtomicU16,
     /// True if `run` has a value. A signal handler reads this, since it must not wait for a lock.
     is_active: AtomicBool,
     is_taken: AtomicBool,
@@ -93,7 +93,7 @@ impl Drop for Lease {
 impl Pulse {
     const fn new() -> Self {
         Self {
-            doing: AtomicU8::new(Doing::EVENT.0),
+            doing: AtomicU16::new(Doing::EVENT.0),
             is_active: AtomicBool::new(false),
             is_taken: AtomicBool::new(true),
             beats: AtomicU32::new(0),
@@ -207,6 +207,8 @@ impl fmt::Debug for Pulse {
 pub(crate) struct Scope {
     pub(crate) pulse: &'static Pulse,
     before: (Option<Run>, Doing, Option<Machine>),
+    /// `None` unless the hosts of the run have names.
+    pub(crate) names: Option<super::UsedNames>,
 }
 
 impl Scope {
@@ -229,7 +231,7 @@ impl Scope {
         let machine = if IS_HERMETIC { Machine::install(None) } else { None };
         let (pulse, thread) = Pulse::own();
         let doing = pulse.doing();
-        Self { pulse, before: (pulse.replace(run(thread), Doing::EVENT), doing, machine) }
+        Self { pulse, before: (pulse.replace(run(thread), Doing::EVENT), doing, machine), names: None }
     }
 }
 

@@ -23,7 +23,7 @@ use crate::trace::lines_only_in;
 /// Afterwards it runs half as many seeds again under [random priorities](Pct), which find bugs that need a few events in
 /// an unlikely order. It leaves out plans in which messages [keep their order](crate::plan::Network::keeps_order) or nodes
 /// [trust their clocks](Subject::trusts_clocks): there, not every order of events is possible. The report that it returns
-/// does not include these runs. Real servers have no such runs.
+/// does not include these runs. Real servers and scripts have no such runs.
 ///
 /// If nothing checked that the protocol makes [progress](Scenario::with_liveness), the first line of output says so.
 /// A test that passes prints which checkers judged its runs, and what the subject would have to show for the others. It
@@ -82,7 +82,7 @@ fn run(scenario: &AnyScenario, seeds: u64) -> Result<CampaignReport, String> {
     if let Some(problem) = checkers.unanswered.as_ref().filter(|_| checkers.tests_nothing && !is_replay) {
         return Err(format!("{} in the scenario {}: {problem}", scenario.subject().name, scenario.name));
     }
-    if scenario.engine() == Engine::Time && !scenario.subject().is_machine {
+    if scenario.engine() == Engine::Time && scenario.subject().effort.has_other_orders {
         let by_priority = scenario.clone().under(Engine::Pct(Pct::USUAL));
         if let Some((seed, failure)) = first_failure(&by_priority, first_half(seeds)).map_err(in_plan)? {
             return Err(failure_text(&by_priority, seed, &failure, &environment));

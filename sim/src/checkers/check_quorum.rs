@@ -112,7 +112,7 @@ impl Observer for Checker {
         if !std::mem::replace(&mut self.is_prepared, true) && cluster.keeps_time {
             let plan = &cluster.plan;
             let has_check_quorum = |node| cluster.rules[node].check_quorum_ns.is_some();
-            let upgrades = plan.faults.iter().any(|timed| matches!(timed.fault, Fault::Upgrade { .. }));
+            let upgrades = plan.faults.iter().any(|timed| matches!(timed.fault.kind(), Fault::Upgrade { .. }));
             let may_give_up = upgrades || NodeId::all(plan.nodes).any(has_check_quorum);
             self.contacts = may_give_up.then(Box::default);
         }

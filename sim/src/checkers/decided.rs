@@ -11,7 +11,7 @@
 use std::collections::BTreeSet;
 
 use super::About;
-use crate::base::{MAX_NODES, NodeId, Violation};
+use crate::base::{NodeId, Violation};
 use crate::subject::{AnyNode, LogEntry};
 use crate::world::{Checked, Cluster, Observer, Question, Start};
 
@@ -28,9 +28,14 @@ pub struct Decided {
     /// For each position: the digest of the command, and the node that was the first to decide it.
     sequence: Vec<(u64, NodeId)>,
     /// By node: the last position that it has shown since it started.
-    shown: [u64; MAX_NODES],
+    shown: Vec<u64>,
     /// The digests of all commands that clients have asked for.
     asked: BTreeSet<u64>,
+}
+
+fn shown_by(shown: &mut Vec<u64>, node: NodeId) -> &mut u64 {
+    shown.resize(shown.len().max(node.index() + 1), 0);
+    &mut shown[node.index()]
 }
 
 impl Decided {
@@ -41,13 +46,13 @@ impl Decided {
 
     /// Called when `node` starts or restarts. It then counts as having shown nothing.
     pub fn started(&mut self, node: NodeId) {
-        self.shown[node.index()] = 0;
+        *shown_by(&mut self.shown, node) = 0;
     }
 
     /// The last position that `node` has shown since it started. 0 if it has shown none.
     #[must_use]
     pub fn shown(&self, node: NodeId) -> u64 {
-        self.shown[node.index()]
+        self.shown.get(node.index()).copied().unwrap_or(0)
     }
 
     /// Called after each step of `node`. Checks what it has decided from the position `from` on, which is `digests`.
@@ -79,7 +84,7 @@ impl Decided {
                 }
             }
         }
-        let shown = &mut self.shown[node.index()];
+        let shown = shown_by(&mut self.shown, node);
         if end < *shown {
             let detail = format!("{node} has decided up to {end}, and in the same life it had up to {shown}");
             return Err(Violation::new(NAME, detail));

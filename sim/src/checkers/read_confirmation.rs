@@ -158,7 +158,7 @@ impl Observer for Checker {
 
     #[inline]
     fn arrived(&mut self, cluster: &Cluster, arrival: &Arrival) {
-        if !arrival.is_confirmed_read || cluster.is_searched {
+        if !arrival.is_confirmed_read || cluster.is_searched || cluster.is_large() {
             return;
         }
         let confirmations = self.confirmations.get_or_insert_default();

@@ -90,7 +90,7 @@ fn applies(cluster: &Cluster, adapter: &dyn AnyAdapter) -> bool {
 /// True if a node that this fault strikes starts again from its disk.
 fn loses_memory(fault: &Fault) -> bool {
     matches!(
-        fault,
+        fault.kind(),
         Fault::Crash { .. }
             | Fault::CrashInCompoundWrite { .. }
             | Fault::CrashTogether { .. }

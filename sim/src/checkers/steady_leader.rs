@@ -106,13 +106,13 @@ impl Hash for Checker {
 
 /// The nodes whose disk or clock this fault may affect.
 fn weakened_by(timed: &TimedFault) -> NodeSet {
-    match timed.fault {
+    match timed.fault.kind() {
         Fault::SlowDisk { nodes, .. }
         | Fault::StallDisk { nodes, .. }
         | Fault::FailWrites { nodes, .. }
         | Fault::StepClock { nodes, .. }
         | Fault::FreezeClock { nodes, .. } => match timed.trigger {
-            None => nodes,
+            None => timed.fault.hosts(nodes).narrow(),
             // A fault that waits for something strikes the node to which that happens.
             Some(_) => NodeSet::all(MAX_NODES as u8),
         },

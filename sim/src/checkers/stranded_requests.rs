@@ -8,7 +8,7 @@ use std::hash::{Hash, Hasher};
 use super::About;
 use crate::base::{NodeId, Violation};
 use crate::subject::{RequestId, Role};
-use crate::world::{Answered, Arrival, Checked, Cluster, Observer};
+use crate::world::{Answered, Arrival, Checked, Cluster, Observer, Start};
 
 /// A checker for [`Subject::CHECKERS`](crate::Subject::CHECKERS). It needs `observe`.
 pub const STRANDED_REQUESTS: About = About {
@@ -26,6 +26,15 @@ const REMEMBERED: usize = 32;
 pub(crate) struct Checker {
     /// The requests that nodes got while they did not lead, and have not answered.
     forwarded: Vec<(NodeId, RequestId)>,
+    is_asked_for: bool,
+}
+
+impl Checker {
+    fn forget(&mut self, node: NodeId, id: RequestId) {
+        if let Some(place) = self.forwarded.iter().rposition(|known| *known == (node, id)) {
+            self.forwarded.remove(place);
+        }
+    }
 }
 
 /// The hash ignores how a request has arrived, so that this does not add to the states of a search.
@@ -34,10 +43,15 @@ impl Hash for Checker {
 }
 
 impl Observer for Checker {
+    fn started(&mut self, cluster: &Cluster, _: &Start) -> Checked {
+        self.is_asked_for = cluster.subject.asks_for(STRANDED_REQUESTS);
+        Ok(())
+    }
+
     fn arrived(&mut self, cluster: &Cluster, &Arrival { node, id, is_open_here, .. }: &Arrival) {
-        self.forwarded.retain(|known| *known != (node, id));
+        self.forget(node, id);
         // The earlier attempt may be a proposal, which waits for the next leader without a timer.
-        if cluster.seen(node).role != Role::Leader && !is_open_here && !cluster.subject.checkers.is_empty() {
+        if cluster.seen(node).role != Role::Leader && !is_open_here && self.is_asked_for {
             if self.forwarded.len() == REMEMBERED {
                 self.forwarded.remove(0);
             }
@@ -47,13 +61,13 @@ impl Observer for Checker {
 
     #[inline]
     fn answered(&mut self, _: &Cluster, answered: &Answered<'_>) -> Checked {
-        self.forwarded.retain(|known| *known != (answered.node, answered.id));
+        self.forget(answered.node, answered.id);
         Ok(())
     }
 
     fn waits_for_peers(&mut self, cluster: &Cluster, node: NodeId, open: &[(RequestId, bool)]) -> Checked {
         // A node whose disk has lost a part of the log may have to stop for ever.
-        if !cluster.subject.asks_for(STRANDED_REQUESTS)
+        if !self.is_asked_for
             || !cluster.view.shows_roles
             || cluster.seen(node).role == Role::Leader
             || cluster.view.nodes[node].lost_log_in.is_some()

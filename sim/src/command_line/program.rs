@@ -21,9 +21,6 @@ use crate::subject::Subject;
 /// The commands that take the options of a scenario: its name, its protocol, its files.
 const WITH_SCENARIO: [&str; 4] = ["fuzz", "replay", "shrink", "explain"];
 
-/// The default number of seeds for real servers, whose runs take about a second.
-const MACHINE_COUNT: u64 = 100;
-
 /// A program that tests one or more protocols. [`command_line`](super::command_line) is the short way to one.
 ///
 /// The first protocol is the default one. With several, users choose with `--subject`.
@@ -326,7 +323,7 @@ impl Program {
             files,
             named_subject: (!is_first && !is_chosen_by_file).then(|| protocol.name()),
             default_scenario: protocol.scenarios().first().map_or(protocol.name(), |scenario| scenario.name),
-            default_count: if protocol.subject.is_machine { MACHINE_COUNT } else { self.default_count },
+            default_count: protocol.subject.effort.seeds.unwrap_or(self.default_count),
             scenarios: scenarios.map(|scenario| scenario.name).collect(),
         }
     }

@@ -8,3 +8,5 @@ mod net;
 
 pub use self::files::{FileKind, FileSystem, Metadata, PendingSync};
 pub use self::net::{Network, Packet, Readiness, SocketId, SocketOptions};
+#[cfg(feature = "io")]
+pub(crate) use self::net::{is_broadcast, is_shared};

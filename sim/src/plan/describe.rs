@@ -3,7 +3,7 @@
 use super::faults::class_of;
 use super::faults::{Aim, Fault, Moment, Trigger, WriteError};
 use super::{Clients, DiskPlan, Network};
-use crate::base::{NodeId, NodeSet, in_ms, sort_by_key};
+use crate::base::{HostSet, NodeId, NodeSet, in_ms, sort_by_key};
 
 impl Fault {
     /// Like [`in_words`](Self::in_words), before the trigger of the fault has chosen the nodes.
@@ -13,83 +13,89 @@ impl Fault {
             Aim::Followers => "those nodes",
             Aim::There | Aim::Peer | Aim::Leader => "that node",
         };
-        if let Self::Cut { shape, for_ns, .. } = self {
-            return format!("{} for {}", class_of(*shape).name().replace('_', " "), ms(*for_ns));
+        if let Self::Cut { shape, for_ns, .. } = self.kind() {
+            return format!("{} for {}", class_of(shape).name().replace('_', " "), ms(for_ns));
         }
         // Without nodes, the words have `{}` for each set of nodes.
-        let words = self.aimed_at(NodeSet::default(), NodeSet::default()).in_words(kinds);
+        let words = self.kind().aimed_at(NodeSet::default(), NodeSet::default()).in_words(kinds);
         words.replacen("{}", nodes, 1).replace("{}", "the others")
     }
 
     /// The fault in a few words, with times in milliseconds. `kinds` are the subject's
     /// [`MESSAGE_KINDS`](crate::Subject::MESSAGE_KINDS).
     pub(crate) fn in_words(&self, kinds: &[&str]) -> String {
-        match *self {
-            Self::Partition { side, for_ns } => format!("partition of {side:?} from the others for {}", ms(for_ns)),
+        let of = |nodes| format!("{:?}", self.hosts(nodes));
+        let named = self.struck().map(|hosts| format!("{hosts:?}")).unwrap_or_default();
+        let group = |node| self.hosts(NodeSet::default().with(node));
+        match self.kind() {
+            Self::Partition { side, for_ns } => format!("partition of {} from the others for {}", of(side), ms(for_ns)),
             Self::OneWayPartition { from, to, for_ns } => {
-                format!("messages from {from:?} to {to:?} cut off for {}", ms(for_ns))
+                format!("messages from {} to {} cut off for {}", of(from), of(to), ms(for_ns))
             }
             Self::Cut { shape, deaf, for_ns } => {
-                let unheard = (0..).map(NodeId).zip(deaf).filter(|(_, deaf)| !deaf.is_empty());
-                let links: Vec<String> = unheard.map(|(node, deaf)| format!("{node} unheard by {deaf:?}")).collect();
+                let unheard = (0..).map(NodeId).zip(deaf).map(|(node, deaf)| (group(node), self.hosts(deaf)));
+                let unheard = unheard.filter(|(from, to)| !from.is_empty() && !to.is_empty());
+                let links: Vec<String> =
+                    unheard.map(|(from, to)| format!("{} unheard by {to:?}", briefly(from))).collect();
                 let shape = class_of(shape).name().replace('_', " ");
                 format!("{shape} for {}: {}", ms(for_ns), links.join(", "))
             }
-            Self::ClientPartition { nodes, for_ns } => format!("clients cut off from {nodes:?} for {}", ms(for_ns)),
+            Self::ClientPartition { for_ns, .. } => format!("clients cut off from {named} for {}", ms(for_ns)),
             Self::Clog { from, to, room, for_ns, .. } => {
-                format!("up to {room} messages from {from:?} to {to:?} held for {}", ms(for_ns))
+                format!("up to {room} messages from {} to {} held for {}", of(from), of(to), ms(for_ns))
             }
             Self::Hold { kind, room, until, after_ns, for_ns } => {
                 let (kind, after, until) = (kind_in_words(kind, kinds), ms(after_ns), until.in_words(kinds));
                 format!("for {}, up to {room} lost {kind} on each link arrive {after} after {until}", ms(for_ns))
             }
-            Self::Crash { nodes, down_ns } | Self::CrashInCompoundWrite { nodes, down_ns } => {
-                format!("crash of {nodes:?}, down for {}", ms(down_ns))
+            Self::Crash { down_ns, .. } | Self::CrashInCompoundWrite { down_ns, .. } => {
+                format!("crash of {named}, down for {}", ms(down_ns))
             }
-            Self::ProcessCrash { nodes, down_ns } => {
-                format!("crash of the processes of {nodes:?}, down for {}", ms(down_ns))
+            Self::ProcessCrash { down_ns, .. } => {
+                format!("crash of the processes of {named}, down for {}", ms(down_ns))
             }
             Self::CrashTogether { nodes, down_ns, apart_ns, order } => {
                 let mut starts: Vec<(u8, NodeId)> = order.into_iter().zip((0..).map(NodeId)).collect();
-                starts.retain(|(_, node)| nodes.contains(*node));
+                starts.retain(|(_, node)| nodes.contains(*node) && !group(*node).is_empty());
                 sort_by_key(&mut starts, Clone::clone);
-                let starts: Vec<String> = starts.into_iter().map(|(_, node)| node.to_string()).collect();
+                let starts: Vec<String> = starts.into_iter().map(|(_, node)| briefly(group(node))).collect();
                 let (starts, down, apart) = (starts.join(" "), ms(down_ns), ms(apart_ns));
-                format!("crash of {nodes:?}, down for {down}, then start {starts}, {apart} apart")
+                format!("crash of {named}, down for {down}, then start {starts}, {apart} apart")
             }
-            Self::Upgrade { nodes, down_ns } => {
-                format!("restart of {nodes:?} with other settings after {}", ms(down_ns))
+            Self::Upgrade { down_ns, .. } => {
+                format!("restart of {named} with other settings after {}", ms(down_ns))
             }
             Self::Wipe { node, .. } => format!("the disk of {node} is destroyed"),
             Self::Buggify { .. } => "fault points (`buggify`) may return true".to_owned(),
-            Self::HoldTasks { nodes, each_ns, times, .. } => {
-                format!("tasks of {nodes:?} held for {}, up to {times} on each", ms(each_ns))
+            Self::HoldTasks { each_ns, times, .. } => {
+                format!("tasks of {named} held for {}, up to {times} on each", ms(each_ns))
             }
-            Self::DelayFiles { nodes, operations: 0, .. } => {
-                format!("blocking syncs of {nodes:?} stop only their threads")
+            Self::DelayFiles { operations: 0, .. } => {
+                format!("blocking syncs of {named} stop only their threads")
             }
-            Self::DelayFiles { nodes, each_ns, .. } => {
-                format!("some file operations of {nodes:?} take {}", ms(each_ns))
+            Self::DelayFiles { each_ns, .. } => {
+                format!("some file operations of {named} take {}", ms(each_ns))
             }
-            Self::FillDisk { nodes, room_bytes, for_ns } => {
-                format!("disks of {nodes:?} full for {}, with room for {room_bytes} bytes", ms(for_ns))
+            Self::FillDisk { room_bytes, for_ns, .. } => {
+                format!("disks of {named} full for {}, with room for {room_bytes} bytes", ms(for_ns))
             }
-            Self::Terminate { nodes, down_ns } => format!("SIGTERM for {nodes:?}, restart after {}", ms(down_ns)),
+            Self::Terminate { down_ns, .. } => format!("SIGTERM for {named}, restart after {}", ms(down_ns)),
+            Self::OnGroups(_) => String::new(),
             Self::MeasureGrowth {} => "memory and disks must level off".to_owned(),
             Self::Redraw { .. } => "other random numbers from here on".to_owned(),
-            Self::StepClock { nodes, by_ns } => {
+            Self::StepClock { by_ns, .. } => {
                 let direction = if by_ns < 0 { "back" } else { "forward" };
-                format!("clocks of {nodes:?} set {direction} by {}", ms(by_ns.unsigned_abs()))
+                format!("clocks of {named} set {direction} by {}", ms(by_ns.unsigned_abs()))
             }
-            Self::FreezeClock { nodes, for_ns } => format!("clocks of {nodes:?} stopped for {}", ms(for_ns)),
-            Self::SlowDisk { nodes, extra_ns, for_ns } => {
-                format!("disks of {nodes:?} slow for {}, up to {} a write", ms(for_ns), ms(extra_ns))
+            Self::FreezeClock { for_ns, .. } => format!("clocks of {named} stopped for {}", ms(for_ns)),
+            Self::SlowDisk { extra_ns, for_ns, .. } => {
+                format!("disks of {named} slow for {}, up to {} a write", ms(for_ns), ms(extra_ns))
             }
-            Self::StallDisk { nodes, for_ns } => format!("disks of {nodes:?} stalled for {}", ms(for_ns)),
-            Self::FailWrites { nodes, error, for_ns, down_ns } => {
+            Self::StallDisk { for_ns, .. } => format!("disks of {named} stalled for {}", ms(for_ns)),
+            Self::FailWrites { error, for_ns, down_ns, .. } => {
                 let error = if error == WriteError::Io { "an I/O error" } else { "a full disk" };
                 let (fails, down) = (ms(for_ns), ms(down_ns));
-                format!("writes of {nodes:?} fail with {error} for {fails}; who stops is down for {down} more")
+                format!("writes of {named} fail with {error} for {fails}; who stops is down for {down} more")
             }
             Self::LyingSync { node, for_ns } => {
                 format!("the disk of {node} lies about what is durable for {}", ms(for_ns))
@@ -97,12 +103,17 @@ impl Fault {
             Self::BitRot { node, down_ns } => {
                 format!("a record of {node} goes bad, and it is down for {}", ms(down_ns))
             }
-            Self::Pause { nodes, for_ns } => format!("pause of {nodes:?} for {}", ms(for_ns)),
+            Self::Pause { for_ns, .. } => format!("pause of {named} for {}", ms(for_ns)),
             Self::LoseLog { node, down_ns } => {
                 format!("{node} loses the end of its log, and is down for {}", ms(down_ns))
             }
         }
     }
+}
+
+/// A set, or its only node.
+fn briefly(hosts: HostSet) -> String {
+    hosts.iter().next().filter(|_| hosts.len() == 1).map_or_else(|| format!("{hosts:?}"), |node| node.to_string())
 }
 
 impl Network {

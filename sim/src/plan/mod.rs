@@ -25,14 +25,14 @@ pub(crate) use self::faults::{
     split,
 };
 pub(crate) use self::nemesis::{
-    Nemesis, PROLONGED, Pace, add_compound_crashes, add_fault_points, add_held_tasks, add_holds, add_sync_crashes,
-    fit_latencies, lengthen, make_race_run, prolong, services,
+    HostRole, Nemesis, PROLONGED, Pace, add_compound_crashes, add_fault_points, add_held_tasks, add_holds,
+    add_sync_crashes, fit_latencies, hasten, lengthen, make_race_run, prolong, services, spread,
 };
 pub(crate) use self::order::{Engine, Pct};
 
 use serde::{Deserialize, Serialize};
 
-use crate::base::node::{MAX_NODES, NodeSet};
+use crate::base::{MAX_HOSTS, MAX_NODES, NodeSet};
 
 pub use self::error::PlanError;
 pub use self::heal::{Heal, Outside};
@@ -45,10 +45,10 @@ pub use self::operation::{Operation, OperationClass, TimedOperation};
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Plan<Settings> {
-    /// The number of nodes, 1 to 7.
+    /// The number of nodes: 1 to 7 for a Raft, and up to 64 for other protocols.
     pub nodes: u8,
     /// The members of the cluster at the start, all of them voters. The other nodes run too, but belong to no cluster
-    /// until an operator adds them.
+    /// until an operator adds them. A cluster of more than seven nodes has no operators, and this is its first seven.
     pub members: NodeSet,
     /// When the faults end. The run ends then too, unless it has a [healed phase](Self::heal).
     pub duration_ns: u64,
@@ -229,8 +229,11 @@ impl Plan<()> {
                 format!("depth {depth} of {events} events: both are at least 1, a depth at most {}", Pct::DEEPEST),
             );
         }
-        if self.nodes == 0 || usize::from(self.nodes) > MAX_NODES {
-            return wrong("nodes", format!("{} is not between 1 and {MAX_NODES}", self.nodes));
+        if self.nodes == 0 || usize::from(self.nodes) > MAX_HOSTS {
+            return wrong("nodes", format!("{} is not between 1 and {MAX_HOSTS}", self.nodes));
+        }
+        if usize::from(self.nodes) > MAX_NODES && !self.operations.is_empty() {
+            return wrong("operations", format!("only a cluster of up to {MAX_NODES} nodes has operators"));
         }
         let all = NodeSet::all(self.nodes);
         if self.members.is_empty() || !self.members.is_within(all) {

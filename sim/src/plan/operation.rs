@@ -62,10 +62,11 @@ impl fmt::Display for Operation {
 }
 
 impl Operation {
-    /// Renumbers the nodes that the operation names. `sets` maps sets of nodes, and `one` a single node.
-    pub(crate) fn map_nodes(&mut self, sets: impl Fn(NodeSet) -> NodeSet, one: impl Fn(NodeId) -> NodeId) {
+    /// `gone` leaves the cluster, and the nodes after it get the next lower numbers.
+    pub(crate) fn renumber_without(&mut self, gone: NodeId) {
+        let sets = |nodes: NodeSet| nodes.renumbered_without(gone);
         match self {
-            Self::TransferLeadership { to } => *to = one(*to),
+            Self::TransferLeadership { to } => *to = to.renumbered_without(gone),
             Self::ChangeMembership { voters, learners } => (*voters, *learners) = (sets(*voters), sets(*learners)),
         }
     }

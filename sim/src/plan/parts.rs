@@ -1,8 +1,9 @@
-//! The parts of a plan that can be removed one by one.
+//! The parts of a plan that can be removed one by one. Shrinking, `explain` and the strategies for proptest all remove them here.
 
-use super::Plan;
 use super::faults::TimedFault;
 use super::operation::TimedOperation;
+use super::{DiskPlan, Network, Plan};
+use crate::base::{NodeId, NodeSet};
 
 /// A part of a plan that can be removed.
 #[derive(Clone, PartialEq, Debug)]
@@ -32,6 +33,23 @@ pub enum Part {
 }
 
 impl Part {
+    /// The faults that last for the whole run, in the order in which shrinking removes them.
+    pub(crate) const LASTING: [Self; 8] = [
+        Self::UnevenLatency,
+        Self::Loss,
+        Self::Duplication,
+        Self::Reordering,
+        Self::StaleReplay,
+        Self::ClockDrift,
+        Self::TornWrites,
+        Self::LostWrites,
+    ];
+
+    /// True for what happens to single messages.
+    pub(crate) fn is_of_network(&self) -> bool {
+        matches!(self, Self::Loss | Self::Duplication | Self::Reordering | Self::StaleReplay)
+    }
+
     pub(crate) fn all_of<Settings: Clone>(plan: &Plan<Settings>) -> Vec<Self> {
         let properties = [
             (plan.network.loss_ppm > 0, Self::Loss),
@@ -53,15 +71,36 @@ impl Part {
     /// `plan` without this part.
     pub(crate) fn removed_from<Settings: Clone>(&self, plan: &Plan<Settings>) -> Plan<Settings> {
         let mut plan = plan.clone();
+        self.remove_from(&mut plan);
+        plan
+    }
+
+    pub(crate) fn remove_from_network(&self, network: &mut Network) {
         match self {
-            Self::Loss => plan.network.loss_ppm = 0,
-            Self::Duplication => plan.network.duplication_ppm = 0,
-            Self::Reordering => plan.network.reordering_ppm = 0,
-            Self::StaleReplay => plan.network.stale_ppm = 0,
+            Self::Loss => network.loss_ppm = 0,
+            Self::Duplication => network.duplication_ppm = 0,
+            Self::Reordering => (network.reordering_ppm, network.reordering_ns) = (0, 0),
+            Self::StaleReplay => (network.stale_ppm, network.stale_ns) = (0, 0),
+            _ => {}
+        }
+    }
+
+    pub(crate) fn remove_from_disk(&self, disk: &mut DiskPlan) {
+        match self {
+            Self::DiskLatency => disk.write_ns = (0, 0),
+            Self::LostWrites => (disk.loses, disk.tears) = (false, false),
+            Self::TornWrites => disk.tears = false,
+            _ => {}
+        }
+    }
+
+    pub(crate) fn remove_from<Settings>(&self, plan: &mut Plan<Settings>) {
+        match self {
+            Self::Loss | Self::Duplication | Self::Reordering | Self::StaleReplay => {
+                self.remove_from_network(&mut plan.network);
+            }
+            Self::DiskLatency | Self::LostWrites | Self::TornWrites => self.remove_from_disk(&mut plan.disk),
             Self::UnevenLatency => plan.links.clear(),
-            Self::DiskLatency => plan.disk.write_ns = (0, 0),
-            Self::LostWrites => (plan.disk.loses, plan.disk.tears) = (false, false),
-            Self::TornWrites => plan.disk.tears = false,
             Self::ClockDrift => plan.clock_drift_ppm.iter_mut().for_each(|drift| *drift = 0),
             Self::Fault(fault) => {
                 if let Some(place) = plan.faults.iter().position(|other| other == fault) {
@@ -74,7 +113,6 @@ impl Part {
                 }
             }
         }
-        plan
     }
 
     /// The time in milliseconds at which the part takes effect. `None` for one that lasts for the whole run.
@@ -122,5 +160,28 @@ impl Part {
                 format!("at {} ms  an operator asks to {operation}", at_ns / 1_000_000)
             }
         }
+    }
+}
+
+impl<Settings> Plan<Settings> {
+    /// Removes `gone` from a cluster of at least two, with everything that strikes only this node. The nodes after it get the next
+    /// lower numbers.
+    pub(crate) fn remove_node(&mut self, gone: NodeId) {
+        let (before, mut pair) = (usize::from(self.nodes), 0..);
+        self.links.retain(|_| pair.next().is_none_or(|pair| ![pair / before, pair % before].contains(&gone.index())));
+        self.nodes -= 1;
+        self.clock_drift_ppm.remove(gone.index());
+        self.members = self.members.renumbered_without(gone);
+        if self.members.is_empty() || self.nodes >= crate::base::MAX_NODES as u8 {
+            self.members = NodeSet::all(self.nodes);
+        }
+        self.faults.retain_mut(|timed| {
+            timed.fault.renumber_without(gone);
+            !timed.fault.strikes_nobody() && timed.fault.validate(self.nodes).is_ok()
+        });
+        self.operations.retain_mut(|timed| {
+            timed.operation.renumber_without(gone);
+            timed.operation.validate(self.nodes).is_ok()
+        });
     }
 }

@@ -9,6 +9,8 @@ use super::promise::Promise;
 const SIGNALS: [i32; 2] = [SIGTERM, SIGINT];
 pub(super) const SIGINT: i32 = 2;
 pub(super) const SIGTERM: i32 = 15;
+/// No real signal has this number. It stands for [`Signal::GoOn`](crate::base::Signal::GoOn).
+pub(super) const GO_ON: i32 = 0;
 
 /// The state of one process.
 #[derive(Default)]
@@ -46,11 +48,18 @@ impl Exit {
 
     /// Delivers the first of [`SIGNALS`] that the program handles. If there is none, the process ends at once.
     pub(super) fn signal(&self) {
-        let listeners = self.listeners.borrow().clone();
-        let handled = SIGNALS.into_iter().find(|number| listeners.iter().any(|(known, _)| known == number));
+        let is_handled = |number: &i32| self.listeners.borrow().iter().any(|(known, _)| known == number);
         self.is_allowed.set(true);
-        self.has_happened.set(self.has_happened.get() || handled.is_none());
-        for (_, listener) in listeners.iter().filter(|(number, _)| Some(*number) == handled) {
+        match SIGNALS.into_iter().find(is_handled) {
+            Some(number) => self.notify(number),
+            None => self.has_happened.set(true),
+        }
+    }
+
+    /// Wakes those who listen for the signal with this `number`.
+    pub(super) fn notify(&self, number: i32) {
+        let listeners = self.listeners.borrow().clone();
+        for (_, listener) in listeners.iter().filter(|(known, _)| *known == number) {
             listener.upgrade().inspect(|listener| listener.keep(()));
         }
     }

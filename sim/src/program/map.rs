@@ -1,4 +1,6 @@
 //! A ready-made [`Program`] for the most common service: a map from keys to values, on tokio, with its own client.
+//!
+//! [`Test::workload`](crate::Test::workload) does the same without a trait.
 
 use std::error::Error;
 use std::marker::PhantomData;
@@ -88,22 +90,34 @@ impl<S: MapService> Program for Map<S> {
     }
 
     fn draw_command((): &(), client: u16, number: u32, choice: &mut Choice) -> MapCommand {
-        let (key, value) = (choice.below(KEYS), (u64::from(number) + 1) * 100_000 + u64::from(client));
-        if choice.chance_ppm(500_000) { MapCommand::Get { key } } else { MapCommand::Put { key, value } }
+        draw_command(client, number, choice)
     }
 
     fn access(command: &MapCommand) -> Option<Access> {
-        Some(match *command {
-            MapCommand::Get { key } => Access { key, verb: Verb::Get },
-            MapCommand::Put { key, value } => Access { key, verb: Verb::Put(Value::of(value.to_string().as_bytes())) },
-        })
+        Some(access(*command))
     }
 
     fn outcome(answer: &MapAnswer) -> Option<Outcome> {
-        Some(match answer {
-            MapAnswer::Done => Outcome::Done,
-            MapAnswer::Found(value) => Outcome::Found(value.as_ref().map(|value| Value::of(value.as_bytes()))),
-        })
+        Some(outcome(answer))
+    }
+}
+
+pub(super) fn draw_command(client: u16, number: u32, choice: &mut Choice) -> MapCommand {
+    let (key, value) = (choice.below(KEYS), (u64::from(number) + 1) * 100_000 + u64::from(client));
+    if choice.chance_ppm(500_000) { MapCommand::Get { key } } else { MapCommand::Put { key, value } }
+}
+
+pub(super) fn access(command: MapCommand) -> Access {
+    match command {
+        MapCommand::Get { key } => Access { key, verb: Verb::Get },
+        MapCommand::Put { key, value } => Access { key, verb: Verb::Put(Value::of(value.to_string().as_bytes())) },
+    }
+}
+
+pub(super) fn outcome(answer: &MapAnswer) -> Outcome {
+    match answer {
+        MapAnswer::Done => Outcome::Done,
+        MapAnswer::Found(value) => Outcome::Found(value.as_ref().map(|value| Value::of(value.as_bytes()))),
     }
 }
 

@@ -270,6 +270,8 @@ mod calls;
 mod clients;
 mod executor;
 mod exit;
+#[cfg(all(feature = "io", feature = "tokio"))]
+pub(crate) mod hosts;
 mod inbox;
 #[cfg(feature = "io")]
 pub(crate) mod io;
@@ -283,6 +285,9 @@ mod node;
 mod origin;
 mod process;
 mod promise;
+#[cfg(all(feature = "io", feature = "tokio"))]
+#[doc(hidden)]
+pub mod script;
 #[cfg(all(feature = "io", feature = "tokio"))]
 #[doc(hidden)]
 pub mod signal;
@@ -377,8 +382,8 @@ pub trait Program: Sized + 'static {
     /// The number of further nodes on which [`run_client`](Self::run_client) runs instead of [`run`](Self::run). They get all
     /// commands, and reach the servers as real clients do. Faults strike them too.
     ///
-    /// They come after the servers: with three servers, `n4` is the first. A nemesis adds them to each of its clusters, and drops the
-    /// clusters that then have more than seven nodes. In a plan that you write yourself, `nodes` includes them.
+    /// They come after the servers: with three servers, `n4` is the first. A nemesis adds them to each of its clusters. It drops the
+    /// clusters that grow beyond seven nodes, unless no smaller one is left. In a plan that you write yourself, `nodes` includes them.
     const CLIENT_HOSTS: u8 = 0;
 
     /// The program of a [client host](Self::CLIENT_HOSTS). Most make the service's own client, and end with

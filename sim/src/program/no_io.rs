@@ -35,6 +35,10 @@ impl Io {
         match *self {}
     }
 
+    pub(super) fn close_sockets(&self) {
+        match *self {}
+    }
+
     pub(super) fn deadline_ns(&self) -> Option<u64> {
         match *self {}
     }

@@ -66,6 +66,10 @@ pub(super) enum Ask<P: Program> {
 /// Changes what the checkers see.
 type Change<P> = Box<dyn FnOnce(&mut <P as Program>::View)>;
 
+/// Two of the kinds of packets.
+const DATA: u8 = 1;
+const DATAGRAM: u8 = 5;
+
 /// The largest number of things that a program may ask for in one step. Correct programs stay far below it.
 const MOST_ASKED: usize = 100_000;
 
@@ -393,7 +397,13 @@ impl<P: Program> Node<P> {
             members,
             settings: settings.clone(),
             disk: disk.clone(),
-            state: NodeState::new(node, now_ns, jitter, <super::Process<P> as crate::subject::Subject>::OPTIONS),
+            state: NodeState::new(
+                node,
+                now_ns,
+                jitter,
+                <super::Process<P> as crate::subject::Subject>::OPTIONS,
+                settings,
+            ),
             asked: Rc::default(),
             messages: Inbox::new(),
             requests: Inbox::new(),
@@ -482,10 +492,12 @@ fn add<P: Program>(asked: &RefCell<Vec<Ask<P>>>, node: NodeId, ask: Ask<P>) {
 impl<P: Program> Ask<P> {
     fn from_io(ask: IoAsk) -> Self {
         match ask {
-            IoAsk::Send(to, segment) => Self::Send(
-                to,
-                Packet { kind: P::MESSAGE_KINDS.len() as u8 + segment.kind(), says: Says::Segment(segment) },
-            ),
+            IoAsk::Send(to, segment) => {
+                // A datagram counts as data. One more type of message would change the faults of every seed.
+                let kind =
+                    P::MESSAGE_KINDS.len() as u8 + if segment.kind() == DATAGRAM { DATA } else { segment.kind() };
+                Self::Send(to, Packet { kind, says: Says::Segment(segment) })
+            }
             IoAsk::Write(write) => Self::Write(*write.downcast().expect("only a program with a drive has files")),
             IoAsk::Storm(detail) => Self::Violate(RUNAWAY, detail),
             IoAsk::Block => Self::Block,

@@ -162,7 +162,7 @@ impl<P: Program> Process<P> {
         }
         if self.has_exited() {
             out.stop(EXITS.to_owned());
-        } else if self.node.executor().tasks() == 0 {
+        } else if !P::OPTIONS.may_end && self.node.executor().tasks() == 0 {
             out.stop("its program has ended, and no task is left, so it would never do anything again".to_owned());
         }
     }

@@ -11,14 +11,14 @@ use std::task::{Context, Poll};
 use rand::TryRng;
 
 use super::executor::Executor;
+use super::exit::GO_ON;
 use super::inbox::Inbox;
 use super::io::Io;
 use super::local::Local;
 use super::promise::Promise;
-use crate::base::{Choice, NodeId, Points, one_line};
+use crate::base::{Choice, NodeId, Points, Signal, one_line};
 use crate::plan::{Operation, WriteError};
-use crate::subject::Options;
-use crate::subject::RequestId;
+use crate::subject::{Layout, Options, RequestId};
 
 /// The largest number of writes that may complete at one instant. Correct programs stay far below it.
 const MOST_WRITES_AT_ONCE: u32 = 100_000;
@@ -55,7 +55,8 @@ struct Write {
 pub(super) type WriteResult = Local<Promise<Result<(), WriteError>>>;
 
 impl NodeState {
-    pub(super) fn new(node: NodeId, now_ns: u64, mut random: Choice, options: Options) -> Self {
+    pub(super) fn new(node: NodeId, now_ns: u64, mut random: Choice, options: Options, settings: &dyn Any) -> Self {
+        let options = Layout::of(settings).map_or(options, |layout| layout.subject.options);
         // A late reply to an earlier process of this node must not match a call of this one.
         let Ok(first_call) = random.try_next_u64();
         Self {
@@ -180,11 +181,17 @@ impl NodeState {
 
     /// Called before a step for a deadline, which is how a signal arrives.
     pub(super) fn take_signal(&self) -> bool {
-        let has_signal = Points::take_signal(self.executor.node());
-        if has_signal {
-            self.executor.exit().signal();
+        let (exit, node) = (self.executor.exit(), self.executor.node());
+        match Points::take_signal(node) {
+            None => return false,
+            Some(Signal::Terminate) => exit.signal(),
+            Some(Signal::Kill) => exit.has_happened.set(true),
+            Some(Signal::GoOn) => exit.notify(GO_ON),
         }
-        has_signal
+        if exit.has_happened.get() && Points::of_node(node).is_stopped {
+            self.executor.io().inspect(|io| io.close_sockets());
+        }
+        true
     }
 
     pub(super) fn set_status(&self, text: Cow<'static, str>) {

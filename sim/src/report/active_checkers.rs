@@ -200,10 +200,6 @@ pub(crate) struct ActiveCheckers {
     pub(crate) without_progress: Option<String>,
 }
 
-/// The number of runs that find out what a subject shows.
-const SAMPLE: u64 = 20;
-/// How many of them are compared with a second run.
-const COMPARED: usize = 3;
 /// With fewer requests than this, all may be lost by chance.
 const FEW_REQUESTS: usize = 20;
 
@@ -216,8 +212,7 @@ impl ActiveCheckers {
         let (subject, mut shown) = (scenario.subject(), Vec::new());
         let (mut hints, mut unrepeatable, mut silent) = (Vec::new(), None, None);
         let (mut asked, mut answered, mut has_fault_points) = (0, 0, false);
-        // Runs of real servers are slow, all show the same parts, and their trace hashes cover the contents of messages.
-        let (sample, compared) = if subject.is_machine { (1, 0) } else { (SAMPLE as usize, COMPARED) };
+        let (sample, compared) = subject.effort.sample;
         for (place, seed) in seeds.by_ref().take(sample).enumerate() {
             if place < compared && unrepeatable.is_none() {
                 unrepeatable = second_run::warning(scenario, seed)?;
@@ -275,13 +270,13 @@ impl ActiveCheckers {
         let missing =
             |checker| NEEDS.iter().find(|(part, checkers)| !shown.contains(part) && checkers.contains(&checker));
         let mut idle: LiteMap<Part, Vec<&'static str>> = LiteMap::new();
-        let mut active = Vec::new();
+        let (mut active, is_test) = (Vec::new(), scenario.plan(0).settings.layout().is_some());
         for checker in all_of(subject).map(|about| about.name).filter(|name| !off.contains(name)) {
             match missing(checker).map(|(part, _)| part) {
                 None => active.push(checker),
                 Some(Part::Decided | Part::Invariant) if has_log => {}
-                // A real server cannot show more.
-                Some(part) if subject.is_machine && *part != Part::Heal => {}
+                // A real server cannot show more, and neither can a `Test`.
+                Some(part) if (subject.is_machine || is_test) && *part != Part::Heal => {}
                 Some(part) if part.is_of_raft() && !may_be_raft || part.needs_clients() && !subject.has_clients => {}
                 Some(Part::LongRuns) if scenario.source.has_long_runs() => {
                     idle.entry(Part::MoreSeeds).or_default().push(checker);
@@ -366,7 +361,10 @@ fn why_progress_is_unchecked(scenario: &AnyScenario, is_raft: bool, off: &[&str]
             "The runs have no clients. State a condition in `{}`",
             eventually.as_deref().unwrap_or("EVENTUALLY")
         ),
-        false if !is_raft && (0..SAMPLE).any(|seed| scenario.plan(seed).heal.is_some()) => {
+        false
+            if !is_raft
+                && (0..scenario.subject().effort.sample.0 as u64).any(|seed| scenario.plan(seed).heal.is_some()) =>
+        {
             format!("For this protocol, `Plan::heal` is not enough. {switch_on}")
         }
         false => switch_on.to_owned(),
@@ -416,7 +414,7 @@ fn look_at(world: &AnyWorld, adapter: &mut dyn AnyAdapter, seed: u64, shown: &mu
     }
     add(Part::LongRuns, is_long(plan));
     add(Part::Sizes, counts_memory());
-    add(Part::Heal, world.checks_progress());
+    add(Part::Heal, world.checks_progress() || subject.has_scripts);
     for node in NodeId::all(plan.nodes) {
         let rules = cluster.rules[node];
         add(Part::Stickiness, rules.stickiness.is_some());

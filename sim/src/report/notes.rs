@@ -9,14 +9,19 @@ const HELD: &str = "This run holds tasks up at an `.await` while others go on, a
     OPTIONS: sim::Options = sim::Options::new().on_one_thread();`. If a future must be ready at its first poll, as for \
     `now_or_never` or to win a biased `select`, put `tokio::task::unconstrained` around it.";
 
+const SET_OPTION: &str = "set `const OPTIONS: sim::Options = sim::Options::new().on_one_thread();`";
+
 const MOST_WAITS: usize = 30;
 
 /// Each note is a paragraph, with an empty line before it.
 pub(crate) fn notes_on(world: &AnyWorld) -> String {
     let mut text = String::new();
-    let holds_tasks = world.plan().faults.iter().any(|timed| matches!(timed.fault, Fault::HoldTasks { .. }));
+    let holds_tasks = world.plan().faults.iter().any(|timed| matches!(timed.fault.kind(), Fault::HoldTasks { .. }));
     if holds_tasks && !world.subject().options.is_on_one_thread {
-        text += &format!("\n{}\n", wrapped(HELD, 0));
+        let option = "call `.options(sim::Options::new().on_one_thread())`";
+        let is_test = world.plan().settings.layout().is_some();
+        text +=
+            &format!("\n{}\n", wrapped(&if is_test { HELD.replace(SET_OPTION, option) } else { HELD.to_owned() }, 0));
     }
     if !world.waits().is_empty() {
         text += "\nWhat the tasks wait for at the end:\n";

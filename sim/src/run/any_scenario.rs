@@ -3,11 +3,13 @@
 use std::sync::Arc;
 
 use super::any_world::AnyWorld;
-use crate::base::{Choice, Choices, WITHOUT};
+use crate::base::{Choice, Choices, HostSet, NodeSet, WITHOUT};
 use crate::checkers::to_switch_off;
+use crate::plan::faults::single_nodes;
 use crate::plan::{
     Decisions, Engine, FaultClass, Moment, Nemesis, Pace, Plan, PlanError, TimedFault, add_compound_crashes,
-    add_fault_points, add_held_tasks, add_holds, add_sync_crashes, fit_latencies, lengthen, make_race_run, services,
+    add_fault_points, add_held_tasks, add_holds, add_sync_crashes, fit_latencies, hasten, lengthen, make_race_run,
+    services, spread,
 };
 use crate::subject::{AnyAdapter, AnyPlan, AnySettings, SubjectInfo};
 use crate::tape::{AnyTape, CLEAN, Tape};
@@ -109,8 +111,8 @@ impl AnyScenario {
             &nemesis.faults.clone(),
             Arc::new(move |choice| {
                 let nodes = nemesis.draw_nodes(choice);
-                let draw = if subject.is_paced { Nemesis::draw_paced } else { Nemesis::draw };
-                let mut plan = draw(&nemesis, choice, nodes, settings.clone(), election_timeout_ns);
+                let plan = nemesis.draw_for_groups(choice, nodes, election_timeout_ns, subject.is_paced);
+                let mut plan = plan.with_settings(settings.clone());
                 if subject.options.uses_tokio {
                     fit_latencies(&mut plan, election_timeout_ns);
                 }
@@ -194,7 +196,10 @@ impl AnyScenario {
 
 impl RunSource {
     pub(crate) fn has_long_runs(&self) -> bool {
-        self.long_one_in > 0 && self.engine == Engine::Time && !self.subject.is_machine
+        self.long_one_in > 0
+            && self.engine == Engine::Time
+            && self.subject.effort.has_further_runs
+            && !self.subject.has_scripts
     }
 
     pub(crate) fn plan(&self, seed: u64) -> AnyPlan {
@@ -207,13 +212,20 @@ impl RunSource {
         }
         if self.has_fault_points && self.engine == Engine::Time && self.subject.is_service() {
             let timeout_ns = self.timeout_ns.map_or(plan.duration_ns / 10, |(_, longest_ns)| longest_ns);
+            let client_groups = plan.client_groups(self.subject.client_hosts);
             let has_vanishing_peer = self.subject.uses_tcp
                 && self.faults.contains(&FaultClass::Crash)
-                && services::add_vanishing_peer(&mut plan, self.subject.client_hosts, timeout_ns, &mut choice);
+                && services::add_vanishing_peer(&mut plan, client_groups, timeout_ns, &mut choice);
             if !is_long {
                 self.add_process_faults(&mut plan, !has_vanishing_peer, &mut choice);
             }
         }
+        let layout = plan.settings.layout().cloned();
+        if layout.as_ref().is_some_and(|layout| layout.ends_with_scripts()) {
+            hasten(&mut plan, &mut choice);
+        }
+        let roles = layout.as_ref().map_or(&[][..], |layout| &layout.roles);
+        spread(&mut plan, roles, self.subject.client_hosts, &mut choice);
         plan.remove_needless_clients();
         plan
     }
@@ -222,14 +234,14 @@ impl RunSource {
     fn add_process_faults(&self, plan: &mut AnyPlan, may_be_short: bool, choice: &mut Choice) {
         let SubjectInfo { options, has_files, client_hosts, .. } = *self.subject;
         let timeout_ns = self.timeout_ns.map_or(plan.duration_ns / 10, |(shortest_ns, _)| shortest_ns);
+        let servers = plan.groups().saturating_sub(plan.client_groups(client_hosts));
         let may_be_late = !plan.settings.promises_timing(plan.nodes);
         if may_be_late && options.uses_tokio && options.allows_held_tasks {
             // A plan that no nemesis has drawn keeps its network and its clients.
-            let servers = self.subject.servers(plan.nodes);
             if self
                 .most_clients
                 .filter(|_| may_be_short)
-                .is_some_and(|clients| make_race_run(plan, servers, clients, timeout_ns, choice))
+                .is_some_and(|clients| make_race_run(plan, NodeSet::all(servers), clients, timeout_ns, choice))
             {
                 // Most of the earlier ones came after its end.
                 self.add_sync_crashes(plan, choice);
@@ -245,7 +257,6 @@ impl RunSource {
         }
         services::kill_at_any_time(plan, choice);
         if options.has_shutdowns {
-            let servers = plan.nodes.saturating_sub(client_hosts);
             services::add_terminations(plan, servers, choice);
         }
     }
@@ -260,6 +271,12 @@ impl RunSource {
 
     fn usual_plan(&self, choice: &mut Choice) -> AnyPlan {
         let mut plan = Plan { engine: self.engine, ..(self.draw)(choice) };
+        // Only a nemesis draws for groups. The faults of other plans mean the nodes that they name.
+        if self.timeout_ns.is_none() && plan.nodes > plan.groups() {
+            for timed in &mut plan.faults {
+                timed.fault = timed.fault.spread(single_nodes(), HostSet::NONE);
+            }
+        }
         if self.subject.has_compound_writes && self.faults.contains(&FaultClass::Crash) {
             add_compound_crashes(&mut plan, choice);
         }

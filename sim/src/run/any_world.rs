@@ -145,7 +145,7 @@ impl AnyWorld {
     fn catching_panics_unsettled(&mut self, action: &mut dyn FnMut(&mut Self)) {
         let _scope = self.enter();
         if let Err(message) = catch_panic(|| action(self)) {
-            self.0.fail_with_panic(message);
+            self.0.fail_with_panic(&message);
         }
     }
 

@@ -136,8 +136,9 @@ pub(crate) fn check_faults(scenario: &AnyScenario) -> Result<(), String> {
 /// True if faults of this class may happen in a run of `plan`.
 fn contains(plan: &AnyPlan, class: FaultClass) -> bool {
     let Plan { network, disk, .. } = plan;
-    let has = |is_meant: fn(&Fault) -> bool| plan.faults.iter().any(|timed| is_meant(&timed.fault));
-    let has_cut = |wanted| plan.faults.iter().any(|t| matches!(t.fault, Fault::Cut { shape, .. } if shape == wanted));
+    let has = |is_meant: fn(&Fault) -> bool| plan.faults.iter().any(|timed| is_meant(&timed.fault.kind()));
+    let has_cut =
+        |wanted| plan.faults.iter().any(|t| matches!(t.fault.kind(), Fault::Cut { shape, .. } if shape == wanted));
     let writes_take_time = disk.write_ns.1 > 0;
     match class {
         FaultClass::Loss => network.loss_ppm > 0,

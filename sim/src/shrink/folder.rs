@@ -125,7 +125,7 @@ pub(crate) fn write_run(
 ) -> Result<(), String> {
     let problem = |error: PlanError| error.to_string();
     let (world, report) = shrunk.tape.record().map_err(problem)?;
-    let is_long = world.records().len() > MOST_RECORDS;
+    let (is_long, _names) = (world.records().len() > MOST_RECORDS, shrunk.tape.plan.settings.names().enter());
     let title = Title {
         title: &title_of(world.subject(), &shrunk.tape.scenario, original.seed),
         note: &summary_of(shrunk),
@@ -208,9 +208,9 @@ pub fn shrink_summary<Settings>(shrunk: &Shrunk<Settings>) -> String {
 
 /// Like [`shrink_summary`], for a run whose subject is known.
 pub(crate) fn summary_of(shrunk: &Shrunk<AnySettings>) -> String {
-    match shrunk.tape.subject().is_machine {
-        true => recovery_summary(&shrunk.tape.plan.with_settings(()), shrunk.tries),
-        false => shrink_summary(shrunk),
+    match shrunk.tape.subject().effort.shrinks_steps {
+        true => shrink_summary(shrunk),
+        false => recovery_summary(&shrunk.tape.plan.with_settings(()), shrunk.tries),
     }
 }
 
@@ -342,6 +342,12 @@ fn test_name(scenario: &str, seed: u64) -> String {
 fn test_source(tape: &AnyTape, seed: u64) -> String {
     let subject = public_path((tape.subject().type_name)());
     let (name, failed) = (test_name(tape.scenario_name(), seed), one_line(&tape.expects));
+    if tape.plan.settings.layout().is_some() {
+        return format!(
+            "/// It failed with {failed}\n// The tape must be beside this file. `my_test()` stands for your `sim::Test`, before its `check`.\n\
+             #[test]\nfn {name}() {{\n    my_test().check_tape(include_str!(\"tape.json\"));\n}}\n"
+        );
+    }
     // A crate cannot name itself, so a test inside it needs another path.
     let paths = subject.split(['<', '>', ',', ' ', '(', ')']);
     let package = paths.filter_map(|path| Some(path.split_once("::")?.0)).find(|name| *name != "sim").unwrap_or("sim");

@@ -162,7 +162,7 @@ fn shrink_any(
     let has_others = tape.decisions.otherwise != Otherwise::Nothing
         && failure.kind != FailureKind::Divergence
         && failure.checker != GROWTH
-        && !tape.subject().is_machine;
+        && tape.subject().effort.has_further_runs;
     let mut work = Work { events_left: how.most_events, runs: 0 };
     // Each try on a long run is slow, so an earlier failure is shrunk first.
     let is_over_tcp = original.is_unsafe_over_tcp();

@@ -6,6 +6,7 @@ use super::tries::{Candidate, FailingRun, Tries};
 use super::{plans, streams, times};
 use crate::base::{FailureKind, GROWTH, NO_BACKOFF};
 use crate::checkers::durability;
+use crate::plan::parts::Part;
 use crate::plan::{Decision, Fault, Jitter, Plan};
 use crate::subject::AnyPlan;
 use crate::world::{Recording, Undelivered, is_failure_to_recover};
@@ -30,12 +31,13 @@ pub(super) fn shrink(tries: &mut Tries<'_>, failing: FailingRun) -> FailingRun {
     // A storm of dials needs all of its steps.
     let failing = match is_failure_to_recover(&failing.failure) || failing.failure.detail.contains(NO_BACKOFF) {
         true => plans::shrink(tries, failing),
-        false if failing.plan.subject().is_machine => {
+        false if !failing.plan.subject().effort.shrinks_steps => {
             let failing = end_at_failure(tries, failing);
             plans::shrink(tries, failing)
         }
         false => shrink_steps(tries, failing),
     };
+    let failing = plans::narrow_groups(tries, failing);
     plans::narrow_fault_points(tries, failing)
 }
 
@@ -142,19 +144,16 @@ fn replay_recording_alone(tries: &mut Tries<'_>, failing: &FailingRun) -> Option
 
 /// Removes from the plan what the failure does not need.
 fn simplify_plan(tries: &mut Tries<'_>, mut failing: FailingRun) -> FailingRun {
-    let simplest: [fn(&mut AnyPlan); 6] = [
-        |plan| plan.links.clear(),
-        |plan| plan.network = plan.network.calm(),
-        |plan| plan.clock_drift_ppm.fill(0),
-        |plan| plan.disk.tears = false,
-        |plan| (plan.disk.loses, plan.disk.tears) = (false, false),
-        |plan| plan.disk.write_ns = (0, 0),
-    ];
+    // The recording says what happens to each message, so the faults of the network go all at once.
+    let lasting = Part::LASTING;
+    let mut simplest: Vec<&[Part]> =
+        lasting.chunk_by(|one, next| one.is_of_network() && next.is_of_network()).collect();
+    simplest.push(&[Part::DiskLatency]);
     let changes = simplest.len() + failing.plan.settings.simpler().len();
     for change in 0..changes {
         let mut plan = failing.plan.clone();
         match simplest.get(change) {
-            Some(simplify) => simplify(&mut plan),
+            Some(parts) => parts.iter().for_each(|part| part.remove_from(&mut plan)),
             None => match plan.settings.simpler().into_iter().nth(change - simplest.len()) {
                 Some(settings) => plan.settings = settings,
                 None => break,

@@ -1,15 +1,15 @@
 //! Shrinks the plan of a run, and leaves all single messages and deadlines to the seed.
 //!
-//! Two kinds of failures are shrunk only in this way. Runs of real processes are too slow for anything else. In a
+//! Some failures are shrunk only in this way. Runs of real processes are too slow for anything else. In a script, and in a
 //! failure to recover, leaving out single steps would lose messages that the scenario never loses, and a correct
 //! protocol could fail too.
 
 use super::tries::{Candidate, FailingRun, Tries};
 use super::{starts, steps};
-use crate::base::{MAX_NODES, NodeId, NodeSet};
-use crate::plan::{Clients, Fault, Plan, TimedFault};
+use crate::base::{HostSet, NodeId};
+use crate::plan::parts::Part;
+use crate::plan::{Clients, Fault, TimedFault};
 use crate::subject::AnyPlan;
-use crate::world::Recording;
 
 const MS: u64 = 1_000_000;
 
@@ -45,20 +45,11 @@ fn fix_times(tries: &mut Tries<'_>, failing: FailingRun) -> FailingRun {
 
 /// Removes the faults that last for the whole run, and clients. Simplifies the settings.
 fn simplify(tries: &mut Tries<'_>, mut failing: FailingRun) -> FailingRun {
-    let changes: [fn(&mut AnyPlan); 10] = [
-        |plan| plan.links.clear(),
-        |plan| plan.network.loss_ppm = 0,
-        |plan| plan.network.duplication_ppm = 0,
-        |plan| (plan.network.reordering_ppm, plan.network.reordering_ns) = (0, 0),
-        |plan| plan.network.stale_ppm = 0,
-        |plan| plan.clock_drift_ppm.fill(0),
-        |plan| plan.disk.tears = false,
-        |plan| (plan.disk.loses, plan.disk.tears) = (false, false),
-        |plan| keep_clients(plan, 1),
-        |plan| keep_clients(plan, 2),
-    ];
-    for change in changes {
-        failing = try_change(tries, failing, &change);
+    for part in Part::LASTING {
+        failing = try_change(tries, failing, &|plan| part.remove_from(plan));
+    }
+    for most in [1, 2] {
+        failing = try_change(tries, failing, &|plan| keep_clients(plan, most));
     }
     for place in 0..failing.plan.settings.simpler().len() {
         let Some(settings) = failing.plan.settings.simpler().into_iter().nth(place) else { break };
@@ -81,26 +72,28 @@ fn remove_nodes(tries: &mut Tries<'_>, mut failing: FailingRun) -> FailingRun {
         let Some(size) = tries.smaller_size(nodes).filter(|_| failing.decisions.values.is_empty()) else { break };
         if let Some(first) = (last + 1).checked_sub(nodes - size).filter(|_| last < nodes) {
             failing = try_change(tries, failing, &|plan| {
-                (first..=last).rev().for_each(|gone| remove_node(plan, NodeId(gone)));
+                (first..=last).rev().for_each(|gone| plan.remove_node(NodeId(gone)));
             });
         }
     }
     failing
 }
 
-/// Removes the node `gone` from a cluster of at least two, and renumbers those after it.
-fn remove_node(plan: &mut AnyPlan, gone: NodeId) {
-    let (place, before) =
-        (|node: NodeId| NodeId(node.0 - u8::from(node > gone)), |node: NodeId| NodeId(node.0 + u8::from(node >= gone)));
-    let others = |set: NodeSet| {
-        let kept = NodeId::all(MAX_NODES as u8).filter(|node| *node != gone && set.contains(*node));
-        kept.fold(NodeSet::default(), |set, node| set.with(place(node)))
-    };
-    let Some((smaller, _)) = Recording::default().without_node(plan, gone) else { return };
-    let (mut faults, mut operations) = (plan.faults.clone(), plan.operations.clone());
-    faults.iter_mut().for_each(|timed| timed.fault.map_nodes(others, place, before));
-    operations.iter_mut().for_each(|timed| timed.operation.map_nodes(others, place));
-    *plan = Plan { faults, operations, ..smaller };
+/// Takes as many hosts as possible out of the groups of each fault.
+pub(super) fn narrow_groups(tries: &mut Tries<'_>, mut failing: FailingRun) -> FailingRun {
+    for place in 0..failing.plan.faults.len() {
+        for size in [32, 16, 8, 4, 2, 1] {
+            for from in (0..failing.plan.nodes).step_by(size.into()) {
+                let mut fault = failing.plan.faults[place].fault;
+                let before = fault.in_words(&[]);
+                fault.leave_out(HostSet::all(from + size).difference(HostSet::all(from)));
+                if matches!(fault, Fault::OnGroups(_)) && fault.in_words(&[]) != before && !fault.strikes_nobody() {
+                    failing = try_change(tries, failing, &|plan| plan.faults[place].fault = fault);
+                }
+            }
+        }
+    }
+    failing
 }
 
 /// Lets the faults begin earlier and end earlier, as far as the failure allows.
@@ -110,9 +103,8 @@ fn shorten(tries: &mut Tries<'_>, mut failing: FailingRun) -> FailingRun {
         ends.max().unwrap_or(0).saturating_add(1).min(plan.duration_ns)
     };
     failing = try_change(tries, failing, &|plan| plan.duration_ns = last_end_ns(plan));
-    // Real servers need the time before the first fault to start.
     let first_ns = failing.plan.faults.iter().map(|timed| timed.at_ns).min();
-    let kept_ns = first_ns.filter(|_| failing.plan.subject().is_machine).unwrap_or(0);
+    let kept_ns = first_ns.filter(|_| failing.plan.subject().effort.keeps_start).unwrap_or(0);
     // Cuts pieces out of the run: first large ones, then smaller ones.
     for parts in [1, 2, 4, 8, 16] {
         let piece_ns = (failing.plan.duration_ns / parts).next_multiple_of(MS);

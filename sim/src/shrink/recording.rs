@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use litemap::LiteMap;
 
-use crate::base::{MAX_NODES, NodeId, NodeSet};
+use crate::base::{MAX_HOSTS, NodeId};
 use crate::plan::decisions::{Message, Request};
 use crate::plan::{Decision, Decisions, Engine, Fault, LONGEST_NS, Otherwise, Plan, TimedFault, TimedOperation};
 use crate::subject::AnyPlan;
@@ -80,12 +80,7 @@ impl Recording {
 
     /// Removes the node `gone`, and renumbers those after it. Returns `None` if no node would be left.
     pub(crate) fn without_node(&self, plan: &AnyPlan, gone: NodeId) -> Option<(AnyPlan, Self)> {
-        let place = |node: NodeId| NodeId(node.0 - u8::from(node > gone));
-        let before = |node: NodeId| NodeId(node.0 + u8::from(node >= gone));
-        let others = |set: NodeSet| {
-            let all = NodeId::all(MAX_NODES as u8).filter(|node| *node != gone && set.contains(*node));
-            all.fold(NodeSet::default(), |set, node| set.with(place(node)))
-        };
+        let place = |node: NodeId| node.renumbered_without(gone);
         let (mut plan, mut recording) = self.keep(plan, |number| {
             let step = &self.steps[number];
             match &step.cause {
@@ -109,22 +104,15 @@ impl Recording {
             step.damages.retain(|(node, _)| *node != gone);
             step.damages.iter_mut().for_each(|(node, _)| *node = place(*node));
             match &mut step.cause {
-                Cause::Fault(fault) => fault.map_nodes(others, place, before),
-                Cause::Operation(operation) => operation.map_nodes(others, place),
+                Cause::Fault(fault) => fault.renumber_without(gone),
+                Cause::Operation(operation) => operation.renumber_without(gone),
                 _ => {}
             }
         }
-        plan.nodes = plan.nodes.checked_sub(1).filter(|nodes| *nodes > 0)?;
-        plan.members = others(plan.members);
-        plan.clock_drift_ppm.remove(gone.index());
-        if !plan.links.is_empty() {
-            let nodes = usize::from(plan.nodes) + 1;
-            let mut pair = 0..;
-            plan.links.retain(|_| {
-                pair.next().is_none_or(|pair| pair / nodes != gone.index() && pair % nodes != gone.index())
-            });
-        }
-        Some((recording.planned(&plan), recording))
+        (plan.nodes > 1).then(|| {
+            plan.remove_node(gone);
+            (recording.planned(&plan), recording)
+        })
     }
 
     /// All times in the recording, in order and without duplicates.
@@ -208,8 +196,8 @@ impl Recording {
     /// The decisions that repeat this recording.
     pub(crate) fn decisions(&self, plan: &AnyPlan) -> Decisions {
         let mut values = BTreeMap::new();
-        let (mut timers, mut crashes, mut damages) = ([0; MAX_NODES], [0; MAX_NODES], [0; MAX_NODES]);
-        let (mut writes, mut written_ns) = ([0; MAX_NODES], [0; MAX_NODES]);
+        let (mut timers, mut crashes, mut damages) = ([0; MAX_HOSTS], [0; MAX_HOSTS], [0; MAX_HOSTS]);
+        let (mut writes, mut written_ns) = ([0; MAX_HOSTS], [0; MAX_HOSTS]);
         let done = self.done_writes();
         let mut links: LiteMap<(NodeId, NodeId, u8), u32> = LiteMap::new();
         // For each step, the numbers of the messages that it sent.

@@ -2,7 +2,7 @@
 
 use super::starts::SHORT;
 use super::tries::{Candidate, FailingRun, Tries};
-use crate::base::{MAX_NODES, NodeId};
+use crate::base::NodeId;
 use crate::subject::AnyPlan;
 use crate::world::tape::recording::Step;
 use crate::world::{Cause, Recording, Undelivered};
@@ -19,7 +19,7 @@ pub(super) enum Effects {
 /// First tries to remove whole groups of steps, such as all steps of one node or one client. Then tries smaller and
 /// smaller parts, until every remaining step is needed. Parts of each size are tried in each of the ways in `order`.
 pub(super) fn remove_steps(tries: &mut Tries<'_>, mut failing: FailingRun, order: &[Effects]) -> FailingRun {
-    for group in groups(&failing.recording_before_heal()) {
+    for group in groups(&failing.recording_before_heal(), failing.plan.nodes) {
         let recording = failing.recording_before_heal();
         if recording.steps.iter().any(&group) {
             let is_gone = |number: usize| group(&recording.steps[number]);
@@ -144,9 +144,9 @@ type Group = Box<dyn Fn(&Step) -> bool>;
 
 /// Steps that may all be useless together: everything on one node; all faults, operations or requests; everything of
 /// one client; the messages or the deadlines of one node.
-fn groups(recording: &Recording) -> Vec<Group> {
+fn groups(recording: &Recording, nodes: u8) -> Vec<Group> {
     let mut groups: Vec<Group> = Vec::new();
-    let nodes = || NodeId::all(MAX_NODES as u8);
+    let nodes = || NodeId::all(nodes);
     for node in nodes() {
         groups.push(Box::new(move |step| step.node == node && !matches!(step.cause, Cause::Fault(_))));
     }

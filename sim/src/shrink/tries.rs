@@ -94,7 +94,7 @@ impl Candidate {
 
 /// The sizes that a shrunk cluster may have. A protocol need not work in a cluster of any other size.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Sizes(u8);
+pub(crate) struct Sizes(u128);
 
 impl Sizes {
     /// The sizes of the clusters that a scenario draws, as many plans show.
@@ -103,7 +103,7 @@ impl Sizes {
     }
 
     pub(crate) fn with(self, nodes: u8) -> Self {
-        Self(self.0 | 1 << nodes)
+        Self(self.0 | 1_u128.checked_shl(nodes.into()).unwrap_or(0))
     }
 
     fn has(self, nodes: u8) -> bool {

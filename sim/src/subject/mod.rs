@@ -5,6 +5,7 @@ mod claim;
 mod condition;
 mod default_invariant;
 mod disk;
+mod effort;
 pub(crate) mod explorable;
 mod input;
 mod machine;
@@ -14,6 +15,7 @@ mod options;
 mod output;
 pub(crate) mod replayed;
 pub(crate) mod synchronous;
+pub(crate) mod system;
 mod within;
 
 // What the files of this layer and of higher ones import.
@@ -39,6 +41,7 @@ pub use condition::{ClusterState, Condition, NoClients};
 pub(crate) use condition::{conditions_of, has_values, no_command};
 pub(crate) use default_invariant::{check_invariant_is_asked, has_own_invariant, was_called as note_default_invariant};
 pub use disk::Disk;
+pub(crate) use effort::Effort;
 pub(crate) use input::ShownClient;
 pub use input::{Input, RequestId, Setup};
 #[doc(hidden)]
@@ -48,6 +51,9 @@ pub use observation::{AppliedDigest, LogEntry, Observation, Role, TermAndVote};
 pub use options::Options;
 pub(crate) use output::EXITS;
 pub use output::{Outputs, Response};
+pub(crate) use system::Layout;
+#[cfg(all(feature = "io", feature = "tokio"))]
+pub(crate) use system::{System, find_hosts};
 pub use within::PassedOn;
 pub(crate) use within::delegate_to_inner;
 
@@ -58,6 +64,7 @@ pub(crate) const POLLS_TO_REST: u32 = 1_000_000;
 pub use self::replayed::Replayed;
 pub use self::synchronous::Synchronous;
 pub use crate::base::blocks::Blocks;
+pub use crate::base::hosts::MAX_HOSTS;
 pub use crate::base::membership::Membership;
 pub use crate::base::node::{MAX_NODES, NodeId, NodeSet};
 

@@ -9,6 +9,8 @@
 #[non_exhaustive]
 pub struct Options {
     pub(crate) uses_tokio: bool,
+    /// True if a node may be left without tasks.
+    pub(crate) may_end: bool,
     pub(crate) is_on_one_thread: bool,
     pub(crate) allows_held_tasks: bool,
     pub(crate) may_fail_requests: bool,
@@ -22,6 +24,7 @@ impl Options {
     pub const fn new() -> Self {
         Self {
             uses_tokio: false,
+            may_end: false,
             is_on_one_thread: false,
             allows_held_tasks: true,
             may_fail_requests: false,

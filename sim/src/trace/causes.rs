@@ -2,7 +2,9 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use crate::base::{MAX_NODES, NodeId};
+use litemap::LiteMap;
+
+use crate::base::NodeId;
 use crate::subject::RequestId;
 
 /// Something that an event can come from.
@@ -31,13 +33,13 @@ pub(crate) enum Source {
 pub(super) struct Causes {
     events: BTreeMap<Source, u64>,
     /// For each node, the events that started its unfinished writes, in order.
-    writes: [VecDeque<u64>; MAX_NODES],
+    writes: LiteMap<NodeId, VecDeque<u64>>,
 }
 
 impl Causes {
     pub(super) fn set(&mut self, source: Source, event: u64) {
         match source {
-            Source::Write(node, _) => self.writes[node.index()].push_back(event),
+            Source::Write(node, _) => self.writes.entry(node).or_default().push_back(event),
             _ => {
                 self.events.insert(source, event);
             }
@@ -47,7 +49,7 @@ impl Causes {
     /// The event that caused `source`, which happens now.
     pub(super) fn take(&mut self, source: Source) -> Option<u64> {
         match source {
-            Source::Write(node, place) => self.writes[node.index()].remove(place),
+            Source::Write(node, place) => self.writes.get_mut(&node)?.remove(place),
             // The entry stays: a message may be delayed and looked up again, and a request can both be answered and
             // given up.
             _ => self.events.get(&source).copied(),
@@ -55,6 +57,6 @@ impl Causes {
     }
 
     pub(super) fn writes_are_over(&mut self, node: NodeId) {
-        self.writes[node.index()].clear();
+        self.writes.remove(&node);
     }
 }

@@ -43,6 +43,7 @@ impl Store {
 
 /// The most severe lines of the run of a seed that its `shrunk` run does not have, below a heading. Empty if there are none.
 pub(crate) fn lines_only_in(seed: &[Record], shrunk: &[Record]) -> String {
+    let _names = super::names_in(seed).enter();
     const ROOM: usize = 20;
     /// The width of the column for the time.
     const INDENT: usize = 14;

@@ -44,7 +44,12 @@ pub use timeline::{Length, MOST_ON_A_PAGE, timeline};
 use causes::Causes;
 
 use crate::base::logs::{self, Route};
-use crate::base::node::NodeId;
+use crate::base::{Names, NodeId};
+
+/// The names of the hosts in a recorded run.
+pub(crate) fn names_in(records: &[Record]) -> Names {
+    records.first().map(|start| start.details.names.clone()).unwrap_or_default()
+}
 
 /// The hash of a run and, where the run is recorded, its records.
 #[derive(Clone, Debug, Default)]
@@ -119,6 +124,13 @@ impl Trace {
     pub(crate) fn note_sent(&mut self, sent: impl FnOnce() -> Sent) {
         if let Some(recorder) = &mut self.recorder {
             recorder.add(|record| record.sent.push(sent()));
+        }
+    }
+
+    /// Adds the names of the hosts to the record of the start.
+    pub(crate) fn note_names(&mut self, names: Names) {
+        if let Some(recorder) = &mut self.recorder {
+            recorder.add(|record| record.details.names = names);
         }
     }
 

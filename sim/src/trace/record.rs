@@ -4,8 +4,8 @@ use std::fmt;
 
 use serde::{Serialize, Serializer};
 
-use crate::base::NodeId;
 use crate::base::logs::Lines;
+use crate::base::{Names, NodeId};
 use crate::subject::{LogEntry, Observation, RequestId, Role, ShownClient};
 
 /// The record of one event. In JSON Lines, one line.
@@ -64,6 +64,8 @@ pub(crate) struct Details {
     pub(crate) blocked: Option<Vec<(NodeId, NodeId)>>,
     /// What nodes have logged.
     pub(crate) lines: Lines,
+    /// Only the record of the start has them.
+    pub(crate) names: Names,
 }
 
 /// The log of a node after an event.

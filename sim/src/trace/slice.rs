@@ -14,7 +14,7 @@ use std::collections::BTreeSet;
 
 use super::timeline::has_roles;
 use super::{Change, Message, Record, StateChange, What};
-use crate::base::{Failure, FailureKind, MAX_NODES, NodeId, NodeSet};
+use crate::base::{Failure, FailureKind, HostSet, MAX_HOSTS, NodeId};
 use crate::subject::{RequestId, Role};
 
 /// A slice takes the whole past of nodes without roles only if it then has at most this many events.
@@ -29,7 +29,7 @@ pub struct Slice {
 /// The nodes, terms and indexes that the text of a violation names.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 struct Named {
-    nodes: NodeSet,
+    nodes: HostSet,
     terms: BTreeSet<u64>,
     indexes: BTreeSet<u64>,
     /// True if the violation is about a node that has heard from a leader.
@@ -42,7 +42,7 @@ impl Slice {
     pub fn of(records: &[Record], failure: &Failure) -> Self {
         let Some(last) = records.get(failure.event as usize).or(records.last()) else { return Self::default() };
         let mut named = Named::find_in(&failure.detail);
-        let nodes = || NodeId::all(MAX_NODES as u8);
+        let nodes = || NodeId::all(MAX_HOSTS as u8);
         let is_standstill = failure.kind == FailureKind::Liveness;
         if (is_standstill || failure.checker == "invariant" && failure.detail.starts_with("at the end"))
             && !has_roles(records)
@@ -52,7 +52,7 @@ impl Slice {
         }
         if is_standstill {
             // No single event is to blame. So all nodes matter, with the events that brought them into their state.
-            named.nodes = NodeSet::all(MAX_NODES as u8);
+            named.nodes = HostSet::all(MAX_HOSTS as u8);
         }
         if named.terms.is_empty() {
             let terms = last.node.into_iter().chain(nodes().filter(|node| named.nodes.contains(*node)));
@@ -86,6 +86,9 @@ impl Slice {
             search.add_last_messages(&failure.detail);
         }
         search.add_partitions();
+        if !super::names_in(records).all().is_empty() {
+            search.found.extend(super::stall::faults_and_end(records, last));
+        }
         Self { events: search.found }
     }
 
@@ -158,8 +161,8 @@ impl<'a> Search<'a> {
                 self.add(self.skip_write(cause));
             }
             let changed = record.changes.iter().filter_map(Change::node);
-            let concerned = record.node.into_iter().chain(changed).fold(NodeSet::default(), NodeSet::with);
-            for node in NodeId::all(MAX_NODES as u8).filter(|node| concerned.contains(*node)) {
+            let concerned = record.node.into_iter().chain(changed).fold(HostSet::default(), HostSet::with);
+            for node in concerned.iter() {
                 self.add_history(node, event);
                 self.add_counted_messages(node, record);
             }
@@ -170,7 +173,7 @@ impl<'a> Search<'a> {
     fn add_whole_past(&mut self) {
         let mut past = self.found.clone();
         // The nodes with a later event in `past`.
-        let mut nodes = NodeSet::default();
+        let mut nodes = HostSet::default();
         for record in self.records.iter().skip(1).rev() {
             let reaches_node = !matches!(record.what, What::Drop { .. } | What::Held(_) | What::Waits { .. });
             let changed = record.changes.iter().filter_map(Change::node);
@@ -178,7 +181,7 @@ impl<'a> Search<'a> {
             if past.contains(&record.event) || concerned.iter().any(|node| nodes.contains(*node)) {
                 past.insert(record.event);
                 past.extend(record.cause.filter(|cause| *cause > 0));
-                nodes = concerned.into_iter().fold(nodes, NodeSet::with);
+                nodes = concerned.into_iter().fold(nodes, HostSet::with);
             }
             if past.len() > LONGEST_PAST {
                 return;
@@ -243,7 +246,7 @@ impl<'a> Search<'a> {
         if !leads && !commits || record.node != Some(node) {
             return;
         }
-        let mut senders = NodeSet::default().with(last.from);
+        let mut senders = HostSet::default().with(last.from);
         let mut counted = Vec::new();
         for earlier in self.records[..record.event as usize].iter().rev() {
             if let What::Delivery(message) = &earlier.what
@@ -374,7 +377,7 @@ impl Named {
             text.split(|c: char| !c.is_ascii_alphanumeric()).filter(|word| !word.is_empty()).collect();
         for (place, word) in words.iter().enumerate() {
             let number = |prefix| word.strip_prefix(prefix).and_then(|digits| digits.parse::<u64>().ok());
-            if let Some(node @ 1..) = number("n").filter(|node| *node <= MAX_NODES as u64) {
+            if let Some(node @ 1..) = number("n").filter(|node| *node <= MAX_HOSTS as u64) {
                 named.nodes = named.nodes.with(NodeId(node as u8 - 1));
             } else if let Some(term) = number("t") {
                 named.terms.insert(term);
@@ -430,13 +433,13 @@ mod tests {
     #[test]
     fn nodes_terms_and_indexes_are_found_in_the_words_of_a_violation() {
         let named = Named::find_in("n3 holds entry 3 of term 1 for committed, where another of term 4 was");
-        assert_eq!(named.nodes, NodeSet(0b100));
+        assert_eq!(named.nodes, HostSet::only(NodeId(2)));
         assert_eq!(named.terms, BTreeSet::from([1, 4]));
         assert_eq!(named.indexes, BTreeSet::from([3]));
         assert!(!named.is_about_hearing);
         let named = Named::find_in("n2 answers a read with 2 entries applied, and 4 were committed when it came");
         assert_eq!(named.indexes, BTreeSet::from([4]));
-        let named = Named::find_in("n1 answers request 5 of client 2 twice; n9 and n0 are nobody");
-        assert_eq!(named, Named { nodes: NodeSet(1), ..Named::default() });
+        let named = Named::find_in("n1 answers request 5 of client 2 twice; n65 and n0 are nobody");
+        assert_eq!(named, Named { nodes: HostSet::all(1), ..Named::default() });
     }
 }

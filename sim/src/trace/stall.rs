@@ -4,29 +4,46 @@
 use std::collections::BTreeSet;
 
 use super::{Change, Record, What};
-use crate::base::{MAX_NODES, NodeId};
+use crate::base::{MAX_HOSTS, NodeId};
 
 /// So many changes of each node's status are shown, the last ones.
 const STATUSES: usize = 2;
 /// So many faults are shown, the last ones. A shrunk run has fewer.
 const FAULTS: usize = 20;
+/// So many messages to a failing host are shown, the last ones.
+const MESSAGES: usize = 8;
 
 /// The events of the slice. `None` if the faults of the run have not ended.
 pub(super) fn events(records: &[Record]) -> Option<BTreeSet<u64>> {
     let mut events = BTreeSet::new();
     events.insert(records.iter().find(|record| record.what == What::Heals)?.event);
-    let fires = |change: &Change| matches!(change, Change::Remark { says } if says.starts_with("BUGGIFY") || says.starts_with("HELD"));
-    let is_fault = |record: &&Record| {
-        matches!(record.what, What::Fault { .. } | What::FaultEnds { .. }) || record.changes.iter().any(fires)
-    };
-    events.extend(records.iter().rev().filter(is_fault).take(FAULTS).map(|record| record.event));
-    for node in NodeId::all(MAX_NODES as u8) {
+    events.extend(last_faults(records));
+    for node in NodeId::all(MAX_HOSTS as u8) {
         let has_status = |record: &&Record| record.details.statuses.iter().any(|(changed, _)| *changed == node);
         events.extend(records.iter().rev().filter(has_status).take(STATUSES).map(|record| record.event));
         events.extend(first_unanswered(records, node));
     }
     events.remove(&0);
     Some(events)
+}
+
+fn last_faults(records: &[Record]) -> impl Iterator<Item = u64> {
+    let fires = |change: &Change| matches!(change, Change::Remark { says } if says.starts_with("BUGGIFY") || says.starts_with("HELD"));
+    let is_fault = move |record: &&Record| {
+        matches!(record.what, What::Fault { .. } | What::FaultEnds { .. }) || record.changes.iter().any(fires)
+    };
+    records.iter().rev().filter(is_fault).take(FAULTS).map(|record| record.event)
+}
+
+/// For a test whose failure is an assertion of its own: the faults, and the last messages to the host that fails in `last`.
+pub(super) fn faults_and_end(records: &[Record], last: &Record) -> Vec<u64> {
+    let is_message = |record: &&Record| matches!(record.what, What::Delivery(_)) && record.node == last.node;
+    let messages = records.iter().rev().filter(is_message).take(MESSAGES);
+    let messages = messages.flat_map(|record| [record.event, record.cause.unwrap_or(0)]);
+    let is_scripted =
+        |record: &&Record| matches!(&record.what, What::Fault { says, .. } if says.starts_with("by script"));
+    let scripted = records.iter().rev().filter(is_scripted).take(FAULTS).map(|record| record.event);
+    last_faults(records).chain(scripted).chain(messages).filter(|event| *event > 0).collect()
 }
 
 /// The first request that has reached `node` since its last answer.

@@ -3,8 +3,8 @@
 use std::fmt::Write;
 
 use super::log_lines::{MOST_SHOWN, Selection};
-use super::{Change, Record, Slice, What};
-use crate::base::{NodeId, WIDTH, one_line, wrapped};
+use super::{Change, Record, Slice, What, names_in};
+use crate::base::{MAX_NODES, NodeId, WIDTH, one_line, wrapped};
 use crate::subject::Role;
 
 /// The width of the columns for the time and the number of the event.
@@ -35,6 +35,7 @@ pub(crate) fn legend(records: &[Record]) -> &'static str {
 event, and * an event that led to the failure)
 "
         }
+        false if !names_in(records).all().is_empty() => "(* marks an event that led to the failure)\n",
         false => "([ ] marks the node of the event, and * an event that led to the failure)\n",
     }
 }
@@ -66,12 +67,15 @@ struct Lane {
 /// for each node; what happened, and after `=>` what it changed. The column of a node shows its role (`F`ollower,
 /// `P`re-candidate, `C`andidate, `L`eader) and its term after the event, or `up` if the protocol has no roles. It shows
 /// `down` for a node that is down, and begins with `=` for a paused one. The node that the event happened to is in
-/// brackets.
+/// brackets. There are no such columns for hosts with names, or for more than seven nodes.
 ///
 /// What nodes have logged in an event follows it, behind `|`. [`Length::Short`] and [`Length::Page`] show the 100 most
 /// severe lines, each with its event.
 #[must_use]
 pub fn timeline(nodes: u8, records: &[Record], slice: &Slice, length: Length) -> String {
+    let names = names_in(records);
+    let _names = names.enter();
+    let nodes = if names.all().is_empty() && usize::from(nodes) <= MAX_NODES { nodes } else { 0 };
     let mut text = format!("{:>12} {:>6}  ", "ms", "event");
     NodeId::all(nodes).for_each(|node| text += &format!("{:<LANE$}", format!(" {node}")));
     text += " what happened => what it changed\n";

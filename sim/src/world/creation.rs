@@ -1,8 +1,10 @@
 //! Makes a run from its plan and its seed, and draws the rest of a run anew.
 
+use super::network::connections::Connections;
 use super::recovery::Responders;
+use super::script::Script;
 use crate::base::Points;
-use crate::base::{Choices, Clock, NodeId, NodeSet, PerNode, Queue, Turn};
+use crate::base::{Choices, Clock, HostSet, MAX_NODES, NodeId, PerHost, PerNode, Queue, Turn};
 use crate::plan::{Clients, Engine, Fault, FaultClass, FaultCounts, PlanError};
 use crate::subject::AnyPlan;
 use crate::trace::{FeatureCounts, Trace};
@@ -35,13 +37,13 @@ impl<O: Observer> Simulator<O> {
         let mut simulator = Self {
             choices,
             queue: Queue::new(),
-            alarms: Alarms::new(),
-            hosts: PerNode::from_fn(|node| Host::new(choices, node)),
-            machines: super::Machines::new(choices.seed()),
-            paused: NodeSet::default(),
+            alarms: Alarms::new(nodes),
+            hosts: PerHost::from_fn(nodes, |node| Host::new(choices, node)),
+            machines: super::Machines::new(choices.seed(), nodes),
+            paused: HostSet::NONE,
 
             links: Links::new(plan.network, &plan.links, choices, nodes, plan.subject().message_kinds.len()),
-            connections: plan.network.keeps_order.then(Box::default),
+            connections: plan.network.keeps_order.then(|| Connections::new(nodes)),
             held_messages: Vec::new(),
             holds: Vec::new(),
             clients: Client::all(choices, plan.clients),
@@ -60,6 +62,7 @@ impl<O: Observer> Simulator<O> {
             recovery: None,
             responders: Responders::default(),
             earlier_requests: None,
+            script: plan.settings.layout().map(|layout| Script::new(layout, plan.faults.len())),
             points: Points::new(plan.subject().features, small_knobs(&plan)),
             growth: Growth::new(),
             trace: Trace::new(),
@@ -134,7 +137,7 @@ impl<O: Observer> Simulator<O> {
         let choices = self.choices;
         self.links.reroll(choices);
         self.clients.iter_mut().for_each(|client| client.reroll(choices));
-        for (node, host) in NodeId::all(self.cluster.plan.nodes).zip(self.hosts.first_mut(self.cluster.plan.nodes)) {
+        for (node, host) in NodeId::all(self.cluster.plan.nodes).zip(&mut self.hosts.0) {
             host.reroll(choices, node);
         }
     }
@@ -146,8 +149,22 @@ fn check_against_subject(plan: &AnyPlan) -> Result<(), PlanError> {
         let problem = "clocks that are set or stopped, under settings that trust clocks".to_owned();
         return Err(PlanError { field: "faults", problem });
     }
-    if plan.subject().is_machine && plan.engine != Engine::Time {
-        return Err(PlanError { field: "engine", problem: "real servers run only in the order of time".to_owned() });
+    if !plan.subject().effort.has_other_orders && plan.engine != Engine::Time {
+        let who = if plan.subject().has_scripts { "scripts" } else { "real servers" };
+        return Err(PlanError { field: "engine", problem: format!("{who} run only in the order of time") });
+    }
+    if usize::from(plan.nodes) > MAX_NODES && plan.settings.promises_timing(plan.nodes) {
+        let problem =
+            format!("{} nodes, but the checkers for the timers of a Raft take at most {MAX_NODES}", plan.nodes);
+        return Err(PlanError { field: "nodes", problem });
+    }
+    if let Some(hosts) = plan.settings.layout().map(|layout| layout.names.all().len())
+        && hosts != usize::from(plan.nodes)
+    {
+        return Err(PlanError {
+            field: "nodes",
+            problem: format!("{} nodes, but the test has {hosts} hosts", plan.nodes),
+        });
     }
     if plan.nodes <= plan.subject().client_hosts {
         let problem = format!(
@@ -182,8 +199,8 @@ fn new_cluster(plan: AnyPlan, early_ns: u64) -> Cluster {
     Cluster {
         now_ns: 0,
         subject: plan.subject(),
-        running: NodeSet::default(),
-        clocks: PerNode::from_fn(|node| Clock::new(drift_ppm(node))),
+        running: HostSet::NONE,
+        clocks: PerHost::from_fn(plan.nodes, |node| Clock::new(drift_ppm(node))),
         rules: PerNode::default(),
         view: View::new(plan.nodes),
         keeps_time: !breaks_clocks(&plan),

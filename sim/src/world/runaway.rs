@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use litemap::LiteMap;
 
 use super::length::CHECKED_EVERY;
-use crate::base::{FailureKind, NodeId, RUNAWAY, Violation, sort_by_key};
+use crate::base::{FailureKind, MAX_NODES, NodeId, RUNAWAY, Violation, sort_by_key};
 use crate::subject::AnyAdapter;
 use crate::world::{Observer, Simulator};
 
@@ -17,7 +17,7 @@ const MOST_EVENTS_PER_MS: u64 = 200;
 const MOST_ALARMS_AT_ONCE: u64 = 2_000;
 /// The largest number of events that may wait in the queue.
 const MOST_WAITING: usize = 10_000;
-/// The limits above are for a plan with fewer clients, and fewer faults and operations, than these.
+/// The limits above are for seven nodes, and for a plan with fewer clients, and fewer faults and operations, than these.
 const USUAL_CLIENTS: usize = 32;
 const USUAL_PLANNED: usize = 1_000;
 /// So many kinds of messages are named in a failure.
@@ -62,10 +62,10 @@ impl<O: Observer> Simulator<O> {
     #[cold]
     pub(super) fn check_growth(&mut self, adapter: &dyn AnyAdapter) {
         let ms = self.cluster.now_ns / 1_000_000;
-        // The events of a large plan, and of many clients, are not the protocol's fault.
+        // The events of a large plan, of many clients and of many links are not the protocol's fault.
         let plan = &self.cluster.plan;
         let planned = (plan.faults.len() + plan.operations.len()).saturating_sub(USUAL_PLANNED);
-        let scale = 1 + self.clients.len() / USUAL_CLIENTS;
+        let scale = (1 + self.clients.len() / USUAL_CLIENTS) * usize::from(plan.nodes).div_ceil(MAX_NODES).pow(2);
         let most_events = (MOST_EVENTS_AT_ONCE + MOST_EVENTS_PER_MS * ms) * scale as u64 + 4 * planned as u64;
         let waiting = self.queue.len().saturating_sub(self.growth.stale_to_come);
         if self.trace.events > most_events || waiting > MOST_WAITING * scale + planned {

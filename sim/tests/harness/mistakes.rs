@@ -163,8 +163,8 @@ fn a_nemesis_that_makes_no_sense_is_an_error_that_names_the_field() {
         campaign.run(&scenario, |_| true).expect_err("it is refused").to_string()
     };
     let usual = (150 * MS, 300 * MS);
-    let nine = refused(|| Nemesis { nodes: vec![(9, 1)], ..Nemesis::network() }, usual);
-    assert!(nine.contains("nemesis.nodes: a cluster of 9"), "{nine}");
+    let crowd = refused(|| Nemesis { nodes: vec![(65, 1)], ..Nemesis::network() }, usual);
+    assert!(crowd.contains("nemesis.nodes: a cluster of 65"), "{crowd}");
     assert!(refused(|| Nemesis { nodes: Vec::new(), ..Nemesis::network() }, usual).contains("nemesis.nodes"));
     assert!(refused(|| Nemesis { duration: (40, 20), ..Nemesis::network() }, usual).contains("nemesis.duration"));
     assert!(refused(Nemesis::network, (300 * MS, 150 * MS)).contains("election_timeout_ns"));

@@ -260,7 +260,7 @@ fn a_plan_that_makes_no_sense_is_refused_with_the_field() {
         run_plan::<Toy>(&plan, 1).expect_err("must be refused").field
     };
     assert_eq!(refused(|plan| plan.nodes = 0), "nodes");
-    assert_eq!(refused(|plan| plan.nodes = 8), "nodes");
+    assert_eq!(refused(|plan| plan.nodes = 65), "nodes");
     assert_eq!(refused(|plan| plan.duration_ns = 0), "duration_ns");
     assert_eq!(refused(|plan| plan.duration_ns = u64::MAX), "duration_ns");
     assert_eq!(refused(|plan| plan.clock_drift_ppm.clear()), "clock_drift_ppm");

@@ -297,8 +297,8 @@ fn client_hosts_are_no_part_of_the_cluster() {
 
 #[test]
 fn a_cluster_without_room_for_its_client_hosts_is_refused() {
-    let error = sim::run::run_seed(&service::<1, _>(calm(7), (), async |_| Ok(())), 0).unwrap_err();
-    assert!(error.to_string().contains("with 1 client hosts, each cluster has more than the limit of 7"), "{error}");
+    let error = sim::run::run_seed(&service::<1, _>(calm(64), (), async |_| Ok(())), 0).unwrap_err();
+    assert!(error.to_string().contains("with 1 client hosts, each cluster has more than the limit of 64"), "{error}");
 }
 
 #[test]

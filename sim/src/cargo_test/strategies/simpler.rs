@@ -1,7 +1,8 @@
 //! What counts as simpler: fewer, shorter and earlier faults, fewer nodes, a network and disks that do nothing bad.
 
 use super::shrinking::{Groups, Simplification};
-use crate::base::{MAX_NODES, NodeId, NodeSet};
+use crate::base::{HostSet, MAX_NODES, NodeId, NodeSet};
+use crate::plan::parts::Part;
 use crate::plan::{Clients, DiskPlan, Fault, Heal, Network, Operation, Plan, TimedFault, TimedOperation};
 
 const MS: u64 = 1_000_000;
@@ -38,12 +39,13 @@ pub(super) fn nodes(sizes: &[u8], nodes: u8) -> Groups<u8> {
 }
 
 pub(super) fn network(_: &Network) -> Groups<Network> {
+    let without = |part: Part| -> Simplification<Network> { Box::new(move |it| part.remove_from_network(it)) };
     vec![vec![
         Box::new(|network| *network = without_faults(*network)),
-        Box::new(|network| network.loss_ppm = 0),
-        Box::new(|network| (network.stale_ppm, network.stale_ns) = (0, 0)),
-        Box::new(|network| (network.reordering_ppm, network.reordering_ns) = (0, 0)),
-        Box::new(|network| network.duplication_ppm = 0),
+        without(Part::Loss),
+        without(Part::StaleReplay),
+        without(Part::Reordering),
+        without(Part::Duplication),
         Box::new(|network| network.first_ppm = 0),
         Box::new(|network| network.latency_ns.1 = network.latency_ns.0),
     ]]
@@ -55,12 +57,13 @@ fn without_faults(network: Network) -> Network {
 }
 
 pub(super) fn disk(_: &DiskPlan) -> Groups<DiskPlan> {
+    let without = |part: Part| -> Simplification<DiskPlan> { Box::new(move |it| part.remove_from_disk(it)) };
     vec![vec![
         Box::new(|disk| *disk = DiskPlan::default()),
         Box::new(|disk| disk.overtakes = false),
-        Box::new(|disk| disk.tears = false),
-        Box::new(|disk| (disk.loses, disk.tears) = (false, false)),
-        Box::new(|disk| disk.write_ns = (0, 0)),
+        without(Part::TornWrites),
+        without(Part::LostWrites),
+        without(Part::DiskLatency),
         Box::new(|disk| disk.write_ns.1 = disk.write_ns.0),
     ]]
 }
@@ -112,13 +115,14 @@ pub(super) fn operations(operations: &Vec<TimedOperation>) -> Groups<Vec<TimedOp
     groups
 }
 
-pub(super) fn fault(_: &TimedFault) -> Groups<TimedFault> {
+pub(super) fn fault(timed: &TimedFault) -> Groups<TimedFault> {
     let mut fewer_nodes: Vec<Simplification<TimedFault>> = Vec::new();
-    for gone in (0..MAX_NODES as u8).rev().map(NodeId) {
+    let named = if let Fault::OnGroups(outer) = timed.fault { outer.hosts() } else { HostSet::all(MAX_NODES as u8) };
+    for gone in named.iter().collect::<Vec<_>>().into_iter().rev() {
         fewer_nodes.push(Box::new(move |timed| {
             let before = timed.fault;
-            timed.fault.map_nodes(|set| set.without(gone), |node| node, |node| node);
-            if strikes_nobody(&timed.fault) {
+            timed.fault.leave_out(HostSet::only(gone));
+            if timed.fault.strikes_nobody() {
                 timed.fault = before;
             }
         }));
@@ -131,7 +135,7 @@ pub(super) fn fault(_: &TimedFault) -> Groups<TimedFault> {
     }));
     trigger.extend(smaller(|timed: &mut TimedFault| timed.trigger.as_mut().map(|trigger| &mut trigger.after_ns)));
     let mut length: Vec<Simplification<TimedFault>> = Vec::new();
-    for part in PARTS {
+    for part in SHARES {
         length.push(Box::new(move |timed| {
             let lasts_ns = timed.fault.lasts_ns();
             timed.fault.set_lasts_ns(part.of(lasts_ns));
@@ -151,32 +155,6 @@ fn other_time(timed: &mut TimedFault) -> Option<&mut u64> {
     }
 }
 
-fn strikes_nobody(fault: &Fault) -> bool {
-    match *fault {
-        Fault::Partition { side: nodes, .. }
-        | Fault::ClientPartition { nodes, .. }
-        | Fault::Crash { nodes, .. }
-        | Fault::CrashInCompoundWrite { nodes, .. }
-        | Fault::ProcessCrash { nodes, .. }
-        | Fault::CrashTogether { nodes, .. }
-        | Fault::Upgrade { nodes, .. }
-        | Fault::StepClock { nodes, .. }
-        | Fault::FreezeClock { nodes, .. }
-        | Fault::StallDisk { nodes, .. }
-        | Fault::FailWrites { nodes, .. }
-        | Fault::Pause { nodes, .. }
-        | Fault::HoldTasks { nodes, .. }
-        | Fault::DelayFiles { nodes, .. }
-        | Fault::FillDisk { nodes, .. }
-        | Fault::Terminate { nodes, .. }
-        | Fault::SlowDisk { nodes, .. } => nodes.is_empty(),
-        Fault::OneWayPartition { from, to, .. } | Fault::Clog { from, to, .. } => from.is_empty() || to.is_empty(),
-        Fault::Cut { deaf, .. } => deaf.iter().all(|deaf| deaf.is_empty()),
-        Fault::Wipe { .. } | Fault::LyingSync { .. } | Fault::BitRot { .. } | Fault::LoseLog { .. } => false,
-        Fault::Redraw { .. } | Fault::Buggify { .. } | Fault::Hold { .. } | Fault::MeasureGrowth {} => false,
-    }
-}
-
 pub(super) fn operation(_: &TimedOperation) -> Groups<TimedOperation> {
     let without_learners: Simplification<TimedOperation> = Box::new(|timed| {
         if let Operation::ChangeMembership { learners, .. } = &mut timed.operation {
@@ -189,7 +167,7 @@ pub(super) fn operation(_: &TimedOperation) -> Groups<TimedOperation> {
 /// Ends the faults earlier, and removes what would strike after the end.
 fn shorter(_: &Plan<()>) -> Vec<Simplification<Plan<()>>> {
     let mut simpler: Vec<Simplification<Plan<()>>> = Vec::new();
-    for part in PARTS {
+    for part in SHARES {
         simpler.push(Box::new(move |plan| {
             let ends_ns = part.of(plan.duration_ns).max(1);
             plan.duration_ns = ends_ns;
@@ -208,39 +186,12 @@ fn fewer_nodes(plan: &Plan<()>, sizes: &[u8]) -> Vec<Simplification<Plan<()>>> {
             simpler.push(Box::new(move |plan| {
                 while plan.nodes > size {
                     let gone = if is_first { 0 } else { plan.nodes - 1 };
-                    remove_node(plan, NodeId(gone));
+                    plan.remove_node(NodeId(gone));
                 }
             }));
         }
     }
     simpler
-}
-
-/// Removes a node, and everything that strikes only this node. The nodes after it get the next lower number.
-fn remove_node(plan: &mut Plan<()>, gone: NodeId) {
-    let place = |node: NodeId| NodeId(node.0 - u8::from(node > gone));
-    let before = |node: NodeId| NodeId(node.0 + u8::from(node >= gone));
-    let others = |set: NodeSet| {
-        let kept = NodeId::all(MAX_NODES as u8).filter(|node| *node != gone && set.contains(*node));
-        kept.fold(NodeSet::default(), |set, node| set.with(place(node)))
-    };
-    let links = usize::from(plan.nodes);
-    let mut pair = 0..;
-    plan.links.retain(|_| pair.next().is_none_or(|pair| pair / links != gone.index() && pair % links != gone.index()));
-    plan.nodes -= 1;
-    plan.clock_drift_ppm.remove(gone.index());
-    plan.members = others(plan.members);
-    if plan.members.is_empty() {
-        plan.members = NodeSet::all(plan.nodes);
-    }
-    plan.faults.retain_mut(|timed| {
-        timed.fault.map_nodes(others, place, before);
-        !strikes_nobody(&timed.fault) && timed.fault.validate(plan.nodes).is_ok()
-    });
-    plan.operations.retain_mut(|timed| {
-        timed.operation.map_nodes(others, place);
-        timed.operation.validate(plan.nodes).is_ok()
-    });
 }
 
 /// Removes the whole list, then halves of it, quarters, and so on down to single elements.
@@ -279,12 +230,12 @@ fn within<T: 'static, F: 'static>(groups: Groups<F>, field: fn(&mut T) -> &mut F
 
 /// A smaller time is tried as this part of the present one.
 #[derive(Clone, Copy)]
-struct Part(u64);
+struct Share(u64);
 
 /// 0, a half, three quarters, and seven eighths.
-const PARTS: [Part; 4] = [Part(0), Part(4), Part(6), Part(7)];
+const SHARES: [Share; 4] = [Share(0), Share(4), Share(6), Share(7)];
 
-impl Part {
+impl Share {
     /// This part of `ns`, in whole milliseconds where it is long enough.
     fn of(self, ns: u64) -> u64 {
         let part_ns = u64::try_from(u128::from(ns) * u128::from(self.0) / 8).unwrap_or(ns);
@@ -294,12 +245,12 @@ impl Part {
 
 /// Makes a time smaller. `time_ns` returns `None` where there is none.
 fn smaller<T: 'static>(time_ns: fn(&mut T) -> Option<&mut u64>) -> Vec<Simplification<T>> {
-    let to_part = |part: Part| -> Simplification<T> {
+    let to_part = |part: Share| -> Simplification<T> {
         Box::new(move |whole| {
             if let Some(time_ns) = time_ns(whole) {
                 *time_ns = part.of(*time_ns);
             }
         })
     };
-    PARTS.map(to_part).into()
+    SHARES.map(to_part).into()
 }

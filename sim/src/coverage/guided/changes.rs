@@ -1,6 +1,6 @@
 //! Changes the future of a plan.
 
-use crate::base::{Choice, NodeId, NodeSet, sort_by_key};
+use crate::base::{Choice, MAX_NODES, NodeId, NodeSet, sort_by_key};
 use crate::plan::{Fault, Plan, TimedFault, TimedOperation};
 use crate::subject::AnyPlan;
 
@@ -69,6 +69,8 @@ fn move_here(plan: &mut AnyPlan, origin: &AnyPlan, (start_ns, length_ns): (u64, 
 
 /// The same fault, with the numbers of the nodes rotated.
 fn on_other_nodes(mut fault: Fault, nodes: u8, choice: &mut Choice) -> Fault {
+    // In a larger cluster, the nodes of a fault are groups, which stay.
+    let nodes = nodes.min(MAX_NODES as u8);
     let by = choice.below(nodes.into()) as u8;
     let rotated = |node: NodeId, by| if node.0 < nodes { NodeId((node.0 + by) % nodes) } else { node };
     let set = |set: NodeSet| {

@@ -2,7 +2,7 @@
 
 use super::packet::{Kind, Packet};
 use super::tcp::{BUFFER_BYTES, Connection, State};
-use super::{Network, Role, Socket};
+use super::{Network, Role, Socket, is_broadcast};
 
 /// What a datagram takes of a receive buffer beside its bytes.
 const DATAGRAM_OVERHEAD: usize = 768;
@@ -10,7 +10,9 @@ const DATAGRAM_OVERHEAD: usize = 768;
 impl Network {
     /// Takes a packet from the network. One for another address is dropped.
     pub fn deliver(&mut self, packet: Packet, now_ns: u64) {
-        if !self.is_own(*packet.to.ip()) {
+        let to = *packet.to.ip();
+        let is_member = || is_broadcast(to) || self.memberships.iter().any(|(_, group)| *group == to);
+        if !(self.is_own(to) || packet.header.is_none() && is_member()) {
             return;
         }
         let Some(header) = packet.header else { return self.deliver_datagram(packet) };

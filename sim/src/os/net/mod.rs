@@ -42,6 +42,18 @@ pub struct SocketOptions {
     pub shares_port: bool,
     /// `SO_REUSEADDR`. Without it, a port is in use for a minute after this side has closed a connection on it first.
     pub reuses_address: bool,
+    /// `IP_MULTICAST_LOOP`.
+    pub loops_multicast: bool,
+}
+
+/// True for the addresses that stand for all machines of the network 10.0.0.0/24.
+pub(crate) fn is_broadcast(address: Ipv4Addr) -> bool {
+    address.is_broadcast() || address == Ipv4Addr::new(10, 0, 0, 255)
+}
+
+/// True for an address that stands for several machines.
+pub(crate) fn is_shared(address: Ipv4Addr) -> bool {
+    is_broadcast(address) || address.is_multicast()
 }
 
 /// What a socket is ready for.
@@ -99,6 +111,8 @@ pub struct Network {
     choice: Choice,
     /// When TIME_WAIT ends, by port and [`reuses_address`](SocketOptions::reuses_address).
     time_waits: BTreeMap<(u16, bool), u64>,
+    /// The multicast groups that sockets have joined.
+    memberships: Vec<(SocketId, Ipv4Addr)>,
     now_ns: u64,
 }
 
@@ -113,6 +127,7 @@ impl Network {
             unsent: Vec::new(),
             choice,
             time_waits: BTreeMap::new(),
+            memberships: Vec::new(),
             now_ns: 0,
         }
     }
@@ -137,6 +152,7 @@ impl Network {
             resets_at_close: false,
             shares_port: false,
             reuses_address: false,
+            loops_multicast: true,
         };
         self.add(Socket {
             address: SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, 0),
@@ -175,7 +191,7 @@ impl Network {
         if own.address.port() != 0 {
             return Err(ErrorKind::InvalidInput);
         }
-        if !self.is_own(*address.ip()) {
+        if !(self.is_own(*address.ip()) || own.is_udp() && is_shared(*address.ip())) {
             return Err(ErrorKind::AddrNotAvailable);
         }
         let is_in_the_way = |other: &Socket| {
@@ -214,7 +230,7 @@ impl Network {
             to.set_ip(Ipv4Addr::LOCALHOST);
         }
         let mut from = self.sockets[&id].address;
-        if from.ip().is_unspecified() {
+        if from.ip().is_unspecified() || is_shared(*from.ip()) {
             from.set_ip(if to.ip().is_loopback() { Ipv4Addr::LOCALHOST } else { self.address });
         }
         if from.ip().is_loopback() && !self.is_own(*to.ip()) { Err(ErrorKind::InvalidInput) } else { Ok([from, to]) }
@@ -289,7 +305,11 @@ impl Network {
             Role::Datagrams { peer, .. } => {
                 let to = to.or(*peer).ok_or(ErrorKind::NotConnected)?;
                 let [from, to] = self.route(id, to)?;
-                self.unsent.push(Packet { from, to, header: None, bytes: bytes.to_vec() });
+                let packet = Packet { from, to, header: None, bytes: bytes.to_vec() };
+                if is_broadcast(*to.ip()) || to.ip().is_multicast() && self.options(id).loops_multicast {
+                    self.deliver(packet.clone(), self.now_ns);
+                }
+                self.unsent.push(packet);
                 Ok(bytes.len())
             }
             _ => Err(ErrorKind::BrokenPipe),
@@ -361,6 +381,35 @@ impl Network {
             _ => {}
         }
         self.sockets.remove(&id);
+        self.memberships.retain(|(member, _)| *member != id);
+    }
+
+    /// Closes the sockets that are open, as the end of their process does.
+    #[cfg(feature = "io")]
+    pub(crate) fn close_all(&mut self) {
+        let is_open = |socket: &Socket| !matches!(&socket.role, Role::Stream(connection) if connection.is_orphan);
+        let open = self.sockets.iter().filter(|(_, socket)| socket.listener.is_none() && is_open(socket));
+        for id in open.map(|(id, _)| *id).collect::<Vec<_>>() {
+            self.close(id);
+        }
+    }
+
+    /// Lets a UDP socket join or leave a multicast group. As on Linux, all sockets of the machine then get its datagrams.
+    #[cfg(feature = "io")]
+    pub(crate) fn set_membership(&mut self, id: SocketId, group: Ipv4Addr, joins: bool) -> Result<(), ErrorKind> {
+        match (self.memberships.iter().position(|known| *known == (id, group)), joins) {
+            (None, true) if !group.is_multicast() => return Err(ErrorKind::InvalidInput),
+            (None, true) => self.memberships.push((id, group)),
+            (Some(place), false) => _ = self.memberships.remove(place),
+            (Some(_), true) => return Err(ErrorKind::AddrInUse),
+            (None, false) => return Err(ErrorKind::AddrNotAvailable),
+        }
+        Ok(())
+    }
+
+    #[cfg(feature = "io")]
+    pub(crate) fn is_udp(&self, id: SocketId) -> bool {
+        self.sockets[&id].is_udp()
     }
 
     /// The address of a socket.

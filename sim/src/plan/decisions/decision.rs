@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use crate::base::{MAX_NODES, NodeId};
+use crate::base::{MAX_HOSTS, Names, NodeId};
 
 /// The name of one decision. Its value is a number, with the meaning and unit given here. In text, nodes and numbers
 /// count from 1.
@@ -87,6 +87,8 @@ impl Decision {
     /// [`MESSAGE_KINDS`](crate::Subject::MESSAGE_KINDS).
     #[must_use]
     pub fn in_words(&self, kinds: &[&str]) -> String {
+        // Tapes name nodes by their numbers.
+        let _names = Names::default().enter();
         let message = |word: &str, Message { from, to, kind, number }: &Message| {
             let kind = kinds.get(usize::from(*kind)).copied().unwrap_or("?");
             format!("{word} {from}->{to} {kind} #{}", number + 1)
@@ -185,8 +187,8 @@ impl Decision {
 fn parse_node(text: &str) -> Result<NodeId, String> {
     let number = text.strip_prefix('n').and_then(|digits| digits.parse::<u8>().ok());
     match number {
-        Some(number) if (1..=MAX_NODES).contains(&usize::from(number)) => Ok(NodeId(number - 1)),
-        _ => Err(format!("'{text}' is not a node, n1 to n{MAX_NODES}")),
+        Some(number) if (1..=MAX_HOSTS).contains(&usize::from(number)) => Ok(NodeId(number - 1)),
+        _ => Err(format!("'{text}' is not a node, n1 to n{MAX_HOSTS}")),
     }
 }
 
@@ -249,7 +251,7 @@ mod tests {
             "timer",
             "timer n2",
             "timer n0 #1",
-            "timer n8 #1",
+            "timer n65 #1",
             "timer n1 #0",
             "timer n1 1",
             "timer n1 #x",

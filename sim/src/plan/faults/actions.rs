@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::GroupFault;
 use crate::base::{MAX_NODES, NodeId, NodeSet};
 use crate::plan::{LONGEST_NS, PlanError};
 
@@ -355,6 +356,8 @@ pub enum Fault {
         /// The time from the signal to their restart. A process that exits later restarts at once.
         down_ns: u64,
     },
+    /// One of the faults above, whose nodes [stand for groups of hosts](Self::on_groups).
+    OnGroups(GroupFault),
 }
 
 /// The error of a failed write.
@@ -393,15 +396,17 @@ struct Time<'a> {
 
 impl Fault {
     /// How long the fault lasts, until its last effect is over.
-    pub(crate) fn lasts_ns(mut self) -> u64 {
-        self.time_ns().map_or(0, |Time { ns, after_ns, .. }| ns.saturating_add(after_ns))
+    pub(crate) fn lasts_ns(self) -> u64 {
+        self.kind().time_ns().map_or(0, |Time { ns, after_ns, .. }| ns.saturating_add(after_ns))
     }
 
     /// Changes the duration, so that [`lasts_ns`](Self::lasts_ns) returns `lasts_ns` if possible.
     pub(crate) fn set_lasts_ns(&mut self, lasts_ns: u64) {
-        if let Some(Time { ns, after_ns, least_ns }) = self.time_ns() {
-            *ns = lasts_ns.saturating_sub(after_ns).max(least_ns);
-        }
+        self.change_kind(&|kind| {
+            if let Some(Time { ns, after_ns, least_ns }) = kind.time_ns() {
+                *ns = lasts_ns.saturating_sub(after_ns).max(least_ns);
+            }
+        });
     }
 
     /// The field that holds the duration. `None` for a fault that has none.
@@ -441,6 +446,7 @@ impl Fault {
             | Self::Buggify { .. }
             | Self::HoldTasks { .. }
             | Self::DelayFiles { .. }
+            | Self::OnGroups(_)
             | Self::MeasureGrowth {} => {
                 return None;
             }
@@ -449,7 +455,7 @@ impl Fault {
     }
 
     /// Renumbers the nodes that the fault names. `sets` maps sets of nodes, and `one` a single node. `from` returns the
-    /// old number of a node.
+    /// old number of a node. Groups stay as they are.
     pub(crate) fn map_nodes(
         &mut self,
         sets: impl Fn(NodeSet) -> NodeSet,
@@ -491,7 +497,11 @@ impl Fault {
             | Self::Wipe { node, .. }
             | Self::LyingSync { node, .. }
             | Self::BitRot { node, .. } => *node = one(*node),
-            Self::Redraw { .. } | Self::Buggify { .. } | Self::Hold { .. } | Self::MeasureGrowth {} => {}
+            Self::Redraw { .. }
+            | Self::Buggify { .. }
+            | Self::Hold { .. }
+            | Self::MeasureGrowth {}
+            | Self::OnGroups(_) => {}
         }
     }
 
@@ -525,6 +535,7 @@ impl Fault {
             | Self::Redraw { .. }
             | Self::Buggify { .. }
             | Self::Hold { .. }
+            | Self::OnGroups(_)
             | Self::MeasureGrowth {} => self,
             Self::Upgrade { down_ns, .. } => Self::Upgrade { nodes, down_ns },
             Self::Wipe { ask_every_ns, .. } => Self::Wipe { node: first, ask_every_ns },
@@ -548,7 +559,7 @@ impl Fault {
 
     /// True if the fault makes a clock differ by more than its drift, which breaks protocols that rely on clocks.
     pub(crate) fn breaks_clocks(&self) -> bool {
-        matches!(self, Self::StepClock { .. } | Self::FreezeClock { .. })
+        matches!(self.kind(), Self::StepClock { .. } | Self::FreezeClock { .. })
     }
 
     /// Checks that the fault makes sense in a cluster of `nodes` nodes.
@@ -556,6 +567,12 @@ impl Fault {
         let all = NodeSet::all(nodes);
         let wrong = |problem| Err(PlanError { field: "faults", problem });
         match *self {
+            Self::OnGroups(outer) => outer.validate(nodes),
+            Self::LoseLog { .. } | Self::Wipe { .. } | Self::LyingSync { .. } | Self::BitRot { .. }
+                if usize::from(nodes) > MAX_NODES =>
+            {
+                wrong(format!("only a cluster of up to {MAX_NODES} nodes can lose what was durable"))
+            }
             Self::LoseLog { node, .. }
             | Self::Wipe { node, .. }
             | Self::LyingSync { node, .. }

@@ -4,6 +4,7 @@
 //! classes, such as the loss of messages, have no `Fault`: they are properties of the network, the disks or the clocks.
 
 mod actions;
+mod groups;
 
 use std::ops::{Index, IndexMut};
 
@@ -11,6 +12,8 @@ use serde::{Deserialize, Serialize};
 
 pub use self::actions::{Aim, Fault, Moment, Shape, TimedFault, Trigger, WriteError};
 pub(crate) use self::actions::{MOST_KINDS, link, split};
+pub use self::groups::GroupFault;
+pub(crate) use self::groups::{Groups, single_nodes};
 
 /// The class of faults in which a pattern of cuts is counted.
 pub(crate) fn class_of(shape: Shape) -> FaultClass {
@@ -102,6 +105,11 @@ impl FaultClass {
     #[must_use]
     pub fn must_survive(self) -> bool {
         !matches!(self, Self::LostLog | Self::LyingSync | Self::BitRot)
+    }
+
+    /// True if faults of this class need the state of a Raft, to know what the cluster survives.
+    pub(crate) fn needs_raft(self) -> bool {
+        !self.must_survive() || self == Self::Wipe
     }
 
     /// True if the class sets or stops clocks. A plan must not have such faults if the protocol relies on clocks, as

@@ -8,6 +8,8 @@ use crate::plan::{Aim, Fault, FaultClass, Moment, Shape, TimedFault, Trigger, Wr
 /// What is needed to draw a fault.
 pub(super) struct Draw {
     pub(super) nodes: u8,
+    /// True if the nodes stand for groups of a larger cluster.
+    pub(super) is_large: bool,
     pub(super) tempo_ns: u64,
     pub(super) message_kinds: u8,
     /// The longest usual latency of a message.
@@ -52,7 +54,8 @@ pub(super) fn draw_faults(
     let mut faults = Vec::new();
     if timed.is_empty() && has_ambushes {
         // A fault that waits for a moment must do something: a crash, if there may be any.
-        let possible = || nemesis.faults.iter().copied().filter(|class| is_timed(*class));
+        let is_possible = |class: &FaultClass| is_timed(*class) && !(draw.is_large && class.needs_raft());
+        let possible = || nemesis.faults.iter().copied().filter(is_possible);
         let is_crash = |class: &FaultClass| *class == FaultClass::Crash;
         timed.extend(possible().find(is_crash).or(possible().find(|class| class.least_nodes() <= draw.nodes)));
     }
@@ -358,7 +361,7 @@ fn order(choice: &mut Choice, nodes: u8) -> [u8; MAX_NODES] {
 }
 
 /// The nodes in a random order (Fisher and Yates).
-fn shuffled(choice: &mut Choice, nodes: &[NodeId]) -> Vec<NodeId> {
+pub(super) fn shuffled(choice: &mut Choice, nodes: &[NodeId]) -> Vec<NodeId> {
     let mut nodes = nodes.to_vec();
     for last in (1..nodes.len()).rev() {
         nodes.swap(last, choice.below(last as u64 + 1) as usize);
@@ -421,7 +424,7 @@ mod tests {
 
     #[test]
     fn swizzled_nodes_are_all_clogged_at_once_before_any_is_released() {
-        let draw = Draw { nodes: 5, tempo_ns: 1_000, message_kinds: 0, latency_ns: 1, write_ns: 1 };
+        let draw = Draw { nodes: 5, is_large: false, tempo_ns: 1_000, message_kinds: 0, latency_ns: 1, write_ns: 1 };
         for seed in 0..50 {
             let mut faults = Vec::new();
             swizzle(&mut Choices::new(seed).plan(), &draw, 100, &mut faults);

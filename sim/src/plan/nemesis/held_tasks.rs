@@ -22,8 +22,8 @@ pub(crate) fn add_held_tasks<Settings>(plan: &mut Plan<Settings>, shortest_timeo
     for number in 0..faults {
         // Some races can happen only early in a run.
         let at_ns = if number == 0 && choice.chance_ppm(500_000) { 0 } else { choice.below(plan.duration_ns.max(1)) };
-        let one = NodeSet::default().with(NodeId(choice.below(plan.nodes.max(1).into()) as u8));
-        let nodes = *choice.pick(&[one, NodeSet::all(plan.nodes), NodeSet::all(plan.nodes)]);
+        let one = NodeSet::default().with(NodeId(choice.below(plan.groups().max(1).into()) as u8));
+        let nodes = *choice.pick(&[one, NodeSet::all(plan.groups()), NodeSet::all(plan.groups())]);
         // Most steps have few polls, and most polls few operations.
         let (single, some) = (1 << small(choice), choice.below(u64::MAX));
         let polls = *choice.pick(&[single, single, some, u64::MAX]);

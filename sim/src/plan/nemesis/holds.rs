@@ -13,7 +13,7 @@ pub(crate) fn add_holds<Settings>(
     pace: &Pace,
     choice: &mut Choice,
 ) {
-    if plan.network.reordering_ppm == 0 || plan.nodes < 2 {
+    if plan.network.reordering_ppm == 0 || plan.groups() < 2 {
         return;
     }
     let latency_ns = plan.network.latency_ns.1;
@@ -31,8 +31,11 @@ pub(crate) fn add_holds<Settings>(
         // Other faults seldom catch a message of a rare type.
         if may_cut && kind < MOST_KINDS && choice.chance_ppm(pace.catch_ppm) {
             let from = NodeSet::default().with(NodeId(0));
-            let fault =
-                Fault::OneWayPartition { from, to: NodeSet::all(plan.nodes).difference(from), for_ns: latency_ns + 1 };
+            let fault = Fault::OneWayPartition {
+                from,
+                to: NodeSet::all(plan.groups()).difference(from),
+                for_ns: latency_ns + 1,
+            };
             let trigger = Trigger { moment: Moment::Sent { kind }, nth: 1, after_ns: 0, aim: Aim::There };
             plan.faults.push(TimedFault { at_ns, trigger: Some(trigger), fault });
         }

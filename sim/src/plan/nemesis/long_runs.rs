@@ -39,7 +39,7 @@ pub(crate) fn lengthen<Settings>(
         add_crashes(plan, timeout_ns, aims, choice);
     } else {
         if has(FaultClass::Crash) && choice.chance_ppm(500_000) {
-            for (number, node) in (3..).zip(NodeId::all(plan.nodes)) {
+            for (number, node) in (3..).zip(NodeId::all(plan.groups())) {
                 let fault = Fault::Crash { nodes: NodeSet::default().with(node), down_ns: timeout_ns / 4 };
                 plan.faults.push(TimedFault::at(2 * number * timeout_ns, fault));
             }
@@ -76,7 +76,7 @@ fn draw_targets(nodes: u8, timeout_ns: u64, choice: &mut Choice) -> Vec<(u64, No
 
 /// A crash within or right after a write is the one that leaves files behind. If it `aims`, some wait for a compound write.
 fn add_crashes<Settings>(plan: &mut Plan<Settings>, timeout_ns: u64, aims: bool, choice: &mut Choice) {
-    for (at_ns, nodes) in draw_targets(plan.nodes, timeout_ns, choice) {
+    for (at_ns, nodes) in draw_targets(plan.groups(), timeout_ns, choice) {
         let (nth, after_ns) = (choice.within((1, 8)) as u32, choice.within((0, plan.disk.write_ns.1)));
         let trigger = Trigger { moment: Moment::WriteStarts, nth, after_ns, aim: Aim::There };
         let down_ns = choice.within((1, timeout_ns / 2));
@@ -93,7 +93,7 @@ fn add_crashes<Settings>(plan: &mut Plan<Settings>, timeout_ns: u64, aims: bool,
 
 /// The cuts count as partitions, or else as isolations.
 fn add_cuts<Settings>(plan: &mut Plan<Settings>, timeout_ns: u64, as_partitions: bool, choice: &mut Choice) {
-    for (at_ns, side) in draw_targets(plan.nodes, timeout_ns, choice) {
+    for (at_ns, side) in draw_targets(plan.groups(), timeout_ns, choice) {
         let for_ns = choice.within((timeout_ns / 4, 2 * timeout_ns));
         let isolation = Fault::Cut { shape: Shape::Isolated, deaf: split(side, NodeSet::all(plan.nodes)), for_ns };
         plan.faults

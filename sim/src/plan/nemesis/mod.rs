@@ -13,6 +13,7 @@ mod operations;
 mod pace;
 mod race_runs;
 mod ready_made;
+mod roles;
 pub(crate) mod services;
 mod surroundings;
 
@@ -25,6 +26,7 @@ pub(crate) use long_runs::{PROLONGED, lengthen, prolong};
 use operations::{draw_members, draw_operations};
 pub(crate) use pace::Pace;
 pub(crate) use race_runs::make_race_run;
+pub(crate) use roles::{HostRole, hasten, spread};
 pub(crate) use surroundings::fit_latencies;
 use surroundings::{draw_disk, draw_drift, draw_links, draw_network};
 
@@ -35,7 +37,7 @@ use super::limits::MOST_CLIENTS;
 use super::operation::OperationClass;
 use super::order::Engine;
 use super::{Clients, DiskPlan, Network, Plan};
-use crate::base::{Choice, MAX_NODES, NodeId, NodeSet};
+use crate::base::{Choice, MAX_HOSTS, MAX_NODES, NodeId, NodeSet};
 
 const US: u64 = 1_000;
 const MS: u64 = 1_000_000;
@@ -49,7 +51,7 @@ const SHORTEST_TIMEOUT_NS: u64 = 100_000;
 #[derive(Clone, Debug)]
 pub struct Nemesis {
     /// The possible sizes of the cluster, each with a weight: `[(3, 2), (5, 1)]` gives three nodes in two of three
-    /// runs.
+    /// runs. A Raft has at most 7 nodes, and any other protocol at most 64.
     pub nodes: Vec<(u8, u64)>,
     /// The classes of faults that may happen.
     pub faults: Vec<FaultClass>,
@@ -110,8 +112,8 @@ impl Nemesis {
     pub(crate) fn validate(&self, election_timeout_ns: (u64, u64)) -> Result<(), PlanError> {
         let wrong = |field, problem: String| Err(PlanError { field, problem });
         let (shortest_ns, longest_ns) = election_timeout_ns;
-        if let Some((nodes, _)) = self.nodes.iter().find(|(nodes, _)| !(1..=MAX_NODES as u8).contains(nodes)) {
-            return wrong("nemesis.nodes", format!("a cluster of {nodes}; it must have 1 to {MAX_NODES} nodes"));
+        if let Some((nodes, _)) = self.nodes.iter().find(|(nodes, _)| !(1..=MAX_HOSTS as u8).contains(nodes)) {
+            return wrong("nemesis.nodes", format!("a cluster of {nodes}; it must have 1 to {MAX_HOSTS} nodes"));
         }
         if self.nodes.iter().all(|(_, weight)| *weight == 0) {
             return wrong("nemesis.nodes", "there is no size with a weight above 0".to_owned());
@@ -150,16 +152,19 @@ impl Nemesis {
         Ok(())
     }
 
-    /// Makes each cluster larger by `hosts` nodes, and drops those that become too large.
+    /// Makes each cluster larger by `hosts` nodes, and drops those that become too large. Those that grow beyond seven are dropped too,
+    /// if a smaller one is left.
     ///
     /// # Errors
     /// If none is left.
     pub(crate) fn add_client_hosts(&mut self, hosts: u8) -> Result<(), PlanError> {
         self.nodes.iter_mut().for_each(|(nodes, _)| *nodes = nodes.saturating_add(hosts));
-        self.nodes.retain(|(nodes, _)| usize::from(*nodes) <= MAX_NODES);
+        let has_small = self.nodes.iter().any(|(nodes, weight)| usize::from(*nodes) <= MAX_NODES && *weight > 0);
+        let has_grown = |nodes: usize| nodes > MAX_NODES && nodes <= MAX_NODES + usize::from(hosts);
+        self.nodes.retain(|(nodes, _)| usize::from(*nodes) <= MAX_HOSTS && !(has_small && has_grown((*nodes).into())));
         if self.nodes.iter().all(|(_, weight)| *weight == 0) {
             let problem =
-                format!("with {hosts} client hosts, each cluster has more than the limit of {MAX_NODES} nodes");
+                format!("with {hosts} client hosts, each cluster has more than the limit of {MAX_HOSTS} nodes");
             return Err(PlanError { field: "nemesis.nodes", problem });
         }
         Ok(())
@@ -190,7 +195,7 @@ impl Nemesis {
         settings: Settings,
         election_timeout_ns: (u64, u64),
     ) -> Plan<Settings> {
-        self.draw_plan(choice, nodes, election_timeout_ns, Pace::of(false)).with_settings(settings)
+        self.draw_plan(choice, nodes, election_timeout_ns, false).with_settings(settings)
     }
 
     /// Like [`draw`](Self::draw), for a subject that is [paced](crate::Subject::PACED).
@@ -201,13 +206,28 @@ impl Nemesis {
         settings: Settings,
         election_timeout_ns: (u64, u64),
     ) -> Plan<Settings> {
-        self.draw_plan(choice, nodes, election_timeout_ns, Pace::of(true)).with_settings(settings)
+        self.draw_plan(choice, nodes, election_timeout_ns, true).with_settings(settings)
     }
 
-    fn draw_plan(&self, choice: &mut Choice, nodes: u8, election_timeout_ns: (u64, u64), pace: &Pace) -> Plan<()> {
+    fn draw_plan(&self, choice: &mut Choice, nodes: u8, election_timeout_ns: (u64, u64), is_paced: bool) -> Plan<()> {
+        let mut plan = self.draw_for_groups(choice, nodes, election_timeout_ns, is_paced);
+        spread(&mut plan, &[], 0, choice);
+        plan
+    }
+
+    /// Draws a plan whose faults are yet to be [spread] over its nodes.
+    pub(crate) fn draw_for_groups(
+        &self,
+        choice: &mut Choice,
+        nodes: u8,
+        election_timeout_ns: (u64, u64),
+        is_paced: bool,
+    ) -> Plan<()> {
+        let (pace, is_large) = (Pace::of(is_paced), usize::from(nodes) > MAX_NODES);
         // Nothing overflows with these numbers. If they are too large, the plan is refused for its duration.
         let tempo_ns = election_timeout_ns.1.min(LONGEST_NS);
-        let on = self.draw_classes(choice, nodes, pace);
+        let mut on = self.draw_classes(choice, nodes, pace);
+        on.retain(|class| !(is_large && class.needs_raft()));
         let is_on = |class| on.contains(&class);
         let duration_ns = choice.within(self.duration).saturating_mul(election_timeout_ns.1);
         let planned_ns = if duration_ns > LONGEST_NS { tempo_ns } else { duration_ns };
@@ -221,7 +241,8 @@ impl Nemesis {
         let clock_drift_ppm = NodeId::all(nodes).map(|_| draw_drift(choice, most_drift)).collect();
         let mut clients = self.draw_clients(choice, tempo_ns);
         let draw = Draw {
-            nodes,
+            nodes: nodes.min(MAX_NODES as u8),
+            is_large,
             tempo_ns,
             message_kinds: self.message_kinds,
             latency_ns: network.latency_ns.1,
@@ -230,7 +251,7 @@ impl Nemesis {
         let faults = draw_faults(choice, &on, self, &draw, planned_ns, pace);
         // These come last, so that another class of operations does not change the faults of existing seeds.
         let asked: Vec<OperationClass> =
-            self.operations.iter().copied().filter(|_| choice.chance_ppm(self.operations_ppm)).collect();
+            self.operations.iter().copied().filter(|_| !is_large && choice.chance_ppm(self.operations_ppm)).collect();
         let mut members = draw_members(choice, &asked, nodes);
         // There must be a node that can replace the wiped one.
         if is_on(FaultClass::Wipe) && members == NodeSet::all(nodes) {

@@ -40,7 +40,7 @@ pub(crate) fn make_race_run<Settings>(
         // A client whose request is lost must go on before the run ends.
         *timeout_ns = longest_ns;
     }
-    let nodes = *choice.pick(&[servers, servers, servers, NodeSet::all(plan.nodes)]);
+    let nodes = *choice.pick(&[servers, servers, servers, NodeSet::all(plan.groups())]);
     // Some holds, such as those of a loop that accepts connections, keep all requests out. So most runs hold only at a few places.
     let places: Vec<(u64, u8)> = (0..*choice.pick(&[1, 3, 3, 32])).map(|_| draw_place(choice)).collect();
     for at_ns in (0..HOLDS).map(|number| number * gap_ns).filter(|at_ns| *at_ns < duration_ns) {

@@ -19,12 +19,12 @@ pub(crate) fn add_vanishing_peer<Settings>(
     choice: &mut Choice,
 ) -> bool {
     let is_long = plan.faults.iter().any(|timed| matches!(timed.fault, Fault::MeasureGrowth {}));
-    if plan.nodes < 2 || !choice.chance_ppm(if is_long { 333_333 } else { 125_000 }) {
+    if plan.groups() < 2 || !choice.chance_ppm(if is_long { 333_333 } else { 125_000 }) {
         return false;
     }
     plan.faults.retain(|timed| matches!(timed.fault, Fault::MeasureGrowth {}));
-    let candidates = if client_hosts > 0 { client_hosts.min(plan.nodes) } else { plan.nodes };
-    let nodes = NodeSet::default().with(NodeId(plan.nodes - 1 - choice.below(candidates.into()) as u8));
+    let candidates = if client_hosts > 0 { client_hosts.min(plan.groups()) } else { plan.groups() };
+    let nodes = NodeSet::default().with(NodeId(plan.groups() - 1 - choice.below(candidates.into()) as u8));
     let gap_ns =
         if is_long { plan.duration_ns / MOST_VANISHINGS } else { choice.within((timeout_ns / 2, timeout_ns)) }.max(2);
     let crashes = (plan.duration_ns.min(LONGEST_NS) / gap_ns).min(MOST_VANISHINGS);
@@ -99,7 +99,7 @@ pub(crate) fn add_file_delays<Settings>(plan: &mut Plan<Settings>, shortest_time
         let (single, some) = (1 << small(choice), choice.below(u64::MAX));
         let (operations, shift) =
             *choice.pick(&[(0, 0), (single, 0), (single, 0), (single, 3), (some, 3), (u64::MAX, 7)]);
-        let fault = Fault::DelayFiles { nodes: NodeSet::all(plan.nodes), operations, each_ns: longest_ns >> shift };
+        let fault = Fault::DelayFiles { nodes: NodeSet::all(plan.groups()), operations, each_ns: longest_ns >> shift };
         plan.faults.push(TimedFault::at(at_ns, fault));
     }
 }

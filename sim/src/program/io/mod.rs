@@ -22,6 +22,7 @@ use super::executor::Executor;
 use super::origin::Census;
 use super::{IoAsk, IoSetup, tokio};
 use crate::base::{Choices, NodeId, Points};
+use crate::os::is_shared;
 use crate::plan::WriteError;
 
 pub(super) use crate::os::Packet as Segment;
@@ -72,10 +73,18 @@ impl Io {
         let Some(sockets) = &self.sockets else { return };
         for segment in sockets.borrow_mut().transmit(now_ns) {
             // Segments for other addresses are lost.
-            if let Some(to) = sockets::node_at(*segment.to.ip()).filter(|to| to.0 < self.nodes) {
+            if is_shared(*segment.to.ip()) {
+                let others = NodeId::all(self.nodes).filter(|to| sockets::address_of(*to) != *segment.from.ip());
+                others.for_each(|to| (self.ask)(IoAsk::Send(to, segment.clone())));
+            } else if let Some(to) = sockets::node_at(*segment.to.ip()).filter(|to| to.0 < self.nodes) {
                 (self.ask)(IoAsk::Send(to, segment));
             }
         }
+    }
+
+    /// The process has ended, and its machine runs on.
+    pub(super) fn close_sockets(&self) {
+        self.sockets.iter().for_each(|sockets| sockets.borrow_mut().close_all());
     }
 
     /// When the node must be stepped for its sockets, in ns on its clock.

@@ -48,6 +48,7 @@ pub(super) struct Sockets {
     /// The connections that this node has made and that have brought no bytes yet, with their peers.
     unheard: Vec<(SocketId, SocketAddrV4)>,
     waiting: Vec<(SocketId, Direction, Waker)>,
+    retired: Vec<Waker>,
     /// Decides how many bytes each read or write moves.
     pieces: Choice,
     pieces_ppm: u32,
@@ -65,6 +66,7 @@ impl Sockets {
             dials: Dials::default(),
             unheard: Vec::new(),
             waiting: Vec::new(),
+            retired: Vec::new(),
             pieces,
             pieces_ppm,
             woken_ns: None,
@@ -118,6 +120,7 @@ impl Sockets {
     fn describe_wait(&self, id: SocketId, direction: Direction) -> String {
         let name = |peer: SocketAddrV4| node_at(*peer.ip()).map_or(peer.ip().to_string(), |node| node.to_string());
         match (direction, self.network.peer_address(id).map(name)) {
+            _ if self.network.is_udp(id) => format!("a datagram to its port {}", self.network.local_address(id).port()),
             (Direction::Read, Some(peer)) => format!("bytes from {peer}"),
             (Direction::Read, None) => format!("a connection to its port {}", self.network.local_address(id).port()),
             (Direction::Write, Some(peer)) => format!("room in the full send buffer of a socket to {peer}"),
@@ -174,6 +177,13 @@ impl Sockets {
             bytes.len()
         };
         self.network.send(id, &bytes[..most], None)
+    }
+
+    /// No task uses its sockets afterwards.
+    pub(super) fn close_all(&mut self) {
+        self.network.close_all();
+        // Dropping a waker may drop a task, so they stay until the node is dropped.
+        self.retired.extend(self.waiting.drain(..).map(|(_, _, waker)| waker));
     }
 
     /// Returns the wakers of the socket. Dropping one may drop a task, so do that after the borrow has ended.

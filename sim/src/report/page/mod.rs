@@ -55,6 +55,8 @@ struct Data<'a> {
     #[serde(flatten)]
     title: Title<'a>,
     nodes: u8,
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    names: &'a [String],
     /// The nodes that vote at the start, by index.
     members: Vec<usize>,
     failure: Option<Violated<'a>>,
@@ -99,6 +101,8 @@ pub(crate) fn excerpt_page(world: &AnyWorld, failure: &Failure, title: Title<'_>
 /// `kept` says for each event whether the page has it. `None` keeps all.
 fn page_of(world: &AnyWorld, failure: Option<&Failure>, title: Title<'_>, kept: Option<&[bool]>) -> String {
     let (records, history) = (world.records(), world.history());
+    let names = world.plan().settings.names();
+    let _names = names.enter();
     let mut keys = BTreeMap::new();
     keys.extend(history.ops().iter().map(|op| ((op.client, op.number), op.access.key)));
     let slice = failure.map_or(Slice::default(), |failure| Slice::of(records, failure));
@@ -108,6 +112,7 @@ fn page_of(world: &AnyWorld, failure: Option<&Failure>, title: Title<'_>, kept: 
     let data = Data {
         title,
         nodes: world.plan().nodes,
+        names: names.all(),
         members: NodeId::all(world.plan().nodes)
             .filter(|node| world.plan().members.contains(*node))
             .map(NodeId::index)

@@ -9,12 +9,12 @@ use serde::Serialize;
 
 use super::{Adapter, AnyAdapter};
 use crate::base::logs::Route;
-use crate::base::{About, NodeId, NodeSet};
+use crate::base::{About, Names, NodeId, NodeSet};
 use crate::linearizability::{Op, Verdict};
-use crate::subject::{Disk, Options, Subject, has_values};
+use crate::subject::{Disk, Effort, Layout, Options, Subject, has_values};
 
 /// The constants of a subject, and its functions that need no run. Most fields are named after an item of [`Subject`].
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct SubjectInfo {
     pub(crate) name: &'static str,
     pub(crate) message_kinds: &'static [&'static str],
@@ -38,8 +38,11 @@ pub(crate) struct SubjectInfo {
     pub(crate) writes_may_overtake: bool,
     pub(crate) applies_only_durable: bool,
     pub(crate) leads_only_by_durable_votes: bool,
-    /// True if it has a [`Subject::MACHINE`].
+    /// True if it has a [`Subject::MACHINE`]. What follows from its slow runs is in `effort`.
     pub(crate) is_machine: bool,
+    pub(crate) effort: Effort,
+    /// True for a `sim::Test` with clients.
+    pub(crate) has_scripts: bool,
     pub(crate) uses_tcp: bool,
     pub(crate) client_hosts: u8,
     /// False if the disk holds nothing, as `()` does.
@@ -94,6 +97,8 @@ impl SubjectInfo {
                 applies_only_durable: S::APPLIES_ONLY_DURABLE,
                 leads_only_by_durable_votes: S::LEADS_ONLY_BY_DURABLE_VOTES,
                 is_machine: S::MACHINE.is_some(),
+                effort: if S::MACHINE.is_some() { Effort::SLOW } else { Effort::USUAL },
+                has_scripts: false,
                 uses_tcp: S::USES_TCP,
                 client_hosts: S::CLIENT_HOSTS,
                 has_disk: size_of::<S::Disk>() > 0,
@@ -191,7 +196,21 @@ impl AnySettings {
 
     /// Like [`of`](Self::of), for closures that must not name the subject, because it may have a lifetime.
     pub(crate) fn new(subject: &'static SubjectInfo, settings: impl Any + Debug + Send + Sync + Serialize) -> Self {
-        Self { subject, value: AssertUnwindSafe(Arc::new(settings)) }
+        Self::of_value(subject, Arc::new(settings))
+    }
+
+    fn of_value(subject: &'static SubjectInfo, value: Arc<dyn Value>) -> Self {
+        let subject = Layout::of(&*value).map_or(subject, |layout| layout.subject);
+        Self { subject, value: AssertUnwindSafe(value) }
+    }
+
+    /// `None` unless the hosts have names and roles.
+    pub(crate) fn layout(&self) -> Option<&Arc<Layout>> {
+        Layout::of(self.as_any())
+    }
+
+    pub(crate) fn names(&self) -> Names {
+        self.layout().map(|layout| layout.names.clone()).unwrap_or_default()
     }
 
     /// The settings with their own type.

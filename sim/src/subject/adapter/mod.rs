@@ -27,7 +27,7 @@ use std::io;
 use std::path::Path;
 
 use super::{Claim, LeadershipMessage, LogEntry, MachineEvent, Observation, RequestId, Response, Setup, Silence};
-use crate::base::{Choice, NodeId, NodeSet, PerNode};
+use crate::base::{Choice, HostSet, NodeId, PerNode};
 use crate::linearizability::{Access, Outcome};
 use crate::plan::{Operation, WriteError};
 
@@ -56,9 +56,9 @@ pub(crate) trait AnyAdapter {
     fn crashed(&self) -> Option<&dyn AnyNode>;
     fn drop_crashed(&mut self);
     /// Calls [`Subject::invariant`](super::Subject::invariant) with the `visible` nodes.
-    fn invariant(&self, visible: NodeSet) -> Result<(), String>;
+    fn invariant(&self, visible: HostSet) -> Result<(), String>;
     /// Checks a condition of the subject with the `visible` nodes. `Ok` if the subject has none of this kind.
-    fn condition(&self, kind: ConditionKind, visible: NodeSet, now_ns: u64) -> Result<(), String>;
+    fn condition(&self, kind: ConditionKind, visible: HostSet, now_ns: u64) -> Result<(), String>;
 
     // ---- Settings ----
 

@@ -1,7 +1,7 @@
 //! The outputs of a step: they put each value into the adapter, and pass its handle on to the simulator.
 
 use super::{Adapter, Driver, Shown};
-use crate::base::{Aside, NodeId, NodeSet};
+use crate::base::{Aside, HostSet, NodeId};
 use crate::subject::{Disk, Outputs, RequestId, Response, Subject};
 
 /// The simulator as `node` sees it in a step.
@@ -46,7 +46,7 @@ impl<S: Subject> Outputs<S> for StepOutputs<'_, S> {
         }
         let mut shown = Shown::default();
         shown.read(subject, self.driver.seen(self.node));
-        let invariant = || self.adapter.invariant_with(NodeSet(u8::MAX), Some((self.node, subject)));
+        let invariant = || self.adapter.invariant_with(HostSet::all(u8::MAX), Some((self.node, subject)));
         self.driver.show(self.adapter, self.node, subject, &shown, &invariant);
     }
 

@@ -10,7 +10,7 @@ use super::{
     AnyAdapter, AnyDisk, AnyInput, AnyNode, AnySettings, Command, ConditionKind, DiskChange, Driver, ElectionRules,
     Handle, Leadership, Shown,
 };
-use crate::base::{Aside, Choice, MAX_NODES, NodeId, NodeSet, PerNode};
+use crate::base::{Aside, Choice, HostSet, MAX_HOSTS, MAX_NODES, NodeId, PerNode};
 use crate::linearizability::Outcome;
 use crate::subject::{ClusterState, Disk, Input, LogEntry, Observation, RequestId, Setup, Subject, name_of};
 
@@ -19,9 +19,9 @@ use crate::subject::{ClusterState, Disk, Input, LogEntry, Observation, RequestId
 pub(crate) struct Adapter<S: Subject> {
     pub(super) settings: S::Settings,
     /// The settings of nodes that were upgraded.
-    pub(super) upgraded: [Option<Box<S::Settings>>; MAX_NODES],
+    pub(super) upgraded: [Option<Box<S::Settings>>; MAX_HOSTS],
     /// `None` for a node that is down, and for the node that is being stepped.
-    pub(crate) nodes: [Option<Box<S>>; MAX_NODES],
+    pub(crate) nodes: [Option<Box<S>>; MAX_HOSTS],
     crashed: Option<Box<S>>,
     pub(super) disks: Vec<S::Disk>,
     pub(super) messages: Slots<S::Message>,
@@ -58,8 +58,8 @@ impl<S: Subject> Adapter<S> {
         }
         Self {
             settings: settings.get::<S::Settings>().clone(),
-            upgraded: [const { None }; MAX_NODES],
-            nodes: [const { None }; MAX_NODES],
+            upgraded: [const { None }; MAX_HOSTS],
+            nodes: [const { None }; MAX_HOSTS],
             crashed: None,
             disks,
             messages: Slots::new(),
@@ -98,7 +98,7 @@ impl<S: Subject> Adapter<S> {
     }
 
     /// Checks the subject's invariant. `stepped` is the node of the current step.
-    pub(super) fn invariant_with(&self, visible: NodeSet, stepped: Option<(NodeId, &S)>) -> Result<(), String> {
+    pub(super) fn invariant_with(&self, visible: HostSet, stepped: Option<(NodeId, &S)>) -> Result<(), String> {
         let _aside = Aside::new();
         let disks = self.disks_of_servers();
         S::invariant(&self.visible_nodes(visible, stepped)[..disks.len()], disks)
@@ -109,8 +109,8 @@ impl<S: Subject> Adapter<S> {
         &self.disks[..self.disks.len().saturating_sub(S::CLIENT_HOSTS.into())]
     }
 
-    fn visible_nodes<'a>(&'a self, visible: NodeSet, stepped: Option<(NodeId, &'a S)>) -> [Option<&'a S>; MAX_NODES] {
-        let mut nodes = [None; MAX_NODES];
+    fn visible_nodes<'a>(&'a self, visible: HostSet, stepped: Option<(NodeId, &'a S)>) -> [Option<&'a S>; MAX_HOSTS] {
+        let mut nodes = [None; MAX_HOSTS];
         for node in NodeId::all(self.disks.len() as u8) {
             let subject = match stepped {
                 Some((stepped, subject)) if stepped == node => Some(subject),
@@ -193,11 +193,11 @@ impl<S: Subject> AnyAdapter for Adapter<S> {
         self.crashed = None;
     }
 
-    fn invariant(&self, visible: NodeSet) -> Result<(), String> {
+    fn invariant(&self, visible: HostSet) -> Result<(), String> {
         self.invariant_with(visible, None)
     }
 
-    fn condition(&self, kind: ConditionKind, visible: NodeSet, now_ns: u64) -> Result<(), String> {
+    fn condition(&self, kind: ConditionKind, visible: HostSet, now_ns: u64) -> Result<(), String> {
         let condition = match kind {
             ConditionKind::Eventually => S::EVENTUALLY,
             ConditionKind::AtEnd => S::AT_END,

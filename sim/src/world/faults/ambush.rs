@@ -1,7 +1,7 @@
 //! Faults with a [`Trigger`]: they wait for a moment of the run, such as the start of a write, and strike when it
 //! comes.
 
-use crate::base::{NodeId, NodeSet};
+use crate::base::{HostSet, NodeId};
 use crate::plan::{Aim, Moment, Trigger};
 use crate::subject::{AnyAdapter, Handle, Role};
 use crate::trace::Source;
@@ -115,10 +115,10 @@ impl<O: Observer> Simulator<O> {
         if self.ambushes.releasing & moment.bit() != 0 {
             self.release_from_holds(moment, node, peer);
         }
-        let all = NodeSet::all(self.cluster.plan.nodes);
+        let all = HostSet::all(self.cluster.plan.nodes);
         for WaitingFault { number, trigger: Trigger { after_ns, aim, .. }, .. } in self.ambushes.take_triggered(moment)
         {
-            let only = |node| NodeSet::default().with(node);
+            let only = |node| HostSet::default().with(node);
             let leader = self.latest_leader().unwrap_or(node);
             let targets = match aim {
                 Aim::Named => None,
@@ -128,7 +128,7 @@ impl<O: Observer> Simulator<O> {
                 Aim::Followers => Some(all.without(leader)),
             };
             if let Some(targets) = targets.filter(|targets| !targets.is_empty()) {
-                self.faults[number] = self.faults[number].aimed_at(targets, all);
+                self.faults[number] = self.faults[number].aimed_at_hosts(targets, all);
             }
             self.trace.leads_to(Source::Fault(number));
             self.queue.push(self.cluster.now_ns.saturating_add(after_ns), Event::FaultStrikes { fault: number });

@@ -1,6 +1,6 @@
 //! Clocks that are set, stopped and started again. Afterwards a node's deadline comes at another time.
 
-use crate::base::{NodeId, NodeSet};
+use crate::base::{HostSet, NodeId};
 use crate::plan::FaultClass;
 use crate::subject::AnyAdapter;
 use crate::trace::Source;
@@ -8,7 +8,7 @@ use crate::world::{Observer, Simulator};
 
 impl<O: Observer> Simulator<O> {
     /// Sets the clocks of `nodes` forward by `by_ns`, or back if that is negative.
-    pub(crate) fn set_clocks(&mut self, adapter: &dyn AnyAdapter, nodes: NodeSet, by_ns: i64) {
+    pub(crate) fn set_clocks(&mut self, adapter: &dyn AnyAdapter, nodes: HostSet, by_ns: i64) {
         let class = if by_ns < 0 { FaultClass::ClockBackward } else { FaultClass::ClockForward };
         for node in self.cluster.members(nodes) {
             self.cluster.clocks[node].step(self.cluster.now_ns, by_ns);
@@ -18,7 +18,7 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// Stops the clocks of `nodes`.
-    pub(crate) fn stop_clocks(&mut self, adapter: &dyn AnyAdapter, nodes: NodeSet) {
+    pub(crate) fn stop_clocks(&mut self, adapter: &dyn AnyAdapter, nodes: HostSet) {
         for node in self.cluster.members(nodes) {
             self.cluster.clocks[node].freeze(self.cluster.now_ns);
             self.reset_alarm(adapter, node);

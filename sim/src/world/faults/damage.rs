@@ -3,7 +3,7 @@
 //! A node whose disk is destroyed never returns. That happens only where the cluster survives it
 //! ([`can_lose`](Simulator::can_lose)).
 
-use crate::base::{Choice, NodeId, NodeSet, Violation};
+use crate::base::{Choice, HostSet, NodeId, NodeSet, Violation};
 use crate::plan::{FaultClass, Operation};
 use crate::subject::{AnyAdapter, DiskState};
 use crate::world::{Checked, Event, FOR_GOOD, Observer, Simulator};
@@ -12,7 +12,7 @@ impl<O: Observer> Simulator<O> {
     // ---- Slow disks ----
 
     /// Adds up to `extra_ns` to each write of `nodes` that starts in the next `for_ns`.
-    pub(crate) fn slow_disks(&mut self, nodes: NodeSet, extra_ns: u64, for_ns: u64) {
+    pub(crate) fn slow_disks(&mut self, nodes: HostSet, extra_ns: u64, for_ns: u64) {
         for node in self.cluster.members(nodes) {
             self.hosts[node].slow = Some((extra_ns, self.cluster.now_ns.saturating_add(for_ns)));
         }
@@ -20,7 +20,7 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// Lets no write of `nodes` complete in the next `for_ns`.
-    pub(crate) fn stall_disks(&mut self, nodes: NodeSet, for_ns: u64) {
+    pub(crate) fn stall_disks(&mut self, nodes: HostSet, for_ns: u64) {
         for node in self.cluster.members(nodes) {
             let host = &mut self.hosts[node];
             host.stalled_until_ns = host.stalled_until_ns.max(self.cluster.now_ns.saturating_add(for_ns));

@@ -1,6 +1,6 @@
 //! Faults: when each starts, what it does, and how it ends.
 
-use crate::base::{Points, TaskHold, Violation};
+use crate::base::{NodeSet, Points, TaskHold, Violation};
 use crate::plan::{Fault, FaultClass, class_of};
 use crate::subject::{AnyAdapter, MachineEvent};
 use crate::trace::{Source, What};
@@ -17,7 +17,7 @@ impl<O: Observer> Simulator<O> {
         let Some(trigger) = self.cluster.plan.faults[number].trigger else { return self.strike(adapter, number) };
         let waits = || What::FaultWaits { number, says: trigger.in_words(self.cluster.subject.message_kinds) };
         self.trace.note(self.cluster.now_ns, None, Source::Plan, waits);
-        self.ambushes.add(number, trigger, matches!(self.faults[number], Fault::CrashInCompoundWrite { .. }));
+        self.ambushes.add(number, trigger, matches!(self.faults[number].kind(), Fault::CrashInCompoundWrite { .. }));
         Ok(())
     }
 
@@ -36,14 +36,14 @@ impl<O: Observer> Simulator<O> {
         let fault = self.faults[number];
         let strikes = || What::Fault { number, says: fault.in_words(self.cluster.subject.message_kinds) };
         // Timelines show each call of a fault point that returns true, and each task that is held. Often there is none.
-        if !matches!(fault, Fault::Buggify { .. } | Fault::HoldTasks { .. }) {
+        if !matches!(fault.kind(), Fault::Buggify { .. } | Fault::HoldTasks { .. }) {
             self.trace.note(self.cluster.now_ns, None, Source::Fault(number), strikes);
         }
         self.note_large_change();
         self.trace.leads_to(Source::Fault(number));
         // A tape has a crash for each of the nodes that crash together, and a latency for each message that was held.
         if let Some(taped) = &mut self.taped
-            && !matches!(fault, Fault::CrashTogether { .. } | Fault::Hold { .. })
+            && !matches!(fault.kind(), Fault::CrashTogether { .. } | Fault::Hold { .. })
         {
             taped.fault(self.cluster.now_ns, number, fault);
         }
@@ -63,10 +63,11 @@ impl<O: Observer> Simulator<O> {
     ) -> Result<Option<u64>, Box<Violation>> {
         if let Some((nodes, class)) = self.machines_of(fault) {
             self.counts[class] += nodes.intersection(self.cluster.running).len() as u64;
-            self.notify_machines(adapter, nodes, MachineEvent::Begins(fault))?;
+            self.notify_machines(adapter, nodes, MachineEvent::Begins(fault.kind()))?;
             return Ok((!fault.breaks_clocks()).then(|| fault.lasts_ns()));
         }
-        match fault {
+        let nodes = fault.struck().unwrap_or_default();
+        match fault.kind() {
             Fault::Partition { for_ns, .. }
             | Fault::OneWayPartition { for_ns, .. }
             | Fault::Cut { for_ns, .. }
@@ -79,13 +80,13 @@ impl<O: Observer> Simulator<O> {
                 self.holds.push(Hold::new(number, kind, room, until, after_ns));
                 Ok(Some(for_ns))
             }
-            Fault::Crash { nodes, down_ns } | Fault::CrashInCompoundWrite { nodes, down_ns } => {
+            Fault::Crash { down_ns, .. } | Fault::CrashInCompoundWrite { down_ns, .. } => {
                 for node in self.cluster.members(nodes) {
                     self.crash(adapter, node, number)?;
                 }
                 Ok(Some(down_ns))
             }
-            Fault::ProcessCrash { nodes, down_ns } => {
+            Fault::ProcessCrash { down_ns, .. } => {
                 for node in self.cluster.members(nodes) {
                     // A kill during a write is counted with what it leaves in the page cache.
                     let is_idle = self.cluster.running.contains(node) && self.hosts[node].writes.is_empty();
@@ -94,39 +95,42 @@ impl<O: Observer> Simulator<O> {
                 }
                 Ok(Some(down_ns))
             }
-            Fault::CrashTogether { nodes, down_ns, apart_ns, order } => {
+            Fault::CrashTogether { down_ns, apart_ns, order, .. } => {
                 let down_ns = |place: u8| apart_ns.saturating_mul(place.into()).saturating_add(down_ns);
-                self.crash_together(adapter, number, nodes, order.map(down_ns)).map(|()| None)
+                let group_of =
+                    |node| (0..).zip(order).find(|(group, _)| fault.hosts(NodeSet(1 << group)).contains(node));
+                let down_ns = |node| down_ns(group_of(node).map_or(0, |(_, place)| place));
+                self.crash_together(adapter, number, nodes, &down_ns).map(|()| None)
             }
-            Fault::Upgrade { nodes, down_ns } => {
+            Fault::Upgrade { down_ns, .. } => {
                 for node in self.cluster.members(nodes) {
                     self.upgrade(adapter, node, number)?;
                 }
                 Ok(Some(down_ns))
             }
-            Fault::Pause { nodes, for_ns } => {
+            Fault::Pause { for_ns, .. } => {
                 for node in self.cluster.members(nodes) {
                     self.pause(node, number);
                 }
                 Ok(Some(for_ns))
             }
-            Fault::StepClock { nodes, by_ns } => {
+            Fault::StepClock { by_ns, .. } => {
                 self.set_clocks(adapter, nodes, by_ns);
                 Ok(None)
             }
-            Fault::FreezeClock { nodes, for_ns } => {
+            Fault::FreezeClock { for_ns, .. } => {
                 self.stop_clocks(adapter, nodes);
                 Ok(Some(for_ns))
             }
-            Fault::SlowDisk { nodes, extra_ns, for_ns } => {
+            Fault::SlowDisk { extra_ns, for_ns, .. } => {
                 self.slow_disks(nodes, extra_ns, for_ns);
                 Ok(None)
             }
-            Fault::StallDisk { nodes, for_ns } => {
+            Fault::StallDisk { for_ns, .. } => {
                 self.stall_disks(nodes, for_ns);
                 Ok(None)
             }
-            Fault::FailWrites { nodes, error, for_ns, down_ns } => {
+            Fault::FailWrites { error, for_ns, down_ns, .. } => {
                 for node in self.cluster.members(nodes) {
                     self.hosts[node].failing.get_or_insert((number, error));
                 }
@@ -139,24 +143,24 @@ impl<O: Observer> Simulator<O> {
                 Points::enable(groups, calls);
                 Ok(None)
             }
-            Fault::HoldTasks { nodes, polls, after, each_ns, times } => {
+            Fault::HoldTasks { polls, after, each_ns, times, .. } => {
                 for node in self.cluster.members(nodes) {
                     Points::change(node, |faults| faults.hold = Some(TaskHold { polls, after, each_ns, times }));
                 }
                 Ok(None)
             }
-            Fault::DelayFiles { nodes, operations, each_ns } => {
+            Fault::DelayFiles { operations, each_ns, .. } => {
                 for node in self.cluster.members(nodes) {
                     Points::change(node, |faults| faults.file_delay = Some((operations, each_ns)));
                 }
                 Ok(None)
             }
-            Fault::FillDisk { nodes, room_bytes, for_ns } => {
+            Fault::FillDisk { room_bytes, for_ns, .. } => {
                 self.fill_disks(number, nodes, room_bytes);
                 Ok(Some(for_ns))
             }
-            Fault::Terminate { nodes, down_ns } => self.terminate(adapter, number, nodes).map(|()| Some(down_ns)),
-            Fault::MeasureGrowth {} => Ok(None),
+            Fault::Terminate { down_ns, .. } => self.terminate(adapter, number, nodes).map(|()| Some(down_ns)),
+            Fault::MeasureGrowth {} | Fault::OnGroups(_) => Ok(None),
             Fault::Redraw { salt } => {
                 self.redraw(salt);
                 Ok(None)
@@ -167,7 +171,7 @@ impl<O: Observer> Simulator<O> {
 
     /// Closes the links that the fault names.
     fn cut_links(&mut self, fault: Fault) {
-        let class = match fault {
+        let class = match fault.kind() {
             Fault::Partition { .. } => Some(FaultClass::Partition),
             Fault::OneWayPartition { .. } => Some(FaultClass::OneWayPartition),
             Fault::Cut { shape, .. } => Some(class_of(shape)),
@@ -193,14 +197,15 @@ impl<O: Observer> Simulator<O> {
         let ends = || What::FaultEnds { number, says: fault.in_words(self.cluster.subject.message_kinds) };
         self.trace.note(self.cluster.now_ns, None, Source::Fault(number), ends);
         if let Some(taped) = &mut self.taped
-            && !matches!(fault, Fault::Wipe { .. })
+            && !matches!(fault.kind(), Fault::Wipe { .. })
         {
             taped.fault_ends(self.cluster.now_ns, number, None);
         }
         if let Some((nodes, _)) = self.machines_of(fault) {
-            return self.notify_machines(adapter, nodes, MachineEvent::Ends(fault));
+            return self.notify_machines(adapter, nodes, MachineEvent::Ends(fault.kind()));
         }
-        match fault {
+        let nodes = fault.struck().unwrap_or_default();
+        match fault.kind() {
             Fault::Partition { .. }
             | Fault::OneWayPartition { .. }
             | Fault::Cut { .. }
@@ -210,31 +215,31 @@ impl<O: Observer> Simulator<O> {
                 self.release_held_messages();
             }
             Fault::Hold { .. } => self.end_holds(adapter, |fault| fault == number),
-            Fault::Crash { nodes, .. }
-            | Fault::CrashInCompoundWrite { nodes, .. }
-            | Fault::ProcessCrash { nodes, .. }
-            | Fault::Upgrade { nodes, .. } => {
+            Fault::Crash { .. }
+            | Fault::CrashInCompoundWrite { .. }
+            | Fault::ProcessCrash { .. }
+            | Fault::Upgrade { .. } => {
                 for node in self.cluster.members(nodes) {
                     self.restart(adapter, node, number)?;
                 }
             }
-            Fault::Pause { nodes, .. } => {
+            Fault::Pause { .. } => {
                 for node in self.cluster.members(nodes) {
                     self.resume(adapter, node, number);
                 }
             }
-            Fault::FreezeClock { nodes, .. } => {
+            Fault::FreezeClock { .. } => {
                 for node in self.cluster.members(nodes) {
                     self.restart_clock(adapter, node);
                 }
             }
-            Fault::FailWrites { nodes, .. } => {
+            Fault::FailWrites { .. } => {
                 for node in self.cluster.members(nodes) {
                     self.hosts[node].failing.take_if(|(fault, _)| *fault == number);
                     self.restart(adapter, node, number)?;
                 }
             }
-            Fault::FillDisk { nodes, .. } | Fault::Terminate { nodes, .. } => {
+            Fault::FillDisk { .. } | Fault::Terminate { .. } => {
                 self.end_cause_of_exits(adapter, number, nodes)?;
             }
             Fault::LoseLog { node, .. } | Fault::BitRot { node, .. } => self.restart(adapter, node, number)?,
@@ -248,6 +253,7 @@ impl<O: Observer> Simulator<O> {
             | Fault::HoldTasks { .. }
             | Fault::DelayFiles { .. }
             | Fault::MeasureGrowth {}
+            | Fault::OnGroups(_)
             | Fault::CrashTogether { .. } => {}
         }
         Ok(())

@@ -1,6 +1,6 @@
 //! Nodes that crash, restart, and are paused.
 
-use crate::base::{MAX_NODES, NodeId, NodeSet};
+use crate::base::{HostSet, NodeId};
 use crate::plan::{FaultClass, Moment};
 use crate::subject::AnyAdapter;
 use crate::trace::{Change, Source, What};
@@ -43,7 +43,7 @@ impl<O: Observer> Simulator<O> {
         }
         self.counts[FaultClass::Crash] += 1;
         self.counts[FaultClass::CrashInWrite] += u64::from(is_writing);
-        self.trace.note_change(|| Change::Crashes { node });
+        self.note_process(node, Change::Crashes { node });
         self.discard_backlog(adapter, backlog);
         if keeps_cache {
             self.cache_surviving_writes(adapter, node);
@@ -57,6 +57,13 @@ impl<O: Observer> Simulator<O> {
         self.check_invariant(adapter, self.cluster.running)?;
         self.drop_crashed(adapter, node);
         Ok(())
+    }
+
+    /// For readers, a node that runs without its program stays down.
+    fn note_process(&mut self, node: NodeId, change: Change) {
+        if !self.script.as_ref().is_some_and(|script| script.is_empty(node)) {
+            self.trace.note_change(|| change);
+        }
     }
 
     /// Drops the events that have waited for a paused node, which has crashed.
@@ -80,23 +87,24 @@ impl<O: Observer> Simulator<O> {
             return Ok(());
         }
         host.downed_by = None;
-        self.trace.note_change(|| Change::Starts { node });
+        self.script.iter_mut().for_each(|script| script.note_start(node));
+        self.note_process(node, Change::Starts { node });
         self.start(adapter, node)?;
         self.notice(Moment::Restarted, node, node);
         Ok(())
     }
 
-    /// Crashes `nodes` at the same time, and schedules the restart of each after its own time in `down_ns`.
+    /// Crashes `nodes` at the same time, and schedules the restart of each after its own time.
     pub(crate) fn crash_together(
         &mut self,
         adapter: &mut dyn AnyAdapter,
         fault: usize,
-        nodes: NodeSet,
-        down_ns: [u64; MAX_NODES],
+        nodes: HostSet,
+        down_ns: &dyn Fn(NodeId) -> u64,
     ) -> Checked {
         let before = self.counts[FaultClass::Crash];
         for node in self.cluster.members(nodes) {
-            let down_ns = down_ns[node.index()];
+            let down_ns = down_ns(node);
             if let Some(taped) = &mut self.taped {
                 taped.crashes_with_others(self.cluster.now_ns, fault, node, down_ns);
             }

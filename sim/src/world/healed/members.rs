@@ -32,7 +32,7 @@ impl<O: Observer> Simulator<O> {
         }
         if healed != before {
             self.trace.remark(|| format!("the core is {healed:?} now"));
-            self.links.calm(healed.union(others).union(hung));
+            self.links.calm(healed.union(others).union(hung).into());
         }
         for node in self.cluster.members(broken) {
             self.break_for_good(adapter, node, Outside::CutOff)?;

@@ -1,24 +1,29 @@
 //! Links that keep the order of messages, as TCP connections do
 //! ([`keeps_order`](crate::plan::Network::keeps_order)).
 
-use crate::base::{MAX_NODES, NodeId};
+use crate::base::NodeId;
 
 /// The connections between all nodes.
 ///
 /// Every message gets a number when it is sent. A receiver takes in the messages of a sender by ascending number only.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug)]
 pub(crate) struct Connections {
     /// The number of the message that was sent last.
     last_number: u64,
     /// The numbers of the messages under way, by their places in the mail.
     numbers: Vec<u64>,
     /// By sender and receiver: the latest time in ns at which a message sent so far arrives.
-    last_arrival_ns: [[u64; MAX_NODES]; MAX_NODES],
+    last_arrival_ns: Vec<Vec<u64>>,
     /// By sender and receiver: the lowest number that the receiver still takes in.
-    lowest_accepted: [[u64; MAX_NODES]; MAX_NODES],
+    lowest_accepted: Vec<Vec<u64>>,
 }
 
 impl Connections {
+    pub(crate) fn new(nodes: u8) -> Box<Self> {
+        let zeros = vec![vec![0; nodes.into()]; nodes.into()];
+        Box::new(Self { last_number: 0, numbers: Vec::new(), last_arrival_ns: zeros.clone(), lowest_accepted: zeros })
+    }
+
     /// Sends the message that lies at `place` in the mail, and would arrive at `at_ns`. Returns the time in ns at which
     /// it arrives: later than all messages that were sent on this link before.
     pub(crate) fn sent(&mut self, place: u32, from: NodeId, to: NodeId, at_ns: u64) -> u64 {

@@ -1,8 +1,8 @@
 //! The links between nodes: the latency of each message, whether it is lost, and which nodes are cut off from each
 //! other.
 
-use crate::base::{Choice, Choices, Kind, MAX_NODES, NodeId, NodeSet};
-use crate::plan::{Fault, FaultClass, FaultCounts, LinkLatency, Network, split};
+use crate::base::{Choice, Choices, HostSet, Kind, LinkChange, MAX_HOSTS, NodeId};
+use crate::plan::{Fault, FaultClass, FaultCounts, LinkLatency, Network};
 
 /// The number of messages of each type on each link that count as the first ones.
 const FIRST: u64 = 8;
@@ -20,14 +20,16 @@ pub(crate) struct Links {
     /// in a search.
     links: Vec<Option<Box<Link>>>,
     /// For each sender, the nodes that do not get its messages at the moment.
-    closed: [NodeSet; MAX_NODES],
+    closed: [HostSet; MAX_HOSTS],
     /// For each sender, the nodes that get its messages later, when a clog is over.
-    clogged: [NodeSet; MAX_NODES],
+    clogged: [HostSet; MAX_HOSTS],
     /// The nodes that no client can reach.
-    out_of_reach: NodeSet,
+    out_of_reach: HostSet,
     cuts: Vec<Fault>,
+    /// For each sender, the nodes that a script has cut off from it, and those to which a script holds its messages. May be empty.
+    scripted: Vec<[HostSet; 2]>,
     /// Between these nodes, no message is lost, doubled or delayed.
-    calm: NodeSet,
+    calm: HostSet,
     /// True if all links have the same latencies and can do nothing worse than lose a message.
     is_plain: bool,
 }
@@ -103,11 +105,12 @@ impl Links {
             nodes,
             message_kinds,
             links: vec![None; nodes * nodes * message_kinds],
-            closed: [NodeSet::default(); MAX_NODES],
-            clogged: [NodeSet::default(); MAX_NODES],
-            out_of_reach: NodeSet::default(),
+            closed: [HostSet::default(); MAX_HOSTS],
+            clogged: [HostSet::default(); MAX_HOSTS],
+            out_of_reach: HostSet::default(),
             cuts: Vec::new(),
-            calm: NodeSet::default(),
+            scripted: Vec::new(),
+            calm: HostSet::default(),
             is_plain: latencies.is_empty() && network.is_plain(),
         }
     }
@@ -215,28 +218,29 @@ impl Links {
         if !self.clogged[from.index()].contains(to) {
             return Passage::Cut;
         }
-        let of_link = |cut: &Fault| match *cut {
+        let of_link = |cut: &Fault| match cut.kind() {
             Fault::Clog { from: senders, to: receivers, room, is_swizzled, .. }
-                if senders.contains(from) && receivers.contains(to) =>
+                if cut.hosts(senders).contains(from) && cut.hosts(receivers).contains(to) =>
             {
                 Some(Passage::Clogged { room, is_swizzled })
             }
             _ => None,
         };
-        self.cuts.iter().find_map(of_link).unwrap_or(Passage::Cut)
+        let is_scripted = self.scripted.get(from.index()).is_some_and(|[_, held]| held.contains(to));
+        let by_script = Passage::Clogged { room: u16::MAX, is_swizzled: false };
+        self.cuts.iter().find_map(of_link).filter(|_| !is_scripted).unwrap_or(by_script)
     }
 
     /// The links on which no message arrives now: they are cut or clogged. Each has the sender first.
     #[cold]
     pub(crate) fn blocked(&self) -> Vec<(NodeId, NodeId)> {
-        let nodes = self.nodes as u8;
-        let ends = NodeId::all(nodes).flat_map(|from| NodeId::all(nodes).map(move |to| (from, to)));
-        ends.filter(|(from, to)| from != to && self.closed[from.index()].contains(*to)).collect()
+        let (nodes, all) = (NodeId::all(self.nodes as u8), HostSet::all(self.nodes as u8));
+        nodes.flat_map(|from| self.closed_from(from).intersection(all).iter().map(move |to| (from, to))).collect()
     }
 
     /// The nodes that do not get the messages of `sender` now.
     #[inline]
-    pub(crate) fn closed_from(&self, sender: NodeId) -> NodeSet {
+    pub(crate) fn closed_from(&self, sender: NodeId) -> HostSet {
         self.closed[sender.index()].without(sender)
     }
 
@@ -259,14 +263,31 @@ impl Links {
         self.update_blocked_links();
     }
 
+    /// Does what a script asks of the links from `senders` to `receivers`.
+    pub(crate) fn change(&mut self, senders: HostSet, receivers: HostSet, change: LinkChange) {
+        self.scripted.resize(self.nodes, [HostSet::NONE; 2]);
+        for from in senders.iter() {
+            let ([cut, held], to) = (&mut self.scripted[from.index()], receivers.without(from));
+            match change {
+                LinkChange::Cut => *cut = cut.union(to),
+                LinkChange::Repair => *cut = cut.difference(to),
+                LinkChange::Hold => *held = held.union(to),
+                LinkChange::Release => *held = held.difference(to),
+                LinkChange::Heal => (*cut, *held) = (cut.difference(to), held.difference(to)),
+            }
+        }
+        self.update_blocked_links();
+    }
+
     /// Ends all partitions and clogs.
     pub(crate) fn heal_all(&mut self) {
+        self.scripted.clear();
         self.cuts.clear();
         self.update_blocked_links();
     }
 
     /// From now on, no message between `nodes` is lost, doubled or delayed.
-    pub(crate) fn calm(&mut self, nodes: NodeSet) {
+    pub(crate) fn calm(&mut self, nodes: HostSet) {
         self.calm = nodes;
         self.is_plain = false;
     }
@@ -277,39 +298,31 @@ impl Links {
     }
 
     fn update_blocked_links(&mut self) {
-        let all = NodeSet::all(self.nodes as u8);
-        let (mut deaf, mut clogged) = ([NodeSet::default(); MAX_NODES], [NodeSet::default(); MAX_NODES]);
-        self.out_of_reach = NodeSet::default();
-        for cut in &self.cuts {
-            match *cut {
-                Fault::Partition { side, .. } => add(&mut deaf, split(side, all)),
-                Fault::Cut { deaf: cut_off, .. } => add(&mut deaf, cut_off),
-                Fault::OneWayPartition { from, to, .. } => add(&mut deaf, one_way(from, to)),
-                Fault::Clog { from, to, .. } => add(&mut clogged, one_way(from, to)),
-                Fault::ClientPartition { nodes, .. } => self.out_of_reach = self.out_of_reach.union(nodes),
-                _ => {}
-            }
+        let (all, nodes) = (HostSet::all(self.nodes as u8), self.nodes);
+        let (deaf, clogged) = (&mut self.closed[..nodes], &mut self.clogged[..nodes]);
+        for from in 0..nodes {
+            [deaf[from], clogged[from]] = self.scripted.get(from).copied().unwrap_or_default();
         }
-        for from in 0..MAX_NODES {
-            self.closed[from] = deaf[from].union(clogged[from]);
-            self.clogged[from] = clogged[from].difference(deaf[from]);
+        self.out_of_reach = HostSet::NONE;
+        for cut in &self.cuts {
+            let closed = if matches!(cut.kind(), Fault::Clog { .. }) { &mut *clogged } else { &mut *deaf };
+            cut.for_closed_links(all, &mut |senders, receivers| {
+                for from in senders.intersection(all).iter() {
+                    closed[from.index()] = closed[from.index()].union(receivers);
+                }
+            });
+            self.out_of_reach = self.out_of_reach.union(cut.struck().unwrap_or_default());
+        }
+        for (deaf, clogged) in deaf.iter_mut().zip(clogged) {
+            (*deaf, *clogged) = (deaf.union(*clogged), clogged.difference(*deaf));
         }
     }
-}
-
-/// Adds, for each sender, the nodes that do not get its messages.
-fn add(closed: &mut [NodeSet; MAX_NODES], more: [NodeSet; MAX_NODES]) {
-    closed.iter_mut().zip(more).for_each(|(closed, more)| *closed = closed.union(more));
-}
-
-/// For each of `senders`, all `receivers`.
-fn one_way(senders: NodeSet, receivers: NodeSet) -> [NodeSet; MAX_NODES] {
-    std::array::from_fn(|from| if senders.contains(NodeId(from as u8)) { receivers } else { NodeSet::default() })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::base::NodeSet;
 
     fn links() -> Links {
         let network = Network { latency_ns: (1, 9), ..Network::default() };

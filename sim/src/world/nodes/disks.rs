@@ -161,7 +161,9 @@ impl<O: Observer> Simulator<O> {
             self.hosts[node].has_torn_write = true;
             self.store(adapter, node, torn)?;
         }
-        self.kill(adapter, node, fault)
+        let waits_for_script = self.script.as_ref().is_some_and(|script| script.note_exit(node));
+        self.kill(adapter, node, fault)?;
+        if waits_for_script { self.restart(adapter, node, fault) } else { Ok(()) }
     }
 
     // ---- What a crash leaves ----

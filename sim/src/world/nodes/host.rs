@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use crate::base::{Choices, Kind, LazyChoice, MAX_NODES, NodeId, Violation};
+use crate::base::{Choices, Kind, LazyChoice, NodeId, Violation};
 use crate::plan::WriteError;
 use crate::subject::{AnyAdapter, DiskState, Handle, RequestId};
 use crate::world::Event;
@@ -74,9 +74,10 @@ pub(crate) struct Host {
 #[derive(Clone, Debug)]
 pub(crate) struct Alarms {
     /// By node. [`NEVER`] for a node without a deadline, and for one that is down or paused.
-    pub(crate) at_ns: [u64; MAX_NODES],
+    pub(crate) at_ns: Vec<u64>,
     /// The index of the node with the earliest alarm.
     earliest: usize,
+    earliest_ns: u64,
 }
 
 impl Host {
@@ -178,8 +179,8 @@ impl Host {
 }
 
 impl Alarms {
-    pub(crate) fn new() -> Self {
-        Self { at_ns: [NEVER; MAX_NODES], earliest: 0 }
+    pub(crate) fn new(nodes: u8) -> Self {
+        Self { at_ns: vec![NEVER; nodes.into()], earliest: 0, earliest_ns: NEVER }
     }
 
     /// Sets when `node` is woken. Returns true if that is another time than before.
@@ -190,17 +191,24 @@ impl Alarms {
             return false;
         }
         self.at_ns[place] = at_ns;
-        if at_ns < self.at_ns[self.earliest] {
-            self.earliest = place;
+        if place != self.earliest && at_ns < self.earliest_ns {
+            (self.earliest, self.earliest_ns) = (place, at_ns);
         } else if place == self.earliest {
             // Of several nodes with the same alarm, the first one is woken first.
-            self.earliest = (0..MAX_NODES).min_by_key(|place| self.at_ns[*place]).unwrap_or(0);
+            let all = self.at_ns.iter().copied().enumerate();
+            (self.earliest, self.earliest_ns) = all.min_by_key(|(_, at_ns)| *at_ns).unwrap_or((0, NEVER));
         }
         true
     }
 
+    /// Like `clone_from`, and keeps the memory.
+    pub(crate) fn copy_from(&mut self, other: &Self) {
+        self.at_ns.copy_from_slice(&other.at_ns);
+        (self.earliest, self.earliest_ns) = (other.earliest, other.earliest_ns);
+    }
+
     /// The time of the earliest alarm, and its node.
     pub(crate) fn next(&self) -> (u64, NodeId) {
-        (self.at_ns[self.earliest], NodeId(self.earliest as u8))
+        (self.earliest_ns, NodeId(self.earliest as u8))
     }
 }

@@ -7,7 +7,7 @@ use crate::base::hermetic::{Stream, describe, enter_simulator, on_new_thread};
 use crate::base::logs::OutsideNodes;
 use crate::base::panics::print_backtrace;
 use crate::base::{Choice, catch_panic, ignore_panic};
-use crate::base::{Doing, Failure, FailureKind, IS_HERMETIC, MAX_NODES, NodeId, Pulse, Scope};
+use crate::base::{Doing, Failure, FailureKind, IS_HERMETIC, MAX_HOSTS, NodeId, Pulse, Scope};
 use crate::subject::{AnyAdapter, AnySettings, Setup, SubjectInfo};
 use crate::world::{Observer, Simulator};
 
@@ -32,8 +32,8 @@ pub(crate) struct Machines {
 }
 
 impl Machines {
-    pub(crate) fn new(seed: u64) -> Self {
-        let of_nodes = if IS_HERMETIC { vec![Machine::new(seed, [0; 3], 0); MAX_NODES] } else { Vec::new() };
+    pub(crate) fn new(seed: u64, nodes: u8) -> Self {
+        let of_nodes = if IS_HERMETIC { vec![Machine::new(seed, [0; 3], 0); nodes.into()] } else { Vec::new() };
         Self { seed, pulse: Pulse::unwatched(), of_nodes, salt: 0, has_drawn: false, paths: Vec::new() }
     }
 
@@ -47,8 +47,9 @@ impl Machines {
 impl<O: Observer> Simulator<O> {
     /// Says that this thread makes this run, until the result is dropped. Call it before any call into the subject.
     pub(crate) fn enter(&mut self) -> Scope {
-        let scope = Scope::of_run(self.cluster.subject.name, self.machines.seed, self.cluster.now_ns);
+        let mut scope = Scope::of_run(self.cluster.subject.name, self.machines.seed, self.cluster.now_ns);
         self.machines.pulse = scope.pulse;
+        scope.names = self.cluster.plan.settings.layout().map(|layout| layout.names.enter());
         if IS_HERMETIC {
             take_paths(&mut |_| {});
         }
@@ -153,11 +154,14 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// Ends the run because a node has panicked with `message`.
-    pub(crate) fn fail_with_panic(&mut self, message: String) {
+    pub(crate) fn fail_with_panic(&mut self, message: &str) {
         print_backtrace();
         self.trace.note_log_lines();
-        if !self.fail_if_refused(self.machines.pulse.doing().node()) {
-            self.crash_with(message);
+        let node = self.machines.pulse.doing().node();
+        if !self.fail_if_refused(node) {
+            // In a `Test`, each host may run other code.
+            let host = node.filter(|_| self.script.is_some()).map(|node| format!("{node}: "));
+            self.crash_with(host.unwrap_or_default() + message);
         }
     }
 
@@ -200,7 +204,7 @@ fn confine(subject: &SubjectInfo) {
 /// Drops the nodes of `adapter`, which is part of no run. Their destructors may panic.
 pub(crate) fn drop_copies(adapter: &mut dyn AnyAdapter) {
     ignore_panic(&mut || adapter.drop_crashed());
-    for node in NodeId::all(MAX_NODES as u8) {
+    for node in NodeId::all(MAX_HOSTS as u8) {
         if adapter.node(node).is_some() {
             adapter.crash(node);
             ignore_panic(&mut || adapter.drop_crashed());

@@ -13,6 +13,10 @@ impl<O: Observer> Simulator<O> {
     pub(crate) fn observe_start(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Checked {
         let durable_term = adapter.disk(node).state().term_and_vote.map(|durable| durable.term);
         let found = adapter.observe(node);
+        if self.cluster.is_large() && (found.is_some() || durable_term.is_some()) {
+            self.fail_with_large_raft();
+            return Ok(());
+        }
         let shows_decided = self.cluster.subject.shows_decided;
         let view = &mut self.cluster.view;
         view.restarts(node, durable_term);
@@ -109,6 +113,10 @@ impl<O: Observer> Simulator<O> {
         now: &Observation,
         subject: &dyn AnyNode,
     ) -> Checked {
+        if self.cluster.is_large() {
+            self.fail_with_large_raft();
+            return Ok(());
+        }
         let seen = &mut self.cluster.view.nodes[node].seen;
         let before = std::mem::replace(seen, Observation { log_changed_from: None, ..*now });
         let mut change = Change::new(adapter, node, &before, now);

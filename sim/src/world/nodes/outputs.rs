@@ -1,7 +1,7 @@
 //! What a node asks for in a step, carried out while it asks.
 
 use crate::base::logs::OutsideNodes;
-use crate::base::{FailureKind, LIMIT, NodeId, RUNAWAY, Violation};
+use crate::base::{FailureKind, LIMIT, MAX_NODES, NodeId, RUNAWAY, Violation};
 use crate::subject::{
     AnyAdapter, AnyNode, Claim, Driver, EXITS, Handle, Invariant, Observation, Promise, RequestId, Response, Shown,
 };
@@ -47,6 +47,9 @@ impl<O: Observer> Driver for Simulator<O> {
     }
 
     fn claim(&mut self, claim: Claim) {
+        if self.cluster.is_large() {
+            return self.fail_with_large_raft();
+        }
         self.unfinished.claims.push(claim);
     }
 
@@ -196,6 +199,16 @@ impl<O: Observer> Simulator<O> {
             self.store(adapter, node, write).inspect_err(|_| self.abort_step(adapter, node))?;
             adapter.written(self, node, local_ns);
         }
+    }
+
+    /// A node shows the state of a Raft, in a cluster that is too large for that.
+    #[cold]
+    pub(super) fn fail_with_large_raft(&mut self) {
+        let detail = format!(
+            "a node shows the state of a Raft in a cluster of {}, but the checkers of Raft take at most {MAX_NODES} nodes",
+            self.cluster.plan.nodes
+        );
+        self.fail(FailureKind::Crash, &Violation::new("crash", detail));
     }
 
     /// `node` names a node that the cluster does not have, to send it a message or a client.

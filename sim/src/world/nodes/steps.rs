@@ -1,7 +1,7 @@
 //! Nodes: how they start, and how they are stepped.
 
 use crate::base::logs::OutsideNodes;
-use crate::base::{Aside, FailureKind, NodeId, NodeSet, Violation};
+use crate::base::{Aside, FailureKind, HostSet, NodeId, Violation};
 use crate::plan::Operation;
 use crate::subject::{AnyAdapter, AnyInput, Driver, Shown};
 use crate::world::{Arrival, Checked, ClientRequest, Host, NEVER, Observer, Simulator};
@@ -50,12 +50,12 @@ impl<O: Observer> Simulator<O> {
 
     /// Checks the subject's own invariant with the `visible` nodes, if it has one.
     #[inline(always)]
-    pub(crate) fn check_invariant(&mut self, adapter: &dyn AnyAdapter, visible: NodeSet) -> Checked {
+    pub(crate) fn check_invariant(&mut self, adapter: &dyn AnyAdapter, visible: HostSet) -> Checked {
         if self.cluster.subject.has_invariant { self.call_invariant(adapter, visible) } else { Ok(()) }
     }
 
     #[inline(never)]
-    fn call_invariant(&mut self, adapter: &dyn AnyAdapter, visible: NodeSet) -> Checked {
+    fn call_invariant(&mut self, adapter: &dyn AnyAdapter, visible: HostSet) -> Checked {
         let _outside = OutsideNodes::begin();
         self.observer.invariant_due(&|| adapter.invariant(visible))
     }

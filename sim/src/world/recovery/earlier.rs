@@ -79,10 +79,9 @@ impl<O: Observer> Simulator<O> {
         }
     }
 
-    /// Real servers get no further goals, because their runs are slow.
     #[inline(never)]
     fn note_earlier_request(&mut self, adapter: &dyn AnyAdapter, id: RequestId, command: &Command) {
-        if !self.is_healed && self.recovers_all_nodes() && !self.cluster.subject.is_machine {
+        if !self.is_healed && self.recovers_all_nodes() && self.cluster.subject.effort.has_long_recovery {
             self.earlier_requests.get_or_insert_default().note_arrival(adapter, id, command);
         }
     }

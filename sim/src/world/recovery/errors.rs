@@ -10,7 +10,7 @@
 //! | none | one kind of request, to the node that has served last and then to the others | no node carries it out, unless all redirect it |
 
 use super::service::{Goal, OpenProbe, Probes, ResponseKind};
-use crate::base::{NodeId, NodeSet};
+use crate::base::{HostSet, NodeId};
 use crate::plan::Clients;
 use crate::subject::{AnyAdapter, AnyNode, RequestId};
 use crate::world::{Client, Observer, Simulator};
@@ -52,7 +52,7 @@ pub(super) struct Rounds {
 struct Round {
     began_ns: u64,
     /// Without client hosts, the nodes that are still to be asked.
-    unasked: NodeSet,
+    unasked: HostSet,
     /// Each request, with its response.
     requests: Vec<(OpenProbe, Option<ResponseKind>)>,
 }
@@ -155,7 +155,7 @@ impl<O: Observer> Simulator<O> {
     /// Returns how long to wait for responses.
     fn begin_round(&mut self, adapter: &mut dyn AnyAdapter, rounds: &mut Rounds) -> u64 {
         let nodes = self.recovery.as_ref().map(|recovery| recovery.probed).unwrap_or_default();
-        let mut round = Round { began_ns: self.cluster.now_ns, unasked: NodeSet::default(), requests: Vec::new() };
+        let mut round = Round { began_ns: self.cluster.now_ns, unasked: HostSet::default(), requests: Vec::new() };
         rounds.begun += 1;
         let requests: Vec<(u16, NodeId)> = if self.cluster.subject.client_hosts > 0 {
             let clients = match self.cluster.plan.clients {

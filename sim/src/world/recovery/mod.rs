@@ -27,7 +27,7 @@ pub(crate) use self::service::{Responders, ResponseKind};
 use self::errors::Rounds;
 use self::rest::Restless;
 use self::service::Probes;
-use crate::base::{Kind, NodeId, NodeSet};
+use crate::base::{HostSet, Kind, NodeId};
 use crate::plan::{Heal, Outside};
 use crate::subject::{AnyAdapter, AnyNode, ConditionKind, MachineEvent};
 use crate::trace::{Source, What};
@@ -36,10 +36,6 @@ use crate::world::{Checked, Observer, Simulator};
 /// The default bound is this many longest timeouts, plus the length of the faults: a protocol may have backed off for as
 /// long as they lasted.
 const TIMEOUTS_IN_BOUND: u64 = 100;
-/// The condition must stay true for the bound divided by this number.
-const STABLE_PART: u64 = 4;
-/// The same for real servers, whose idle time is slow to simulate. They are never run for the whole bound either.
-const STABLE_PART_OF_MACHINES: u64 = 40;
 /// So many of a million runs last for the whole bound, although the condition is true earlier. It may break again late.
 const WHOLE_BOUND_PPM: u32 = 125_000;
 /// The end of a run is put off at most this often, until no node is in the middle of a step.
@@ -49,9 +45,9 @@ const MOST_DELAYS: u8 = 100;
 #[derive(Clone, Debug)]
 pub(crate) struct Recovery {
     /// The nodes that work normally.
-    nodes: NodeSet,
+    nodes: HostSet,
     /// Those of them that get probes: the client hosts, if there are any.
-    probed: NodeSet,
+    probed: HostSet,
     /// The bound that the user has set, or the default.
     bound_ns: u64,
     /// When the service must have made progress, or the condition must be true.
@@ -65,7 +61,7 @@ pub(crate) struct Recovery {
     delays: u8,
     restless: Restless,
     /// The nodes that have responded to no probe, although several others have.
-    silent: NodeSet,
+    silent: HostSet,
     /// `None` until the probes are over, and if the service may fail requests.
     rounds: Option<Rounds>,
 }
@@ -91,7 +87,7 @@ impl<O: Observer> Simulator<O> {
     pub(crate) fn begin_recovery(&mut self, adapter: &mut dyn AnyAdapter, heal: &Heal) -> Checked {
         self.trace.note(self.cluster.now_ns, None, Source::Plan, || What::Heals);
         self.end_faults(adapter)?;
-        let nodes = NodeSet::all(self.cluster.plan.nodes).difference(self.damage_budget.gone());
+        let nodes = HostSet::all(self.cluster.plan.nodes).difference(self.damage_budget.gone().into());
         self.links.calm(nodes);
         for node in self.cluster.members(nodes) {
             self.recover(adapter, node)?;
@@ -99,6 +95,7 @@ impl<O: Observer> Simulator<O> {
         if self.cluster.subject.is_machine {
             self.notify_machines(adapter, nodes, MachineEvent::Healed)?;
         }
+        self.end_scripts(adapter)?;
         self.is_healed = true;
         if self.taped.is_some() {
             self.reset_all_alarms(adapter);
@@ -111,15 +108,15 @@ impl<O: Observer> Simulator<O> {
     /// Called when the healed set of a Raft has done all that it must. Returns true if the run goes on, because the subject
     /// has conditions or a node is busy.
     pub(crate) fn begin_conditions_of_raft(&mut self, adapter: &dyn AnyAdapter) -> bool {
-        let Some(healed) = self.healed_phase.as_ref().map(|phase| phase.healed) else { return false };
+        let Some(healed) = self.healed_phase.as_ref().map(|phase| phase.healed.into()) else { return false };
         let goes_on = self.cluster.subject.has_conditions() || !self.busy_nodes(adapter, healed).is_empty();
         let Some(heal) = self.cluster.plan.heal.as_ref().filter(|_| goes_on).cloned() else { return false };
         let Some(phase) = self.healed_phase.take_if(|_| self.failure.is_none()) else { return false };
-        self.watch_recovery(adapter, &heal, phase.healed, None);
+        self.watch_recovery(adapter, &heal, phase.healed.into(), None);
         true
     }
 
-    fn watch_recovery(&mut self, adapter: &dyn AnyAdapter, heal: &Heal, nodes: NodeSet, probes: Option<Probes>) {
+    fn watch_recovery(&mut self, adapter: &dyn AnyAdapter, heal: &Heal, nodes: HostSet, probes: Option<Probes>) {
         let usual_ns = (TIMEOUTS_IN_BOUND * heal.election_timeout_ns.1).saturating_add(self.cluster.plan.duration_ns);
         let is_set = heal.catch_up_ns > 0 && !self.heals_as_raft();
         let bound_ns = if is_set { heal.catch_up_ns } else { usual_ns.saturating_add(heal.catch_up_ns) };
@@ -127,18 +124,18 @@ impl<O: Observer> Simulator<O> {
         let subject = self.cluster.subject;
         // Without `EVENTUALLY`, nothing tells when the cluster is ready for `AT_END`.
         let lasts_whole_bound =
-            if subject.has_eventually { is_drawn && !subject.is_machine } else { subject.has_at_end };
+            if subject.has_eventually { is_drawn && subject.effort.has_long_recovery } else { subject.has_at_end };
         let problem = Some("some node is always in the middle of a step".to_owned());
         self.recovery = Some(Box::new(Recovery {
             nodes,
-            probed: nodes.difference(NodeSet::all(subject.first_asked(self.cluster.plan.nodes).0)),
+            probed: nodes.difference(HostSet::all(subject.first_asked(self.cluster.plan.nodes).0)),
             bound_ns,
             deadline_ns: 0,
             probes,
             problem,
             lasts_whole_bound,
             delays: 0,
-            silent: NodeSet::default(),
+            silent: HostSet::default(),
             rounds: None,
             restless: Restless::new(self.busy_nodes(adapter, nodes)),
         }));
@@ -178,8 +175,7 @@ impl<O: Observer> Simulator<O> {
         match &recovery.problem {
             None if !was_true => {
                 let from_ns = if recovery.lasts_whole_bound { recovery.deadline_ns.max(now_ns) } else { now_ns };
-                let part = if subject.is_machine { STABLE_PART_OF_MACHINES } else { STABLE_PART };
-                let stable_ns = if subject.has_eventually { recovery.bound_ns / part } else { 0 };
+                let stable_ns = if subject.has_eventually { recovery.bound_ns / subject.effort.stable_part } else { 0 };
                 self.ends_ns = from_ns.saturating_add(stable_ns + round_trip_ns + 1);
                 if subject.has_eventually {
                     self.trace.remark(|| "CONDITION true".to_owned());
@@ -195,7 +191,7 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// The result of the condition, and of the promise to end all requests. `None` if a node is in the middle of a step.
-    fn evaluate(&self, adapter: &dyn AnyAdapter, nodes: NodeSet) -> Option<Result<(), String>> {
+    fn evaluate(&self, adapter: &dyn AnyAdapter, nodes: HostSet) -> Option<Result<(), String>> {
         if let Some(problem) = self.find_open_request(nodes) {
             return Some(Err(problem));
         }
@@ -206,7 +202,7 @@ impl<O: Observer> Simulator<O> {
         self.are_visible(adapter, nodes).then(check)
     }
 
-    fn are_visible(&self, adapter: &dyn AnyAdapter, nodes: NodeSet) -> bool {
+    fn are_visible(&self, adapter: &dyn AnyAdapter, nodes: HostSet) -> bool {
         self.cluster.members(nodes).all(|node| self.cluster.node(adapter, node).is_none_or(AnyNode::shows_state))
     }
 
@@ -242,7 +238,7 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// The nodes of a run that has passed that have not responded since the faults, although several others have.
-    pub(crate) fn silent_nodes(&self) -> NodeSet {
+    pub(crate) fn silent_nodes(&self) -> HostSet {
         self.recovery.as_ref().filter(|_| self.failure.is_none()).map(|recovery| recovery.silent).unwrap_or_default()
     }
 

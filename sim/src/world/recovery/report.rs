@@ -5,7 +5,7 @@ use std::fmt::Write;
 
 use super::errors::FailedRound;
 use super::service::{Probes, ResponseKind};
-use crate::base::{Failure, FailureKind, NodeId, NodeSet, Violation};
+use crate::base::{Failure, FailureKind, HostSet, NodeId, Violation};
 use crate::subject::{AnyAdapter, AnyNode, ConditionKind, POLLS_TO_REST};
 use crate::world::{NEVER, Observer, Simulator};
 
@@ -32,7 +32,7 @@ impl<O: Observer> Simulator<O> {
         }
         if self.cluster.subject.is_machine {
             // Its condition knows why requests fail: a wrong port, for example.
-            let nodes = NodeSet::all(self.cluster.plan.nodes);
+            let nodes = HostSet::all(self.cluster.plan.nodes);
             if let Err(problem) = adapter.condition(ConditionKind::Eventually, nodes, self.cluster.now_ns) {
                 let _ = write!(detail, "\n{problem}");
             }
@@ -43,7 +43,7 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// The `silent` nodes do not respond, although the service works.
-    pub(super) fn fail_to_respond(&mut self, adapter: &dyn AnyAdapter, silent: NodeSet) {
+    pub(super) fn fail_to_respond(&mut self, adapter: &dyn AnyAdapter, silent: HostSet) {
         let detail = format!(
             "{STALLED}: there is no answer from {silent:?}, though other nodes carry out requests\n\
              They were sent requests for {}. A node that cannot serve a request may refuse it, or give it up.",
@@ -84,9 +84,12 @@ impl<O: Observer> Simulator<O> {
                 (None, Some(_)) => write!(detail, "\n- {node} refuses {command}"),
             };
         }
-        detail += "\nIf a healthy service may refuse or drop requests, say so: \
-                   `const OPTIONS: sim::Options = sim::Options::new().may_fail_requests();`";
-        self.fail_with_tasks(adapter, detail, NodeSet::default());
+        detail += "\nIf a healthy service may refuse or drop requests, say so: ";
+        detail += match self.script {
+            Some(_) => "`.options(sim::Options::new().may_fail_requests())`",
+            None => "`const OPTIONS: sim::Options = sim::Options::new().may_fail_requests();`",
+        };
+        self.fail_with_tasks(adapter, detail, HostSet::default());
     }
 
     /// The condition is false after the deadline. `was_true` tells whether it has just become false.
@@ -95,7 +98,7 @@ impl<O: Observer> Simulator<O> {
         let (state, bound) = (if was_true { "again" } else { "still" }, self.bound_in_words());
         let detail =
             format!("{NOT_CONVERGED}: {}\nThat is {state} so after {bound} without faults.", problem.trim_end());
-        self.fail_with_tasks(adapter, detail, NodeSet::default());
+        self.fail_with_tasks(adapter, detail, HostSet::default());
     }
 
     /// The `tasks` of `node` have kept it busy for `limit_ns`, and for [`POLLS_TO_REST`].
@@ -120,21 +123,21 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// Fails the run. Adds which of the `silent` nodes can never go on by themselves, and the tasks of all nodes.
-    fn fail_with_tasks(&mut self, adapter: &dyn AnyAdapter, mut detail: String, silent: NodeSet) {
+    fn fail_with_tasks(&mut self, adapter: &dyn AnyAdapter, mut detail: String, silent: HostSet) {
         let nodes = self.recovery.as_ref().map(|recovery| recovery.nodes).unwrap_or_default();
         let is_idle = |node: &NodeId| self.hosts[*node].writes.is_empty() && self.alarms.at_ns[node.index()] == NEVER;
-        let idle = self.cluster.members(silent).filter(is_idle).fold(NodeSet::default(), NodeSet::with);
+        let idle = self.cluster.members(silent).filter(is_idle).fold(HostSet::default(), HostSet::with);
         if !idle.is_empty() {
             let _ = write!(detail, "\nThis looks like a deadlock: no timer and no write is pending on {idle:?}.");
         }
         // Nodes with the same tasks share a line.
-        let mut lines: Vec<(NodeSet, Vec<String>)> = Vec::new();
+        let mut lines: Vec<(HostSet, Vec<String>)> = Vec::new();
         for node in self.cluster.members(silent).chain(self.cluster.members(nodes.difference(silent))) {
             let tasks = self.cluster.node(adapter, node).map(AnyNode::waiting_tasks).unwrap_or_default();
             match lines.iter_mut().find(|(_, known)| *known == tasks) {
                 Some((nodes, _)) => *nodes = nodes.with(node),
                 None if tasks.is_empty() => {}
-                None => lines.push((NodeSet::default().with(node), tasks)),
+                None => lines.push((HostSet::default().with(node), tasks)),
             }
         }
         if !lines.is_empty() && self.cluster.subject.is_machine {

@@ -2,7 +2,7 @@
 //! for the whole healed phase, the run goes on until that node comes to rest. A node that has had a break is left alone: it may
 //! be polling for the next request, and none comes any more.
 
-use crate::base::{NodeId, NodeSet};
+use crate::base::{HostSet, NodeId};
 use crate::subject::{AnyAdapter, POLLS_TO_REST};
 use crate::world::{Observer, Simulator};
 
@@ -29,7 +29,7 @@ impl Restless {
 
 impl<O: Observer> Simulator<O> {
     /// Those of `nodes` that are busy, each with the time on its clock since when.
-    pub(super) fn busy_nodes(&self, adapter: &dyn AnyAdapter, nodes: NodeSet) -> Vec<(NodeId, u64)> {
+    pub(super) fn busy_nodes(&self, adapter: &dyn AnyAdapter, nodes: HostSet) -> Vec<(NodeId, u64)> {
         self.cluster.members(nodes).filter_map(|node| Some((node, self.busy_tasks(adapter, node)?.0))).collect()
     }
 

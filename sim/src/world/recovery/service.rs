@@ -7,7 +7,7 @@
 
 use super::Recovery;
 use super::errors::Rounds;
-use crate::base::{NodeId, NodeSet, PerNode};
+use crate::base::{HostSet, NodeId, PerHost};
 use crate::linearizability::Verb;
 use crate::plan::{Clients, Heal};
 use crate::subject::{AnyAdapter, Command, Handle, RequestId, Response};
@@ -36,9 +36,9 @@ pub(crate) enum ResponseKind {
 /// The nodes that have responded to clients, at any time of the run.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Responders {
-    any: NodeSet,
+    any: HostSet,
     /// Those that have refused a request, and so do not simply ignore the requests that they cannot serve.
-    refusing: NodeSet,
+    refusing: HostSet,
     /// Whether an answer to a write has had an outcome, and whether an answer to a read has.
     has_had_outcome: [bool; 2],
 }
@@ -155,12 +155,12 @@ pub(super) struct Probes {
     /// The node whose turn it is, and the number of turns since the last progress.
     pub(super) turn: (NodeId, u64),
     /// How long a client waits for the response to its next probe, and until when it waits for the last one.
-    patience: PerNode<(u64, u64)>,
+    patience: PerHost<(u64, u64)>,
     pub(super) timeout_ns: u64,
     /// The nodes that have responded to a probe.
-    pub(super) responded: NodeSet,
+    pub(super) responded: HostSet,
     /// The nodes that have responded in the current roll call. `None` before the first one.
-    present: Option<NodeSet>,
+    present: Option<HostSet>,
     has_had_last_chance: bool,
 }
 
@@ -184,9 +184,9 @@ impl Probes {
     }
 
     /// The nodes whose latest probe has had no response.
-    pub(super) fn silent(&self) -> NodeSet {
-        let nodes = NodeId::all(crate::base::MAX_NODES as u8).filter(|node| self.patience[*node].1 > 0);
-        nodes.fold(NodeSet::default(), NodeSet::with)
+    pub(super) fn silent(&self) -> HostSet {
+        let nodes = NodeId::all(self.patience.0.len() as u8).filter(|node| self.patience[*node].1 > 0);
+        nodes.fold(HostSet::default(), HostSet::with)
     }
 }
 
@@ -214,9 +214,9 @@ impl<O: Observer> Simulator<O> {
             longest_response_ns: 0,
             has_served: false,
             turn: (self.cluster.subject.first_asked(self.cluster.plan.nodes), 0),
-            patience: PerNode::from_fn(|_| (patience_ns, 0)),
+            patience: PerHost::from_fn(self.cluster.plan.nodes, |_| (patience_ns, 0)),
             timeout_ns,
-            responded: NodeSet::default(),
+            responded: HostSet::default(),
             present: None,
             has_had_last_chance: false,
         })
@@ -241,7 +241,7 @@ impl<O: Observer> Simulator<O> {
         self.recovery.iter_mut().for_each(|recovery| recovery.probes = Some(probes.clone()));
     }
 
-    /// The service has done what the probes demand. Real servers get no rounds, because their runs are slow.
+    /// The service has done what the probes demand.
     fn finish_probes(&mut self, probes: Probes) {
         self.restart_bound(0);
         let Some(recovery) = &mut self.recovery else { return };
@@ -249,11 +249,12 @@ impl<O: Observer> Simulator<O> {
             recovery.silent = recovery.probed.difference(probes.responded);
         }
         let subject = self.cluster.subject;
-        recovery.rounds = (!subject.options.may_fail_requests && !subject.is_machine).then(|| Rounds::after(probes));
+        recovery.rounds =
+            (!subject.options.may_fail_requests && subject.effort.has_long_recovery).then(|| Rounds::after(probes));
     }
 
     /// Sends a probe to the node whose turn it is, unless its client still waits for a response.
-    fn take_turn(&mut self, adapter: &mut dyn AnyAdapter, probes: &mut Probes, nodes: NodeSet) {
+    fn take_turn(&mut self, adapter: &mut dyn AnyAdapter, probes: &mut Probes, nodes: HostSet) {
         let ((node, turns), first) = (probes.turn, self.cluster.subject.first_asked(self.cluster.plan.nodes).0);
         let size = self.cluster.plan.nodes - first;
         probes.turn.0 = NodeId(first + (node.0 - first + 1) % size);
@@ -269,7 +270,7 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// Begins a roll call, or waits for its end. Returns true once all nodes have responded that must respond.
-    fn continue_roll_call(&mut self, adapter: &mut dyn AnyAdapter, probes: &mut Probes, nodes: NodeSet) -> bool {
+    fn continue_roll_call(&mut self, adapter: &mut dyn AnyAdapter, probes: &mut Probes, nodes: HostSet) -> bool {
         let may_respond = |node: NodeId| probes.patience[node].1 > self.cluster.now_ns;
         let is_over = !self.cluster.members(nodes).any(may_respond);
         let is_late = probes.has_had_last_chance && self.cluster.now_ns >= self.ends_ns;
@@ -279,7 +280,7 @@ impl<O: Observer> Simulator<O> {
             return true;
         }
         if probes.present.is_none() || is_over && !is_late {
-            probes.present = Some(NodeSet::default());
+            probes.present = Some(HostSet::default());
             self.cluster.members(nodes).for_each(|node| self.send_probe_to(adapter, probes, node, true));
         }
         false
@@ -289,7 +290,7 @@ impl<O: Observer> Simulator<O> {
     ///
     /// In some protocols only the leader responds, and the others ignore clients. So a node must respond only if the subject
     /// promises that, if the node has refused requests before, or if it has responded before and two others respond now.
-    pub(super) fn missing_responses(&self, probes: &Probes, nodes: NodeSet) -> NodeSet {
+    pub(super) fn missing_responses(&self, probes: &Probes, nodes: HostSet) -> HostSet {
         let Responders { any, refusing, .. } = self.responders;
         let needed = match probes.present.unwrap_or_default().len() {
             _ if self.cluster.subject.ends_requests => nodes,
@@ -435,7 +436,7 @@ impl<O: Observer> Simulator<O> {
             self.trace.events += 1;
             self.trace.fold(now_ns);
             let is_served = probes.is_served();
-            probes.present = is_served.then(NodeSet::default);
+            probes.present = is_served.then(HostSet::default);
             self.cluster.members(nodes).for_each(|node| self.send_probe_to(adapter, &mut probes, node, is_served));
             self.trace.end_event(now_ns);
             probes.has_had_last_chance = true;
@@ -455,7 +456,7 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// Names a request that one of `nodes` has not ended, if the subject [promises](crate::Subject::ENDS_REQUESTS) to end all.
-    pub(super) fn find_open_request(&self, nodes: NodeSet) -> Option<String> {
+    pub(super) fn find_open_request(&self, nodes: HostSet) -> Option<String> {
         // The healed phase of a Raft has checked this.
         let must_end = self.cluster.subject.ends_requests && !self.heals_as_raft();
         self.cluster.members(nodes).filter(|_| must_end).find_map(|node| {

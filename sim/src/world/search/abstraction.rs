@@ -6,7 +6,7 @@
 
 use std::hash::Hasher;
 
-use crate::base::{Fingerprint, NodeId, NodeSet, unordered};
+use crate::base::{Fingerprint, HostSet, NodeId, NodeSet, unordered};
 use crate::subject::{AnyAdapter, Role};
 use crate::world::{Observer, Simulator};
 
@@ -88,11 +88,11 @@ impl<O: Observer> Simulator<O> {
                 | Fact::DiskFault.when(is_slow || host.failing.is_some() || host.disk_before_lie.is_some())
                 | Fact::LinkClosed.when(!self.links.closed_from(node).is_empty());
         }
-        facts |= Fact::Stopped.when(up.difference(self.paused) != NodeSet::all(nodes));
+        facts |= Fact::Stopped.when(up.difference(self.paused) != HostSet::all(nodes));
         State(
             facts
                 | if self.cluster.view.shows_roles {
-                    self.facts_of_raft(up)
+                    self.facts_of_raft(up.narrow())
                 } else {
                     self.facts_without_roles(adapter, up)
                 },
@@ -104,7 +104,7 @@ impl<O: Observer> Simulator<O> {
         let Some(front) = self.front(up) else { return 0 };
         let (ahead, log, membership) = (cluster.seen(front), &view.nodes[front].log, cluster.membership_of(front));
         let term = ahead.term_and_vote.term;
-        let (mut facts, mut in_touch) = (0, up.difference(self.paused).difference(self.links.closed_from(front)));
+        let (mut facts, mut in_touch) = (0, up.difference(self.paused.union(self.links.closed_from(front)).narrow()));
         for node in cluster.members(up) {
             let (seen, own_log) = (cluster.seen(node), &view.nodes[node].log);
             let is_term_behind = seen.term_and_vote.term < term;
@@ -151,7 +151,7 @@ impl<O: Observer> Simulator<O> {
     /// For a protocol that is no Raft, a hash takes the bits of roles, logs and configurations. It covers the kinds of
     /// messages under way, open requests, and the distinct [statuses](crate::Subject::status) of the nodes without
     /// their digits.
-    fn facts_without_roles(&self, adapter: &dyn AnyAdapter, up: NodeSet) -> u32 {
+    fn facts_without_roles(&self, adapter: &dyn AnyAdapter, up: HostSet) -> u32 {
         let cluster = &self.cluster;
         let mut kinds = 0_u64;
         adapter.for_each_message(&mut |kind| kinds |= 1 << (kind % 64));

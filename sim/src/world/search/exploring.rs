@@ -117,7 +117,7 @@ impl<'a, O: SearchedObserver> Position<'a, O> {
         simulator.queue.drain(|_, _| {});
         simulator.links.stop_drawing();
         if let Err(message) = catch_panic(|| simulator.start_all(&mut *adapter)) {
-            simulator.fail_with_panic(message);
+            simulator.fail_with_panic(&message);
         }
         if simulator.failure.is_none() {
             check_invariant_is_asked(simulator.cluster.subject, || adapter.invariant(simulator.cluster.running))?;
@@ -317,7 +317,7 @@ impl<'a, O: SearchedObserver> Position<'a, O> {
         self.new_from = self.pending.len();
         let mut result = Ok(());
         if let Err(message) = catch_panic(|| result = self.execute(chosen)) {
-            return self.simulator.fail_with_panic(message);
+            return self.simulator.fail_with_panic(&message);
         }
         self.simulator.trace.end_event(self.simulator.cluster.now_ns);
         if let Err(violation) = result {

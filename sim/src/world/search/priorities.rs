@@ -7,7 +7,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::base::{Choice, MAX_NODES, NodeId};
+use crate::base::{Choice, NodeId};
 use crate::plan::Pct;
 
 /// An event that is more steps than this away from the beginning of the round waits for the next one. An election with
@@ -50,7 +50,7 @@ pub(crate) enum Turn<T> {
 pub(crate) struct Priorities<T> {
     /// By priority and age. The events of a chain happen one after the other.
     waiting: BTreeMap<(Priority, u64), (u32, T)>,
-    timers: [Standing; MAX_NODES],
+    timers: Vec<Standing>,
     choice: Choice,
     /// The number of events after which the current chain falls behind, for each change point. `None` for one that is
     /// over.
@@ -65,7 +65,7 @@ impl<T> Priorities<T> {
     /// Begins with the timers of `nodes` only. All priorities are drawn from `choice`.
     pub(crate) fn new(pct: Pct, nodes: u8, mut choice: Choice) -> Self {
         let change_points = (1..pct.depth).map(|_| Some(choice.below(pct.events))).collect();
-        let timers = [Standing { priority: Priority::Late, steps: 0 }; MAX_NODES];
+        let timers = vec![Standing { priority: Priority::Late, steps: 0 }; nodes.into()];
         let mut priorities =
             Self { waiting: BTreeMap::new(), timers, choice, change_points, last: None, chosen: 0, chains: 0 };
         for node in NodeId::all(nodes) {
@@ -121,7 +121,7 @@ impl<T> Priorities<T> {
     /// there is neither.
     pub(crate) fn choose(&mut self, armed: impl Fn(NodeId) -> bool) -> Option<Turn<T>> {
         loop {
-            let timer = (0..MAX_NODES as u8)
+            let timer = (0..self.timers.len() as u8)
                 .map(NodeId)
                 .filter(|node| armed(*node))
                 .max_by_key(|node| (self.timers[node.index()].priority, std::cmp::Reverse(*node)));
@@ -171,7 +171,7 @@ impl<T> Priorities<T> {
 
     /// Everything that is left has waited for this round. It gets new random priorities.
     fn next_round(&mut self) {
-        for place in 0..MAX_NODES {
+        for place in 0..self.timers.len() {
             let is_late = self.timers[place].priority == Priority::Late && self.timers[place].steps > 0;
             self.timers[place].steps = 0;
             if is_late {

@@ -94,6 +94,7 @@ impl<O: SearchedObserver> Simulator<O> {
             healed_phase: _,
             recovery: _,
             earlier_requests: _,
+            script: _,
             points: _,
             pause_after: _,
             is_started: _,
@@ -112,7 +113,7 @@ impl<O: SearchedObserver> Simulator<O> {
             shows_heard_terms: _,
         } = other;
         (self.cluster.now_ns, self.cluster.running, self.responders) = (*now_ns, *running, *responders);
-        self.alarms.clone_from(alarms);
+        self.alarms.copy_from(alarms);
         self.machines.clone_from(machines);
         self.connections.clone_from(connections);
         self.trace.clone_from(trace);

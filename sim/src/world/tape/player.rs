@@ -7,7 +7,7 @@ use std::sync::Arc;
 use litemap::LiteMap;
 
 use super::leeway::Leeway;
-use crate::base::{Choice, MAX_NODES, NodeId};
+use crate::base::{Choice, MAX_HOSTS, NodeId};
 use crate::plan::decisions::{Message, Request};
 use crate::plan::{Decision, Decisions, DiskPlan, Otherwise};
 use crate::subject::RequestId;
@@ -22,10 +22,10 @@ pub(super) const ROUNDING_NS: u64 = 4;
 pub(super) struct Player {
     pub(super) decisions: Arc<Decisions>,
     /// How many decisions of each kind have been taken, by node or by link and type of message.
-    timers: [u32; MAX_NODES],
-    writes: [u32; MAX_NODES],
-    crashes: [u32; MAX_NODES],
-    damages: [u32; MAX_NODES],
+    timers: [u32; MAX_HOSTS],
+    writes: [u32; MAX_HOSTS],
+    crashes: [u32; MAX_HOSTS],
+    damages: [u32; MAX_HOSTS],
     messages: LiteMap<(NodeId, NodeId, u8), u32>,
     /// By client: the last request of the tape that it has made.
     asked: LiteMap<u16, Request>,
@@ -43,10 +43,10 @@ impl Player {
     pub(super) fn new(decisions: Arc<Decisions>) -> Self {
         Self {
             decisions,
-            timers: [0; MAX_NODES],
-            writes: [0; MAX_NODES],
-            crashes: [0; MAX_NODES],
-            damages: [0; MAX_NODES],
+            timers: [0; MAX_HOSTS],
+            writes: [0; MAX_HOSTS],
+            crashes: [0; MAX_HOSTS],
+            damages: [0; MAX_HOSTS],
             messages: LiteMap::new(),
             asked: LiteMap::new(),
             is_healed: false,

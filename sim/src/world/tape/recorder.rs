@@ -6,7 +6,7 @@ use litemap::LiteMap;
 
 use super::player::request;
 use super::recording::{Cause, Recording, Step};
-use crate::base::{MAX_NODES, NodeId, NodeSet};
+use crate::base::{MAX_HOSTS, MAX_NODES, NodeId, NodeSet};
 use crate::plan::decisions::Request;
 use crate::plan::{Fault, Jitter};
 use crate::subject::RequestId;
@@ -20,7 +20,7 @@ pub(super) struct Recorder {
     /// By the place of a message in the mail: the step that sent it, and its index among the messages of that step.
     letters: LiteMap<u32, (usize, usize)>,
     /// By node, for each write under way: the step that started it, and its index among the writes of that step.
-    writing: [VecDeque<(usize, usize)>; MAX_NODES],
+    writing: [VecDeque<(usize, usize)>; MAX_HOSTS],
     /// By the number of the fault: the step in which it struck. If nodes crash together and restart one by one, each
     /// node has a step of its own.
     struck: LiteMap<(usize, Option<NodeId>), usize>,
@@ -187,7 +187,11 @@ impl Recorder {
     /// Called when `node` crashes together with others, and will restart at a time of its own. That is recorded as a
     /// crash of this node alone.
     pub(super) fn crashes_with_others(&mut self, at_ns: u64, number: usize, node: NodeId, down_ns: u64) {
-        self.fault(at_ns, number, Fault::Crash { nodes: NodeSet::default().with(node), down_ns });
+        let crash = match node.index() < MAX_NODES {
+            true => Fault::Crash { nodes: NodeSet::default().with(node), down_ns },
+            false => Fault::Crash { nodes: NodeSet::all(1), down_ns }.on_groups(&[&[node]]),
+        };
+        self.fault(at_ns, number, crash);
         self.struck.insert((number, Some(node)), self.last());
     }
 

@@ -25,7 +25,7 @@ pub(crate) use links::Link;
 pub(crate) use vote_request::VoteRequest;
 
 use super::facts::Change;
-use crate::base::{Choice, Clock, Membership, NodeId, NodeSet, PerNode};
+use crate::base::{Choice, Clock, HostSet, MAX_NODES, Membership, NodeId, PerHost, PerNode};
 use crate::subject::{
     AnyAdapter, AnyNode, AnyPlan, ElectionRules, LogEntry, Observation, Setup, SubjectInfo, TermAndVote,
 };
@@ -38,8 +38,8 @@ pub(crate) struct Cluster {
     /// The time of the event that is being executed, in nanoseconds since the start of the run.
     pub(crate) now_ns: u64,
     /// The nodes that are up, without the node that is being stepped.
-    pub(crate) running: NodeSet,
-    pub(crate) clocks: PerNode<Clock>,
+    pub(crate) running: HostSet,
+    pub(crate) clocks: PerHost<Clock>,
     /// By the settings that each node runs with, or will start with.
     pub(crate) rules: PerNode<ElectionRules>,
     pub(crate) view: View,
@@ -81,8 +81,19 @@ impl Cluster {
     }
 
     /// Those of `nodes` that the cluster has, in ascending order.
-    pub(crate) fn members(&self, nodes: NodeSet) -> impl Iterator<Item = NodeId> + use<> {
-        nodes.intersection(NodeSet::all(self.plan.nodes)).iter()
+    pub(crate) fn members<S: Into<HostSet>>(&self, nodes: S) -> impl Iterator<Item = NodeId> + use<S> {
+        nodes.into().intersection(self.all()).iter()
+    }
+
+    #[inline]
+    pub(crate) fn all(&self) -> HostSet {
+        HostSet::all(self.plan.nodes)
+    }
+
+    /// True if the cluster is too large for the checkers of Raft.
+    #[inline]
+    pub(crate) fn is_large(&self) -> bool {
+        usize::from(self.plan.nodes) > MAX_NODES
     }
 
     /// The configuration that `node` uses.
@@ -221,7 +232,7 @@ impl View {
     pub(crate) fn new(size: u8) -> Self {
         Self {
             size,
-            everyone: Membership::of_all(size),
+            everyone: Membership::of_all(size.min(MAX_NODES as u8)),
             nodes: PerNode::default(),
             committed: CommittedLog::default(),
             links: LogLinks::default(),

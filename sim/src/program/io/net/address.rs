@@ -3,7 +3,7 @@
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, SocketAddrV4, SocketAddrV6};
 
-use crate::base::NodeId;
+use crate::base::{HostSet, NodeId};
 use crate::program::io::sockets::address_of;
 use crate::program::io::{NEEDS_TCP, Running};
 
@@ -44,11 +44,14 @@ fn look_up(host: &str) -> io::Result<IpAddr> {
         return Ok(address);
     }
     let (running, name) = (Running::node(NEEDS_TCP)?, host.to_ascii_lowercase());
-    let (io, by_id) = (running.io(), |node: &NodeId| node.to_string() == name);
+    let (io, by_id) = (running.io(), |node: &NodeId| node.to_string().eq_ignore_ascii_case(&name));
     let named = (io.node_of_host)(host).or_else(|| (io.node_of_host)(&name));
     match named.filter(|node| node.0 < io.nodes).or_else(|| NodeId::all(io.nodes).find(by_id)) {
         Some(node) => Ok(address_of(node).into()),
         None if name == "localhost" => Ok(Ipv4Addr::LOCALHOST.into()),
+        None if NodeId(0).to_string() != "n1" => {
+            Err(io::Error::other(format!("no host is named {host:?}. The names are {:?}", HostSet::all(io.nodes))))
+        }
         None => Err(io::Error::other(format!(
             "no node has the host name {host:?}. The names are n1 to n{}, and those of `Program::node_of_host`",
             io.nodes

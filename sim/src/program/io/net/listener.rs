@@ -9,6 +9,7 @@ use std::task::{Context, Poll};
 use super::address::{ToSocketAddrs, no_address, to_v4};
 use super::socket::Socket;
 use super::stream::TcpStream;
+use crate::os::Network;
 use crate::program::io::Place;
 use crate::program::io::sockets::Direction;
 
@@ -39,7 +40,7 @@ impl TcpListener {
     }
 
     fn bind_to(address: SocketAddr, place: Place) -> io::Result<Self> {
-        let (socket, address) = (Socket::open(place)?, to_v4(address)?);
+        let (socket, address) = (Socket::open(Network::open_tcp, place)?, to_v4(address)?);
         socket.call(|sockets, id, _| {
             sockets.network.options(id).reuses_address = true;
             sockets.network.bind(id, address)?;

@@ -1,4 +1,4 @@
-//! TCP for [programs](crate::Program), with the types and methods of `tokio::net`. This needs the feature `io`, and
+//! TCP and UDP for [programs](crate::Program), with the types and methods of `tokio::net`. This needs the feature `io`, and
 //! [`Program::USES_TCP`](crate::Program::USES_TCP).
 //!
 //! ```
@@ -12,12 +12,13 @@
 //! }
 //! ```
 //!
-//! Each segment is a message of the simulator, so all faults of the network reach it. Lost segments are sent again, with the
+//! Each segment and each datagram is a message of the simulator, so all faults of the network reach it. Lost segments are sent again, with the
 //! timeouts of Linux. Reads, and writes of more than 1,448 bytes, move pieces that the seed chooses.
 //!
 //! # Addresses
 //!
-//! The node `n1` has the host name `n1` and the address 10.0.0.1, and so on. `localhost` and 127.0.0.1 are the node itself.
+//! The hosts of a `sim::Test` have their names, and the addresses 10.0.0.1 and up, in the order in which they are added. In a
+//! [`Program`](crate::Program), the first node has the name `n1`, and so on. `localhost` and 127.0.0.1 are the node itself.
 //! [`Program::node_of_host`](crate::Program::node_of_host) adds names of your own. `[::]` and `[::1]` stand for 0.0.0.0 and
 //! 127.0.0.1; there are no other IPv6 addresses.
 //!
@@ -45,12 +46,14 @@ mod halves;
 mod listener;
 mod socket;
 mod stream;
+mod udp;
 
 #[cfg(feature = "hyper")]
 pub use self::adapters::Connector;
 pub use self::address::{ToSocketAddrs, lookup_host};
 pub use self::listener::TcpListener;
 pub use self::stream::TcpStream;
+pub use self::udp::UdpSocket;
 
 /// The halves of a [`TcpStream`].
 pub mod tcp {

@@ -1,14 +1,17 @@
-//! The handle of a socket, which listeners and streams have in common.
+//! The handle of a socket, which listeners, streams and UDP sockets have in common.
 
 use std::io::{self, ErrorKind};
 use std::net::{SocketAddr, SocketAddrV4};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::task::{Context, Poll};
 
+use tokio::io::{Interest, Ready};
+
 use crate::base::NO_BACKOFF;
 use crate::base::panics::on_any_machine;
-use crate::os::SocketId;
+use crate::os::{Network, SocketId};
 use crate::program::IoAsk;
+use crate::program::busy::Turn;
 use crate::program::io::sockets::{Direction, Sockets};
 use crate::program::io::{NEEDS_TCP, Place, Running};
 use crate::program::tokio::operation;
@@ -34,9 +37,9 @@ pub(super) trait Call<T>: FnOnce(&mut Sockets, SocketId, u64) -> Result<T, Error
 impl<T, F: FnOnce(&mut Sockets, SocketId, u64) -> Result<T, ErrorKind>> Call<T> for F {}
 
 impl Socket {
-    pub(super) fn open(place: Place) -> io::Result<Self> {
+    pub(super) fn open(open: fn(&mut Network) -> SocketId, place: Place) -> io::Result<Self> {
         let running = Running::node(NEEDS_TCP)?;
-        let id = running.io().sockets().network.open_tcp();
+        let id = open(&mut running.io().sockets().network);
         running.io().census().count(SOCKETS, place, 1);
         Ok(Self { process: running.io().process, id, place, ttl: USUAL_TTL.into() })
     }
@@ -70,6 +73,30 @@ impl Socket {
         })
     }
 
+    pub(super) fn poll_ready(&self, context: &Context<'_>, interest: Interest) -> Poll<io::Result<Ready>> {
+        let ready = self.call(|sockets, id, _| {
+            let (readiness, mut ready) = (sockets.network.readiness(id), Ready::EMPTY);
+            for (is_wanted, direction, is_closed, open, closed) in [
+                (
+                    interest.is_readable(),
+                    Direction::Read,
+                    readiness.has_read_ended,
+                    Ready::READABLE,
+                    Ready::READ_CLOSED,
+                ),
+                (interest.is_writable(), Direction::Write, readiness.has_hung_up, Ready::WRITABLE, Ready::WRITE_CLOSED),
+            ] {
+                match (is_wanted, direction.is_in(readiness)) {
+                    (true, true) => ready |= if is_closed { open | closed } else { open },
+                    (true, false) => sockets.wait(id, direction, context.waker()),
+                    (false, _) => {}
+                }
+            }
+            Ok(ready)
+        })?;
+        if ready.is_empty() { Poll::Pending } else { Turn::default().poll(context).map(|()| Ok(ready)) }
+    }
+
     /// Called before this socket connects. Fails the run if the node has no backoff.
     pub(super) fn note_dial(&self, to: SocketAddrV4) -> io::Result<()> {
         let running = Running::owner(self.process)?;
@@ -86,6 +113,10 @@ impl Socket {
 
     pub(super) fn local_addr(&self) -> io::Result<SocketAddr> {
         self.call(|sockets, id, _| Ok(sockets.network.local_address(id).into()))
+    }
+
+    pub(super) fn peer_addr(&self) -> io::Result<SocketAddr> {
+        self.call(|sockets, id, _| Ok(sockets.network.peer_address(id).ok_or(ErrorKind::NotConnected)?.into()))
     }
 
     pub(super) fn take_error(&self) -> io::Result<Option<io::Error>> {

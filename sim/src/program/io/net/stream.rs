@@ -15,7 +15,7 @@ use tokio::io::{AsyncRead, AsyncWrite, Interest, ReadBuf, Ready};
 use super::address::{ToSocketAddrs, no_address, to_v4};
 use super::halves::{self, OwnedReadHalf, OwnedWriteHalf, ReadHalf, WriteHalf};
 use super::socket::Socket;
-use crate::os::SocketId;
+use crate::os::{Network, SocketId};
 use crate::program::busy::Turn;
 use crate::program::io::Place;
 use crate::program::io::sockets::{Direction, Sockets};
@@ -58,7 +58,7 @@ impl TcpStream {
     }
 
     async fn connect_to(address: SocketAddr, place: Place) -> io::Result<Self> {
-        let (socket, to) = (Socket::open(place)?, to_v4(address)?);
+        let (socket, to) = (Socket::open(Network::open_tcp, place)?, to_v4(address)?);
         socket.note_dial(to)?;
         let connect = |sockets: &mut Sockets, id, now_ns| sockets.connect(id, to, now_ns);
         poll_fn(|context| socket.poll(context, Direction::Write, connect)).await?;
@@ -85,7 +85,7 @@ impl TcpStream {
 
     /// The address of the other end, while the connection exists.
     pub fn peer_addr(&self) -> io::Result<SocketAddr> {
-        self.socket.call(|sockets, id, _| Ok(sockets.network.peer_address(id).ok_or(ErrorKind::NotConnected)?.into()))
+        self.socket.peer_addr()
     }
 
     /// Why the connection has failed, unless a read or a write has returned that.
@@ -136,7 +136,7 @@ impl TcpStream {
 
     /// Waits until the stream is ready for some of `interest`.
     pub async fn ready(&self, interest: Interest) -> io::Result<Ready> {
-        poll_fn(|context| self.poll_ready(context, interest)).await
+        poll_fn(|context| self.socket.poll_ready(context, interest)).await
     }
 
     /// Waits until a read would not block.
@@ -151,36 +151,12 @@ impl TcpStream {
 
     /// The same as [`readable`](Self::readable), for a future that is written by hand.
     pub fn poll_read_ready(&self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        self.poll_ready(cx, Interest::READABLE).map_ok(drop)
+        self.socket.poll_ready(cx, Interest::READABLE).map_ok(drop)
     }
 
     /// The same as [`writable`](Self::writable), for a future that is written by hand.
     pub fn poll_write_ready(&self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        self.poll_ready(cx, Interest::WRITABLE).map_ok(drop)
-    }
-
-    fn poll_ready(&self, context: &Context<'_>, interest: Interest) -> Poll<io::Result<Ready>> {
-        let ready = self.socket.call(|sockets, id, _| {
-            let (readiness, mut ready) = (sockets.network.readiness(id), Ready::EMPTY);
-            for (is_wanted, direction, is_closed, open, closed) in [
-                (
-                    interest.is_readable(),
-                    Direction::Read,
-                    readiness.has_read_ended,
-                    Ready::READABLE,
-                    Ready::READ_CLOSED,
-                ),
-                (interest.is_writable(), Direction::Write, readiness.has_hung_up, Ready::WRITABLE, Ready::WRITE_CLOSED),
-            ] {
-                match (is_wanted, direction.is_in(readiness)) {
-                    (true, true) => ready |= if is_closed { open | closed } else { open },
-                    (true, false) => sockets.wait(id, direction, context.waker()),
-                    (false, _) => {}
-                }
-            }
-            Ok(ready)
-        })?;
-        if ready.is_empty() { Poll::Pending } else { Turn::default().poll(context).map(|()| Ok(ready)) }
+        self.socket.poll_ready(cx, Interest::WRITABLE).map_ok(drop)
     }
 
     // ---- Reads ----

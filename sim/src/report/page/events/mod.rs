@@ -8,7 +8,7 @@ use litemap::LiteMap;
 use serde::Serialize;
 
 use crate::base::logs::Lines;
-use crate::base::{MAX_NODES, NodeId};
+use crate::base::{MAX_HOSTS, NodeId};
 use crate::plan::{Fault, TimedFault};
 use crate::subject::Role;
 use crate::trace::{Change, Message, Record, Request, What};
@@ -143,6 +143,9 @@ impl Event {
             && let Some(planned) = faults.get(*number)
         {
             event.add_fault(planned.fault, says);
+        } else if matches!(record.what, What::Fault { .. }) {
+            // An order of a script. The lanes show how long it has an effect.
+            event.lasts = Some(1);
         }
         event
     }
@@ -153,10 +156,15 @@ impl Event {
         if matches!(planned, Fault::Hold { .. }) {
             self.kind = "hold";
         }
-        if matches!(planned, Fault::StallDisk { .. }) {
+        if matches!(planned.kind(), Fault::StallDisk { .. }) {
             // A trigger may aim the fault at other nodes than the plan names. Only the record's text has those.
-            let struck = NodeId::all(MAX_NODES as u8).filter(|node| says.contains(&node.to_string()));
-            self.stalls = struck.map(NodeId::index).collect();
+            let mut is_row = false;
+            for word in says.split(['{', '}']).nth(1).unwrap_or_default().split(' ') {
+                let node = (0..MAX_HOSTS).find(|node| NodeId(*node as u8).to_string() == word);
+                let first = self.stalls.last().filter(|_| is_row).map(|last| last + 1);
+                self.stalls.extend(node.into_iter().flat_map(|node| first.unwrap_or(node)..=node));
+                is_row = word == "to";
+            }
         }
     }
 

@@ -1,0 +1,236 @@
+//! Sets and names of up to 64 hosts. A [`NodeSet`] is public and has room for seven, which is also the limit for the checkers of Raft.
+
+use std::cell::RefCell;
+use std::fmt;
+use std::ops::{Index, IndexMut};
+use std::sync::Arc;
+
+use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
+
+use super::node::{MAX_NODES, NodeId, NodeSet};
+
+/// The largest number of nodes in a run, for a protocol that does not show the state of a Raft.
+pub const MAX_HOSTS: usize = 64;
+
+/// Bit k stands for `NodeId(k)`.
+#[derive(Clone, Copy, PartialEq, Eq, Default, Hash)]
+pub(crate) struct HostSet(u64);
+
+impl HostSet {
+    pub(crate) const NONE: Self = Self(0);
+
+    /// All nodes of a cluster of `nodes`.
+    #[inline]
+    pub(crate) fn all(nodes: u8) -> Self {
+        Self(u64::MAX.checked_shl(nodes.into()).map_or(u64::MAX, |rest| !rest))
+    }
+
+    #[inline]
+    pub(crate) fn only(node: NodeId) -> Self {
+        Self(1_u64.wrapping_shl(node.0.into()))
+    }
+
+    #[inline]
+    pub(crate) fn contains(self, node: NodeId) -> bool {
+        self.0.wrapping_shr(node.0.into()) & 1 == 1
+    }
+
+    #[inline]
+    pub(crate) fn with(self, node: NodeId) -> Self {
+        self.union(Self::only(node))
+    }
+
+    #[inline]
+    pub(crate) fn without(self, node: NodeId) -> Self {
+        self.difference(Self::only(node))
+    }
+
+    #[inline]
+    pub(crate) fn union(self, other: Self) -> Self {
+        Self(self.0 | other.0)
+    }
+
+    #[inline]
+    pub(crate) fn intersection(self, other: Self) -> Self {
+        Self(self.0 & other.0)
+    }
+
+    #[inline]
+    pub(crate) fn difference(self, other: Self) -> Self {
+        Self(self.0 & !other.0)
+    }
+
+    #[inline]
+    pub(crate) fn is_within(self, other: Self) -> bool {
+        self.difference(other).is_empty()
+    }
+
+    #[inline]
+    pub(crate) fn is_empty(self) -> bool {
+        self.0 == 0
+    }
+
+    pub(crate) fn len(self) -> usize {
+        self.0.count_ones() as usize
+    }
+
+    /// The nodes of the set, in order.
+    #[inline]
+    pub(crate) fn iter(mut self) -> impl Iterator<Item = NodeId> {
+        std::iter::from_fn(move || {
+            let lowest = std::num::NonZero::new(self.0)?.trailing_zeros();
+            self.0 &= self.0 - 1;
+            Some(NodeId(lowest as u8))
+        })
+    }
+
+    /// The set after `gone` has left the cluster, and the nodes after it have got the next lower numbers.
+    pub(crate) fn renumbered_without(self, gone: NodeId) -> Self {
+        let before = Self::all(gone.0);
+        self.intersection(before).union(Self(self.0 >> 1).difference(before))
+    }
+
+    /// The same set in the cluster of a Raft, which has at most [`MAX_NODES`].
+    #[inline]
+    pub(crate) fn narrow(self) -> NodeSet {
+        NodeSet(self.0 as u8)
+    }
+}
+
+impl From<NodeSet> for HostSet {
+    #[inline]
+    fn from(nodes: NodeSet) -> Self {
+        Self(nodes.0.into())
+    }
+}
+
+impl FromIterator<NodeId> for HostSet {
+    fn from_iter<I: IntoIterator<Item = NodeId>>(nodes: I) -> Self {
+        nodes.into_iter().fold(Self::NONE, Self::with)
+    }
+}
+
+/// As a [`NodeSet`], except that of a long row of neighbours only the ends are named.
+impl fmt::Debug for HostSet {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let nodes: Vec<NodeId> = self.iter().collect();
+        let mut words = Vec::new();
+        for row in nodes.chunk_by(|one, next| one.0 + 1 == next.0) {
+            match row {
+                [first, .., last] if row.len() > MAX_NODES => words.push(format!("{first} to {last}")),
+                _ => words.extend(row.iter().map(NodeId::to_string)),
+            }
+        }
+        write!(f, "{{{}}}", words.join(" "))
+    }
+}
+
+/// In JSON, a list of numbers as in [`NodeId`].
+impl Serialize for HostSet {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_seq(self.iter())
+    }
+}
+
+impl<'de> Deserialize<'de> for HostSet {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let numbers = Vec::<u8>::deserialize(deserializer)?;
+        match numbers.iter().find(|number| usize::from(**number) >= MAX_HOSTS) {
+            Some(number) => Err(de::Error::custom(format!("{number} is no node: they count from 0 to 63"))),
+            None => Ok(numbers.into_iter().map(NodeId).collect()),
+        }
+    }
+}
+
+/// One value for each node of a cluster.
+#[derive(Clone, Debug)]
+pub(crate) struct PerHost<T>(pub(crate) Vec<T>);
+
+impl<T> PerHost<T> {
+    pub(crate) fn from_fn(nodes: u8, of: impl FnMut(NodeId) -> T) -> Self {
+        Self(NodeId::all(nodes).map(of).collect())
+    }
+}
+
+impl<T> Index<NodeId> for PerHost<T> {
+    type Output = T;
+
+    #[inline]
+    fn index(&self, node: NodeId) -> &T {
+        &self.0[node.index()]
+    }
+}
+
+impl<T> IndexMut<NodeId> for PerHost<T> {
+    #[inline]
+    fn index_mut(&mut self, node: NodeId) -> &mut T {
+        &mut self.0[node.index()]
+    }
+}
+
+/// The names of the hosts of a run. By default there are none, and nodes are shown as `n1`, `n2` and so on.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub(crate) struct Names(Option<Arc<[String]>>);
+
+thread_local! {
+    /// The names by which this thread prints a [`NodeId`].
+    static IN_USE: RefCell<Names> = RefCell::default();
+}
+
+impl Names {
+    #[cfg(any(test, all(feature = "io", feature = "tokio")))]
+    pub(crate) fn new(names: Vec<String>) -> Self {
+        Self(Some(names.into()))
+    }
+
+    pub(crate) fn all(&self) -> &[String] {
+        self.0.as_deref().unwrap_or_default()
+    }
+
+    /// This thread prints nodes by these names, until the result is dropped.
+    pub(crate) fn enter(&self) -> UsedNames {
+        UsedNames(self.clone().replace_used())
+    }
+
+    /// Like [`enter`](Self::enter), for good. Returns the names that were in use.
+    pub(super) fn replace_used(self) -> Self {
+        IN_USE.try_with(|used| used.replace(self)).unwrap_or_default()
+    }
+
+    /// `None` if `node` has no name.
+    pub(super) fn write(node: NodeId, f: &mut fmt::Formatter<'_>) -> Option<fmt::Result> {
+        IN_USE.try_with(|used| used.borrow().all().get(node.index()).map(|name| f.write_str(name))).ok()?
+    }
+}
+
+/// Holds the names that the thread had before, and restores them.
+#[must_use = "it has no effect once it is dropped"]
+pub(crate) struct UsedNames(Names);
+
+impl Drop for UsedNames {
+    fn drop(&mut self) {
+        std::mem::take(&mut self.0).replace_used();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_set_has_room_for_64_nodes_and_names_the_ends_of_a_long_row() {
+        assert_eq!((HostSet::all(64).len(), HostSet::all(0).len()), (64, 0));
+        let set = HostSet::all(20).without(NodeId(2)).with(NodeId(63));
+        assert_eq!(format!("{set:?}"), "{n1 n2 n4 to n20 n64}");
+        assert_eq!(format!("{:?}", set.renumbered_without(NodeId(0))), "{n1 n3 to n19 n63}");
+        assert_eq!(format!("{:?}", HostSet::all(7)), format!("{:?}", NodeSet::all(7)));
+    }
+
+    #[test]
+    fn names_are_used_until_they_are_dropped() {
+        let used = Names::new(vec!["db".to_owned()]).enter();
+        assert_eq!(format!("{:?}", HostSet::all(2)), "{db n2}");
+        drop(used);
+        assert_eq!(NodeId(0).to_string(), "n1");
+    }
+}

@@ -1,0 +1,378 @@
+//! [`Test`]: a test of services on tokio, without a trait to implement.
+
+use std::fmt;
+use std::net::IpAddr;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use super::check::check;
+use super::tapes::check_tape;
+use crate::base::{HostSet, MAX_HOSTS, Names, NodeId};
+use crate::plan::{FaultClass, HostRole, LONGEST_NS, Nemesis};
+use crate::program::hosts::Code;
+use crate::program::map::{AnyError, MapAnswer, MapCommand};
+use crate::program::script::{Error, Faults};
+use crate::program::{Node, Process};
+use crate::run::{CampaignReport, Scenario};
+use crate::subject::{Effort, Layout, Options, SubjectInfo, System, find_hosts};
+
+/// The name of the host that runs the workload.
+const WORKLOAD: &str = "workload";
+/// The shortest timeout that a service is taken to have, unless its longest one is very short too. A script expects its requests to
+/// succeed, so it gets shorter latencies and holds.
+const SHORTEST_NS: u64 = 100_000_000;
+const SHORTEST_WITH_SCRIPTS_NS: u64 = 10_000_000;
+
+/// A test of services on tokio: hosts with names, and clients that cause faults and check what happens.
+///
+/// ```
+/// use sim::net::{TcpListener, TcpStream};
+/// use std::time::Duration;
+/// use tokio::time::timeout;
+///
+/// async fn serve() -> std::io::Result<()> {
+///     let listener = TcpListener::bind("0.0.0.0:3000").await?;
+///     loop {
+///         listener.accept().await?;
+///     }
+/// }
+///
+/// sim::Test::new()
+///     .host("db", serve)
+///     .client("app", async |faults| {
+///         faults.partition("app", "db");
+///         assert!(timeout(Duration::from_secs(1), TcpStream::connect("db:3000")).await.is_err());
+///         faults.heal();
+///         TcpStream::connect("db:3000").await?;
+///         Ok(())
+///     })
+///     .check(20);
+/// ```
+///
+/// Each host has its own runtime, [sockets](crate::net) and [files](crate::fs). The seed decides the latencies and the order of
+/// tasks. [`faults`](Self::faults), [`workload`](Self::workload) and [`eventually`](Self::eventually) let it decide more. This needs the
+/// features `io` and `tokio`, and [tokio's flag](crate::program#tokio).
+///
+/// The closures are called in each run, so they must not share anything that changes.
+///
+/// # Panics
+/// The functions panic if a name is taken or is no host name, and if there are more than 64 hosts. Clients count as hosts.
+#[derive(Clone)]
+#[must_use = "nothing runs until `check` is called"]
+#[non_exhaustive]
+pub struct Test {
+    names: Vec<String>,
+    roles: Vec<HostRole>,
+    code: Vec<Code>,
+    workload: Option<Code>,
+    nemesis: Option<Nemesis>,
+    timeout: Duration,
+    within: Duration,
+    options: Options,
+}
+
+impl Test {
+    /// A test without hosts.
+    pub fn new() -> Self {
+        Self {
+            names: Vec::new(),
+            roles: Vec::new(),
+            code: Vec::new(),
+            workload: None,
+            nemesis: None,
+            timeout: Duration::from_millis(200),
+            within: Duration::from_secs(300),
+            options: Options::new(),
+        }
+    }
+
+    // ---- Hosts ----
+
+    /// Adds a host that runs `serve`, at the start and after each crash. An error or a panic fails the test, unless it follows an
+    /// error of the disk. Tasks that it has spawned go on after it has returned.
+    ///
+    /// A closure that uses `?` must name its type of error: `async || -> io::Result<()> { ... }`.
+    #[track_caller]
+    pub fn host<E: Into<Error>>(
+        self,
+        name: &str,
+        serve: impl AsyncFn() -> Result<(), E> + Send + Sync + 'static,
+    ) -> Self {
+        let serve = Arc::new(async move |_| serve().await.map_err(Into::into));
+        self.with_role(name, vec![(name.to_owned(), Code::Host(serve, 1))])
+    }
+
+    /// Adds `count` [hosts](Self::host) of one role. For the role `store`, they are `store-1`, `store-2` and so on. `serve` gets that number.
+    #[track_caller]
+    pub fn hosts<E: Into<Error>>(
+        self,
+        role: &str,
+        count: u8,
+        serve: impl AsyncFn(u8) -> Result<(), E> + Send + Sync + 'static,
+    ) -> Self {
+        assert!(count > 0, "the role {role:?} has no hosts");
+        let serve = Arc::new(async move |number| serve(number).await.map_err(Into::into));
+        let host = |number| (format!("{role}-{number}"), Code::Host(serve.clone(), number));
+        self.with_role(role, (1..=count).map(host).collect())
+    }
+
+    /// Adds a host that runs `script` once. The test fails if the script returns an error, panics, or does not end
+    /// [in time](Self::within).
+    ///
+    /// All clients start when the hosts are idle: no message and no sync is under way, and no timer is due within a millisecond.
+    /// They wait at most a second for that.
+    #[track_caller]
+    pub fn client(self, name: &str, script: impl AsyncFn(Faults) -> Result<(), Error> + Send + Sync + 'static) -> Self {
+        self.with_role(name, vec![(name.to_owned(), Code::Client(Arc::new(script)))])
+    }
+
+    #[track_caller]
+    fn with_role(mut self, role: &str, hosts: Vec<(String, Code)>) -> Self {
+        let is_plain = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.');
+        assert!(
+            !role.is_empty() && role.chars().all(is_plain) && role.parse::<IpAddr>().is_err(),
+            "{role:?} is no host name: use letters, digits, '-', '_' and '.'"
+        );
+        for name in hosts.iter().map(|(name, _)| name.as_str()).chain([role]) {
+            let is_taken = name.eq_ignore_ascii_case("localhost") || find_hosts(&self.names, &self.roles, name).is_ok();
+            assert!(!is_taken, "the name {name:?} is taken");
+        }
+        let (first, all) = (self.names.len(), self.names.len() + hosts.len());
+        assert!(all <= MAX_HOSTS, "with {role:?}, the test has {all} hosts and clients; the limit is {MAX_HOSTS}");
+        let is_client = matches!(hosts[0].1, Code::Client(_) | Code::Condition(..));
+        self.roles.push(HostRole {
+            name: role.to_owned(),
+            hosts: HostSet::all(all as u8).difference(HostSet::all(first as u8)),
+            most_struck: if is_client { 0 } else { hosts.len() },
+        });
+        for (name, code) in hosts {
+            self.names.push(name);
+            self.code.push(code);
+        }
+        self
+    }
+
+    // ---- What the seed adds ----
+
+    /// The seed draws faults of the classes of `nemesis`, such as [`Nemesis::crashes`]. They strike single hosts, a minority or all
+    /// of a role, and the links between roles. Clients are never struck, but their links are. The test ignores `nemesis.nodes`.
+    pub fn faults(self, nemesis: Nemesis) -> Self {
+        Self { nemesis: Some(nemesis), ..self }
+    }
+
+    /// The [faults of the seed](Self::faults) leave the processes, disks and clocks of this role alone. Its links can still fail.
+    #[track_caller]
+    pub fn spare(self, role: &str) -> Self {
+        self.limit_faults(role, |_| 0)
+    }
+
+    /// Like [`spare`](Self::spare), for a majority of the role. The seed chooses it anew for each run.
+    #[track_caller]
+    pub fn spare_majority(self, role: &str) -> Self {
+        self.limit_faults(role, |hosts| (hosts - 1) / 2)
+    }
+
+    #[track_caller]
+    fn limit_faults(mut self, name: &str, most_struck: fn(usize) -> usize) -> Self {
+        let known: Vec<String> = self.roles.iter().map(|role| role.name.clone()).collect();
+        let Some(role) = self.roles.iter_mut().find(|role| role.name.eq_ignore_ascii_case(name)) else {
+            panic!("there is no role {name:?} so far. The roles are: {}", known.join(", "));
+        };
+        role.most_struck = most_struck(role.hosts.len());
+        self
+    }
+
+    /// Adds the host `workload`, which puts and gets values at random, up to four at a time. What it sees must be linearizable, and
+    /// after the faults its requests must succeed.
+    ///
+    /// `connect` makes your client, and again after a crash of this host. Keys and values are decimal numbers, and no value is
+    /// written twice. Each call must end, so it needs a timeout. An error means that the outcome is unknown. A key without a value is
+    /// no error.
+    ///
+    /// ```
+    /// # struct Client;
+    /// # impl Client {
+    /// #     fn new(_: &str) -> Self { Self }
+    /// #     async fn put(&self, _: &str, _: String) -> std::io::Result<()> { Ok(()) }
+    /// #     async fn get(&self, _: &str) -> std::io::Result<Option<String>> { Ok(None) }
+    /// # }
+    /// let test = sim::Test::new().workload(
+    ///     || Client::new("db:3000"),
+    ///     async |client, key, value| client.put(&key, value).await,
+    ///     async |client, key| client.get(&key).await,
+    /// );
+    /// ```
+    #[track_caller]
+    pub fn workload<C: 'static, E: Into<AnyError>, F: Into<AnyError>>(
+        self,
+        connect: impl Fn() -> C + Send + Sync + 'static,
+        put: impl AsyncFn(&C, String, String) -> Result<(), E> + Send + Sync + 'static,
+        get: impl AsyncFn(&C, String) -> Result<Option<String>, F> + Send + Sync + 'static,
+    ) -> Self {
+        assert!(self.workload.is_none(), "a test has one workload");
+        let calls = Arc::new((put, get));
+        let run = async move |node: Node<System>| {
+            let (client, calls) = (connect(), Arc::clone(&calls));
+            let call = async move |command| match command {
+                MapCommand::Put { key, value } => calls.0(&client, key.to_string(), value.to_string())
+                    .await
+                    .map(|()| MapAnswer::Done)
+                    .map_err(E::into),
+                MapCommand::Get { key } => {
+                    calls.1(&client, key.to_string()).await.map(MapAnswer::Found).map_err(F::into)
+                }
+            };
+            Ok(node.for_each_command(call).await?)
+        };
+        Self { workload: Some(Code::Workload(Arc::new(run))), ..self }
+    }
+
+    /// Adds a host that calls `condition` again and again, once all scripts and all faults have ended. The condition must come to
+    /// return `Ok` within the [bound for recovery](Scenario::with_liveness), and keep doing so. A panic fails the test at once.
+    #[track_caller]
+    pub fn eventually(
+        self,
+        name: &str,
+        condition: impl AsyncFn() -> Result<(), Error> + Send + Sync + 'static,
+    ) -> Self {
+        let code = Code::Condition(Arc::new(async move |()| condition().await), Duration::ZERO);
+        self.with_role(name, vec![(name.to_owned(), code)])
+    }
+
+    // ---- Settings ----
+
+    /// The longest timeout of the services and their clients, 200 ms by default. The faults of the seed and the bound for recovery are
+    /// measured in it.
+    pub fn timeout(self, timeout: Duration) -> Self {
+        Self { timeout, ..self }
+    }
+
+    /// How long the scripts may take in virtual time, five minutes by default. With [faults of the seed](Self::faults), that counts from
+    /// their end.
+    pub fn within(self, within: Duration) -> Self {
+        Self { within, ..self }
+    }
+
+    /// Further choices, such as [`Options::on_one_thread`].
+    pub fn options(self, options: Options) -> Self {
+        Self { options, ..self }
+    }
+
+    // ---- Running it ----
+
+    /// Runs the seeds from 0 to `seeds`, as [`sim::check`](crate::check) does.
+    ///
+    /// # Panics
+    /// If a run fails. The text has the run, the command that replays it, and the folder with its tape and its page.
+    #[track_caller]
+    pub fn check(&self, seeds: u64) -> CampaignReport {
+        check(&self.scenario("hosts"), seeds)
+    }
+
+    /// Plays the tape of a run of this test, as [`sim::check_tape`](crate::check_tape) does.
+    ///
+    /// # Panics
+    /// If the run fails, or the tape is for other hosts.
+    #[track_caller]
+    pub fn check_tape(&self, json: &str) {
+        System::forget_all();
+        let _makes_the_system = self.scenario("hosts");
+        check_tape::<Process<System>>(json);
+    }
+
+    /// The test as a scenario: for the command line, for proptest, or for [long runs](Scenario::with_long_runs).
+    ///
+    /// # Panics
+    /// If the test has no client, no workload and no condition.
+    #[must_use]
+    #[track_caller]
+    pub fn scenario(&self, name: &'static str) -> Scenario<Process<System>> {
+        let test = match &self.workload {
+            Some(code) => self.clone().with_role(WORKLOAD, vec![(WORKLOAD.to_owned(), code.clone())]),
+            None => self.clone(),
+        };
+        let system = test.system(name);
+        let SubjectInfo { has_scripts, has_clients, has_eventually, client_hosts, .. } = *system.0.subject;
+        assert!(
+            has_scripts || has_clients || has_eventually,
+            "the test checks nothing: call `client`, `workload` or `eventually`"
+        );
+        let mut nemesis = self.nemesis.clone().unwrap_or_else(|| Nemesis::plain(&[]));
+        nemesis.nodes = vec![((test.names.len() as u8).saturating_sub(client_hosts), 1)];
+        (nemesis.clients, nemesis.heal_ppm, nemesis.operations) = ((1, 4), 0, Vec::new());
+        if has_scripts {
+            // For the crashes of scripts.
+            nemesis.faults.push(FaultClass::LostWrite);
+            nemesis.about.push(FaultClass::LostWrite);
+        }
+        let longest_ns = in_ns(self.timeout);
+        let shortest_ns = match has_scripts {
+            true => (longest_ns / 20).min(SHORTEST_WITH_SCRIPTS_NS),
+            false => (longest_ns / 2).min(SHORTEST_NS),
+        };
+        let mut scenario = Scenario::from_nemesis(name, nemesis, system, (shortest_ns, longest_ns)).with_buggify();
+        // Which classes can strike depends on the hosts, and on which of them are spared. So no campaign must meet them all.
+        scenario.faults.clear();
+        if has_clients || has_eventually { scenario.with_liveness() } else { scenario }
+    }
+
+    fn system(&self, scenario: &'static str) -> System {
+        let with = |is_meant: fn(&Code) -> bool| -> HostSet {
+            (0..).map(NodeId).zip(&self.code).filter(|(_, code)| is_meant(code)).map(|(node, _)| node).collect()
+        };
+        let clients = with(|code| matches!(code, Code::Client(_)));
+        let conditions = with(|code| matches!(code, Code::Condition(..)));
+        let mut code = self.code.clone();
+        for code in &mut code {
+            if let Code::Condition(_, pause) = code {
+                *pause = self.timeout;
+            }
+        }
+        System::new(Layout {
+            scenario,
+            subject: subject(!clients.is_empty(), self.workload.is_some(), !conditions.is_empty(), self.options),
+            names: Names::new(self.names.clone()),
+            roles: self.roles.clone(),
+            clients,
+            conditions,
+            within_ns: in_ns(self.within),
+            has_drawn_faults: self.nemesis.is_some(),
+            code: Box::new(code),
+        })
+    }
+}
+
+fn in_ns(time: Duration) -> u64 {
+    u64::try_from(time.as_nanos()).unwrap_or(u64::MAX).min(LONGEST_NS)
+}
+
+/// The constants of a test that has these parts. There are few kinds of tests, so they are kept for good.
+fn subject(has_scripts: bool, has_workload: bool, has_condition: bool, options: Options) -> &'static SubjectInfo {
+    static KNOWN: Mutex<Vec<&'static SubjectInfo>> = Mutex::new(Vec::new());
+    let mut info = SubjectInfo::of::<Process<System>>().clone();
+    (info.has_scripts, info.has_clients, info.has_eventually) = (has_scripts, has_workload, has_condition);
+    (info.client_hosts, info.options) = (has_workload.into(), Options { uses_tokio: true, ..options });
+    if has_scripts {
+        // A script relies on time, and on messages that only its own faults lose.
+        info.effort = Effort { has_other_orders: false, shrinks_steps: false, ..Effort::USUAL };
+    }
+    let key = |info: &SubjectInfo| (info.has_scripts, info.has_clients, info.has_eventually, info.options);
+    let mut known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
+    known.iter().copied().find(|other| key(other) == key(&info)).unwrap_or_else(|| {
+        let kept = &*Box::leak(Box::new(info));
+        known.push(kept);
+        kept
+    })
+}
+
+impl Default for Test {
+    fn default() -> Self {
+        Self::new()
+    }
+}
+
+impl fmt::Debug for Test {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Test").field("hosts", &self.names).finish_non_exhaustive()
+    }
+}

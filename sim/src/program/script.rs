@@ -1,0 +1,226 @@
+//! What the clients of a [`Test`](crate::Test) use: faults on request, and an error that takes any other.
+
+use std::fmt::{self, Debug, Display};
+use std::panic::Location;
+use std::time::Duration;
+
+use super::Executor;
+use super::exit::GO_ON;
+use super::signal::unix::{SignalKind, signal};
+use crate::base::panics::on_any_machine;
+use crate::base::{HostChange, HostSet, LinkChange, Order, Points};
+use crate::plan::LONGEST_NS;
+
+pub use crate::subject::system::System;
+
+/// Reports show so many characters of the `Debug` text of an error.
+const LONGEST_DEBUG: usize = 300;
+
+/// The faults that a client of a [`Test`](crate::Test) can cause. Each takes effect at once, and lasts until the script ends it.
+///
+/// Hosts are given by name. The name of a [role](crate::Test::hosts) stands for all of its hosts, and a text may have several
+/// names, as `"proxy store-1"` has.
+///
+/// # Panics
+/// The functions panic if no host has such a name, or if they would stop a client.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Faults(pub(super) System);
+
+impl Faults {
+    // ---- The network ----
+
+    /// Messages between `one` and `other` are lost, also those that are under way. Nobody gets an error: TCP sends them again, and
+    /// gives up after the timeouts of Linux.
+    ///
+    /// A host that is in both counts as one of the smaller set. So `partition("store-1", "store")` cuts that store off from the others.
+    #[track_caller]
+    pub fn partition(&self, one: &str, other: &str) {
+        self.change_links(one, other, true, LinkChange::Cut);
+    }
+
+    /// Like [`partition`](Self::partition), in one direction.
+    #[track_caller]
+    pub fn partition_one_way(&self, from: &str, to: &str) {
+        self.change_links(from, to, false, LinkChange::Cut);
+    }
+
+    /// Ends the partitions between `one` and `other`, in both directions.
+    #[track_caller]
+    pub fn repair(&self, one: &str, other: &str) {
+        self.change_links(one, other, true, LinkChange::Repair);
+    }
+
+    /// Messages between `one` and `other` wait until they are [released](Self::release). Each link holds up to 65,535.
+    #[track_caller]
+    pub fn hold(&self, one: &str, other: &str) {
+        self.change_links(one, other, true, LinkChange::Hold);
+    }
+
+    /// The messages that were [held](Self::hold) arrive now, and later ones pass.
+    #[track_caller]
+    pub fn release(&self, one: &str, other: &str) {
+        self.change_links(one, other, true, LinkChange::Release);
+    }
+
+    /// Ends all partitions and holds that scripts have made.
+    pub fn heal(&self) {
+        let all = HostSet::all(self.0.0.names.all().len() as u8);
+        Points::order(Order::Links { from: all, to: all, is_both: false, change: LinkChange::Heal });
+    }
+
+    // ---- Processes ----
+
+    /// The power fails. Files lose what is not durable, and peers hear nothing until the [restart](Self::restart).
+    #[track_caller]
+    pub fn crash(&self, hosts: &str) {
+        self.change_servers(hosts, HostChange::Crash);
+    }
+
+    /// Sends SIGKILL. Files keep what was written. The connections of the process are closed, and new ones are refused.
+    #[track_caller]
+    pub fn kill(&self, hosts: &str) {
+        self.change_servers(hosts, HostChange::Kill);
+    }
+
+    /// Sends SIGTERM, or SIGINT to a process that [handles](crate::signal) only that, and waits until it has exited. A process
+    /// that handles neither is [killed](Self::kill).
+    #[track_caller]
+    pub fn stop(&self, hosts: &str) -> impl Future<Output = ()> + use<> {
+        self.change_servers(hosts, HostChange::Stop);
+        hosts_are_idle()
+    }
+
+    /// Starts the programs again, and waits until the hosts are idle. A process that still runs is [killed](Self::kill) first.
+    #[track_caller]
+    pub fn restart(&self, hosts: &str) -> impl Future<Output = ()> + use<> {
+        self.change_servers(hosts, HostChange::Restart);
+        hosts_are_idle()
+    }
+
+    /// Suspends the hosts, as a virtual machine is. Their clocks go on, and messages wait for them.
+    #[track_caller]
+    pub fn pause(&self, hosts: &str) {
+        self.change_servers(hosts, HostChange::Pause);
+    }
+
+    /// Ends a [pause](Self::pause).
+    #[track_caller]
+    pub fn resume(&self, hosts: &str) {
+        self.change_servers(hosts, HostChange::Resume);
+    }
+
+    // ---- Disks and clocks ----
+
+    /// Syncs fail with an I/O error. A process that exits or panics because of that stays down until its [restart](Self::restart).
+    #[track_caller]
+    pub fn fail_disk(&self, hosts: &str) {
+        self.change_servers(hosts, HostChange::FailDisk);
+    }
+
+    /// Like [`fail_disk`](Self::fail_disk), but what fails are the writes that make a file longer.
+    #[track_caller]
+    pub fn fill_disk(&self, hosts: &str) {
+        self.change_servers(hosts, HostChange::FillDisk);
+    }
+
+    /// The disks work again.
+    #[track_caller]
+    pub fn repair_disk(&self, hosts: &str) {
+        self.change_servers(hosts, HostChange::RepairDisk);
+    }
+
+    /// Sets the clocks forward, so that timers fire early. This may include clients.
+    #[track_caller]
+    pub fn move_clock_forward(&self, hosts: &str, by: Duration) {
+        Points::order(Order::Hosts(self.find(hosts), HostChange::MoveClock { by_ns: in_ns(by) }));
+    }
+
+    /// Sets the clocks back. With the feature `hermetic`, `SystemTime` goes back. `Instant` and timers stand still until the clock
+    /// has caught up.
+    #[track_caller]
+    pub fn move_clock_back(&self, hosts: &str, by: Duration) {
+        Points::order(Order::Hosts(self.find(hosts), HostChange::MoveClock { by_ns: -in_ns(by) }));
+    }
+
+    #[track_caller]
+    fn change_links(&self, one: &str, other: &str, is_both: bool, change: LinkChange) {
+        let (from, to) = match (self.find(one), self.find(other)) {
+            (from, to) if from == to => (from, to),
+            (from, to) if from.len() <= to.len() => (from, to.difference(from)),
+            (from, to) => (from.difference(to), to),
+        };
+        assert!(from.union(to).len() > 1, "there is no link between {one:?} and {other:?}: that is one host");
+        Points::order(Order::Links { from, to, is_both, change });
+    }
+
+    #[track_caller]
+    fn change_servers(&self, names: &str, change: HostChange) {
+        let (hosts, layout) = (self.find(names), &self.0.0);
+        let clients = hosts.intersection(layout.clients.union(layout.conditions));
+        assert!(clients.is_empty(), "this fault cannot strike {clients:?}: only a `host` can go down and start again");
+        Points::order(Order::Hosts(hosts, change));
+    }
+
+    #[track_caller]
+    fn find(&self, names: &str) -> HostSet {
+        assert!(Executor::try_current().is_some(), "faults work only in the tasks of a client");
+        match self.0.0.find(names) {
+            Ok(hosts) => hosts,
+            Err(problem) => panic!("{problem}"),
+        }
+    }
+}
+
+#[track_caller]
+fn in_ns(by: Duration) -> i64 {
+    assert!(by.as_nanos() <= LONGEST_NS.into(), "a clock moves by at most {:?}", Duration::from_nanos(LONGEST_NS));
+    by.as_nanos() as i64
+}
+
+/// Completes when the simulator lets this node go on.
+pub(super) fn may_go_on() -> impl Future<Output = ()> {
+    let listener = signal(SignalKind::from_raw(GO_ON));
+    async move {
+        if let Ok(mut listener) = listener {
+            listener.recv().await;
+        }
+    }
+}
+
+pub(super) fn hosts_are_idle() -> impl Future<Output = ()> {
+    Points::order(Order::Waits(Executor::current().node()));
+    may_go_on()
+}
+
+/// The error of a client or a condition. `?` makes one from anything that can be printed, and keeps its place in the source.
+#[non_exhaustive]
+pub struct Error {
+    pub(super) text: String,
+    /// Often it has causes that `text` lacks.
+    debug: String,
+    place: &'static Location<'static>,
+}
+
+impl Error {
+    /// For a failure. Only its first line decides whether another run fails in the same way.
+    pub(super) fn report(&self) -> String {
+        let Self { text, debug, place } = self;
+        let debug = debug.lines().next().filter(|debug| debug.trim_matches('"') != text);
+        let debug = debug.map_or(String::new(), |debug| format!("\n{debug:.LONGEST_DEBUG$}"));
+        format!("{text}, at {}:{}{debug}", on_any_machine(place.file()), place.line())
+    }
+}
+
+impl<E: Display + Debug> From<E> for Error {
+    #[track_caller]
+    fn from(error: E) -> Self {
+        Self { text: format!("{error:#}"), debug: format!("{error:?}"), place: Location::caller() }
+    }
+}
+
+impl Debug for Error {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.report())
+    }
+}

@@ -1,0 +1,327 @@
+//! Carries out what the scripts of a `sim::Test` order, and decides when their part of the run is over.
+//!
+//! The phase of the faults lasts until all scripts have ended. A host whose process is stopped or killed runs on without its program,
+//! so that it refuses connections as Linux does.
+
+use std::sync::Arc;
+
+use crate::base::{
+    FailureKind, HostChange, HostSet, LinkChange, NodeId, Order, Points, ProcessFaults, Signal, Violation, in_ms,
+};
+use crate::plan::{FaultClass, WriteError};
+use crate::subject::{AnyAdapter, AnyInput, AnyNode, Layout};
+use crate::trace::{Source, What};
+use crate::world::{Checked, FOR_GOOD, Observer, Simulator};
+
+/// A host is not idle if it has a timer within this time. That is how long a thread may take to start.
+const SOON_NS: u64 = 1_000_000;
+/// Some hosts are never idle. Clients wait at most so long for them.
+const LONGEST_WAIT_NS: u64 = 1_000_000_000;
+
+/// The state of the scripts. Times are nanoseconds.
+#[derive(Clone, Debug)]
+pub(crate) struct Script {
+    layout: Arc<Layout>,
+    /// The clients that have not ended.
+    running: HostSet,
+    /// Those of them that wait for the hosts to be idle, and until when at the latest.
+    waiting: (HostSet, u64),
+    /// The hosts that were asked to shut down, each with the [incarnation](super::Host::incarnation) that has to end.
+    stopping: Vec<(NodeId, u32)>,
+    /// The hosts that run without their program.
+    empty: HostSet,
+    broken_disks: HostSet,
+    /// The number of the next order in timelines. It follows those of the plan's faults.
+    next_number: usize,
+}
+
+impl Script {
+    pub(super) fn new(layout: &Arc<Layout>, planned: usize) -> Box<Self> {
+        Box::new(Self {
+            layout: Arc::clone(layout),
+            running: layout.clients,
+            waiting: (HostSet::NONE, 0),
+            stopping: Vec::new(),
+            empty: HostSet::NONE,
+            broken_disks: HostSet::NONE,
+            next_number: planned,
+        })
+    }
+
+    /// True if `node` runs without its program.
+    pub(super) fn is_empty(&self, node: NodeId) -> bool {
+        self.empty.contains(node)
+    }
+
+    /// Called before `node` starts again.
+    pub(super) fn note_start(&mut self, node: NodeId) {
+        self.empty = if Points::of_node(node).is_stopped { self.empty.with(node) } else { self.empty.without(node) };
+    }
+
+    /// Called when the process of `node` exits. After an error of a disk that a script has broken, it waits for the script.
+    pub(super) fn note_exit(&self, node: NodeId) -> bool {
+        Points::change(node, |faults| faults.is_stopped |= self.broken_disks.contains(node));
+        Points::of_node(node).is_stopped
+    }
+}
+
+impl<O: Observer> Simulator<O> {
+    /// Called before the nodes start.
+    pub(super) fn begin_scripts(&mut self) {
+        if self.script.as_ref().is_some_and(|script| !script.running.is_empty()) {
+            self.change_processes(self.cluster.all(), &|faults| faults.is_hurried = true);
+        }
+    }
+
+    /// Called after each event. Each order is an event of its own, at the same instant.
+    #[inline(never)]
+    pub(super) fn follow_scripts(&mut self, adapter: &mut dyn AnyAdapter) {
+        while self.failure.is_none() && !self.is_healed {
+            match Points::take_order() {
+                Some(order) => self.take_order(adapter, order),
+                None if self.may_clients_go_on(adapter) => self.let_clients_go_on(adapter),
+                None => return self.ends_ns = self.next_look_ns(),
+            }
+        }
+    }
+
+    /// When [`continue_scripts`](Self::continue_scripts) is called, unless an event comes earlier.
+    fn next_look_ns(&self) -> u64 {
+        let (Some(script), now_ns) = (&self.script, self.cluster.now_ns) else { return self.ends_ns };
+        let duration_ns = self.cluster.plan.duration_ns;
+        if script.running.is_empty() {
+            return if script.layout.ends_with_scripts() { now_ns + 1 } else { duration_ns.max(now_ns + 1) };
+        }
+        let times_ns = [script.waiting.1, duration_ns, self.limit_of_scripts_ns(script)];
+        // The length of a run is estimated from this time, so it must not be far.
+        times_ns.into_iter().filter(|at_ns| *at_ns > now_ns).fold(now_ns + LONGEST_WAIT_NS, u64::min)
+    }
+
+    fn limit_of_scripts_ns(&self, script: &Script) -> u64 {
+        script.layout.within_ns + if script.layout.has_drawn_faults { self.cluster.plan.duration_ns } else { 0 }
+    }
+
+    /// Called at the end of the phase of the faults. Returns true if a script has not ended, so that the phase goes on.
+    pub(super) fn continue_scripts(&mut self, adapter: &mut dyn AnyAdapter) -> bool {
+        let Some(script) = self.script.as_deref().filter(|script| !script.running.is_empty()) else { return false };
+        if self.cluster.now_ns >= self.limit_of_scripts_ns(script) {
+            let mut detail = format!(
+                "the script of {:?} does not end\nIt has had {} ms{}. If it needs longer, call `Test::within`.",
+                script.running,
+                script.layout.within_ns / 1_000_000,
+                if script.layout.has_drawn_faults { " after the faults of the seed" } else { "" }
+            );
+            let stopping: HostSet = script.stopping.iter().map(|(node, _)| *node).collect();
+            if !stopping.is_empty() {
+                detail += &format!("\nThe process of {stopping:?} has not exited after its signal.");
+            }
+            // This notes what each task waits for, with those of the scripts first.
+            for node in script.running.iter().chain(self.cluster.all().difference(script.running).iter()) {
+                self.cluster.node(adapter, node).map(AnyNode::waiting_tasks);
+            }
+            self.fail(FailureKind::Liveness, &Violation::new("liveness", detail));
+            return true;
+        }
+        if self.cluster.now_ns >= self.cluster.plan.duration_ns {
+            // The other faults of the plan end by themselves.
+            self.links.calm(self.cluster.all());
+            self.ambushes.clear();
+        }
+        self.follow_scripts(adapter);
+        true
+    }
+
+    /// Called once all faults have ended. Starts the programs that scripts have stopped, and the conditions.
+    pub(super) fn end_scripts(&mut self, adapter: &mut dyn AnyAdapter) -> Checked {
+        let Some(script) = self.script.as_deref_mut() else { return Ok(()) };
+        script.broken_disks = HostSet::NONE;
+        let (empty, conditions) = (script.empty, script.layout.conditions);
+        for node in empty.iter() {
+            self.start_program(adapter, node)?;
+        }
+        conditions.iter().try_for_each(|node| self.signal(adapter, node, Signal::GoOn))
+    }
+
+    // ---- Clients that wait ----
+
+    fn may_clients_go_on(&mut self, adapter: &dyn AnyAdapter) -> bool {
+        let Some(script) = self.script.as_deref_mut().filter(|script| !script.waiting.0.is_empty()) else {
+            return false;
+        };
+        script.stopping.retain(|(node, incarnation)| self.hosts[*node].incarnation == *incarnation);
+        let now_ns = self.cluster.now_ns;
+        let is_working = |node: NodeId| {
+            !self.hosts[node].writes.is_empty() || self.alarms.at_ns[node.index()] <= now_ns.saturating_add(SOON_NS)
+        };
+        let mut under_way = 0;
+        adapter.for_each_message(&mut |_| under_way += 1);
+        let has_messages = under_way > self.held_messages.len() + self.growth.stale_to_come;
+        let is_idle = !has_messages && !self.cluster.all().difference(script.layout.clients).iter().any(is_working);
+        script.stopping.is_empty() && (is_idle || now_ns >= script.waiting.1)
+    }
+
+    fn let_clients_go_on(&mut self, adapter: &mut dyn AnyAdapter) {
+        let Some(script) = self.script.as_deref_mut() else { return };
+        let (waiting, _) = std::mem::take(&mut script.waiting);
+        self.change_processes(self.cluster.all(), &|faults| faults.is_hurried = false);
+        for node in waiting.iter() {
+            self.begin_own_event(Some(node), || What::Timer);
+            self.trace.remark(|| format!("{node} goes on, since the hosts are idle"));
+            let result = self.signal(adapter, node, Signal::GoOn);
+            self.end_event(result);
+        }
+    }
+
+    // ---- Orders ----
+
+    fn take_order(&mut self, adapter: &mut dyn AnyAdapter, order: Order) {
+        let Some(script) = self.script.as_deref_mut() else { return };
+        let number = script.next_number;
+        match order {
+            Order::Waits(node) => script.waiting = (script.waiting.0.with(node), self.cluster.now_ns + LONGEST_WAIT_NS),
+            Order::Ends(node) => {
+                script.running = script.running.without(node);
+                self.trace.remark(|| format!("the script of {node} ends"));
+            }
+            Order::Links { from, to, is_both, change } => {
+                script.next_number += 1;
+                let says = || links_in_words(from, to, is_both, change);
+                self.begin_own_event(None, || What::Fault { number, says: says() });
+                self.counts[FaultClass::Partition] += u64::from(change == LinkChange::Cut);
+                self.links.change(from, to, change);
+                if is_both {
+                    self.links.change(to, from, change);
+                }
+                self.release_held_messages();
+                self.end_event(Ok(()));
+            }
+            Order::Hosts(hosts, change) => {
+                script.next_number += 1;
+                self.begin_own_event(None, || What::Fault { number, says: hosts_in_words(hosts, change) });
+                let result = hosts.iter().try_for_each(|node| self.change_host(adapter, node, change));
+                self.end_event(result);
+            }
+        }
+    }
+
+    fn begin_own_event(&mut self, node: Option<NodeId>, what: impl FnOnce() -> What) {
+        self.trace.events += 1;
+        self.trace.fold(self.cluster.now_ns);
+        self.trace.note(self.cluster.now_ns, node, Source::Plan, what);
+        self.note_large_change();
+    }
+
+    /// An order counts even if a fault of the plan has struck `node` already.
+    fn change_host(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, change: HostChange) -> Checked {
+        let (Some(script), host) = (self.script.as_deref_mut(), &mut self.hosts[node]) else { return Ok(()) };
+        match change {
+            HostChange::Crash if host.downed_by.is_some() => {
+                host.downed_by = Some(FOR_GOOD);
+                self.lose_cache(adapter, node);
+            }
+            HostChange::Crash => return self.crash(adapter, node, FOR_GOOD),
+            HostChange::Kill => return self.kill_program(adapter, node),
+            HostChange::Stop if host.downed_by.is_some() || script.is_empty(node) => {
+                return self.kill_program(adapter, node);
+            }
+            HostChange::Stop => {
+                script.stopping.push((node, host.incarnation));
+                Points::change(node, |faults| faults.is_stopped = true);
+                self.resume_at_once(adapter, node);
+                return self.signal(adapter, node, Signal::Terminate);
+            }
+            HostChange::Restart => {
+                self.kill_program(adapter, node)?;
+                Points::change(node, |faults| faults.is_hurried = true);
+                return self.start_program(adapter, node);
+            }
+            HostChange::Pause if host.paused_by.is_some() => host.paused_by = Some(FOR_GOOD),
+            HostChange::Pause => self.pause(node, FOR_GOOD),
+            HostChange::Resume => self.resume_at_once(adapter, node),
+            HostChange::FailDisk => {
+                (host.failing, script.broken_disks) =
+                    (Some((FOR_GOOD, WriteError::Io)), script.broken_disks.with(node));
+            }
+            HostChange::FillDisk => {
+                script.broken_disks = script.broken_disks.with(node);
+                Points::change(node, |faults| faults.room_bytes = Some(0));
+            }
+            HostChange::RepairDisk => {
+                (host.failing, script.broken_disks) = (None, script.broken_disks.without(node));
+                Points::change(node, |faults| faults.room_bytes = None);
+            }
+            HostChange::MoveClock { by_ns } => self.set_clocks(adapter, HostSet::only(node), by_ns),
+        }
+        Ok(())
+    }
+
+    /// Ends the process of `node` at once. Its machine closes its sockets, and runs on.
+    fn kill_program(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Checked {
+        Points::change(node, |faults| faults.is_stopped = true);
+        let incarnation = self.hosts[node].incarnation;
+        if self.hosts[node].downed_by.is_some() || self.script.as_ref().is_some_and(|script| script.is_empty(node)) {
+            return Ok(());
+        }
+        self.resume_at_once(adapter, node);
+        self.signal(adapter, node, Signal::Kill)?;
+        // A node that waits for a blocking sync takes no signal.
+        if self.hosts[node].incarnation == incarnation {
+            self.kill(adapter, node, FOR_GOOD)?;
+            self.restart(adapter, node, FOR_GOOD)?;
+        }
+        Ok(())
+    }
+
+    /// `node` is down, or runs without its program.
+    fn start_program(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Checked {
+        Points::change(node, |faults| faults.is_stopped = false);
+        self.kill(adapter, node, FOR_GOOD)?;
+        self.hosts[node].downed_by = Some(FOR_GOOD);
+        self.restart(adapter, node, FOR_GOOD)
+    }
+
+    fn resume_at_once(&mut self, adapter: &dyn AnyAdapter, node: NodeId) {
+        if let Some(fault) = self.hosts[node].paused_by {
+            self.resume(adapter, node, fault);
+        }
+    }
+
+    fn signal(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, signal: Signal) -> Checked {
+        Points::change(node, |faults| faults.signal = Some(signal));
+        self.step_node(adapter, node, AnyInput::DeadlineReached)
+    }
+
+    fn change_processes(&self, nodes: HostSet, change: &dyn Fn(&mut ProcessFaults)) {
+        nodes.iter().for_each(|node| Points::change(node, change));
+    }
+}
+
+fn links_in_words(from: HostSet, to: HostSet, is_both: bool, change: LinkChange) -> String {
+    let links = if is_both { format!("between {from:?} and {to:?}") } else { format!("from {from:?} to {to:?}") };
+    match change {
+        LinkChange::Cut => format!("by script: partition {links}"),
+        LinkChange::Repair => format!("by script: the partition {links} ends"),
+        LinkChange::Hold => format!("by script: messages {links} are held"),
+        LinkChange::Release => format!("by script: messages {links} are released"),
+        LinkChange::Heal => "by script: all partitions and holds end".to_owned(),
+    }
+}
+
+fn hosts_in_words(hosts: HostSet, change: HostChange) -> String {
+    let what = match change {
+        HostChange::Crash => "crash of",
+        HostChange::Kill => "SIGKILL for",
+        HostChange::Stop => "SIGTERM for",
+        HostChange::Restart => "restart of",
+        HostChange::Pause => "pause of",
+        HostChange::Resume => "end of the pause of",
+        HostChange::FailDisk => "I/O errors on the disks of",
+        HostChange::FillDisk => "no room on the disks of",
+        HostChange::RepairDisk => "repair of the disks of",
+        HostChange::MoveClock { by_ns } => {
+            let direction = if by_ns < 0 { "back" } else { "forward" };
+            return format!("by script: clocks of {hosts:?} set {direction} by {}", in_ms(by_ns.unsigned_abs()));
+        }
+    };
+    format!("by script: {what} {hosts:?}")
+}
