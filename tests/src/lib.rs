@@ -42,8 +42,3 @@ macro_rules! seen_as_within {
         }
     };
 }
-
-/// Runs the test in the README.
-#[cfg(doctest)]
-#[doc = include_str!("../../README.md")]
-struct Readme;

@@ -8,14 +8,13 @@ use async_trait::async_trait;
 use chitchat::transport::{RecvOutcome, SendOutcome, Socket, Transport};
 use chitchat::{ChitchatConfig, ChitchatEnvelope, ChitchatId, ChitchatMessage, ProtocolVersion};
 use sim::program::{Condition, Node, Process, Program, Received, View};
-use sim::subject::NodeSet;
 use sim::{Campaign, Nemesis, NoClients, NodeId, Scenario};
 
 pub struct Gossip;
 
 /// The nodes that one node sees as alive.
 #[derive(Default, Debug)]
-pub struct Alive(NodeSet);
+pub struct Alive(Vec<NodeId>);
 
 impl View for Alive {}
 
@@ -55,10 +54,12 @@ impl Program for Gossip {
         let network = Network(node.clone());
         let handle = chitchat::spawn_chitchat(config, Vec::new(), &network).await.map_err(|error| error.to_string())?;
         loop {
-            let add = |set: NodeSet, id: &ChitchatId| set.with(node_at(id.gossip_advertise_addr));
-            let alive = handle.with_chitchat(|chitchat| chitchat.live_nodes().fold(NodeSet::default(), add)).await;
-            node.show(move |view| view.0 = alive);
+            let id_of = |id: &ChitchatId| node_at(id.gossip_advertise_addr);
+            let mut alive: Vec<NodeId> =
+                handle.with_chitchat(|chitchat| chitchat.live_nodes().map(id_of).collect()).await;
+            alive.sort_unstable();
             node.show_status(format!("sees {alive:?}"));
+            node.show(move |view| view.0 = alive);
             tokio::time::sleep(Duration::from_secs(1)).await;
         }
     }
@@ -129,11 +130,29 @@ fn membership_converges_after_the_faults() {
     assert_eq!(sim::check(&scenario(true), 50).totals.recoveries, 50);
 }
 
-/// The test above can fail.
+fn assert_converges(nodes: u8, seeds: u64) {
+    let nemesis = Nemesis { nodes: vec![(nodes, 1)], ..Nemesis::crashes() };
+    let scenario = Scenario::<Process<Gossip>>::standard("large", nemesis, true, (500_000_000, 1_000_000_000));
+    let report = Campaign { seeds: 0..seeds, jobs: 2, fail_fast: true }.run(&scenario, |_| true).expect("plans");
+    assert_eq!((report.failures, report.totals.recoveries), (Vec::new(), seeds));
+}
+
+#[test]
+fn twelve_nodes_converge() {
+    assert_converges(12, 2);
+}
+
+#[test]
+#[ignore = "it is slow"]
+fn fifty_nodes_converge() {
+    assert_converges(50, 10);
+}
+
+/// The tests above can fail.
 #[test]
 fn nodes_without_a_seed_node_never_converge() {
     let failure = sim::run::run_seed(&scenario(false), 0).expect("a plan").failure.expect("a failure");
-    assert!(failure.detail.contains("n1 sees only {n1} as alive"), "{}", failure.detail);
+    assert!(failure.detail.contains("n1 sees only [n1] as alive"), "{}", failure.detail);
 }
 
 /// chitchat draws its peers with `rand::rng()` from a `HashSet`. The feature `hermetic` makes both depend on the seed alone.

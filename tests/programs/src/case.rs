@@ -92,15 +92,16 @@ pub fn verdict<S: sim::Subject>(scenario: &Scenario<S>, seeds: u64) -> Option<St
     Some(panic.downcast_ref::<String>().cloned().unwrap_or_default())
 }
 
-/// `sim::check` must fail, and say all of `words`.
+/// `sim::check` must fail, and say all of `words`. Returns what it says, in one line.
 #[track_caller]
-pub fn fails_with<S: sim::Subject>(scenario: &Scenario<S>, seeds: u64, words: &[&str]) {
+pub fn fails_with<S: sim::Subject>(scenario: &Scenario<S>, seeds: u64, words: &[&str]) -> String {
     // Where the lines of a report break depends on the length of the paths in it.
     let in_one_line = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ");
     let text = in_one_line(&verdict(scenario, seeds).expect("sim::check passed"));
     for word in words {
         assert!(text.contains(&in_one_line(word)), "the report does not say {word:?}");
     }
+    text
 }
 
 /// Runs the calling test again in a process of its own, under `timeout`, where it calls `body`. Returns how that ended.

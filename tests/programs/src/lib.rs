@@ -29,6 +29,14 @@ mod shutdowns;
 mod streams;
 #[cfg(feature = "hermetic")]
 mod threads;
+mod udp;
+
+// ---- Tests from the builder ----
+
+mod readme_example;
+mod scripts;
+mod store;
+mod systems;
 
 // ---- Liveness ----
 
