@@ -191,11 +191,10 @@ impl<O: Observer> Simulator<O> {
         // use it too.
         let own_memberships = self.memberships_used_by(adapter, NodeSet::default().with(node));
         let is_foreign = own_memberships.iter().any(|membership| !membership.is_quorum(healed));
-        let leads_on = self.cluster.subject.leads_without_vote && self.cluster.seen(node).role == Role::Leader;
         let is_harmless = |state: &Outside| match state {
             // The healed set must do without the votes of all other nodes, so a voter outside must not work normally.
             // It must also elect a leader of its own.
-            Outside::Connected => !has_vote && !is_foreign && !leads_on,
+            Outside::Connected => !has_vote && !is_foreign && !self.may_lead_without_vote(node),
             // What a learner sends could still make the leader turn it into a voter. Then the healed set might be no
             // quorum any more.
             Outside::Deaf => !is_learner && !is_foreign,
@@ -226,6 +225,14 @@ impl<O: Observer> Simulator<O> {
             && self.current_leader() == Some(node)
             && states.contains(&Outside::HungDisk);
         if may_hang && choice.chance_ppm(HUNG_LEADER_PPM) { Outside::HungDisk } else { *choice.pick(&states) }
+    }
+
+    /// Whether `node` may lead for good although it has no vote: it leads already, or has had a vote and may not know that it is gone.
+    fn may_lead_without_vote(&self, node: NodeId) -> bool {
+        let configurations = &self.cluster.view.configurations;
+        let logged = configurations.logged(node).iter().map(|(_, membership)| *membership);
+        let had_vote = logged.chain(configurations.base(node)).any(|membership| membership.is_voter(node));
+        self.cluster.subject.leads_without_vote && (had_vote || self.cluster.seen(node).role == Role::Leader)
     }
 
     fn judges_learners(&self) -> bool {
