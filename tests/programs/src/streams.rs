@@ -302,6 +302,19 @@ fn a_cluster_without_room_for_its_client_hosts_is_refused() {
 }
 
 #[test]
+fn a_read_gets_all_that_a_peek_has_shown() {
+    let test = sim::Test::new().client("app", async |_| {
+        let listener = TcpListener::bind("127.0.0.1:80").await?;
+        let (mut one, (mut other, _)) = (TcpStream::connect("localhost:80").await?, listener.accept().await?);
+        one.write_all(b"abcdefgh").await?;
+        assert_eq!(other.peek(&mut [0; 8]).await?, 8);
+        assert_eq!((other.read(&mut [0; 3]).await?, other.read(&mut [0; 9]).await?), (3, 5));
+        Ok(())
+    });
+    test.check(50);
+}
+
+#[test]
 fn a_long_write_may_be_short() {
     let counts = transcripts(|| async {
         let listener = TcpListener::bind("127.0.0.1:80").await.unwrap();

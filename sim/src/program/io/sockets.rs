@@ -47,6 +47,8 @@ pub(super) struct Sockets {
     pub(super) dials: Dials,
     /// The connections that this node has made and that have brought no bytes yet, with their peers.
     unheard: Vec<(SocketId, SocketAddrV4)>,
+    /// How many of the unread bytes of a stream a `peek` has shown. They have arrived, so no read stops short of them.
+    peeked: Vec<(SocketId, usize)>,
     waiting: Vec<(SocketId, Direction, Waker)>,
     retired: Vec<Waker>,
     /// Decides how many bytes each read or write moves.
@@ -65,6 +67,7 @@ impl Sockets {
             network,
             dials: Dials::default(),
             unheard: Vec::new(),
+            peeked: Vec::new(),
             waiting: Vec::new(),
             retired: Vec::new(),
             pieces,
@@ -164,8 +167,23 @@ impl Sockets {
         let is_short = there > 1 && self.pieces.chance_ppm(self.pieces_ppm);
         // Half of the short reads end within the first bytes, where most protocols have a length or a type.
         let longest = if is_short && self.pieces.chance_ppm(500_000) { there.min(9) } else { there };
-        let most = if is_short { self.pieces.within((1, longest - 1)) as usize } else { most };
-        Ok(self.network.receive(id, most, false)?.0)
+        let piece = if is_short { self.pieces.within((1, longest - 1)) as usize } else { most };
+        let peeked = self.take_peeked(id);
+        let (bytes, _) = self.network.receive(id, piece.max(peeked.min(most)), false)?;
+        self.peeked.extend((peeked > bytes.len()).then(|| (id, peeked - bytes.len())));
+        Ok(bytes)
+    }
+
+    /// Returns at most `most` bytes, and leaves them unread.
+    pub(super) fn peek(&mut self, id: SocketId, most: usize) -> Result<Vec<u8>, ErrorKind> {
+        let (bytes, _) = self.network.receive(id, most, true)?;
+        let peeked = self.take_peeked(id).max(bytes.len());
+        self.peeked.push((id, peeked));
+        Ok(bytes)
+    }
+
+    fn take_peeked(&mut self, id: SocketId) -> usize {
+        self.peeked.iter().position(|(known, _)| *known == id).map_or(0, |place| self.peeked.swap_remove(place).1)
     }
 
     /// Sends a first part of `bytes`. The seed decides how much, as if the send buffer were nearly full.
@@ -190,6 +208,7 @@ impl Sockets {
     pub(super) fn close(&mut self, id: SocketId) -> Vec<Waker> {
         self.network.close(id);
         self.unheard.retain(|(known, _)| *known != id);
+        self.take_peeked(id);
         self.waiting.extract_if(.., |(known, ..)| *known == id).map(|(_, _, waker)| waker).collect()
     }
 }

@@ -168,8 +168,8 @@ impl TcpStream {
 
     /// The same as [`peek`](Self::peek), for a future that is written by hand.
     pub fn poll_peek(&self, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<usize>> {
-        let peek = |sockets: &mut Sockets, id, _| sockets.network.receive(id, buf.remaining(), true);
-        let (bytes, _) = ready!(self.socket.poll(cx, Direction::Read, peek))?;
+        let peek = |sockets: &mut Sockets, id, _| sockets.peek(id, buf.remaining());
+        let bytes = ready!(self.socket.poll(cx, Direction::Read, peek))?;
         ready!(Turn::default().poll(cx));
         buf.put_slice(&bytes);
         Poll::Ready(Ok(bytes.len()))
