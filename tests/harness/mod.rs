@@ -11,6 +11,7 @@ mod healed;
 mod holds;
 mod hung_disks;
 mod idle_events;
+mod large_clusters;
 mod leases;
 mod liveness;
 mod slices;

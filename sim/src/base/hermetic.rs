@@ -56,6 +56,15 @@ pub(crate) fn show_time(now_ns: u64) {
     }
 }
 
+/// Called before the tasks of `node` run. `SystemTime` is then behind by as much as scripts have set it back.
+#[inline(always)]
+pub(crate) fn show_wall_lag(node: super::NodeId) {
+    if IS_HERMETIC {
+        let lag_ns = super::Points::of_node(node).wall_lag_ns;
+        Machine::with_current(|machine| machine.set_wall_lag(lag_ns));
+    }
+}
+
 /// While this exists, entropy and keys of hash maps come from a stream that is thrown away afterwards.
 ///
 /// It is for code that runs in some runs of a seed and not in others: descriptions, checkers, and work that is done once

@@ -117,7 +117,7 @@ impl fmt::Debug for HostSet {
         let mut words = Vec::new();
         for row in nodes.chunk_by(|one, next| one.0 + 1 == next.0) {
             match row {
-                [first, .., last] if row.len() > MAX_NODES => words.push(format!("{first} to {last}")),
+                [first, .., last] if row.len() > MAX_NODES => words.push(format!("{first}..{last}")),
                 _ => words.extend(row.iter().map(NodeId::to_string)),
             }
         }
@@ -221,8 +221,8 @@ mod tests {
     fn a_set_has_room_for_64_nodes_and_names_the_ends_of_a_long_row() {
         assert_eq!((HostSet::all(64).len(), HostSet::all(0).len()), (64, 0));
         let set = HostSet::all(20).without(NodeId(2)).with(NodeId(63));
-        assert_eq!(format!("{set:?}"), "{n1 n2 n4 to n20 n64}");
-        assert_eq!(format!("{:?}", set.renumbered_without(NodeId(0))), "{n1 n3 to n19 n63}");
+        assert_eq!(format!("{set:?}"), "{n1 n2 n4..n20 n64}");
+        assert_eq!(format!("{:?}", set.renumbered_without(NodeId(0))), "{n1 n3..n19 n63}");
         assert_eq!(format!("{:?}", HostSet::all(7)), format!("{:?}", NodeSet::all(7)));
     }
 

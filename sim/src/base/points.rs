@@ -220,7 +220,11 @@ impl Points {
     pub(crate) fn disable_all() {
         LENT.with_borrow_mut(|points| {
             points.next_calls.clear();
-            points.of_nodes.clear();
+            for faults in &mut points.of_nodes {
+                // What a script has done lasts.
+                let ProcessFaults { is_stopped, wall_lag_ns, .. } = *faults;
+                *faults = ProcessFaults { is_stopped, wall_lag_ns, ..ProcessFaults::default() };
+            }
         });
     }
 

@@ -17,6 +17,8 @@ pub(crate) struct ProcessFaults {
     pub(crate) is_stopped: bool,
     /// True while a script waits for the node to start. No task is held then, and no operation on a file is delayed.
     pub(crate) is_hurried: bool,
+    /// How far scripts have set `SystemTime` back.
+    pub(crate) wall_lag_ns: u64,
 }
 
 /// What a process is told in a step for a deadline.

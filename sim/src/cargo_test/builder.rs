@@ -227,7 +227,7 @@ impl Test {
         Self { workload: Some(Code::Workload(Arc::new(run))), ..self }
     }
 
-    /// Adds a host that calls `condition` again and again, once all scripts and all faults have ended. The condition must come to
+    /// Adds a host that calls `condition` again and again, once the scripts and the faults of the seed have ended. The condition must come to
     /// return `Ok` within the [bound for recovery](Scenario::with_liveness), and keep doing so. A panic fails the test at once.
     #[track_caller]
     pub fn eventually(

@@ -137,7 +137,7 @@ fn text(
     report: &RunReport,
 ) -> Result<String, String> {
     let slice = report.failure.as_ref().map_or(Slice::default(), |failure| Slice::of(world.records(), failure));
-    let (nodes, records) = (world.plan().nodes, world.records());
+    let (nodes, records, _names) = (world.plan().nodes, world.records(), world.plan().settings.names().enter());
     let length = match args.trace {
         _ if args.slice => Length::Slice,
         TraceFormat::Full => Length::Full,

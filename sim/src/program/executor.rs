@@ -517,6 +517,7 @@ impl Executor {
         busy::begin_step(budget);
         waits::begin_step(Points::is_recorded());
         crate::base::hermetic::show_time(self.now_ns());
+        crate::base::hermetic::show_wall_lag(self.0.node);
         let mut polls = 0;
         let mut poll_tasks = || {
             let before = polls;

@@ -1,4 +1,4 @@
-//! When the process of a node may end without failing the run: after a disk error, and after a signal.
+//! When the process of a node may end without failing the run: after a disk error, and after a signal. Only the first excuses an error.
 
 use std::cell::{Cell, RefCell};
 use std::rc::{Rc, Weak};
@@ -17,6 +17,8 @@ pub(super) const GO_ON: i32 = 0;
 pub(super) struct Exit {
     /// True if the end of [`Program::run`](super::Program::run) is the end of the process.
     is_allowed: Cell<bool>,
+    /// True if that end may be an error.
+    pub(super) may_fail: Cell<bool>,
     /// True for the rest of the step in which the program has learned of a disk error.
     pub(super) may_panic: Cell<bool>,
     /// True once `run` has returned, if that was allowed.
@@ -35,6 +37,7 @@ impl Exit {
 
     pub(super) fn note_disk_error(&self) {
         self.is_allowed.set(true);
+        self.may_fail.set(true);
         self.may_panic.set(true);
     }
 

@@ -7,6 +7,7 @@ use std::time::Duration;
 use super::Executor;
 use super::exit::GO_ON;
 use super::signal::unix::{SignalKind, signal};
+use crate::base::hermetic::IS_HERMETIC;
 use crate::base::panics::on_any_machine;
 use crate::base::{HostChange, HostSet, LinkChange, Order, Points};
 use crate::plan::LONGEST_NS;
@@ -15,8 +16,10 @@ pub use crate::subject::system::System;
 
 /// Reports show so many characters of the `Debug` text of an error.
 const LONGEST_DEBUG: usize = 300;
+const DAY_NS: u64 = 86_400_000_000_000;
 
-/// The faults that a client of a [`Test`](crate::Test) can cause. Each takes effect at once, and lasts until the script ends it.
+/// The faults that a client of a [`Test`](crate::Test) can cause. Each takes effect at once, and lasts until a script ends it.
+/// So it can outlast the script: a host that is not restarted is still down for the workload and for `eventually`.
 ///
 /// Hosts are given by name. The name of a [role](crate::Test::hosts) stands for all of its hosts, and a text may have several
 /// names, as `"proxy store-1"` has.
@@ -136,10 +139,12 @@ impl Faults {
         Points::order(Order::Hosts(self.find(hosts), HostChange::MoveClock { by_ns: in_ns(by) }));
     }
 
-    /// Sets the clocks back. With the feature `hermetic`, `SystemTime` goes back. `Instant` and timers stand still until the clock
-    /// has caught up.
+    /// Sets `SystemTime` back. As on Linux, `Instant` and timers go on as before. This needs the feature `hermetic`.
     #[track_caller]
     pub fn move_clock_back(&self, hosts: &str, by: Duration) {
+        if !IS_HERMETIC {
+            panic!("`SystemTime` is simulated only with the feature `hermetic` of `sim`");
+        }
         Points::order(Order::Hosts(self.find(hosts), HostChange::MoveClock { by_ns: -in_ns(by) }));
     }
 
@@ -158,7 +163,10 @@ impl Faults {
     fn change_servers(&self, names: &str, change: HostChange) {
         let (hosts, layout) = (self.find(names), &self.0.0);
         let clients = hosts.intersection(layout.clients.union(layout.conditions));
-        assert!(clients.is_empty(), "this fault cannot strike {clients:?}: only a `host` can go down and start again");
+        assert!(
+            clients.is_empty(),
+            "this fault cannot strike {clients:?}: it is only for what `host` or `hosts` has added"
+        );
         Points::order(Order::Hosts(hosts, change));
     }
 
@@ -174,7 +182,7 @@ impl Faults {
 
 #[track_caller]
 fn in_ns(by: Duration) -> i64 {
-    assert!(by.as_nanos() <= LONGEST_NS.into(), "a clock moves by at most {:?}", Duration::from_nanos(LONGEST_NS));
+    assert!(by.as_nanos() <= LONGEST_NS.into(), "a clock moves by at most {} days", LONGEST_NS / DAY_NS);
     by.as_nanos() as i64
 }
 

@@ -167,7 +167,7 @@ impl NodeState {
     /// Called when [`Program::run`](super::Program::run) returns. Returns the error for which the run fails.
     pub(super) fn end_program(&self, result: Result<(), String>) -> Option<String> {
         let (exit, node) = (self.executor.exit(), self.executor.node());
-        if !exit.is_allowed() {
+        if !exit.is_allowed() || result.is_err() && !exit.may_fail.get() {
             return result.err();
         }
         exit.is_due.set(true);

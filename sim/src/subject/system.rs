@@ -114,12 +114,20 @@ impl Serialize for System {
 impl<'de> Deserialize<'de> for System {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let Written { scenario, hosts } = Written::deserialize(deserializer)?;
-        let found = KNOWN.with_borrow(|known| {
-            let fitting = known.iter().filter(|system| system.0.names.all() == hosts);
-            fitting.max_by_key(|system| system.0.scenario == scenario).cloned()
-        });
-        let problem = || format!("the tape is for a `sim::Test` with these hosts, in this order: {}", hosts.join(", "));
-        found.ok_or_else(|| de::Error::custom(problem()))
+        let mut fitting = KNOWN.with_borrow(Vec::clone);
+        fitting.retain(|system| system.0.names.all() == hosts);
+        let named = fitting.iter().find(|system| system.0.scenario == scenario);
+        match (named, &fitting[..]) {
+            (Some(system), _) | (None, [system]) => Ok(system.clone()),
+            (None, []) => Err(de::Error::custom(format!(
+                "the tape is for a `sim::Test` with these hosts, in this order: {}",
+                hosts.join(", ")
+            ))),
+            (None, all) => Err(de::Error::custom(format!(
+                "there is no scenario {scenario:?}, and several have the hosts of the tape. Write one of their names in its place: {}",
+                all.iter().map(|system| system.0.scenario).collect::<Vec<_>>().join(", ")
+            ))),
+        }
     }
 }
 

@@ -1,6 +1,6 @@
 //! Carries out what the scripts of a `sim::Test` order, and decides when their part of the run is over.
 //!
-//! The phase of the faults lasts until all scripts have ended. A host whose process is stopped or killed runs on without its program,
+//! The phase of the faults lasts until all scripts have ended. Only a script ends the faults of a script. A host whose process is stopped or killed runs on without its program,
 //! so that it refuses connections as Linux does.
 
 use std::sync::Arc;
@@ -30,7 +30,11 @@ pub(crate) struct Script {
     stopping: Vec<(NodeId, u32)>,
     /// The hosts that run without their program.
     empty: HostSet,
-    broken_disks: HostSet,
+    /// The hosts on which a script has caused this fault, and not ended it.
+    crashed: HostSet,
+    paused: HostSet,
+    failing_disks: HostSet,
+    full_disks: HostSet,
     /// The number of the next order in timelines. It follows those of the plan's faults.
     next_number: usize,
 }
@@ -43,7 +47,10 @@ impl Script {
             waiting: (HostSet::NONE, 0),
             stopping: Vec::new(),
             empty: HostSet::NONE,
-            broken_disks: HostSet::NONE,
+            crashed: HostSet::NONE,
+            paused: HostSet::NONE,
+            failing_disks: HostSet::NONE,
+            full_disks: HostSet::NONE,
             next_number: planned,
         })
     }
@@ -60,8 +67,24 @@ impl Script {
 
     /// Called when the process of `node` exits. After an error of a disk that a script has broken, it waits for the script.
     pub(super) fn note_exit(&self, node: NodeId) -> bool {
-        Points::change(node, |faults| faults.is_stopped |= self.broken_disks.contains(node));
+        Points::change(node, |faults| faults.is_stopped |= self.failing_disks.union(self.full_disks).contains(node));
         Points::of_node(node).is_stopped
+    }
+
+    fn note_change(&mut self, node: NodeId, change: HostChange) {
+        let Self { crashed, paused, failing_disks, full_disks, .. } = self;
+        match change {
+            HostChange::Crash => (*crashed, *paused) = (crashed.with(node), paused.without(node)),
+            HostChange::Restart => (*crashed, *paused) = (crashed.without(node), paused.without(node)),
+            HostChange::Kill | HostChange::Stop | HostChange::Resume => *paused = paused.without(node),
+            HostChange::Pause => *paused = paused.with(node),
+            HostChange::FailDisk => *failing_disks = failing_disks.with(node),
+            HostChange::FillDisk => *full_disks = full_disks.with(node),
+            HostChange::RepairDisk => {
+                (*failing_disks, *full_disks) = (failing_disks.without(node), full_disks.without(node));
+            }
+            HostChange::MoveClock { .. } => {}
+        }
     }
 }
 
@@ -131,15 +154,39 @@ impl<O: Observer> Simulator<O> {
         true
     }
 
-    /// Called once all faults have ended. Starts the programs that scripts have stopped, and the conditions.
-    pub(super) fn end_scripts(&mut self, adapter: &mut dyn AnyAdapter) -> Checked {
-        let Some(script) = self.script.as_deref_mut() else { return Ok(()) };
-        script.broken_disks = HostSet::NONE;
-        let (empty, conditions) = (script.empty, script.layout.conditions);
-        for node in empty.iter() {
-            self.start_program(adapter, node)?;
+    /// The hosts that stand still until a script says otherwise.
+    pub(super) fn halted_by_scripts(&self) -> HostSet {
+        self.script.as_ref().map_or(HostSet::NONE, |script| script.crashed.union(script.paused))
+    }
+
+    /// Called where a fault of the seed ends on `node`. Puts back what a script has done to it.
+    pub(super) fn keep_faults_of_scripts(&mut self, node: NodeId) {
+        let Some(script) = self.script.as_deref() else { return };
+        if script.failing_disks.contains(node) {
+            self.hosts[node].failing = Some((FOR_GOOD, WriteError::Io));
         }
+        if script.full_disks.contains(node) {
+            Points::change(node, |faults| faults.room_bytes = Some(0));
+        }
+        if script.paused.contains(node) {
+            self.pause(node, FOR_GOOD);
+        }
+    }
+
+    /// Called once the faults of the seed have ended.
+    pub(super) fn begin_conditions(&mut self, adapter: &mut dyn AnyAdapter) -> Checked {
+        let conditions = self.script.as_ref().map_or(HostSet::NONE, |script| script.layout.conditions);
         conditions.iter().try_for_each(|node| self.signal(adapter, node, Signal::GoOn))
+    }
+
+    /// For the report of a failure after the faults: a line on what scripts have left broken, if there is any.
+    pub(super) fn faults_left_by_scripts(&self) -> String {
+        let Some(script) = self.script.as_deref() else { return String::new() };
+        let hosts = [script.empty, script.failing_disks, script.full_disks, self.links.cut_by_scripts()];
+        match hosts.into_iter().fold(self.halted_by_scripts(), HostSet::union) {
+            hosts if hosts.is_empty() => String::new(),
+            hosts => format!("\nThe script has not ended its faults on {hosts:?}, so they last."),
+        }
     }
 
     // ---- Clients that wait ----
@@ -214,6 +261,7 @@ impl<O: Observer> Simulator<O> {
     /// An order counts even if a fault of the plan has struck `node` already.
     fn change_host(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, change: HostChange) -> Checked {
         let (Some(script), host) = (self.script.as_deref_mut(), &mut self.hosts[node]) else { return Ok(()) };
+        script.note_change(node, change);
         match change {
             HostChange::Crash if host.downed_by.is_some() => {
                 host.downed_by = Some(FOR_GOOD);
@@ -238,17 +286,15 @@ impl<O: Observer> Simulator<O> {
             HostChange::Pause if host.paused_by.is_some() => host.paused_by = Some(FOR_GOOD),
             HostChange::Pause => self.pause(node, FOR_GOOD),
             HostChange::Resume => self.resume_at_once(adapter, node),
-            HostChange::FailDisk => {
-                (host.failing, script.broken_disks) =
-                    (Some((FOR_GOOD, WriteError::Io)), script.broken_disks.with(node));
-            }
-            HostChange::FillDisk => {
-                script.broken_disks = script.broken_disks.with(node);
-                Points::change(node, |faults| faults.room_bytes = Some(0));
-            }
+            HostChange::FailDisk | HostChange::FillDisk => self.keep_faults_of_scripts(node),
             HostChange::RepairDisk => {
-                (host.failing, script.broken_disks) = (None, script.broken_disks.without(node));
+                host.failing = None;
                 Points::change(node, |faults| faults.room_bytes = None);
+            }
+            HostChange::MoveClock { by_ns: by_ns @ ..0 } => {
+                Points::change(node, |faults| {
+                    faults.wall_lag_ns = faults.wall_lag_ns.saturating_add(by_ns.unsigned_abs());
+                });
             }
             HostChange::MoveClock { by_ns } => self.set_clocks(adapter, HostSet::only(node), by_ns),
         }

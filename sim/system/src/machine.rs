@@ -10,6 +10,8 @@ pub struct Machine {
     seed: u64,
     /// The clock that may be set, in ns since the start of the run.
     pub(crate) wall_ns: u64,
+    /// How much less than that it shows. This may take it to before the start of the run.
+    pub(crate) wall_lag_ns: u64,
     /// The clock that never runs back, in ns since the start of the run.
     pub(crate) steady_ns: u64,
     /// The time in ns that code has spent waiting inside steps. It is added to both clocks.
@@ -53,6 +55,7 @@ impl Machine {
         let mut machine = Self {
             seed,
             wall_ns: now_ns,
+            wall_lag_ns: 0,
             steady_ns: now_ns,
             waited_ns: 0,
             reads: 0,
@@ -71,7 +74,8 @@ impl Machine {
     /// A machine with the same seed and clocks, and with the entropy of another `place`.
     #[must_use]
     pub fn beside(&self, place: [u64; 3]) -> Self {
-        Self { wall_ns: self.wall_ns, waited_ns: self.waited_ns, ..Self::new(self.seed, place, self.steady_ns) }
+        let Self { wall_ns, wall_lag_ns, waited_ns, .. } = *self;
+        Self { wall_ns, wall_lag_ns, waited_ns, ..Self::new(self.seed, place, self.steady_ns) }
     }
 
     /// From now on, code on this machine cannot change real files, and sees a fixed number of processors.
@@ -95,6 +99,11 @@ impl Machine {
     pub fn set_clocks(&mut self, now_ns: u64) {
         (self.wall_ns, self.steady_ns) = (now_ns, self.steady_ns.max(now_ns));
         (self.reads, self.sleeps) = (0, 0);
+    }
+
+    /// From now on, the clock that may be set is behind by `lag_ns`.
+    pub fn set_wall_lag(&mut self, lag_ns: u64) {
+        self.wall_lag_ns = lag_ns;
     }
 
     /// Moves both clocks by the same amount, so that the one that never runs back shows `steady_ns`.

@@ -237,3 +237,81 @@ fn wrong_names_and_tests_that_check_nothing_are_refused() {
     assert!(panic_of(|| drop(stores().spare("proxy"))).contains("The roles are: store"));
     assert!(panic_of(|| drop(stores().check(1))).contains("checks nothing"));
 }
+
+#[test]
+fn faults_that_a_script_does_not_end_last_for_a_condition() {
+    let strikes: [fn(&Faults); 7] = [
+        |faults| faults.crash("db"),
+        |faults| faults.kill("db"),
+        |faults| faults.pause("db"),
+        |faults| faults.fail_disk("db"),
+        |faults| faults.fill_disk("db"),
+        |faults| faults.partition("db", "monitor"),
+        |faults| faults.hold("db", "monitor"),
+    ];
+    for strike in strikes {
+        let test = with_db(async move |faults| {
+            strike(&faults);
+            Ok(())
+        });
+        let needs_db = test.clone().eventually("monitor", async || Ok(put("db", "a", "1").await?));
+        failure_of(&needs_db, 1, &["The script has not ended its faults on {db"]);
+        let stays_away = async || if put("db", "a", "1").await.is_ok() { Err("it is back")? } else { Ok(()) };
+        test.eventually("monitor", stays_away).timeout(SECOND).faults(Nemesis::crashes()).check(4);
+    }
+}
+
+#[test]
+fn a_crash_by_the_seed_does_not_end_a_pause() {
+    let script = async |faults: Faults| {
+        faults.pause("db");
+        for _ in 0..20 {
+            assert!(get("db", "a").await.is_err());
+        }
+        Ok(())
+    };
+    with_db(script).faults(Nemesis::plain(&[sim::FaultClass::Crash])).check(20);
+}
+
+#[test]
+fn an_error_during_a_graceful_shutdown_fails() {
+    let drains = async || -> io::Result<()> {
+        sim::signal::ctrl_c().await?;
+        Err(io::Error::other("the last write is lost"))
+    };
+    let script = async |faults: Faults| {
+        faults.stop("db").await;
+        Ok(())
+    };
+    failure_of(&Test::new().host("db", drains).client("app", script), 1, &["the last write is lost"]);
+}
+
+#[test]
+#[cfg(feature = "hermetic")]
+fn a_clock_goes_back_to_before_the_run_and_stops_no_timer() {
+    let clock = async |_| {
+        sleep(SECOND / 100).await;
+        Ok(std::time::UNIX_EPOCH.elapsed().unwrap().as_secs().to_string())
+    };
+    let script = async |faults: Faults| {
+        let before: u64 = ask("clock", "").await?.parse()?;
+        faults.move_clock_back("clock", 3_600 * SECOND);
+        assert_eq!(ask("clock", "").await?, (before - 3_600).to_string());
+        faults.restart("clock").await;
+        assert_eq!(ask("clock", "").await?, (before - 3_600).to_string());
+        Ok(())
+    };
+    Test::new().host("clock", move || serve_requests(clock)).client("app", script).check(10);
+}
+
+#[test]
+fn a_tape_that_fits_several_scenarios_must_name_one() {
+    type Hosts = sim::program::Process<sim::script::System>;
+    let test = with_db(async |_| Ok(()));
+    let (plan, decisions) = (test.scenario("first").plan(0), sim::tape::Decisions::default());
+    let tape = sim::Tape { scenario: "first".into(), seed: 0, expects: sim::tape::CLEAN.into(), plan, decisions };
+    let (json, _second) = (tape.write::<Hosts>(), test.scenario("second"));
+    sim::check_tape::<Hosts>(&json);
+    let refusal = panic_of(|| sim::check_tape::<Hosts>(&json.replace("\"first\"", "\"third\"")));
+    assert!(refusal.contains("in its place: first, second"), "{refusal}");
+}

@@ -62,6 +62,11 @@ fn check_any_plan(mut plan: AnyPlan, seed: u64, caller: &Location<'_>) -> Result
     tape.expects.clone_from(&failure.signature);
     let mut text = failure_text(&tape, &failure);
     text += &match save(&tape, &test) {
+        // The tape has no code, and proptest would make the test from other inputs.
+        Ok(file) if tape.plan.settings.layout().is_some() => format!(
+            "\nreplay: make the test from the failing input below, and call `.check_tape(..)` with the text of {}",
+            file.display()
+        ),
         Ok(file) => format!(
             "\nreplay: {}\nThe replay also shrinks the run to the steps that it needs, and writes a report beside that file",
             test.replay_line(&file)

@@ -90,6 +90,7 @@ impl<O: Observer> Simulator<O> {
         self.script.iter_mut().for_each(|script| script.note_start(node));
         self.note_process(node, Change::Starts { node });
         self.start(adapter, node)?;
+        self.keep_faults_of_scripts(node);
         self.notice(Moment::Restarted, node, node);
         Ok(())
     }

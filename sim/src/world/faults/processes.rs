@@ -38,6 +38,7 @@ impl<O: Observer> Simulator<O> {
             };
             if !self.causes_of_exits.iter().any(fills) {
                 Points::change(node, |faults| faults.room_bytes = None);
+                self.keep_faults_of_scripts(node);
             }
             self.restart(adapter, node, fault)?;
         }

@@ -279,9 +279,15 @@ impl Links {
         self.update_blocked_links();
     }
 
-    /// Ends all partitions and clogs.
+    /// The hosts at either end of a link that a script has cut, or whose messages it holds.
+    pub(crate) fn cut_by_scripts(&self) -> HostSet {
+        let receivers = self.scripted.iter().map(|[cut, held]| cut.union(*held));
+        let closed = (0..).map(NodeId).zip(receivers).filter(|(_, receivers)| !receivers.is_empty());
+        closed.fold(HostSet::NONE, |all, (sender, receivers)| all.union(receivers).with(sender))
+    }
+
+    /// Ends all partitions and clogs, except those of scripts.
     pub(crate) fn heal_all(&mut self) {
-        self.scripted.clear();
         self.cuts.clear();
         self.update_blocked_links();
     }

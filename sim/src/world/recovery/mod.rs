@@ -83,19 +83,21 @@ impl<O: Observer> Simulator<O> {
         self.cluster.plan.heal.as_ref().is_some_and(is_asked_for) && !self.heals_as_raft()
     }
 
-    /// Ends all faults, and lets all nodes work normally.
+    /// Ends all faults of the seed, and lets all nodes work normally that no script has stopped.
     pub(crate) fn begin_recovery(&mut self, adapter: &mut dyn AnyAdapter, heal: &Heal) -> Checked {
         self.trace.note(self.cluster.now_ns, None, Source::Plan, || What::Heals);
         self.end_faults(adapter)?;
         let nodes = HostSet::all(self.cluster.plan.nodes).difference(self.damage_budget.gone().into());
         self.links.calm(nodes);
+        let nodes = nodes.difference(self.halted_by_scripts());
         for node in self.cluster.members(nodes) {
             self.recover(adapter, node)?;
+            self.keep_faults_of_scripts(node);
         }
         if self.cluster.subject.is_machine {
             self.notify_machines(adapter, nodes, MachineEvent::Healed)?;
         }
-        self.end_scripts(adapter)?;
+        self.begin_conditions(adapter)?;
         self.is_healed = true;
         if self.taped.is_some() {
             self.reset_all_alarms(adapter);

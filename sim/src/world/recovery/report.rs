@@ -130,6 +130,7 @@ impl<O: Observer> Simulator<O> {
         if !idle.is_empty() {
             let _ = write!(detail, "\nThis looks like a deadlock: no timer and no write is pending on {idle:?}.");
         }
+        detail += &self.faults_left_by_scripts();
         // Nodes with the same tasks share a line.
         let mut lines: Vec<(HostSet, Vec<String>)> = Vec::new();
         for node in self.cluster.members(silent).chain(self.cluster.members(nodes.difference(silent))) {

@@ -106,7 +106,7 @@ fn read_clock(clock: clockid_t) -> Option<u64> {
         }
         let shown_ns = match clock {
             libc::CLOCK_REALTIME | libc::CLOCK_REALTIME_COARSE | libc::CLOCK_REALTIME_ALARM | libc::CLOCK_TAI => {
-                machine.wall_ns.saturating_add(EPOCH_NS)
+                machine.wall_ns.saturating_add(EPOCH_NS).saturating_sub(machine.wall_lag_ns)
             }
             _ => machine.steady_ns.saturating_add(UPTIME_NS),
         };
