@@ -2,6 +2,7 @@
 
 use std::fmt;
 use std::net::IpAddr;
+use std::panic::AssertUnwindSafe;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -337,7 +338,7 @@ impl Test {
             conditions,
             within_ns: in_ns(self.within),
             has_drawn_faults: self.nemesis.is_some(),
-            code: Box::new(code),
+            code: AssertUnwindSafe(Box::new(code)),
         })
     }
 }

@@ -66,7 +66,7 @@ impl Program for System {
 
     async fn run(node: Node<Self>) -> Result<(), String> {
         let system = node.settings().clone();
-        let all: &Vec<Code> = system.0.code.downcast_ref().expect("a test has made the system");
+        let all: &Vec<Code> = system.0.code.0.downcast_ref().expect("a test has made the system");
         match &all[node.id().index()] {
             _ if Points::of_node(node.id()).is_stopped => Ok(()),
             Code::Host(host, number) => host.start(*number).await.map_err(|error| error.text),

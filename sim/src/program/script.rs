@@ -18,7 +18,7 @@ pub use crate::subject::system::System;
 const LONGEST_DEBUG: usize = 300;
 const DAY_NS: u64 = 86_400_000_000_000;
 
-/// The faults that a client of a [`Test`](crate::Test) can cause. Each takes effect at once, and lasts until a script ends it.
+/// The faults that a client of a [`Test`](crate::Test) can cause. Each takes effect when the client next waits, and lasts until a script ends it.
 /// So it can outlast the script: a host that is not restarted is still down for the workload and for `eventually`.
 ///
 /// Hosts are given by name. The name of a [role](crate::Test::hosts) stands for all of its hosts, and a text may have several

@@ -3,6 +3,7 @@
 use std::any::Any;
 use std::cell::RefCell;
 use std::fmt;
+use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
@@ -31,9 +32,9 @@ pub(crate) struct Layout {
     /// How long the scripts may take, in ns. If the seed draws faults, that counts from their end.
     pub(crate) within_ns: u64,
     pub(crate) has_drawn_faults: bool,
-    /// What the hosts run.
+    /// What the hosts run. A `World` holds it, and must stay `UnwindSafe`.
     #[cfg_attr(not(all(feature = "io", feature = "tokio")), expect(dead_code))]
-    pub(crate) code: Box<dyn Any + Send + Sync>,
+    pub(crate) code: AssertUnwindSafe<Box<dyn Any + Send + Sync>>,
 }
 
 impl Layout {

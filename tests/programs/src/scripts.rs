@@ -50,7 +50,15 @@ fn a_script_that_hangs_or_returns_an_error_fails() {
         std::future::pending().await
     });
     failure_of(&hangs, 1, &["the script of {app} does not end", "Test::within", "app, Program::run: something inside"]);
-    failure_of(&with_db(async |_| Ok(sleep(2 * SECOND).await)).within(SECOND), 1, &["It has had 1000 ms"]);
+    failure_of(
+        &with_db(async |_| {
+            sleep(2 * SECOND).await;
+            Ok(())
+        })
+        .within(SECOND),
+        1,
+        &["It has had 1000 ms"],
+    );
     let refused = with_db(async |faults| {
         faults.kill("db");
         Ok(put("db", "a", "1").await?)
@@ -228,9 +236,19 @@ fn the_seed_orders_the_tasks_and_draws_faults_during_a_short_script() {
 #[test]
 fn wrong_names_and_tests_that_check_nothing_are_refused() {
     let stores = || Test::new().hosts("store", 5, |_| serve(true));
-    let unknown = stores().client("app", async |faults| Ok(faults.crash("store-6")));
+    let unknown = stores().client("app", async |faults| {
+        faults.crash("store-6");
+        Ok(())
+    });
     failure_of(&unknown, 1, &["no host is named \"store-6\". The names are: store (store-1 to store-5), app"]);
-    failure_of(&stores().client("app", async |faults| Ok(faults.kill("app"))), 1, &["cannot strike {app}"]);
+    failure_of(
+        &stores().client("app", async |faults| {
+            faults.kill("app");
+            Ok(())
+        }),
+        1,
+        &["cannot strike {app}"],
+    );
     assert!(panic_of(|| drop(stores().host("Store-2", || serve(true)))).contains("is taken"));
     assert!(panic_of(|| drop(stores().host("a b", || serve(true)))).contains("is no host name"));
     assert!(panic_of(|| drop(stores().hosts("more", 60, |_| serve(true)))).contains("65 hosts and clients"));
