@@ -233,7 +233,7 @@ impl Plan<()> {
             return wrong("nodes", format!("{} is not between 1 and {MAX_HOSTS}", self.nodes));
         }
         if usize::from(self.nodes) > MAX_NODES && !self.operations.is_empty() {
-            return wrong("operations", format!("only a cluster of up to {MAX_NODES} nodes has operators"));
+            return wrong("nodes", format!("{}, but a cluster with operations has at most {MAX_NODES}", self.nodes));
         }
         let all = NodeSet::all(self.nodes);
         if self.members.is_empty() || !self.members.is_within(all) {
