@@ -44,8 +44,9 @@ pub(crate) struct Savepoint {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub enum Halt {
-    /// The result depends on the time, on which only the log agrees with all servers. The keys must be read through the log.
-    NeedsLog,
+    /// A key may have expired, or the time is asked for. Only the log has a time on which all servers agree, so the keys must be
+    /// read through it.
+    Overdue,
     /// The log entry or the data would be too large.
     TooLarge,
 }
@@ -87,7 +88,7 @@ impl Draft {
 
     /// The time for a script, in milliseconds since 1970.
     pub fn time_ms(&self) -> Result<u64, Halt> {
-        if self.is_from_log { Ok(self.now_ms()) } else { Err(Halt::NeedsLog) }
+        if self.is_from_log { Ok(self.now_ms()) } else { Err(Halt::Overdue) }
     }
 
     fn now_ms(&self) -> u64 {
@@ -149,7 +150,7 @@ impl Draft {
         self.guard.revision = Some(self.original.revision());
         let is_ahead = self.now_ms() > self.original.now_ms();
         let is_overdue = is_ahead && self.original.next_deadline_ms().is_some_and(|deadline| deadline <= self.now_ms());
-        if is_overdue { Err(Halt::NeedsLog) } else { Ok(()) }
+        if is_overdue { Err(Halt::Overdue) } else { Ok(()) }
     }
 
     /// Adds a key to those that the transaction watches, or claims.
@@ -159,7 +160,7 @@ impl Draft {
             self.used.insert(key.clone());
         }
         let is_overdue = self.original.get(key).is_some_and(|item| item.expires_ms <= self.now_ms());
-        if is_overdue { Err(Halt::NeedsLog) } else { Ok(()) }
+        if is_overdue { Err(Halt::Overdue) } else { Ok(()) }
     }
 
     fn grow(&mut self, bytes: usize, words: usize) -> Result<(), Halt> {

@@ -60,7 +60,7 @@ pub(super) struct Job {
 pub(super) enum Rerun {
     /// It needs more than [`Budget::SHORT`].
     WithFullBudget,
-    /// See [`Halt::NeedsLog`].
+    /// See [`Halt::Overdue`].
     ThroughLog,
 }
 
@@ -82,7 +82,7 @@ impl Job {
         for watch in &self.watches {
             match draft.watch(watch) {
                 Ok(true) => {}
-                Err(Halt::NeedsLog) => return Err(Rerun::ThroughLog),
+                Err(Halt::Overdue) => return Err(Rerun::ThroughLog),
                 Ok(false) | Err(Halt::TooLarge) => return Ok(None),
             }
         }
@@ -95,7 +95,7 @@ impl Job {
                 Step::Done(reply) => Ok(reply.clone()),
             });
             ended.or_else(|stop| match stop {
-                Stop::Draft(Halt::NeedsLog) => Err(Rerun::ThroughLog),
+                Stop::Draft(Halt::Overdue) => Err(Rerun::ThroughLog),
                 Stop::Steps | Stop::Time | Stop::Memory | Stop::Draft(_) if budget == Budget::SHORT => {
                     Err(Rerun::WithFullBudget)
                 }
