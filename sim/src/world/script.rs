@@ -1,7 +1,7 @@
 //! Carries out what the scripts of a `sim::Test` order, and decides when their part of the run is over.
 //!
-//! The phase of the faults lasts until all scripts have ended. Only a script ends the faults of a script. A host whose process is stopped or killed runs on without its program,
-//! so that it refuses connections as Linux does.
+//! The phase of the faults lasts until all scripts have ended. Only a script ends the faults of a script.
+//! A host whose process is stopped or killed runs on without its program, so that it refuses connections as Linux does.
 
 use std::sync::Arc;
 

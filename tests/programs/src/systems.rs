@@ -47,7 +47,7 @@ fn a_store_behind_a_proxy_that_loses_a_rename_is_found_unless_it_is_spared() {
     sharded(false).spare("store").check(6);
 }
 
-/// Each of `count` hosts tells the next one ten times a second whom it has heard of. It keeps them in so many `bits`.
+/// Each of `count` hosts sends the set of hosts that it knows to the next one, ten times a second. The set has `bits` bits.
 fn ring(count: u8, bits: u8) -> Test {
     let member = async move |number: u8| -> io::Result<()> {
         let (socket, known) =

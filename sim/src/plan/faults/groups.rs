@@ -117,7 +117,7 @@ impl Fault {
         Inner::try_from(self).map_or(self, |fault| Self::OnGroups(GroupFault { fault, groups, spared }))
     }
 
-    /// The fault without its groups. Match this to learn what happens, and ask [`hosts`](Self::hosts) to whom.
+    /// The fault without its groups. It says what happens, and [`hosts`](Self::hosts) says on which hosts.
     pub(crate) fn kind(&self) -> Self {
         if let Self::OnGroups(outer) = self { outer.fault.into() } else { *self }
     }
