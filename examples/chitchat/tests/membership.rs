@@ -127,7 +127,8 @@ fn scenario(has_seed_node: bool) -> Scenario<Process<Gossip>> {
 
 #[test]
 fn membership_converges_after_the_faults() {
-    assert_eq!(sim::check(&scenario(true), 50).totals.recoveries, 50);
+    let report = sim::check(&scenario(true), 50);
+    assert_eq!(report.totals.recoveries, report.runs);
 }
 
 fn assert_converges(nodes: u8, seeds: u64) {

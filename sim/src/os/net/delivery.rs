@@ -1,8 +1,10 @@
 //! Packets that arrive and leave, and the timers of connections.
 
-use super::packet::{Kind, Packet};
+use std::io::ErrorKind;
+
+use super::packet::{Datagram, Kind, Packet};
 use super::tcp::{BUFFER_BYTES, Connection, State};
-use super::{Network, Role, Socket, is_broadcast};
+use super::{Network, Role, Socket, is_broadcast, is_shared};
 
 /// What a datagram takes of a receive buffer beside its bytes.
 const DATAGRAM_OVERHEAD: usize = 768;
@@ -56,21 +58,38 @@ impl Network {
             let (ends, is_local) = ([packet.to, packet.from], self.is_own(*packet.from.ip()));
             let id = [number, self.choice.within((1, u64::MAX - 1))];
             let role = Role::Stream(Box::new(Connection::new(ends, id, State::SynReceived, is_local, now_ns)));
-            self.add(Socket { address: packet.to, options, role, listener: Some(listener), wakeups: 0 });
+            self.add(Socket {
+                address: packet.to,
+                bound_to: packet.to,
+                options,
+                role,
+                listener: Some(listener),
+                wakeups: 0,
+            });
         }
     }
 
     fn deliver_datagram(&mut self, packet: Packet) {
-        let Some(socket) = self.sockets.values_mut().find(|socket| socket.is_udp() && socket.takes(packet.to)) else {
+        let hears_sender = |socket: &Socket| match socket.role {
+            Role::Datagrams { peer, .. } => peer.is_none_or(|peer| peer == packet.from),
+            _ => false,
+        };
+        let found = self.sockets.values_mut().find(|socket| hears_sender(socket) && socket.takes(packet.to));
+        let Some(Socket { role: Role::Datagrams { peer, queue, error }, wakeups, .. }) = found else {
+            if packet.datagram == Datagram::ToPeer && !is_shared(*packet.to.ip()) {
+                let (from, to) = (packet.to, packet.from);
+                self.unsent.push(Packet { from, to, header: None, datagram: Datagram::Refusal, bytes: Vec::new() });
+            }
             return;
         };
-        if let Role::Datagrams { peer, queue } = &mut socket.role
-            && peer.is_none_or(|peer| peer == packet.from)
-            && queue.iter().map(|(_, bytes)| bytes.len() + DATAGRAM_OVERHEAD).sum::<usize>() < BUFFER_BYTES
-        {
+        if packet.datagram == Datagram::Refusal {
+            *error = peer.map(|_| ErrorKind::ConnectionRefused);
+        } else if queue.iter().map(|(_, bytes)| bytes.len() + DATAGRAM_OVERHEAD).sum::<usize>() < BUFFER_BYTES {
             queue.push_back((packet.from, packet.bytes));
-            socket.wakeups += 1;
+        } else {
+            return;
         }
+        *wakeups += 1;
     }
 
     /// Carries packets between the sockets of this machine, until none is left.

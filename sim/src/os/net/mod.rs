@@ -1,6 +1,7 @@
-//! The sockets of one machine, for TCP and UDP over IPv4.
+//! The sockets of one machine, for TCP and UDP.
 
 mod delivery;
+mod ipv6;
 mod packet;
 mod tcp;
 
@@ -10,6 +11,7 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 
 pub use self::packet::Packet;
 
+use self::packet::Datagram;
 use self::tcp::{Connection, State};
 use crate::base::Choice;
 
@@ -44,6 +46,10 @@ pub struct SocketOptions {
     pub reuses_address: bool,
     /// `IP_MULTICAST_LOOP`.
     pub loops_multicast: bool,
+    /// True for a socket of the family `AF_INET6`. Its addresses must be [converted](Network::address_from_program).
+    pub is_ipv6: bool,
+    /// `IPV6_V6ONLY`.
+    pub is_ipv6_only: bool,
 }
 
 /// True for the addresses that stand for all machines of the network 10.0.0.0/24.
@@ -78,6 +84,8 @@ pub struct Readiness {
 struct Socket {
     /// The port is 0 until the socket is bound.
     address: SocketAddrV4,
+    /// The part of the address that its program has chosen.
+    bound_to: SocketAddrV4,
     options: SocketOptions,
     role: Role,
     /// The listener of a connection that is not accepted yet.
@@ -89,9 +97,17 @@ struct Socket {
 #[derive(Clone, Debug)]
 enum Role {
     Unconnected,
-    Listener { backlog: usize, ready: VecDeque<SocketId> },
+    Listener {
+        backlog: usize,
+        ready: VecDeque<SocketId>,
+    },
     Stream(Box<Connection>),
-    Datagrams { peer: Option<SocketAddrV4>, queue: VecDeque<(SocketAddrV4, Vec<u8>)> },
+    /// `error` is set when the peer's port has refused a datagram.
+    Datagrams {
+        peer: Option<SocketAddrV4>,
+        queue: VecDeque<(SocketAddrV4, Vec<u8>)>,
+        error: Option<ErrorKind>,
+    },
 }
 
 /// The sockets of one machine.
@@ -139,7 +155,7 @@ impl Network {
 
     /// Makes a UDP socket.
     pub fn open_udp(&mut self) -> SocketId {
-        self.open(Role::Datagrams { peer: None, queue: VecDeque::new() })
+        self.open(Role::Datagrams { peer: None, queue: VecDeque::new(), error: None })
     }
 
     fn open(&mut self, role: Role) -> SocketId {
@@ -153,14 +169,11 @@ impl Network {
             shares_port: false,
             reuses_address: false,
             loops_multicast: true,
+            is_ipv6: false,
+            is_ipv6_only: false,
         };
-        self.add(Socket {
-            address: SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, 0),
-            options,
-            role,
-            listener: None,
-            wakeups: 0,
-        })
+        let address = SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, 0);
+        self.add(Socket { address, bound_to: address, options, role, listener: None, wakeups: 0 })
     }
 
     fn add(&mut self, socket: Socket) -> SocketId {
@@ -194,22 +207,30 @@ impl Network {
         if !(self.is_own(*address.ip()) || own.is_udp() && is_shared(*address.ip())) {
             return Err(ErrorKind::AddrNotAvailable);
         }
+        let covers = |other: &Socket| match other.address.ip().is_unspecified() {
+            true => {
+                [ipv6::LOOPBACK, self.address].into_iter().any(|ip| own.has_family_of(ip) && other.has_family_of(ip))
+            }
+            false => own.has_family_of(*other.address.ip()),
+        };
         let is_in_the_way = |other: &Socket| {
             other.is_udp() == own.is_udp()
                 && !matches!(other.role, Role::Stream(_))
                 && !(other.options.shares_port && own.options.shares_port)
                 && !(own.is_udp() && other.options.reuses_address && own.options.reuses_address)
                 && other.address.port() == address.port()
-                && (address.ip().is_unspecified() || other.takes(address))
+                && if address.ip().is_unspecified() { covers(other) } else { other.takes(address) }
         };
         let waits = |reuses| self.time_waits.get(&(address.port(), reuses)).is_some_and(|end_ns| *end_ns > self.now_ns);
         let is_waiting = !own.is_udp() && (waits(false) || waits(true) && !own.options.reuses_address);
+        let bound_to = address;
         if address.port() == 0 {
             address.set_port(self.free_port()?);
         } else if is_waiting || self.sockets.values().any(is_in_the_way) {
             return Err(ErrorKind::AddrInUse);
         }
-        self.socket(id).address = address;
+        let socket = self.socket(id);
+        (socket.address, socket.bound_to) = (address, bound_to);
         Ok(())
     }
 
@@ -227,11 +248,15 @@ impl Network {
             self.socket(id).address = SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, self.free_port()?);
         }
         if to.ip().is_unspecified() {
-            to.set_ip(Ipv4Addr::LOCALHOST);
+            to.set_ip(if self.sockets[&id].options.is_ipv6 { ipv6::LOOPBACK } else { Ipv4Addr::LOCALHOST });
         }
         let mut from = self.sockets[&id].address;
         if from.ip().is_unspecified() || is_shared(*from.ip()) {
-            from.set_ip(if to.ip().is_loopback() { Ipv4Addr::LOCALHOST } else { self.address });
+            from.set_ip(match *to.ip() {
+                ipv6::LOOPBACK => ipv6::LOOPBACK,
+                ip if ip.is_loopback() => Ipv4Addr::LOCALHOST,
+                _ => self.address,
+            });
         }
         if from.ip().is_loopback() && !self.is_own(*to.ip()) { Err(ErrorKind::InvalidInput) } else { Ok([from, to]) }
     }
@@ -294,6 +319,14 @@ impl Network {
         Ok(())
     }
 
+    /// Lets a UDP socket forget its peer, and the address that it has got only for that peer.
+    pub fn disconnect(&mut self, id: SocketId) {
+        let socket = self.socket(id);
+        if let Role::Datagrams { peer, .. } = &mut socket.role {
+            (*peer, socket.address) = (None, socket.bound_to);
+        }
+    }
+
     /// Sends as many bytes as there is room for, or one datagram. `to` is needed for UDP without a peer.
     ///
     /// # Errors
@@ -302,10 +335,12 @@ impl Network {
         match &mut self.socket(id).role {
             Role::Stream(connection) => connection.write(bytes),
             Role::Datagrams { .. } if bytes.len() > LARGEST_DATAGRAM => Err(ErrorKind::FileTooLarge),
-            Role::Datagrams { peer, .. } => {
+            Role::Datagrams { peer, error, .. } => {
                 let to = to.or(*peer).ok_or(ErrorKind::NotConnected)?;
+                error.take().map_or(Ok(()), Err)?;
+                let datagram = if *peer == Some(to) { Datagram::ToPeer } else { Datagram::Plain };
                 let [from, to] = self.route(id, to)?;
-                let packet = Packet { from, to, header: None, bytes: bytes.to_vec() };
+                let packet = Packet { from, to, header: None, datagram, bytes: bytes.to_vec() };
                 if is_broadcast(*to.ip()) || to.ip().is_multicast() && self.options(id).loops_multicast {
                     self.deliver(packet.clone(), self.now_ns);
                 }
@@ -329,7 +364,8 @@ impl Network {
     ) -> Result<(Vec<u8>, Option<SocketAddrV4>), ErrorKind> {
         match &mut self.socket(id).role {
             Role::Stream(connection) => Ok((connection.read(most, is_peek)?, None)),
-            Role::Datagrams { queue, .. } => {
+            Role::Datagrams { queue, error, .. } => {
+                error.take().map_or(Ok(()), Err)?;
                 let datagram = if is_peek { queue.front().cloned() } else { queue.pop_front() };
                 datagram.map(|(from, bytes)| (bytes, Some(from))).ok_or(ErrorKind::WouldBlock)
             }
@@ -412,6 +448,12 @@ impl Network {
         self.sockets[&id].is_udp()
     }
 
+    /// True if a socket accepts connections.
+    #[must_use]
+    pub fn is_listening(&self, id: SocketId) -> bool {
+        matches!(self.sockets[&id].role, Role::Listener { .. })
+    }
+
     /// The address of a socket.
     #[must_use]
     pub fn local_address(&self, id: SocketId) -> SocketAddrV4 {
@@ -438,9 +480,13 @@ impl Network {
         }
     }
 
-    /// Why the connection has failed. Each error is returned once, here or by a read or a write.
+    /// Why the connection has failed, or a datagram was refused. Each error is returned once, here or by a read or a write.
     pub fn take_error(&mut self, id: SocketId) -> Option<ErrorKind> {
-        self.socket(id).connection()?.error.take()
+        match &mut self.socket(id).role {
+            Role::Stream(connection) => connection.error.take(),
+            Role::Datagrams { error, .. } => error.take(),
+            _ => None,
+        }
     }
 
     /// What a socket is ready for.
@@ -452,7 +498,9 @@ impl Network {
             Role::Unconnected => Readiness { can_write: true, has_hung_up: true, ..idle },
             Role::Listener { ready, .. } => Readiness { can_read: !ready.is_empty(), ..idle },
             Role::Stream(connection) => connection.readiness(),
-            Role::Datagrams { queue, .. } => Readiness { can_read: !queue.is_empty(), can_write: true, ..idle },
+            Role::Datagrams { queue, error, .. } => {
+                Readiness { can_read: !queue.is_empty(), can_write: true, has_error: error.is_some(), ..idle }
+            }
         }
     }
 }
@@ -469,8 +517,9 @@ impl Socket {
         matches!(self.role, Role::Datagrams { .. })
     }
 
-    /// True if it is bound to `address`, or to that port of all addresses.
+    /// True if it is bound to `address`, or to that port of all addresses of its family.
     fn takes(&self, address: SocketAddrV4) -> bool {
-        self.address == address || self.address.ip().is_unspecified() && self.address.port() == address.port()
+        let has_all = self.address.ip().is_unspecified() && self.has_family_of(*address.ip());
+        self.address == address || has_all && self.address.port() == address.port()
     }
 }

@@ -13,7 +13,18 @@ pub struct Packet {
     pub to: SocketAddrV4,
     /// `None` for a datagram.
     pub(super) header: Option<Header>,
+    /// Without a meaning for a TCP segment.
+    pub(super) datagram: Datagram,
     pub(super) bytes: Vec<u8>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Datagram {
+    Plain,
+    /// From a connected socket. Linux tells no other socket that a port is closed.
+    ToPeer,
+    /// The ICMP message "port unreachable".
+    Refusal,
 }
 
 /// The header of a TCP segment.
@@ -60,6 +71,7 @@ impl Packet {
             Some(Kind::Data | Kind::Probe) => 2,
             Some(Kind::Fin) => 3,
             Some(Kind::Reset) => 4,
+            None if self.datagram == Datagram::Refusal => 4,
             None => 5,
         }
     }
@@ -67,7 +79,7 @@ impl Packet {
     /// The answer to a segment of a connection that does not exist. A reset gets no answer.
     pub(super) fn reset(&self) -> Option<Self> {
         let header = Header { kind: Kind::Reset, ..self.header.filter(|header| header.kind != Kind::Reset)? };
-        Some(Self { from: self.to, to: self.from, header: Some(header), bytes: Vec::new() })
+        Some(Self { from: self.to, to: self.from, header: Some(header), datagram: Datagram::Plain, bytes: Vec::new() })
     }
 }
 

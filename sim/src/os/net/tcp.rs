@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::io::ErrorKind;
 use std::net::SocketAddrV4;
 
-use super::packet::{Header, Kind, Packet};
+use super::packet::{Datagram, Header, Kind, Packet};
 use super::{Readiness, SocketOptions};
 use crate::base::Choice;
 
@@ -414,7 +414,7 @@ impl Connection {
         (self.ack_at_ns, self.announced_window_end) = (None, self.window_end());
         let (connection, acknowledged, window_end) = (self.id, self.received, self.window_end());
         let header = Header { kind, connection, position, acknowledged, window_end };
-        Packet { from: self.local, to: self.remote, header: Some(header), bytes }
+        Packet { from: self.local, to: self.remote, header: Some(header), datagram: Datagram::Plain, bytes }
     }
 
     fn window_end(&self) -> u64 {

@@ -36,7 +36,7 @@ pub(super) enum Direction {
 impl Direction {
     pub(super) fn is_in(self, readiness: Readiness) -> bool {
         match self {
-            Self::Read => readiness.can_read,
+            Self::Read => readiness.can_read || readiness.has_error,
             Self::Write => readiness.can_write,
         }
     }

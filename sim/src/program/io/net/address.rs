@@ -21,34 +21,21 @@ pub async fn lookup_host<T: ToSocketAddrs>(host: T) -> io::Result<impl Iterator<
     host.resolve().map(Vec::into_iter)
 }
 
-/// The IPv4 address that stands for `address`.
-pub(super) fn to_v4(address: SocketAddr) -> io::Result<SocketAddrV4> {
-    let ip = match address.ip() {
-        IpAddr::V4(ip) => ip,
-        IpAddr::V6(Ipv6Addr::UNSPECIFIED) => Ipv4Addr::UNSPECIFIED,
-        IpAddr::V6(Ipv6Addr::LOCALHOST) => Ipv4Addr::LOCALHOST,
-        IpAddr::V6(ip) => ip.to_ipv4_mapped().ok_or_else(|| {
-            io::Error::new(io::ErrorKind::AddrNotAvailable, format!("{ip}: simulated nodes have no IPv6 addresses"))
-        })?,
-    };
-    Ok(SocketAddrV4::new(ip, address.port()))
-}
-
 /// The error for an empty list of addresses.
 pub(super) fn no_address() -> io::Error {
     io::Error::new(io::ErrorKind::InvalidInput, "could not resolve to any address")
 }
 
-fn look_up(host: &str) -> io::Result<IpAddr> {
+fn look_up(host: &str) -> io::Result<Vec<IpAddr>> {
     if let Ok(address) = host.trim_start_matches('[').trim_end_matches(']').parse() {
-        return Ok(address);
+        return Ok(vec![address]);
     }
     let (running, name) = (Running::node(NEEDS_TCP)?, host.to_ascii_lowercase());
     let (io, by_id) = (running.io(), |node: &NodeId| node.to_string().eq_ignore_ascii_case(&name));
     let named = (io.node_of_host)(host).or_else(|| (io.node_of_host)(&name));
     match named.filter(|node| node.0 < io.nodes).or_else(|| NodeId::all(io.nodes).find(by_id)) {
-        Some(node) => Ok(address_of(node).into()),
-        None if name == "localhost" => Ok(Ipv4Addr::LOCALHOST.into()),
+        Some(node) => Ok(vec![address_of(node).into()]),
+        None if name == "localhost" => Ok(vec![Ipv4Addr::LOCALHOST.into(), Ipv6Addr::LOCALHOST.into()]),
         None if NodeId(0).to_string() != "n1" => {
             Err(io::Error::other(format!("no host is named {host:?}. The names are {:?}", HostSet::all(io.nodes))))
         }
@@ -61,7 +48,7 @@ fn look_up(host: &str) -> io::Result<IpAddr> {
 
 impl ToSocketAddrs for (&str, u16) {
     fn resolve(&self) -> io::Result<Vec<SocketAddr>> {
-        (look_up(self.0)?, self.1).resolve()
+        Ok(look_up(self.0)?.into_iter().map(|ip| (ip, self.1).into()).collect())
     }
 }
 

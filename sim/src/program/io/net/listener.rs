@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use std::panic::Location;
 use std::task::{Context, Poll};
 
-use super::address::{ToSocketAddrs, no_address, to_v4};
+use super::address::{ToSocketAddrs, no_address};
 use super::socket::Socket;
 use super::stream::TcpStream;
 use crate::os::Network;
@@ -40,7 +40,7 @@ impl TcpListener {
     }
 
     fn bind_to(address: SocketAddr, place: Place) -> io::Result<Self> {
-        let (socket, address) = (Socket::open(Network::open_tcp, place)?, to_v4(address)?);
+        let (socket, address) = Socket::open(Network::open_tcp, address, place)?;
         socket.call(|sockets, id, _| {
             sockets.network.options(id).reuses_address = true;
             sockets.network.bind(id, address)?;
@@ -63,8 +63,11 @@ impl TcpListener {
     }
 
     fn poll_accept_at(&self, cx: &Context<'_>, place: Place) -> Poll<io::Result<(TcpStream, SocketAddr)>> {
-        let accepted = self.0.poll(cx, Direction::Read, |sockets, id, _| sockets.network.accept(id));
-        accepted.map_ok(|(id, peer)| (TcpStream::new(self.0.accepted(id, place)), peer.into()))
+        let accepted = self.0.poll(cx, Direction::Read, |sockets, id, _| {
+            let (accepted, peer) = sockets.network.accept(id)?;
+            Ok((accepted, sockets.network.address_for_program(id, peer)))
+        });
+        accepted.map_ok(|(id, peer)| (TcpStream::new(self.0.accepted(id, place)), peer))
     }
 
     /// The address that it listens on.

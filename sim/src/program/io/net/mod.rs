@@ -19,8 +19,8 @@
 //!
 //! The hosts of a `sim::Test` have their names, and the addresses 10.0.0.1 and up, in the order in which they are added. In a
 //! [`Program`](crate::Program), the first node has the name `n1`, and so on. `localhost` and 127.0.0.1 are the node itself.
-//! [`Program::node_of_host`](crate::Program::node_of_host) adds names of your own. `[::]` and `[::1]` stand for 0.0.0.0 and
-//! 127.0.0.1; there are no other IPv6 addresses.
+//! [`Program::node_of_host`](crate::Program::node_of_host) adds names of your own. The only IPv6 address of a node is `::1`.
+//! As on Linux, a socket on `[::]` also takes IPv4, and shows its peers as `::ffff:10.0.0.2`.
 //!
 //! # Crashes
 //!

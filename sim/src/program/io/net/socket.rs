@@ -37,11 +37,26 @@ pub(super) trait Call<T>: FnOnce(&mut Sockets, SocketId, u64) -> Result<T, Error
 impl<T, F: FnOnce(&mut Sockets, SocketId, u64) -> Result<T, ErrorKind>> Call<T> for F {}
 
 impl Socket {
-    pub(super) fn open(open: fn(&mut Network) -> SocketId, place: Place) -> io::Result<Self> {
+    /// Opens a socket for the family of `address`. Also returns the address as the model takes it.
+    pub(super) fn open(
+        open: fn(&mut Network) -> SocketId,
+        address: SocketAddr,
+        place: Place,
+    ) -> io::Result<(Self, SocketAddrV4)> {
         let running = Running::node(NEEDS_TCP)?;
         let id = open(&mut running.io().sockets().network);
+        running.io().sockets().network.options(id).is_ipv6 = address.is_ipv6();
         running.io().census().count(SOCKETS, place, 1);
-        Ok(Self { process: running.io().process, id, place, ttl: USUAL_TTL.into() })
+        let socket = Self { process: running.io().process, id, place, ttl: USUAL_TTL.into() };
+        socket.convert(address).map(|address| (socket, address))
+    }
+
+    /// `address` as the model takes it.
+    pub(super) fn convert(&self, address: SocketAddr) -> io::Result<SocketAddrV4> {
+        self.call(|sockets, id, _| Ok(sockets.network.address_from_program(id, address)))?.map_err(|kind| {
+            let why = "the only IPv6 address of a simulated node is ::1, and only a socket for IPv6 reaches it";
+            io::Error::new(kind, format!("{}: {why}", address.ip()))
+        })
     }
 
     /// The handle of a socket that this listener has accepted.
@@ -112,11 +127,13 @@ impl Socket {
     }
 
     pub(super) fn local_addr(&self) -> io::Result<SocketAddr> {
-        self.call(|sockets, id, _| Ok(sockets.network.local_address(id).into()))
+        self.call(|sockets, id, _| Ok(sockets.network.address_for_program(id, sockets.network.local_address(id))))
     }
 
     pub(super) fn peer_addr(&self) -> io::Result<SocketAddr> {
-        self.call(|sockets, id, _| Ok(sockets.network.peer_address(id).ok_or(ErrorKind::NotConnected)?.into()))
+        self.call(|Sockets { network, .. }: &mut Sockets, id, _| {
+            Ok(network.address_for_program(id, network.peer_address(id).ok_or(ErrorKind::NotConnected)?))
+        })
     }
 
     pub(super) fn take_error(&self) -> io::Result<Option<io::Error>> {

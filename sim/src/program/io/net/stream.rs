@@ -12,7 +12,7 @@ use std::time::Duration;
 use bytes::BufMut;
 use tokio::io::{AsyncRead, AsyncWrite, Interest, ReadBuf, Ready};
 
-use super::address::{ToSocketAddrs, no_address, to_v4};
+use super::address::{ToSocketAddrs, no_address};
 use super::halves::{self, OwnedReadHalf, OwnedWriteHalf, ReadHalf, WriteHalf};
 use super::socket::Socket;
 use crate::os::{Network, SocketId};
@@ -58,7 +58,7 @@ impl TcpStream {
     }
 
     async fn connect_to(address: SocketAddr, place: Place) -> io::Result<Self> {
-        let (socket, to) = (Socket::open(Network::open_tcp, place)?, to_v4(address)?);
+        let (socket, to) = Socket::open(Network::open_tcp, address, place)?;
         socket.note_dial(to)?;
         let connect = |sockets: &mut Sockets, id, now_ns| sockets.connect(id, to, now_ns);
         poll_fn(|context| socket.poll(context, Direction::Write, connect)).await?;

@@ -10,7 +10,7 @@ use std::task::{Context, Poll};
 use bytes::BufMut;
 use tokio::io::{Interest, ReadBuf, Ready};
 
-use super::address::{ToSocketAddrs, no_address, to_v4};
+use super::address::{ToSocketAddrs, no_address};
 use super::socket::{Call, Socket};
 use crate::os::{Network, is_broadcast};
 use crate::program::io::Place;
@@ -18,7 +18,7 @@ use crate::program::io::sockets::{Direction, Sockets};
 
 /// A simulated `tokio::net::UdpSocket`. A datagram that is longer than the buffer of a call is cut short.
 ///
-/// There is no ICMP: a datagram for a closed port is lost, and its sender gets no error.
+/// As on Linux, only a [connected](Self::connect) socket learns that the port of its peer is closed.
 ///
 /// # Errors
 /// Its methods return the kinds of errors that they return on Linux.
@@ -39,8 +39,8 @@ impl UdpSocket {
         async move { first_success(addr.resolve()?, &mut |address| Self::bind_to(address, place)) }
     }
 
-    fn bind_to(address: SocketAddrV4, place: Place) -> io::Result<Self> {
-        let socket = Socket::open(Network::open_udp, place)?;
+    fn bind_to(address: SocketAddr, place: Place) -> io::Result<Self> {
+        let (socket, address) = Socket::open(Network::open_udp, address, place)?;
         socket.call(|sockets, id, _| sockets.network.bind(id, address))?;
         Ok(Self { socket, may_broadcast: false.into() })
     }
@@ -48,13 +48,15 @@ impl UdpSocket {
     /// Sets the peer for [`send`](Self::send). Datagrams of other senders are dropped from now on.
     pub async fn connect<A: ToSocketAddrs>(&self, addr: A) -> io::Result<()> {
         first_success(addr.resolve()?, &mut |to| {
-            self.check_permission(to)?;
+            let to = self.destination(to)?;
             self.socket.call(|sockets, id, now_ns| sockets.network.connect(id, to, now_ns))
         })
     }
 
-    fn check_permission(&self, to: SocketAddrV4) -> io::Result<()> {
-        if is_broadcast(*to.ip()) && !self.broadcast()? { Err(ErrorKind::PermissionDenied.into()) } else { Ok(()) }
+    /// `to` as the model takes it, if the socket may send there.
+    fn destination(&self, to: SocketAddr) -> io::Result<SocketAddrV4> {
+        let to = self.socket.convert(to)?;
+        if is_broadcast(*to.ip()) && !self.broadcast()? { Err(ErrorKind::PermissionDenied.into()) } else { Ok(to) }
     }
 
     // ---- Sending ----
@@ -91,8 +93,7 @@ impl UdpSocket {
     }
 
     fn sending<'a>(&self, bytes: &'a [u8], to: Option<SocketAddr>) -> io::Result<impl Call<usize> + use<'a>> {
-        let to = to.map(to_v4).transpose()?;
-        to.map_or(Ok(()), |to| self.check_permission(to))?;
+        let to = to.map(|to| self.destination(to)).transpose()?;
         Ok(move |sockets: &mut Sockets, id, _| sockets.network.send(id, bytes, to))
     }
 
@@ -135,7 +136,7 @@ impl UdpSocket {
 
     /// The same as [`recv_from`](Self::recv_from), for a future that is written by hand.
     pub fn poll_recv_from(&self, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<SocketAddr>> {
-        self.socket.poll(cx, Direction::Read, receiving(false)).map_ok(|datagram| put(datagram, buf).1)
+        self.socket.poll(cx, Direction::Read, receiving(false)).map_ok(|datagram| fill(datagram, buf))
     }
 
     /// The same as [`recv`](Self::recv), for a future that is written by hand.
@@ -145,7 +146,7 @@ impl UdpSocket {
 
     /// The same as [`peek_from`](Self::peek_from), for a future that is written by hand.
     pub fn poll_peek_from(&self, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<SocketAddr>> {
-        self.socket.poll(cx, Direction::Read, receiving(true)).map_ok(|datagram| put(datagram, buf).1)
+        self.socket.poll(cx, Direction::Read, receiving(true)).map_ok(|datagram| fill(datagram, buf))
     }
 
     /// Like [`recv_from`](Self::recv_from), without waiting. Returns `WouldBlock` if nothing has arrived.
@@ -268,10 +269,10 @@ impl UdpSocket {
     }
 }
 
-fn first_success<T>(all: Vec<SocketAddr>, with: &mut dyn FnMut(SocketAddrV4) -> io::Result<T>) -> io::Result<T> {
+fn first_success<T>(all: Vec<SocketAddr>, with: &mut dyn FnMut(SocketAddr) -> io::Result<T>) -> io::Result<T> {
     let mut result = Err(no_address());
     for address in all {
-        result = result.or_else(|_| with(to_v4(address)?));
+        result = result.or_else(|_| with(address));
     }
     result
 }
@@ -279,7 +280,7 @@ fn first_success<T>(all: Vec<SocketAddr>, with: &mut dyn FnMut(SocketAddrV4) -> 
 fn receiving(is_peek: bool) -> impl Call<Datagram> {
     move |sockets: &mut Sockets, id, _| {
         let (bytes, from) = sockets.network.receive(id, usize::MAX, is_peek)?;
-        Ok((bytes, from.ok_or(ErrorKind::NotConnected)?.into()))
+        Ok((bytes, sockets.network.address_for_program(id, from.ok_or(ErrorKind::NotConnected)?)))
     }
 }
 
@@ -288,4 +289,10 @@ fn put((bytes, from): Datagram, buffer: &mut dyn BufMut) -> (usize, SocketAddr) 
     let length = bytes.len().min(buffer.chunk_mut().len());
     buffer.put_slice(&bytes[..length]);
     (length, from)
+}
+
+/// The same for a `ReadBuf`, which is a `BufMut` only with a further feature of tokio.
+fn fill((bytes, from): Datagram, buffer: &mut ReadBuf<'_>) -> SocketAddr {
+    buffer.put_slice(&bytes[..bytes.len().min(buffer.remaining())]);
+    from
 }
