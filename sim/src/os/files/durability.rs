@@ -5,7 +5,7 @@ use std::fmt;
 use std::ops::Range;
 
 use super::contents::{Contents, PAGE, SECTOR};
-use super::{Body, Edit, FileSystem, NameChange, ROOT, Resize};
+use super::{Body, Edit, FileSystem, Model, NameChange, ROOT, Resize};
 use crate::base::Choice;
 
 /// A sync that has begun. It covers what was written before then.
@@ -16,6 +16,8 @@ pub struct PendingSync {
     /// `None` for a sync of everything.
     inode: Option<u64>,
     files: Vec<(u64, Contents)>,
+    /// False if it makes no change of names durable.
+    commits: bool,
 }
 
 impl fmt::Debug for PendingSync {
@@ -33,14 +35,21 @@ impl FileSystem {
             Body::File { cached, durable, .. } => Some((*number, cached.written_over(durable))),
             _ => None,
         });
-        PendingSync { change: self.changes, inode, files: files.collect() }
+        let commits = inode.is_none_or(|inode| self.needs_commit(inode, false));
+        PendingSync { change: self.changes, inode, files: files.collect(), commits }
+    }
+
+    /// Begins to sync the data of a file, as `fdatasync` does. Only under [ext4](Self::ext4) is that less than a whole sync.
+    #[must_use]
+    pub fn begin_data_sync(&self, inode: u64) -> PendingSync {
+        PendingSync { commits: self.needs_commit(inode, true), ..self.begin_sync(Some(inode)) }
     }
 
     /// Begins to sync a `part` of a file, as `msync` and `O_DSYNC` do. No other sync of it may be under way. If its length has
     /// changed, the whole file is synced.
     #[must_use]
     pub fn begin_sync_of_part(&self, inode: u64, part: Range<u64>) -> PendingSync {
-        let mut sync = self.begin_sync(Some(inode));
+        let mut sync = self.begin_data_sync(inode);
         if let (Body::File { durable, resizes, .. }, [(_, contents)]) = (&self.inodes[&inode].body, &mut sync.files[..])
             && resizes.is_empty()
             && durable.length() == contents.length()
@@ -57,18 +66,26 @@ impl FileSystem {
     /// Completes a sync. Syncs may complete in any order.
     pub fn end_sync(&mut self, sync: PendingSync) {
         for (number, contents) in sync.files {
-            if let Some(Body::File { durable, resizes, .. }) = self.inodes.get_mut(&number).map(|inode| &mut inode.body)
+            if let Some(inode) = self.inodes.get_mut(&number)
+                && let Body::File { durable, resizes, .. } = &mut inode.body
                 && contents.version >= durable.version
             {
                 *durable = contents;
                 resizes.retain(|(change, ..)| *change > sync.change);
+                inode.journalled.note_sync(sync.change);
             }
         }
-        // A journal is committed as a whole.
-        let only = sync.inode.filter(|_| self.is_posix);
+        if sync.commits {
+            // A journal is committed as a whole.
+            self.commit(sync.change, sync.inode.filter(|_| self.model == Model::Posix));
+        }
+    }
+
+    /// Makes the changes of names up to `last` durable, perhaps `only` in one directory.
+    pub(super) fn commit(&mut self, last: u64, only: Option<u64>) {
+        self.committed = self.committed.max(last);
         let is_covered = |change: &mut NameChange| {
-            change.number <= sync.change
-                && only.is_none_or(|only| change.edits.iter().any(|edit| edit.directory == only))
+            change.number <= last && only.is_none_or(|only| change.edits.iter().any(|edit| edit.directory == only))
         };
         let covered: Vec<NameChange> = self.journal.extract_if(.., is_covered).collect();
         if !covered.is_empty() {
@@ -77,9 +94,9 @@ impl FileSystem {
         }
     }
 
-    /// Ends a sync that has failed. Under [POSIX](Self::posix), later syncs skip its pages, as they do on Linux.
+    /// Ends a sync that has failed. Under [POSIX](Self::posix) and [ext4](Self::ext4), later syncs skip its pages, as they do on Linux.
     pub fn fail_sync(&mut self, sync: PendingSync) {
-        for (number, contents) in sync.files.into_iter().filter(|_| self.is_posix) {
+        for (number, contents) in sync.files.into_iter().filter(|_| self.model != Model::Journalling) {
             if let Some(Body::File { cached, durable, .. }) = self.inodes.get_mut(&number).map(|inode| &mut inode.body)
             {
                 let pages = durable.changed_sectors(&contents).into_iter().map(|at| at / PAGE);
@@ -139,7 +156,7 @@ impl FileSystem {
                 named.extend(durable.values().filter_map(|(_, inode)| *inode));
             }
         }
-        self.inodes.retain(|number, inode| inode.links > 0 || inode.holders > 0 || named.contains(number));
+        self.inodes.retain(|number, inode| inode.is_alive() || named.contains(number));
     }
 
     /// Leaves what is durable, and a part of the rest that `choice` decides. No file is open afterwards. Returns the paths
@@ -151,10 +168,19 @@ impl FileSystem {
     /// Like [`fail_power`](Self::fail_power). Calls `undone` for each change of names that is lost, with words such as `the rename
     /// of /a to /b`.
     pub(crate) fn fail_power_and_list(&mut self, choice: &mut Choice, undone: &mut dyn FnMut(String)) -> Vec<String> {
-        let journal = std::mem::take(&mut self.journal);
-        let kept = if choice.chance_ppm(500_000) { 0 } else { choice.within((0, journal.len() as u64)) as usize };
+        let (journal, model) = (std::mem::take(&mut self.journal), self.model);
+        // Under ext4, the journal on the disk ends with this change.
+        let mut last = self.committed;
+        let kept = if choice.chance_ppm(500_000) {
+            0
+        } else if model == Model::Ext4 {
+            last = choice.within((last, self.changes));
+            journal.partition_point(|change| change.number <= last)
+        } else {
+            choice.within((0, journal.len() as u64)) as usize
+        };
         for (place, change) in journal.iter().enumerate() {
-            if if self.is_posix && kept > 0 { choice.chance_ppm(500_000) } else { place < kept } {
+            if if model == Model::Posix && kept > 0 { choice.chance_ppm(500_000) } else { place < kept } {
                 self.make_durable(change);
             } else {
                 undone(self.describe(change));
@@ -164,12 +190,21 @@ impl FileSystem {
         let (mut damaged, mut open) = (Vec::new(), vec![(ROOT, String::new())]);
         self.inodes.extend(before.remove_entry(&ROOT));
         while let Some((number, path)) = open.pop() {
-            let is_posix = self.is_posix;
             let inode = self.inode(number);
             inode.holders = 0;
             match &mut inode.body {
                 Body::File { cached, durable, resizes } => {
-                    *durable = survivor(durable, &cached.written_over(durable), resizes, is_posix, choice);
+                    let written = cached.written_over(durable);
+                    *durable = match model {
+                        Model::Ext4 => inode.journalled.survivor((durable, &written), resizes, last, choice),
+                        _ => survivor(durable, &written, resizes, model == Model::Posix, choice),
+                    };
+                    if durable.length() != cached.length() {
+                        inode.room.remove(&(durable.length().div_ceil(PAGE)..u64::MAX));
+                    }
+                    for page in durable.used_pages() {
+                        inode.room.add(page..page + 1);
+                    }
                     resizes.clear();
                     if durable.length() != cached.length() || !durable.changed_sectors(cached).is_empty() {
                         damaged.push(path);
@@ -198,7 +233,7 @@ impl FileSystem {
                 Body::Symlink(_) | Body::Socket => {}
             }
         }
-        self.capacity = None;
+        (self.capacity, self.committed) = (None, self.changes);
         damaged
     }
 }
@@ -220,7 +255,7 @@ fn survivor(
     }
     left.set_length(resizes.iter().map(|(_, _, new)| *new).fold(left.length(), u64::min));
     let before_resize = |length: u64, &(_, old, new): &Resize| if (old..new).contains(&length) { old } else { length };
-    let (old_length, sectors) = (left.length(), left.changed_sectors(cached));
+    let old_length = left.length();
     let length = match choice.chance_ppm(500_000) {
         true => cached.length(),
         false => {
@@ -228,13 +263,24 @@ fn survivor(
             old_length.max(resizes.iter().rev().fold(drawn, before_resize))
         }
     };
-    let kept_ppm = *choice.pick(&[200_000, 500_000, 900_000, 1_000_000]);
-    for at in sectors {
+    write_some_sectors(&mut left, cached, (length, !is_posix), choice);
+    left
+}
+
+/// Lets any of the sectors in which `cached` differs reach `left`, and gives that its `length`. With `keeps_appended`, all
+/// appended sectors do.
+pub(super) fn write_some_sectors(
+    left: &mut Contents,
+    cached: &Contents,
+    (length, keeps_appended): (u64, bool),
+    choice: &mut Choice,
+) {
+    let (old_length, kept_ppm) = (left.length(), *choice.pick(&[200_000, 500_000, 900_000, 1_000_000]));
+    for at in left.changed_sectors(cached) {
         let is_appended = (at + SECTOR).min(length) > old_length;
-        if is_appended && !is_posix || choice.chance_ppm(kept_ppm) {
+        if is_appended && keeps_appended || choice.chance_ppm(kept_ppm) {
             left.write(at, &cached.read(at, SECTOR as usize));
         }
     }
     left.set_length(length);
-    left
 }

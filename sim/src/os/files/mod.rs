@@ -2,15 +2,20 @@
 
 mod contents;
 mod durability;
+mod ext4;
 mod names;
+mod pages;
 
 use std::collections::BTreeMap;
 use std::fmt;
 use std::io::ErrorKind;
+use std::ops::Range;
 
 pub use self::durability::PendingSync;
 
 use self::contents::{Contents, PAGE};
+use self::ext4::Journalled;
+use self::pages::{Pages, pages_of};
 
 const ROOT: u64 = 1;
 /// No file may be longer than this.
@@ -56,6 +61,28 @@ struct Inode {
     holders: u32,
     mode: u32,
     modified_ns: u64,
+    /// The pages that take room on the disk. A hole takes none.
+    room: Pages,
+    journalled: Journalled,
+}
+
+impl Inode {
+    fn new(body: Body, parent: u64, mode: u32, modified_ns: u64) -> Self {
+        let (room, journalled) = Default::default();
+        Self { body, links: 0, parent, holders: 0, mode, modified_ns, room, journalled }
+    }
+
+    fn is_alive(&self) -> bool {
+        self.links > 0 || self.holders > 0
+    }
+}
+
+/// The rules for what a sync and a power failure leave. The constructors of [`FileSystem`] describe them.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Model {
+    Journalling,
+    Posix,
+    Ext4,
 }
 
 #[derive(Clone)]
@@ -108,9 +135,11 @@ pub struct FileSystem {
     inodes: BTreeMap<u64, Inode>,
     /// The changes of names that are not durable, the oldest first.
     journal: Vec<NameChange>,
-    /// Numbers the changes of names, the resizes and the inodes.
+    /// Numbers the changes of names, the resizes and the inodes. Under ext4, also the writes.
     changes: u64,
-    is_posix: bool,
+    /// The last change that a commit of the journal has covered.
+    committed: u64,
+    model: Model,
     /// The most pages that all files may have together. `None` unless the disk is full.
     capacity: Option<u64>,
     now_ns: u64,
@@ -128,16 +157,17 @@ impl FileSystem {
     #[must_use]
     pub fn journalling() -> Self {
         let body = Body::Directory { entries: BTreeMap::new(), durable: BTreeMap::new() };
-        let root = Inode { body, links: 1, parent: ROOT, holders: 0, mode: 0o755, modified_ns: 0 };
+        let root = Inode { links: 1, ..Inode::new(body, ROOT, 0o755, 0) };
         let inodes = BTreeMap::from([(ROOT, root)]);
-        Self { inodes, journal: Vec::new(), changes: ROOT, is_posix: false, capacity: None, now_ns: 0 }
+        let (changes, committed) = (ROOT, ROOT);
+        Self { inodes, journal: Vec::new(), changes, committed, model: Model::Journalling, capacity: None, now_ns: 0 }
     }
 
     /// An empty file system that keeps only the promises of POSIX. A name is durable only after a sync of its directory,
     /// and appended bytes may have gaps of zeros after a power failure.
     #[must_use]
     pub fn posix() -> Self {
-        Self { is_posix: true, ..Self::journalling() }
+        Self { model: Model::Posix, ..Self::journalling() }
     }
 
     /// Sets the time that changes get from now on.
@@ -145,22 +175,26 @@ impl FileSystem {
         self.now_ns = now_ns;
     }
 
-    /// While the disk is full, files can grow only by as much as others have shrunk since it became full.
+    /// While the disk is full, files get only the room that others have freed since it became full.
     pub fn set_full(&mut self, is_full: bool) {
-        self.capacity = is_full.then(|| self.capacity.unwrap_or_else(|| self.used_bytes() / PAGE));
+        self.capacity = is_full.then(|| self.capacity.unwrap_or_else(|| self.used_pages()));
+    }
+
+    fn used_pages(&self) -> u64 {
+        self.inodes.values().filter(|inode| inode.is_alive()).map(|inode| inode.room.count()).sum()
     }
 
     /// The size of all files, each rounded up to whole pages.
     #[must_use]
     pub fn used_bytes(&self) -> u64 {
-        let alive = self.inodes.iter().filter(|(_, inode)| inode.links > 0 || inode.holders > 0);
+        let alive = self.inodes.iter().filter(|(_, inode)| inode.is_alive());
         alive.map(|(number, _)| self.metadata(*number).length.next_multiple_of(PAGE)).sum()
     }
 
     /// The room that is left on a [full](Self::set_full) disk. `None` if it is not full.
     #[must_use]
     pub fn free_bytes(&self) -> Option<u64> {
-        self.capacity.map(|pages| (pages * PAGE).saturating_sub(self.used_bytes()))
+        self.capacity.map(|pages| pages.saturating_sub(self.used_pages()) * PAGE)
     }
 
     fn inode(&mut self, number: u64) -> &mut Inode {
@@ -220,31 +254,71 @@ impl FileSystem {
         if at.saturating_add(bytes.len() as u64) > LONGEST_FILE {
             return Err(ErrorKind::FileTooLarge);
         }
-        let count = (bytes.len() as u64).min(self.longest(inode).saturating_sub(at)) as usize;
+        let (part, old_length) = (self.with_room(inode, at..at + bytes.len() as u64), self.metadata(inode).length);
+        let count = (part.end - at) as usize;
         if count == 0 && !bytes.is_empty() {
             return Err(ErrorKind::StorageFull);
         }
         self.change_file(inode, |cached, _| cached.write(at, &bytes[..count]))?;
+        self.inode(inode).room.add(pages_of(&part));
+        self.note_write(inode, &part, old_length);
         Ok(count)
     }
 
-    /// Cuts a file, or makes it longer with zeros.
+    /// The beginning of a `part` of a file that has room, or can get it.
+    fn with_room(&self, inode: u64, part: Range<u64>) -> Range<u64> {
+        let Some(free_bytes) = self.free_bytes() else { return part };
+        let end = self.inodes[&inode].room.reach(&pages_of(&part), free_bytes / PAGE) * PAGE;
+        part.start..end.clamp(part.start, part.end)
+    }
+
+    /// Gives room to a `part` of a file, so that it can be written while the disk is full. The length stays.
+    pub fn reserve(&mut self, inode: u64, part: Range<u64>) -> Result<(), ErrorKind> {
+        if part.end > LONGEST_FILE {
+            return Err(ErrorKind::FileTooLarge);
+        }
+        if self.with_room(inode, part.clone()) != part {
+            return Err(ErrorKind::StorageFull);
+        }
+        self.inode(inode).room.add(pages_of(&part));
+        Ok(())
+    }
+
+    /// Fills a `part` of a file with zeros, and frees the room of its whole pages. The length stays.
+    pub fn punch_hole(&mut self, inode: u64, part: Range<u64>) -> Result<(), ErrorKind> {
+        for (at, bytes) in self.parts(inode) {
+            let (from, to) = (at.max(part.start), part.end.min(at + bytes.len() as u64));
+            if from < to {
+                self.write(inode, from, &vec![0; (to - from) as usize])?;
+            }
+        }
+        let first = part.start.div_ceil(PAGE);
+        self.inode(inode).room.remove(&(first..first.max(part.end / PAGE)));
+        Ok(())
+    }
+
+    /// Cuts a file, or makes it longer with a hole, which reads as zeros.
     pub fn set_length(&mut self, inode: u64, length: u64) -> Result<(), ErrorKind> {
         if length > LONGEST_FILE {
             return Err(ErrorKind::FileTooLarge);
         }
         self.changes += 1;
-        let change = self.changes;
+        let (change, old_length) = (self.changes, self.metadata(inode).length);
         self.change_file(inode, |cached, resizes| {
-            resizes.extend((length != cached.length()).then_some((change, cached.length(), length)));
+            resizes.extend((length != old_length).then_some((change, old_length, length)));
             cached.set_length(length);
-        })
+        })?;
+        if length <= old_length {
+            self.inode(inode).room.remove(&(length.div_ceil(PAGE)..u64::MAX));
+        }
+        self.note_resize(inode, length);
+        Ok(())
     }
 
-    /// The length up to which there is room for a file.
+    /// The length up to which there is room to append to a file.
     #[must_use]
     pub fn longest(&self, inode: u64) -> u64 {
-        self.free_bytes().map_or(LONGEST_FILE, |free| self.metadata(inode).length.next_multiple_of(PAGE) + free)
+        self.with_room(inode, self.metadata(inode).length..LONGEST_FILE).end
     }
 
     fn change_file(

@@ -109,8 +109,7 @@ impl FileSystem {
             return Err(ErrorKind::AlreadyExists);
         }
         let number = self.changes + 1;
-        let inode = Inode { body, links: 0, parent: entry.directory, holders: 0, mode, modified_ns: self.now_ns };
-        self.inodes.insert(number, inode);
+        self.inodes.insert(number, Inode::new(body, entry.directory, mode, self.now_ns));
         self.apply(vec![Edit { inode: Some(number), ..entry }]);
         Ok(number)
     }
@@ -164,6 +163,7 @@ impl FileSystem {
     }
 
     fn apply(&mut self, edits: Vec<Edit>) {
+        self.changes += 1;
         for Edit { directory, name, inode } in &edits {
             self.set_modified(*directory, self.now_ns);
             let Body::Directory { entries, .. } = &mut self.inode(*directory).body else { continue };
@@ -171,14 +171,15 @@ impl FileSystem {
                 Some(inode) => entries.insert(name.clone(), *inode),
                 None => entries.remove(name),
             };
-            if let Some(inode) = inode.map(|inode| self.inode(inode)) {
+            if let Some(number) = *inode {
+                let inode = self.inode(number);
                 (inode.links, inode.parent) = (inode.links + 1, *directory);
+                self.note_name(number, replaced.is_some());
             }
             if let Some(replaced) = replaced {
                 self.inode(replaced).links -= 1;
             }
         }
-        self.changes += 1;
         self.journal.push(NameChange { number: self.changes, edits });
     }
 }
