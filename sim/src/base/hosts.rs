@@ -178,7 +178,6 @@ thread_local! {
 }
 
 impl Names {
-    #[cfg(any(test, all(feature = "io", feature = "tokio")))]
     pub(crate) fn new(names: Vec<String>) -> Self {
         Self(Some(names.into()))
     }

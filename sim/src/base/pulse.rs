@@ -51,6 +51,17 @@ pub(super) struct Run {
     pub(super) thread: ThreadId,
     /// The latest panics in it, the oldest first.
     pub(super) panics: Vec<String>,
+    /// `None` unless its nodes are machines. Those have their own limits for a step.
+    pub(super) progress: Option<Progress>,
+}
+
+/// How far a slow run is.
+#[derive(Clone, Copy)]
+pub(crate) struct Progress {
+    pub(crate) now_ns: u64,
+    pub(crate) phase: &'static str,
+    /// What sets the run apart from others, or nothing.
+    pub(crate) remark: &'static str,
 }
 
 /// The state of one thread. When that ends, another thread takes it over.
@@ -140,6 +151,10 @@ impl Pulse {
         self.doing.store(doing.0, if IS_HERMETIC { Ordering::Release } else { Ordering::Relaxed });
     }
 
+    pub(crate) fn show(&self, progress: Progress) {
+        self.run().iter_mut().for_each(|run| run.progress = Some(progress));
+    }
+
     pub(crate) fn doing(&self) -> Doing {
         Doing(self.doing.load(Ordering::Relaxed) & !Doing::SEEN)
     }
@@ -216,7 +231,7 @@ impl Scope {
     pub(crate) fn of_run(subject: &'static str, seed: u64, now_ns: u64) -> Self {
         let scope = Self::new(|thread| {
             super::watchdog::start();
-            Some(Run { subject, seed, caller: Caller::current(), thread, panics: Vec::new() })
+            Some(Run { subject, seed, caller: Caller::current(), thread, panics: Vec::new(), progress: None })
         });
         super::hermetic::enter_simulator(seed, now_ns);
         scope

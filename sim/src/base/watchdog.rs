@@ -1,8 +1,10 @@
-//! A thread that ends the process if a step of a run does not end. It also writes the report when a run causes a signal.
+//! A thread that ends the process if a step of a run does not end. It also writes the report when a run causes a signal,
+//! and says how far a slow run is.
 
 // It reads the real clock and the environment. No run depends on it.
 #![allow(clippy::disallowed_methods)]
 
+use std::io::{self, IsTerminal, Write};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Once, OnceLock};
 use std::thread::{self, Thread};
@@ -10,9 +12,10 @@ use std::time::Duration;
 
 use sim_system::{Activity, Ending, ThreadId, exit_at_once, is_debugged, watch_endings};
 
+use super::caller::Host;
 use super::environment::{WATCHDOG, parse_seconds};
 use super::fatal::{self, Cause};
-use super::pulse::{Doing, Pulse};
+use super::pulse::{Doing, Progress, Pulse};
 
 const DEFAULT_LIMIT_S: u64 = 10;
 /// The check of a whole history may take this many times as long as a step.
@@ -20,6 +23,8 @@ const LAST_CHECK_FACTOR: u64 = 30;
 /// The watchdog counts its own ticks instead of reading a clock. So the time in which the process is stopped, or the
 /// machine suspended, does not count.
 const TICK_MS: u64 = 250;
+/// A slow run says so often how far it is.
+const PROGRESS_MS: u64 = 10_000;
 
 static THREAD: OnceLock<Thread> = OnceLock::new();
 /// The address of the pulse of the first thread that has got a signal in a run, or 0.
@@ -42,22 +47,53 @@ pub(super) fn start() {
 }
 
 fn watch(limit_s: u64) {
-    let mut stalls: Vec<Stall> = Vec::new();
+    let mut stalls: Vec<(Stall, Age)> = Vec::new();
     loop {
         thread::park_timeout(Duration::from_millis(TICK_MS));
         let pulses = Pulse::all();
-        stalls.resize_with(pulses.len(), Stall::default);
-        for (pulse, stall) in pulses.into_iter().zip(&mut stalls) {
+        stalls.resize_with(pulses.len(), Default::default);
+        for (pulse, (stall, age)) in pulses.into_iter().zip(&mut stalls) {
             if SIGNALLED.load(Ordering::Acquire) == std::ptr::from_ref(pulse).addr() {
                 fatal::report(pulse, if IS_ABORT.load(Ordering::Relaxed) { Cause::Abort } else { Cause::Fault });
                 IS_REPORTED.store(true, Ordering::Release);
-            } else if limit_s == 0 || !pulse.stands_still() || is_debugged() {
+            } else if show_progress(pulse, age) || limit_s == 0 || !pulse.stands_still() || is_debugged() {
                 *stall = Stall::default();
             } else {
                 check(pulse, stall, limit_s);
             }
         }
     }
+}
+
+/// How long a thread has been making its run. A run with another seed or an earlier virtual time is a new one.
+#[derive(Default)]
+struct Age {
+    seed: u64,
+    now_ns: u64,
+    waited_ms: u64,
+}
+
+impl Age {
+    /// Returns true if it is time for a line.
+    fn tick(&mut self, seed: u64, now_ns: u64) -> bool {
+        let before_ms = if seed == self.seed && now_ns >= self.now_ns { self.waited_ms } else { 0 };
+        *self = Self { seed, now_ns, waited_ms: before_ms + TICK_MS };
+        self.waited_ms.is_multiple_of(PROGRESS_MS)
+    }
+}
+
+/// Called at each tick. Returns false unless the thread is making a run of machines.
+fn show_progress(pulse: &Pulse, age: &mut Age) -> bool {
+    let run = pulse.run().as_ref().and_then(|run| Some((run.seed, run.caller.host, run.progress?)));
+    let Some((seed, host, Progress { now_ns, phase, remark })) = run else { return false };
+    if age.tick(seed, now_ns) && host != Host::Test {
+        // On a terminal, a campaign has its own line there.
+        let clear = if io::stderr().is_terminal() { "\r\x1b[K" } else { "" };
+        let (ms, seconds) = (now_ns / 1_000_000, age.waited_ms / 1_000);
+        // A run goes on even if its progress cannot be shown.
+        let _ = writeln!(io::stderr(), "{clear}seed {seed:#x}{remark} is at {ms} ms after {seconds} s: {phase}");
+    }
+    true
 }
 
 /// Called at each tick at which a thread has not got on.
@@ -150,6 +186,15 @@ mod tests {
     fn a_thread_that_spins_or_is_blocked_is_reported_at_the_limit() {
         assert_eq!(seconds_until_alarm(TICK_MS, false), Some(10));
         assert_eq!(seconds_until_alarm(0, true), Some(10));
+    }
+
+    #[test]
+    fn only_a_run_that_takes_ten_seconds_shows_its_progress() {
+        let lines = |run: fn(u64) -> (u64, u64)| {
+            let mut age = Age::default();
+            (0..100).map(run).filter(|(seed, now_ns)| age.tick(*seed, *now_ns)).count()
+        };
+        assert_eq!([lines(|tick| (1, tick)), lines(|tick| (tick / 30, tick)), lines(|tick| (1, tick % 30))], [2, 0, 0]);
     }
 
     #[test]

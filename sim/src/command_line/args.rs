@@ -128,6 +128,12 @@ pub(super) struct ReplayArgs {
     /// may come from another version of the program
     #[arg(long, value_name = "PAGE", requires = "html")]
     pub(super) beside: Option<PathBuf>,
+    /// Stop the run at this virtual time, such as 4200ms or 9s
+    #[arg(long, value_name = "TIME", value_parser = parse_time)]
+    pub(super) until: Option<Duration>,
+    /// Write the files that real servers have at the end of the run, or at --until, into this new folder
+    #[arg(long, value_name = "FOLDER")]
+    pub(super) disks: Option<PathBuf>,
     /// Print one JSON document instead of text
     #[arg(long)]
     pub(super) json: bool,

@@ -1,5 +1,6 @@
 //! `replay`: runs one seed or tape again, and shows what happened.
 
+use std::cell::Cell;
 use std::fmt::Write;
 use std::fs;
 use std::path::Path;
@@ -20,7 +21,7 @@ use crate::plan::PlanError;
 use crate::report::nearby::Doubts;
 use crate::report::page::{Title, data_of, run_page};
 use crate::run::{AnyWorld, RunReport};
-use crate::shrink::folder::{timeline_of, title_of};
+use crate::shrink::folder::{export_disks, timeline_of, title_of};
 use crate::subject::SubjectInfo;
 use crate::trace::{Divergence, Length, MOST_ON_A_PAGE, Named, Record, Slice, mermaid, perfetto, shiviz, timeline};
 use crate::world::length::MOST_RECORDED;
@@ -30,8 +31,6 @@ const SLOW_TO_RECORD: u64 = 250_000;
 
 pub(super) fn of_seed(session: &Session, args: &ReplayArgs, found: Found, seed: u64) -> Outcome {
     let scenario = found.scenario.under(args.engine.engine()?);
-    // As in a campaign: a run that fails is made twice, and reported if it does not repeat itself.
-    let report = scenario.run(seed).map_err(|problem| problem.to_string())?;
     let note = if found.note.is_empty() { String::new() } else { found.note + "\n" };
     let run = Run {
         scenario: &scenario.label(),
@@ -39,6 +38,11 @@ pub(super) fn of_seed(session: &Session, args: &ReplayArgs, found: Found, seed: 
         argument: format!("{seed:#x}{}", session.options(&args.target, &args.engine)),
         doubts: &Doubts::default(),
     };
+    if args.until.is_some() || args.disks.is_some() {
+        return show_part(session, args, &run, seed, scenario.world(seed));
+    }
+    // As in a campaign: a run that fails is made twice, and reported if it does not repeat itself.
+    let report = scenario.run(seed).map_err(|problem| problem.to_string())?;
     show(session, args, &run, &report, || scenario.record(seed))
 }
 
@@ -50,6 +54,11 @@ pub(super) fn of_tape(
 ) -> Outcome {
     let tape = file.tape(subject)?.without(&args.target.off(subject)?);
     let path = file.path.to_string_lossy();
+    if args.until.is_some() || args.disks.is_some() {
+        let run =
+            Run { scenario: &tape.scenario, about: "", argument: path_argument(&path), doubts: &Doubts::default() };
+        return show_part(session, args, &run, tape.seed, tape.world());
+    }
     let doubts = Doubts::of(&tape).map_err(|problem| format!("{path}: {problem}"))?.unwrap_or_default();
     if let Some(nearby) = &doubts.nearby {
         warn(&format!(
@@ -80,6 +89,38 @@ struct Run<'a> {
     argument: String,
     /// Why a clean run of a tape may mean little.
     doubts: &'a Doubts,
+}
+
+/// Makes the run of `world` once, up to `--until`. Writes its disks to `--disks`, and prints it.
+fn show_part(
+    session: &Session,
+    args: &ReplayArgs,
+    run: &Run<'_>,
+    seed: u64,
+    world: Result<AnyWorld, PlanError>,
+) -> Outcome {
+    let mut world = world.map_err(|problem| problem.to_string())?.recorded_with_log_lines();
+    let at_disks = |folder: &Path, problem: &dyn std::fmt::Display| format!("--disks: {}: {problem}", folder.display());
+    match &args.disks {
+        Some(_) if world.plan().settings.deployment.is_none() => {
+            return Err("--disks: only real servers have files; see --cluster".to_owned());
+        }
+        Some(folder) if fs::read_dir(folder).is_ok_and(|mut entries| entries.next().is_some()) => {
+            return Err(at_disks(folder, &"it is not empty; name a new folder"));
+        }
+        Some(folder) => fs::create_dir_all(folder).map_err(|error| at_disks(folder, &error))?,
+        None => {}
+    }
+    let until_ns = args.until.map_or(u128::MAX, |time| time.as_nanos());
+    world.with_nodes(|world, adapter| {
+        world.catching_panics(&mut |world| while u128::from(world.next_ns()) <= until_ns && world.step(adapter) {});
+        let export = |folder| export_disks(world, adapter, folder).map_err(|error| at_disks(folder, &error));
+        args.disks.as_deref().map_or(Ok(()), export)
+    })?;
+    world.within_limits().map_err(|problem| problem.to_string())?;
+    let (report, world) = (RunReport::of(&world, seed), Cell::new(Some(world)));
+    // Only a run that does not repeat itself is recorded a second time.
+    show(session, args, run, &report, || Ok((world.take().expect("it is shown once"), report.clone())))
 }
 
 /// Prints the run, and writes its page if the user has asked for one. `record` makes the run once more, with a record of every event.
@@ -146,7 +187,8 @@ fn text(
     };
     Ok(match args.trace {
         TraceFormat::Short | TraceFormat::Full => {
-            let (head, verdict) = (head(session, run, world, report), verdict(session, run, world, report, &slice));
+            let (head, verdict) =
+                (head(session, run, world, report), verdict(session, args, run, world, report, &slice));
             format!("{head}\n{}\n{verdict}", timeline(nodes, records, &slice, length))
         }
         TraceFormat::Json => json_lines(records, &slice, args.slice)?,
@@ -206,7 +248,14 @@ fn head(session: &Session, run: &Run<'_>, world: &AnyWorld, report: &RunReport) 
 }
 
 /// The text after the timeline: whether the run failed, and what the user can do next.
-fn verdict(session: &Session, run: &Run<'_>, world: &AnyWorld, report: &RunReport, slice: &Slice) -> String {
+fn verdict(
+    session: &Session,
+    args: &ReplayArgs,
+    run: &Run<'_>,
+    world: &AnyWorld,
+    report: &RunReport,
+    slice: &Slice,
+) -> String {
     let mut text = counted(report.totals.events, "event");
     if world.cluster().view.shows_roles {
         let _ = write!(text, ", {}", counted(report.totals.elections, "election"));
@@ -219,7 +268,13 @@ fn verdict(session: &Session, run: &Run<'_>, world: &AnyWorld, report: &RunRepor
         let timeline = nearby.record().map(|world| timeline_of(&world, &nearby.failure)).unwrap_or_default();
         return format!("{text}\n{}\n\n{timeline}", nearby.describe());
     }
+    if let Some(folder) = &args.disks {
+        let _ = writeln!(text, "The files of the servers are in {}.", folder.display());
+    }
     let Some(failure) = &report.failure else {
+        if let Some(until) = args.until {
+            return format!("{text}Nothing was violated up to {} ms.", until.as_millis());
+        }
         return text
             + "Nothing was violated. If this run has failed before, the program has changed since: its source,\n\
                its features, or its profile.";

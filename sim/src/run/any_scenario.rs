@@ -7,7 +7,7 @@ use crate::base::{Choice, Choices, HostSet, NodeSet, WITHOUT};
 use crate::checkers::to_switch_off;
 use crate::plan::faults::single_nodes;
 use crate::plan::{
-    Decisions, Engine, FaultClass, Moment, Nemesis, Pace, Plan, PlanError, TimedFault, add_compound_crashes,
+    Decisions, Engine, FaultClass, HostRole, Moment, Nemesis, Pace, Plan, PlanError, TimedFault, add_compound_crashes,
     add_fault_points, add_held_tasks, add_holds, add_sync_crashes, fit_latencies, hasten, lengthen, make_race_run,
     services, spread,
 };
@@ -224,7 +224,14 @@ impl RunSource {
         if layout.as_ref().is_some_and(|layout| layout.ends_with_scripts()) {
             hasten(&mut plan, &mut choice);
         }
-        let roles = layout.as_ref().map_or(&[][..], |layout| &layout.roles);
+        let client_hosts = plan.subject().client_hosts;
+        let hosts = HostSet::all(plan.nodes).difference(HostSet::all(plan.nodes.saturating_sub(client_hosts)));
+        let clients = [HostRole { name: String::new(), hosts, most_struck: 0 }];
+        let roles = match &layout {
+            Some(layout) => &layout.roles[..],
+            None if plan.settings.deployment.is_some() && client_hosts > 0 => &clients,
+            None => &[],
+        };
         spread(&mut plan, roles, self.subject.client_hosts, &mut choice);
         plan.remove_needless_clients();
         plan

@@ -16,7 +16,7 @@ use crate::report::adapter_hints::hints_at;
 use crate::report::notes::notes_on;
 use crate::report::page::{SMALL_PAGE_BYTES, Title, excerpt_page, run_page};
 use crate::run::{AnyScenario, AnyWorld, RunReport};
-use crate::subject::{AnySettings, Subject, SubjectInfo};
+use crate::subject::{AnyAdapter, AnySettings, Subject, SubjectInfo};
 use crate::tape::{AnyTape, Tape};
 use crate::trace::{Length, Named, Slice, legend, timeline};
 use crate::world::is_failure_to_recover;
@@ -163,14 +163,20 @@ fn write_disks(folder: &Path, tape: &AnyTape) -> Result<(), String> {
     let mut world = tape.world().map_err(|error| error.to_string())?;
     let written = world.with_nodes(|world, adapter| {
         world.finish(adapter);
-        // Writes through memory mappings reach a disk when its processes end.
-        world.drop_nodes(adapter);
         if folder.exists() {
             fs::remove_dir_all(folder)?;
         }
-        NodeId::all(tape.plan.nodes).try_for_each(|node| adapter.export_disk(node, &folder.join(node.to_string())))
+        export_disks(world, adapter, folder)
     });
     written.map_err(|error| format!("{}: {error}", folder.display()))
+}
+
+/// Ends all nodes, and writes the files of each server into a folder with its name.
+pub(crate) fn export_disks(world: &mut AnyWorld, adapter: &mut dyn AnyAdapter, folder: &Path) -> io::Result<()> {
+    // Writes through memory mappings reach a disk when its processes end.
+    world.drop_nodes(adapter);
+    let mut servers = NodeId::all(world.plan().nodes - world.subject().client_hosts);
+    servers.try_for_each(|node| adapter.export_disk(node, &folder.join(node.to_string())))
 }
 
 /// The contents of [`PAGE`] and [`WHOLE_PAGE`] for a shrunk run.

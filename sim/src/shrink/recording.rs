@@ -29,7 +29,7 @@ impl Recording {
             let can_be = match step.parent() {
                 // In the healed phase, only what was already under way when the faults ended.
                 Some(parent) => place[parent].is_some() && (number < healed_from || parent < healed_from),
-                None => number < healed_from || step.asked_before(plan.duration_ns),
+                None => number < healed_from || step.asked_before(self.origin_ns + plan.duration_ns),
             };
             // The consequences of a step, such as the end of a write, stay as long as the step does.
             if !can_be || step.counts() && !is_kept(number) {
@@ -49,7 +49,7 @@ impl Recording {
         if self.until_healed.is_some() && plan.heal.is_some() {
             until_healed = until_healed.or(Some(steps.len()));
         }
-        let recording = Self { steps, until_healed, jitter: self.jitter };
+        let recording = Self { steps, until_healed, ..*self };
         (recording.planned(plan), recording)
     }
 
@@ -61,7 +61,7 @@ impl Recording {
             Cause::Fault(Fault::Wipe { node, .. }) => {
                 Some(TimedFault::at(step.at_ns, Fault::Wipe { node, ask_every_ns: LONGEST_NS }))
             }
-            Cause::Fault(fault) => Some(TimedFault::at(step.at_ns, fault)),
+            Cause::Fault(fault) => Some(TimedFault::at(step.at_ns - self.origin_ns, fault)),
             _ => None,
         });
         let operations = self.steps.iter().filter_map(|step| match step.cause {

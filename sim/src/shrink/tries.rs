@@ -25,7 +25,7 @@ pub(super) struct FailingRun {
 impl FailingRun {
     /// The time after which the run may end without changing anything up to its failure.
     pub(super) fn ends_ns(&self) -> u64 {
-        self.recording.steps.last().map_or(0, |step| step.at_ns) + 1
+        self.recording.steps.last().map_or(0, |step| step.at_ns.saturating_sub(self.recording.origin_ns)) + 1
     }
 
     /// The recording up to the end of the faults.
@@ -174,6 +174,7 @@ impl<'a> Tries<'a> {
         let mut candidates = candidates.into_iter().enumerate();
         loop {
             let batch: Vec<_> = candidates.by_ref().take(jobs).collect();
+            self.is_over |= !(self.how.may_go_on)();
             if batch.is_empty() || self.is_over {
                 return None;
             }
@@ -186,7 +187,6 @@ impl<'a> Tries<'a> {
                 }
                 self.is_over = self.events_left == 0;
             }
-            self.is_over |= !(self.how.may_go_on)();
         }
     }
 

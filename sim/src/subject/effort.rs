@@ -13,6 +13,10 @@ pub(crate) struct Effort {
     /// True if recovery is checked at length: with rounds of requests, goals from the time of the faults, and sometimes for the
     /// whole bound.
     pub(crate) has_long_recovery: bool,
+    /// True if recovery begins with a read of every key that was written, and needs a write to succeed.
+    pub(crate) reads_all_keys: bool,
+    /// True if log lines may change a run, so that a timeline needs a second run without them.
+    pub(crate) distrusts_log_lines: bool,
     /// True if a scenario may have long runs, and shrinking may try other seeds and take a default time.
     pub(crate) has_further_runs: bool,
     /// True if runs may be made in other orders than that of time.
@@ -29,6 +33,8 @@ impl Effort {
         sample: (20, 3),
         stable_part: 4,
         has_long_recovery: true,
+        reads_all_keys: false,
+        distrusts_log_lines: true,
         has_further_runs: true,
         has_other_orders: true,
         shrinks_steps: true,
@@ -41,6 +47,8 @@ impl Effort {
         sample: (1, 0),
         stable_part: 40,
         has_long_recovery: false,
+        reads_all_keys: true,
+        distrusts_log_lines: false,
         has_further_runs: false,
         has_other_orders: false,
         shrinks_steps: false,

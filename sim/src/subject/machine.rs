@@ -2,8 +2,10 @@
 
 use std::io;
 use std::path::Path;
+use std::time::Duration;
 
 use super::Subject;
+use crate::base::Failure;
 use crate::plan::Fault;
 
 /// The value of [`Subject::MACHINE`].
@@ -16,6 +18,9 @@ pub struct Machine<S: Subject> {
     pub(super) notify: fn(&mut S, MachineEvent),
     pub(super) report: fn(&mut S) -> (u64, Option<String>),
     pub(super) export: fn(&S::Disk, &Path) -> io::Result<()>,
+    pub(super) describe: fn(&S::Settings) -> Deployment,
+    pub(super) prepare: fn(&S::Settings) -> Result<(), Failure>,
+    pub(super) begin: fn(&mut S),
 }
 
 impl<S: Subject> Machine<S> {
@@ -29,8 +34,39 @@ impl<S: Subject> Machine<S> {
         report: fn(&mut S) -> (u64, Option<String>),
         export: fn(&S::Disk, &Path) -> io::Result<()>,
     ) -> Self {
-        Self { notify, report, export }
+        Self { notify, report, export, describe: |_| Deployment::default(), prepare: |_| Ok(()), begin: |_| {} }
     }
+
+    /// For a cluster whose settings say how it is deployed.
+    ///
+    /// - `describe` returns what the simulator must know of that.
+    /// - `prepare` is called before each run, on a thread of its own. It may make other runs. An error is the failure of this run.
+    /// - `begin` tells each node that the cluster is [ready](Deployment::ready_within). A step with
+    ///   [`Input::DeadlineReached`](super::Input::DeadlineReached) follows.
+    #[must_use]
+    pub const fn with_deployment(
+        self,
+        describe: fn(&S::Settings) -> Deployment,
+        prepare: fn(&S::Settings) -> Result<(), Failure>,
+        begin: fn(&mut S),
+    ) -> Self {
+        Self { describe, prepare, begin, ..self }
+    }
+}
+
+/// How a cluster of [machines](Machine) is deployed.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Deployment {
+    /// The names of all machines. If there are none, they are `n1`, `n2` and so on.
+    pub names: Vec<String>,
+    /// So many of the last machines run only clients. They get all requests, and only faults of the network reach them.
+    pub client_hosts: u8,
+    /// If this is set, faults and clients begin once [`Subject::EVENTUALLY`] is true, and the times of the plan count from then. The run
+    /// fails if that takes longer.
+    pub ready_within: Option<Duration>,
+    /// Ends the first line of each failure.
+    pub remark: &'static str,
 }
 
 /// What a [`Machine`] is told.

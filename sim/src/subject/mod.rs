@@ -45,7 +45,7 @@ pub(crate) use effort::Effort;
 pub(crate) use input::ShownClient;
 pub use input::{Input, RequestId, Setup};
 #[doc(hidden)]
-pub use machine::{Machine, MachineEvent};
+pub use machine::{Deployment, Machine, MachineEvent};
 pub(crate) use names::{kind_of, name_of};
 pub use observation::{AppliedDigest, LogEntry, Observation, Role, TermAndVote};
 pub use options::Options;

@@ -5,7 +5,7 @@ use super::recovery::Responders;
 use super::script::Script;
 use crate::base::Points;
 use crate::base::{Choices, Clock, HostSet, MAX_NODES, NodeId, PerHost, PerNode, Queue, Turn};
-use crate::plan::{Clients, Engine, Fault, FaultClass, FaultCounts, PlanError};
+use crate::plan::{Clients, Engine, Fault, FaultClass, FaultCounts, LONGEST_NS, PlanError};
 use crate::subject::AnyPlan;
 use crate::trace::{FeatureCounts, Trace};
 use crate::world::{
@@ -34,6 +34,7 @@ impl<O: Observer> Simulator<O> {
         plan.remove_needless_clients();
         let nodes = plan.nodes;
         plan.members = plan.members.intersection(plan.subject().servers(nodes));
+        let ready_within = plan.settings.deployment.as_ref().and_then(|deployment| deployment.ready_within);
         let mut simulator = Self {
             choices,
             queue: Queue::new(),
@@ -42,7 +43,7 @@ impl<O: Observer> Simulator<O> {
             machines: super::Machines::new(choices.seed(), nodes),
             paused: HostSet::NONE,
 
-            links: Links::new(plan.network, &plan.links, choices, nodes, plan.subject().message_kinds.len()),
+            links: Links::of(&plan, choices),
             connections: plan.network.keeps_order.then(|| Connections::new(nodes)),
             held_messages: Vec::new(),
             holds: Vec::new(),
@@ -54,7 +55,8 @@ impl<O: Observer> Simulator<O> {
             damage_budget: DamageBudget::default(),
             write_ns: plan.disk.write_ns,
             slowed_by_ns: 0,
-            ends_ns: plan.duration_ns,
+            origin_ns: ready_within.is_none().then_some(0),
+            ends_ns: ready_within.map_or(plan.duration_ns, |time| time.as_nanos().clamp(1, LONGEST_NS.into()) as u64),
             is_healed: false,
             healed_phase: None,
             member_changes: super::MemberChanges::default(),
@@ -81,17 +83,20 @@ impl<O: Observer> Simulator<O> {
         };
         let drifting = simulator.cluster.plan.clock_drift_ppm.iter().filter(|drift| **drift != 0).count();
         simulator.counts[FaultClass::ClockDrift] = drifting as u64;
-        simulator.schedule_plan();
+        match simulator.origin_ns {
+            Some(origin_ns) => simulator.schedule_plan(origin_ns),
+            None => simulator.links.calm(HostSet::all(nodes)),
+        }
         Ok(simulator)
     }
 
-    /// Schedules the faults and operations of the plan, and the first request of each client.
-    fn schedule_plan(&mut self) {
+    /// Schedules the faults and operations of the plan, and the first request of each client. Their times count from `origin_ns`.
+    pub(super) fn schedule_plan(&mut self, origin_ns: u64) {
         for (fault, timed) in self.cluster.plan.faults.iter().enumerate() {
-            self.queue.push(timed.at_ns, Event::FaultStarts { fault });
+            self.queue.push(timed.at_ns.saturating_add(origin_ns), Event::FaultStarts { fault });
         }
         for (operation, timed) in self.cluster.plan.operations.iter().enumerate() {
-            self.queue.push(timed.at_ns, Event::OperatorAsks { operation });
+            self.queue.push(timed.at_ns.saturating_add(origin_ns), Event::OperatorAsks { operation });
         }
         let has_tape = self.has_taped_requests();
         for (client, state) in (0..).zip(&mut self.clients) {
@@ -101,7 +106,7 @@ impl<O: Observer> Simulator<O> {
                 Clients::Stream { every_ns, .. } | Clients::Open { every_ns } => every_ns,
             };
             if !has_tape {
-                self.queue.push(first_ns, Event::ClientWakes { client });
+                self.queue.push(origin_ns + first_ns, Event::ClientWakes { client });
             }
         }
         if has_tape {

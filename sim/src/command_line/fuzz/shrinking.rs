@@ -15,6 +15,9 @@ use crate::tape::AnyTape;
 
 /// The total time for shrinking, unless `--shrink-time` says otherwise.
 const DEFAULT_SHRINK_TIME: Duration = Duration::from_secs(10);
+/// After the last try has begun, so many runs may follow: that try, and those for the files of the folder.
+const LAST_RUNS: u32 = 4;
+const NO_TIME: &str = "the time for all failures was over (--shrink-time)";
 
 /// Shrinks as many `failures` as there is time for, from the first on. Those that have a folder are left as they are.
 /// Returns what went wrong.
@@ -36,11 +39,10 @@ pub(super) fn write_folders(
         let reason = match total.checked_sub(started.elapsed()) {
             _ if !may_shrink() => "interrupted",
             _ if group.failure.kind == FailureKind::Divergence => "two runs of this seed differ",
-            None => "the time for all failures was over (--shrink-time)",
+            None => NO_TIME,
             Some(time_left) => {
                 // Each gets an equal share of the time that is left. What one does not use, the others may.
-                let (begun, share) = (Instant::now(), time_left / remaining);
-                let result = shrink(reporter, group, way, &|| begun.elapsed() < share && may_shrink());
+                let result = shrink(reporter, group, way, (time_left / remaining, time_left), may_shrink);
                 problems.extend(result.err().map(|problem| format!("a run was not saved: {problem}")));
                 continue;
             }
@@ -50,22 +52,32 @@ pub(super) fn write_folders(
     problems
 }
 
-/// Shrinks the example of `group`, and writes its folder.
+/// Shrinks the example of `group` within its `share` of the time that is `left`, and writes its folder.
 fn shrink(
     reporter: &Reporter<'_>,
     group: &Group,
     way: &mut DistinctFailure,
-    may_go_on: &dyn Fn() -> bool,
+    (share, left): (Duration, Duration),
+    may_shrink: &dyn Fn() -> bool,
 ) -> Result<(), String> {
-    let Reporter { session, args, scenario, .. } = reporter;
+    let (Reporter { session, args, scenario, .. }, begun) = (reporter, Instant::now());
+    let tape = group.tape.as_ref().map(|text| AnyTape::from_json(scenario.subject(), text));
+    let tape = tape.transpose().map_err(|problem| problem.to_string())?;
+    let page = match &tape {
+        None => page_of_seed(scenario, group.seed, &way.replay),
+        Some(tape) => tape.record().ok().and_then(|run| original_page(run, &tape.scenario, &way.replay)),
+    };
+    // A run of real servers may take longer than all the time for shrinking.
+    let one_run = begun.elapsed();
+    if args.shrink_time.is_some() && one_run * (1 + LAST_RUNS) > left {
+        way.shrunk = Some(format!("not shrunk: {NO_TIME}"));
+        return Ok(());
+    }
+    let may_go_on = &|| begun.elapsed() + one_run * LAST_RUNS < share && may_shrink();
     let how = Shrinking { jobs: args.jobs(), most_events: u64::MAX, may_go_on };
-    let (shrunk, page) = match &group.tape {
-        None => (shrink_any_seed(scenario, group.seed, &how), page_of_seed(scenario, group.seed, &way.replay)),
-        Some(text) => {
-            let tape = AnyTape::from_json(scenario.subject(), text).map_err(|problem| problem.to_string())?;
-            let page = tape.record().ok().and_then(|run| original_page(run, &tape.scenario, &way.replay));
-            (shrink_tape_to(tape, Sizes::of(scenario), &how), page)
-        }
+    let shrunk = match tape {
+        None => shrink_any_seed(scenario, group.seed, &how),
+        Some(tape) => shrink_tape_to(tape, Sizes::of(scenario), &how),
     };
     let Some(shrunk) = shrunk.map_err(|problem| problem.to_string())? else {
         way.shrunk = Some("not shrunk: the run does not fail in this program".to_owned());

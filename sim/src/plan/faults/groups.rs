@@ -113,7 +113,11 @@ impl Fault {
         self.spread(std::array::from_fn(group), HostSet::NONE)
     }
 
+    /// The same fault on `groups`, without the `spared` hosts. A fault that has groups keeps them.
     pub(crate) fn spread(self, groups: Groups, spared: HostSet) -> Self {
+        if let Self::OnGroups(outer) = self {
+            return Self::OnGroups(GroupFault { spared: outer.spared.union(spared), ..outer });
+        }
         Inner::try_from(self).map_or(self, |fault| Self::OnGroups(GroupFault { fault, groups, spared }))
     }
 

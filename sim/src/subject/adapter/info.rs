@@ -3,15 +3,15 @@
 use std::any::{Any, type_name};
 use std::fmt::{self, Debug};
 use std::panic::AssertUnwindSafe;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 
 use serde::Serialize;
 
 use super::{Adapter, AnyAdapter};
 use crate::base::logs::Route;
-use crate::base::{About, Names, NodeId, NodeSet};
+use crate::base::{About, Failure, Names, NodeId, NodeSet};
 use crate::linearizability::{Op, Verdict};
-use crate::subject::{Disk, Effort, Layout, Options, Subject, has_values};
+use crate::subject::{Deployment, Disk, Effort, Layout, Options, Subject, has_values};
 
 /// The constants of a subject, and its functions that need no run. Most fields are named after an item of [`Subject`].
 #[derive(Clone, Debug)]
@@ -66,6 +66,8 @@ pub(crate) struct SubjectInfo {
     promises_timing: fn(&AnySettings, NodeId) -> bool,
     simpler_settings: fn(&AnySettings, &mut dyn FnMut(AnySettings)),
     with_adapter: fn(&AnySettings, u8, UseAdapter<'_>),
+    deployment: fn(&dyn Any) -> Option<Deployment>,
+    prepare: fn(&AnySettings) -> Result<(), Failure>,
 }
 
 type UseAdapter<'a> = &'a mut dyn FnMut(&mut dyn AnyAdapter);
@@ -128,8 +130,28 @@ impl SubjectInfo {
                     }
                 },
                 with_adapter: |settings, nodes, action| action(&mut Adapter::<S>::new(settings, nodes)),
+                deployment: match S::MACHINE {
+                    Some(_) => |settings| Some((S::MACHINE?.describe)(settings.downcast_ref()?)),
+                    None => |_| None,
+                },
+                prepare: match S::MACHINE {
+                    Some(_) => |settings| S::MACHINE.map_or(Ok(()), |machine| (machine.prepare)(settings.get())),
+                    None => |_| Ok(()),
+                },
             }
         }
+    }
+
+    /// The same subject with another number of client hosts.
+    fn with_client_hosts(&'static self, client_hosts: u8) -> &'static Self {
+        static KNOWN: Mutex<Vec<&'static SubjectInfo>> = Mutex::new(Vec::new());
+        if client_hosts == self.client_hosts {
+            return self;
+        }
+        let mut known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
+        let is_same = |other: &&Self| ((other.type_name)(), other.client_hosts) == ((self.type_name)(), client_hosts);
+        let found = known.iter().copied().find(is_same);
+        found.unwrap_or_else(|| *known.push_mut(Box::leak(Box::new(Self { client_hosts, ..self.clone() }))))
     }
 
     /// Reads settings of this subject from JSON.
@@ -177,6 +199,8 @@ pub(crate) struct AnySettings {
     pub(crate) subject: &'static SubjectInfo,
     // A `World` also has its settings with their own type, which decides whether it is unwind safe.
     value: AssertUnwindSafe<Arc<dyn Value>>,
+    /// `None` unless the nodes are machines.
+    pub(crate) deployment: Option<Arc<Deployment>>,
 }
 
 trait Value: Any + Debug + Send + Sync {
@@ -201,7 +225,14 @@ impl AnySettings {
 
     fn of_value(subject: &'static SubjectInfo, value: Arc<dyn Value>) -> Self {
         let subject = Layout::of(&*value).map_or(subject, |layout| layout.subject);
-        Self { subject, value: AssertUnwindSafe(value) }
+        let deployment = (subject.deployment)(&*value).map(Arc::new);
+        let subject = deployment.as_ref().map_or(subject, |deployed| subject.with_client_hosts(deployed.client_hosts));
+        Self { subject, value: AssertUnwindSafe(value), deployment }
+    }
+
+    /// Does what a cluster of [machines](crate::subject::Machine::with_deployment) needs before a run.
+    pub(crate) fn prepare(&self) -> Result<(), Failure> {
+        (self.subject.prepare)(self)
     }
 
     /// `None` unless the hosts have names and roles.
@@ -210,7 +241,10 @@ impl AnySettings {
     }
 
     pub(crate) fn names(&self) -> Names {
-        self.layout().map(|layout| layout.names.clone()).unwrap_or_default()
+        match self.deployment.as_ref().filter(|deployment| !deployment.names.is_empty()) {
+            Some(deployment) => Names::new(deployment.names.clone()),
+            None => self.layout().map(|layout| layout.names.clone()).unwrap_or_default(),
+        }
     }
 
     /// The settings with their own type.
@@ -269,7 +303,8 @@ impl AnySettings {
 
 impl Clone for AnySettings {
     fn clone(&self) -> Self {
-        Self { subject: self.subject, value: AssertUnwindSafe(Arc::clone(&self.value)) }
+        let (value, deployment) = (AssertUnwindSafe(Arc::clone(&self.value)), self.deployment.clone());
+        Self { subject: self.subject, value, deployment }
     }
 }
 

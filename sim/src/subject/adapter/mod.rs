@@ -158,13 +158,20 @@ pub(crate) type Invariant<'a> = &'a dyn Fn() -> Result<(), String>;
 /// functions in [`AnyAdapter`].
 #[derive(Debug)]
 pub(crate) enum AnyInput {
-    Request { id: RequestId, command: Handle },
+    Request {
+        id: RequestId,
+        command: Handle,
+    },
     Operate(Operation),
     DeadlineReached,
     Started,
     WriteFailed(WriteError),
-    Overtaken { place: usize },
+    Overtaken {
+        place: usize,
+    },
     Machine(Box<MachineEvent>),
+    /// Tells a machine that its cluster is ready.
+    Ready,
 }
 
 /// A client's command, and what the subject says about it.

@@ -150,6 +150,11 @@ impl<S: Subject> AnyAdapter for Adapter<S> {
                     (machine.notify)(subject, *event);
                     Input::DeadlineReached
                 }
+                AnyInput::Ready => {
+                    let Some(machine) = S::MACHINE else { return };
+                    (machine.begin)(subject);
+                    Input::DeadlineReached
+                }
             };
             subject.step(now_ns, input, out);
         });

@@ -3,6 +3,7 @@
 
 use crate::base::{Choice, Choices, HostSet, Kind, LinkChange, MAX_HOSTS, NodeId};
 use crate::plan::{Fault, FaultClass, FaultCounts, LinkLatency, Network};
+use crate::subject::AnyPlan;
 
 /// The number of messages of each type on each link that count as the first ones.
 const FIRST: u64 = 8;
@@ -90,6 +91,11 @@ fn strikes(stream: &mut Option<Choice>, ppm: u32, new: impl FnOnce() -> Choice) 
 }
 
 impl Links {
+    /// The links of a plan, before any fault.
+    pub(crate) fn of(plan: &AnyPlan, choices: Choices) -> Self {
+        Self::new(plan.network, &plan.links, choices, plan.nodes, plan.subject().message_kinds.len())
+    }
+
     pub(crate) fn new(
         network: Network,
         latencies: &[LinkLatency],

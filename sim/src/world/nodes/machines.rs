@@ -6,6 +6,7 @@ use sim_system::{Machine, take_paths, take_refused};
 use crate::base::hermetic::{Stream, describe, enter_simulator, on_new_thread};
 use crate::base::logs::OutsideNodes;
 use crate::base::panics::print_backtrace;
+use crate::base::pulse::Progress;
 use crate::base::{Choice, catch_panic, ignore_panic};
 use crate::base::{Doing, Failure, FailureKind, IS_HERMETIC, MAX_HOSTS, NodeId, Pulse, Scope};
 use crate::subject::{AnyAdapter, AnySettings, Setup, SubjectInfo};
@@ -49,7 +50,9 @@ impl<O: Observer> Simulator<O> {
     pub(crate) fn enter(&mut self) -> Scope {
         let mut scope = Scope::of_run(self.cluster.subject.name, self.machines.seed, self.cluster.now_ns);
         self.machines.pulse = scope.pulse;
-        scope.names = self.cluster.plan.settings.layout().map(|layout| layout.names.enter());
+        scope.names =
+            Some(self.cluster.plan.settings.names()).filter(|names| !names.all().is_empty()).map(|names| names.enter());
+        self.show_progress();
         if IS_HERMETIC {
             take_paths(&mut |_| {});
         }
@@ -122,6 +125,17 @@ impl<O: Observer> Simulator<O> {
         }
     }
 
+    /// Tells the watchdog how far a run of machines is.
+    pub(crate) fn show_progress(&self) {
+        let Some(deployment) = &self.cluster.plan.settings.deployment else { return };
+        let phase = match (self.origin_ns, self.is_healed) {
+            (None, _) => "the cluster is not ready yet",
+            (_, false) => "the faults are under way",
+            (_, true) => "the cluster recovers from the faults",
+        };
+        self.machines.pulse.show(Progress { now_ns: self.cluster.now_ns, phase, remark: deployment.remark });
+    }
+
     /// Called before the checkers look at the run as a whole, which may take long.
     pub(crate) fn enter_last_check(&self) {
         self.machines.pulse.beat(Doing::LAST_CHECK);
@@ -167,7 +181,7 @@ impl<O: Observer> Simulator<O> {
 
     fn crash_with(&mut self, detail: String) {
         let (event, now_ns) = (self.trace.events, self.cluster.now_ns);
-        self.failure = Some(Failure::new(FailureKind::Crash, "crash", detail, event, now_ns));
+        self.failure = Some(Failure::new(FailureKind::Crash, "crash", self.with_remark(&detail), event, now_ns));
     }
 
     /// Drops the node that has [crashed](AnyAdapter::crashed). A real crash runs no destructors, so what they do is no

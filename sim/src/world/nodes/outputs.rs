@@ -157,6 +157,7 @@ impl<O: Observer> Driver for Simulator<O> {
 
     fn machine_stepped(&mut self, node: NodeId, digest: u64, limit: Option<String>) {
         self.trace.fold(digest);
+        self.show_progress();
         if let Some(limit) = limit {
             self.complaints().stopped = Some(Violation::new(LIMIT, format!("{node}: {limit}")));
         }

@@ -30,6 +30,8 @@ pub(crate) struct EarlierRequests {
     unserved: BTreeMap<RequestId, Target>,
     /// Since the last success: 1 for each request that is open, and 2 for each that was refused or given up.
     failures: BTreeMap<Target, u32>,
+    /// The keys that requests may have changed, in order. Only if all are [read](crate::subject::Effort::reads_all_keys).
+    written: Vec<u64>,
 }
 
 impl EarlierRequests {
@@ -61,8 +63,22 @@ impl EarlierRequests {
         }
     }
 
-    /// The keys that have failed most, and then all kinds.
+    fn note_write(&mut self, key: u64) {
+        if let Err(place) = self.written.binary_search(&key) {
+            self.written.insert(place, key);
+        }
+    }
+
+    /// The goals that come before any write: a read of each key that was written.
+    pub(super) fn first_goals(&self) -> Vec<Goal> {
+        self.written.iter().map(|key| Goal::plain(true, Some(*key))).collect()
+    }
+
+    /// The goals that come last: the keys that have failed most, and then all kinds.
     pub(super) fn into_goals(self) -> Vec<Goal> {
+        if !self.written.is_empty() {
+            return vec![Goal::plain(false, None)];
+        }
         let mut failed: Vec<_> = self.failures.into_iter().filter(|(_, failures)| *failures > 0).collect();
         sort_by_key(&mut failed, |(_, failures)| Reverse(*failures));
         let keys = failed.iter().take(MOST_KEYS).map(|&((key, kind), _)| self.kinds[kind].clone().recalled(Some(key)));
@@ -81,8 +97,15 @@ impl<O: Observer> Simulator<O> {
 
     #[inline(never)]
     fn note_earlier_request(&mut self, adapter: &dyn AnyAdapter, id: RequestId, command: &Command) {
-        if !self.is_healed && self.recovers_all_nodes() && self.cluster.subject.effort.has_long_recovery {
+        if self.is_healed || !self.recovers_all_nodes() {
+            return;
+        }
+        let effort = self.cluster.subject.effort;
+        if effort.has_long_recovery {
             self.earlier_requests.get_or_insert_default().note_arrival(adapter, id, command);
+        }
+        if let Some(write) = command.access.filter(|access| effort.reads_all_keys && !access.is_read()) {
+            self.earlier_requests.get_or_insert_default().note_write(write.key);
         }
     }
 }

@@ -11,6 +11,7 @@
 //! | Runs that last the whole bound, although `EVENTUALLY` is true earlier | one in eight | none |
 //! | Kinds of commands from the time of the faults that are tried again (`earlier.rs`) | up to 16 | none |
 //! | Keys whose requests failed then, and that are tried again | up to 4 | none |
+//! | Keys that were written, and are read before anything else | none | all |
 //! | Requests that must succeed in a row (`errors.rs`) | 16, and up to 512 after failures | none |
 //! | Rounds of them that may fail after the bound | 3 | |
 

@@ -24,7 +24,8 @@ pub(crate) fn is_failure_to_recover(failure: &Failure) -> bool {
 impl<O: Observer> Simulator<O> {
     /// No node carries out the probes.
     pub(super) fn fail_to_serve(&mut self, adapter: &dyn AnyAdapter, probes: &Probes) {
-        let like = probes.goals.first().map_or(String::new(), |goal| format!(" like {}", goal.example));
+        let like = probes.goals.iter().find(|goal| !goal.example.is_empty());
+        let like = like.map_or(String::new(), |goal| format!(" like {}", goal.example));
         let mut detail = format!("{STALLED}: no node carries out a new request\n");
         let _ = write!(detail, "All nodes were sent requests{like} for {}.", self.bound_in_words());
         if !probes.silent().is_empty() {

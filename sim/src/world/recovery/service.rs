@@ -19,6 +19,10 @@ const GOALS: u8 = 8;
 const DRAWS_FOR_RECALLED: u32 = 4_096;
 /// The same once such a command has come up. A goal that is not met must not be lost by chance.
 const DRAWS_FOR_FOUND: u32 = 16 * DRAWS_FOR_RECALLED;
+/// How often a command is drawn for a plain goal. That finds one key among tens of thousands.
+const DRAWS_FOR_PLAIN: u32 = 1 << 22;
+/// The name of a goal that any plain read or write meets.
+const PLAIN: &str = "*";
 /// While there is no progress, every node gets its turn about this often within the bound.
 const TURNS_IN_BOUND: u64 = 16;
 
@@ -89,10 +93,20 @@ impl Goal {
             name: Self::name_of(adapter, command),
             is_read: command.access.map(|access| access.is_read()),
             key: command.access.map(|access| access.key),
-            may_be_refused: !command.access.is_some_and(|access| matches!(access.verb, Verb::Get | Verb::Put(_))),
+            may_be_refused: !Self::is_plain(command),
             most_draws: MOST_DRAWS,
             example: adapter.describe_command(command),
         }
+    }
+
+    /// A plain read or write, whatever the subject calls it.
+    pub(super) fn plain(is_read: bool, key: Option<u64>) -> Self {
+        let (name, example) = (PLAIN.to_owned(), String::new());
+        Self { name, is_read: Some(is_read), key, may_be_refused: false, most_draws: DRAWS_FOR_PLAIN, example }
+    }
+
+    fn is_plain(command: &Command) -> bool {
+        command.access.is_some_and(|access| matches!(access.verb, Verb::Get | Verb::Put(_)))
     }
 
     pub(super) fn name_of(adapter: &dyn AnyAdapter, command: &Command) -> String {
@@ -106,7 +120,8 @@ impl Goal {
 
     /// True if `command`, which has this `name`, is of this kind, whatever its key.
     pub(super) fn has_kind_of(&self, name: &str, command: &Command) -> bool {
-        self.name == name && self.is_read == command.access.map(|access| access.is_read())
+        (self.name == name || self.name == PLAIN && Self::is_plain(command))
+            && self.is_read == command.access.map(|access| access.is_read())
     }
 
     /// The same, with another number of draws if that is given.
@@ -120,7 +135,8 @@ impl Goal {
     }
 
     fn is_met_by(&self, other: &Self) -> bool {
-        (&self.name, self.is_read) == (&other.name, other.is_read) && (self.key.is_none() || self.key == other.key)
+        let has_name = self.name == other.name || self.name == PLAIN && !other.may_be_refused;
+        has_name && self.is_read == other.is_read && (self.key.is_none() || self.key == other.key)
     }
 }
 
@@ -205,7 +221,7 @@ impl<O: Observer> Simulator<O> {
         };
         Some(Probes {
             first_client,
-            goals: Vec::new(),
+            goals: self.earlier_requests.as_ref().map(|earlier| earlier.first_goals()).unwrap_or_default(),
             goals_to_draw: GOALS,
             recalled: self.earlier_requests.take().map(|earlier| earlier.into_goals()).unwrap_or_default(),
             open: Vec::new(),
@@ -260,7 +276,8 @@ impl<O: Observer> Simulator<O> {
         probes.turn.0 = NodeId(first + (node.0 - first + 1) % size);
         // Every third round has random commands. One of them may be what the goal waits for, as a pop waits for a push.
         let round = turns / u64::from(size);
-        let is_random = round % 3 == 2;
+        // A random write could hide a lost one, if its key is not read yet.
+        let is_random = round % 3 == 2 && probes.goals.iter().all(|goal| goal.name != PLAIN);
         if turns > 0 && turns % u64::from(size) == 0 && !is_random && !probes.goals.is_empty() {
             probes.goals.rotate_left(1);
         }
@@ -342,6 +359,9 @@ impl<O: Observer> Simulator<O> {
             if let Some(command) = self.draw_like(adapter, goal, id) {
                 if goal.most_draws == DRAWS_FOR_RECALLED {
                     goal.most_draws = DRAWS_FOR_FOUND;
+                    goal.example.clear();
+                }
+                if goal.example.is_empty() {
                     goal.example = adapter.describe_command(&command);
                 }
                 return Some(command);

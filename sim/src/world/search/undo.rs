@@ -89,6 +89,7 @@ impl<O: SearchedObserver> Simulator<O> {
             ambushes: _,
             damage_budget: _,
             slowed_by_ns: _,
+            origin_ns: _,
             ends_ns: _,
             is_healed: _,
             healed_phase: _,

@@ -41,7 +41,8 @@ impl<O: Observer> Simulator<O> {
 
     /// What the run did, if it was taped.
     pub(crate) fn take_recording(&mut self) -> Recording {
-        self.taped.as_mut().map(|taped| taped.recorder.take()).unwrap_or_default()
+        let recording = self.taped.as_mut().map(|taped| taped.recorder.take()).unwrap_or_default();
+        Recording { origin_ns: self.origin_ns.unwrap_or(self.cluster.now_ns), ..recording }
     }
 
     /// Wakes each client when the tape first has it ask for something.

@@ -14,6 +14,8 @@ pub(crate) struct Recording {
     pub(crate) until_healed: Option<usize>,
     /// The random numbers that the protocol drew itself.
     pub(crate) jitter: Jitter,
+    /// The times of the plan count from here, and those of the steps from the start of the run.
+    pub(crate) origin_ns: u64,
 }
 
 /// One thing that happened, in most cases to a node.
