@@ -15,6 +15,8 @@ pub(crate) const SOURCES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests");
 /// A compiled program, in a folder that has the name of the current test.
 pub(crate) struct CProgram {
     pub(crate) folder: PathBuf,
+    /// Further lines for the top of its cluster file.
+    pub(crate) keys: &'static str,
 }
 
 /// How a simulated run has ended.
@@ -43,7 +45,7 @@ impl CProgram {
         let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(test);
         let _ = fs::remove_dir_all(&folder);
         fs::create_dir_all(folder.join("real")).expect("the folder can be made");
-        let program = Self { folder: folder.canonicalize().expect("the folder exists") };
+        let program = Self { folder: folder.canonicalize().expect("the folder exists"), keys: "" };
         let mut cc = Command::new("cc");
         cc.args(["-pthread", "-o"]).arg(program.path()).arg(Path::new(SOURCES).join(source));
         let output = cc.output().expect("cc is installed");
@@ -69,8 +71,9 @@ impl CProgram {
     /// no clients, whose requests would wake the machine.
     pub(crate) fn world(&self, arguments: &str, planned: &str, seed: u64) -> World<Server> {
         let text = format!(
-            "nodes = 1\ncommand = './program {arguments}'\ntimeout = '1s'\n\
-             workload = {{ protocol = 'redis', port = 1 }}\nfaults = {{ classes = [], planned = [{planned}] }}\n"
+            "{}\nnodes = 1\ncommand = './program {arguments}'\ntimeout = '1s'\n\
+             workload = {{ protocol = 'redis', port = 1 }}\nfaults = {{ classes = [], planned = [{planned}] }}\n",
+            self.keys
         );
         let file = self.folder.join("cluster.toml");
         fs::write(&file, text).expect("the file can be written");

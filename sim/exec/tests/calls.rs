@@ -77,6 +77,29 @@ fn unix_sockets_are_as_in_linux() {
 }
 
 #[test]
+fn ipv6_is_as_in_linux() {
+    // Many containers have no IPv6 to compare with.
+    if std::net::TcpListener::bind("[::1]:0").is_ok() {
+        compare("ipv6.c");
+    }
+}
+
+#[test]
+fn copies_between_descriptors_are_as_in_linux() {
+    compare("copies.c");
+}
+
+#[test]
+fn proc_is_as_in_linux() {
+    compare("proc.c");
+}
+
+#[test]
+fn wakeups_are_as_in_linux() {
+    compare("wakeups.c");
+}
+
+#[test]
 fn processes_are_as_in_linux() {
     compare("processes.c");
 }

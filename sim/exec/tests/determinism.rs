@@ -42,7 +42,9 @@ fn a_spin_that_counts_is_a_limit() {
     if !sim_exec::is_available() {
         return;
     }
-    assert_limit("counter", "a spin that cannot be parked");
+    let program = CProgram { keys: "longest_computation = '1s'", ..CProgram::compile("simulated/limits.c") };
+    let failure = program.simulate_once("counter", "", 0).failure;
+    assert!(failure.starts_with("simulator_limit: ") && failure.contains("raise longest_computation"), "{failure}");
 }
 
 #[test]
@@ -59,9 +61,23 @@ fn a_server_that_cannot_do_without_a_missing_feature_is_not_blamed() {
         return;
     }
     assert_limit("optional", "needs a use of inotify_init");
-    assert_limit("ipv6", "needs a use of socket");
-    assert_limit("unix-datagram", "a Unix socket for datagrams");
-    assert_limit("unix-datagram-to-itself", "a Unix socket for datagrams");
+}
+
+#[test]
+fn a_refusal_that_a_server_has_survived_does_not_excuse_it() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    let failure = CProgram::compile("simulated/limits.c").simulate_once("recovers", "", 0).failure;
+    assert!(failure.starts_with("crash: ") && failure.contains("lacks: inotify_init"), "{failure}");
+}
+
+#[test]
+fn a_thread_that_is_stepped_over_popf_gets_no_sigtrap() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    assert_eq!(CProgram::compile("simulated/limits.c").simulate("flags", "", 0).output(), ["done"]);
 }
 
 #[test]

@@ -12,6 +12,10 @@ fn both() -> [FileSystem; 2] {
     [FileSystem::journalling(), FileSystem::posix()]
 }
 
+fn all() -> [FileSystem; 3] {
+    [FileSystem::journalling(), FileSystem::posix(), FileSystem::ext4()]
+}
+
 fn sync(disk: &mut FileSystem, path: &str) {
     disk.end_sync(disk.begin_sync(Some(disk.find(path, true).expect("it exists"))));
 }
@@ -48,7 +52,7 @@ fn survivors(disk: &FileSystem) -> Vec<String> {
 
 #[test]
 fn synced_writes_are_kept() {
-    for mut disk in both().map(|disk| with_file(disk, "aa")) {
+    for mut disk in all().map(|disk| with_file(disk, "aa")) {
         write(&mut disk, "/f", 1, "bb");
         sync(&mut disk, "/f");
         assert_eq!(survivors(&disk), ["f=abb"]);
@@ -56,20 +60,75 @@ fn synced_writes_are_kept() {
 }
 
 #[test]
-fn under_posix_a_second_sync_does_not_make_up_for_a_failed_one() {
-    let mut disk = with_file(FileSystem::posix(), "a");
-    write(&mut disk, "/f", 0, "bb");
-    disk.fail_sync(disk.begin_sync(None));
-    sync(&mut disk, "/f");
-    assert_eq!(survivors(&disk), ["f=a0"]);
-    write(&mut disk, "/f", 0, "bb");
-    sync(&mut disk, "/f");
-    assert_eq!(survivors(&disk), ["f=bb"]);
+fn a_second_sync_does_not_make_up_for_a_failed_one() {
+    for mut disk in [FileSystem::posix(), FileSystem::ext4()].map(|disk| with_file(disk, "a")) {
+        write(&mut disk, "/f", 0, "bb");
+        disk.fail_sync(disk.begin_sync(None));
+        sync(&mut disk, "/f");
+        assert_eq!(survivors(&disk), ["f=a0"]);
+        write(&mut disk, "/f", 0, "bb");
+        sync(&mut disk, "/f");
+        assert_eq!(survivors(&disk), ["f=bb"]);
+    }
+}
+
+#[test]
+fn ext4_can_leave_a_tail_of_zeros() {
+    let mut disk = with_file(FileSystem::ext4(), "a");
+    write(&mut disk, "/f", 1, "bc");
+    assert_eq!(survivors(&disk), ["f=a", "f=a00", "f=a0c", "f=ab0", "f=abc"]);
+}
+
+#[test]
+fn ext4_keeps_names_in_order_and_a_synced_file_keeps_its_name() {
+    let mut disk = FileSystem::ext4();
+    ["/f", "/g"].into_iter().for_each(|path| write(&mut disk, path, 0, ""));
+    assert_eq!(survivors(&disk), ["", "f=", "f= g="]);
+    write(&mut disk, "/g", 0, "a");
+    sync(&mut disk, "/g");
+    assert_eq!(survivors(&disk), ["f= g=a"]);
+}
+
+#[test]
+fn under_ext4_a_data_sync_of_an_overwrite_does_not_save_a_rename() {
+    let mut disk = FileSystem::ext4();
+    write(&mut disk, "/g", 0, "b");
+    let mut disk = with_file(disk, "a");
+    disk.rename("/g", "/h").unwrap();
+    let log = disk.find("/f", true).unwrap();
+    write(&mut disk, "/f", 0, "c");
+    disk.end_sync(disk.begin_data_sync(log));
+    assert_eq!(survivors(&disk), ["f=c g=b", "f=c h=b"]);
+    write(&mut disk, "/f", 1, "d");
+    disk.end_sync(disk.begin_data_sync(log));
+    assert_eq!(survivors(&disk), ["f=cd h=b"]);
+}
+
+#[test]
+fn ext4_commits_names_within_5_s_and_writes_data_back_after_30_s() {
+    let mut disk = FileSystem::ext4();
+    write(&mut disk, "/f", 0, "a");
+    for _ in 0..30_000_000_000 / FileSystem::WRITE_BACK_NS {
+        disk.write_back();
+        assert_eq!(survivors(&disk), ["f=", "f=0", "f=a"]);
+    }
+    disk.write_back();
+    assert_eq!(survivors(&disk), ["f=a"]);
+}
+
+#[test]
+fn on_a_full_disk_reserved_room_can_be_written_and_a_hole_cannot() {
+    let mut disk = FileSystem::ext4();
+    let [reserved, sparse] = ["/f", "/g"].map(|path| disk.create_file(path, 0o644).unwrap());
+    disk.reserve(reserved, 0..4_096).unwrap();
+    disk.set_length(sparse, 4_096).unwrap();
+    disk.set_full(true);
+    assert_eq!([reserved, sparse].map(|file| disk.write(file, 0, b"a")), [Ok(1), Err(ErrorKind::StorageFull)]);
 }
 
 #[test]
 fn overwrites_are_lost_torn_and_reordered() {
-    for mut disk in both().map(|disk| with_file(disk, "aaa")) {
+    for mut disk in all().map(|disk| with_file(disk, "aaa")) {
         write(&mut disk, "/f", 0, "bc");
         assert_eq!(survivors(&disk), ["f=aaa", "f=aca", "f=baa", "f=bca"]);
     }
@@ -183,8 +242,8 @@ fn tree(disk: &FileSystem) -> BTreeMap<String, (u64, Vec<u8>)> {
 
 #[test]
 fn random_operations_never_panic_and_a_sync_of_everything_loses_nothing() {
-    for seed in 0..150 {
-        let (mut disk, mut choice) = (both()[seed as usize % 2].clone(), Choices::new(seed).plan());
+    for seed in 0..225 {
+        let (mut disk, mut choice) = (all()[seed as usize % 3].clone(), Choices::new(seed).plan());
         let (mut syncs, mut held) = (Vec::new(), Vec::new());
         for _ in 0..200 {
             let [path, other] = [(); 2].map(|()| -> String {
@@ -214,6 +273,8 @@ fn random_operations_never_panic_and_a_sync_of_everything_loses_nothing() {
                     disk.fail_power(&mut choice);
                     assert!(tree(&disk) == before || byte >= 32, "seed {seed}");
                 }
+                (16, Ok(inode)) if byte < 160 => _ = disk.punch_hole(inode, at..at + 5_000),
+                (16, _) if byte < 192 => disk.write_back(),
                 (_, Ok(inode)) => _ = disk.path_of(inode),
                 _ => {}
             }

@@ -1,8 +1,31 @@
 //! The real machine: processes under ptrace, in namespaces of their own. All unsafe code of the crate is here.
 //!
-//! The thread that makes a run is the tracer. Exactly one thread runs at any time: the tracer, or one of its tracees.
+//! # How a server is controlled
+//!
+//! ptrace is the interface that debuggers use. A *tracer* can stop another thread, its *tracee*, read and change its registers and
+//! memory, and let it go on. The thread that makes a run is the tracer of all threads of all servers. Exactly one thread runs at any
+//! time: the tracer, or one of its tracees.
+//!
+//! A seccomp filter is a small program that Linux runs before each system call. Ours lets a few harmless calls pass. For all others it
+//! stops the tracee and wakes the tracer, which is called a *trap* here. One call then goes like this:
+//!
+//! 1. The tracee executes the instruction `syscall`, and traps. The tracer's `waitpid` returns.
+//! 2. The tracer reads the registers. `orig_rax` has the number of the call, and six others have its arguments.
+//! 3. The simulated kernel carries the call out, and writes any results into the tracee's memory.
+//! 4. The tracer sets `orig_rax` to -1, so that Linux skips the call, and `rax` to the result. Later it lets the tracee go on.
+//!
+//! A call that must wait simply stays in step 3, while other threads run. Some calls need the real kernel, as `mmap` and `clone` do. For
+//! those, the tracer puts a call of its own into the registers: see [`Caller`].
+//!
+//! | What could differ between runs | What controls it |
+//! |---|---|
+//! | Ids of processes, and addresses | `sandbox.rs`: namespaces, and no randomised layout |
+//! | Clocks, which programs read without a call | `shared.rs` replaces the code that does so |
+//! | The instructions `rdtsc` and `cpuid` | they are made to fault, and `instructions.rs` emulates them |
+//! | How long a thread spins without a call | `spin.rs` |
 
 mod instructions;
+mod lending;
 mod memory;
 mod sandbox;
 mod shared;
@@ -14,7 +37,8 @@ mod trapping;
 pub(crate) use self::instructions::emulate_instruction;
 pub(crate) use self::memory::Memory;
 pub(crate) use self::sandbox::Sandbox;
-pub(crate) use self::shared::{SHARED_FD, SharedPages};
+use self::shared::SHARED_FD;
+pub(crate) use self::shared::SharedPages;
 pub(crate) use self::spin::run;
 pub(crate) use self::tracee::{Caller, Registers, Stop, Tracee, arguments};
 

@@ -3,10 +3,11 @@
 //! They have user, PID and IPC namespaces of their own, so their ids are the same in every run. The first process
 //! there does nothing but fork. When it ends, the kernel ends all others, and it ends with the tracer's thread.
 //!
-//! They have one real descriptor, that of the [shared pages](SharedPages), and a seccomp filter traps every call that could
-//! give them another.
+//! Their only real descriptors are that of the [shared pages](SharedPages), and those by which they [map files](super::lending). A
+//! seccomp filter traps every call that could give them another, or use one.
 
 use std::collections::BTreeMap;
+use std::fs::File;
 use std::rc::Rc;
 use std::sync::LazyLock;
 
@@ -20,8 +21,9 @@ use seccompiler::{
 };
 use syscalls::Sysno;
 
+use super::lending::{LENDING_FD, Lender};
 use super::tracer::Tracer;
-use super::{Caller, Limit, Registers, SHARED_FD, SharedPages, Stop, Tracee};
+use super::{Caller, Limit, Registers, SHARED_FD, SharedPages, Stop, Tracee, trapping};
 
 /// These calls never block, and their results repeat as long as one thread runs at a time. So does `mmap` without a file.
 const UNTRAPPED: [Sysno; 12] = [
@@ -43,9 +45,17 @@ const UNTRAPPED: [Sysno; 12] = [
 const STACK_BYTES: u64 = 8 << 20;
 
 const NEEDS_NAMESPACES: &str = "allow unprivileged user namespaces (sysctl user.max_user_namespaces, \
-                                kernel.unprivileged_userns_clone; in Docker, --security-opt seccomp=unconfined)";
+                                kernel.unprivileged_userns_clone, kernel.apparmor_restrict_unprivileged_userns; \
+                                in Docker, --security-opt seccomp=unconfined)";
 const NEEDS_PTRACE: &str = "allow ptrace of child processes (sysctl kernel.yama.ptrace_scope=1; in Docker, --cap-add \
                             SYS_PTRACE), and use no debugger that follows them";
+const NEEDS_PERSONALITY: &str = "cannot switch off the randomisation of addresses: allow the call personality (in Docker and \
+                                 Podman, --security-opt seccomp=unconfined)";
+const NEEDS_KERNEL: &str = "cannot close a range of descriptors: real servers need Linux 5.9 or later";
+
+/// The exit codes by which the first process says what was refused. Any other is about ptrace.
+const WITHOUT_PERSONALITY: c_int = 2;
+const WITHOUT_CLOSE_RANGE: c_int = 3;
 
 /// A descriptor that becomes readable when this process ends. It is -1, which `poll` ignores, if the kernel has none.
 // SAFETY: the call takes no pointer.
@@ -56,28 +66,35 @@ pub(crate) struct Sandbox {
     pub(crate) pages: SharedPages,
     /// It stands at the trap of its next `fork`.
     first: Tracee,
+    lender: Lender,
     _tracer: Rc<Tracer>,
 }
 
 impl Sandbox {
     pub(crate) fn new() -> Result<Self, Limit> {
-        let (tracer, pages) = (Tracer::current()?, SharedPages::new()?);
+        trapping::check_cpuid();
+        let (tracer, pages, lender) = (Tracer::current()?, SharedPages::new()?, Lender::new()?);
         let parent = *OWN_PROCESS;
         let filter = filter().map_err(Limit::of("make the seccomp filter"))?;
         let flags = libc::CLONE_NEWUSER | libc::CLONE_NEWPID | libc::CLONE_NEWIPC | libc::SIGCHLD;
         // SAFETY: this is a `fork`. The child makes only system calls, and never returns.
         let first =
             match Errno::result(unsafe { libc::syscall(libc::SYS_clone, flags, 0_usize, 0_usize, 0_usize, 0_usize) }) {
-                Ok(0) => be_first_process(pages.descriptor(), parent, &filter),
+                Ok(0) => be_first_process([pages.descriptor(), lender.descriptor()], parent, &filter),
                 Ok(first) => Tracee(Pid::from_raw(first as i32)),
                 Err(error) => {
                     return Err(Limit(format!("cannot make a user namespace ({}): {NEEDS_NAMESPACES}", error.desc())));
                 }
             };
-        if matches!(first.wait()?, Stop::Ended(_)) {
-            return Err(Limit(format!("cannot trace a process: {NEEDS_PTRACE}")));
+        if let Stop::Ended(status) = first.wait()? {
+            return Err(Limit(match libc::WEXITSTATUS(status) {
+                WITHOUT_PERSONALITY => NEEDS_PERSONALITY.to_owned(),
+                WITHOUT_CLOSE_RANGE => NEEDS_KERNEL.to_owned(),
+                _ => format!("cannot trace a process: {NEEDS_PTRACE}"),
+            }));
         }
-        let sandbox = Self { pages, first, _tracer: tracer };
+        let sandbox = Self { pages, first, lender, _tracer: tracer };
+        // With these options, new threads and processes are traced from their start, and all are killed if the tracer ends.
         let follows = Options::PTRACE_O_TRACECLONE | Options::PTRACE_O_TRACEFORK | Options::PTRACE_O_TRACEEXEC;
         let options =
             follows | Options::PTRACE_O_TRACESECCOMP | Options::PTRACE_O_TRACESYSGOOD | Options::PTRACE_O_EXITKILL;
@@ -86,6 +103,11 @@ impl Sandbox {
             .run_until(Stop::Trap)
             .map_err(|_| Limit("cannot install a seccomp filter: allow the call seccomp".to_owned()))?;
         Ok(sandbox)
+    }
+
+    /// Returns a real descriptor that the process of `caller` has for `file`.
+    pub(crate) fn lend(&mut self, file: &File, caller: &mut Caller) -> Result<u64, Limit> {
+        self.lender.lend(file, caller, &mut self.pages)
     }
 
     /// Makes a process that stands at the trap of an `execve` of `command`. Returns it, its id in the namespace, and its registers.
@@ -125,7 +147,7 @@ fn filter() -> Result<BpfProgram, BackendError> {
 
 /// Drops what it has inherited from the user's process, stops for its tracer, and then forks for ever. The tracer decides when
 /// each fork happens, and turns the first call of each child into an `execve`.
-fn be_first_process(pages: c_int, parent: c_int, filter: &BpfProgram) -> ! {
+fn be_first_process([pages, lending]: [c_int; 2], parent: c_int, filter: &BpfProgram) -> ! {
     let program = libc::sock_fprog { len: filter.len() as u16, filter: filter.as_ptr().cast_mut().cast() };
     let limit = |bytes| libc::rlimit { rlim_cur: bytes, rlim_max: bytes };
     let none = 0 as c_ulong;
@@ -140,8 +162,12 @@ fn be_first_process(pages: c_int, parent: c_int, filter: &BpfProgram) -> ! {
         // Ctrl-C is for the user's process alone.
         libc::setsid();
         libc::dup2(pages, SHARED_FD);
+        libc::dup2(lending, LENDING_FD);
         libc::fcntl(SHARED_FD, libc::F_SETFD, 0);
-        libc::syscall(libc::SYS_close_range, SHARED_FD + 1, c_int::MAX, 0);
+        libc::fcntl(LENDING_FD, libc::F_SETFD, 0);
+        if libc::syscall(libc::SYS_close_range, LENDING_FD + 1, c_int::MAX, 0) != 0 {
+            libc::_exit(WITHOUT_CLOSE_RANGE);
+        }
         // `sigaction` of the kernel, with the default handler.
         let default = [0_u64; 4];
         for signal in 1..=64 {
@@ -153,7 +179,9 @@ fn be_first_process(pages: c_int, parent: c_int, filter: &BpfProgram) -> ! {
         libc::syscall(libc::SYS_rt_sigprocmask, libc::SIG_SETMASK, &raw const blocked, none, 8_usize);
         libc::setrlimit(libc::RLIMIT_STACK, &limit(STACK_BYTES));
         libc::setrlimit(libc::RLIMIT_CORE, &limit(0));
-        libc::personality(libc::ADDR_NO_RANDOMIZE as c_ulong);
+        if libc::personality(libc::ADDR_NO_RANDOMIZE as c_ulong) == -1 {
+            libc::_exit(WITHOUT_PERSONALITY);
+        }
         if libc::ptrace(libc::PTRACE_TRACEME, 0, none, none) == 0 {
             std::arch::asm!("int3");
             libc::prctl(libc::PR_SET_TSC, libc::PR_TSC_SIGSEGV as c_ulong);

@@ -1,11 +1,12 @@
-//! Memory that the tracer shares with the processes of a machine. It is one sparse file.
+//! Memory that the tracer shares with the processes of a machine. It is one file.
 //!
 //! | Part | What is in it |
 //! |---|---|
 //! | First page | Code that replaces the functions of the vDSO, so that reading a clock needs no trap |
 //! | Second page | The virtual time that this code reads |
 //! | The next 256 KiB | Strings for calls that the tracer makes in a process |
-//! | The rest | The pages of simulated files that processes have mapped |
+//!
+//! The vDSO is a small library that Linux maps into every process. The C library and Go call it to read the clocks without a system call.
 
 use std::ffi::CStr;
 use std::fs::File;
@@ -20,13 +21,12 @@ use super::trapping::ARCH_SET_CPUID;
 use super::{Caller, Limit, Stop, Tracee};
 
 /// The real descriptor of the file in each process.
-pub(crate) const SHARED_FD: i32 = 0;
+pub(super) const SHARED_FD: i32 = 0;
 
 const PAGE: usize = 4_096;
 const STRINGS: usize = 2 * PAGE;
 const MAPPED_BYTES: usize = STRINGS + (256 << 10);
-const FILE_BYTES: u64 = 1 << 62;
-/// Where programs see the first three parts: in the gap below the stack, within a short jump from the vDSO.
+/// Where programs see it: in the gap below the stack, within a short jump from the vDSO.
 const ADDRESS: u64 = 0x7fff_f900_0000;
 /// Each read of a clock takes this long, and after `LENT_NS` it traps. So a loop that waits for the clock ends.
 const READ_NS: u64 = 50;
@@ -94,15 +94,15 @@ fn offset_of(label: *const u8) -> usize {
 }
 
 pub(crate) struct SharedPages {
-    pub(crate) file: File,
-    /// The tracer's mapping of the first three parts.
+    file: File,
+    /// The tracer's mapping.
     start: *mut u8,
 }
 
 impl SharedPages {
     pub(super) fn new() -> Result<Self, Limit> {
         let file = File::from(memfd_create(c"sim", MFdFlags::MFD_CLOEXEC).map_err(Limit::of("make shared memory"))?);
-        file.set_len(FILE_BYTES).map_err(Limit::of("make shared memory"))?;
+        file.set_len(MAPPED_BYTES as u64).map_err(Limit::of("make shared memory"))?;
         let access = libc::PROT_READ | libc::PROT_WRITE;
         // SAFETY: a new mapping, at an address that the kernel chooses.
         let start =
@@ -150,6 +150,12 @@ impl SharedPages {
         self.put_strings(&[path.as_bytes(), &[0]].concat()).map(|()| ADDRESS + STRINGS as u64)
     }
 
+    /// The same for a struct.
+    pub(crate) fn lend_words(&mut self, words: &[u64]) -> Result<u64, Limit> {
+        let bytes: Vec<u8> = words.iter().flat_map(|word| word.to_le_bytes()).collect();
+        self.put_strings(&bytes).map(|()| ADDRESS + STRINGS as u64)
+    }
+
     /// Returns the arguments of `execve` for a copy of the tracer's process, which has the tracer's mapping.
     pub(super) fn lend_command(&mut self, command: &[String], environment: &[String]) -> Result<[u64; 3], Limit> {
         let lists = (self.start.addr() + STRINGS) as u64;
@@ -180,9 +186,10 @@ impl SharedPages {
             if caller.call(Sysno::mmap, arguments)? != ADDRESS as i64 {
                 return Err(Limit("cannot map the clock into a process".to_owned()));
             }
-            // Not every processor can do this. A program that then reads the number of its core or `rdrand` does not repeat.
+            // Not every processor can do this. The user has been warned then.
             caller.call(Sysno::arch_prctl, [ARCH_SET_CPUID, 0, 0, 0, 0, 0]).map(drop)
         })?;
+        // The auxiliary vector is the list of facts that Linux puts on the stack of a new program.
         let vector =
             std::fs::read(tracee.proc_file("auxv")).map_err(Limit::of("read the auxiliary vector in /proc"))?;
         for pair in vector.as_chunks::<8>().0.as_chunks::<2>().0 {

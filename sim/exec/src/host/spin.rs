@@ -1,6 +1,6 @@
 //! Runs a thread, and ends its turn if it spins without a system call.
 //!
-//! A thread that has run for long is stopped and stepped. If its registers repeat, it is in a loop that changes nothing, so the
+//! A thread that has run for long is stopped and stepped: the processor's trap flag stops it after each instruction. If its registers repeat, it is in a loop that changes nothing, so the
 //! number of rounds does not matter. It is then parked at the smallest state of the round, a place that does not depend on real
 //! time. Otherwise it goes on, and has noticed nothing.
 
@@ -14,17 +14,17 @@ use super::{Limit, Registers, Stop, Tracee, trapping};
 
 /// The CPU time after which a thread is first looked at. It is four times as long before each further look.
 const FIRST_LOOK_NS: u64 = 3_000_000;
-/// The CPU time that a thread may use between two calls.
-const LIMIT_S: u64 = 3;
-/// A look takes at most this many steps, and one more for each `NS_PER_STEP` that the thread has run. It needs two rounds.
+/// A look may take `FEWEST_STEPS`, and one more for each `NS_PER_STEP` that the thread has run. It needs two rounds.
 const FEWEST_STEPS: u64 = 200;
+const MOST_STEPS: u64 = 100_000;
 const NS_PER_STEP: u64 = 32_000;
 
 /// The registers, with `rip` first, and the word in memory that the last instruction has counted in.
 type State = [u64; 19];
 
-/// Lets a thread run, with `signal` unless that is 0, until it stops. `None` if it was parked in a spin.
-pub(crate) fn run(tracee: Tracee, signal: i32) -> Result<Option<Stop>, Limit> {
+/// Lets a thread run, with `signal` unless that is 0, until it stops. `None` if it was parked in a spin. It may use
+/// `longest_ns` of CPU time.
+pub(crate) fn run(tracee: Tracee, signal: i32, longest_ns: u64) -> Result<Option<Stop>, Limit> {
     let (mut began_ns, mut look_ns) = (None, FIRST_LOOK_NS);
     trapping::begin();
     tracee.resume(libc::PTRACE_CONT, signal)?;
@@ -39,14 +39,16 @@ pub(crate) fn run(tracee: Tracee, signal: i32) -> Result<Option<Stop>, Limit> {
         if !is_first && is_zombie(tracee) {
             return Ok(Some(Stop::Ended(if signal == 0 { libc::SIGKILL } else { signal })));
         }
-        if used_ns > LIMIT_S * 1_000_000_000 {
+        if used_ns > longest_ns {
             return Err(Limit(format!(
-                "a thread has run for {LIMIT_S} s without a system call, in a computation or a spin that cannot be parked"
+                "a thread has run for {} ms without a system call, in a computation or a spin that cannot be parked. If it \
+                 needs longer, raise longest_computation",
+                longest_ns / 1_000_000
             )));
         }
         if used_ns >= look_ns {
             look_ns *= 4;
-            match look(tracee, (FEWEST_STEPS + used_ns / NS_PER_STEP) as usize)? {
+            match look(tracee, (FEWEST_STEPS + used_ns / NS_PER_STEP).min(MOST_STEPS) as usize)? {
                 Look::Spins => return Ok(None),
                 Look::Stopped(stop) => return Ok(Some(stop)),
                 Look::Works => tracee.resume(libc::PTRACE_CONT, 0)?,
@@ -108,9 +110,14 @@ fn park(tracee: Tracee, most_steps: usize) -> Result<Look, Limit> {
 
 /// Executes one instruction, and updates `registers`. It breaks if the look ends here.
 fn step(tracee: Tracee, registers: &mut Registers) -> Result<ControlFlow<Look, State>, Limit> {
-    // A system call shows that it is no spin. `pushf` would show the program that it is stepped.
-    let code: [u8; 10] = tracee.memory().array(registers.rip).unwrap_or([0x9c; 10]);
-    if matches!(code, [0x0f, 0x05, ..] | [0x9c, ..]) {
+    const PUSHF: u8 = 0x9c;
+    const POPF: u8 = 0x9d;
+    const IRET: u8 = 0xcf;
+    // A system call shows that it is no spin. `pushf` would show the program that it is stepped. After a step over one of the other
+    // two, Linux takes the trap flag for the program's own and leaves it set, so the program ends by SIGTRAP.
+    let code: [u8; 10] = tracee.memory().array(registers.rip).unwrap_or([PUSHF; 10]);
+    let prefixes = code.iter().take_while(|byte| matches!(byte, 0x66 | 0x40..=0x4f)).count();
+    if matches!(code[prefixes..], [0x0f, 0x05, ..] | [PUSHF | POPF | IRET, ..]) {
         return Ok(ControlFlow::Break(Look::Works));
     }
     tracee.resume(libc::PTRACE_SINGLESTEP, 0)?;

@@ -122,6 +122,8 @@ impl Tracee {
             Err(Errno::EINTR) => return Ok(None),
             result => result.map_err(Limit::of("wait for a process"))?,
         };
+        // The status of a stopped thread has a signal in its second byte, and the event of ptrace, if any, in its third. The option
+        // `PTRACE_O_TRACESYSGOOD` sets the highest bit of the signal at the boundaries of calls.
         Ok(Some(match (status >> 16, libc::WSTOPSIG(status)) {
             _ if !libc::WIFSTOPPED(status) => Stop::Ended(status),
             (libc::PTRACE_EVENT_SECCOMP, _) => Stop::Trap,
@@ -200,6 +202,10 @@ impl Caller {
         tracee.set_registers(&start)
     }
 
+    pub(crate) fn memory(&self) -> Memory {
+        self.tracee.memory()
+    }
+
     /// Makes the call `execve`. If it succeeds, the thread stands in it.
     pub(crate) fn execute(&self, [rdi, rsi, rdx, ..]: [u64; 6]) -> Result<Result<(), Errno>, Limit> {
         self.tracee.set_registers(&Registers {
@@ -222,6 +228,8 @@ impl Caller {
         let (tracee, number) = (self.tracee, number.id() as u64);
         let [rdi, rsi, rdx, r10, r8, r9] = arguments;
         let mut registers = Registers { orig_rax: number, rdi, rsi, rdx, r10, r8, r9, ..self.registers };
+        // `PTRACE_SYSCALL` stops a thread at the entry of a call and at its exit. A thread at its trap is past the entry. Any other must
+        // first go back to the instruction `syscall`.
         let mut boundaries = 1;
         if !std::mem::take(&mut self.is_at_trap) {
             (registers.rax, registers.rip, boundaries) = (number, registers.rip - SYSCALL_BYTES, 2);

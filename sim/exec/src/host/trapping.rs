@@ -5,7 +5,7 @@
 //! If it executes such an instruction itself, a handler of `SIGSEGV` takes the setting back, and the instruction is repeated.
 
 use std::cell::Cell;
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Mutex, Once, PoisonError};
 
 use libc::{c_int, c_ulong};
 
@@ -18,6 +18,20 @@ static REPLACED: Mutex<Option<libc::sigaction>> = Mutex::new(None);
 
 thread_local! {
     static IS_TRAPPING: Cell<bool> = const { Cell::new(false) };
+}
+
+/// Called before any tracee runs. Warns once if `cpuid` cannot trap.
+pub(super) fn check_cpuid() {
+    static CHECKED: Once = Once::new();
+    CHECKED.call_once(|| {
+        // SAFETY: the call takes no pointer. It asks for the setting that the thread has anyway.
+        if unsafe { libc::syscall(libc::SYS_arch_prctl, ARCH_SET_CPUID, 1 as c_ulong) } != 0 {
+            eprintln!(
+                "warning: this processor cannot trap cpuid, so a server that uses rdrand or rdseed, as C++'s random_device \
+                 does, will not repeat its runs"
+            );
+        }
+    });
 }
 
 /// Called before a tracee runs.

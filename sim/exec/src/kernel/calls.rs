@@ -5,6 +5,7 @@ use std::io::{self, ErrorKind};
 use nix::errno::Errno;
 use syscalls::Sysno;
 
+use super::files::Synced;
 use super::scheduler::{NEVER, On, Thread, Wait};
 use super::{Ending, Id, Kernel, Limit};
 use crate::host::{Memory, arguments};
@@ -123,6 +124,7 @@ impl Kernel {
             // ---- Reading, writing and waiting ----
             read | readv | pread64 | preadv | preadv2 | recvfrom | recvmsg | recvmmsg => self.read(call),
             write | writev | pwrite64 | pwritev | pwritev2 | sendto | sendmsg | sendmmsg => self.write(call),
+            sendfile | splice | copy_file_range => self.copy(call),
             poll | ppoll => self.poll(call),
             select | pselect6 => self.select(call),
             epoll_create => self.create_epoll(call, 0),
@@ -138,8 +140,8 @@ impl Kernel {
             dup2 | dup3 => self.duplicate_onto(call),
             fcntl => self.control(call),
             ioctl => self.control_device(call),
-            pipe => self.create_pipe(call, a, 0, false),
-            pipe2 => self.create_pipe(call, a, b, false),
+            pipe => self.create_pipe(call, a, 0),
+            pipe2 => self.create_pipe(call, a, b),
             eventfd => self.create_counter(call, 0),
             eventfd2 => self.create_counter(call, b),
 
@@ -185,8 +187,8 @@ impl Kernel {
             fallocate => self.allocate(call),
             lseek => self.seek(call),
             fsync | fdatasync => self.sync_descriptor(call),
-            sync => self.begin_sync(call, None, 0),
-            syncfs => self.file_of(call, a).map_err(Error::from).and_then(|_| self.begin_sync(call, None, 0)),
+            sync => self.begin_sync(call, Synced::All, 0),
+            syncfs => self.file_of(call, a).map_err(Error::from).and_then(|_| self.begin_sync(call, Synced::All, 0)),
             flock => self.lock_whole_file(call),
             mmap => self.map(call),
             // The machine has an IPC namespace of its own.
@@ -195,10 +197,7 @@ impl Kernel {
 
             // ---- Sockets ----
             socket => self.create_socket(call),
-            socketpair if a == libc::AF_UNIX as u64 && b & 0xf == libc::SOCK_STREAM as u64 => {
-                self.create_pipe(call, d, b & !0xf, true)
-            }
-            socketpair => Err(unsupported("a socket pair that is no stream")),
+            socketpair => self.create_pair(call),
             bind => self.bind(call),
             listen => self.listen(call),
             connect => self.connect(call),
@@ -278,13 +277,12 @@ impl Kernel {
             getxattr | lgetxattr | fgetxattr | setxattr | lsetxattr | fsetxattr | listxattr | llistxattr
             | flistxattr => Err(Errno::EOPNOTSUPP.into()),
             // Newer forms of other calls. Libraries try them, and then use the old ones.
-            clone3 | rseq | statx | openat2 | fchmodat2 | pidfd_open | pidfd_send_signal | copy_file_range
-            | pkey_alloc => Err(Errno::ENOSYS.into()),
-            // Optional features of Linux, which most programs can do without.
-            io_uring_setup | io_setup | memfd_create | sendfile | splice | inotify_init | inotify_init1
-            | get_mempolicy | set_mempolicy | mbind | mincore | perf_event_open | sched_getattr => {
+            clone3 | rseq | statx | openat2 | fchmodat2 | pidfd_open | pidfd_send_signal | pkey_alloc => {
                 Err(Errno::ENOSYS.into())
             }
+            // Optional features of Linux, which most programs can do without.
+            io_uring_setup | io_setup | memfd_create | inotify_init | inotify_init1 | get_mempolicy | set_mempolicy
+            | mbind | mincore | perf_event_open | sched_getattr => Err(Errno::ENOSYS.into()),
             other => Err(unknown(other.name()).into()),
         }
     }

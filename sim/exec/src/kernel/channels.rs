@@ -5,10 +5,14 @@ use std::collections::VecDeque;
 use nix::errno::Errno;
 
 use super::calls::{Answer, Call, OK};
-use super::descriptors::Object;
+use super::descriptors::{FileId, Object};
+use super::rights::NOBODY;
 use super::{Id, Kernel, Notice};
 
 pub(super) const CAPACITY: usize = 64 << 10;
+/// The limits of a channel that keeps messages apart.
+const LONGEST_MESSAGE: usize = 208 << 10;
+const MOST_MESSAGES: usize = 256;
 /// A longer line of output is cut into several.
 const LONGEST_LINE: usize = 64 << 20;
 
@@ -16,6 +20,12 @@ const LONGEST_LINE: usize = 64 << 20;
 #[derive(Default)]
 pub(super) struct Channel {
     pub(super) bytes: VecDeque<u8>,
+    /// True if each read returns the bytes of one write.
+    pub(super) keeps_messages: bool,
+    /// The unread writes that have descriptors. All of them if it keeps messages.
+    parts: VecDeque<Part>,
+    /// The number of bytes that were read.
+    position: u64,
     pub(super) has_no_reader: bool,
     pub(super) has_no_writer: bool,
     pub(super) reader_wakeups: u64,
@@ -24,36 +34,74 @@ pub(super) struct Channel {
     closed_ends: u8,
 }
 
+/// Where the bytes of one write are in a channel, and what came with them.
+struct Part {
+    position: u64,
+    length: usize,
+    attached: Attached,
+}
+
+/// What a write to a socket sends beside its bytes.
+#[derive(Clone, Default)]
+pub(super) struct Attached {
+    /// The address of the sender. `None` for the bytes of a stream.
+    pub(super) sender: Option<Vec<u8>>,
+    pub(super) files: Vec<FileId>,
+}
+
 impl Channel {
     /// True if a write of `PIPE_BUF` bytes would not block.
     pub(super) fn has_room(&self) -> bool {
-        self.bytes.len() + libc::PIPE_BUF <= CAPACITY
+        self.bytes.len() + libc::PIPE_BUF <= CAPACITY && !(self.keeps_messages && self.parts.len() >= MOST_MESSAGES)
     }
 
-    pub(super) fn read(&mut self, most: usize, is_peek: bool) -> Result<Vec<u8>, Errno> {
-        if self.bytes.is_empty() && !self.has_no_writer && !self.has_no_reader && most > 0 {
-            return Err(Errno::EAGAIN);
-        }
-        let bytes: Vec<u8> = self.bytes.iter().take(most).copied().collect();
-        if !is_peek {
-            self.writer_wakeups += u64::from(!self.has_room());
-            self.bytes.drain(..bytes.len());
-        }
-        Ok(bytes)
+    /// False if it has bytes, or a message without any.
+    pub(super) fn is_empty(&self) -> bool {
+        self.bytes.is_empty() && self.parts.is_empty()
     }
 
-    /// A write of at most `PIPE_BUF` bytes is never split.
-    pub(super) fn write(&mut self, bytes: &[u8]) -> Result<usize, Errno> {
-        let count = bytes.len().min(CAPACITY.saturating_sub(self.bytes.len()));
-        if self.has_no_reader || self.has_no_writer {
-            return Err(Errno::EPIPE);
-        }
-        if count < bytes.len().min(libc::PIPE_BUF) {
+    /// The most bytes that the next read returns. As in Linux, it ends after a write that has descriptors.
+    pub(super) fn next_length(&self) -> usize {
+        self.parts.front().map_or(self.bytes.len(), |part| (part.position - self.position) as usize + part.length)
+    }
+
+    /// Returns at most `most` bytes, or a whole message.
+    pub(super) fn read(&mut self, most: usize, is_peek: bool) -> Result<(Vec<u8>, Attached), Errno> {
+        if self.is_empty() && !self.has_no_writer && !self.has_no_reader && (most > 0 || self.keeps_messages) {
             return Err(Errno::EAGAIN);
         }
-        self.bytes.extend(&bytes[..count]);
+        let count = if self.keeps_messages { self.next_length() } else { self.next_length().min(most) };
+        let bytes: Vec<u8> = self.bytes.iter().take(count).copied().collect();
+        if is_peek {
+            let sender = self.parts.front().and_then(|part| part.attached.sender.clone());
+            return Ok((bytes, Attached { sender, files: Vec::new() }));
+        }
+        self.writer_wakeups += u64::from(!self.has_room());
+        self.bytes.drain(..count);
+        self.position += count as u64;
+        let part = self.parts.pop_front_if(|part| self.keeps_messages || part.position < self.position);
+        Ok((bytes, part.map(|part| part.attached).unwrap_or_default()))
+    }
+
+    /// A message, or a write of at most `PIPE_BUF` bytes, is never split.
+    pub(super) fn write(&mut self, bytes: &[u8], mut attached: Attached) -> Result<usize, Errno> {
+        let fitting = bytes.len().min(CAPACITY.saturating_sub(self.bytes.len()));
+        let length = match self.keeps_messages {
+            _ if self.has_no_reader || self.has_no_writer => return Err(Errno::EPIPE),
+            true if bytes.len() > LONGEST_MESSAGE => return Err(Errno::EMSGSIZE),
+            true if self.has_room() => bytes.len(),
+            false if fitting >= bytes.len().min(libc::PIPE_BUF) => fitting,
+            _ => return Err(Errno::EAGAIN),
+        };
+        if self.keeps_messages {
+            attached.sender.get_or_insert_default();
+        }
+        if attached.sender.is_some() || !attached.files.is_empty() {
+            self.parts.push_back(Part { position: self.position + self.bytes.len() as u64, length, attached });
+        }
+        self.bytes.extend(&bytes[..length]);
         self.reader_wakeups += 1;
-        Ok(count)
+        Ok(length)
     }
 
     pub(super) fn shut_down(&mut self, is_reader: bool) {
@@ -78,23 +126,26 @@ impl Kernel {
         let channel = self.channel(number);
         channel.shut_down(is_reader);
         channel.closed_ends += 1;
+        let unread = if is_reader { std::mem::take(&mut channel.parts) } else { VecDeque::new() };
         if channel.closed_ends == 2 {
             self.channels.remove(&number);
         }
+        unread.into_iter().flat_map(|part| part.attached.files).for_each(|file| self.release(NOBODY, file));
     }
 
-    /// Makes a pipe, or a pair of sockets if `is_two_way`. Writes the two descriptors to `at`.
-    pub(super) fn create_pipe(&mut self, call: &Call, at: u64, flags: u64, is_two_way: bool) -> Answer {
+    /// Finds two free descriptors, and writes them to `at`.
+    pub(super) fn announce_pair(&self, call: &Call, at: u64) -> Result<(), Errno> {
         let first = self.free_number(call.process, 0)?;
         let second = self.free_number(call.process, first + 1)?;
-        call.memory.write_words(at, &[first as u64 | (second as u64) << 32])?;
-        let (there, back) = (Some(self.create_channel()), is_two_way.then(|| self.create_channel()));
-        for (from, to, access) in [(there, back, libc::O_RDONLY), (back, there, libc::O_WRONLY)] {
-            self.install(
-                call.process,
-                Object::Stream { from, to },
-                flags as i32 | if is_two_way { libc::O_RDWR } else { access },
-            )?;
+        call.memory.write_words(at, &[first as u64 | (second as u64) << 32])
+    }
+
+    /// Makes a pipe, and writes its two descriptors to `at`.
+    pub(super) fn create_pipe(&mut self, call: &Call, at: u64, flags: u64) -> Answer {
+        self.announce_pair(call, at)?;
+        let channel = Some(self.create_channel());
+        for (from, to, access) in [(channel, None, libc::O_RDONLY), (None, channel, libc::O_WRONLY)] {
+            self.install(call.process, Object::Stream { from, to }, flags as i32 | access)?;
         }
         OK
     }
@@ -115,6 +166,13 @@ impl Kernel {
             let channel = self.channel(input);
             channel.bytes.extend(line.bytes().chain([b'\n']));
             channel.reader_wakeups += 1;
+        }
+    }
+
+    /// Lets the standard input of a job end.
+    pub(crate) fn end_input(&mut self, job: Id) {
+        if let Some(input) = self.jobs.get(&job).map(|job| job.input) {
+            self.channel(input).shut_down(false);
         }
     }
 

@@ -12,6 +12,7 @@ use super::names::Listing;
 use super::paths::Device;
 use super::polling::Interest;
 use super::time::Timer;
+use super::unix::UnixAddress;
 use super::{Id, Kernel};
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -29,7 +30,7 @@ pub(super) struct OpenFile {
     pub(super) flags: i32,
     /// For a directory, the number of entries that were read.
     pub(super) position: u64,
-    /// The number of descriptors that stand for it.
+    /// The number of descriptors that stand for it, including those that are on their way through a socket.
     pub(super) holders: u32,
     /// The entries of a directory when its first one was read.
     pub(super) listing: Listing,
@@ -48,6 +49,8 @@ pub(super) enum Object {
     },
     /// A file that is made up, such as `/etc/hosts`, with the time of its last change.
     Text(Vec<u8>, u64),
+    /// A directory of `/proc`, by its path.
+    Directory(String),
     Device(Device),
     /// The standard output or the standard error of a job.
     Output {
@@ -59,13 +62,17 @@ pub(super) enum Object {
         from: Option<u64>,
         to: Option<u64>,
     },
-    /// A Unix socket without a connection. If it listens, it has the channels of the connections that wait.
+    /// A Unix socket that has no connection yet. If it listens, it has the channels of the connections that wait.
     Unix {
-        name: Vec<u8>,
-        /// That of its name, if this is a path.
-        inode: Option<u64>,
+        address: UnixAddress,
         waiting: Option<VecDeque<[u64; 2]>>,
         wakeups: u64,
+    },
+    /// A Unix socket for datagrams, with its own channel and that of its peer. A channel ends with the socket that reads it.
+    Datagrams {
+        address: UnixAddress,
+        inbox: u64,
+        peer: Option<u64>,
     },
     Socket {
         id: SocketId,
@@ -85,6 +92,8 @@ pub(super) enum Object {
     Timer {
         timer: Timer,
         is_wall: bool,
+        /// How often it was set.
+        settings: u64,
     },
     /// By descriptor and file, as in Linux.
     Epoll(BTreeMap<(i32, FileId), Interest>),
@@ -157,6 +166,12 @@ impl Kernel {
 
     pub(super) fn close(&mut self, process: Id, number: i32) -> Result<(), Error> {
         let Descriptor { file, .. } = self.process(process).descriptors.remove(&number).ok_or(Errno::EBADF)?;
+        self.release(process, file);
+        Ok(())
+    }
+
+    /// Drops one holder of a file.
+    pub(super) fn release(&mut self, process: Id, file: FileId) {
         self.file(file).holders -= 1;
         self.unlock_at_close(process, file);
         if self.file(file).holders == 0
@@ -170,7 +185,6 @@ impl Kernel {
             }
         }
         self.has_changed = true;
-        Ok(())
     }
 
     pub(super) fn destroy(&mut self, object: Object) {
@@ -181,6 +195,7 @@ impl Kernel {
                 from.inspect(|channel| self.close_channel(*channel, true));
                 to.inspect(|channel| self.close_channel(*channel, false));
             }
+            Object::Datagrams { inbox, .. } => [true, false].into_iter().for_each(|end| self.close_channel(inbox, end)),
             Object::Unix { waiting, .. } => {
                 for [from, to] in waiting.into_iter().flatten() {
                     self.destroy(Object::Stream { from: Some(from), to: Some(to) });
@@ -295,6 +310,7 @@ impl Kernel {
                 let count = match self.files[&id].object {
                     Object::Socket { id, .. } => self.network.unread(id) as u64,
                     Object::Stream { from, .. } => from.map_or(0, |channel| self.channels[&channel].bytes.len() as u64),
+                    Object::Datagrams { inbox, .. } => self.channels[&inbox].next_length() as u64,
                     _ => self.length_of(id).ok_or(Errno::ENOTTY)?.saturating_sub(self.files[&id].position),
                 };
                 call.memory.write_int(at, count as i32)?;

@@ -1,22 +1,19 @@
 //! What programs learn about their machine and their user. It is the same on every real machine.
 
-use std::fmt::Write;
-
 use nix::errno::Errno;
 use syscalls::Sysno;
 
 use super::calls::{Answer, Call, OK, Outcome};
-use super::sockets::LONGEST_BACKLOG;
 use super::time::SECOND;
 use super::{Id, Kernel};
 
 /// The ids of `nobody`, which the real processes have in their user namespace.
 pub(super) const USER: u64 = 65_534;
-const MEMORY_BYTES: u64 = 8 << 30;
-const RELEASE: &str = "6.1.0";
+pub(super) const MEMORY_BYTES: u64 = 8 << 30;
+pub(super) const RELEASE: &str = "6.1.0";
 const MOST_DESCRIPTORS: u64 = 16_384;
 
-fn hard_limit(resource: u32) -> u64 {
+pub(super) fn hard_limit(resource: u32) -> u64 {
     match resource {
         libc::RLIMIT_NOFILE => MOST_DESCRIPTORS,
         libc::RLIMIT_STACK => 8 << 20,
@@ -123,52 +120,17 @@ impl Kernel {
         }
     }
 
-    /// A file about the machine.
+    /// A file about the machine, outside of `/proc`.
     pub(super) fn machine_file(&self, path: &str) -> Option<String> {
-        let (cpus, kib) = (self.hardware.cpus, MEMORY_BYTES >> 10);
+        let cpus = self.hardware.cpus;
         Some(match path {
-            "/etc/hostname" | "/proc/sys/kernel/hostname" => format!("{}\n", self.hardware.name),
+            "/etc/hostname" => format!("{}\n", self.hardware.name),
             "/etc/nsswitch.conf" => "passwd: files\ngroup: files\nhosts: files\n".to_owned(),
             "/etc/resolv.conf" | "/etc/host.conf" | "/etc/gai.conf" => String::new(),
             "/etc/passwd" => format!("root:x:0:0:root:/root:/bin/sh\nnobody:x:{USER}:{USER}:nobody:/data:/bin/sh\n"),
             "/etc/group" => format!("root:x:0:\nnogroup:x:{USER}:\n"),
-            "/proc/sys/kernel/osrelease" => format!("{RELEASE}\n"),
-            "/proc/sys/net/core/somaxconn" => format!("{LONGEST_BACKLOG}\n"),
-            "/proc/sys/vm/overcommit_memory" => "1\n".to_owned(),
-            "/proc/loadavg" => "0.00 0.00 0.00 1/1 1\n".to_owned(),
-            "/proc/uptime" => format!("{}.00 0.00\n", self.now_ns / SECOND),
-            "/proc/meminfo" => {
-                format!("MemTotal: {kib} kB\nMemFree: {0} kB\nMemAvailable: {0} kB\nSwapTotal: 0 kB\n", kib / 2)
-            }
-            "/proc/cpuinfo" => (0..cpus).fold(String::new(), |text, cpu| format!("{text}processor\t: {cpu}\n\n")),
             "/sys/devices/system/cpu/online" | "/sys/devices/system/cpu/possible" => format!("0-{}\n", cpus - 1),
             _ => return None,
         })
-    }
-
-    /// A file in `/proc/self`.
-    pub(super) fn process_file(&self, call: &Call, name: &str) -> Option<String> {
-        let real = || {
-            std::fs::read(self.threads[&call.thread].tracee.proc_file(name))
-                .ok()
-                .map(|bytes| String::from_utf8_lossy(&bytes).into_owned())
-        };
-        match name {
-            "cmdline" | "comm" => real(),
-            "statm" => Some("0 0 0 0 0 0 0\n".to_owned()),
-            "stat" => Some(format!(
-                "{} (server) R {}{}\n",
-                call.process,
-                self.processes[&call.process].parent,
-                " 0".repeat(48)
-            )),
-            // Without the numbers of devices and inodes.
-            "maps" => Some(real()?.lines().fold(String::new(), |mut text, line| {
-                let fields: Vec<&str> = line.splitn(6, ' ').collect();
-                let _ = writeln!(text, "{} 00:00 0 {}", fields[..3].join(" "), fields.get(5).unwrap_or(&"").trim());
-                text
-            })),
-            _ => None,
-        }
     }
 }

@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::os::unix::fs::MetadataExt;
 
 use nix::errno::Errno;
-use sim::os::FileKind;
+use sim::os::{FileKind, FileSystem};
 use syscalls::Sysno;
 
 use super::calls::{Answer, Call, Error, OK, Outcome};
@@ -14,11 +14,20 @@ use super::facts::USER;
 use super::paths::{Device, Name, Place};
 use super::scheduler::{NEVER, On};
 use super::time::{SECOND, read_time, timespec};
-use super::{Kernel, Notice};
+use super::{Kernel, Limit, Notice};
 
 const BLOCK: u64 = 4_096;
 /// The size that the simulated disk claims to have.
 const DISK_BYTES: u64 = 1 << 40;
+
+/// What a sync covers. The numbers are inodes.
+pub(super) enum Synced {
+    All,
+    File(u64),
+    /// Only the data of a file, and what is needed to read it.
+    Data(u64),
+    Part(u64, Range<u64>),
+}
 
 /// What `stat` tells. Only those attributes of real files are in it that do not change while programs read them.
 #[derive(Default)]
@@ -69,6 +78,10 @@ impl Status {
         Self { length: text.len() as u64, modified_ns, ..Self::of_other(libc::S_IFREG | 0o444, 1) }
     }
 
+    fn of_directory() -> Self {
+        Self::of_other(libc::S_IFDIR | 0o555, 1)
+    }
+
     fn of_device(device: Device) -> Self {
         let minor = match device {
             Device::Null => 3,
@@ -99,12 +112,14 @@ impl Kernel {
                 Status::of_real(&if follows { fs::metadata(path) } else { fs::symlink_metadata(path) }?)
             }
             Place::Text(text, modified_ns) => Status::of_text(text, *modified_ns),
+            Place::Directory(_) => Status::of_directory(),
             Place::Device(device) => Status::of_device(*device),
             Place::Link(_) => Status::of_other(libc::S_IFLNK | 0o777, 1),
             Place::Open(id) => match &self.files[id].object {
                 Object::Disk(inode) => self.status_on_disk(*inode),
                 Object::Real { file, .. } => Status::of_real(&file.metadata()?),
                 Object::Text(text, modified_ns) => Status::of_text(text, *modified_ns),
+                Object::Directory(_) => Status::of_directory(),
                 Object::Device(device) => Status::of_device(*device),
                 object if object.is_socket() => Status::of_other(libc::S_IFSOCK | 0o777, id.0),
                 Object::Stream { .. } | Object::Output { .. } => Status::of_other(libc::S_IFIFO | 0o600, id.0),
@@ -136,7 +151,9 @@ impl Kernel {
     /// `statfs` and `fstatfs`. Every path gets the answer for the simulated disk.
     pub(super) fn stat_disk(&mut self, call: &Call, name: Name) -> Answer {
         self.status(&self.locate(call, name, true)?, true)?;
-        self.has_reported_bad_disk |= self.disk.free_bytes().is_some();
+        if self.disk.free_bytes().is_some() {
+            self.note_bad_disk(call.process);
+        }
         let free = self.disk.free_bytes().unwrap_or_else(|| DISK_BYTES.saturating_sub(self.disk.used_bytes())) / BLOCK;
         let (kind, inodes, longest_name) = (libc::EXT4_SUPER_MAGIC as u64, 1 << 24, 255);
         let words =
@@ -182,7 +199,7 @@ impl Kernel {
             Object::Disk(inode) => Some(self.disk.metadata(*inode).length),
             Object::Real { length, .. } => Some(*length),
             Object::Text(text, _) => Some(text.len() as u64),
-            Object::Device(_) => Some(0),
+            Object::Directory(_) | Object::Device(_) => Some(0),
             _ => None,
         }
     }
@@ -207,7 +224,7 @@ impl Kernel {
 
     pub(super) fn set_length(&mut self, inode: u64, length: u64) -> Result<(), Error> {
         self.disk.set_length(inode, length)?;
-        Ok(self.cut_mapping(inode, length)?)
+        Ok(self.resize_mapping(inode, length)?)
     }
 
     /// The inode of a descriptor that is open for writing. `otherwise` is the error for one that is not.
@@ -226,48 +243,79 @@ impl Kernel {
         self.set_length(inode, length).and(OK)
     }
 
-    /// `fallocate`. Room behind the end of a file is not reserved.
+    /// `fallocate`.
     pub(super) fn allocate(&mut self, call: &Call) -> Answer {
         let ([_, mode, from, count, ..], inode) = (call.arguments, self.inode_to_write(call, Errno::EBADF)?);
-        let end = from.saturating_add(count);
-        match mode as i32 {
-            _ if (from as i64) < 0 || count as i64 <= 0 => Err(Errno::EINVAL.into()),
-            0 | libc::FALLOC_FL_KEEP_SIZE if end > self.disk.longest(inode) => Err(Errno::ENOSPC.into()),
-            0 if end > self.disk.metadata(inode).length => self.set_length(inode, end).and(OK),
-            0 | libc::FALLOC_FL_KEEP_SIZE => OK,
-            _ => Err(Errno::EOPNOTSUPP.into()),
+        let (part, keeps_length) = (from..from.saturating_add(count), mode as i32 & libc::FALLOC_FL_KEEP_SIZE != 0);
+        let (clears, reserves) = match mode as i32 & !libc::FALLOC_FL_KEEP_SIZE {
+            _ if (from as i64) < 0 || count as i64 <= 0 => return Err(Errno::EINVAL.into()),
+            0 => (false, true),
+            libc::FALLOC_FL_ZERO_RANGE => (true, true),
+            libc::FALLOC_FL_PUNCH_HOLE if keeps_length => (true, false),
+            _ => return Err(Errno::EOPNOTSUPP.into()),
+        };
+        if clears {
+            self.read_back(inode, part.clone())?;
+            self.disk.punch_hole(inode, part.clone())?;
+            self.clear_mapping(inode, &part)?;
         }
+        if reserves {
+            self.disk.reserve(inode, part.clone())?;
+        }
+        if !keeps_length && part.end > self.disk.metadata(inode).length {
+            self.set_length(inode, part.end)?;
+        }
+        OK
     }
 
     pub(super) fn sync_descriptor(&mut self, call: &Call) -> Answer {
         match self.files[&self.file_of(call, call.arguments[0])?].object {
-            Object::Disk(inode) => self.begin_sync(call, Some((inode, None)), 0),
+            Object::Disk(inode) if call.number == Sysno::fdatasync => self.begin_sync(call, Synced::Data(inode), 0),
+            Object::Disk(inode) => self.begin_sync(call, Synced::File(inode), 0),
             Object::Real { .. } => OK,
             _ => Err(Errno::EINVAL.into()),
         }
     }
 
-    /// Lets the caller wait for a sync of an inode, a part of it, or everything. Its call then returns `result`.
-    pub(super) fn begin_sync(&mut self, call: &Call, of: Option<(u64, Option<Range<u64>>)>, result: i64) -> Answer {
-        let inode = of.as_ref().map(|(inode, _)| *inode);
-        match inode {
-            Some(inode) => self.read_back(inode, 0..u64::MAX)?,
-            None => self.read_back_all()?,
-        }
-        let sync = match of {
-            Some((inode, Some(part))) if self.syncs.is_empty() => self.disk.begin_sync_of_part(inode, part),
-            _ => self.disk.begin_sync(inode),
+    /// Lets the caller wait for a sync. Its call then returns `result`.
+    pub(super) fn begin_sync(&mut self, call: &Call, synced: Synced, result: i64) -> Answer {
+        let path = match synced {
+            Synced::All => self.read_back_all().map(|()| Some("all files".to_owned())),
+            Synced::File(inode) | Synced::Data(inode) | Synced::Part(inode, _) => {
+                self.read_back(inode, 0..u64::MAX).map(|()| self.disk.path_of(inode))
+            }
+        }?;
+        let sync = match synced {
+            Synced::All => self.disk.begin_sync(None),
+            Synced::File(inode) => self.disk.begin_sync(Some(inode)),
+            Synced::Part(inode, part) if self.syncs.is_empty() => self.disk.begin_sync_of_part(inode, part),
+            Synced::Data(inode) | Synced::Part(inode, _) => self.disk.begin_data_sync(inode),
         };
         self.syncs.push_back((call.thread, sync));
-        let path = inode.map_or(Some("all files".to_owned()), |inode| self.disk.path_of(inode));
         self.notices.push(Notice::Sync { path: path.unwrap_or_else(|| "a removed file".to_owned()) });
         Ok(Outcome::Waits(On::Sync { result }.until(NEVER)))
+    }
+
+    /// Makes everything durable at once, as after an installation.
+    pub(crate) fn sync_all(&mut self) -> Result<(), Limit> {
+        self.read_back_all()?;
+        self.disk.end_sync(self.disk.begin_sync(None));
+        Ok(())
+    }
+
+    /// Does what the threads of Linux do that commit the journal and write old pages.
+    pub(super) fn write_back_if_due(&mut self) -> Result<(), Limit> {
+        while self.write_back_ns <= self.now_ns {
+            self.write_back_ns += FileSystem::WRITE_BACK_NS;
+            self.read_back_all()?;
+            self.disk.write_back();
+        }
+        Ok(())
     }
 
     /// Ends a sync; the oldest has `place` 0. One that fails makes nothing durable, and returns `EIO`.
     pub(crate) fn end_sync(&mut self, place: usize, fails: bool) {
         let Some((id, sync)) = self.syncs.remove(place) else { return };
-        self.has_reported_bad_disk |= fails;
         if fails {
             self.disk.fail_sync(sync);
         } else {
@@ -275,6 +323,9 @@ impl Kernel {
         }
         // The process may have been killed meanwhile.
         if let Some(&On::Sync { result }) = self.threads.get(&id).and_then(|thread| thread.waits_on()) {
+            if fails {
+                self.note_bad_disk(self.threads[&id].process);
+            }
             self.finish(id, if fails { -(Errno::EIO as i64) } else { result });
         }
     }

@@ -3,7 +3,7 @@
 use nix::errno::Errno;
 
 use super::calls::{Answer, Call, Outcome, unsupported};
-use super::scheduler::{NEVER, On, State, Wait};
+use super::scheduler::{NEVER, On, State, Thread, Wait};
 use super::time::deadline_after;
 use super::{Id, Kernel};
 
@@ -67,6 +67,21 @@ impl Kernel {
             _ => false,
         });
         waiting.map(|(id, _)| *id).collect()
+    }
+
+    /// Called when threads have ended. The real kernel has marked the robust mutexes that they held, but knows nobody who waits.
+    pub(super) fn wake_at_dead_owners(&mut self) {
+        let has_dead_owner = |thread: &Thread| match thread.waits_on() {
+            Some(&On::Futex { at, is_shared: true, .. }) => thread
+                .tracee
+                .memory()
+                .int(at)
+                .is_ok_and(|word| word as u32 & !libc::FUTEX_WAITERS == libc::FUTEX_OWNER_DIED),
+            _ => false,
+        };
+        let woken: Vec<Id> =
+            self.threads.iter().filter(|(_, thread)| has_dead_owner(thread)).map(|(id, _)| *id).collect();
+        woken.into_iter().for_each(|id| self.finish(id, 0));
     }
 
     /// Wakes at most `most` threads, which the seed chooses. Returns how many.

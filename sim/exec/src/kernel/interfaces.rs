@@ -1,6 +1,6 @@
 //! The network interfaces of a machine, as netlink and `ioctl` list them: the loopback interface and one other.
 
-use std::net::{Ipv4Addr, SocketAddrV4};
+use std::net::{Ipv4Addr, Ipv6Addr};
 
 use nix::errno::Errno;
 
@@ -92,12 +92,24 @@ impl Kernel {
             }
             _ => Vec::new(),
         };
-        Ok(self.interfaces().into_iter().flat_map(describe).chain(message(libc::NLMSG_DONE as u16, &[0; 4])).collect())
+        let (asks_for_addresses, family) = ([low, high] == libc::RTM_GETADDR.to_le_bytes(), request.get(HEADER_BYTES));
+        let has_family =
+            |wanted: i32| family.is_none_or(|family| [libc::AF_UNSPEC, wanted].contains(&(*family).into()));
+        let mut reply = Vec::new();
+        if !asks_for_addresses || has_family(libc::AF_INET) {
+            reply.extend(self.interfaces().into_iter().flat_map(describe));
+        }
+        if asks_for_addresses && has_family(libc::AF_INET6) {
+            let (head, rest) = ([libc::AF_INET6 as u8, 128, 0, libc::RT_SCOPE_HOST], Ipv6Addr::LOCALHOST.octets());
+            let body = [&head, &1_i32.to_le_bytes(), &attributes(&[(libc::IFA_ADDRESS, &rest)])[..]].concat();
+            reply.extend(message(libc::RTM_NEWADDR, &body));
+        }
+        Ok([reply, message(libc::NLMSG_DONE as u16, &[0; 4])].concat())
     }
 
     /// The commands of `ioctl` that are about interfaces.
     pub(super) fn control_interface(&self, call: &Call, command: u64) -> Answer {
-        let (at, address) = (call.arguments[2], |address| encode(SocketAddrV4::new(address, 0)));
+        let (at, address) = (call.arguments[2], |address: Ipv4Addr| encode((address, 0).into()));
         if command == libc::SIOCGIFCONF {
             let [room, list_at] = call.memory.words(at)?;
             let entry = |one: Interface| {

@@ -1,36 +1,42 @@
 //! Files that are mapped into memory.
 //!
-//! A mapped file of the simulated disk has a copy in a window of the [shared pages](crate::host::SharedPages). Writes go to
-//! both. What processes store in the copy is read back before each read and each sync, and when the power fails.
+//! A mapped file of the simulated disk has a copy in real memory, which is what processes map. Writes go to both. What processes store
+//! in the copy is read back before each read and each sync, and when the power fails. The copy is as long as the file, so the real
+//! kernel sends `SIGBUS` for an access behind its end.
 
 use std::collections::BTreeMap;
+use std::fs::File;
 use std::ops::Range;
-use std::os::unix::fs::FileExt;
+use std::os::unix::fs::{FileExt, MetadataExt};
 
 use nix::errno::Errno;
 use nix::fcntl::{FallocateFlags, fallocate};
+use nix::sys::memfd::{MFdFlags, memfd_create};
 use nix::unistd::{Whence, lseek};
 use syscalls::Sysno;
 
-use super::calls::{Answer, Call, Error, OK, Outcome};
+use super::calls::{Answer, Call, OK, Outcome};
 use super::descriptors::{FileId, Object};
+use super::files::Synced;
 use super::paths::Device;
 use super::{Id, Kernel, Limit};
-use crate::host::{Caller, SHARED_FD};
+use crate::host::Caller;
 
-/// No file of the simulated disk is longer.
-const WINDOW_BYTES: u64 = 1 << 36;
+/// The copies, by the inodes of their files.
+pub(super) type Mappings = BTreeMap<u64, Mapped>;
 
-#[derive(Default)]
-pub(super) struct Mappings {
-    /// By inode: where its window begins, and whether a process may store into it.
-    windows: BTreeMap<u64, (u64, bool)>,
+pub(super) struct Mapped {
+    copy: File,
+    /// That of the copy. It differs from run to run.
+    real_inode: u64,
+    /// True if a process may store into the copy.
+    is_writable: bool,
 }
 
 impl Kernel {
     /// `mmap` of a file.
     pub(super) fn map(&mut self, call: &Call) -> Answer {
-        let [at, length, access, mut flags, number, mut offset] = call.arguments;
+        let [at, length, access, mut flags, number, offset] = call.arguments;
         let (id, is_shared) = (self.file_of(call, number)?, flags as i32 & libc::MAP_SHARED != 0);
         let file = &self.files[&id];
         let may_store = is_shared && file.may_write();
@@ -39,16 +45,13 @@ impl Kernel {
         }
         let thread = &self.threads[&call.thread];
         let mut caller = Caller::at_trap(thread.tracee, &thread.registers);
-        // Unlike a real file, a window has pages behind the end of the file, and bbolt maps 10 GiB.
+        // Holes would take real memory.
         flags &= !((libc::MAP_POPULATE | libc::MAP_LOCKED) as u64);
-        let descriptor = match &file.object {
-            Object::Real { path, .. } => self.open_in_process(call, &mut caller, id, &path.clone())?,
-            Object::Disk(_) if offset.saturating_add(length) > WINDOW_BYTES => {
-                return Err(Limit(format!("a mapping reaches beyond {} GiB of its file", WINDOW_BYTES >> 30)).into());
-            }
-            &Object::Disk(inode) => {
-                offset += self.window(inode, may_store)?;
-                SHARED_FD as u64
+        let descriptor = match file.object {
+            Object::Real { .. } => self.real_descriptor(call, &mut caller, id)?,
+            Object::Disk(inode) => {
+                self.make_copy(inode, may_store)?;
+                self.real_descriptor(call, &mut caller, id)?
             }
             Object::Device(Device::Zero) => {
                 flags |= libc::MAP_ANONYMOUS as u64;
@@ -59,81 +62,92 @@ impl Kernel {
         Ok(Outcome::Done(caller.call(Sysno::mmap, [at, length, access, flags, descriptor, offset])?))
     }
 
-    /// Returns a real descriptor that the caller has for a real file.
-    fn open_in_process(&mut self, call: &Call, caller: &mut Caller, file: FileId, path: &str) -> Result<u64, Error> {
-        match self.process(call.process).mapped_file.take() {
-            Some(known) if known.0 == file => return Ok(self.process(call.process).mapped_file.insert(known).1),
+    /// Returns a real descriptor that the caller has for a real file, or for the copy of a simulated one.
+    fn real_descriptor(&mut self, call: &Call, caller: &mut Caller, id: FileId) -> Result<u64, Limit> {
+        match self.process(call.process).mapped_file {
+            Some((known, number)) if known == id => return Ok(number),
             Some((_, number)) => _ = caller.call(Sysno::close, [number, 0, 0, 0, 0, 0])?,
             None => {}
         }
-        let arguments = [self.sandbox.pages.lend_path(path)?, (libc::O_RDONLY | libc::O_CLOEXEC) as u64, 0, 0, 0, 0];
-        match caller.call(Sysno::open, arguments)? {
-            code @ ..0 => {
-                Err(Limit(format!("a process cannot map {path}: {}", Errno::from_raw(-code as i32).desc())).into())
-            }
-            number => Ok(self.process(call.process).mapped_file.insert((file, number as u64)).1),
-        }
+        let number = match &self.files[&id].object {
+            Object::Real { file, .. } => self.sandbox.lend(file, caller)?,
+            Object::Disk(inode) => self.sandbox.lend(&self.mappings[inode].copy, caller)?,
+            _ => unreachable!("no other file has real contents"),
+        };
+        self.process(call.process).mapped_file = Some((id, number));
+        Ok(number)
     }
 
-    /// Returns where the window of a file begins, and makes one if it has none.
-    fn window(&mut self, inode: u64, may_store: bool) -> Result<u64, Limit> {
-        if let Some((start, is_stored_into)) = self.mappings.windows.get_mut(&inode) {
-            *is_stored_into |= may_store;
-            return Ok(*start);
+    /// Gives a file its copy, unless it has one.
+    fn make_copy(&mut self, inode: u64, is_writable: bool) -> Result<(), Limit> {
+        if let Some(mapped) = self.mappings.get_mut(&inode) {
+            mapped.is_writable |= is_writable;
+            return Ok(());
         }
-        let start = (self.mappings.windows.len() as u64 + 1) * WINDOW_BYTES;
-        self.mappings.windows.insert(inode, (start, may_store));
+        let copy = File::from(memfd_create(c"sim", MFdFlags::MFD_CLOEXEC).map_err(Limit::of("copy a mapped file"))?);
+        let real_inode = copy.metadata().map_err(Limit::of("copy a mapped file"))?.ino();
+        self.mappings.insert(inode, Mapped { copy, real_inode, is_writable });
         self.disk.hold(inode);
-        self.disk.parts(inode).iter().try_for_each(|(at, bytes)| self.write_through(inode, *at, bytes))?;
-        Ok(start)
+        self.resize_mapping(inode, self.disk.metadata(inode).length)?;
+        self.disk.parts(inode).iter().try_for_each(|(at, bytes)| self.write_through(inode, *at, bytes))
     }
 
     /// Called after each write to a file.
     pub(super) fn write_through(&self, inode: u64, at: u64, bytes: &[u8]) -> Result<(), Limit> {
-        let Some((start, _)) = self.mappings.windows.get(&inode) else { return Ok(()) };
-        self.sandbox.pages.file.write_all_at(bytes, start + at).map_err(Limit::of("write to shared memory"))
+        let Some(mapped) = self.mappings.get(&inode) else { return Ok(()) };
+        mapped.copy.write_all_at(bytes, at).map_err(Limit::of("write to the copy of a mapped file"))
     }
 
     /// Called when a file has got a new length.
-    pub(super) fn cut_mapping(&self, inode: u64, length: u64) -> Result<(), Limit> {
-        let Some((start, _)) = self.mappings.windows.get(&inode).filter(|_| length < WINDOW_BYTES) else {
-            return Ok(());
-        };
+    pub(super) fn resize_mapping(&self, inode: u64, length: u64) -> Result<(), Limit> {
+        let Some(mapped) = self.mappings.get(&inode) else { return Ok(()) };
+        mapped.copy.set_len(length).map_err(Limit::of("resize the copy of a mapped file"))
+    }
+
+    /// Called when a `part` of a file has become zeros.
+    pub(super) fn clear_mapping(&self, inode: u64, part: &Range<u64>) -> Result<(), Limit> {
+        let end = part.end.min(self.disk.metadata(inode).length);
+        let Some(mapped) = self.mappings.get(&inode).filter(|_| part.start < end) else { return Ok(()) };
         let hole = FallocateFlags::FALLOC_FL_PUNCH_HOLE | FallocateFlags::FALLOC_FL_KEEP_SIZE;
-        fallocate(&self.sandbox.pages.file, hole, (start + length) as i64, (WINDOW_BYTES - length) as i64)
-            .map_err(Limit::of("free shared memory"))
+        fallocate(&mapped.copy, hole, part.start as i64, (end - part.start) as i64)
+            .map_err(Limit::of("clear the copy of a mapped file"))
     }
 
     /// Puts what processes have stored into a part of a file into the page cache.
     pub(super) fn read_back(&mut self, inode: u64, part: Range<u64>) -> Result<(), Limit> {
-        let Some(&(start, true)) = self.mappings.windows.get(&inode) else { return Ok(()) };
-        let (file, end) = (&self.sandbox.pages.file, start + part.end.min(self.disk.metadata(inode).length));
-        let next = |at: u64, what| lseek(file, at as i64, what).map_or(end, |at| end.min(at as u64));
-        let mut at = next(start + part.start.min(WINDOW_BYTES), Whence::SeekData);
+        const PAGE: usize = 4_096;
+        let Some(Mapped { copy, is_writable: true, .. }) = self.mappings.get(&inode) else { return Ok(()) };
+        let end = part.end.min(self.disk.metadata(inode).length);
+        let next = |at: u64, what| lseek(copy, at as i64, what).map_or(end, |at| end.min(at as u64));
+        let mut at = next(part.start.min(end), Whence::SeekData);
         while at < end {
             let mut bytes = vec![0; (next(at, Whence::SeekHole) - at) as usize];
-            file.read_exact_at(&mut bytes, at).map_err(Limit::of("read shared memory"))?;
-            if self.disk.read(inode, at - start, bytes.len()).is_ok_and(|cached| cached != bytes) {
-                // The bytes are within the file, so there is room.
-                let _ = self.disk.write(inode, at - start, &bytes);
+            copy.read_exact_at(&mut bytes, at).map_err(Limit::of("read the copy of a mapped file"))?;
+            // A page that was only read is in the copy too, and must stay as it is.
+            for (at, page) in (at..).step_by(PAGE).zip(bytes.chunks(PAGE)) {
+                let has_changed = self.disk.read(inode, at, page.len()).is_ok_and(|cached| cached != page);
+                // The store has happened, so it gets room even on a full disk.
+                if has_changed && self.disk.write(inode, at, page) != Ok(page.len()) {
+                    self.disk.set_full(false);
+                    let _ = self.disk.write(inode, at, page);
+                    self.disk.set_full(true);
+                }
             }
             at = next(at + bytes.len() as u64, Whence::SeekData);
         }
         Ok(())
     }
 
+    /// The same for all files that have a name.
     pub(super) fn read_back_all(&mut self) -> Result<(), Limit> {
-        self.mappings.windows.clone().into_keys().try_for_each(|inode| self.read_back(inode, 0..u64::MAX))
+        let named = self.mappings.keys().copied().filter(|inode| self.disk.metadata(*inode).links > 0);
+        named.collect::<Vec<u64>>().into_iter().try_for_each(|inode| self.read_back(inode, 0..u64::MAX))
     }
 
     /// Called when the last process has ended.
     pub(super) fn forget_mappings(&mut self) -> Result<(), Limit> {
         self.read_back_all()?;
-        for inode in self.mappings.windows.clone().into_keys() {
-            self.cut_mapping(inode, 0)?;
-            self.disk.release(inode);
-        }
-        self.mappings = Mappings::default();
+        std::mem::take(&mut self.mappings).into_keys().for_each(|inode| self.disk.release(inode));
         Ok(())
     }
 
@@ -160,16 +174,16 @@ impl Kernel {
             return OK;
         }
         let mapped = self.shared_mappings(call.thread, at..at.saturating_add(length));
-        let is_mapped =
-            |start: u64| mapped.iter().any(|(_, position)| (start..start + WINDOW_BYTES).contains(position));
-        let mut inodes = self.mappings.windows.iter().filter(|(_, (start, _))| is_mapped(*start));
-        let Some((&inode, &(start, _))) = inodes.next() else { return OK };
-        let part = if let [(_, from)] = mapped[..] {
-            Some(from - start..from - start + length.min(WINDOW_BYTES))
-        } else {
-            None
+        let mut files =
+            self.mappings.iter().filter(|(_, file)| mapped.iter().any(|(real, _)| *real == file.real_inode));
+        let synced = match (files.next(), files.next(), &mapped[..]) {
+            (None, ..) => return OK,
+            (Some((&inode, _)), None, &[(_, from)]) => {
+                Synced::Part(inode, from..from.saturating_add(length).min(1 << 62))
+            }
+            (Some((&inode, _)), None, _) => Synced::Data(inode),
+            _ => Synced::All,
         };
-        let is_one = inodes.next().is_none();
-        self.begin_sync(call, is_one.then_some((inode, part)), 0)
+        self.begin_sync(call, synced, 0)
     }
 }

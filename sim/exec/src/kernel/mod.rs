@@ -4,13 +4,14 @@
 //! |---|---|
 //! | Which thread runs, and what each call leads to | `scheduler.rs`, `calls.rs` |
 //! | Threads and processes | `processes.rs`, `signals.rs`, `futex.rs` |
-//! | Descriptors | `descriptors.rs`, `transfers.rs` (reads and writes), `polling.rs`, `channels.rs` (pipes) |
+//! | Descriptors | `descriptors.rs`, `transfers.rs` (reads and writes), `copies.rs` (from one to another), `polling.rs`, `channels.rs` (pipes) |
 //! | Files | `paths.rs`, `names.rs`, `files.rs`, `locks.rs`, `mappings.rs` |
-//! | Sockets | `sockets.rs`, `socket_options.rs`, `interfaces.rs` |
-//! | Clocks, and other facts about the machine | `time.rs`, `facts.rs` |
+//! | Sockets | `sockets.rs`, `unix.rs`, `rights.rs` (passing descriptors), `socket_options.rs`, `interfaces.rs` |
+//! | Clocks, and other facts about the machine | `time.rs`, `facts.rs`, `proc.rs` |
 
 mod calls;
 mod channels;
+mod copies;
 mod descriptors;
 mod facts;
 mod files;
@@ -21,13 +22,16 @@ mod mappings;
 mod names;
 mod paths;
 mod polling;
+mod proc;
 mod processes;
+mod rights;
 mod scheduler;
 mod signals;
 mod socket_options;
 mod sockets;
 mod time;
 mod transfers;
+mod unix;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::net::Ipv4Addr;
@@ -36,8 +40,8 @@ use sim::Choice;
 use sim::choices::Choices;
 use sim::os::{FileSystem, Network, PendingSync};
 
-pub(crate) use self::paths::{DATA, WRITABLE, is_below};
-pub(crate) use self::processes::Ending;
+pub(crate) use self::paths::{DATA, VOLATILE, WRITABLE, is_below};
+pub(crate) use self::processes::{Ending, JobEnd};
 pub(crate) use crate::host::Limit;
 
 use self::channels::Channel;
@@ -58,6 +62,10 @@ pub(crate) struct Hardware {
     pub(crate) cpus: u8,
     /// Real paths that are visible although they are below a [writable](WRITABLE) directory.
     pub(crate) shared: Vec<String>,
+    /// The real CPU time that a thread may use between two calls.
+    pub(crate) longest_computation_ns: u64,
+    /// True if the disk gets changes [by itself](FileSystem::write_back).
+    pub(crate) has_write_back: bool,
 }
 
 /// What the kernel tells the owner of the machine. A job is a program that the owner has started, with all its children.
@@ -65,7 +73,9 @@ pub(crate) enum Notice {
     /// A job has printed a line.
     Line { job: Id, is_error: bool, text: String },
     /// The first process of a job has ended.
-    Ended { job: Id, ending: Ending },
+    Ended { job: Id, end: JobEnd },
+    /// A job has asked for a call or a file that Linux has, and the simulator lacks.
+    Refused { job: Id, what: String },
     /// A sync of `path` has begun. [`Kernel::end_sync`] must follow.
     Sync { path: String },
 }
@@ -103,13 +113,9 @@ pub(crate) struct Kernel {
     /// True if something has happened that may end a thread's wait for descriptors, locks or children.
     has_changed: bool,
     pub(crate) notices: Vec<Notice>,
-    /// The calls that have failed because the simulator lacks a feature, and when each did so last.
-    pub(crate) refused: BTreeMap<&'static str, u64>,
-    /// A program was told that the disk has failed or is full.
-    pub(crate) has_reported_bad_disk: bool,
+    /// When the disk next gets changes by itself. `NEVER` if it does not.
+    write_back_ns: u64,
     written_bytes: u64,
-    /// No thread runs, but sockets still send and receive.
-    pub(crate) is_paused: bool,
     /// Covers every call with its time and result, and all bytes that programs have written.
     pub(crate) digest: u64,
     sandbox: Sandbox,
@@ -127,6 +133,7 @@ impl Kernel {
         Ok(Self {
             sandbox: Sandbox::new()?,
             network: Network::new(hardware.address, Choices::new(choice.below(u64::MAX)).plan()),
+            write_back_ns: if hardware.has_write_back { now_ns + FileSystem::WRITE_BACK_NS } else { NEVER },
             hardware,
             disk,
             hosts: (String::new(), wall_ns),
@@ -148,10 +155,7 @@ impl Kernel {
             syncs: VecDeque::new(),
             has_changed: false,
             notices: Vec::new(),
-            refused: BTreeMap::new(),
-            has_reported_bad_disk: false,
             written_bytes: 0,
-            is_paused: false,
             digest: 0,
         })
     }

@@ -29,8 +29,17 @@ impl Kernel {
         }
         self.free_number(call.process, 0)?;
         let follows = !(has(libc::O_NOFOLLOW) || has(libc::O_CREAT) && has(libc::O_EXCL));
-        let object = match self.locate(call, name, follows)? {
-            Place::Disk(path) => Object::Disk(self.open_on_disk(call, &path, flags, mode)?),
+        // A file that is opened again through `/proc` has a position of its own.
+        let place = match self.locate(call, name, follows)? {
+            Place::Open(file) if let Object::Real { path, .. } = &self.files[&file].object => Place::Real(path.clone()),
+            place => place,
+        };
+        let object = match place {
+            Place::Disk(path) => {
+                let inode = self.find_or_create(call, &path, flags, mode)?;
+                self.open_inode(inode, flags)?
+            }
+            Place::Open(file) if let Some(inode) = self.inode_of(file) => self.open_inode(inode, flags)?,
             Place::Real(path) => {
                 let metadata = match fs::metadata(&path) {
                     Err(_) if has(libc::O_CREAT) => return Err(Errno::EROFS.into()),
@@ -45,6 +54,9 @@ impl Kernel {
                 }
             }
             Place::Text(..) if writes => return Err(Errno::EACCES.into()),
+            Place::Text(..) if has(libc::O_DIRECTORY) => return Err(Errno::ENOTDIR.into()),
+            Place::Directory(_) if writes => return Err(Errno::EISDIR.into()),
+            Place::Directory(path) => Object::Directory(path),
             Place::Text(text, modified_ns) => Object::Text(text, modified_ns),
             Place::Device(device) => Object::Device(device),
             Place::Open(file) => {
@@ -55,14 +67,17 @@ impl Kernel {
         self.install(call.process, object, flags | LARGE_FILE)
     }
 
-    /// Returns the inode, which is held.
-    fn open_on_disk(&mut self, call: &Call, path: &str, flags: i32, mode: u64) -> Result<u64, Error> {
-        let (has, writes) = (|flag| flags & flag != 0, flags & libc::O_ACCMODE != libc::O_RDONLY);
-        let inode = match self.disk.find(path, !has(libc::O_NOFOLLOW)) {
+    fn find_or_create(&mut self, call: &Call, path: &str, flags: i32, mode: u64) -> Result<u64, Error> {
+        let has = |flag| flags & flag != 0;
+        Ok(match self.disk.find(path, !has(libc::O_NOFOLLOW)) {
             Ok(_) if has(libc::O_CREAT) && has(libc::O_EXCL) => return Err(Errno::EEXIST.into()),
             Err(ErrorKind::NotFound) if has(libc::O_CREAT) => self.disk.create_file(path, self.masked(call, mode))?,
             found => found?,
-        };
+        })
+    }
+
+    fn open_inode(&mut self, inode: u64, flags: i32) -> Result<Object, Error> {
+        let (has, writes) = (|flag| flags & flag != 0, flags & libc::O_ACCMODE != libc::O_RDONLY);
         match self.disk.metadata(inode).kind {
             FileKind::Directory if writes || has(libc::O_CREAT) => return Err(Errno::EISDIR.into()),
             FileKind::Directory => {}
@@ -73,7 +88,7 @@ impl Kernel {
             _ => {}
         }
         self.disk.hold(inode);
-        Ok(inode)
+        Ok(Object::Disk(inode))
     }
 
     fn masked(&self, call: &Call, mode: u64) -> u32 {
@@ -125,8 +140,8 @@ impl Kernel {
             Place::Disk(path) => self.disk.link_target(self.disk.find(&path, false)?).ok_or(Errno::EINVAL)?.into(),
             Place::Real(path) => fs::read_link(path)?.into_os_string().into_vec(),
             Place::Link(target) => target.into_bytes(),
-            Place::Open(file) => self.path_of(file).unwrap_or_else(|| format!("anon_inode:[{}]", file.0)).into_bytes(),
-            Place::Text(..) | Place::Device(_) => return Err(Errno::EINVAL.into()),
+            Place::Open(file) => self.describe_file(file).into_bytes(),
+            Place::Text(..) | Place::Directory(_) | Place::Device(_) => return Err(Errno::EINVAL.into()),
         };
         target.truncate(most as usize);
         call.memory.write(at, &target)?;
@@ -138,7 +153,7 @@ impl Kernel {
         let [number, at, most, ..] = call.arguments;
         let id = self.file_of(call, number)?;
         if self.file(id).position == 0 {
-            self.file(id).listing = self.listing(id)?;
+            self.file(id).listing = self.listing(call, id)?;
         }
         let (file, mut bytes) = (self.file(id), Vec::new());
         while let Some((name, inode, kind)) = file.listing.get(file.position as usize) {
@@ -167,7 +182,7 @@ impl Kernel {
     }
 
     /// Simulated directories are in no order, as on most file systems.
-    fn listing(&mut self, file: FileId) -> Result<Listing, Error> {
+    fn listing(&mut self, call: &Call, file: FileId) -> Result<Listing, Error> {
         let mut entries = Vec::new();
         match &self.files[&file].object {
             Object::Disk(directory) => {
@@ -180,6 +195,7 @@ impl Kernel {
                 }
             }
             Object::Real { path, .. } => entries = real_listing(path)?,
+            Object::Directory(path) => entries = self.listing_in_proc(call, path),
             _ => return Err(Errno::ENOTDIR.into()),
         }
         Ok([".", ".."].map(|name| (name.into(), 1, libc::DT_DIR)).into_iter().chain(entries).collect())
@@ -193,6 +209,7 @@ impl Kernel {
         let path = match place {
             Place::Disk(path) => self.disk.path_of(self.disk.find(&path, true)?),
             Place::Real(path) => fs::canonicalize(path)?.to_str().map(str::to_owned),
+            Place::Directory(path) => Some(path),
             Place::Open(file) => self.path_of(file),
             _ => None,
         };

@@ -13,6 +13,8 @@ use super::descriptors::{FileId, Object};
 pub(crate) const DATA: &str = "/data";
 /// The directories of the simulated disk.
 pub(crate) const WRITABLE: [&str; 5] = [DATA, "/tmp", "/run", "/var/tmp", "/dev/shm"];
+/// Those of them that are empty after a boot.
+pub(crate) const VOLATILE: [&str; 2] = ["/run", "/dev/shm"];
 /// Nothing real is visible below these, since it would differ from run to run.
 const MADE_UP: [&str; 3] = ["/proc", "/sys", "/dev"];
 /// A path may lead through this many symbolic links.
@@ -29,6 +31,8 @@ pub(super) enum Place {
     Real(String),
     /// With the time of its last change.
     Text(Vec<u8>, u64),
+    /// A directory of `/proc`, by its path.
+    Directory(String),
     Device(Device),
     /// A symbolic link that is made up.
     Link(String),
@@ -79,7 +83,8 @@ impl Kernel {
         let mut place = self.place_of(call, path)?;
         for _ in 0..MOST_LINKS {
             let target = match &place {
-                Place::Link(target) if follows => Some(target.clone()),
+                Place::Link(target) if follows && target.starts_with('/') => Some(target.clone()),
+                Place::Link(target) if follows => Some(format!("/proc/{target}")),
                 Place::Disk(path) => self.behind_link(path, follows),
                 _ => None,
             };
@@ -104,7 +109,7 @@ impl Kernel {
     pub(super) fn path_of(&self, file: FileId) -> Option<String> {
         match &self.files[&file].object {
             Object::Disk(inode) => self.disk.path_of(*inode),
-            Object::Real { path, .. } => Some(path.clone()),
+            Object::Real { path, .. } | Object::Directory(path) => Some(path.clone()),
             _ => None,
         }
     }
@@ -133,27 +138,21 @@ impl Kernel {
     }
 
     fn made_up(&self, call: &Call, path: &str) -> Result<Option<Place>, Error> {
-        let process = &self.processes[&call.process];
-        let own = path.strip_prefix("/proc/self/").or_else(|| path.strip_prefix(&format!("/proc/{}/", call.process)));
-        let descriptor = own.and_then(|rest| rest.strip_prefix("fd/")).or(path.strip_prefix("/dev/fd/"));
-        if let Some(number) = descriptor.and_then(|number| number.parse().ok()) {
-            return Ok(self.file_of(call, number).ok().map(Place::Open));
-        }
-        Ok(Some(match (own, path) {
-            (Some("exe"), _) => Place::Link(process.program.clone()),
-            (Some("cwd"), _) => Place::Link(process.directory.clone()),
-            (Some(name), _) => return Ok(self.process_file(call, name).map(|text| Place::Text(text.into_bytes(), 0))),
+        Ok(Some(match path {
             // `realpath` looks at each directory on its way.
-            (_, "/dev" | "/proc" | "/proc/self") => Place::Disk("/dev".to_owned()),
-            (_, "/dev/null") => Place::Device(Device::Null),
-            (_, "/dev/zero") => Place::Device(Device::Zero),
-            (_, "/dev/random" | "/dev/urandom") => Place::Device(Device::Random),
-            (_, "/dev/stdin") => Place::Open(self.file_of(call, 0)?),
-            (_, "/dev/stdout") => Place::Open(self.file_of(call, 1)?),
-            (_, "/dev/stderr") => Place::Open(self.file_of(call, 2)?),
-            (_, "/etc/hosts") => Place::Text(self.hosts.0.clone().into_bytes(), self.hosts.1),
+            "/dev" => Place::Disk("/dev".to_owned()),
+            "/dev/null" => Place::Device(Device::Null),
+            "/dev/zero" => Place::Device(Device::Zero),
+            "/dev/random" | "/dev/urandom" => Place::Device(Device::Random),
+            "/dev/stdin" => Place::Open(self.file_of(call, 0)?),
+            "/dev/stdout" => Place::Open(self.file_of(call, 1)?),
+            "/dev/stderr" => Place::Open(self.file_of(call, 2)?),
+            "/etc/hosts" => Place::Text(self.hosts.0.clone().into_bytes(), self.hosts.1),
+            "/etc/mtab" => Place::Link("/proc/mounts".to_owned()),
             // The time zone is UTC.
-            (_, "/etc/localtime") => return Err(Errno::ENOENT.into()),
+            "/etc/localtime" => return Err(Errno::ENOENT.into()),
+            _ if is_below(path, "/dev/fd") => return Ok(self.in_proc(call, &path.replacen("/dev", "/proc/self", 1))),
+            _ if is_below(path, "/proc") => return Ok(self.in_proc(call, path)),
             _ => return Ok(self.machine_file(path).map(|text| Place::Text(text.into_bytes(), 0))),
         }))
     }

@@ -77,7 +77,7 @@ impl Kernel {
                     [from, to].map(|end| end.is_some_and(|end| end.has_no_reader || end.has_no_writer));
                 let is_socket = from.is_some() && to.is_some();
                 let events = bits([
-                    (from.is_some_and(|from| !from.bytes.is_empty()) || is_socket && has_read_ended, READABLE),
+                    (from.is_some_and(|from| !from.is_empty()) || is_socket && has_read_ended, READABLE),
                     (to.is_some_and(Channel::has_room) || is_socket && has_write_ended, WRITABLE),
                     (is_socket && has_read_ended, READ_ENDED),
                     (has_read_ended && (has_write_ended || !is_socket), HUNG_UP),
@@ -87,11 +87,21 @@ impl Kernel {
             }
             Object::Unix { waiting: Some(waiting), wakeups, .. } => (if_true(!waiting.is_empty(), READABLE), *wakeups),
             Object::Unix { .. } => (WRITABLE | HUNG_UP, 0),
+            Object::Datagrams { inbox, peer, .. } => {
+                let (inbox, peer) = (&self.channels[inbox], peer.and_then(|peer| self.channels.get(&peer)));
+                (
+                    if_true(!inbox.is_empty() || inbox.has_no_reader, READABLE)
+                        | if_true(peer.is_none_or(Channel::has_room), WRITABLE),
+                    inbox.reader_wakeups + peer.map_or(0, |peer| peer.writer_wakeups),
+                )
+            }
             Object::Counter { value, wakeups, .. } => (
                 if_true(*value > 0, libc::EPOLLIN as u32) | if_true(*value < u64::MAX - 1, libc::EPOLLOUT as u32),
                 *wakeups,
             ),
-            Object::Timer { timer, .. } => (if_true(timer.next_ns <= self.now_ns, libc::EPOLLIN as u32), timer.next_ns),
+            Object::Timer { timer, settings, .. } => {
+                (if_true(timer.next_ns <= self.now_ns, libc::EPOLLIN as u32), timer.next_ns ^ settings.reverse_bits())
+            }
             Object::Epoll(interests) => {
                 let due = interests.iter().filter_map(|((_, file), interest)| self.due(*file, interest));
                 due.fold((0, 0), |(_, sum), (_, wakeups)| (READABLE, wakeups.wrapping_add(sum)))

@@ -23,6 +23,9 @@ const INIT: Id = 1;
 /// A machine has at most this many threads, so that a program cannot use up those of the real one.
 const MOST_THREADS: usize = 2_000;
 
+/// A job that ends within so many calls after a refused one has done nothing since but report that.
+const CALLS_TO_GIVE_UP: u64 = 10;
+
 /// How a process has ended.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Ending {
@@ -48,6 +51,21 @@ pub(super) struct Job {
     pub(super) input: u64,
     /// What it has printed since the last newline, on its standard output and its standard error.
     pub(super) unfinished: [Vec<u8>; 2],
+    /// The number of its calls so far.
+    pub(super) calls: u64,
+    /// The last call that has failed because the simulator lacks a feature, and its number among the `calls`.
+    pub(super) refusal: Option<(&'static str, u64)>,
+    pub(super) has_met_bad_disk: bool,
+}
+
+/// How a job has ended.
+#[derive(Clone, Copy)]
+pub(crate) struct JobEnd {
+    pub(crate) ending: Ending,
+    /// The call that the simulator has refused just before.
+    pub(crate) refusal: Option<&'static str>,
+    /// True if it was told that the disk has failed or is full.
+    pub(crate) has_met_bad_disk: bool,
 }
 
 #[derive(Clone)]
@@ -58,6 +76,7 @@ pub(super) struct Process {
     /// The process whose memory it has: itself, except after a `vfork`.
     pub(super) space: Id,
     pub(super) program: String,
+    pub(super) started_ns: u64,
     pub(super) directory: String,
     pub(super) umask: u32,
     pub(super) descriptors: BTreeMap<i32, Descriptor>,
@@ -67,7 +86,7 @@ pub(super) struct Process {
     /// The signals for any of its threads.
     pub(super) pending: BTreeMap<i32, Sender>,
     pub(super) alarm: Timer,
-    /// The real file that it has mapped last, and its real descriptor.
+    /// The file that it has mapped last, and its real descriptor.
     pub(super) mapped_file: Option<(FileId, u64)>,
     /// The children that have ended and are not waited for yet, each with its group.
     ended_children: Vec<(Id, Id, Ending)>,
@@ -84,6 +103,22 @@ impl Kernel {
         self.processes.get_mut(&id).expect("the process exists")
     }
 
+    /// The job of a process. `None` if either has ended.
+    pub(super) fn job_of(&mut self, process: Id) -> Option<&mut Job> {
+        self.jobs.get_mut(&self.processes.get(&process)?.job)
+    }
+
+    /// Called when a process is told that the disk has failed or is full.
+    pub(super) fn note_bad_disk(&mut self, process: Id) {
+        self.job_of(process).into_iter().for_each(|job| job.has_met_bad_disk = true);
+    }
+
+    /// Stops all threads of a job, or lets them go on. Their sockets still send and receive.
+    pub(crate) fn set_paused(&mut self, job: Id, is_paused: bool) {
+        let threads = self.threads.values_mut().filter(|thread| self.processes[&thread.process].job == job);
+        threads.for_each(|thread| thread.is_paused = is_paused);
+    }
+
     /// Starts a job. The first word of `command` is the absolute path of a real program.
     pub(crate) fn spawn(&mut self, command: &[String], environment: &[String]) -> Result<Id, Limit> {
         let (tracee, id, registers) = self.sandbox.spawn(command, environment)?;
@@ -94,6 +129,7 @@ impl Kernel {
             group: id,
             space: id,
             program: String::new(),
+            started_ns: self.now_ns,
             directory: DATA.to_owned(),
             umask: 0o022,
             descriptors: BTreeMap::new(),
@@ -111,7 +147,10 @@ impl Kernel {
         self.thread(id).state = State::Ready(None);
         self.after_exec(id)?;
         let input = self.create_channel();
-        self.jobs.insert(id, Job { input, unfinished: Default::default() });
+        self.jobs.insert(
+            id,
+            Job { input, unfinished: Default::default(), calls: 0, refusal: None, has_met_bad_disk: false },
+        );
         let streams = [
             (Object::Stream { from: Some(input), to: None }, libc::O_RDONLY),
             (Object::Output { job: id, is_error: false }, libc::O_WRONLY),
@@ -209,7 +248,15 @@ impl Kernel {
             let (pending, ended_children) = Default::default();
             self.processes.insert(
                 id,
-                Process { parent: call.process, space, pending, alarm: Timer::OFF, ended_children, ..parent },
+                Process {
+                    parent: call.process,
+                    space,
+                    started_ns: self.now_ns,
+                    pending,
+                    alarm: Timer::OFF,
+                    ended_children,
+                    ..parent
+                },
             );
         }
         Ok(if has(CLONE_VFORK) { Outcome::Waits(On::Child(id).until(NEVER)) } else { Outcome::Done(id.into()) })
@@ -234,6 +281,7 @@ impl Kernel {
         } else {
             tracee.finish_exit()?;
             self.threads.remove(&call.thread);
+            self.wake_at_dead_owners();
         }
         self.wake_futex(call.process, (exit_futex, false), u32::MAX, 1);
         Ok(Outcome::Gone)
@@ -249,6 +297,7 @@ impl Kernel {
     /// Ends a process. If it is the first of its job, the whole job ends.
     pub(super) fn end_process(&mut self, id: Id, ending: Ending) -> Result<(), Limit> {
         self.kill_threads(id);
+        self.wake_at_dead_owners();
         self.close_all(id, |_| true);
         self.release_parent(id);
         let Some(Process { job, parent, group, .. }) = self.processes.remove(&id) else { return Ok(()) };
@@ -259,8 +308,11 @@ impl Kernel {
                 self.end_process(other, Ending::Signal(libc::SIGKILL))?;
             }
             self.print_rest(job);
-            self.jobs.remove(&job).inspect(|job| self.close_channel(job.input, false));
-            self.notices.push(Notice::Ended { job, ending });
+            if let Some(Job { input, calls, refusal, has_met_bad_disk, .. }) = self.jobs.remove(&job) {
+                self.close_channel(input, false);
+                let refusal = refusal.filter(|(_, call)| calls - call <= CALLS_TO_GIVE_UP).map(|(name, _)| name);
+                self.notices.push(Notice::Ended { job, end: JobEnd { ending, refusal, has_met_bad_disk } });
+            }
         } else if let Some(process) = self.processes.get_mut(&parent) {
             if !process.actions.get(&libc::SIGCHLD).is_some_and(|action| action.is_ignored()) {
                 process.ended_children.push((id, group, ending));

@@ -5,8 +5,9 @@ use syscalls::Sysno;
 
 use super::calls::{Call, Error, Outcome};
 use super::descriptors::FileId;
+use super::paths::{is_below, read_path};
 use super::signals::Signals;
-use super::{Ending, Id, Kernel, Limit};
+use super::{Ending, Id, Kernel, Limit, Notice};
 use crate::host::{self, Registers, Stop, Tracee};
 
 pub(super) const NEVER: u64 = u64::MAX;
@@ -37,6 +38,8 @@ pub(super) struct Thread {
     /// The futex that is woken when it ends.
     pub(super) exit_futex: u64,
     pub(super) signals: Signals,
+    /// True while a fault keeps it from running.
+    pub(super) is_paused: bool,
 }
 
 pub(super) enum State {
@@ -100,6 +103,7 @@ impl Thread {
             spins: 0,
             exit_futex: 0,
             signals,
+            is_paused: false,
         }
     }
 
@@ -113,6 +117,7 @@ impl Thread {
     /// When it can run next, if nothing happens before.
     fn runs_at_ns(&self) -> u64 {
         match &self.state {
+            _ if self.is_paused => NEVER,
             State::Waiting(wait) => wait.until_ns,
             _ => 0,
         }
@@ -133,7 +138,8 @@ impl Kernel {
     pub(crate) fn run(&mut self, now_ns: u64) -> Result<(), Limit> {
         let mut ready = Vec::new();
         (self.has_changed, self.rested_ns) = (true, self.rested_ns.min(self.now_ns));
-        while self.now_ns < now_ns + SLICE_NS && !self.is_paused {
+        self.write_back_if_due()?;
+        while self.now_ns < now_ns + SLICE_NS {
             self.wake_threads()?;
             ready.clear();
             ready.extend(
@@ -165,11 +171,12 @@ impl Kernel {
     /// When [`run`](Self::run) must be called next, if nothing else happens.
     pub(crate) fn deadline_ns(&self) -> Option<u64> {
         let is_woken = |thread: &Thread| match thread.waits_on() {
+            _ if thread.is_paused => false,
             Some(On::Files(files)) => self.is_any_ready(files),
             on => self.has_changed && matches!(on, Some(On::Change)),
         };
         let next_ns = if self.threads.values().any(is_woken) { 0 } else { self.next_timeout_ns() };
-        let next_ns = if self.is_paused { NEVER } else { next_ns }.min(self.network.deadline_ns().unwrap_or(NEVER));
+        let next_ns = next_ns.min(self.write_back_ns).min(self.network.deadline_ns().unwrap_or(NEVER));
         (next_ns != NEVER).then(|| next_ns.max(self.now_ns))
     }
 
@@ -209,12 +216,13 @@ impl Kernel {
         let mut signal = 0;
         while self.threads.contains_key(&id) {
             self.sandbox.pages.lend_time(self.now_ns, self.wall_offset_ns);
-            let stop = host::run(tracee, std::mem::take(&mut signal))?;
+            let stop = host::run(tracee, std::mem::take(&mut signal), self.hardware.longest_computation_ns)?;
             self.advance_to(self.sandbox.pages.time_ns());
             match stop {
                 Some(Stop::Trap) => {
                     self.now_ns += CALL_NS << ((self.now_ns - self.rested_ns) / BUSY_NS).min(7);
                     let since_ns = self.now_ns;
+                    self.job_of(process).into_iter().for_each(|job| job.calls += 1);
                     let thread = self.thread(id);
                     (thread.registers, thread.since_ns) = (tracee.registers()?, since_ns);
                     (thread.progress, thread.spins) = (0, 0);
@@ -258,17 +266,33 @@ impl Kernel {
             }
             Ok(Outcome::Gone) => {}
             Err(Error::Code(code)) => {
-                self.has_reported_bad_disk |= code == Errno::ENOSPC;
-                let is_refusal = matches!(code, Errno::ENOSYS | Errno::EOPNOTSUPP | Errno::EAFNOSUPPORT);
-                // The C library tries these in every program, and does without them.
-                if is_refusal && !matches!(call.number, Sysno::rseq | Sysno::clone3 | Sysno::statx) {
-                    self.refused.insert(call.number.name(), self.now_ns);
-                }
+                self.note_error(&call, code);
                 self.finish(id, -(code as i64));
             }
             Err(Error::Limit(limit)) => return Err(limit),
         }
         Ok(())
+    }
+
+    /// Notes the errors that may explain why a job ends.
+    fn note_error(&mut self, call: &Call, code: Errno) {
+        let what = match (code, call.number) {
+            (Errno::ENOSPC, _) => return self.note_bad_disk(call.process),
+            // The C library tries these in every program, and does without them.
+            (_, Sysno::rseq | Sysno::clone3 | Sysno::statx) => return,
+            (Errno::ENOSYS | Errno::EOPNOTSUPP, number) | (Errno::EAFNOSUPPORT, number @ Sysno::socket) => {
+                self.job_of(call.process).into_iter().for_each(|job| job.refusal = Some((number.name(), job.calls)));
+                number.name().to_owned()
+            }
+            (Errno::ENOENT, Sysno::open | Sysno::openat) => {
+                let at = call.arguments[usize::from(call.number == Sysno::openat)];
+                let Some(path) = read_path(call, at).ok().filter(|path| is_below(path, "/proc")) else { return };
+                path
+            }
+            _ => return,
+        };
+        self.notices
+            .extend(self.processes.get(&call.process).map(|process| Notice::Refused { job: process.job, what }));
     }
 
     /// Ends the call at which a thread stands with `result`. The real kernel skips it.
@@ -277,7 +301,9 @@ impl Kernel {
         let number = thread.registers.orig_rax;
         thread.state =
             State::Ready(Some(Box::new(Registers { orig_rax: u64::MAX, rax: result as u64, ..thread.registers })));
-        for word in [self.now_ns, (id as u64) << 32 | number, result as u64] {
+        // Python lists the folder of its script, where any file may appear between two runs.
+        let counted = if number == Sysno::getdents64.id() as u64 { result.min(0) } else { result };
+        for word in [self.now_ns, (id as u64) << 32 | number, counted as u64] {
             self.fold(word);
         }
     }

@@ -12,7 +12,7 @@ use super::polling::offer_time_left;
 use super::scheduler::{On, State, Wait};
 use super::time::{deadline_after, timespec};
 use super::{Ending, Id, Kernel, Limit};
-use crate::host::Registers;
+use crate::host::{Caller, Registers};
 
 const SIGNALS: i32 = 64;
 /// Emulated instructions trap with `SIGSEGV`. If that were blocked, the real kernel would remove its handler.
@@ -27,9 +27,17 @@ const fn bit(signal: i32) -> u64 {
 pub(super) struct Action {
     handler: u64,
     flags: i32,
+    /// The signals that are blocked while the handler runs.
+    mask: u64,
 }
 
 impl Action {
+    /// True if the real kernel would block `SIGSEGV` in the handler of `signal`.
+    fn blocks_faults(self, signal: i32) -> bool {
+        let blocks_itself = signal == libc::SIGSEGV && self.flags & libc::SA_NODEFER == 0;
+        self.handler > libc::SIG_IGN as u64 && (blocks_itself || self.mask & bit(libc::SIGSEGV) != 0)
+    }
+
     pub(super) fn is_ignored(self) -> bool {
         self.handler == libc::SIG_IGN as u64
     }
@@ -273,16 +281,34 @@ impl Kernel {
         if self.threads.contains_key(&call.thread) { OK } else { Ok(Outcome::Gone) }
     }
 
-    /// Notes what `rt_sigaction` asks for. The real kernel does it too, since it runs the handlers.
+    /// Notes what `rt_sigaction` asks for. The real kernel does it too, since it runs the handlers. It gets an action that
+    /// [never blocks](NEVER_BLOCKED) `SIGSEGV`, and the program does not see that.
     pub(super) fn set_action(&mut self, call: &Call) -> Answer {
-        let (signal, at) = (call.arguments[0] as i32, call.arguments[1]);
+        let (signal, [_, at, old_at, ..]) = (call.arguments[0] as i32, call.arguments);
+        let (mut arguments, actions) = (call.arguments, &mut self.process(call.process).actions);
+        let old = actions.get(&signal).copied().filter(|old| old.blocks_faults(signal));
         if at != 0 && (1..=SIGNALS).contains(&signal) && !matches!(signal, libc::SIGKILL | libc::SIGSTOP) {
-            let [handler, flags] = call.memory.words(at)?;
-            let actions = &mut self.process(call.process).actions;
-            actions.insert(signal, Action { handler, flags: flags as i32 });
+            let [handler, flags, restorer, mask] = call.memory.words(at)?;
+            let action = Action { handler, flags: flags as i32, mask };
+            actions.insert(signal, action);
             actions.retain(|_, action| action.handler != libc::SIG_DFL as u64);
+            if action.blocks_faults(signal) {
+                let flags = flags | if signal == libc::SIGSEGV { libc::SA_NODEFER as u64 } else { 0 };
+                arguments[1] = self.sandbox.pages.lend_words(&[handler, flags, restorer, mask & !NEVER_BLOCKED])?;
+            }
         }
-        Ok(Outcome::Real)
+        let old = old.filter(|_| old_at != 0);
+        if arguments == call.arguments && old.is_none() {
+            return Ok(Outcome::Real);
+        }
+        let thread = self.thread(call.thread);
+        let result = Caller::at_trap(thread.tracee, &thread.registers).call(Sysno::rt_sigaction, arguments)?;
+        if let (0, Some(Action { handler, flags, mask })) = (result, old) {
+            let ([_, _, restorer], mask) =
+                (call.memory.words(old_at)?, mask & !bit(libc::SIGKILL) & !bit(libc::SIGSTOP));
+            call.memory.write_words(old_at, &[handler, u64::from(flags as u32), restorer, mask])?;
+        }
+        Ok(Outcome::Done(result))
     }
 
     pub(super) fn set_mask(&mut self, call: &Call) -> Answer {

@@ -1,6 +1,6 @@
 //! The options of sockets. All are stored. Those of [`SocketOptions`](sim::os::SocketOptions) and the two timeouts have an effect.
 
-use libc::{IPPROTO_IP, IPPROTO_TCP, SOL_SOCKET};
+use libc::{IPPROTO_IP, IPPROTO_IPV6, IPPROTO_TCP, SOL_SOCKET};
 use nix::errno::Errno;
 
 use super::Kernel;
@@ -31,8 +31,12 @@ impl Kernel {
                 (IPPROTO_TCP, libc::TCP_KEEPINTVL) => options.keepalive_interval_ns = positive()? * SECOND,
                 (IPPROTO_TCP, libc::TCP_KEEPCNT) => options.keepalive_probes = positive()? as u32,
                 (IPPROTO_TCP, libc::TCP_USER_TIMEOUT) => options.user_timeout_ns = int(0)?.max(0) as u64 * 1_000_000,
-                (IPPROTO_IP, libc::IP_ADD_MEMBERSHIP) => return Err(unsupported("multicast")),
-                (libc::IPPROTO_IPV6 | libc::IPPROTO_UDP, _) => return Err(Errno::ENOPROTOOPT.into()),
+                (IPPROTO_IPV6, _) if !options.is_ipv6 => return Err(Errno::ENOPROTOOPT.into()),
+                (IPPROTO_IPV6, libc::IPV6_V6ONLY) => options.is_ipv6_only = int(0)? != 0,
+                (IPPROTO_IP, libc::IP_ADD_MEMBERSHIP) | (IPPROTO_IPV6, libc::IPV6_ADD_MEMBERSHIP) => {
+                    return Err(unsupported("multicast"));
+                }
+                (libc::IPPROTO_UDP, _) | (SOL_SOCKET, libc::SO_TYPE) => return Err(Errno::ENOPROTOOPT.into()),
                 _ => {}
             }
         }
@@ -50,8 +54,15 @@ impl Kernel {
             (SOL_SOCKET, libc::SO_ERROR) => {
                 ints(&[socket.and_then(|id| self.network.take_error(id)).map_or(0, |error| code_of(error) as i32)])
             }
-            (SOL_SOCKET, libc::SO_TYPE) => ints(&[if is_udp { libc::SOCK_DGRAM } else { libc::SOCK_STREAM }]),
-            (SOL_SOCKET, libc::SO_DOMAIN) => ints(&[if socket.is_some() { libc::AF_INET } else { libc::AF_UNIX }]),
+            (SOL_SOCKET, libc::SO_DOMAIN) => ints(&[match socket {
+                Some(id) if self.network.options(id).is_ipv6 => libc::AF_INET6,
+                Some(_) => libc::AF_INET,
+                None => libc::AF_UNIX,
+            }]),
+            (SOL_SOCKET, libc::SO_ACCEPTCONN) => {
+                let listens = matches!(file.object, Object::Unix { waiting: Some(_), .. });
+                ints(&[socket.map_or(listens, |id| self.network.is_listening(id)).into()])
+            }
             (SOL_SOCKET, libc::SO_PROTOCOL) => {
                 ints(&[socket.map_or(0, |_| if is_udp { libc::IPPROTO_UDP } else { IPPROTO_TCP })])
             }

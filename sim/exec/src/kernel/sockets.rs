@@ -1,44 +1,45 @@
-//! Sockets: TCP and UDP over IPv4, and Unix streams. The machine has no IPv6.
+//! The calls of sockets, and TCP and UDP. The only IPv6 address of a machine is `::1`. `unix.rs` has the rest for Unix sockets.
 
 use std::collections::VecDeque;
 use std::io::ErrorKind;
-use std::net::{Ipv4Addr, SocketAddrV4};
+use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4};
 
 use nix::errno::Errno;
+use sim::os::SocketId;
 use syscalls::Sysno;
 
 use super::Kernel;
-use super::calls::{Answer, Call, Error, OK, Outcome, unsupported};
+use super::calls::{Answer, Call, Error, OK, Outcome};
 use super::descriptors::{FileId, Object};
 use super::interfaces::netlink_address;
 use super::polling::{READABLE, WRITABLE};
+use super::unix;
 
 /// `somaxconn`.
 pub(super) const LONGEST_BACKLOG: u32 = 4_096;
-const UNIX: [u8; 2] = (libc::AF_UNIX as u16).to_le_bytes();
+/// The option that has the type of a socket.
+const TYPE: (i32, i32) = (libc::SOL_SOCKET, libc::SO_TYPE);
 
 impl Object {
     pub(super) fn is_socket(&self) -> bool {
         matches!(
             self,
-            Self::Socket { .. } | Self::Netlink(_) | Self::Unix { .. } | Self::Stream { from: Some(_), to: Some(_) }
+            Self::Socket { .. }
+                | Self::Netlink(_)
+                | Self::Unix { .. }
+                | Self::Datagrams { .. }
+                | Self::Stream { from: Some(_), to: Some(_) }
         )
     }
 }
 
-/// A `sockaddr_in`.
-pub(super) fn encode(address: SocketAddrV4) -> Vec<u8> {
-    [&(libc::AF_INET as u16).to_le_bytes()[..], &address.port().to_be_bytes(), &address.ip().octets(), &[0; 8]].concat()
-}
-
-pub(super) fn read_address(call: &Call, (at, length): (u64, u64)) -> Result<SocketAddrV4, Errno> {
-    match call.memory.array(at)? {
-        _ if (length as u32) < 16 => Err(Errno::EINVAL),
-        [family, 0, high, low, a, b, c, d] if i32::from(family) == libc::AF_INET => {
-            Ok(SocketAddrV4::new(Ipv4Addr::new(a, b, c, d), u16::from_be_bytes([high, low])))
-        }
-        _ => Err(Errno::EAFNOSUPPORT),
-    }
+/// A `sockaddr_in` or a `sockaddr_in6`.
+pub(super) fn encode(address: SocketAddr) -> Vec<u8> {
+    let (family, rest) = match address {
+        SocketAddr::V4(address) => (libc::AF_INET, [&address.ip().octets()[..], &[0; 8]].concat()),
+        SocketAddr::V6(address) => (libc::AF_INET6, [&[0; 4], &address.ip().octets()[..], &[0; 4]].concat()),
+    };
+    [&(family as u16).to_le_bytes()[..], &address.port().to_be_bytes(), &rest].concat()
 }
 
 /// Writes as much of `address` to `at` as the program has room for, and the whole length to `length_at`.
@@ -51,25 +52,6 @@ pub(super) fn write_address(call: &Call, (at, length_at): (u64, u64), address: &
     call.memory.write_int(length_at, address.len() as i32)
 }
 
-/// The name in a `sockaddr_un`. It is empty if the address has only a family.
-fn read_unix_name(call: &Call, (at, length): (u64, u64)) -> Result<Vec<u8>, Errno> {
-    let bytes = call.memory.read(at, (length as u32 as usize).min(size_of::<libc::sockaddr_un>()))?;
-    match bytes.strip_prefix(&UNIX).ok_or(Errno::EINVAL)? {
-        name @ [0, ..] => Ok(name.to_vec()),
-        path => Ok(path.iter().copied().take_while(|byte| *byte != 0).collect()),
-    }
-}
-
-/// Marks a Unix socket of another type among its options. It never receives anything.
-pub(super) const NO_STREAM: (i32, i32) = (-1, 0);
-
-const DATAGRAMS: &str = "a Unix socket for datagrams or packets";
-
-/// The other names of Unix sockets are abstract: they have no file.
-fn is_path(name: &[u8]) -> bool {
-    name.first().is_some_and(|first| *first != 0)
-}
-
 impl Kernel {
     /// The socket in the first argument.
     pub(super) fn socket_of(&mut self, call: &Call) -> Result<FileId, Errno> {
@@ -78,52 +60,80 @@ impl Kernel {
         if self.files[&file].object.is_socket() { Ok(file) } else { Err(Errno::ENOTSOCK) }
     }
 
+    /// The address at `at`, as the model takes it for the socket `id`. `otherwise` is the error if no machine has it.
+    pub(super) fn read_address(
+        &mut self,
+        call: &Call,
+        (id, is_udp): (SocketId, bool),
+        (at, length): (u64, u64),
+        otherwise: Errno,
+    ) -> Result<SocketAddrV4, Errno> {
+        let ([low, high, port @ .., a, b, c, d], length) = (call.memory.array::<8>(at)?, length as u32);
+        let (port, is_ipv6) = (u16::from_be_bytes(port), self.network.options(id).is_ipv6);
+        let address: SocketAddr = match (i32::from(u16::from_le_bytes([low, high])), is_ipv6) {
+            _ if length < 16 => return Err(Errno::EINVAL),
+            // The model would take this destination for `::`.
+            (libc::AF_INET, true) if is_udp && [a, b, c, d] == [0; 4] => (Ipv4Addr::LOCALHOST, port).into(),
+            (libc::AF_INET, _) if is_udp || !is_ipv6 => ([a, b, c, d], port).into(),
+            (_, true) if length < 24 => return Err(Errno::EINVAL),
+            (libc::AF_INET6, true) => (call.memory.array::<16>(at + 8)?, port).into(),
+            _ => return Err(Errno::EAFNOSUPPORT),
+        };
+        self.network.address_from_program(id, address).map_err(|_| otherwise)
+    }
+
+    /// An address that the model has returned for the socket `id`, as its program gets it.
+    pub(super) fn encode_for(&self, id: SocketId, address: SocketAddrV4) -> Vec<u8> {
+        encode(self.network.address_for_program(id, address))
+    }
+
+    /// `SOCK_STREAM`, `SOCK_DGRAM` and so on.
+    pub(super) fn socket_type(&self, file: FileId) -> i32 {
+        self.files[&file]
+            .options
+            .get(&TYPE)
+            .and_then(|bytes| bytes.first_chunk())
+            .map_or(0, |bytes| i32::from_le_bytes(*bytes))
+    }
+
+    /// `flags` are the type of the socket, and those of `open`.
+    pub(super) fn install_socket(&mut self, call: &Call, object: Object, flags: i32) -> Answer {
+        let (number, file) = self.install_file(call.process, object, libc::O_RDWR | flags & !0xf)?;
+        self.file(file).options.insert(TYPE, (flags & 0xf).to_le_bytes().to_vec());
+        Ok(Outcome::Done(number.into()))
+    }
+
     pub(super) fn create_socket(&mut self, call: &Call) -> Answer {
-        let [family, kind, protocol, ..] = call.arguments.map(|argument| argument as i32);
-        let socket = |id, is_udp| Object::Socket { id, is_udp, is_connecting: false };
-        let object = match (family, kind & 0xf, protocol) {
-            (libc::AF_INET, libc::SOCK_STREAM, 0 | libc::IPPROTO_TCP) => socket(self.network.open_tcp(), false),
-            (libc::AF_INET, libc::SOCK_DGRAM, 0 | libc::IPPROTO_UDP) => socket(self.network.open_udp(), true),
-            (libc::AF_INET, ..) => return Err(Errno::EPROTONOSUPPORT.into()),
-            // Programs open Unix datagram sockets for services such as syslog, which are not there.
-            (libc::AF_UNIX, ..) => Object::Unix { name: Vec::new(), inode: None, waiting: None, wakeups: 0 },
-            (libc::AF_NETLINK, _, libc::NETLINK_ROUTE) => Object::Netlink(Vec::new()),
+        let [family, flags, protocol, ..] = call.arguments.map(|argument| argument as i32);
+        let object = match family {
+            libc::AF_INET | libc::AF_INET6 => {
+                let (id, is_udp) = match (flags & 0xf, protocol) {
+                    (libc::SOCK_STREAM, 0 | libc::IPPROTO_TCP) => (self.network.open_tcp(), false),
+                    (libc::SOCK_DGRAM, 0 | libc::IPPROTO_UDP) => (self.network.open_udp(), true),
+                    _ => return Err(Errno::EPROTONOSUPPORT.into()),
+                };
+                self.network.options(id).is_ipv6 = family == libc::AF_INET6;
+                Object::Socket { id, is_udp, is_connecting: false }
+            }
+            libc::AF_UNIX => self.unix_socket(flags & 0xf)?,
+            libc::AF_NETLINK if protocol == libc::NETLINK_ROUTE => Object::Netlink(Vec::new()),
+            // As in a kernel without the module. `ss` then reads `/proc`.
+            libc::AF_NETLINK => return Err(Errno::EPROTONOSUPPORT.into()),
             _ => return Err(Errno::EAFNOSUPPORT.into()),
         };
-        let number = self.install(call.process, object, libc::O_RDWR | kind & !0xf)?;
-        if let (libc::AF_UNIX, libc::SOCK_DGRAM | libc::SOCK_SEQPACKET, &Outcome::Done(number)) =
-            (family, kind & 0xf, &number)
-        {
-            let file = self.file_of(call, number as u64)?;
-            self.file(file).options.insert(NO_STREAM, Vec::new());
-        }
-        Ok(number)
+        self.install_socket(call, object, flags)
     }
 
     pub(super) fn bind(&mut self, call: &Call) -> Answer {
         let ([_, at, length, ..], file) = (call.arguments, self.socket_of(call)?);
-        if let Object::Socket { id, .. } = self.file(file).object {
-            self.network.bind(id, read_address(call, (at, length))?)?;
-            return OK;
+        match self.file(file).object {
+            Object::Socket { id, .. } => {
+                let address = self.read_address(call, (id, false), (at, length), Errno::EADDRNOTAVAIL)?;
+                self.network.bind(id, address).map_err(Error::from).and(OK)
+            }
+            Object::Netlink(_) => OK,
+            _ => self.bind_unix(call, file),
         }
-        if let Object::Netlink(_) = self.file(file).object {
-            return OK;
-        }
-        let new = match read_unix_name(call, (at, length))? {
-            // Linux then chooses an abstract name of five hex digits: see "Autobind feature" in unix(7). Logging libraries
-            // do this for a socket that only sends.
-            name if name.is_empty() => format!("\0{:05x}", file.0 & 0xf_ffff).into_bytes(),
-            _ if self.file(file).options.contains_key(&NO_STREAM) => return Err(unsupported(DATAGRAMS)),
-            name => name,
-        };
-        let path = is_path(&new).then(|| self.path_to_change(call, (libc::AT_FDCWD as u64, at + 2))).transpose()?;
-        let created = match path.map(|path| self.disk.create_socket(&path)).transpose() {
-            Err(ErrorKind::AlreadyExists) => return Err(Errno::EADDRINUSE.into()),
-            created => created?,
-        };
-        let Object::Unix { name, inode, .. } = &mut self.file(file).object else { return Err(Errno::EINVAL.into()) };
-        (*name, *inode) = (new, created);
-        OK
     }
 
     pub(super) fn listen(&mut self, call: &Call) -> Answer {
@@ -133,6 +143,7 @@ impl Kernel {
                 self.network.listen(id, (call.arguments[1] as u32).min(LONGEST_BACKLOG) as usize)?;
             }
             Object::Unix { waiting, .. } => _ = waiting.get_or_insert(VecDeque::new()),
+            Object::Datagrams { .. } => return Err(Errno::EOPNOTSUPP.into()),
             _ => return Err(Errno::EINVAL.into()),
         }
         OK
@@ -142,14 +153,15 @@ impl Kernel {
         let ([_, at, length, ..], file) = (call.arguments, self.socket_of(call)?);
         let (id, is_udp, was_connecting) = match self.file(file).object {
             Object::Socket { id, is_udp, is_connecting } => (id, is_udp, is_connecting),
-            Object::Unix { .. } => return self.connect_locally(call, file),
+            Object::Unix { .. } | Object::Datagrams { .. } => return self.connect_unix(call, file),
             _ => return Err(Errno::EISCONN.into()),
         };
-        let to = match read_address(call, (at, length)) {
-            // glibc resets a socket like this while it sorts addresses.
-            Err(Errno::EAFNOSUPPORT) if is_udp && call.memory.array(at)? == [0, 0] => return OK,
-            to => to?,
-        };
+        // glibc resets a socket like this while it sorts addresses.
+        if is_udp && call.memory.array(at)? == [0, 0] {
+            self.network.disconnect(id);
+            return OK;
+        }
+        let to = self.read_address(call, (id, is_udp), (at, length), Errno::ENETUNREACH)?;
         if !is_udp && !was_connecting && self.network.peer_address(id).is_some() {
             return Err(Errno::EISCONN.into());
         }
@@ -166,61 +178,17 @@ impl Kernel {
         }
     }
 
-    fn connect_locally(&mut self, call: &Call, file: FileId) -> Answer {
-        let [_, at, length, ..] = call.arguments;
-        if self.file(file).options.contains_key(&NO_STREAM) {
-            return Err(self.error_of_datagram_to(call, (at, length)));
-        }
-        let wanted = read_unix_name(call, (at, length))?;
-        let find = || self.inode_to_change(call, (libc::AT_FDCWD as u64, at + 2));
-        let found = is_path(&wanted).then(find).transpose().map_err(|_| Errno::ENOENT)?;
-        let listens = |object: &Object| match object {
-            Object::Unix { name, inode, waiting: Some(_), .. } => {
-                *inode == found && (found.is_some() || *name == wanted)
-            }
-            _ => false,
-        };
-        let (&listener, _) = self.files.iter().rfind(|(_, other)| listens(&other.object)).ok_or(Errno::ECONNREFUSED)?;
-        let (there, back) = (self.create_channel(), self.create_channel());
-        if let Object::Unix { waiting: Some(waiting), wakeups, .. } = &mut self.file(listener).object {
-            waiting.push_back([there, back]);
-            *wakeups += 1;
-        }
-        let unconnected =
-            std::mem::replace(&mut self.file(file).object, Object::Stream { from: Some(back), to: Some(there) });
-        self.destroy(unconnected);
-        OK
-    }
-
-    /// Why a Unix socket for datagrams cannot reach the `sockaddr_un` at `at`. Usually a service such as journald is absent.
-    pub(super) fn error_of_datagram_to(&mut self, call: &Call, (at, length): (u64, u64)) -> Error {
-        let wanted = match read_unix_name(call, (at, length)) {
-            Ok(wanted) => wanted,
-            Err(code) => return code.into(),
-        };
-        let is_bound = |object: &Object| matches!(object, Object::Unix { name, .. } if *name == wanted);
-        if wanted.is_empty() {
-            Errno::EINVAL.into()
-        } else if !is_path(&wanted) && self.files.values().any(|other| is_bound(&other.object)) {
-            unsupported(DATAGRAMS)
-        } else if is_path(&wanted) && self.inode_to_change(call, (libc::AT_FDCWD as u64, at + 2)).is_err() {
-            Errno::ENOENT.into()
-        } else {
-            Errno::ECONNREFUSED.into()
-        }
-    }
-
     pub(super) fn accept(&mut self, call: &Call, flags: u64) -> Answer {
         let ([_, at, length_at, ..], file) = (call.arguments, self.socket_of(call)?);
         self.free_number(call.process, 0)?;
         let accepted = match &mut self.file(file).object {
             Object::Socket { is_udp: true, .. } => Err(ErrorKind::Unsupported),
-            &mut Object::Socket { id, .. } => self
-                .network
-                .accept(id)
-                .map(|(id, peer)| (Object::Socket { id, is_udp: false, is_connecting: false }, encode(peer))),
+            &mut Object::Socket { id, .. } => self.network.accept(id).map(|(id, peer)| {
+                (Object::Socket { id, is_udp: false, is_connecting: false }, self.encode_for(id, peer))
+            }),
             Object::Unix { waiting: Some(waiting), .. } => {
-                let stream = |[from, to]: [u64; 2]| (Object::Stream { from: Some(from), to: Some(to) }, UNIX.to_vec());
+                let stream =
+                    |[from, to]: [u64; 2]| (Object::Stream { from: Some(from), to: Some(to) }, unix::FAMILY.to_vec());
                 waiting.pop_front().map(stream).ok_or(ErrorKind::WouldBlock)
             }
             _ => Err(ErrorKind::InvalidInput),
@@ -245,10 +213,8 @@ impl Kernel {
                 from.filter(|_| reading).inspect(|channel| self.channel(*channel).shut_down(true));
                 to.filter(|_| writing).inspect(|channel| self.channel(*channel).shut_down(false));
             }
-            Object::Unix { ref mut waiting, .. } if reading => {
-                let waiting = waiting.take();
-                self.destroy(Object::Unix { name: Vec::new(), inode: None, waiting, wakeups: 0 });
-            }
+            Object::Unix { .. } if reading => self.stop_listening(file),
+            Object::Datagrams { inbox, .. } if reading => self.channel(inbox).shut_down(true),
             _ => {}
         }
         OK
@@ -258,13 +224,14 @@ impl Kernel {
     pub(super) fn name_socket(&mut self, call: &Call) -> Answer {
         let ([_, at, length_at, ..], file) = (call.arguments, self.socket_of(call)?);
         let address = match (&self.files[&file].object, call.number == Sysno::getpeername) {
-            (Object::Socket { id, .. }, false) => encode(self.network.local_address(*id)),
-            (Object::Socket { id, .. }, true) => encode(self.network.peer_address(*id).ok_or(Errno::ENOTCONN)?),
+            (&Object::Socket { id, .. }, false) => self.encode_for(id, self.network.local_address(id)),
+            (&Object::Socket { id, .. }, true) => {
+                self.encode_for(id, self.network.peer_address(id).ok_or(Errno::ENOTCONN)?)
+            }
             (Object::Netlink(_), is_peer) => netlink_address(if is_peer { 0 } else { call.process }),
-            (Object::Unix { .. }, true) => return Err(Errno::ENOTCONN.into()),
-            (Object::Unix { name, .. }, _) if is_path(name) => [&UNIX[..], name, &[0]].concat(),
-            (Object::Unix { name, .. }, _) => [&UNIX[..], name].concat(),
-            _ => UNIX.to_vec(),
+            (Object::Unix { .. } | Object::Datagrams { peer: None, .. }, true) => return Err(Errno::ENOTCONN.into()),
+            (Object::Unix { address, .. } | Object::Datagrams { address, .. }, false) => address.encode(),
+            _ => unix::FAMILY.to_vec(),
         };
         write_address(call, (at, length_at), &address)?;
         OK

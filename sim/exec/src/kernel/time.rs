@@ -174,7 +174,7 @@ impl Kernel {
         let [clock, flags, ..] = call.arguments;
         self.install(
             call.process,
-            Object::Timer { timer: Timer::OFF, is_wall: is_wall(clock) },
+            Object::Timer { timer: Timer::OFF, is_wall: is_wall(clock), settings: 0 },
             libc::O_RDWR | flags as i32,
         )
     }
@@ -184,13 +184,16 @@ impl Kernel {
         let ([number, b, new_at, old_at, ..], now_ns, wall_offset_ns) =
             (call.arguments, self.now_ns, self.wall_offset_ns);
         let file = self.file_of(call, number)?;
-        let Object::Timer { timer, is_wall } = &mut self.file(file).object else { return Err(Errno::EINVAL.into()) };
+        let Object::Timer { timer, is_wall, settings } = &mut self.file(file).object else {
+            return Err(Errno::EINVAL.into());
+        };
         let old = timer.describe(now_ns, timespec);
         if call.number == Sysno::timerfd_gettime {
             call.memory.write_words(b, &old)?;
             return OK;
         }
         let (every_ns, ns) = (read_time(call, new_at, 1)?, read_time(call, new_at + 16, 1)?);
+        *settings += 1;
         *timer = match b as i32 & libc::TFD_TIMER_ABSTIME {
             _ if ns == 0 => Timer::OFF,
             0 => Timer { next_ns: now_ns.saturating_add(ns), every_ns },

@@ -8,32 +8,38 @@ use syscalls::Sysno;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::calls::{Answer, Call, Error, Outcome, unsupported};
+use super::channels::Attached;
 use super::descriptors::{FileId, Object};
+use super::files::Synced;
 use super::interfaces::netlink_address;
 use super::paths::Device;
 use super::polling::{READABLE, WRITABLE};
 use super::signals::Sender;
-use super::sockets::{NO_STREAM, encode, read_address, write_address};
+use super::sockets::write_address;
 use super::{Kernel, Limit};
 
 /// One read of a device returns at most this many bytes, and one write of a file takes at most this many.
-const MOST_BYTES: usize = 256 << 20;
+pub(super) const MOST_BYTES: usize = 256 << 20;
 const MOST_WRITTEN: u64 = 4 << 30;
 /// One try of a write to a socket or a pipe looks at this many bytes, which is more than fit.
-const MOST_STREAM_BYTES: usize = 256 << 10;
+pub(super) const MOST_STREAM_BYTES: usize = 256 << 10;
 const MOST_BUFFERS: u64 = 1_024;
 /// The size of a `msghdr`. In a `mmsghdr`, the number of bytes follows.
 const HEADER_BYTES: u64 = 56;
+/// With `O_DIRECT`, positions, addresses and lengths must be multiples of this.
+const SECTOR: u64 = 512;
 
 /// The arguments of any such call.
-struct Transfer {
-    file: FileId,
+pub(super) struct Transfer {
+    pub(super) file: FileId,
+    /// The flags of the file, and those that `pwritev2` adds for one call.
+    file_flags: i32,
     /// Addresses and lengths.
     buffers: Vec<(u64, usize)>,
     /// `None` for the position of the file.
-    position: Option<u64>,
+    pub(super) position: Option<u64>,
     /// Those of `send` and `recv`.
-    flags: i32,
+    pub(super) flags: i32,
     /// Where the address of the peer is, and its length. For a read, where the length is.
     peer: (u64, u64),
     /// The address of the `msghdr`.
@@ -57,6 +63,19 @@ impl Transfer {
 }
 
 impl Kernel {
+    /// A transfer without buffers, at the position of `file`.
+    pub(super) fn plain_transfer(&self, file: FileId) -> Transfer {
+        let file_flags = self.files[&file].flags;
+        Transfer { file, file_flags, buffers: Vec::new(), position: None, flags: 0, peer: (0, 0), header: None }
+    }
+
+    fn check_alignment(&self, transfer: &Transfer) -> Result<(), Errno> {
+        let position = transfer.position.unwrap_or(self.files[&transfer.file].position);
+        let bits = transfer.buffers.iter().fold(position, |bits, (at, length)| bits | at | *length as u64);
+        let is_direct = transfer.file_flags & libc::O_DIRECT != 0 && self.inode_of(transfer.file).is_some();
+        if is_direct && bits % SECTOR != 0 && transfer.length() > 0 { Err(Errno::EINVAL) } else { Ok(()) }
+    }
+
     /// Of `sendmmsg` and `recvmmsg`, only the first message is transferred.
     fn transfer(&self, call: &Call, is_read: bool) -> Result<Transfer, Error> {
         use Sysno::{
@@ -73,15 +92,18 @@ impl Kernel {
             let pairs = words.as_chunks::<8>().0.as_chunks::<2>().0.iter().map(|pair| pair.map(u64::from_le_bytes));
             Ok(pairs.map(|[at, length]| (at, length as usize)).collect())
         };
-        let plain =
-            Transfer { file, buffers: vec![(b, c as usize)], position: None, flags: 0, peer: (0, 0), header: None };
+        let mut plain = Transfer { buffers: vec![(b, c as usize)], ..self.plain_transfer(file) };
+        let own_flags = if matches!(call.number, preadv2 | pwritev2) { f as i32 } else { 0 };
+        plain.file_flags |= if own_flags & (libc::RWF_DSYNC | libc::RWF_SYNC) != 0 { libc::O_DSYNC } else { 0 };
+        plain.file_flags |= if own_flags & libc::RWF_APPEND != 0 { libc::O_APPEND } else { 0 };
+        let known_flags = libc::RWF_DSYNC | libc::RWF_SYNC | libc::RWF_APPEND | libc::RWF_HIPRI;
         let is_for_sockets = matches!(call.number, recvfrom | sendto | recvmsg | sendmsg | recvmmsg | sendmmsg);
         let open = &self.files[&file];
         match call.number {
             _ if is_for_sockets && !open.object.is_socket() => Err(Errno::ENOTSOCK.into()),
             _ if !(if is_read { open.may_read() } else { open.may_write() }) => Err(Errno::EBADF.into()),
             readv | writev => Ok(Transfer { buffers: list(b, c)?, ..plain }),
-            preadv2 | pwritev2 if f as i32 != 0 => Err(Errno::EOPNOTSUPP.into()),
+            _ if own_flags & !known_flags != 0 => Err(Errno::EOPNOTSUPP.into()),
             preadv2 | pwritev2 if d as i64 == -1 => Ok(Transfer { buffers: list(b, c)?, ..plain }),
             pread64 | pwrite64 | preadv | pwritev | preadv2 | pwritev2 if (d as i64) < 0 => Err(Errno::EINVAL.into()),
             pread64 | pwrite64 | preadv | pwritev | preadv2 | pwritev2 if self.length_of(file).is_none() => {
@@ -91,10 +113,7 @@ impl Kernel {
             preadv | pwritev | preadv2 | pwritev2 => Ok(Transfer { buffers: list(b, c)?, position: Some(d), ..plain }),
             recvfrom | sendto => Ok(Transfer { flags: d as i32, peer: (e, f), ..plain }),
             recvmsg | sendmsg | recvmmsg | sendmmsg => {
-                let [name, name_length, buffers, count, _, control_length] = call.memory.words(b)?;
-                if !is_read && control_length > 0 && matches!(open.object, Object::Stream { .. }) {
-                    return Err(unsupported("passing descriptors through a socket"));
-                }
+                let [name, name_length, buffers, count] = call.memory.words(b)?;
                 let flags = if matches!(call.number, recvmsg | sendmsg) { c } else { d } as i32;
                 let peer = (name, if is_read { b + 8 } else { u64::from(name_length as u32) });
                 Ok(Transfer { buffers: list(buffers, count)?, flags, peer, header: Some(b), ..plain })
@@ -114,48 +133,59 @@ impl Kernel {
 
     pub(super) fn read(&mut self, call: &Call) -> Answer {
         let transfer = self.transfer(call, true)?;
+        self.check_alignment(&transfer)?;
         let (has, progress) = (|flag| transfer.flags & flag != 0, self.thread(call.thread).progress);
         if has(libc::MSG_ERRQUEUE | libc::MSG_OOB) {
             return Err(Errno::EAGAIN.into());
         }
         let most = transfer.length() - progress;
-        let (bytes, sender) = match self.take_bytes(&transfer, most.min(MOST_BYTES)) {
+        let (bytes, Attached { sender, files }) = match self.take_bytes(&transfer, most.min(MOST_BYTES)) {
             Err(Error::Code(Errno::EAGAIN)) => return self.wait_for(call, transfer.file, READABLE, transfer.flags),
             Err(Error::Code(_)) if progress > 0 => return Self::transferred(call, progress),
             other => other?,
         };
+        let is_short = !has(libc::MSG_PEEK) && sender.is_none() && files.is_empty() && (1..most).contains(&bytes.len());
+        let goes_on = has(libc::MSG_WAITALL) && is_short;
+        let has_lost_files = !goes_on && self.receive_files(call, transfer.header, &files, transfer.flags)?;
         let mut rest = &bytes[..];
         for (at, count) in transfer.parts(progress, bytes.len()) {
             call.memory.write(at, rest.split_off(..count).unwrap_or_default())?;
         }
-        if has(libc::MSG_WAITALL) && !has(libc::MSG_PEEK) && sender.is_none() && (1..most).contains(&bytes.len()) {
+        if goes_on {
             self.thread(call.thread).progress += bytes.len();
             return self.wait_for(call, transfer.file, READABLE, transfer.flags);
         }
         write_address(call, transfer.peer, &sender.unwrap_or_default())?;
         if let Some(header) = transfer.header {
-            // No control messages, and the flags.
-            call.memory.write_words(header + 40, &[0])?;
-            call.memory.write_int(header + 48, if bytes.len() > most { libc::MSG_TRUNC } else { 0 })?;
+            let flags = if bytes.len() > most { libc::MSG_TRUNC } else { 0 } | transfer.flags & libc::MSG_CMSG_CLOEXEC;
+            call.memory.write_int(header + 48, flags | if has_lost_files { libc::MSG_CTRUNC } else { 0 })?;
         }
         Self::transferred(call, progress + if has(libc::MSG_TRUNC) { bytes.len() } else { bytes.len().min(most) })
     }
 
-    /// Returns at most `most` bytes, or one datagram with the address of its sender.
-    fn take_bytes(&mut self, transfer: &Transfer, most: usize) -> Result<(Vec<u8>, Option<Vec<u8>>), Error> {
+    /// Returns at most `most` bytes, or one datagram.
+    pub(super) fn take_bytes(&mut self, transfer: &Transfer, most: usize) -> Result<(Vec<u8>, Attached), Error> {
+        let from = |sender| Attached { sender, files: Vec::new() };
         let (now_ns, is_peek) = (self.now_ns, transfer.flags & libc::MSG_PEEK != 0);
         let at = transfer.position.unwrap_or(self.file(transfer.file).position);
         self.has_changed |= self.length_of(transfer.file).is_none();
         let bytes = match &mut self.file(transfer.file).object {
             &mut Object::Socket { id, .. } => {
-                return Ok(self.network.receive(id, most, is_peek).map(|(bytes, from)| (bytes, from.map(encode)))?);
+                let (bytes, sender) = self.network.receive(id, most, is_peek)?;
+                return Ok((bytes, from(sender.map(|sender| self.encode_for(id, sender)))));
             }
             Object::Netlink(reply) if reply.is_empty() => return Err(Errno::EAGAIN.into()),
             Object::Netlink(reply) => {
-                return Ok((if is_peek { reply.clone() } else { std::mem::take(reply) }, Some(netlink_address(0))));
+                return Ok((
+                    if is_peek { reply.clone() } else { std::mem::take(reply) },
+                    from(Some(netlink_address(0))),
+                ));
             }
             &mut Object::Signals(set, thread) => self.read_signal(thread, set, most)?,
-            &mut Object::Stream { from: Some(channel), .. } => self.channel(channel).read(most, is_peek)?,
+            &mut (Object::Stream { from: Some(channel), .. } | Object::Datagrams { inbox: channel, .. }) => {
+                return Ok(self.channel(channel).read(most, is_peek)?);
+            }
+            Object::Directory(_) => return Err(Errno::EISDIR.into()),
             &mut Object::Disk(inode) => {
                 self.read_back(inode, at..at.saturating_add(most as u64))?;
                 self.disk.read(inode, at, most)?
@@ -188,11 +218,12 @@ impl Kernel {
         if transfer.position.is_none() {
             self.file(transfer.file).position += bytes.len() as u64;
         }
-        Ok((bytes, None))
+        Ok((bytes, Attached::default()))
     }
 
     pub(super) fn write(&mut self, call: &Call) -> Answer {
         let transfer = self.transfer(call, false)?;
+        self.check_alignment(&transfer)?;
         let is_stream = matches!(self.file(transfer.file).object, Object::Socket { .. } | Object::Stream { .. });
         let progress = self.thread(call.thread).progress;
         let mut bytes =
@@ -202,49 +233,89 @@ impl Kernel {
             call.memory.read_into(at, rest.split_off_mut(..count).unwrap_or_default())?;
         }
         let count = match self.put_bytes(call, &transfer, &bytes) {
+            Err(Error::Code(Errno::EAGAIN))
+                if matches!(self.files[&transfer.file].object, Object::Datagrams { .. }) =>
+            {
+                return self.wait_to_send(transfer.file, transfer.flags);
+            }
             Err(Error::Code(Errno::EAGAIN)) => return self.wait_for(call, transfer.file, WRITABLE, transfer.flags),
             Err(Error::Code(_)) if progress > 0 => return Self::transferred(call, progress),
-            Err(Error::Code(Errno::EPIPE)) if transfer.flags & libc::MSG_NOSIGNAL == 0 => {
-                self.raise(call.process, Some(call.thread), libc::SIGPIPE, Sender::KERNEL)?;
-                return Err(Errno::EPIPE.into());
-            }
-            other => other?,
+            Err(error) => return self.fail_to_write(call, &transfer, error),
+            Ok(count) => count,
         };
-        self.fold(xxh3_64(&bytes[..count]));
         self.thread(call.thread).progress += count;
-        match self.files[&transfer.file] {
-            _ if is_stream && progress + count < transfer.length() => {
-                self.wait_for(call, transfer.file, WRITABLE, transfer.flags)
-            }
-            ref file @ super::OpenFile { object: Object::Disk(inode), .. } if file.has(libc::O_DSYNC) => {
-                let end = transfer.position.map_or(file.position, |at| at + count as u64);
-                let part = (!file.has(libc::O_APPEND)).then(|| end - count as u64..end);
-                self.begin_sync(call, Some((inode, part)), count as i64)
-            }
-            _ => Self::transferred(call, progress + count),
+        if is_stream && progress + count < transfer.length() {
+            return self.wait_for(call, transfer.file, WRITABLE, transfer.flags);
         }
+        self.end_write(call, &transfer, progress + count)
+    }
+
+    pub(super) fn fail_to_write(&mut self, call: &Call, transfer: &Transfer, error: Error) -> Answer {
+        if matches!(error, Error::Code(Errno::EPIPE)) && transfer.flags & libc::MSG_NOSIGNAL == 0 {
+            self.raise(call.process, Some(call.thread), libc::SIGPIPE, Sender::KERNEL)?;
+        }
+        Err(error)
+    }
+
+    /// Ends a call that has written `count` bytes, after a sync if it needs one.
+    pub(super) fn end_write(&mut self, call: &Call, transfer: &Transfer, count: usize) -> Answer {
+        let Some(inode) = self.inode_of(transfer.file).filter(|_| transfer.file_flags & libc::O_DSYNC != 0) else {
+            return Self::transferred(call, count);
+        };
+        let end = transfer.position.map_or(self.files[&transfer.file].position, |at| at + count as u64);
+        let synced = match transfer.file_flags & libc::O_APPEND {
+            0 => Synced::Part(inode, end - count as u64..end),
+            _ => Synced::Data(inode),
+        };
+        self.begin_sync(call, synced, count as i64)
     }
 
     /// Returns how many of the bytes were taken.
-    fn put_bytes(&mut self, call: &Call, transfer: &Transfer, bytes: &[u8]) -> Result<usize, Error> {
+    pub(super) fn put_bytes(&mut self, call: &Call, transfer: &Transfer, bytes: &[u8]) -> Result<usize, Error> {
+        let passes_files = match self.files[&transfer.file].object {
+            Object::Stream { .. } => self.threads[&call.thread].progress == 0 && !bytes.is_empty(),
+            ref object => matches!(object, Object::Datagrams { .. }),
+        };
+        let header = transfer.header.filter(|_| passes_files);
+        let files = header.map_or(Ok(Vec::new()), |header| self.files_to_send(call, header))?;
+        let count = self.put_with_files(call, transfer, bytes, files.clone())?;
+        files.into_iter().for_each(|file| self.file(file).holders += 1);
+        self.fold(xxh3_64(&bytes[..count]));
+        Ok(count)
+    }
+
+    fn put_with_files(
+        &mut self,
+        call: &Call,
+        transfer: &Transfer,
+        bytes: &[u8],
+        files: Vec<FileId>,
+    ) -> Result<usize, Error> {
         self.has_changed |= self.length_of(transfer.file).is_none();
         let file = self.file(transfer.file);
-        let (position, appends, waits) = (file.position, file.has(libc::O_APPEND), !file.has(libc::O_NONBLOCK));
+        let (position, appends, waits) =
+            (file.position, transfer.file_flags & libc::O_APPEND != 0, !file.has(libc::O_NONBLOCK));
         match &mut file.object {
             &mut Object::Socket { id, is_udp, .. } => {
-                let to = (is_udp && transfer.peer.0 != 0).then(|| read_address(call, transfer.peer)).transpose()?;
+                let to = (is_udp && transfer.peer.0 != 0).then_some(transfer.peer);
+                let to = to.map(|to| self.read_address(call, (id, is_udp), to, Errno::ENETUNREACH)).transpose()?;
                 self.network.send(id, bytes, to).map_err(|error| match error {
                     ErrorKind::FileTooLarge => Errno::EMSGSIZE.into(),
                     ErrorKind::NotConnected => Errno::EDESTADDRREQ.into(),
                     other => other.into(),
                 })
             }
-            &mut Object::Stream { to: Some(channel), .. } => Ok(self.channel(channel).write(bytes)?),
+            &mut Object::Stream { to: Some(channel), .. } => {
+                Ok(self.channel(channel).write(bytes, Attached { sender: None, files })?)
+            }
+            Object::Datagrams { .. } => self.send_datagram(call, (transfer.file, transfer.peer), bytes, files),
             &mut Object::Disk(inode) => {
                 let at = if appends { self.disk.metadata(inode).length } else { transfer.position.unwrap_or(position) };
                 let count = self.disk.write(inode, at, bytes)?;
                 self.write_through(inode, at, &bytes[..count])?;
-                self.has_reported_bad_disk |= count < bytes.len();
+                if count < bytes.len() {
+                    self.note_bad_disk(call.process);
+                }
                 self.written_bytes += count as u64;
                 if self.written_bytes > MOST_WRITTEN {
                     return Err(
@@ -273,9 +344,6 @@ impl Kernel {
                     })?;
                 *wakeups += 1;
                 Ok(8)
-            }
-            Object::Unix { .. } if transfer.peer.0 != 0 && file.options.contains_key(&NO_STREAM) => {
-                Err(self.error_of_datagram_to(call, transfer.peer))
             }
             Object::Unix { .. } => Err(Errno::ENOTCONN.into()),
             _ => Err(Errno::EINVAL.into()),

@@ -39,9 +39,6 @@ int main(void) {
     REFUSED(pidfd_open, ENOSYS);
     REFUSED(pidfd_send_signal, ENOSYS);
     REFUSED(memfd_create, ENOSYS);
-    REFUSED(copy_file_range, ENOSYS);
-    REFUSED(sendfile, ENOSYS);
-    REFUSED(splice, ENOSYS);
     REFUSED(inotify_init, ENOSYS);
     REFUSED(inotify_init1, ENOSYS);
     REFUSED(pkey_alloc, ENOSYS);

@@ -1,7 +1,19 @@
 // UDP over the loopback interface.
 #include "calls.h"
 
+static void a_closed_port_refuses(void) {
+    int closed = QUIET(socket, AF_INET, SOCK_DGRAM, 0), sender = QUIET(socket, AF_INET, SOCK_DGRAM, 0);
+    struct sockaddr_in address = bind_anywhere(closed);
+    CALL(connect, sender, &address, sizeof address);
+    QUIET(close, closed);
+    CALL(write, sender, "a", 1);
+    CALL(read, sender, buffer, 1);
+    CALL(recvfrom, sender, buffer, 1, MSG_DONTWAIT);
+    QUIET(close, sender);
+}
+
 int main(void) {
+    a_closed_port_refuses();
     int sender = CALL(socket, AF_INET, SOCK_DGRAM, 0), receiver = QUIET(socket, AF_INET, SOCK_DGRAM, 0), count;
     struct sockaddr_in to = bind_anywhere(receiver), own = bind_anywhere(sender), from;
     struct iovec in = {buffer, 2}, out = {"message", 7};

@@ -1,4 +1,4 @@
-// Unix stream sockets, and datagrams that reach nobody.
+// Unix sockets, and descriptors that are passed through them.
 #include "calls.h"
 #include <sys/un.h>
 
@@ -71,7 +71,71 @@ static void datagrams_to_nobody(void) {
     CALL(sendto, sender, "a", 1, 0);
 }
 
+static void datagrams(void) {
+    int sender = QUIET(socket, AF_UNIX, SOCK_DGRAM, 0), receiver = QUIET(socket, AF_UNIX, SOCK_DGRAM, 0), length = 99;
+    CALL(bind, receiver, PATH("inbox"), LENGTH);
+    CALL(listen, receiver, 1);
+    CALL(connect, NEW, PATH("inbox"), LENGTH);
+    CALL(sendto, sender, "first", 5, 0, PATH("inbox"), LENGTH);
+    CALL(bind, sender, PATH("sender"), LENGTH);
+    CALL(connect, sender, PATH("inbox"), LENGTH);
+    CALL(read, receiver, buffer, 2);
+    long child = LATER(QUIET(write, sender, "second", 6));
+    CALL(recvfrom, receiver, large, 99, 0, EMPTY, &length);
+    join(child);
+    SHOW(length);
+    TEXT(buffer + 2);
+    CALL(close, receiver);
+    CALL(write, sender, "a", 1);
+}
+
+static void messages_keep_their_bounds(int kind) {
+    int ends[2];
+    CALL(socketpair, AF_UNIX, kind | SOCK_NONBLOCK, 0, ends);
+    CALL(write, ends[0], "one", 3);
+    CALL(write, ends[0], "three", 5);
+    CALL(recvfrom, ends[1], buffer, 1, MSG_PEEK | MSG_TRUNC);
+    CALL(read, ends[1], buffer, 99);
+    CALL(read, ends[1], buffer, 2);
+    CALL(read, ends[1], buffer, 99);
+    CALL(close, ends[0]);
+    CALL(read, ends[1], buffer, 99);
+}
+
+static void passes_descriptors(int kind) {
+    int ends[2], passed[2];
+    QUIET(socketpair, AF_UNIX, kind, 0, ends);
+    QUIET(pipe2, passed, O_NONBLOCK);
+    struct {
+        struct cmsghdr header;
+        int file;
+    } control = {{CMSG_LEN(4), SOL_SOCKET, SCM_RIGHTS}, passed[1]};
+    struct msghdr message = {.msg_iov = &(struct iovec){buffer, 1}, 1, &control, sizeof control};
+    for (int copy = 0; copy < 3; copy++) CALL(sendmsg, ends[0], &message, 0);
+    // The copies keep the pipe open while they are on their way.
+    CALL(close, passed[1]);
+    CALL(read, passed[0], buffer, 9);
+    CALL(sendmsg, ends[0], &message, 0);
+    CALL(recvmsg, ends[1], &message, MSG_CMSG_CLOEXEC);
+    SHOW(message.msg_controllen);
+    CALL(fcntl, control.file, F_GETFD);
+    CALL(write, control.file, "abc", 3);
+    CALL(close, control.file);
+    message.msg_controllen = 0;
+    CALL(recvmsg, ends[1], &message, 0);
+    SHOW(message.msg_flags & MSG_CTRUNC);
+    CALL(read, passed[0], buffer, 9);
+    CALL(read, passed[0], buffer, 9);
+    CALL(close, ends[1]);
+    CALL(read, passed[0], buffer, 9);
+}
+
 int main(void) {
+    datagrams();
+    messages_keep_their_bounds(SOCK_DGRAM);
+    messages_keep_their_bounds(SOCK_SEQPACKET);
+    passes_descriptors(SOCK_STREAM);
+    passes_descriptors(SOCK_DGRAM);
     datagrams_to_nobody();
     pairs();
     paths();

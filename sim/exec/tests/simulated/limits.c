@@ -22,6 +22,19 @@ static void count_without_registers(void) {
     say("%ld ms", (clock_us(CLOCK_MONOTONIC) - began_us) / 1000);
 }
 
+// As code of the JVM does. A step over `popf` would leave the trap flag set.
+static void restore_flags(void) {
+    for (long round = 0; round < 3000000; round++) {
+        __asm__ volatile("sub $128, %%rsp; push $0x202; .byte 0x48, 0x9d; push $0x202; popf; add $128, %%rsp" : : : "cc");
+    }
+    say("done");
+}
+
+static void fail_much_later(void) {
+    for (int round = 0; round < 20; round++) nap(1);
+    _exit(1);
+}
+
 int main(int count, char **arguments) {
     pthread_t thread;
     long result = 20;
@@ -36,14 +49,8 @@ int main(int count, char **arguments) {
     if (IS("computation")) count_without_registers();
     if (IS("unknown")) QUIET(msgget, -1, 0);
     if (IS("optional")) _exit(syscall(SYS_inotify_init) < 0);
-    if (IS("ipv6") && socket(AF_INET6, SOCK_STREAM, 0) < 0) return nap(100), perror("socket"), 1;
-    if (IS("unix-datagram")) bind(socket(AF_UNIX, SOCK_DGRAM, 0), (struct sockaddr *)"\1\0s", 4);
-    if (IS("unix-datagram-to-itself")) {
-        int own = socket(AF_UNIX, SOCK_DGRAM, 0), length = 99;
-        QUIET(bind, own, "\1\0", 2);
-        QUIET(getsockname, own, buffer, &length);
-        QUIET(sendto, own, "a", 1, 0, buffer, length);
-    }
+    if (IS("recovers")) syscall(SYS_inotify_init), say("inotify is not supported"), fail_much_later();
+    if (IS("flags")) restore_flags();
     if (IS("32-bit")) __asm__ volatile("int $0x80" : "+a"(result));
     if (IS("full-eventfd")) QUIET(write, QUIET(eventfd, 1), &(long){-2}, 8);
 }
