@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use sim::faults::Moment;
+use sim::os::Packet;
 use sim::{Scenario, Subject};
 
 use crate::cluster::Protocol;
@@ -19,8 +20,8 @@ pub fn scenario(file: impl AsRef<Path>) -> Result<Scenario<Server>, String> {
     Sandbox::new().map_err(|Limit(problem)| problem)?;
     let (classes, recovery) = (cluster.0.fault_classes(), cluster.0.faults.recovery());
     let is_maelstrom = cluster.0.workload.protocol == Protocol::Maelstrom;
-    let line = Server::MESSAGE_KINDS.len() as u8 - 2;
-    let scenario = Scenario::new("cluster", "the real servers of a cluster file", &classes, move |choice| {
+    let line = Packet::KINDS.len() as u8;
+    let mut scenario = Scenario::new("cluster", "the real servers of a cluster file", &classes, move |choice| {
         let mut plan = cluster.draw_plan(line, choice);
         // Maelstrom's nodes send only lines.
         for trigger in plan.faults.iter_mut().filter_map(|timed| timed.trigger.as_mut()).filter(|_| is_maelstrom) {
@@ -30,6 +31,7 @@ pub fn scenario(file: impl AsRef<Path>) -> Result<Scenario<Server>, String> {
         }
         plan
     });
+    scenario.features = Server::FEATURES[..1].to_vec();
     Ok(match recovery {
         Some(bound) => scenario.with_liveness_within(bound),
         None => scenario.with_liveness(),
@@ -54,8 +56,27 @@ pub fn add_to(program: sim::command_line::Program) -> sim::command_line::Program
         "unmodified Linux servers, as --cluster FILE describes them",
         |files| {
             let file = files.get(Server::NAME).ok_or("--subject: cluster needs --cluster FILE")?;
-            Ok([scenario(file)?].into_iter().collect())
+            let scenario = scenario(file)?;
+            let note = note_on(&scenario.plan(0).settings.0);
+            Ok([scenario].into_iter().collect::<sim::command_line::Scenarios<Server>>().with_note(note))
         },
     );
     program.with_file(protocol, "Run the real servers that this TOML file describes")
+}
+
+/// What the summary of a campaign says about the choices of its file.
+#[cfg(feature = "command-line")]
+fn note_on(cluster: &crate::cluster::Description) -> String {
+    use crate::cluster::{FIRST_START_ONE_IN, FileSystemKind, FirstStarts};
+    let (mut lines, has_servers) = (Vec::new(), cluster.workload.protocol != Protocol::Maelstrom);
+    if cluster.file_system == FileSystemKind::Journalling && has_servers {
+        lines.push("Note: this file system hides a tail of zeros, a retried fsync and a lost rename. Write file_system = \"ext4\".".to_owned());
+    }
+    if cluster.workload.machines == 0 && has_servers {
+        lines.push("Note: clients run on the machines of the servers, so their connections never break. Set workload.machines.".to_owned());
+    }
+    if cluster.waits_until_ready() && cluster.first_starts.is_none_or(|seeds| seeds == FirstStarts::Some) {
+        lines.push(format!("Note: 1 in {FIRST_START_ONE_IN} seeds is a first start, from empty disks. To leave those out, write first_starts = \"none\"."));
+    }
+    lines.join("\n")
 }

@@ -131,6 +131,28 @@ fn a_mistake_about_the_servers_names_its_key() {
 }
 
 #[test]
+fn a_mistake_about_roles_or_the_set_up_names_its_key() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    let role = |lines: &str| format!("{}[[role]]\ncommand = 'sleep 1'\n{lines}\n", replaced("command", "# command"));
+    assert_refused(&[
+        (at_top("setup = ['mkdir a && mkdir b']"), "setup: && needs a shell"),
+        (at_top("cluster_setup = ['no-such-tool']"), "cluster_setup: no-such-tool is not in PATH"),
+        (at_top("ready = 3"), "line 1: ready: expected true, or a command"),
+        (at_top("ready_within = '1s'"), "ready_within: it has no effect"),
+        (at_top("stop_signal = 'SIGSTOP'"), "stop_signal: \"SIGSTOP\" is no signal that ends"),
+        (at_top("names = ['a', 'b']"), "names: there are 2, and 3 nodes need one each"),
+        (at_top("names = ['a', 'b', 'A']"), "names: \"A\" is taken"),
+        (in_workload("machines = 9"), "workload.machines: 9 is not between"),
+        (in_workload("nodes = [4]"), "workload.nodes: 4 is not the id of a node"),
+        (format!("{VALID}[[role]]\nname = 'a'\ncommand = 'sleep 1'"), "command: in a file with roles"),
+        (role("name = 'a'\nnodes = [1, 2]"), "role.nodes: no role has the node 3"),
+        (role("name = 'a'\nkill_after = '2h'"), "role.a.kill_after: 2h is not between"),
+    ]);
+}
+
+#[test]
 fn a_mistake_about_the_workload_names_its_key() {
     if !sim_exec::is_available() {
         return;

@@ -4,6 +4,7 @@
 mod c_program;
 mod calls;
 mod cluster_files;
+mod deployments;
 mod determinism;
 mod examples;
 mod file_model;

@@ -41,13 +41,13 @@ const ONE_UPGRADE: (&str, &str) =
 const EVERYSEC: (&str, &str) = ("--appendfsync always", "--appendfsync everysec");
 
 /// The folder of the test that is running.
-fn folder() -> PathBuf {
+pub(crate) fn folder() -> PathBuf {
     let test = std::thread::current().name().unwrap_or("test").replace("::", "-");
     Path::new(env!("CARGO_TARGET_TMPDIR")).join(test)
 }
 
 /// The scenario of a copy of `file` and of the scripts that it names. Each edit replaces a text that they contain once.
-fn edited(file: &str, edits: &[(&str, &str)]) -> Scenario<Server> {
+pub(crate) fn edited(file: &str, edits: &[(&str, &str)]) -> Scenario<Server> {
     let read = |path: &Path| fs::read_to_string(path).expect("the file exists");
     let mut cluster = read(Path::new(file));
     if edits.iter().any(|(_, new)| new.contains("[faults]")) {
@@ -77,7 +77,7 @@ fn campaign(scenario: &Scenario<Server>, seeds: Range<u64>, jobs: usize) -> Camp
 }
 
 #[track_caller]
-fn assert_clean(scenario: &Scenario<Server>) -> CampaignReport {
+pub(crate) fn assert_clean(scenario: &Scenario<Server>) -> CampaignReport {
     let report = campaign(scenario, FEW_SEEDS, 1);
     assert_eq!(report.failures, []);
     report
@@ -85,7 +85,7 @@ fn assert_clean(scenario: &Scenario<Server>) -> CampaignReport {
 
 /// Checks that some seed fails, and that `checker` finds the first failure.
 #[track_caller]
-fn assert_found(scenario: &Scenario<Server>, checker: &str) -> (u64, Failure) {
+pub(crate) fn assert_found(scenario: &Scenario<Server>, checker: &str) -> (u64, Failure) {
     let (seed, failure) = campaign(scenario, SEARCHED_SEEDS, 1).failures.pop().expect("some seed fails");
     assert_eq!(failure.checker, checker, "{failure:?}");
     (seed, failure)
@@ -93,7 +93,7 @@ fn assert_found(scenario: &Scenario<Server>, checker: &str) -> (u64, Failure) {
 
 /// Checks that `checker` fails each of a few seeds, with a text that contains `detail`.
 #[track_caller]
-fn assert_never_passes(scenario: &Scenario<Server>, checker: &str, detail: &str) {
+pub(crate) fn assert_never_passes(scenario: &Scenario<Server>, checker: &str, detail: &str) {
     for seed in FEW_SEEDS {
         let failure = record_seed(scenario, seed).expect("the plan is valid").1.failure.expect("the seed fails");
         assert!(failure.checker == checker && failure.detail.contains(detail), "{failure:?}");

@@ -1,14 +1,19 @@
 //! Refuses a cluster file that makes no sense. Each error begins with the key.
 
+use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::path::Path;
 
-use sim::subject::MAX_NODES;
+use sim::NodeId;
 
-use super::{Description, Machine, Operation, Protocol, Span, Workload, fill, split};
+use super::{Description, Machine, Operation, Protocol, Role, Span, Workload, fill, split};
 use crate::kernel::{WRITABLE, is_below};
 
 const MS: u64 = 1_000_000;
+pub(super) const HOUR: u64 = 3_600_000 * MS;
+const MOST_SERVERS: u64 = 32;
+const MOST_CLIENT_MACHINES: u64 = 8;
+const MOST_ROLES: u64 = 32;
 
 fn within(key: &str, value: impl Into<u64>, range: RangeInclusive<u64>) -> Result<(), String> {
     let value = value.into();
@@ -40,50 +45,148 @@ fn placeholders(key: &str, template: &str, known: &[&str], needed: &[&str]) -> R
         .map_or(Ok(()), |name| Err(format!("{key}: it lacks {{{name}}}")))
 }
 
+/// Checks a list of the ids of servers, of which there are `nodes`.
+pub(super) fn check_ids(key: &str, ids: Option<&Vec<u8>>, nodes: u8) -> Result<(), String> {
+    match ids.map(|ids| (ids.is_empty(), ids.iter().find(|id| !(1..=nodes).contains(id)))) {
+        Some((true, _)) => Err(format!("{key}: the list of nodes is empty")),
+        Some((_, Some(id))) => Err(format!("{key}: {id} is not the id of a node; they are 1 to {nodes}")),
+        _ => Ok(()),
+    }
+}
+
+/// Checks a command, or further arguments for one.
+fn check_command(key: &str, command: &str) -> Result<(), String> {
+    let words = split(command).map_err(|problem| format!("{key}: {problem}"))?;
+    if words.is_empty() {
+        return Err(format!("{key}: it is empty"));
+    }
+    if let Some(word) = words.iter().find(|word| ["&&", "||", "|", ";", ">", ">>", "<", "&"].contains(&word.as_str())) {
+        return Err(format!("{key}: {word} needs a shell; write sh -c '...'"));
+    }
+    let own: &[&str] = if key == "workload.command" { &["server"] } else { &[] };
+    placeholders(key, command, &[&Machine::NAMES, own].concat(), &[])
+}
+
+/// Checks the names of hosts or of roles.
+fn check_names<'a>(key: &str, names: impl Iterator<Item = &'a String>) -> Result<(), String> {
+    let mut known = vec!["localhost".to_owned()];
+    for name in names {
+        let is_plain = name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte));
+        if !is_plain || name.len() > 63 || !name.starts_with(|first: char| first.is_ascii_alphabetic()) {
+            return Err(format!("{key}: {name:?} must be a letter, and then at most 62 letters, digits, dots, - or _"));
+        }
+        if known.contains(&name.to_lowercase()) {
+            return Err(format!("{key}: {name:?} is taken"));
+        }
+        known.push(name.to_lowercase());
+    }
+    Ok(())
+}
+
 impl Description {
     pub(crate) fn check(&self) -> Result<(), String> {
-        within("nodes", self.nodes, 1..=MAX_NODES as u64)?;
+        within("nodes", self.nodes, 1..=MOST_SERVERS)?;
         within("cpus", self.cpus, 1..=64)?;
         time_within("timeout", self.timeout, 10 * MS..=60_000 * MS)?;
-        for (key, command) in self.commands().chain(self.extra.values().map(|arguments| ("extra", arguments))) {
-            let words = split(command).map_err(|problem| format!("{key}: {problem}"))?;
-            if words.is_empty() {
-                return Err(format!("{key}: it is empty"));
-            }
-            if let Some(word) = words.iter().find(|word| ["&&", "||", "|", ";", ">", "<", "&"].contains(&word.as_str()))
-            {
-                return Err(format!("{key}: {word} needs a shell; write sh -c '...'"));
-            }
-            placeholders(key, command, &Machine::NAMES, &[])?;
+        for (key, time) in [("ready_within", self.ready_within), ("longest_computation", self.longest_computation)] {
+            time.map_or(Ok(()), |time| time_within(key, time, 10 * MS..=HOUR))?;
         }
-        if let Some(id) = self.extra.keys().find(|id| !(1..=self.nodes).any(|node| node.to_string() == **id)) {
-            return Err(format!("extra: {id:?} is not the id of a node; they are 1 to {}", self.nodes));
-        }
-        placeholders("peer", &self.peer, &Machine::NAMES[..6], &[])?;
-        for (name, value) in &self.env {
-            if name.is_empty() || name.contains(['=', '\0']) || value.contains('\0') {
-                return Err(format!("env: {name:?} cannot be set"));
-            }
-            placeholders(&format!("env.{name}"), value, &Machine::NAMES, &[])?;
-        }
-        let is_on_disk = |path: &str| !path.starts_with('/') || WRITABLE.iter().any(|folder| is_below(path, folder));
-        if let Some(path) =
-            self.files.keys().find(|path| !is_on_disk(path) || path.split('/').any(|name| matches!(name, "." | "..")))
-        {
-            return Err(format!("files: {path:?} must be a plain path, relative or below {}", WRITABLE.join(", ")));
-        }
-        let has_address = |text: &str| {
-            text.contains("{address}")
-                || self.peer.contains("{address}") && (text.contains("{peers}") || text.contains("{others}"))
-        };
-        if let Some((path, _)) = self.files.iter().find(|(_, text)| self.moves && has_address(text)) {
-            return Err(format!("files: {path:?} would keep an old address when a machine moves; use {{name}}"));
+        self.commands().iter().try_for_each(|(key, command)| check_command(key, command))?;
+        self.check_top()?;
+        for role in self.roles() {
+            self.check_role(&if self.role.is_empty() { String::new() } else { format!("role.{}.", role.name) }, &role)?;
         }
         if let Some(path) = self.share.iter().find(|path| !Path::new(&self.dir).join(path).exists()) {
             return Err(format!("share: {path} does not exist"));
         }
         self.workload.check()?;
+        check_ids("workload.nodes", self.workload.nodes.as_ref(), self.nodes)?;
+        if !self.names.is_empty() && self.names.len() != usize::from(self.nodes) {
+            return Err(format!("names: there are {}, and {} nodes need one each", self.names.len(), self.nodes));
+        }
+        check_names("names", (0..self.machines()).map(|node| self.name(NodeId(node))).collect::<Vec<_>>().iter())?;
         self.faults.check(self)
+    }
+
+    /// Checks the keys at the top of the file that belong together.
+    fn check_top(&self) -> Result<(), String> {
+        within("role", self.role.len() as u64, 0..=MOST_ROLES)?;
+        check_names("role.name", self.role.iter().map(|role| &role.name))?;
+        let own = [
+            ("command", self.command.is_some()),
+            ("upgrade", self.upgrade.is_some()),
+            ("extra", !self.extra.is_empty()),
+            ("bootstrap", self.bootstrap.is_some()),
+        ];
+        match own.iter().find(|(_, is_given)| *is_given) {
+            Some((key, _)) if !self.role.is_empty() => {
+                return Err(format!("{key}: in a file with roles, it belongs to a [[role]]"));
+            }
+            _ if self.role.is_empty() && self.command.is_none() => {
+                return Err("missing field `command`, or a [[role]]".to_owned());
+            }
+            _ => {}
+        }
+        if let Some(node) = (0..self.nodes).map(NodeId).find(|node| !self.roles().iter().any(|role| role.has(*node))) {
+            return Err(format!("role.nodes: no role has the node {}", node.0 + 1));
+        }
+        if self.workload.protocol == Protocol::Maelstrom && !self.role.is_empty() {
+            return Err("role: a node of Maelstrom is one process, so it has no roles".to_owned());
+        }
+        let needing = [("ready_within", self.ready_within.is_some()), ("first_starts", self.first_starts.is_some())];
+        match (needing.iter().find(|(_, is_given)| *is_given), self.waits_until_ready()) {
+            (Some((key, _)), false) => {
+                return Err(format!("{key}: it has no effect without a set-up; write ready = true"));
+            }
+            (_, true) if matches!(self.ready, Some(super::Ready::Waits(false))) => {
+                return Err("ready: it cannot be false in a file with a set-up or a probe".to_owned());
+            }
+            _ => {}
+        }
+        self.check_files("files", &self.files, &self.peer)
+    }
+
+    /// `prefix` is the beginning of the keys of `role`.
+    fn check_role(&self, prefix: &str, role: &Role) -> Result<(), String> {
+        check_ids(&format!("{prefix}nodes"), role.nodes.as_ref(), self.nodes)?;
+        role.extra.values().try_for_each(|arguments| check_command(&format!("{prefix}extra"), arguments))?;
+        role.bootstrap.iter().try_for_each(|arguments| check_command(&format!("{prefix}bootstrap"), arguments))?;
+        if let Some(id) = role.extra.keys().find(|id| !(1..=self.nodes).any(|node| node.to_string() == **id)) {
+            return Err(format!("{prefix}extra: {id:?} is not the id of a node; they are 1 to {}", self.nodes));
+        }
+        let peer = role.peer.as_ref().unwrap_or(&self.peer);
+        placeholders(&format!("{prefix}peer"), peer, &Machine::NAMES[..6], &[])?;
+        for (name, value) in &role.env {
+            if name.is_empty() || name.contains(['=', '\0']) || value.contains('\0') {
+                return Err(format!("{prefix}env: {name:?} cannot be set"));
+            }
+            placeholders(&format!("{prefix}env.{name}"), value, &Machine::NAMES, &[])?;
+        }
+        if role.stop_signal().is_none_or(|signal| [libc::SIGSTOP, libc::SIGTSTP].contains(&(signal as i32))) {
+            let name = role.stop_signal.as_deref().unwrap_or_default();
+            return Err(format!("{prefix}stop_signal: {name:?} is no signal that ends a process, as \"SIGINT\" is"));
+        }
+        role.kill_after.map_or(Ok(()), |time| time_within(&format!("{prefix}kill_after"), time, MS..=HOUR))?;
+        self.check_files(&format!("{prefix}files"), &role.files, peer)
+    }
+
+    fn check_files(&self, key: &str, files: &BTreeMap<String, String>, peer: &str) -> Result<(), String> {
+        let is_on_disk = |path: &str| !path.starts_with('/') || WRITABLE.iter().any(|folder| is_below(path, folder));
+        if let Some(path) =
+            files.keys().find(|path| !is_on_disk(path) || path.split('/').any(|name| matches!(name, "." | "..")))
+        {
+            return Err(format!("{key}: {path:?} must be a plain path, relative or below {}", WRITABLE.join(", ")));
+        }
+        let has_address = |text: &str| {
+            text.contains("{address}")
+                || peer.contains("{address}") && (text.contains("{peers}") || text.contains("{others}"))
+        };
+        match files.iter().find(|(_, text)| self.moves && has_address(text)) {
+            Some((path, _)) => {
+                Err(format!("{key}: {path:?} would keep an old address when a machine moves; use {{name}}"))
+            }
+            None => Ok(()),
+        }
     }
 }
 
@@ -91,6 +194,7 @@ impl Workload {
     fn check(&self) -> Result<(), String> {
         use Protocol::{Http, Program, Redis};
         within("workload.clients", self.clients, 1..=100)?;
+        within("workload.machines", self.machines, 0..=MOST_CLIENT_MACHINES.min(self.clients.into()))?;
         within("workload.keys", self.keys, 1..=10_000)?;
         within("workload.value_bytes", self.value_bytes, 0..=1 << 20)?;
         self.port.map_or(Ok(()), |port| within("workload.port", port, 1..=u16::MAX.into()))?;
@@ -110,6 +214,7 @@ impl Workload {
             ("swapped_at", self.swapped_at.is_some(), is_http, false),
             ("base64", self.base64, is_http, false),
             ("value_bytes", self.value_bytes > 0, self.protocol != Protocol::Maelstrom, false),
+            ("machines", self.machines > 0, self.protocol != Protocol::Maelstrom, false),
         ] {
             if is_given && !applies || !is_given && applies && is_required {
                 return Err(format!(

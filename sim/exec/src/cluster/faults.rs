@@ -4,14 +4,13 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use sim::faults::{Fault, Moment, TimedFault, WriteError};
-use sim::plan::{Heal, Outside, Plan};
-use sim::subject::NodeSet;
+use sim::plan::{Clients, DiskPlan, Heal, Network, Outside, Plan};
+use sim::subject::{MAX_NODES, NodeSet};
 use sim::{Choice, FaultClass, Nemesis, NodeId};
 
-use super::checks::time_within;
-use super::{Cluster, Description, Protocol, Span};
+use super::checks::{HOUR, check_ids, time_within};
+use super::{Cluster, Description, Protocol, Span, Start};
 
-const HOUR: u64 = 3_600 * 1_000_000_000;
 /// The largest time of a plan.
 const LONGEST_STEP_NS: u64 = 1_000_000_000_000_000;
 const WARM_UP_IN_TIMEOUTS: u64 = 4;
@@ -19,6 +18,10 @@ const DURATION_IN_TIMEOUTS: u64 = 16;
 /// Of so many classes or fewer, every run has all.
 const FEW_CLASSES: usize = 4;
 const SHORTEST_SYNC_NS: (u64, u64) = (1, 500_000);
+/// The latencies of the network and the disks in the set-up.
+const SET_UP_LATENCY_NS: (u64, u64) = (100_000, 500_000);
+/// The digits of a fault's length below this choose the process that it strikes: see [`Description::struck_role`].
+const US: u64 = 1_000;
 
 /// What Maelstrom's nodes are written for. They keep nothing on disk, and get no message twice.
 const WITHOUT_CRASHES: [FaultClass; 15] = [
@@ -59,7 +62,7 @@ const OTHERS: [FaultClass; 14] = [
 
 const POWER_FAILURES: [FaultClass; 3] = [FaultClass::Crash, FaultClass::CrashInWrite, FaultClass::ShuffledRestart];
 
-#[derive(Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Faults {
     /// Each run has some of these. By default, all that apply.
@@ -78,27 +81,26 @@ pub(crate) struct Faults {
     planned: Vec<Planned>,
 }
 
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Planned {
     class: FaultClass,
-    /// Since the start of the run.
+    /// Since the cluster was ready, or since the start of a run that does not wait for that.
     at: Span,
     /// How long it lasts, or how far a clock is set.
     #[serde(rename = "for", alias = "by")]
     lasts: Span,
     /// By default, one node that the seed chooses.
     nodes: Option<Vec<u8>>,
+    /// The only process that is killed or paused.
+    role: Option<String>,
 }
 
 impl Planned {
-    /// `nodes` is the size of the cluster.
-    fn check(&self, nodes: u8) -> Result<(), String> {
+    fn check(&self, cluster: &Description) -> Result<(), String> {
         time_within("faults.planned", Span(self.end_ns()), 0..=HOUR)?;
-        let Some(fault) = self.fault(NodeSet::default()) else {
-            let can_be_planned = |class: &&FaultClass| {
-                Planned { class: **class, nodes: None, ..*self }.fault(NodeSet::default()).is_some()
-            };
+        let Some(fault) = planned_fault(self.class, NodeSet::default(), 0) else {
+            let can_be_planned = |class: &&FaultClass| planned_fault(**class, NodeSet::default(), 0).is_some();
             let known: Vec<&str> = FaultClass::ALL.iter().filter(can_be_planned).map(|class| class.name()).collect();
             return Err(format!(
                 "faults.planned: {} cannot be planned; these can: {}",
@@ -109,12 +111,19 @@ impl Planned {
         if let Fault::StepClock { .. } = fault {
             time_within("faults.planned", self.lasts, 1..=LONGEST_STEP_NS)?;
         }
-        if let Some(id) = self.nodes.iter().flatten().find(|id| !(1..=nodes).contains(id)) {
-            return Err(format!("faults.planned: {id} is not the id of a node; they are 1 to {nodes}"));
+        check_ids("faults.planned", self.nodes.as_ref(), cluster.nodes)?;
+        if let Some(name) = &self.role {
+            let Some(role) = cluster.role.iter().find(|role| role.name == *name) else {
+                return Err(format!("faults.planned: there is no role {name:?}"));
+            };
+            if !matches!(self.class, FaultClass::ProcessCrash | FaultClass::Pause) {
+                return Err("faults.planned: only process_crash and pause can strike one role".to_owned());
+            }
+            if let Some(id) = self.nodes.iter().flatten().find(|id| !role.has(NodeId(**id - 1))) {
+                return Err(format!("faults.planned: the node {id} does not have the role {name}"));
+            }
         }
-        if self.nodes.as_ref().is_some_and(Vec::is_empty) {
-            return Err("faults.planned: the list of nodes is empty".to_owned());
-        }
+        let nodes = cluster.machines();
         let has_all = self.nodes.as_ref().map_or(nodes == 1, |ids| (1..=nodes).all(|id| ids.contains(&id)));
         if self.class == FaultClass::Partition && has_all {
             return Err("faults.planned: a partition needs a node on the other side".to_owned());
@@ -122,28 +131,45 @@ impl Planned {
         Ok(())
     }
 
-    /// `None` for a class that cannot be planned.
-    fn fault(&self, nodes: NodeSet) -> Option<Fault> {
-        let ns = self.lasts.0;
-        Some(match self.class {
-            FaultClass::Partition => Fault::Partition { side: nodes, for_ns: ns },
-            FaultClass::Crash => Fault::Crash { nodes, down_ns: ns },
-            FaultClass::ProcessCrash => Fault::ProcessCrash { nodes, down_ns: ns },
-            FaultClass::RollingUpgrade => Fault::Upgrade { nodes, down_ns: ns },
-            FaultClass::Pause => Fault::Pause { nodes, for_ns: ns },
-            FaultClass::ClockForward => Fault::StepClock { nodes, by_ns: ns as i64 },
-            FaultClass::ClockBackward => Fault::StepClock { nodes, by_ns: -(ns as i64) },
-            FaultClass::DiskStall => Fault::StallDisk { nodes, for_ns: ns },
-            FaultClass::IoError => Fault::FailWrites { nodes, error: WriteError::Io, for_ns: ns, down_ns: 0 },
-            FaultClass::DiskFull => Fault::FailWrites { nodes, error: WriteError::Full, for_ns: ns, down_ns: 0 },
-            _ => return None,
-        })
+    /// The fault in one run. `drawn` is a random number, which chooses the node if none is named.
+    fn fault(&self, cluster: &Description, drawn: u64) -> Option<Fault> {
+        let place = cluster.role.iter().position(|role| self.role.as_ref() == Some(&role.name));
+        let nodes: Vec<NodeId> = match &self.nodes {
+            Some(ids) => ids.iter().map(|id| NodeId(id - 1)).collect(),
+            None => {
+                let has_role = |node: &NodeId| place.is_none_or(|place| cluster.role[place].has(*node));
+                let candidates: Vec<NodeId> = (0..cluster.nodes).map(NodeId).filter(has_role).collect();
+                vec![candidates[drawn as usize % candidates.len()]]
+            }
+        };
+        let ns = place.map_or(self.lasts.0, |place| self.lasts.0.next_multiple_of(US) + place as u64 + 1);
+        if usize::from(cluster.machines()) > MAX_NODES {
+            return Some(planned_fault(self.class, NodeSet::all(1), ns)?.on_groups(&[&nodes]));
+        }
+        planned_fault(self.class, nodes.into_iter().fold(NodeSet::default(), NodeSet::with), ns)
     }
 
     /// When its effect is over.
     fn end_ns(&self) -> u64 {
         self.at.0 + if self.class.breaks_clocks() { 0 } else { self.lasts.0 }
     }
+}
+
+/// `None` for a class that cannot be planned.
+fn planned_fault(class: FaultClass, nodes: NodeSet, ns: u64) -> Option<Fault> {
+    Some(match class {
+        FaultClass::Partition => Fault::Partition { side: nodes, for_ns: ns },
+        FaultClass::Crash => Fault::Crash { nodes, down_ns: ns },
+        FaultClass::ProcessCrash => Fault::ProcessCrash { nodes, down_ns: ns },
+        FaultClass::RollingUpgrade => Fault::Upgrade { nodes, down_ns: ns },
+        FaultClass::Pause => Fault::Pause { nodes, for_ns: ns },
+        FaultClass::ClockForward => Fault::StepClock { nodes, by_ns: ns as i64 },
+        FaultClass::ClockBackward => Fault::StepClock { nodes, by_ns: -(ns as i64) },
+        FaultClass::DiskStall => Fault::StallDisk { nodes, for_ns: ns },
+        FaultClass::IoError => Fault::FailWrites { nodes, error: WriteError::Io, for_ns: ns, down_ns: 0 },
+        FaultClass::DiskFull => Fault::FailWrites { nodes, error: WriteError::Full, for_ns: ns, down_ns: 0 },
+        _ => return None,
+    })
 }
 
 impl Faults {
@@ -157,7 +183,7 @@ impl Faults {
                     known.join(", ")
                 ));
             }
-            if class.least_nodes() > cluster.nodes {
+            if class.least_nodes() > cluster.machines() {
                 return Err(format!("faults.classes: {} needs at least {} nodes", class.name(), class.least_nodes()));
             }
         }
@@ -168,10 +194,10 @@ impl Faults {
         ] {
             time.map_or(Ok(()), |time| time_within(&format!("faults.{key}"), time, least_ns..=HOUR))?;
         }
-        self.planned.iter().try_for_each(|planned| planned.check(cluster.nodes))?;
+        self.planned.iter().try_for_each(|planned| planned.check(cluster))?;
         let classes = cluster.fault_classes();
         let has = |class| classes.contains(&class) || self.planned.iter().any(|planned| planned.class == class);
-        if cluster.upgrade.is_some() && !has(FaultClass::RollingUpgrade) {
+        if cluster.has_upgrade() && !has(FaultClass::RollingUpgrade) {
             return Err("upgrade: it would never run, since the faults do not include rolling_upgrade".to_owned());
         }
         if cluster.moves && !POWER_FAILURES.into_iter().any(has) {
@@ -187,26 +213,42 @@ impl Faults {
 
 impl Description {
     pub(crate) fn fault_classes(&self) -> Vec<FaultClass> {
-        let Self { faults, workload, nodes, .. } = self;
+        let Self { faults, workload, .. } = self;
         let mut classes = match &faults.classes {
             Some(classes) => classes.clone(),
             None if workload.protocol == Protocol::Maelstrom => WITHOUT_CRASHES.to_vec(),
             None => [&WITHOUT_CRASHES[..], &OTHERS].concat(),
         };
-        classes.retain(|class| class.least_nodes() <= *nodes && !faults.without.contains(class));
+        classes.retain(|class| class.least_nodes() <= self.machines() && !faults.without.contains(class));
+        // Client machines are cut off like any others.
+        classes.retain(|class| *class != FaultClass::ClientPartition || workload.machines == 0);
         classes
+    }
+
+    fn has_upgrade(&self) -> bool {
+        self.roles().iter().any(|role| role.upgrade.is_some())
+    }
+
+    /// The only role that a kill or a pause strikes. `None` if it strikes all processes of its machines.
+    ///
+    /// A `Fault` names only machines, so the nanoseconds of its length say that. They stay when shrinking removes other faults.
+    pub(crate) fn struck_role(&self, fault: Fault) -> Option<&str> {
+        let (Fault::ProcessCrash { down_ns: ns, .. } | Fault::Pause { for_ns: ns, .. }) = fault else { return None };
+        let place = ((ns % US) as usize % (self.role.len() + 1)).checked_sub(1)?;
+        Some(&self.role[place].name)
     }
 }
 
 impl Cluster {
     /// Draws a plan with the nemesis of `sim`. `message_kinds` is the number of kinds of messages that faults may wait for.
     pub(crate) fn draw_plan(&self, message_kinds: u8, choice: &mut Choice) -> Plan<Self> {
-        let Description { faults, workload, nodes, timeout: Span(timeout_ns), .. } = &*self.0;
+        let Description { faults, workload, timeout: Span(timeout_ns), .. } = &*self.0;
+        let (settings, machines) = (self.draw_start(choice), self.0.machines());
         let (classes, clients) = (self.0.fault_classes(), u64::from(workload.clients));
         let length = faults.duration.map_or(DURATION_IN_TIMEOUTS, |time| time.0.div_ceil(*timeout_ns));
         // With a few classes, swarm testing would leave many runs without any fault. An upgrade is always a target.
         let is_target = |class: &FaultClass| {
-            classes.len() <= FEW_CLASSES || *class == FaultClass::RollingUpgrade && self.0.upgrade.is_some()
+            classes.len() <= FEW_CLASSES || *class == FaultClass::RollingUpgrade && self.0.has_upgrade()
         };
         let about = classes.iter().copied().filter(is_target).collect();
         let nemesis = Nemesis {
@@ -217,35 +259,58 @@ impl Cluster {
             ..Nemesis::plain(&classes)
         };
         let timeouts_ns = (timeout_ns / 2, *timeout_ns);
-        let mut plan = nemesis.draw(choice, *nodes, self.clone(), timeouts_ns);
+        let mut plan = nemesis.draw(choice, machines, settings, timeouts_ns);
 
         // A real server does not show who leads.
         let needs_leader = |moment| matches!(moment, Moment::LeaderElected | Moment::LeaderCommits | Moment::Disturbed);
         plan.faults.retain(|timed| !timed.trigger.is_some_and(|trigger| needs_leader(trigger.moment)));
-        let warm_up_ns = faults.warm_up.map_or(WARM_UP_IN_TIMEOUTS * timeout_ns, |time| time.0);
+        let warm_up_ns = match (faults.warm_up, plan.settings.0.start) {
+            (Some(time), Start::Timed | Start::Saved) => time.0,
+            (None, Start::Timed) => WARM_UP_IN_TIMEOUTS * timeout_ns,
+            _ => 0,
+        };
         plan.faults.iter_mut().for_each(|timed| timed.at_ns += warm_up_ns);
         plan.duration_ns = warm_up_ns + faults.duration.map_or(plan.duration_ns, |time| time.0);
         // A sync always takes time, so that the power can fail during it. It does not wait for those of other threads.
         plan.disk.write_ns = plan.disk.write_ns.max(SHORTEST_SYNC_NS);
         plan.disk.overtakes = true;
 
-        let drawn = NodeSet::default().with(NodeId(choice.below(u64::from(*nodes)) as u8));
+        let drawn = choice.below(self.0.nodes.into());
         for planned in &faults.planned {
-            let named = planned
-                .nodes
-                .as_ref()
-                .map(|ids| ids.iter().fold(NodeSet::default(), |set, id| set.with(NodeId(id - 1))));
-            plan.faults.extend(planned.fault(named.unwrap_or(drawn)).map(|fault| TimedFault::at(planned.at.0, fault)));
+            plan.faults.extend(planned.fault(&self.0, drawn).map(|fault| TimedFault::at(planned.at.0, fault)));
             plan.duration_ns = plan.duration_ns.max(planned.end_ns() + 1);
         }
         // Some moments never come: a server need not sync, and a single machine sends no packets.
-        for timed in
-            plan.faults.iter_mut().filter(|timed| *nodes == 1 || matches!(timed.fault, Fault::ProcessCrash { .. }))
+        for timed in plan
+            .faults
+            .iter_mut()
+            .filter(|timed| self.0.nodes == 1 || matches!(timed.fault, Fault::ProcessCrash { .. }))
         {
             timed.trigger.take_if(|_| choice.chance_ppm(500_000));
         }
         let outside = vec![Outside::Recovered];
         plan.heal = Some(Heal { election_timeout_ns: timeouts_ns, catch_up_ns: 0, outside, then: None });
         plan
+    }
+
+    /// The plan of the run that makes the saved disks. It has no faults and no clients.
+    pub(crate) fn plan_of_set_up(&self) -> Plan<Self> {
+        let nodes = self.0.nodes;
+        Plan {
+            nodes,
+            members: NodeSet::all(nodes.min(MAX_NODES as u8)),
+            // Each server has that long to shut down.
+            duration_ns: self.0.ready_within_ns() * (u64::from(nodes) + 1),
+            settings: self.with_start(Start::SetUp),
+            network: Network { latency_ns: SET_UP_LATENCY_NS, ..Network::default() },
+            links: Vec::new(),
+            disk: DiskPlan { write_ns: SET_UP_LATENCY_NS, overtakes: true, ..DiskPlan::default() },
+            clock_drift_ppm: vec![0; nodes.into()],
+            clients: Clients::Closed { count: 0, think_ns: (1, 1), timeout_ns: 1 },
+            faults: Vec::new(),
+            operations: Vec::new(),
+            heal: None,
+            engine: Default::default(),
+        }
     }
 }

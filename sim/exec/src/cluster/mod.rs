@@ -4,6 +4,8 @@ mod checks;
 mod faults;
 mod parse;
 mod programs;
+mod roles;
+mod start;
 mod template;
 
 use std::collections::BTreeMap;
@@ -16,12 +18,17 @@ use serde::de::{Error, Unexpected, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
 
 pub(crate) use self::faults::Faults;
+pub(crate) use self::roles::Role;
+pub(crate) use self::start::{FIRST_START_ONE_IN, FirstStarts, Start};
 pub(crate) use self::template::{Machine, fill, split};
 
 use self::programs::Program;
+use self::start::Ready;
 
 /// A larger file is refused.
 const MOST_BYTES: u64 = 1 << 20;
+/// Grows when a released version gives the same tape another run.
+pub(crate) const MODEL: u32 = 2;
 
 /// The settings of a run of real servers: the contents of a cluster file, and the hashes of the programs that it names.
 #[derive(Clone, Serialize, Deserialize)]
@@ -31,15 +38,38 @@ pub struct Cluster(pub(crate) Arc<Description>);
 /// Reports show this.
 impl fmt::Debug for Cluster {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0.command.split_whitespace().collect::<Vec<_>>().join(" "))
+        let commands: Vec<String> = self.0.roles().into_iter().map(|role| role.command).collect();
+        f.write_str(&commands.join("; ").split_whitespace().collect::<Vec<_>>().join(" "))
     }
 }
 
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Description {
     pub(crate) nodes: u8,
-    pub(crate) command: String,
+    /// The host names of the servers. By default, `n1`, `n2` and so on.
+    #[serde(default)]
+    pub(crate) names: Vec<String>,
+    /// `None` in a file with roles.
+    pub(crate) command: Option<String>,
+    #[serde(default)]
+    pub(crate) role: Vec<Role>,
+    /// Further arguments for the first node, when the whole cluster starts.
+    pub(crate) bootstrap: Option<String>,
+    /// Commands for each machine, before its servers first start.
+    #[serde(default)]
+    pub(crate) setup: Vec<String>,
+    /// Commands for the first machine, once its servers run.
+    #[serde(default)]
+    pub(crate) cluster_setup: Vec<String>,
+    ready: Option<Ready>,
+    ready_within: Option<Span>,
+    pub(crate) first_starts: Option<FirstStarts>,
+    pub(crate) stop_signal: Option<String>,
+    /// A server that has not ended so long after its `stop_signal` is killed. By default, none is.
+    pub(crate) kill_after: Option<Span>,
+    /// The real CPU time that a thread may use between two system calls.
+    pub(crate) longest_computation: Option<Span>,
     /// What a node runs after a rolling upgrade.
     pub(crate) upgrade: Option<String>,
     /// Further arguments, by the id of the node.
@@ -71,12 +101,24 @@ pub(crate) struct Description {
     #[serde(default)]
     pub(crate) faults: Faults,
 
-    /// The folder of the file. Like `programs`, it is filled in when the file is read.
+    /// The folder of the file. This and the following fields are in a tape, and not in the file.
     #[serde(default)]
     pub(crate) dir: String,
     /// The programs and scripts that commands name, by their word in the command.
     #[serde(default)]
     programs: BTreeMap<String, Program>,
+    /// The folders in the user's `PATH`.
+    #[serde(default)]
+    path: Vec<String>,
+    /// The [`MODEL`] of the version that has read the file.
+    #[serde(default = "first_model")]
+    pub(crate) model: u32,
+    #[serde(default)]
+    pub(crate) start: Start,
+}
+
+fn first_model() -> u32 {
+    1
 }
 
 fn default_peer() -> String {
@@ -94,10 +136,11 @@ pub(crate) enum FileSystemKind {
     #[serde(alias = "journaling")]
     Journalling,
     Posix,
+    Ext4,
 }
 
 /// What clients ask for, and how they say it.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Workload {
     pub(crate) protocol: Protocol,
@@ -127,6 +170,11 @@ pub(crate) struct Workload {
     pub(crate) value_bytes: u32,
     #[serde(default)]
     pub(crate) served_by: ServedBy,
+    /// The ids of the servers that clients ask. By default, all.
+    pub(crate) nodes: Option<Vec<u8>>,
+    /// The number of machines for clients. Without any, clients run on those of the servers.
+    #[serde(default)]
+    pub(crate) machines: u8,
 }
 
 fn default_clients() -> u16 {
@@ -235,6 +283,7 @@ impl Cluster {
         let mut description = parse::parse(&text)?;
         let file = std::fs::canonicalize(path).map_err(|error| error.to_string())?;
         description.dir = file.parent().and_then(Path::to_str).ok_or("its path is not UTF-8")?.to_owned();
+        description.model = MODEL;
         description.check()?;
         description.find_programs()?;
         Ok(Self(Arc::new(description)))

@@ -6,8 +6,9 @@ use toml::de::{DeTable, DeValue, Deserializer, Error};
 use super::Description;
 
 /// The keys whose values name variants of an enum. These may be written in any letter case.
-const CHOICES: [&str; 7] = [
+const CHOICES: [&str; 8] = [
     "file_system",
+    "first_starts",
     "workload.protocol",
     "workload.operations",
     "workload.served_by",
@@ -17,7 +18,7 @@ const CHOICES: [&str; 7] = [
 ];
 
 /// The fields of [`Description`] that a tape has, and a file has not.
-const DERIVED: [&str; 2] = ["dir", "programs"];
+const DERIVED: [&str; 5] = ["dir", "programs", "path", "model", "start"];
 
 /// An error is one line. It begins with the number of the line or with the key, if there is one.
 pub(super) fn parse(text: &str) -> Result<Description, String> {

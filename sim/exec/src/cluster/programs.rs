@@ -15,7 +15,7 @@ use super::{Description, fill, split};
 /// The hash of each file that this process has looked at.
 static HASHES: Mutex<BTreeMap<String, String>> = Mutex::new(BTreeMap::new());
 
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Program {
     path: String,
@@ -24,16 +24,28 @@ pub(super) struct Program {
 
 impl Description {
     /// All commands, each with its key.
-    pub(super) fn commands(&self) -> impl Iterator<Item = (&'static str, &String)> {
-        let commands = [
-            ("command", Some(&self.command)),
-            ("upgrade", self.upgrade.as_ref()),
-            ("workload.command", self.workload.command.as_ref()),
-        ];
-        commands.into_iter().filter_map(|(key, command)| Some((key, command?)))
+    pub(super) fn commands(&self) -> Vec<(String, &String)> {
+        let mut all = Vec::new();
+        let mut add = |prefix: &str, key: &str, commands: &mut dyn Iterator<Item = _>| {
+            all.extend(commands.map(|command| (format!("{prefix}{key}"), command)));
+        };
+        add("", "command", &mut self.command.iter());
+        add("", "upgrade", &mut self.upgrade.iter());
+        add("", "setup", &mut self.setup.iter());
+        add("", "cluster_setup", &mut self.cluster_setup.iter());
+        add("", "ready", &mut self.ready_command().into_iter());
+        add("workload.", "command", &mut self.workload.command.iter());
+        for role in &self.role {
+            let prefix = format!("role.{}.", role.name);
+            add(&prefix, "command", &mut [&role.command].into_iter());
+            add(&prefix, "upgrade", &mut role.upgrade.iter());
+            add(&prefix, "setup", &mut role.setup.iter());
+            add(&prefix, "ready", &mut role.ready.iter());
+        }
+        all
     }
 
-    /// Records the first word of each command, and the arguments that are files below `{dir}`.
+    /// Records the user's `PATH`, the first word of each command, and the arguments that are files below `{dir}`.
     pub(super) fn find_programs(&mut self) -> Result<(), String> {
         let mut programs = BTreeMap::new();
         for (key, command) in self.commands() {
@@ -50,7 +62,23 @@ impl Description {
             }
         }
         self.programs = programs;
+        let folders = std::env::split_paths(&std::env::var_os("PATH").unwrap_or_default()).collect::<Vec<PathBuf>>();
+        let folders = folders.iter().filter(|folder| folder.is_absolute() && folder.is_dir());
+        self.path = folders.filter_map(|folder| Some(folder.to_str()?.to_owned())).collect();
         Ok(())
+    }
+
+    /// The `PATH` of a command whose program is at `program`. Its folder comes first, and the usual ones last.
+    pub(super) fn path_for(&self, program: &str) -> String {
+        let (own, mut folders) = (program.rsplit_once('/').map_or("", |(folder, _)| folder), Vec::new());
+        for folder in
+            [own].into_iter().chain(self.path.iter().map(String::as_str)).chain(["/usr/local/bin", "/usr/bin", "/bin"])
+        {
+            if !folders.contains(&folder) {
+                folders.push(folder);
+            }
+        }
+        folders.join(":")
     }
 
     fn with_dir(&self, word: &str) -> String {
@@ -102,15 +130,14 @@ impl Description {
     }
 
     /// The real paths that servers see even below a directory of the simulated disk: the folder of the cluster file, the
-    /// installations of the programs, and those of `share`.
+    /// installations of the programs and of those in `PATH`, and the paths of `share`.
     pub(crate) fn shared_paths(&self) -> Vec<String> {
         let programs = self.programs.keys().filter_map(|word| self.program(word).ok()).map(PathBuf::from);
         let programs: Vec<PathBuf> =
             programs.flat_map(|path| [fs::canonicalize(&path).ok(), Some(path)]).flatten().collect();
-        let folders = programs.iter().filter_map(|path| {
-            let folder = path.parent()?.to_owned();
-            Some(if folder.ends_with("bin") { folder.parent()?.to_owned() } else { folder })
-        });
+        let folders = programs.iter().filter_map(|path| path.parent()).chain(self.path.iter().map(Path::new));
+        let folders = folders
+            .filter_map(|folder| Some(if folder.ends_with("bin") { folder.parent()? } else { folder }.to_owned()));
         let named = self.share.iter().filter_map(|path| fs::canonicalize(Path::new(&self.dir).join(path)).ok());
         folders
             .chain(named)

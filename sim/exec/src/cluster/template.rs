@@ -4,7 +4,7 @@ use std::net::Ipv4Addr;
 
 use sim::NodeId;
 
-use super::Description;
+use super::{Description, Role};
 use crate::kernel::DATA;
 
 /// Splits a command into words, as a shell does.
@@ -39,18 +39,40 @@ pub(crate) struct Machine<'a> {
     pub(crate) node: NodeId,
     /// The addresses of all machines, as far as this one knows them.
     pub(crate) addresses: &'a [Ipv4Addr],
+    /// The role whose texts are filled in. `None` for the others.
+    pub(crate) role: Option<&'a Role>,
+    /// The server that a client asks.
+    pub(crate) server: NodeId,
 }
 
-impl Machine<'_> {
+impl<'a> Machine<'a> {
+    pub(crate) fn with_role(self, role: Option<&'a Role>) -> Self {
+        Self { role, ..self }
+    }
+
+    /// The machines that run servers, or only those of the role.
+    pub(crate) fn servers(self) -> impl Iterator<Item = NodeId> {
+        let all = (0..self.addresses.len() as u8).map(NodeId);
+        all.filter(move |node| !self.cluster.is_client(*node) && self.role.is_none_or(|role| role.has(*node)))
+    }
+
+    /// The machine with this host name.
+    pub(crate) fn node_named(self, name: &str) -> Option<NodeId> {
+        (0..self.addresses.len() as u8).map(NodeId).find(|node| self.cluster.name(*node).eq_ignore_ascii_case(name))
+    }
+
+    pub(crate) fn address_of(self, node: NodeId) -> Ipv4Addr {
+        self.addresses[usize::from(node.0)]
+    }
+
     pub(super) const NAMES: [&'static str; 8] = ["id", "name", "address", "data", "dir", "nodes", "peers", "others"];
 
     pub(crate) fn fill(self, template: &str) -> String {
         fill(template, &mut |name| match name {
             "peers" | "others" => {
-                let nodes =
-                    (0..self.addresses.len() as u8).map(NodeId).filter(|node| name == "peers" || *node != self.node);
-                let peers =
-                    nodes.map(|node| fill(&self.cluster.peer, &mut |name| Self { node, ..self }.own_value(name)));
+                let nodes = self.servers().filter(|node| name == "peers" || *node != self.node);
+                let peer = self.role.and_then(|role| role.peer.as_ref()).unwrap_or(&self.cluster.peer);
+                let peers = nodes.map(|node| fill(peer, &mut |name| Self { node, ..self }.own_value(name)));
                 Some(peers.collect::<Vec<_>>().join(","))
             }
             _ => self.own_value(name),
@@ -60,11 +82,12 @@ impl Machine<'_> {
     fn own_value(self, name: &str) -> Option<String> {
         Some(match name {
             "id" => (self.node.0 + 1).to_string(),
-            "name" => self.node.to_string(),
-            "address" => self.addresses[usize::from(self.node.0)].to_string(),
+            "name" => self.cluster.name(self.node),
+            "server" => self.cluster.name(self.server),
+            "address" => self.address_of(self.node).to_string(),
             "data" => DATA.to_owned(),
             "dir" => self.cluster.dir.clone(),
-            "nodes" => self.addresses.len().to_string(),
+            "nodes" => self.servers().count().to_string(),
             _ => return None,
         })
     }
@@ -74,21 +97,21 @@ impl Machine<'_> {
         let words = split(command)?;
         let (first, arguments) = words.split_first().ok_or("a command is empty")?;
         let program = self.cluster.program(first)?;
-        let folder = program.rsplit_once('/').map_or("", |(folder, _)| folder);
-        let usual = [
-            ("HOME", DATA.to_owned()),
-            ("LANG", "C.UTF-8".to_owned()),
-            ("PATH", format!("{folder}:/usr/local/bin:/usr/bin:/bin")),
-        ];
-        let usual = usual.into_iter().filter(|(name, _)| !self.cluster.env.contains_key(*name));
-        let own = self.cluster.env.iter().map(|(name, value)| (name.as_str(), self.fill(value)));
+        let env = self.role.map_or(&self.cluster.env, |role| &role.env);
+        let usual =
+            [("HOME", DATA.to_owned()), ("LANG", "C.UTF-8".to_owned()), ("PATH", self.cluster.path_for(&program))];
+        let usual = usual.into_iter().filter(|(name, _)| !env.contains_key(*name));
+        let own = env.iter().map(|(name, value)| (name.as_str(), self.fill(value)));
         let environment = usual.chain(own).map(|(name, value)| format!("{name}={value}")).collect();
         Ok(([program].into_iter().chain(arguments.iter().map(|word| self.fill(word))).collect(), environment))
     }
 
     /// The contents of `/etc/hosts`.
     pub(crate) fn hosts(self) -> String {
-        let lines = (0..).map(NodeId).zip(self.addresses).map(|(node, address)| format!("{address} {node}\n"));
-        ["127.0.0.1 localhost\n".to_owned()].into_iter().chain(lines).collect()
+        let lines = (0..)
+            .map(NodeId)
+            .zip(self.addresses)
+            .map(|(node, address)| format!("{address} {}\n", self.cluster.name(node)));
+        ["127.0.0.1 localhost\n::1 ip6-localhost ip6-loopback\n".to_owned()].into_iter().chain(lines).collect()
     }
 }

@@ -1,6 +1,7 @@
 //! What a machine keeps through a power failure.
 
 use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::rc::Rc;
@@ -9,8 +10,9 @@ use std::{fmt, fs, io};
 use sim::Disk;
 use sim::os::{FileKind, FileSystem};
 
-use crate::cluster::{FileSystemKind, Machine};
-use crate::kernel::{DATA, WRITABLE};
+use super::host::Place;
+use crate::cluster::FileSystemKind;
+use crate::kernel::{DATA, VOLATILE, WRITABLE, is_below};
 
 /// The disk of a machine. While the machine is up, its kernel has the files.
 #[derive(Default, Debug)]
@@ -21,9 +23,29 @@ pub(super) struct Kept {
     /// As they were when the power failed. `None` before the first start, and while the machine is up.
     pub(super) files: Option<FileSystem>,
     pub(super) boots: u32,
-    /// The sum of all steps of the wall clock.
+    /// How far its wall clock is ahead of the run's: the time of the set-up, and all steps of the clock.
     pub(super) clock_error_ns: i64,
     pub(super) is_upgraded: bool,
+    /// By role: what the simulator has refused it, and how many of these came before its latest start. That number is `None` in its
+    /// first start.
+    pub(super) refusals: BTreeMap<String, (Vec<String>, Option<usize>)>,
+}
+
+impl Kept {
+    pub(super) fn note_start(&mut self, role: &str) {
+        self.refusals.entry(role.to_owned()).and_modify(|(all, earlier)| *earlier = Some(all.len())).or_default();
+    }
+
+    pub(super) fn note_refusal(&mut self, role: &str, what: &String) {
+        if let Some((all, _)) = self.refusals.get_mut(role).filter(|(all, _)| !all.contains(what)) {
+            all.push(what.clone());
+        }
+    }
+
+    /// The refusals that `role` has survived in earlier starts. `None` if there was no such start.
+    pub(super) fn harmless_refusals(&self, role: &str) -> Option<&[String]> {
+        self.refusals.get(role).and_then(|(all, earlier)| all.get(..(*earlier)?))
+    }
 }
 
 impl Clone for Drive {
@@ -48,13 +70,16 @@ impl Disk for Drive {
     fn write(&mut self, _: &Sync) {}
 }
 
-/// The files with which a machine starts for the first time. They are durable.
-pub(super) fn install(machine: Machine<'_>, wall_ns: u64) -> Result<FileSystem, String> {
-    let mut disk = match machine.cluster.file_system {
-        FileSystemKind::Journalling => FileSystem::journalling(),
-        FileSystemKind::Posix => FileSystem::posix(),
-    };
+/// The files with which a machine starts. `old` is what a power failure has left, if it was up before.
+pub(super) fn boot_disk(place: &Place, old: Option<FileSystem>, wall_ns: u64) -> Result<FileSystem, String> {
+    let (machine, roles, is_new) = (place.machine(), place.roles(), old.is_none());
+    let mut disk = old.unwrap_or_else(match machine.cluster.file_system {
+        FileSystemKind::Journalling => FileSystem::journalling,
+        FileSystemKind::Posix => FileSystem::posix,
+        FileSystemKind::Ext4 => FileSystem::ext4,
+    });
     disk.set_time(wall_ns);
+    VOLATILE.iter().for_each(|folder| remove_all(&mut disk, folder));
     let make_folders = |disk: &mut FileSystem, path: &str| {
         for (end, _) in path.match_indices('/').skip(1) {
             // It may exist. Any other error comes again for the file.
@@ -62,15 +87,31 @@ pub(super) fn install(machine: Machine<'_>, wall_ns: u64) -> Result<FileSystem, 
         }
     };
     WRITABLE.iter().for_each(|folder| make_folders(&mut disk, &format!("{folder}/")));
-    for (name, template) in &machine.cluster.files {
-        let path = if name.starts_with('/') { name.clone() } else { format!("{DATA}/{name}") };
+    // The file of a role replaces that of the whole cluster.
+    let mut files = BTreeMap::new();
+    for role in [None].into_iter().chain(roles.iter().map(Some)) {
+        for (name, template) in role.map_or(&machine.cluster.files, |role| &role.files) {
+            let path = if name.starts_with('/') { name.clone() } else { format!("{DATA}/{name}") };
+            files.insert(path, (name, machine.with_role(role).fill(template)));
+        }
+    }
+    files.retain(|path, _| is_new || VOLATILE.iter().any(|folder| is_below(path, folder)));
+    for (path, (name, text)) in files {
         make_folders(&mut disk, &path);
-        let written =
-            disk.create_file(&path, 0o600).and_then(|inode| disk.write(inode, 0, machine.fill(template).as_bytes()));
+        let written = disk.create_file(&path, 0o600).and_then(|inode| disk.write(inode, 0, text.as_bytes()));
         written.map_err(|error| format!("files: {name:?}: {error}"))?;
     }
     disk.end_sync(disk.begin_sync(None));
     Ok(disk)
+}
+
+/// Removes `path` and everything in it, if it exists.
+fn remove_all(disk: &mut FileSystem, path: &str) {
+    let Ok(inode) = disk.find(path, false) else { return };
+    let names = disk.entries(inode).map(|entries| entries.keys().cloned().collect::<Vec<String>>());
+    names.iter().flatten().for_each(|name| remove_all(disk, &format!("{path}/{name}")));
+    // It exists, and is empty now.
+    let _ = disk.remove(path, names.is_ok());
 }
 
 /// Writes what is in the data directory into `folder`.

@@ -1,20 +1,21 @@
-//! A machine that is up: its kernel, its server, and the requests that have reached it.
+//! A machine that is up: its kernel, its processes, and the requests that have reached it.
 
 use std::net::Ipv4Addr;
 
 use sim::faults::{Fault, WriteError};
-use sim::subject::{MachineEvent, RequestId};
-use sim::{Input, NodeId, Outputs, Response};
+use sim::subject::MachineEvent;
+use sim::{Choice, Input, NodeId, Outputs, Response};
 
+use super::clients::Clients;
+use super::commands::Commands;
 use super::drive::{Drive, Sync};
-use super::service::Service;
-use super::{Message, Server};
-use crate::cluster::{Cluster, Machine, Operation, Protocol, ServedBy};
-use crate::kernel::{Id, Kernel, Limit, Notice};
-use crate::workload::{Answer, Command, Connections, Ended, Maelstrom, Printed, Programs, Reply, Request};
+use super::output::Output;
+use super::service::{Change, Service};
+use super::{Feature, Message, Server};
+use crate::cluster::{Cluster, Machine, Protocol, Role, Start};
+use crate::kernel::{Id, JobEnd, Kernel, Limit, Notice};
+use crate::workload::{Maelstrom, Printed};
 
-/// A request is given up after this many timeouts. The simulator's clients wait for at most four.
-const PATIENCE_IN_TIMEOUTS: u64 = 8;
 /// How often a machine whose address may change tells the others, as a name server with this time to live would.
 const ANNOUNCE_NS: u64 = 1_000_000_000;
 
@@ -31,15 +32,6 @@ impl From<Limit> for Stop {
     }
 }
 
-/// Whether the server has shown that it works since the faults ended.
-enum Health {
-    /// The faults are not over.
-    Unknown,
-    /// The next probe is due at this time. `None` while one is under way. The text says how the last one has ended.
-    Probing(Option<u64>, String),
-    Good,
-}
-
 /// What a machine knows of its cluster.
 pub(super) struct Place {
     pub(super) cluster: Cluster,
@@ -49,55 +41,103 @@ pub(super) struct Place {
 
 impl Place {
     pub(super) fn machine(&self) -> Machine<'_> {
-        Machine { cluster: &self.cluster.0, node: self.node, addresses: &self.addresses }
+        Machine { cluster: &self.cluster.0, node: self.node, addresses: &self.addresses, role: None, server: self.node }
     }
 
-    pub(super) fn address(&self) -> Ipv4Addr {
-        self.addresses[usize::from(self.node.0)]
+    /// Those of this machine.
+    pub(super) fn roles(&self) -> Vec<Role> {
+        let mut roles = self.cluster.0.roles();
+        roles.retain(|role| role.has(self.node) && !self.cluster.0.is_client(self.node));
+        roles
     }
 
-    fn gets_requests(&self) -> bool {
-        self.cluster.0.workload.served_by != ServedBy::First || self.node.0 == 0
+    pub(super) fn name(&self) -> String {
+        self.cluster.0.name(self.node)
     }
+}
+
+/// How far a machine is in its run.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Phase {
+    /// The cluster is not ready.
+    Starting,
+    Running,
+    /// At the end of the set-up, its processes must end before this time.
+    Stopping(u64),
+    Stopped,
 }
 
 /// Times are on the kernel's monotonic clock.
 pub(super) struct Host {
-    place: Place,
+    pub(super) place: Place,
     pub(super) kernel: Kernel,
+    pub(super) phase: Phase,
     drive: Drive,
-    service: Service,
-    connections: Connections,
-    maelstrom: Maelstrom,
-    programs: Programs,
-    ended: Ended,
-    health: Health,
-    /// Why a request has last failed.
-    last_error: String,
-    last_client_line: String,
+    pub(super) commands: Commands,
+    pub(super) services: Vec<Service>,
+    pub(super) clients: Clients,
+    /// The faults that make writes fail.
+    disk_faults: Vec<Fault>,
+    client_output: Output,
     announce_at_ns: Option<u64>,
 }
 
 impl Host {
-    pub(super) fn new(place: Place, mut kernel: Kernel, drive: Drive) -> Self {
-        kernel.set_hosts(place.machine().hosts());
-        let maelstrom = Maelstrom::new(place.node, drive.0.borrow().boots);
-        let (service, connections, programs, ended) = Default::default();
-        let announce_at_ns = place.cluster.0.moves.then_some(0);
-        Self {
+    pub(super) fn new(place: Place, mut kernel: Kernel, drive: Drive, choice: Choice) -> Self {
+        let (machine, roles, boots) = (place.machine(), place.roles(), drive.0.borrow().boots);
+        kernel.set_hosts(machine.hosts());
+        let phase = if boots == 1 && machine.cluster.start != Start::Timed { Phase::Starting } else { Phase::Running };
+        let has_commands = phase == Phase::Starting && !roles.is_empty();
+        let commands = if has_commands { Commands::of(machine, &roles) } else { Commands::default() };
+        let service = |role: Role| {
+            let bootstraps = boots == 1 && machine.with_role(Some(&role)).servers().next() == Some(place.node);
+            Service::new(role, bootstraps)
+        };
+        let mut host = Self {
+            services: roles.into_iter().map(service).collect(),
+            clients: Clients::new(Maelstrom::new(place.node, boots), choice),
+            announce_at_ns: place.cluster.0.moves.then_some(0),
             place,
             kernel,
+            phase,
             drive,
-            service,
-            connections,
-            maelstrom,
-            programs,
-            ended,
-            health: Health::Unknown,
-            last_error: String::new(),
-            last_client_line: String::new(),
-            announce_at_ns,
+            commands,
+            disk_faults: Vec::new(),
+            client_output: Output::default(),
+        };
+        host.follow_commands();
+        host
+    }
+
+    /// Begins what has waited for the commands so far.
+    fn follow_commands(&mut self) {
+        if !self.commands.prepares_machine() {
+            self.services.iter_mut().for_each(|service| _ = service.start_at_ns.get_or_insert(0));
         }
+        if self.commands.are_done() && self.phase == Phase::Starting && self.place.cluster.0.start != Start::First {
+            self.clients.begin_probes(self.place.machine(), "it has not replied");
+        }
+    }
+
+    // ---- What the simulator tells ----
+
+    /// Called when the cluster is ready.
+    pub(super) fn begin(&mut self) -> Result<(), Limit> {
+        let cluster = &self.place.cluster.0;
+        (self.phase, self.clients.probe) = (Phase::Running, None);
+        if cluster.workload.machines > 0 || cluster.start == Start::SetUp {
+            self.clients.disconnect(&mut self.kernel)?;
+        }
+        if cluster.start == Start::SetUp && self.place.node.0 + 1 == cluster.nodes { self.stop() } else { Ok(()) }
+    }
+
+    /// Shuts the processes down, so that the disk can be saved.
+    fn stop(&mut self) -> Result<(), Limit> {
+        self.phase = Phase::Stopping(self.kernel.now_ns() + self.place.cluster.0.ready_within_ns());
+        self.services.iter_mut().try_for_each(|service| {
+            service.start_at_ns = None;
+            service.stop(&mut self.kernel)
+        })
     }
 
     pub(super) fn take_event(&mut self, event: MachineEvent) -> Result<(), Limit> {
@@ -106,20 +146,40 @@ impl Host {
                 self.kernel.step_wall_clock(by_ns);
                 self.drive.0.borrow_mut().clock_error_ns += by_ns;
             }
+            MachineEvent::Begins(fault @ Fault::FailWrites { .. }) => self.disk_faults.push(fault),
             MachineEvent::Begins(fault) => {
                 self.drive.0.borrow_mut().is_upgraded |= matches!(fault, Fault::Upgrade { .. });
-                self.service.begin_fault(fault, &mut self.kernel, self.place.cluster.0.timeout.0)?;
+                let only = self.place.cluster.0.struck_role(fault);
+                let only = only.filter(|name| self.services.iter().any(|service| service.role.name == *name));
+                let mut struck =
+                    self.services.iter_mut().filter(|service| only.is_none_or(|name| service.role.name == name));
+                struck.try_for_each(|service| service.begin_fault(fault, &mut self.kernel))?;
             }
-            MachineEvent::Ends(fault) => self.service.faults.retain(|other| *other != fault),
+            MachineEvent::Ends(fault) => self.end_faults(&|other| *other == fault),
             _ => {
-                self.service.faults.clear();
-                self.health = Health::Probing(Some(0), "it has not replied".to_owned());
+                self.end_faults(&|_| true);
+                self.clients.is_healed = true;
+                self.clients.begin_probes(self.place.machine(), "it has not replied");
             }
         }
-        self.kernel.is_paused = self.service.faults.iter().any(|fault| matches!(fault, Fault::Pause { .. }));
-        self.kernel.disk.set_full(self.service.has_failing_writes(WriteError::Full));
+        self.kernel.disk.set_full(self.has_failing_writes(WriteError::Full));
         Ok(())
     }
+
+    fn end_faults(&mut self, has_ended: &dyn Fn(&Fault) -> bool) {
+        let lists = self.services.iter_mut().map(|service| &mut service.faults).chain([&mut self.disk_faults]);
+        lists.for_each(|faults| faults.retain(|fault| !has_ended(fault)));
+    }
+
+    fn has_failing_writes(&self, wanted: WriteError) -> bool {
+        self.disk_faults.iter().any(|fault| matches!(fault, Fault::FailWrites { error, .. } if *error == wanted))
+    }
+
+    pub(super) fn end_sync(&mut self, place: usize) {
+        self.kernel.end_sync(place, self.has_failing_writes(WriteError::Io));
+    }
+
+    // ---- Steps ----
 
     /// Handles an input, and lets the processes run. `now_ns` is the simulator's time.
     pub(super) fn step(
@@ -128,32 +188,14 @@ impl Host {
         input: Input<Server>,
         out: &mut dyn Outputs<Server>,
     ) -> Result<(), Stop> {
-        match input {
-            Input::Receive { message: Message::Packet(packet), .. } => {
-                self.kernel.network.deliver(packet, self.kernel.now_ns());
-            }
-            Input::Receive { message: Message::Line(line), .. } => self.take_line(&line),
-            Input::Receive { from, message: Message::Address(address) } => {
-                let known = &mut self.place.addresses[usize::from(from.0)];
-                *known = address.max(*known);
-                self.kernel.set_hosts(self.place.machine().hosts());
-            }
-            Input::Request { id, .. } if !self.place.gets_requests() => {
-                out.respond(id, Response::NotLeader { leader: Some(NodeId(0)) });
-            }
-            Input::Request { id, command } => self.begin(Some(id), command)?,
-            Input::Written => self.end_sync(0),
-            _ => {}
-        }
+        self.take_input(input, out)?;
         self.do_what_is_due(out)?;
         self.kernel.run(now_ns)?;
         for notice in std::mem::take(&mut self.kernel.notices) {
             self.take_notice(notice, out)?;
         }
-        self.advance_requests()?;
-        for (request, reply) in std::mem::take(&mut self.ended) {
-            self.respond(request, reply, out)?;
-        }
+        self.clients.advance(self.place.machine(), self.first_job(), &mut self.kernel)?;
+        self.clients.respond(self.place.machine(), self.kernel.now_ns(), out)?;
         for packet in self.kernel.network.take_packets(self.kernel.now_ns()) {
             // Packets for other addresses are lost.
             if let [10, 0, _, id @ 1..=255] = packet.to.ip().octets()
@@ -162,129 +204,179 @@ impl Host {
                 out.send(NodeId(id - 1), Message::Packet(packet));
             }
         }
+        self.follow_shutdown(out)
+    }
+
+    fn take_input(&mut self, input: Input<Server>, out: &mut dyn Outputs<Server>) -> Result<(), Limit> {
+        let (cluster, node) = (&self.place.cluster.0, self.place.node);
+        match input {
+            Input::Receive { message: Message::Packet(packet), .. } => {
+                self.kernel.network.deliver(packet, self.kernel.now_ns())
+            }
+            Input::Receive { message: Message::Line(line), .. } => {
+                if let Printed::ForNode(_) =
+                    self.clients.maelstrom.take(&line, self.place.machine(), &mut self.clients.ended)
+                {
+                    self.feed_server(&line);
+                }
+            }
+            Input::Receive { from, message: Message::Address(address) } => {
+                let known = &mut self.place.addresses[usize::from(from.0)];
+                *known = address.max(*known);
+                self.kernel.set_hosts(self.place.machine().hosts());
+            }
+            Input::Receive { message: Message::Stopped, .. } => self.stop()?,
+            Input::Request { id, .. } if !cluster.is_client(node) && !cluster.asked().contains(&node) => {
+                let asked = cluster.asked();
+                out.respond(id, Response::NotLeader { leader: (asked.len() == 1).then_some(asked[0]) });
+            }
+            Input::Request { id, command } => {
+                self.clients.begin((Some(id), command), self.place.machine(), self.first_job(), &mut self.kernel)?;
+            }
+            Input::Written => self.end_sync(0),
+            _ => {}
+        }
         Ok(())
     }
 
-    pub(super) fn end_sync(&mut self, place: usize) {
-        self.kernel.end_sync(place, self.service.has_failing_writes(WriteError::Io));
-    }
-
-    /// For the report of a cluster that serves no requests.
-    pub(super) fn last_news(&self) -> String {
-        let state = match self.last_error.as_str() {
-            "" => "no request has failed".to_owned(),
-            error => format!("a request has failed ({:.300})", error.escape_debug().to_string()),
-        };
-        let server = if self.service.job.is_some() { "runs" } else { "is down" };
-        let news = self.service.with_last_lines(&format!("{state}; the server {server}"));
-        self.with_refused_calls(news.lines().next().unwrap_or_default().to_owned())
-    }
-
-    /// Adds the optional calls to the text of a failure, since their absence may be its cause.
-    pub(super) fn with_refused_calls(&self, text: String) -> String {
-        let calls: Vec<&str> = self.kernel.refused.keys().copied().collect();
-        if calls.is_empty() {
-            text
-        } else {
-            format!("{text}\nthe simulator has refused some uses of these calls: {}", calls.join(", "))
-        }
-    }
-
     fn do_what_is_due(&mut self, out: &mut dyn Outputs<Server>) -> Result<(), Limit> {
-        let (now_ns, is_upgraded, nodes) =
-            (self.kernel.now_ns(), self.drive.0.borrow().is_upgraded, self.place.addresses.len() as u8);
-        if self.service.advance(self.place.machine(), is_upgraded, &mut self.kernel)? && self.is_maelstrom() {
-            let line = self.maelstrom.init(self.place.node, nodes);
-            self.feed_server(&line);
+        let (machine, now_ns, is_upgraded) =
+            (self.place.machine(), self.kernel.now_ns(), self.drive.0.borrow().is_upgraded);
+        for service in &mut self.services {
+            match (service.advance(machine, is_upgraded, &mut self.kernel)?, service.job) {
+                (Change::Killed, _) => out.exercised(Feature::ForcedKill as u8),
+                (Change::Started, Some(job)) => {
+                    self.drive.0.borrow_mut().note_start(&service.role.name);
+                    if machine.cluster.workload.protocol == Protocol::Maelstrom {
+                        self.kernel.feed(job, &self.clients.maelstrom.init(machine));
+                    }
+                }
+                _ => {}
+            }
         }
+        self.commands.advance(machine, &mut self.kernel)?;
         if self.announce_at_ns.take_if(|at_ns| *at_ns <= now_ns).is_some() {
             self.announce_at_ns = Some(now_ns + ANNOUNCE_NS);
-            (0..nodes)
-                .map(NodeId)
-                .filter(|node| *node != self.place.node)
-                .for_each(|node| out.send(node, Message::Address(self.place.address())));
+            let others = (0..machine.addresses.len() as u8).map(NodeId).filter(|node| *node != machine.node);
+            others.for_each(|node| out.send(node, Message::Address(machine.address_of(machine.node))));
         }
-        if let Health::Probing(at_ns, _) = &mut self.health
-            && at_ns.take_if(|at_ns| *at_ns <= now_ns).is_some()
-            && self.place.gets_requests()
-        {
-            self.begin(None, Command::PROBE)?;
+        self.clients.advance(machine, self.first_job(), &mut self.kernel)
+    }
+
+    /// At the end of the set-up, lets the previous machine shut down once this one has.
+    fn follow_shutdown(&mut self, out: &mut dyn Outputs<Server>) -> Result<(), Stop> {
+        let Phase::Stopping(until_ns) = self.phase else { return Ok(()) };
+        match self.services.iter().find(|service| service.job.is_some()) {
+            Some(_) if self.kernel.now_ns() < until_ns => {}
+            Some(service) => return Err(Stop::Failure(service.problem(&self.place.name()).unwrap_or_default())),
+            None => {
+                self.phase = Phase::Stopped;
+                self.place.node.0.checked_sub(1).inspect(|previous| out.send(NodeId(*previous), Message::Stopped));
+            }
         }
-        self.advance_requests()
+        Ok(())
     }
 
     pub(super) fn deadline_ns(&self) -> Option<u64> {
-        let probe_at_ns = if let Health::Probing(at_ns, _) = self.health { at_ns } else { None };
-        let requests =
-            [self.connections.deadline_ns(), self.maelstrom.deadline_ns(), self.programs.deadline_ns(), probe_at_ns];
-        requests
-            .into_iter()
-            .chain([self.kernel.deadline_ns(), self.service.deadline_ns(), self.announce_at_ns])
-            .flatten()
-            .min()
+        let stop_ns = if let Phase::Stopping(until_ns) = self.phase { Some(until_ns) } else { None };
+        let own = [
+            self.kernel.deadline_ns(),
+            self.clients.deadline_ns(),
+            self.commands.deadline_ns(),
+            self.announce_at_ns,
+            stop_ns,
+        ];
+        self.services.iter().map(Service::deadline_ns).chain(own).flatten().min()
     }
 
-    fn is_maelstrom(&self) -> bool {
-        self.place.cluster.0.workload.protocol == Protocol::Maelstrom
+    /// The process that takes Maelstrom's messages, if it runs.
+    fn first_job(&self) -> Option<Id> {
+        self.services.first()?.job
     }
 
     fn feed_server(&mut self, line: &str) {
-        self.service.job.inspect(|job| self.kernel.feed(*job, line));
+        self.first_job().inspect(|job| self.kernel.feed(*job, line));
     }
 
-    /// Takes a Maelstrom message from another machine.
-    fn take_line(&mut self, line: &str) {
-        if let Printed::ForNode(_) = self.maelstrom.take(line, self.place.addresses.len() as u8, &mut self.ended) {
-            self.feed_server(line);
+    // ---- What processes do ----
+
+    /// Where the lines of a job are kept. `None` for one that was killed.
+    fn output_of(&mut self, job: Id) -> Option<&mut Output> {
+        match self.services.iter_mut().find(|service| service.job == Some(job)) {
+            Some(service) => Some(&mut service.output),
+            None if self.commands.job == Some(job) => Some(&mut self.commands.output),
+            None => self.clients.programs.has(job).then_some(&mut self.client_output),
         }
     }
 
     fn take_notice(&mut self, notice: Notice, out: &mut dyn Outputs<Server>) -> Result<(), Stop> {
+        let role_of = |job| {
+            self.services.iter().find(|service| service.job == Some(job)).map(|service| service.role.name.clone())
+        };
         match notice {
             Notice::Sync { path } => {
                 log::debug!(target: "machine", "syncs {path}");
                 out.write(Sync(path));
             }
             Notice::Line { job, is_error, text } => {
+                let prefix = role_of(job).filter(|_| self.services.len() > 1).map_or(String::new(), |name| name + ": ");
                 if is_error || !self.take_output(job, &text, out)? {
-                    log::info!(target: if is_error { "stderr" } else { "stdout" }, "{text}");
-                    if self.programs.has(job) { self.last_client_line = text } else { self.service.remember(text) }
+                    log::info!(target: if is_error { "stderr" } else { "stdout" }, "{prefix}{text}");
+                    self.output_of(job).into_iter().for_each(|output| output.add_line(&text));
                 }
             }
-            Notice::Ended { job, ending } if self.service.job == Some(job) => {
-                self.service.ended(ending, self.place.machine(), &self.kernel)?;
-                if let Health::Good = self.health {
-                    self.health = Health::Probing(Some(0), "it has ended".to_owned());
-                }
+            Notice::Refused { job, what } => {
+                role_of(job).inspect(|role| self.drive.0.borrow_mut().note_refusal(role, &what));
+                self.output_of(job).into_iter().for_each(|output| output.add_refusal(what.clone()));
             }
-            Notice::Ended { job, ending } if self.programs.has(job) => {
-                let line = self.last_client_line.replace(char::is_control, " ");
-                return Err(Stop::Failure(format!("the client program has ended {ending}: {line:.300}")));
+            Notice::Ended { job, end } => self.take_end(job, end)?,
+        }
+        Ok(())
+    }
+
+    fn take_end(&mut self, job: Id, end: JobEnd) -> Result<(), Stop> {
+        let timeout_ns = self.place.cluster.0.timeout.0;
+        if let Some(service) = self.services.iter_mut().find(|service| service.job == Some(job)) {
+            let kept = self.drive.0.borrow();
+            service.ended(end, self.kernel.now_ns() + timeout_ns, kept.harmless_refusals(&service.role.name))?;
+            if self.clients.probe.as_ref().is_some_and(|probe| probe.is_good(self.place.machine())) {
+                self.clients.begin_probes(self.place.machine(), "it has ended");
             }
-            Notice::Ended { .. } => {}
+        } else if self.commands.job == Some(job) {
+            self.commands.ended(end.ending, timeout_ns, &mut self.kernel)?;
+            self.follow_commands();
+        } else if self.clients.programs.has(job) {
+            return Err(Stop::Failure(
+                self.client_output.after(&format!("the client program has ended {}", end.ending)),
+            ));
         }
         Ok(())
     }
 
     /// Takes a line of a job's standard output. Returns false if it is only text.
     fn take_output(&mut self, job: Id, line: &str, out: &mut dyn Outputs<Server>) -> Result<bool, Stop> {
-        if !self.is_maelstrom() {
-            return self
-                .programs
-                .take(job, line, &self.place.cluster.0.workload, &mut self.ended)
-                .map_err(Stop::Failure);
+        let (machine, Clients { maelstrom, programs, ended, .. }) = (self.place.machine(), &mut self.clients);
+        if machine.cluster.workload.protocol != Protocol::Maelstrom || self.commands.job == Some(job) {
+            return programs.take(job, line, &machine.cluster.workload, ended).map_err(Stop::Failure);
         }
-        match self.maelstrom.take(line, self.place.addresses.len() as u8, &mut self.ended) {
+        match maelstrom.take(line, machine, ended) {
             Printed::Handled => {}
             Printed::ForNode(node) if node == self.place.node => self.feed_server(line),
             Printed::ForNode(node) => out.send(node, Message::Line(line.to_owned())),
+            Printed::ForService(name) if name.strip_prefix('n').is_some_and(|number| number.parse::<u8>().is_ok()) => {
+                let known: Vec<String> = machine.servers().map(|node| machine.cluster.name(node)).collect();
+                return Err(Stop::Failure(format!(
+                    "a message goes to {name}, but the nodes are {}\nIf the program expects other names, set names = [\"n0\", ...].",
+                    known.join(", ")
+                )));
+            }
             Printed::ForService(name) => {
                 return Err(
                     Limit(format!("a message goes to {name:?}, and Maelstrom's services are not simulated")).into()
                 );
             }
             // A process that is killed may leave half a line.
-            Printed::NoMessage if self.service.job != Some(job) => {}
+            Printed::NoMessage if self.first_job() != Some(job) => {}
             Printed::NoMessage => {
                 return Err(Stop::Failure(format!(
                     "the server prints a line that is no Maelstrom message: {line:.200}"
@@ -292,93 +384,5 @@ impl Host {
             }
         }
         Ok(true)
-    }
-
-    // ---- Requests ----
-
-    fn begin(&mut self, id: Option<RequestId>, command: Command) -> Result<(), Limit> {
-        let (cluster, now_ns) = (&self.place.cluster.0, self.kernel.now_ns());
-        let request = Request { id, command, until_ns: now_ns + PATIENCE_IN_TIMEOUTS * cluster.timeout.0 };
-        let why = match cluster.workload.protocol {
-            Protocol::Redis | Protocol::Http => {
-                self.connections.begin(
-                    request,
-                    &cluster.workload,
-                    &mut self.kernel.network,
-                    (self.place.address(), now_ns),
-                );
-                return Ok(());
-            }
-            Protocol::Program if self.programs.begin(request, self.place.machine(), &mut self.kernel)? => return Ok(()),
-            Protocol::Program => "all copies of the client program are busy",
-            Protocol::Maelstrom => {
-                match self.service.job.and_then(|_| self.maelstrom.begin(request, self.place.node)) {
-                    Some(line) => {
-                        self.feed_server(&line);
-                        return Ok(());
-                    }
-                    None => "the node has not answered init",
-                }
-            }
-        };
-        self.ended.push((request, Reply::Silence { why, was_sent: false }));
-        Ok(())
-    }
-
-    fn advance_requests(&mut self) -> Result<(), Limit> {
-        let now_ns = self.kernel.now_ns();
-        self.kernel.network.deliver_locally(now_ns);
-        self.connections.advance(&self.place.cluster.0.workload, &mut self.kernel.network, now_ns, &mut self.ended);
-        self.maelstrom.advance(now_ns, &mut self.ended);
-        self.programs.advance(&mut self.kernel, &mut self.ended)
-    }
-
-    fn respond(&mut self, request: Request, reply: Reply, out: &mut dyn Outputs<Server>) -> Result<(), Stop> {
-        let cluster = &self.place.cluster.0;
-        let has_replied = !matches!(reply, Reply::Silence { .. });
-        let (text, is_definite) = match (reply, request.id) {
-            (Reply::Done(answer), id) => {
-                if let (Answer::Written, Health::Unknown) = (&answer, &self.health) {
-                    out.exercised(0);
-                }
-                match id {
-                    Some(id) => out.respond(id, Response::Done { answer, index: None }),
-                    None => self.health = Health::Good,
-                }
-                return Ok(());
-            }
-            (Reply::Invalid(problem), _) => {
-                let command = request.command;
-                return Err(Stop::Failure(format!("a reply of the server {problem}\nthe request: {command:?}")));
-            }
-            (Reply::Error { text, is_definite }, _) => (text, is_definite),
-            (Reply::Silence { why, was_sent }, _) => (why.to_owned(), !was_sent),
-        };
-        log::info!(target: "client", "{:?}: {text}", request.command);
-        self.last_error.clone_from(&text);
-        match request.id {
-            Some(id) if is_definite || request.command.operation == Operation::Get => {
-                out.respond(id, Response::NoEffect);
-            }
-            Some(id) => out.give_up(id),
-            None if has_replied && cluster.workload.served_by == ServedBy::Leader => self.health = Health::Good,
-            None => self.health = Health::Probing(Some(self.kernel.now_ns() + cluster.timeout.0 / 2), text),
-        }
-        Ok(())
-    }
-
-    /// The condition that must hold after the faults.
-    pub(super) fn check_health(&self) -> Result<(), String> {
-        let node = self.place.node;
-        match &self.health {
-            _ if self.service.job.is_none() => {
-                Err(self.service.with_last_lines(&format!("the server of {node} does not stay up")))
-            }
-            Health::Probing(_, last) if self.place.gets_requests() => Err(format!(
-                "the server of {node} does not answer a read\nthe last try: {:.300}",
-                last.escape_debug().to_string()
-            )),
-            _ => Ok(()),
-        }
     }
 }

@@ -1,8 +1,20 @@
-//! A machine with a real server, as a subject of the simulator.
+//! A machine with real servers, as a subject of the simulator.
+//!
+//! | Concern | Files |
+//! |---|---|
+//! | A machine that is up, and what it keeps when it is down | `host.rs`, `drive.rs` |
+//! | Its processes | `service.rs` (one for each role), `commands.rs` (set-up and probes), `output.rs` |
+//! | Requests | `clients.rs` |
+//! | Before and after the faults | `set_up.rs`, `health.rs` |
 
+mod clients;
+mod commands;
 mod drive;
+mod health;
 mod host;
+mod output;
 mod service;
+mod set_up;
 
 use std::fmt;
 use std::net::Ipv4Addr;
@@ -16,8 +28,8 @@ use sim::subject::{Condition, Machine, MachineEvent};
 use sim::{Choice, Input, NodeId, Outputs, Setup, Subject};
 
 use self::drive::Drive;
-use self::host::{Host, Place, Stop};
-use crate::cluster::Cluster;
+use self::host::{Host, Phase, Place, Stop};
+use crate::cluster::{Cluster, FileSystemKind};
 use crate::kernel::{Hardware, Kernel, Limit};
 use crate::workload::{Answer, Command};
 
@@ -25,6 +37,14 @@ use crate::workload::{Answer, Command};
 const EPOCH_NS: u64 = 1_800_000_000 * 1_000_000_000;
 /// What a monotonic clock shows when its machine starts.
 const BOOT_NS: u64 = 100 * 1_000_000_000;
+/// The default of `longest_computation`.
+const LONGEST_COMPUTATION_NS: u64 = 60 * 1_000_000_000;
+
+/// The places in [`Server::FEATURES`].
+enum Feature {
+    Write,
+    ForcedKill,
+}
 
 /// What machines send each other.
 #[derive(Clone)]
@@ -35,6 +55,8 @@ pub enum Message {
     Line(String),
     /// The address that the name of the sender has now.
     Address(Ipv4Addr),
+    /// At the end of the set-up, the sender has shut down.
+    Stopped,
 }
 
 impl fmt::Debug for Message {
@@ -43,6 +65,7 @@ impl fmt::Debug for Message {
             Self::Packet(packet) => packet.fmt(f),
             Self::Line(line) => write!(f, "Line {:.200}", line.replace(char::is_control, " ")),
             Self::Address(address) => write!(f, "Address {address}"),
+            Self::Stopped => f.write_str("Stopped"),
         }
     }
 }
@@ -60,6 +83,8 @@ pub struct Server {
     /// When it has started, on the simulator's clock for this node.
     started_ns: u64,
     events: Vec<MachineEvent>,
+    /// True from when the cluster is ready until the next step.
+    begins: bool,
     limit: Option<Limit>,
 }
 
@@ -72,31 +97,32 @@ impl fmt::Debug for Server {
 impl Server {
     fn boot(&mut self, mut place: Place, seed: u64) -> Result<Host, Stop> {
         let (mut kept, mut choice) = (self.drive.0.borrow_mut(), Choices::new(seed).plan());
+        if let Some(saved) = (kept.boots == 0).then(|| set_up::saved_disk(&place.cluster, place.node)).flatten() {
+            *kept = saved;
+        }
         let wall_ns = (EPOCH_NS + self.started_ns).saturating_add_signed(kept.clock_error_ns);
         let cluster = place.cluster.0.clone();
         if cluster.moves {
             place.addresses[usize::from(place.node.0)] = address(place.node, kept.boots.min(255) as u8);
         }
         kept.boots += 1;
-        let disk = match kept.files.take() {
-            None => drive::install(place.machine(), wall_ns).map_err(Stop::Failure)?,
-            Some(mut disk) => {
-                for path in disk.fail_power(&mut choice) {
-                    log::info!(target: "machine", "the power failure has lost writes to {path}");
-                }
-                disk
-            }
-        };
+        let mut old = kept.files.take();
         drop(kept);
+        for path in old.iter_mut().flat_map(|disk| disk.fail_power(&mut choice)) {
+            log::info!(target: "machine", "the power failure has lost writes to {path}");
+        }
+        let disk = drive::boot_disk(&place, old, wall_ns).map_err(Stop::Failure)?;
         cluster.compare_programs();
         let hardware = Hardware {
-            name: place.node.to_string(),
-            address: place.address(),
+            name: place.name(),
+            address: place.machine().address_of(place.node),
             cpus: cluster.cpus,
             shared: cluster.shared_paths(),
+            longest_computation_ns: cluster.longest_computation.map_or(LONGEST_COMPUTATION_NS, |time| time.0),
+            has_write_back: cluster.file_system == FileSystemKind::Ext4,
         };
         let kernel = Kernel::boot(hardware, disk, (BOOT_NS, wall_ns), choice.below(u64::MAX))?;
-        Ok(Host::new(place, kernel, Drive(Rc::clone(&self.drive.0))))
+        Ok(Host::new(place, kernel, Drive(Rc::clone(&self.drive.0)), choice))
     }
 
     fn try_step(&mut self, now_ns: u64, input: Input<Self>, out: &mut dyn Outputs<Self>) -> Result<(), Stop> {
@@ -107,10 +133,19 @@ impl Server {
         let now_ns = BOOT_NS + now_ns.saturating_sub(self.started_ns);
         host.kernel.advance_to(now_ns);
         self.events.drain(..).try_for_each(|event| host.take_event(event))?;
-        host.step(now_ns, input, out).map_err(|stop| match stop {
-            Stop::Failure(text) => Stop::Failure(host.with_refused_calls(text)),
-            limit => limit,
-        })
+        if std::mem::take(&mut self.begins) {
+            host.begin()?;
+        }
+        host.step(now_ns, input, out)?;
+        if host.phase == Phase::Stopped {
+            host.kernel.sync_all()?;
+            self.halt();
+        }
+        Ok(())
+    }
+
+    fn has_shut_down(&self) -> bool {
+        self.unstarted.is_none() && self.host.is_none()
     }
 
     fn halt(&mut self) {
@@ -141,31 +176,45 @@ impl Subject for Server {
     const NAME: &'static str = "cluster";
     const MESSAGE_KINDS: &'static [&'static str] = &{
         let [syn, data, ack, fin, reset, datagram] = Packet::KINDS;
-        [syn, data, ack, fin, reset, datagram, "Line", "Address"]
+        [syn, data, ack, fin, reset, datagram, "Line", "Address", "Stopped"]
     };
 
-    /// A server that starts too slowly meets no fault while it has data. Its campaign must not pass.
-    const FEATURES: &'static [&'static str] = &["write_before_the_faults_end"];
+    /// A server that starts too slowly meets no fault while it has data, so a campaign must have the first. The second is only counted.
+    const FEATURES: &'static [&'static str] = &["write_before_the_faults_end", "killed_after_stop_signal"];
 
-    const MACHINE: Option<Machine<Self>> = Some(Machine::new(
-        |server, event| server.events.push(event),
-        |server| {
-            (server.host.as_ref().map_or(0, |host| host.kernel.digest), server.limit.take().map(|Limit(text)| text))
-        },
-        drive::export,
-    ));
+    const MACHINE: Option<Machine<Self>> = Some(
+        Machine::new(
+            |server: &mut Self, event| server.events.push(event),
+            |server| {
+                (server.host.as_ref().map_or(0, |host| host.kernel.digest), server.limit.take().map(|Limit(text)| text))
+            },
+            drive::export,
+        )
+        .with_deployment(Cluster::deployment, set_up::prepare, |server| server.begins = true),
+    );
 
-    const EVENTUALLY: Option<Condition<Self>> = Some(|cluster| {
-        cluster.running().filter_map(|(_, server)| server.host.as_ref()).try_for_each(Host::check_health)
-    });
+    const EVENTUALLY: Option<Condition<Self>> =
+        Some(|cluster| health::check(cluster.running().filter_map(|(_, server)| server.host.as_ref())));
 
     fn start(mut setup: Setup<'_, Cluster>, drive: &Drive) -> Result<Self, String> {
         // The settings may come from a tape that somebody has edited.
-        setup.settings.0.check()?;
+        let cluster = &setup.settings.0;
+        cluster.check()?;
+        if setup.nodes < cluster.machines() {
+            return Err(format!("they are for {} machines, and the plan has {}", cluster.machines(), setup.nodes));
+        }
         let addresses = (0..setup.nodes).map(|node| address(NodeId(node), 0)).collect();
         let place = Place { cluster: setup.settings.clone(), node: setup.node, addresses };
         let (unstarted, drive) = (Some((place, setup.jitter.below(u64::MAX))), Drive(Rc::clone(&drive.0)));
-        Ok(Self { unstarted, host: None, drive, started_ns: setup.now_ns, events: Vec::new(), limit: None })
+        Ok(Self {
+            unstarted,
+            host: None,
+            drive,
+            started_ns: setup.now_ns,
+            events: Vec::new(),
+            begins: false,
+            limit: None,
+        })
     }
 
     fn after_start(&mut self, now_ns: u64, out: &mut impl Outputs<Self>) {
@@ -196,7 +245,7 @@ impl Subject for Server {
     }
 
     fn waiting_tasks(&self) -> Vec<String> {
-        self.host.iter().map(Host::last_news).collect()
+        self.host.iter().flat_map(Host::last_news).collect()
     }
 
     fn deadline_ns(&self) -> Option<u64> {
@@ -208,6 +257,7 @@ impl Subject for Server {
             Message::Packet(packet) => packet.kind(),
             Message::Line(_) => Packet::KINDS.len() as u8,
             Message::Address(_) => Packet::KINDS.len() as u8 + 1,
+            Message::Stopped => Packet::KINDS.len() as u8 + 2,
         }
     }
 
@@ -224,7 +274,7 @@ impl Subject for Server {
     }
 
     fn outcome(answer: &Answer) -> Option<Outcome> {
-        Some(answer.outcome())
+        answer.outcome()
     }
 
     /// Users of cluster files implement no trait.

@@ -1,134 +1,148 @@
-//! The server's process: it is started, killed and upgraded, as by a service manager and an operator.
+//! One process of a machine: it is started, killed and upgraded, as by a service manager and an operator.
 
-use std::collections::VecDeque;
-
-use sim::faults::{Fault, WriteError};
+use nix::sys::signal::Signal;
+use sim::faults::Fault;
 
 use super::host::Stop;
-use crate::cluster::Machine;
-use crate::kernel::{Ending, Id, Kernel, Limit};
-
-/// A server that has got SIGTERM is killed after this many timeouts.
-const GRACE_IN_TIMEOUTS: u64 = 10;
-/// A server that ends this soon after a refused call, which is a few calls later, cannot do without it.
-const AT_ONCE_NS: u64 = 20_000;
-/// So many of its last lines are in the report of a server that has ended.
-const LAST_LINES: usize = 8;
+use super::output::Output;
+use crate::cluster::{Machine, Role};
+use crate::kernel::{Ending, Id, JobEnd, Kernel, Limit};
 
 /// Times are on the machine's monotonic clock.
-#[derive(Default)]
 pub(super) struct Service {
+    pub(super) role: Role,
     pub(super) job: Option<Id>,
-    /// The faults that keep it down, or make its writes fail.
+    /// The faults that keep it down or pause it.
     pub(super) faults: Vec<Fault>,
-    /// When it is killed, if it has got SIGTERM.
-    kill_at_ns: Option<u64>,
-    /// When it may start again.
-    start_at_ns: u64,
-    last_lines: VecDeque<String>,
+    /// When it has got its signal to shut down, if it has not ended since.
+    stopping_since_ns: Option<u64>,
+    /// When it may start again. `None` if it must stay down.
+    pub(super) start_at_ns: Option<u64>,
+    /// True if its next start is that of the whole cluster.
+    bootstraps: bool,
+    pub(super) output: Output,
+}
+
+/// What [`Service::advance`] has done.
+#[derive(PartialEq, Eq)]
+pub(super) enum Change {
+    Nothing,
+    Started,
+    /// It had not ended in time after its signal.
+    Killed,
 }
 
 impl Service {
-    pub(super) fn has_failing_writes(&self, wanted: WriteError) -> bool {
-        self.faults.iter().any(|fault| matches!(fault, Fault::FailWrites { error, .. } if *error == wanted))
+    /// A process that does not start yet.
+    pub(super) fn new(role: Role, bootstraps: bool) -> Self {
+        let (faults, output) = Default::default();
+        Self { role, job: None, faults, stopping_since_ns: None, start_at_ns: None, bootstraps, output }
     }
 
     fn is_held_down(&self) -> bool {
         self.faults.iter().any(|fault| matches!(fault, Fault::ProcessCrash { .. } | Fault::Upgrade { .. }))
     }
 
-    pub(super) fn begin_fault(&mut self, fault: Fault, kernel: &mut Kernel, timeout_ns: u64) -> Result<(), Limit> {
+    fn signal(&self) -> Signal {
+        self.role.stop_signal().unwrap_or(Signal::SIGTERM)
+    }
+
+    pub(super) fn begin_fault(&mut self, fault: Fault, kernel: &mut Kernel) -> Result<(), Limit> {
         self.faults.push(fault);
-        match (fault, self.job) {
-            (Fault::ProcessCrash { .. }, _) => return self.kill(kernel),
-            (Fault::Upgrade { .. }, Some(job)) if self.kill_at_ns.is_none() => {
-                log::info!(target: "machine", "the server gets SIGTERM");
-                self.kill_at_ns = Some(kernel.now_ns() + GRACE_IN_TIMEOUTS * timeout_ns);
-                kernel.signal_job(job, libc::SIGTERM)?;
-            }
-            _ => {}
+        match fault {
+            Fault::ProcessCrash { .. } => self.kill(kernel),
+            Fault::Upgrade { .. } => self.stop(kernel),
+            _ => Ok(()),
         }
-        Ok(())
+    }
+
+    /// Asks it to shut down.
+    pub(super) fn stop(&mut self, kernel: &mut Kernel) -> Result<(), Limit> {
+        let Some(job) = self.job.filter(|_| self.stopping_since_ns.is_none()) else { return Ok(()) };
+        log::info!(target: "machine", "{} gets {}", self.role.name, self.signal());
+        self.stopping_since_ns = Some(kernel.now_ns());
+        kernel.signal_job(job, self.signal() as i32)
     }
 
     fn kill(&mut self, kernel: &mut Kernel) -> Result<(), Limit> {
-        self.kill_at_ns = None;
+        self.stopping_since_ns = None;
         let Some(job) = self.job.take() else { return Ok(()) };
-        log::info!(target: "machine", "the server is killed");
+        log::info!(target: "machine", "{} is killed", self.role.name);
         kernel.signal_job(job, libc::SIGKILL)
     }
 
-    /// Kills or starts the server if that is due. Returns true if it has started.
+    /// Kills or starts the process if that is due.
     pub(super) fn advance(
         &mut self,
         machine: Machine<'_>,
         is_upgraded: bool,
         kernel: &mut Kernel,
-    ) -> Result<bool, Limit> {
-        if self.deadline_ns().is_none_or(|at_ns| at_ns > kernel.now_ns()) {
-            return Ok(false);
-        }
-        self.kill(kernel)?;
-        if self.is_held_down() {
-            return Ok(false);
-        }
-        let cluster = machine.cluster;
-        let command = cluster.upgrade.as_ref().filter(|_| is_upgraded).unwrap_or(&cluster.command);
-        let extra = cluster.extra.get(&(machine.node.0 + 1).to_string()).map_or("", String::as_str);
-        let (command, environment) = machine.command(&format!("{command}\n{extra}")).map_err(Limit)?;
+    ) -> Result<Change, Limit> {
+        let change = match self.deadline_ns().filter(|at_ns| *at_ns <= kernel.now_ns()) {
+            None => Change::Nothing,
+            Some(_) if self.job.is_some() => self.kill(kernel).map(|()| Change::Killed)?,
+            Some(_) => self.start(machine, is_upgraded, kernel).map(|()| Change::Started)?,
+        };
+        let is_paused = self.faults.iter().any(|fault| matches!(fault, Fault::Pause { .. }));
+        self.job.inspect(|job| kernel.set_paused(*job, is_paused));
+        Ok(change)
+    }
+
+    fn start(&mut self, machine: Machine<'_>, is_upgraded: bool, kernel: &mut Kernel) -> Result<(), Limit> {
+        let (role, bootstraps) = (&self.role, std::mem::take(&mut self.bootstraps));
+        let command = role.upgrade.as_ref().filter(|_| is_upgraded).unwrap_or(&role.command);
+        let further =
+            [role.extra.get(&(machine.node.0 + 1).to_string()), role.bootstrap.as_ref().filter(|_| bootstraps)];
+        let command =
+            further.into_iter().flatten().fold(command.clone(), |command, arguments| command + "\n" + arguments);
+        let (command, environment) = machine.with_role(Some(role)).command(&command).map_err(Limit)?;
         log::info!(target: "machine", "starts {}", command.join(" "));
-        self.job = Some(kernel.spawn(&command, &environment)?);
-        kernel.has_reported_bad_disk = false;
-        self.last_lines.clear();
-        Ok(true)
+        (self.job, self.output) = (Some(kernel.spawn(&command, &environment)?), Output::default());
+        Ok(())
     }
 
     pub(super) fn deadline_ns(&self) -> Option<u64> {
-        if self.job.is_some() || self.is_held_down() { self.kill_at_ns } else { Some(self.start_at_ns) }
-    }
-
-    pub(super) fn remember(&mut self, line: String) {
-        if !line.is_empty() {
-            self.last_lines.push_back(line);
-            self.last_lines.drain(..self.last_lines.len().saturating_sub(LAST_LINES));
+        match self.job {
+            Some(_) => Some(self.stopping_since_ns? + self.role.kill_after?.0),
+            None => self.start_at_ns.filter(|_| !self.is_held_down()),
         }
     }
 
-    /// Called when the server has ended, and was not killed. An error is the end of the run.
-    pub(super) fn ended(&mut self, ending: Ending, machine: Machine<'_>, kernel: &Kernel) -> Result<(), Stop> {
-        log::info!(target: "machine", "the server has ended {ending}");
+    /// Called when the process has ended, and was not killed. An error is the end of the run.
+    ///
+    /// `harmless` are the refusals that an earlier start of it has survived. `None` if there was no such start.
+    pub(super) fn ended(&mut self, end: JobEnd, restart_ns: u64, harmless: Option<&[String]>) -> Result<(), Stop> {
+        let JobEnd { ending, refusal, has_met_bad_disk } = end;
+        let (name, text) = (&self.role.name, format!("{} has ended {ending}", self.role.name));
+        log::info!(target: "machine", "{text}");
         self.job = None;
         let is_crash = matches!(ending, Ending::Signal(libc::SIGSEGV | libc::SIGBUS | libc::SIGILL | libc::SIGFPE));
-        // A server may abort if its disk fails, but not because of SIGTERM.
-        if self.kill_at_ns.take().is_some() && !is_crash && !matches!(ending, Ending::Signal(libc::SIGABRT)) {
+        // A server may abort if its disk fails, but not because it is asked to shut down.
+        if self.stopping_since_ns.take().is_some() && !is_crash && !matches!(ending, Ending::Signal(libc::SIGABRT)) {
             return Ok(());
         }
-        self.start_at_ns = kernel.now_ns() + machine.cluster.timeout.0;
-        if machine.cluster.may_exit || kernel.has_reported_bad_disk && !is_crash {
+        self.start_at_ns = self.start_at_ns.and(Some(restart_ns));
+        if self.role.may_exit == Some(true) || has_met_bad_disk && !is_crash {
             return Ok(());
         }
-        let text = self.with_last_lines(&format!("the server has ended {ending}"));
-        let names_refusal = ["not implemented", "not supported"].iter().any(|error| text.contains(error));
-        Err(match kernel.refused.iter().max_by_key(|(_, at_ns)| **at_ns) {
-            Some((call, at_ns)) if names_refusal || kernel.now_ns() - at_ns < AT_ONCE_NS => {
-                Limit(format!("the server needs a use of {call} that is not simulated\n{text}")).into()
-            }
-            _ => Stop::Failure(text),
+        let text = self.output.after(&text);
+        Err(match refusal.filter(|call| harmless.is_none_or(|harmless| harmless.iter().all(|other| other != call))) {
+            Some(call) => Limit(format!("{name} needs a use of {call} that is not simulated\n{text}")).into(),
+            None if harmless.is_none() => Stop::Failure(text + &self.output.refusals()),
+            None => Stop::Failure(text),
         })
     }
 
-    /// `text`, followed by what the machine has printed last. The very last line is also on the first, to tell failures apart.
-    pub(super) fn with_last_lines(&self, text: &str) -> String {
-        let shown = |line: &String| {
-            line.chars().take(300).map(|one| if one.is_control() { ' ' } else { one }).collect::<String>()
-        };
-        match self.last_lines.back().map(shown) {
-            None => format!("{text}, and has printed nothing"),
-            Some(last) if self.last_lines.len() == 1 => format!("{text}: {last}"),
-            Some(last) => self
-                .last_lines
-                .iter()
-                .fold(format!("{text}: {last}\nits last lines:"), |text, line| text + "\n| " + &shown(line)),
+    /// Why the process is not up, if it is not. `host` is the name of its machine.
+    pub(super) fn problem(&self, host: &str) -> Option<String> {
+        let (name, signal) = (&self.role.name, self.signal());
+        match (self.job, self.stopping_since_ns) {
+            (None, _) => Some(self.output.after(&format!("{name} of {host} does not stay up"))),
+            (_, Some(_)) => Some(
+                self.output.after(&format!("{name} of {host} does not end after {signal}"))
+                    + "\nIf it needs another signal, set stop_signal. If it may be killed, set kill_after.",
+            ),
+            (_, None) => None,
         }
     }
 }

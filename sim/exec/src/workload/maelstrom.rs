@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use sim::NodeId;
 
 use super::{Answer, Ended, Reply, Request};
-use crate::cluster::Operation;
+use crate::cluster::{Machine, Operation};
 
 /// The errors after which an operation may still take effect are 0 (timeout), 13 (crash), and those that users define.
 const DEFINITE_ERRORS: [u64; 8] = [1, 11, 12, 14, 20, 21, 22, 30];
@@ -15,7 +15,7 @@ const KEY_DOES_NOT_EXIST: u64 = 20;
 const PRECONDITION_FAILED: u64 = 22;
 /// The client that sends `init`, and the machine's own probes.
 const OWN_CLIENT: &str = "c0";
-/// Each machine has a range of message ids, and within it one for each of its starts. All fit into 31 bits.
+/// Each machine has a range of message ids, and within it one for each of its starts. Those of 21 machines fit into 31 bits.
 const IDS_OF_NODE: u64 = 100_000_000;
 const IDS_OF_START: u64 = 1_000_000;
 
@@ -45,20 +45,24 @@ impl Maelstrom {
     }
 
     /// The first line for a process that has started.
-    pub(crate) fn init(&mut self, node: NodeId, nodes: u8) -> String {
+    pub(crate) fn init(&mut self, machine: Machine<'_>) -> String {
         self.is_ready = false;
-        let ids: Vec<String> = (0..nodes).map(|node| NodeId(node).to_string()).collect();
-        self.message(OWN_CLIENT, node, json!({"type": "init", "node_id": node.to_string(), "node_ids": ids}))
+        let ids: Vec<String> = machine.servers().map(|node| machine.cluster.name(node)).collect();
+        self.message(
+            OWN_CLIENT,
+            machine,
+            json!({"type": "init", "node_id": machine.cluster.name(machine.node), "node_ids": ids}),
+        )
     }
 
-    fn message(&mut self, from: &str, node: NodeId, mut body: Value) -> String {
+    fn message(&mut self, from: &str, machine: Machine<'_>, mut body: Value) -> String {
         self.last_id += 1;
         body["msg_id"] = self.last_id.into();
-        json!({"id": self.last_id, "src": from, "dest": node.to_string(), "body": body}).to_string()
+        json!({"id": self.last_id, "src": from, "dest": machine.cluster.name(machine.node), "body": body}).to_string()
     }
 
     /// The line for a request. `None` if the node cannot take it.
-    pub(crate) fn begin(&mut self, request: Request, node: NodeId) -> Option<String> {
+    pub(crate) fn begin(&mut self, request: Request, machine: Machine<'_>) -> Option<String> {
         let command = request.command;
         let body = match command.operation {
             _ if !self.is_ready => return None,
@@ -69,13 +73,13 @@ impl Maelstrom {
             }
         };
         let line =
-            self.message(&request.id.map_or(OWN_CLIENT.to_owned(), |id| format!("c{}", id.client + 1)), node, body);
+            self.message(&request.id.map_or(OWN_CLIENT.to_owned(), |id| format!("c{}", id.client + 1)), machine, body);
         self.open.insert(self.last_id, request);
         Some(line)
     }
 
     /// Takes a line that a node has printed, or one that another node has printed for a client of this machine.
-    pub(crate) fn take(&mut self, line: &str, nodes: u8, ended: &mut Ended) -> Printed {
+    pub(crate) fn take(&mut self, line: &str, machine: Machine<'_>, ended: &mut Ended) -> Printed {
         if line.is_empty() {
             return Printed::Handled;
         }
@@ -83,7 +87,7 @@ impl Maelstrom {
         let (Some(to), body @ Value::Object(_)) = (message["dest"].as_str(), &message["body"]) else {
             return Printed::NoMessage;
         };
-        if let Some(node) = (0..nodes).map(NodeId).find(|node| node.to_string() == to) {
+        if let Some(node) = machine.node_named(to) {
             return Printed::ForNode(node);
         }
         if to.strip_prefix('c').is_none_or(|number| number.parse::<u64>().is_err()) {
@@ -94,7 +98,9 @@ impl Maelstrom {
         match self.open.remove(&id) {
             Some(request) => ended.push((request, reply(body, request.command.operation))),
             // A node may pass a request on, and let its leader answer the client.
-            None if id / IDS_OF_NODE != self.last_id / IDS_OF_NODE && id / IDS_OF_NODE < nodes.into() => {
+            None if id / IDS_OF_NODE != self.last_id / IDS_OF_NODE
+                && id / IDS_OF_NODE < machine.addresses.len() as u64 =>
+            {
                 return Printed::ForNode(NodeId((id / IDS_OF_NODE) as u8));
             }
             None => {}

@@ -1,7 +1,7 @@
 //! Turns the requests of the simulator's clients into what a real server understands, and its replies into outcomes.
 //!
-//! A request travels to a machine over the simulated network. There it reaches the server through a loopback connection
-//! (`connections.rs`, with `redis.rs` or `http.rs`), its standard input (`maelstrom.rs`), or the user's client (`program.rs`).
+//! A request travels to a client machine, or to that of a server if there are none. From there it reaches a server through a
+//! connection (`connections.rs`, with `redis.rs` or `http/`), its standard input (`maelstrom.rs`), or the user's client (`program.rs`).
 
 mod connections;
 mod http;
@@ -11,9 +11,9 @@ mod redis;
 
 use std::fmt;
 
-use sim::Choice;
 use sim::linearizability::{Access, Outcome, Value, Verb};
 use sim::subject::RequestId;
+use sim::{Choice, NodeId};
 
 pub(crate) use self::connections::Connections;
 pub(crate) use self::maelstrom::{Maelstrom, Printed};
@@ -100,6 +100,8 @@ impl fmt::Debug for Command {
 #[non_exhaustive]
 pub enum Answer {
     Written,
+    /// A write that the server will carry out later, if at all.
+    Accepted,
     Found(Option<String>),
     Mismatch,
 }
@@ -116,12 +118,13 @@ impl Answer {
         }))
     }
 
-    pub(crate) fn outcome(&self) -> Outcome {
-        match self {
+    pub(crate) fn outcome(&self) -> Option<Outcome> {
+        Some(match self {
+            Self::Accepted => return None,
             Self::Written => Outcome::Done,
             Self::Found(value) => Outcome::Found(value.as_ref().map(|value| Value::of(value.as_bytes()))),
             Self::Mismatch => Outcome::Mismatch,
-        }
+        })
     }
 }
 
@@ -129,6 +132,7 @@ impl fmt::Debug for Answer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Written => f.write_str("ok"),
+            Self::Accepted => f.write_str("accepted"),
             Self::Found(None) => f.write_str("no value"),
             Self::Found(Some(value)) => write!(f, "{:.60}", value.escape_debug().to_string()),
             Self::Mismatch => f.write_str("mismatch"),
@@ -142,6 +146,8 @@ pub(crate) struct Request {
     /// `None` for a probe of the machine's own.
     pub(crate) id: Option<RequestId>,
     pub(crate) command: Command,
+    /// The server that is asked first.
+    pub(crate) server: NodeId,
     /// When it is given up, on the machine's monotonic clock.
     pub(crate) until_ns: u64,
 }

@@ -1,10 +1,11 @@
 //! The user's client program. It reads one call on each line of its standard input, and prints the result as a line of JSON.
 //!
-//! Each copy has one call at a time. A machine starts copies as it needs them.
+//! Each copy has one call at a time, and asks one server. A machine starts copies as it needs them.
 
 use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
+use sim::NodeId;
 
 use super::{Answer, Ended, Reply, Request};
 use crate::cluster::{Machine, Operation, Workload};
@@ -12,21 +13,24 @@ use crate::kernel::{Id, Kernel, Limit};
 
 #[derive(Default)]
 pub(crate) struct Programs {
-    /// The copies that run, each with its call.
-    jobs: BTreeMap<Id, Option<Request>>,
+    /// The copies that run, each with its call and its server. That is `None` if the command does not name it.
+    jobs: BTreeMap<Id, (Option<Request>, Option<NodeId>)>,
 }
 
 impl Programs {
     /// Returns false if all copies are busy.
     pub(crate) fn begin(&mut self, request: Request, machine: Machine<'_>, kernel: &mut Kernel) -> Result<bool, Limit> {
         let workload = &machine.cluster.workload;
-        let job = match self.jobs.iter().find(|(_, call)| call.is_none()) {
+        let command = workload.command.as_deref().unwrap_or_default();
+        let server = command.contains("{server}").then_some(request.server);
+        let copies = || self.jobs.iter().filter(|(_, (_, its_server))| *its_server == server);
+        let job = match copies().find(|(_, (call, _))| call.is_none()) {
             Some((job, _)) => *job,
             // One more than there are clients, for probes.
-            None if self.jobs.len() > workload.clients.into() => return Ok(false),
+            None if copies().count() > workload.clients.into() => return Ok(false),
             None => {
                 let (command, environment) =
-                    machine.command(workload.command.as_deref().unwrap_or_default()).map_err(Limit)?;
+                    Machine { server: request.server, ..machine }.command(command).map_err(Limit)?;
                 kernel.spawn(&command, &environment)?
             }
         };
@@ -39,13 +43,14 @@ impl Programs {
             }
         };
         kernel.feed(job, &call.to_string());
-        self.jobs.insert(job, Some(request));
+        self.jobs.insert(job, (Some(request), server));
         Ok(true)
     }
 
     /// Takes a line that a copy has printed. Returns false if it is no JSON object, and so only text.
     pub(crate) fn take(&mut self, job: Id, line: &str, workload: &Workload, ended: &mut Ended) -> Result<bool, String> {
-        let (Ok(result @ Value::Object(_)), Some(call)) = (serde_json::from_str(line), self.jobs.get_mut(&job)) else {
+        let (Ok(result @ Value::Object(_)), Some((call, _))) = (serde_json::from_str(line), self.jobs.get_mut(&job))
+        else {
             return Ok(false);
         };
         let request =
@@ -75,11 +80,18 @@ impl Programs {
     /// Kills the copies whose call has taken too long.
     pub(crate) fn advance(&mut self, kernel: &mut Kernel, ended: &mut Ended) -> Result<(), Limit> {
         let now_ns = kernel.now_ns();
-        for (job, call) in self.jobs.extract_if(.., |_, call| call.is_some_and(|request| request.until_ns <= now_ns)) {
+        for (job, (call, _)) in
+            self.jobs.extract_if(.., |_, (call, _)| call.is_some_and(|request| request.until_ns <= now_ns))
+        {
             kernel.signal_job(job, libc::SIGKILL)?;
             ended.extend(call.map(|request| (request, Reply::TIMEOUT)));
         }
         Ok(())
+    }
+
+    /// Kills all copies. Their calls never end.
+    pub(crate) fn kill_all(&mut self, kernel: &mut Kernel) -> Result<(), Limit> {
+        std::mem::take(&mut self.jobs).into_keys().try_for_each(|job| kernel.signal_job(job, libc::SIGKILL))
     }
 
     /// True if `job` is a copy that should be running.
@@ -88,6 +100,6 @@ impl Programs {
     }
 
     pub(crate) fn deadline_ns(&self) -> Option<u64> {
-        self.jobs.values().flatten().map(|request| request.until_ns).min()
+        self.jobs.values().filter_map(|(call, _)| *call).map(|request| request.until_ns).min()
     }
 }

@@ -7,11 +7,17 @@ use base64::prelude::BASE64_STANDARD;
 use httparse::Status;
 use serde_json::Value;
 
-use super::connections::Parsed;
+use super::connections::{Parsed, Redirect, Step};
 use super::{Answer, Command, Reply};
 use crate::cluster::{Operation, Workload, fill};
 
-pub(super) fn request(command: Command, workload: &Workload, server: SocketAddrV4) -> Vec<u8> {
+/// Returns the request, and where its body begins if it has one. `new_path` replaces the path of the template.
+pub(super) fn request(
+    command: Command,
+    workload: &Workload,
+    server: SocketAddrV4,
+    new_path: Option<&str>,
+) -> (Vec<u8>, Option<usize>) {
     let encoded = |text| if workload.base64 { BASE64_STANDARD.encode(text) } else { text };
     let text = fill(workload.template(command.operation).unwrap_or_default(), &mut |name| {
         command.text_of(name, workload).map(encoded)
@@ -24,14 +30,42 @@ pub(super) fn request(command: Command, workload: &Workload, server: SocketAddrV
         _ if body.contains('=') && !workload.base64 => "application/x-www-form-urlencoded",
         _ => "text/plain",
     };
-    let head = format!("{} {path} HTTP/1.1\r\nHost: {server}\r\n", method.to_uppercase());
-    format!("{head}Content-Type: {kind}\r\nContent-Length: {}\r\n\r\n{body}", body.len()).into_bytes()
+    let head = format!("{} {} HTTP/1.1\r\nHost: {server}\r\n", method.to_uppercase(), new_path.unwrap_or(path));
+    let head = format!("{head}Content-Type: {kind}\r\nContent-Length: {}\r\n\r\n", body.len());
+    (format!("{head}{body}").into_bytes(), (!body.is_empty()).then_some(head.len()))
+}
+
+/// Reads the header `Location` of a reply with this `status`. `None` unless the same request must go there, by plain HTTP.
+fn redirect(status: u16, location: &str, operation: Operation) -> Option<Redirect> {
+    // After 303, a write has happened already.
+    if !(matches!(status, 301 | 302 | 307 | 308) || status == 303 && operation == Operation::Get) {
+        return None;
+    }
+    let text = format!("{status} {location}");
+    let Some(rest) = location.strip_prefix("http://").or(location.strip_prefix("//")) else {
+        return location.starts_with('/').then(|| Redirect {
+            text,
+            path: Some(location.to_owned()),
+            ..Redirect::default()
+        });
+    };
+    let (server, path) = rest.find('/').map_or((rest, "/"), |at| rest.split_at(at));
+    let (host, port) = server.rsplit_once(':').unwrap_or((server, "80"));
+    Some(Redirect {
+        text,
+        server: Some((host.to_owned(), port.parse().ok()?)),
+        path: Some(path.to_owned()),
+        is_asking: false,
+    })
 }
 
 /// `has_ended` is true if the server has closed the connection after these bytes.
 pub(super) fn reply(bytes: &[u8], has_ended: bool, command: Command, workload: &Workload) -> Parsed {
     let not_understood = |why: String| {
-        Some((Reply::invalid(&format!("is not HTTP: {why}"), &String::from_utf8_lossy(bytes), workload), false))
+        Some((
+            Step::Ends(Reply::invalid(&format!("is not HTTP: {why}"), &String::from_utf8_lossy(bytes), workload)),
+            false,
+        ))
     };
     let mut headers = [httparse::EMPTY_HEADER; 100];
     let mut response = httparse::Response::new(&mut headers);
@@ -40,10 +74,12 @@ pub(super) fn reply(bytes: &[u8], has_ended: bool, command: Command, workload: &
         Ok(Status::Partial) => return None,
         Err(error) => return not_understood(error.to_string()),
     };
-    let header = |name: &str| {
+    let exact_header = |name: &str| {
         let found = response.headers.iter().find(|header| header.name.eq_ignore_ascii_case(name));
-        found.map(|header| String::from_utf8_lossy(header.value).trim().to_lowercase())
+        found.map(|header| String::from_utf8_lossy(header.value).trim().to_owned())
     };
+    let header = |name: &str| exact_header(name).map(|value| value.to_lowercase());
+    let redirect = exact_header("location").and_then(|location| redirect(response.code?, &location, command.operation));
     let status = response.code?;
     let body = match header("content-length").map(|length| length.parse()) {
         // An interim reply comes before the real one.
@@ -54,12 +90,15 @@ pub(super) fn reply(bytes: &[u8], has_ended: bool, command: Command, workload: &
             Err(error) => return not_understood(error.to_string()),
         },
         Some(Ok(length)) => rest.get(..length)?.to_vec(),
+        _ if redirect.is_some() => return Some((Step::Redirect(redirect?), false)),
         // The server may have been killed between the head and the value.
         _ if rest.is_empty() && status == 200 && command.operation == Operation::Get => return None,
         _ => has_ended.then(|| rest.to_vec())?,
     };
     let stays_open = response.version == Some(1) && header("connection").is_none_or(|value| value != "close");
-    Some((interpret(status, &body, command.operation, workload), stays_open && !has_ended))
+    let step =
+        redirect.map_or_else(|| Step::Ends(interpret(status, &body, command.operation, workload)), Step::Redirect);
+    Some((step, stays_open && !has_ended))
 }
 
 /// `None` if the last chunk has not come yet.
@@ -84,6 +123,8 @@ fn interpret(status: u16, body: &[u8], operation: Operation, workload: &Workload
     let text = format!("{status} {}", String::from_utf8_lossy(body).trim());
     match (operation, status) {
         (Operation::Get, 204) => Reply::Done(Answer::Found(None)),
+        (Operation::Get, 202) => Reply::error(text, workload),
+        (_, 202) => Reply::Done(Answer::Accepted),
         (_, 200..300) => answer(body, operation, workload)
             .map_or_else(|problem| Reply::invalid(problem, &text, workload), Reply::Done),
         (Operation::Get, 404) if !workload.is_refusal(&text) => Reply::Done(Answer::Found(None)),

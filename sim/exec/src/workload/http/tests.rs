@@ -5,7 +5,11 @@ use super::*;
 /// What a workload with these `keys` makes of a reply. `None` if the reply is incomplete.
 fn outcome(keys: &str, operation: Operation, bytes: &str, has_ended: bool) -> Option<String> {
     let workload = toml::from_str(&format!("protocol = 'http'\n{keys}")).expect("the keys are valid");
-    Some(match reply(bytes.as_bytes(), has_ended, Command { operation, ..Command::PROBE }, &workload)?.0 {
+    let reply = match reply(bytes.as_bytes(), has_ended, Command { operation, ..Command::PROBE }, &workload)?.0 {
+        Step::Ends(reply) => reply,
+        Step::Redirect(Redirect { server, path, .. }) => return Some(format!("to {server:?} {}", path?)),
+    };
+    Some(match reply {
         Reply::Done(answer) => format!("{answer:?}"),
         Reply::Error { is_definite: true, .. } => "refused".to_owned(),
         Reply::Error { .. } | Reply::Silence { .. } => "unknown".to_owned(),
@@ -62,4 +66,21 @@ fn a_swap_may_be_reported_as_a_number() {
 fn a_damaged_value_is_invalid() {
     assert_eq!(outcome_of("value_at = '/value'", Operation::Get, 200, "{\"val"), "invalid");
     assert_eq!(outcome_of("base64 = true", Operation::Get, 200, "\0\0\0\0"), "invalid");
+}
+
+#[test]
+fn a_write_that_is_only_accepted_is_not_done() {
+    assert_eq!(outcome_of("", Operation::Put, 202, ""), "accepted");
+}
+
+#[test]
+fn a_redirect_names_a_server_and_a_path() {
+    let moved = |status, location| {
+        let bytes = format!("HTTP/1.1 {status} X\r\nLocation: {location}\r\nContent-Length: 0\r\n\r\n");
+        outcome("", Operation::Put, &bytes, false).expect("the reply is complete")
+    };
+    assert_eq!(moved(307, "http://n2:81/Key?a"), r#"to Some(("n2", 81)) /Key?a"#);
+    assert_eq!(moved(301, "http://n2"), r#"to Some(("n2", 80)) /"#);
+    assert_eq!(moved(308, "/other"), "to None /other");
+    assert_eq!([moved(303, "/result"), moved(307, "https://n2/")], ["unknown"; 2]);
 }

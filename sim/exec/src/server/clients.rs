@@ -1,0 +1,198 @@
+//! The requests that a machine carries to servers: those of the simulator's clients, and its own probes.
+
+use std::collections::BTreeMap;
+
+use sim::subject::RequestId;
+use sim::{Choice, NodeId, Outputs, Response};
+
+use super::host::Stop;
+use super::{Feature, Server};
+use crate::cluster::{Machine, Operation, Protocol, ServedBy};
+use crate::kernel::{Id, Kernel, Limit};
+use crate::workload::{Answer, Command, Connections, Ended, Maelstrom, Programs, Reply, Request};
+
+/// A request is given up after this many timeouts. The simulator's clients wait for at most four.
+const PATIENCE_IN_TIMEOUTS: u64 = 8;
+
+/// Reads that find out whether the server of this machine works. They are in no history.
+pub(super) struct Probe {
+    /// When the next one is due. `None` while one is under way, and once no more are needed.
+    next_at_ns: Option<u64>,
+    /// How the last one has ended.
+    pub(super) last: String,
+    /// True if one has had a reply, perhaps an error.
+    pub(super) has_replied: bool,
+    pub(super) has_served: bool,
+}
+
+/// Times are on the machine's monotonic clock.
+pub(super) struct Clients {
+    connections: Connections,
+    pub(super) maelstrom: Maelstrom,
+    pub(super) programs: Programs,
+    pub(super) ended: Ended,
+    /// `None` while faults strike, and on a machine whose server gets no requests.
+    pub(super) probe: Option<Probe>,
+    /// True once the faults are over.
+    pub(super) is_healed: bool,
+    /// Why a request has last failed.
+    pub(super) last_error: String,
+    /// On a client machine, the servers that some clients ask next. The others ask any.
+    next_servers: BTreeMap<u16, NodeId>,
+    choice: Choice,
+}
+
+impl Clients {
+    pub(super) fn new(maelstrom: Maelstrom, choice: Choice) -> Self {
+        let (connections, programs, ended, last_error, next_servers) = Default::default();
+        Self {
+            connections,
+            maelstrom,
+            programs,
+            ended,
+            probe: None,
+            is_healed: false,
+            last_error,
+            next_servers,
+            choice,
+        }
+    }
+
+    /// Begins to probe the server of this machine, if clients ask that.
+    pub(super) fn begin_probes(&mut self, machine: Machine<'_>, why: &str) {
+        let probe = Probe { next_at_ns: Some(0), last: why.to_owned(), has_replied: false, has_served: false };
+        self.probe = machine.cluster.asked().contains(&machine.node).then_some(probe);
+    }
+
+    /// Ends the probes, and closes the connections that they have left. No other request may be under way.
+    pub(super) fn disconnect(&mut self, kernel: &mut Kernel) -> Result<(), Limit> {
+        self.connections.close_idle(&mut kernel.network);
+        self.programs.kill_all(kernel)
+    }
+
+    pub(super) fn deadline_ns(&self) -> Option<u64> {
+        let probe_at_ns = self.probe.as_ref().and_then(|probe| probe.next_at_ns);
+        [self.connections.deadline_ns(), self.maelstrom.deadline_ns(), self.programs.deadline_ns(), probe_at_ns]
+            .into_iter()
+            .flatten()
+            .min()
+    }
+
+    /// Begins a request, or a probe if there is no `id`. `job` is the server's process, if that runs.
+    pub(super) fn begin(
+        &mut self,
+        (id, command): (Option<RequestId>, Command),
+        machine: Machine<'_>,
+        job: Option<Id>,
+        kernel: &mut Kernel,
+    ) -> Result<(), Limit> {
+        let (cluster, now_ns) = (machine.cluster, kernel.now_ns());
+        let server = match id.filter(|_| cluster.is_client(machine.node)) {
+            Some(id) => {
+                let server =
+                    self.next_servers.remove(&id.client).unwrap_or_else(|| *self.choice.pick(&cluster.asked()));
+                log::info!(target: "client", "asks {}", cluster.name(server));
+                server
+            }
+            None => machine.node,
+        };
+        let request = Request { id, command, server, until_ns: now_ns + PATIENCE_IN_TIMEOUTS * cluster.timeout.0 };
+        let why = match cluster.workload.protocol {
+            Protocol::Redis | Protocol::Http => {
+                self.connections.begin(request, machine, &mut kernel.network, now_ns);
+                return Ok(());
+            }
+            Protocol::Program if self.programs.begin(request, machine, kernel)? => return Ok(()),
+            Protocol::Program => "all copies of the client program are busy",
+            Protocol::Maelstrom => match job.and_then(|job| Some((job, self.maelstrom.begin(request, machine)?))) {
+                Some((job, line)) => {
+                    kernel.feed(job, &line);
+                    return Ok(());
+                }
+                None => "the node has not answered init",
+            },
+        };
+        self.ended.push((request, Reply::Silence { why, was_sent: false }));
+        Ok(())
+    }
+
+    /// Begins a probe if one is due, and lets all requests go on.
+    pub(super) fn advance(&mut self, machine: Machine<'_>, job: Option<Id>, kernel: &mut Kernel) -> Result<(), Limit> {
+        let now_ns = kernel.now_ns();
+        if self.probe.as_mut().and_then(|probe| probe.next_at_ns.take_if(|at_ns| *at_ns <= now_ns)).is_some() {
+            self.begin((None, Command::PROBE), machine, job, kernel)?;
+        }
+        kernel.network.deliver_locally(now_ns);
+        self.connections.advance(machine, &mut kernel.network, now_ns, &mut self.ended);
+        self.maelstrom.advance(now_ns, &mut self.ended);
+        self.programs.advance(kernel, &mut self.ended)
+    }
+
+    /// Tells the simulator of the requests that have ended.
+    pub(super) fn respond(
+        &mut self,
+        machine: Machine<'_>,
+        now_ns: u64,
+        out: &mut dyn Outputs<Server>,
+    ) -> Result<(), Stop> {
+        for (request, reply) in std::mem::take(&mut self.ended) {
+            let has_replied = !matches!(reply, Reply::Silence { .. });
+            let result = match reply {
+                Reply::Done(answer) => Ok(answer),
+                Reply::Invalid(problem) => {
+                    let command = request.command;
+                    return Err(Stop::Failure(format!("a reply of the server {problem}\nthe request: {command:?}")));
+                }
+                Reply::Error { text, is_definite } => Err((text, is_definite)),
+                Reply::Silence { why, was_sent } => Err((why.to_owned(), !was_sent)),
+            };
+            if let Err((text, _)) = &result {
+                log::info!(target: "client", "{:?}: {text}", request.command);
+                self.last_error.clone_from(text);
+            }
+            let Some(id) = request.id else {
+                self.end_probe(machine, (result.is_ok(), has_replied), now_ns);
+                continue;
+            };
+            self.choose_next_server(machine, (id.client, request.server), result.is_ok());
+            match result {
+                Ok(answer) => {
+                    if matches!(answer, Answer::Written) && !self.is_healed {
+                        out.exercised(Feature::Write as u8);
+                    }
+                    out.respond(id, Response::Done { answer, index: None });
+                }
+                Err((_, is_definite)) if is_definite || request.command.operation == Operation::Get => {
+                    out.respond(id, Response::NoEffect);
+                }
+                Err(_) => out.give_up(id),
+            }
+        }
+        Ok(())
+    }
+
+    /// After a failure, a client asks the next server, so that it soon finds one that works. It stays with a leader.
+    fn choose_next_server(&mut self, machine: Machine<'_>, (client, server): (u16, NodeId), is_done: bool) {
+        let asked = machine.cluster.asked();
+        let place = asked.iter().position(|other| *other == server).unwrap_or(0) + usize::from(!is_done);
+        if !is_done || machine.cluster.workload.served_by == ServedBy::Leader {
+            self.next_servers.insert(client, asked[place % asked.len()]);
+        }
+    }
+
+    fn end_probe(&mut self, machine: Machine<'_>, (has_served, has_replied): (bool, bool), now_ns: u64) {
+        let Some(probe) = &mut self.probe else { return };
+        (probe.has_served, probe.has_replied) = (has_served, has_replied);
+        probe.last.clone_from(&self.last_error);
+        // After the faults, the simulator's own requests show that some server leads.
+        let is_enough = has_served || self.is_healed && probe.is_good(machine);
+        probe.next_at_ns = (!is_enough).then_some(now_ns + machine.cluster.timeout.0 / 2);
+    }
+}
+
+impl Probe {
+    /// True if the server has done what each must.
+    pub(super) fn is_good(&self, machine: Machine<'_>) -> bool {
+        self.has_served || self.has_replied && machine.cluster.workload.served_by == ServedBy::Leader
+    }
+}

@@ -1,0 +1,115 @@
+//! The commands that a machine runs before the faults: those of the set-up, and the probes for readiness.
+//!
+//! They run one after the other. One that fails is repeated, since it may need a server that is not up yet.
+
+use std::collections::VecDeque;
+
+use super::output::Output;
+use crate::cluster::{Machine, Role, Start};
+use crate::kernel::{Ending, Id, Kernel, Limit};
+
+/// The pause after a failure is a quarter of a timeout at first, and doubles. For a probe it does so at most this often.
+const DOUBLINGS_OF_PROBES: u32 = 3;
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Stage {
+    /// The servers of the machine start after these.
+    Machine,
+    Cluster,
+    Probe,
+}
+
+/// Times are on the machine's monotonic clock.
+#[derive(Default)]
+pub(super) struct Commands {
+    /// Those that have not succeeded yet. The first is under way.
+    queue: VecDeque<(Stage, String, Option<Role>)>,
+    pub(super) job: Option<Id>,
+    start_at_ns: u64,
+    /// How often the first has failed, and the report of its last failure.
+    failures: (u32, String),
+    pub(super) output: Output,
+}
+
+impl Commands {
+    /// Those of a machine that starts for the first time in its run. `roles` are its own.
+    pub(super) fn of(machine: Machine<'_>, roles: &[Role]) -> Self {
+        let (cluster, mut queue) = (machine.cluster, VecDeque::new());
+        let mut add = |stage, commands: &[String], role: Option<&Role>| {
+            queue.extend(commands.iter().map(|command| (stage, command.clone(), role.cloned())));
+        };
+        if matches!(cluster.start, Start::First | Start::SetUp) {
+            add(Stage::Machine, &cluster.setup, None);
+            roles.iter().for_each(|role| add(Stage::Machine, &role.setup, Some(role)));
+            add(Stage::Cluster, if machine.node.0 == 0 { &cluster.cluster_setup } else { &[] }, None);
+        }
+        if matches!(cluster.start, Start::Saved | Start::SetUp) {
+            add(Stage::Probe, cluster.ready_command().cloned().as_slice(), None);
+            roles.iter().for_each(|role| add(Stage::Probe, role.ready.as_slice(), Some(role)));
+        }
+        Self { queue, ..Self::default() }
+    }
+
+    /// True until the servers may start.
+    pub(super) fn prepares_machine(&self) -> bool {
+        self.queue.front().is_some_and(|(stage, ..)| *stage == Stage::Machine)
+    }
+
+    pub(super) fn are_done(&self) -> bool {
+        self.queue.is_empty()
+    }
+
+    pub(super) fn deadline_ns(&self) -> Option<u64> {
+        (self.job.is_none() && !self.are_done()).then_some(self.start_at_ns)
+    }
+
+    /// Starts the next command if that is due.
+    pub(super) fn advance(&mut self, machine: Machine<'_>, kernel: &mut Kernel) -> Result<(), Limit> {
+        let is_due = self.deadline_ns().is_some_and(|at_ns| at_ns <= kernel.now_ns());
+        let Some((_, command, role)) = self.queue.front().filter(|_| is_due) else { return Ok(()) };
+        let (command, environment) = machine.with_role(role.as_ref()).command(command).map_err(Limit)?;
+        log::info!(target: "machine", "runs {}", command.join(" "));
+        let job = kernel.spawn(&command, &environment)?;
+        kernel.end_input(job);
+        (self.job, self.output) = (Some(job), Output::default());
+        Ok(())
+    }
+
+    pub(super) fn ended(&mut self, ending: Ending, timeout_ns: u64, kernel: &mut Kernel) -> Result<(), Limit> {
+        self.job = None;
+        let Some(&(stage, ..)) = self.queue.front() else { return Ok(()) };
+        if ending != Ending::Code(0) {
+            log::info!(target: "machine", "{} has ended {ending}", self.name());
+            let doublings = self.failures.0.min(if stage == Stage::Probe { DOUBLINGS_OF_PROBES } else { 20 });
+            self.start_at_ns = kernel.now_ns() + ((timeout_ns / 4) << doublings);
+            let report = self.output.after(&format!("{} has ended {ending}", self.name())) + &self.output.refusals();
+            // A later try may fail only because of what the first has left.
+            let keeps_first = stage == Stage::Machine && self.failures.0 > 0;
+            self.failures =
+                (self.failures.0 + 1, if keeps_first { std::mem::take(&mut self.failures.1) } else { report });
+            return Ok(());
+        }
+        self.queue.pop_front();
+        self.failures = Default::default();
+        if stage == Stage::Machine { kernel.sync_all() } else { Ok(()) }
+    }
+
+    /// The current command, for reports.
+    fn name(&self) -> String {
+        let Some((stage, command, _)) = self.queue.front() else { return String::new() };
+        let key = match stage {
+            Stage::Machine => "setup",
+            Stage::Cluster => "cluster_setup",
+            Stage::Probe => "ready",
+        };
+        format!("the command `{:.60}` of {key}", command.split_whitespace().collect::<Vec<_>>().join(" "))
+    }
+
+    /// What keeps the machine from being ready, if a command does.
+    pub(super) fn problem(&self) -> Option<String> {
+        (!self.are_done()).then(|| match &self.failures {
+            (0, _) => self.output.after(&format!("{} has not ended", self.name())),
+            (_, report) => report.clone(),
+        })
+    }
+}

@@ -1,0 +1,75 @@
+//! Whether a cluster works. It must before the faults, if its file waits for that, and again after them.
+
+use super::host::{Host, Phase};
+use crate::cluster::Start;
+
+/// The condition of the cluster. An error says what is wrong, on which machine, and what its processes have printed last.
+pub(super) fn check<'a>(hosts: impl Iterator<Item = &'a Host> + Clone) -> Result<(), String> {
+    // A command that fails explains why other machines are not ready either.
+    if let Some((host, problem)) = hosts.clone().find_map(|host| Some((host, host.commands.problem()?))) {
+        let servers = if host.commands.prepares_machine() { String::new() } else { host.last_lines() };
+        return Err(format!("on {}, {problem}{servers}", host.place.name()));
+    }
+    hosts.clone().try_for_each(Host::check_health)?;
+    // A server that does not lead may reply with an error, but one must lead.
+    let mut probes = hosts
+        .filter(|host| host.phase == Phase::Starting)
+        .filter_map(|host| Some((host, host.clients.probe.as_ref()?)));
+    match probes.clone().next() {
+        Some((host, probe)) if !probes.any(|(_, probe)| probe.has_served) => Err(format!(
+            "no server carries out a read\nthe last try on {}: {}{}",
+            host.place.name(),
+            shown(&probe.last),
+            host.last_lines()
+        )),
+        _ => Ok(()),
+    }
+}
+
+fn shown(error: &str) -> String {
+    format!("{:.300}", error.escape_debug().to_string())
+}
+
+impl Host {
+    fn check_health(&self) -> Result<(), String> {
+        let (name, is_starting) = (self.place.name(), self.phase == Phase::Starting);
+        if is_starting && self.place.cluster.0.start == Start::First {
+            return Ok(());
+        }
+        if let Some(problem) = self.services.iter().find_map(|service| service.problem(&name)) {
+            return Err(problem);
+        }
+        let Some(probe) = self.clients.probe.as_ref().filter(|probe| !probe.is_good(self.place.machine())) else {
+            return Ok(());
+        };
+        let servers = if is_starting { self.last_lines() } else { String::new() };
+        Err(format!("the server of {name} does not answer a read\nthe last try: {}{servers}", shown(&probe.last)))
+    }
+
+    /// For a cluster that is not ready: further lines with what each process has printed last.
+    fn last_lines(&self) -> String {
+        let lines = self.services.iter().map(|service| {
+            let state = format!(
+                "\n{} of {} {}",
+                service.role.name,
+                self.place.name(),
+                if service.job.is_some() { "runs" } else { "is down" }
+            );
+            service.output.after(&state) + &service.output.refusals()
+        });
+        lines.collect()
+    }
+
+    /// For the report of a cluster that serves no requests: a line about them, and one for each process.
+    pub(super) fn last_news(&self) -> Vec<String> {
+        let requests = match self.clients.last_error.as_str() {
+            "" => "no request has failed".to_owned(),
+            error => format!("a request has failed ({})", shown(error)),
+        };
+        let processes = self.services.iter().map(|service| {
+            let state = format!("{} {}", service.role.name, if service.job.is_some() { "runs" } else { "is down" });
+            service.output.after(&state).lines().next().unwrap_or_default().to_owned()
+        });
+        [requests].into_iter().chain(processes).collect()
+    }
+}

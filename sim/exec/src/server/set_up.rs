@@ -1,0 +1,60 @@
+//! The set-up of a cluster: one run without faults, which leaves the disks that seeds start from.
+//!
+//! It depends only on the settings. So each process makes it once, also for a tape.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, Once, OnceLock, PoisonError};
+
+use sim::NodeId;
+use sim::run::{Failure, World};
+
+use super::Server;
+use super::drive::Kept;
+use crate::cluster::{Cluster, MODEL, Start};
+
+/// Wall clocks show this much more at the start of a seed than at the end of the set-up.
+const PAUSE_NS: u64 = 60_000_000_000;
+
+/// What each server has kept, and then what a client machine starts with.
+type Disks = Arc<[Kept]>;
+
+/// Called before each run.
+pub(super) fn prepare(cluster: &Cluster) -> Result<(), Failure> {
+    static WARNED: Once = Once::new();
+    if cluster.0.model != MODEL {
+        WARNED.call_once(|| {
+            eprintln!("warning: the tape was made by a version that simulates Linux differently, so its run is another one here");
+        });
+    }
+    if cluster.0.start == Start::Saved { saved_disks(cluster).map(drop) } else { Ok(()) }
+}
+
+/// What `node` starts with. `None` if that is an empty disk.
+pub(super) fn saved_disk(cluster: &Cluster, node: NodeId) -> Option<Kept> {
+    let disks = (cluster.0.start == Start::Saved).then(|| saved_disks(cluster).ok())??;
+    disks.get(usize::from(node.0)).or(disks.last()).cloned()
+}
+
+/// Makes the set-up, unless this process has. Other threads wait for that.
+fn saved_disks(cluster: &Cluster) -> Result<Disks, Failure> {
+    type Cell = Arc<OnceLock<Result<Disks, Failure>>>;
+    static KNOWN: Mutex<BTreeMap<String, Cell>> = Mutex::new(BTreeMap::new());
+    let settings = serde_json::to_string(cluster).expect("settings are plain data");
+    let cell = Arc::clone(KNOWN.lock().unwrap_or_else(PoisonError::into_inner).entry(settings).or_default());
+    cell.get_or_init(|| set_up(cluster)).clone()
+}
+
+fn set_up(cluster: &Cluster) -> Result<Disks, Failure> {
+    let mut world =
+        World::<Server>::new(cluster.plan_of_set_up(), 0).expect("the plan is valid for any checked settings");
+    let is_off = |world: &World<Server>, node| world.node(NodeId(node)).is_some_and(Server::has_shut_down);
+    // The first server is the last to shut down.
+    while !is_off(&world, 0) && world.step() {}
+    if let Some(failure) = world.failure() {
+        let advice = "\nTo see the set-up in a timeline, write first_starts = \"all\" and replay any seed.";
+        return Err(Failure { detail: failure.detail.clone() + advice, ..failure.clone() });
+    }
+    let clock_error_ns = (world.now_ns() + PAUSE_NS) as i64;
+    let servers = (0..cluster.0.nodes).filter_map(|node| Some(world.node(NodeId(node))?.drive.0.borrow().clone()));
+    Ok(servers.chain([Kept::default()]).map(|kept| Kept { boots: 0, clock_error_ns, ..kept }).collect())
+}

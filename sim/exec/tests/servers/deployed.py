@@ -1,0 +1,71 @@
+"""A key-value store over HTTP on n1. Other nodes redirect to it. Each argument switches on a habit or a bug."""
+
+import os
+import signal
+import socket
+import sys
+import threading
+import time
+
+HABITS = sys.argv[1:]
+LOCK = threading.Lock()
+
+
+def sync(path):
+    file = os.open(path, os.O_RDONLY)
+    os.fsync(file)
+    os.close(file)
+
+
+def carry_out(method, key, body):
+    if socket.gethostname() != "n1":
+        return f"307 Elsewhere\r\nLocation: http://n1:80/{key}", ""
+    if method == "GET":
+        return ("200 OK", open(key).read()) if os.path.exists(key) else ("404 Absent", "")
+    if "read-only-later" in HABITS and IS_RESTART:
+        return "503 Refused", ""
+    if not os.path.exists("first"):
+        os.symlink(key, "first")
+    with open("new", "w") as file:
+        file.write(body)
+    sync("new")
+    os.rename("new", key)
+    sync(".")
+    return "200 OK", ""
+
+
+def serve(connection):
+    data = b""
+    while part := connection.recv(4096):
+        data += part
+        head, is_whole, body = data.decode().partition("\r\n\r\n")
+        length = int(head.lower().partition("content-length:")[2].split()[0]) if is_whole and "PUT" in head else 0
+        if is_whole and (len(body) >= length or "one-read" in HABITS):
+            method, path, _ = head.split(maxsplit=2)
+            with LOCK:
+                status, text = carry_out(method, path[1:], body)
+            connection.sendall(f"HTTP/1.1 {status}\r\nContent-Length: {len(text)}\r\n\r\n{text}".encode())
+            data = b""
+            if len(body) < length:
+                break
+    connection.close()
+
+
+IS_RESTART = os.path.lexists("first")
+sync(".")
+if "needs-set-up" in HABITS and not os.path.exists("installed"):
+    sys.exit("not installed")
+if "slow" in HABITS:
+    print("warming up", flush=True)
+    time.sleep(20)
+if "ignores-sigterm" in HABITS:
+    signal.signal(signal.SIGTERM, signal.SIG_IGN)
+if "locks" in HABITS:
+    os.mkdir("/run/lock-of-the-store")
+    os.sync()
+if "forgets-first" in HABITS and os.path.exists("first"):
+    os.remove(os.readlink("first"))
+    os.remove("first")
+listener = socket.create_server(("", 80))
+while True:
+    threading.Thread(target=serve, args=[listener.accept()[0]], daemon=True).start()
