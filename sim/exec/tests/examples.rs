@@ -52,7 +52,7 @@ fn start_write_and_repeat(file: &Path) -> Result<(), String> {
 }
 
 #[test]
-#[ignore = "needs etcd, kvstore, python3 and redis-server in PATH"]
+#[ignore = "needs the servers of the examples in PATH: see .ci/check"]
 fn every_cluster_file_of_the_examples_starts_acknowledges_writes_and_repeats() {
     if !sim_exec::is_available() {
         return;

@@ -27,7 +27,7 @@ pub(super) fn check<'a>(hosts: impl Iterator<Item = &'a Host> + Clone) -> Result
 }
 
 fn shown(error: &str) -> String {
-    format!("{:.300}", error.escape_debug().to_string())
+    format!("{:.300}", error.replace(char::is_control, " "))
 }
 
 impl Host {

@@ -30,7 +30,7 @@ use sim::{Choice, Input, NodeId, Outputs, Setup, Subject};
 use self::drive::Drive;
 use self::host::{Host, Phase, Place, Stop};
 use crate::cluster::{Cluster, FileSystemKind};
-use crate::kernel::{Hardware, Kernel, Limit};
+use crate::kernel::{Hardware, Kernel, Limit, VOLATILE, is_below};
 use crate::workload::{Answer, Command};
 
 /// What wall clocks show at the start of a run: 2027-01-15, 08:00 UTC.
@@ -108,7 +108,8 @@ impl Server {
         kept.boots += 1;
         let mut old = kept.files.take();
         drop(kept);
-        for path in old.iter_mut().flat_map(|disk| disk.fail_power(&mut choice)) {
+        let damaged = old.iter_mut().flat_map(|disk| disk.fail_power(&mut choice));
+        for path in damaged.filter(|path| !VOLATILE.iter().any(|folder| is_below(path, folder))) {
             log::info!(target: "machine", "the power failure has lost writes to {path}");
         }
         let disk = drive::boot_disk(&place, old, wall_ns).map_err(Stop::Failure)?;
