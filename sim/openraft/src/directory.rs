@@ -1,15 +1,18 @@
 //! The contents of a simulated directory, and what a crash leaves of changes to it.
+//!
+//! The bytes are stored as in `sim::fs`. The rule for crashes is another one, since users' tapes depend on it.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use sim::Choice;
+use sim::os::Contents;
 
 /// Files by name. As in a real file system, a file has a number, and keeps it when it is renamed.
 #[derive(Default, Debug)]
 pub(crate) struct Directory {
     pub(crate) names: BTreeMap<String, u64>,
-    contents: BTreeMap<u64, Rc<Vec<u8>>>,
+    contents: BTreeMap<u64, Contents>,
 }
 
 /// A change to a directory, or to the file with a number.
@@ -24,14 +27,18 @@ pub enum Change {
 }
 
 impl Directory {
-    pub(crate) fn bytes(&self, file: u64) -> &[u8] {
-        self.contents.get(&file).map_or(&[], |bytes| bytes)
+    pub(crate) fn size(&self, file: u64) -> usize {
+        self.contents.get(&file).map_or(0, Contents::length) as usize
+    }
+
+    pub(crate) fn read(&self, file: u64, offset: usize, len: usize) -> Vec<u8> {
+        self.contents.get(&file).map(|contents| contents.read(offset as u64, len)).unwrap_or_default()
     }
 
     /// Adds an empty file, and returns its number.
     pub(crate) fn create(&mut self, name: &str) -> u64 {
         let file = self.names.values().chain(self.contents.keys()).max().map_or(0, |last| last + 1);
-        self.contents.insert(file, Rc::default());
+        self.contents.insert(file, Contents::default());
         self.names.insert(name.to_owned(), file);
         file
     }
@@ -44,16 +51,13 @@ impl Directory {
                 self.names.clone_from(names);
             }
             Change::Write { file, offset, bytes } => {
-                let (held, end) = (self.bytes_mut(*file), offset + bytes.len());
-                held.resize(held.len().max(end), 0);
-                held[*offset..end].copy_from_slice(bytes);
+                let contents = self.contents.entry(*file).or_default();
+                // A write of no bytes fills the gap too.
+                contents.set_length(contents.length().max(*offset as u64));
+                contents.write(*offset as u64, bytes);
             }
-            Change::SetLen { file, len } => self.bytes_mut(*file).resize(*len, 0),
+            Change::SetLen { file, len } => self.contents.entry(*file).or_default().set_length(*len as u64),
         }
-    }
-
-    fn bytes_mut(&mut self, file: u64) -> &mut Vec<u8> {
-        Rc::make_mut(self.contents.entry(file).or_default())
     }
 }
 

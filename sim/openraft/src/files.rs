@@ -122,15 +122,13 @@ impl File {
     /// The size in bytes.
     #[must_use]
     pub fn size(&self) -> usize {
-        self.files.cache().directory.bytes(self.number).len()
+        self.files.cache().directory.size(self.number)
     }
 
     /// Reads `len` bytes from `offset` on, or fewer where the file ends.
     #[must_use]
     pub fn read_at(&self, offset: usize, len: usize) -> Vec<u8> {
-        let cache = self.files.cache();
-        let rest = cache.directory.bytes(self.number).get(offset..).unwrap_or_default();
-        rest[..len.min(rest.len())].to_vec()
+        self.files.cache().directory.read(self.number, offset, len)
     }
 
     /// Writes `bytes` from `offset` on. A gap before them is filled with zeros.

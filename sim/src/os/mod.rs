@@ -6,6 +6,9 @@
 mod files;
 mod net;
 
+/// For the files of the adapters for openraft.
+#[doc(hidden)]
+pub use self::files::Contents;
 pub use self::files::{FileKind, FileSystem, Metadata, PendingSync};
 pub use self::net::{Network, Packet, Readiness, SocketId, SocketOptions};
 #[cfg(feature = "io")]

@@ -1,6 +1,7 @@
 //! The bytes of a file. Copies share their pages, and zeros take no memory.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 use std::sync::Arc;
 
 pub(super) const PAGE: u64 = 4_096;
@@ -16,7 +17,7 @@ static ZEROS: Page = [0; PAGE as usize];
 
 /// All bytes from `length` on are zero.
 #[derive(Clone, Default)]
-pub(super) struct Contents {
+pub struct Contents {
     length: u64,
     /// Grows with each change.
     pub(super) version: u64,
@@ -25,8 +26,16 @@ pub(super) struct Contents {
     groups: BTreeMap<u64, Arc<Group>>,
 }
 
+impl fmt::Debug for Contents {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} bytes", self.length)
+    }
+}
+
 impl Contents {
-    pub(super) fn length(&self) -> u64 {
+    /// In bytes.
+    #[must_use]
+    pub fn length(&self) -> u64 {
         self.length
     }
 
@@ -45,7 +54,9 @@ impl Contents {
         })
     }
 
-    pub(super) fn read(&self, from: u64, most: usize) -> Vec<u8> {
+    /// Reads fewer than `most` bytes where the file ends.
+    #[must_use]
+    pub fn read(&self, from: u64, most: usize) -> Vec<u8> {
         let end = self.length.min(from.saturating_add(most as u64));
         let (mut bytes, mut at) = (Vec::with_capacity(end.saturating_sub(from) as usize), from);
         while at < end {
@@ -56,7 +67,8 @@ impl Contents {
         bytes
     }
 
-    pub(super) fn write(&mut self, mut at: u64, mut bytes: &[u8]) {
+    /// A gap before the bytes is filled with zeros.
+    pub fn write(&mut self, mut at: u64, mut bytes: &[u8]) {
         self.version += 1;
         while !bytes.is_empty() {
             let (number, offset) = (at / PAGE, (at % PAGE) as usize);
@@ -73,7 +85,8 @@ impl Contents {
         }
     }
 
-    pub(super) fn set_length(&mut self, length: u64) {
+    /// Cuts the file, or extends it with zeros.
+    pub fn set_length(&mut self, length: u64) {
         if length < self.length {
             let kept = length.div_ceil(PAGE);
             self.write(length, &ZEROS[..(kept * PAGE - length) as usize]);

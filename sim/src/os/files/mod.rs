@@ -13,7 +13,8 @@ use std::ops::Range;
 
 pub use self::durability::PendingSync;
 
-use self::contents::{Contents, PAGE};
+pub use self::contents::Contents;
+use self::contents::PAGE;
 use self::ext4::Journalled;
 use self::pages::{Pages, pages_of};
 
