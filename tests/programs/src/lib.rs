@@ -22,6 +22,7 @@ mod timers;
 
 mod disk_errors;
 mod files;
+mod ipv6;
 mod leaks;
 mod map;
 mod service;
