@@ -125,6 +125,14 @@ fn every_written_key_is_read_at_the_end() {
 }
 
 #[test]
+fn every_server_must_read_every_key_at_the_end() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    assert_never_passes(&deployed("fails-one-key", ["nodes = 2", "", ""]), "liveness", "the last try, of k5");
+}
+
+#[test]
 fn a_write_must_succeed_at_the_end() {
     if !sim_exec::is_available() {
         return;

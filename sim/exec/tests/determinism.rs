@@ -68,8 +68,20 @@ fn a_refusal_that_a_server_has_survived_does_not_excuse_it() {
     if !sim_exec::is_available() {
         return;
     }
-    let failure = CProgram::compile("simulated/limits.c").simulate_once("recovers", "", 0).failure;
-    assert!(failure.starts_with("crash: ") && failure.contains("lacks: inotify_init"), "{failure}");
+    for argument in ["recovers", "falls-back"] {
+        let failure = CProgram::compile("simulated/limits.c").simulate_once(argument, "", 0).failure;
+        assert!(failure.starts_with("crash: ") && failure.contains("lacks: inotify_init"), "{failure}");
+    }
+}
+
+#[test]
+fn only_a_recent_disk_error_excuses_an_abort() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    let (program, full) = (CProgram::compile("simulated/limits.c"), "{ class = 'disk_full', at = '1s', for = '1s' }");
+    assert_eq!(program.simulate_once("aborts-later 9000", full, 0).failure, "");
+    assert!(program.simulate_once("aborts-later 11000", full, 0).failure.contains("by SIGABRT"));
 }
 
 #[test]

@@ -71,13 +71,16 @@ struct Age {
     seed: u64,
     now_ns: u64,
     waited_ms: u64,
+    /// True if the previous run had the same seed.
+    is_repeat: bool,
 }
 
 impl Age {
     /// Returns true if it is time for a line.
     fn tick(&mut self, seed: u64, now_ns: u64) -> bool {
         let before_ms = if seed == self.seed && now_ns >= self.now_ns { self.waited_ms } else { 0 };
-        *self = Self { seed, now_ns, waited_ms: before_ms + TICK_MS };
+        let is_repeat = seed == self.seed && (self.is_repeat || now_ns < self.now_ns);
+        *self = Self { seed, now_ns, waited_ms: before_ms + TICK_MS, is_repeat };
         self.waited_ms.is_multiple_of(PROGRESS_MS)
     }
 }
@@ -90,6 +93,7 @@ fn show_progress(pulse: &Pulse, age: &mut Age) -> bool {
         // On a terminal, a campaign has its own line there.
         let clear = if io::stderr().is_terminal() { "\r\x1b[K" } else { "" };
         let (ms, seconds) = (now_ns / 1_000_000, age.waited_ms / 1_000);
+        let remark = if age.is_repeat && remark.is_empty() { " (in a further run)" } else { remark };
         // A run goes on even if its progress cannot be shown.
         let _ = writeln!(io::stderr(), "{clear}seed {seed:#x}{remark} is at {ms} ms after {seconds} s: {phase}");
     }

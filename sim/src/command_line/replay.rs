@@ -268,7 +268,9 @@ fn verdict(
         let timeline = nearby.record().map(|world| timeline_of(&world, &nearby.failure)).unwrap_or_default();
         return format!("{text}\n{}\n\n{timeline}", nearby.describe());
     }
-    if let Some(folder) = &args.disks {
+    if let Some(folder) =
+        args.disks.as_ref().filter(|folder| folder.read_dir().is_ok_and(|mut all| all.next().is_some()))
+    {
         let _ = writeln!(text, "The files of the servers are in {}.", folder.display());
     }
     let Some(failure) = &report.failure else {

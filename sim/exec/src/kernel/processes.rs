@@ -25,6 +25,8 @@ const MOST_THREADS: usize = 2_000;
 
 /// A job that ends within so many calls after a refused one has done nothing since but report that.
 const CALLS_TO_GIVE_UP: u64 = 10;
+/// It does so within this time, too.
+const TIME_TO_GIVE_UP_NS: u64 = 100_000_000;
 
 /// How a process has ended.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -53,9 +55,9 @@ pub(super) struct Job {
     pub(super) unfinished: [Vec<u8>; 2],
     /// The number of its calls so far.
     pub(super) calls: u64,
-    /// The last call that has failed because the simulator lacks a feature, and its number among the `calls`.
-    pub(super) refusal: Option<(&'static str, u64)>,
-    pub(super) has_met_bad_disk: bool,
+    /// The last call that has failed because the simulator lacks a feature, its number among the `calls`, and its time.
+    pub(super) refusal: Option<(&'static str, u64, u64)>,
+    pub(super) bad_disk_ns: Option<u64>,
 }
 
 /// How a job has ended.
@@ -64,8 +66,8 @@ pub(crate) struct JobEnd {
     pub(crate) ending: Ending,
     /// The call that the simulator has refused just before.
     pub(crate) refusal: Option<&'static str>,
-    /// True if it was told that the disk has failed or is full.
-    pub(crate) has_met_bad_disk: bool,
+    /// How long ago it was last told that the disk has failed or is full.
+    pub(crate) since_bad_disk_ns: Option<u64>,
 }
 
 #[derive(Clone)]
@@ -110,7 +112,8 @@ impl Kernel {
 
     /// Called when a process is told that the disk has failed or is full.
     pub(super) fn note_bad_disk(&mut self, process: Id) {
-        self.job_of(process).into_iter().for_each(|job| job.has_met_bad_disk = true);
+        let now_ns = self.now_ns;
+        self.job_of(process).into_iter().for_each(|job| job.bad_disk_ns = Some(now_ns));
     }
 
     /// Stops all threads of a job, or lets them go on. Their sockets still send and receive.
@@ -147,10 +150,7 @@ impl Kernel {
         self.thread(id).state = State::Ready(None);
         self.after_exec(id)?;
         let input = self.create_channel();
-        self.jobs.insert(
-            id,
-            Job { input, unfinished: Default::default(), calls: 0, refusal: None, has_met_bad_disk: false },
-        );
+        self.jobs.insert(id, Job { input, unfinished: Default::default(), calls: 0, refusal: None, bad_disk_ns: None });
         let streams = [
             (Object::Stream { from: Some(input), to: None }, libc::O_RDONLY),
             (Object::Output { job: id, is_error: false }, libc::O_WRONLY),
@@ -308,10 +308,14 @@ impl Kernel {
                 self.end_process(other, Ending::Signal(libc::SIGKILL))?;
             }
             self.print_rest(job);
-            if let Some(Job { input, calls, refusal, has_met_bad_disk, .. }) = self.jobs.remove(&job) {
+            if let Some(Job { input, calls, refusal, bad_disk_ns, .. }) = self.jobs.remove(&job) {
                 self.close_channel(input, false);
-                let refusal = refusal.filter(|(_, call)| calls - call <= CALLS_TO_GIVE_UP).map(|(name, _)| name);
-                self.notices.push(Notice::Ended { job, end: JobEnd { ending, refusal, has_met_bad_disk } });
+                let is_recent = |call: u64, at_ns: u64| {
+                    calls - call <= CALLS_TO_GIVE_UP && self.now_ns - at_ns <= TIME_TO_GIVE_UP_NS
+                };
+                let refusal = refusal.filter(|&(_, call, at_ns)| is_recent(call, at_ns)).map(|(name, ..)| name);
+                let since_bad_disk_ns = bad_disk_ns.map(|at_ns| self.now_ns - at_ns);
+                self.notices.push(Notice::Ended { job, end: JobEnd { ending, refusal, since_bad_disk_ns } });
             }
         } else if let Some(process) = self.processes.get_mut(&parent) {
             if !process.actions.get(&libc::SIGCHLD).is_some_and(|action| action.is_ignored()) {

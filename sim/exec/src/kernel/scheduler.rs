@@ -281,7 +281,10 @@ impl Kernel {
             // The C library tries these in every program, and does without them.
             (_, Sysno::rseq | Sysno::clone3 | Sysno::statx) => return,
             (Errno::ENOSYS | Errno::EOPNOTSUPP, number) | (Errno::EAFNOSUPPORT, number @ Sysno::socket) => {
-                self.job_of(call.process).into_iter().for_each(|job| job.refusal = Some((number.name(), job.calls)));
+                let now_ns = self.now_ns;
+                self.job_of(call.process)
+                    .into_iter()
+                    .for_each(|job| job.refusal = Some((number.name(), job.calls, now_ns)));
                 number.name().to_owned()
             }
             (Errno::ENOENT, Sysno::open | Sysno::openat) => {

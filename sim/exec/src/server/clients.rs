@@ -13,11 +13,15 @@ use crate::workload::{Answer, Command, Connections, Ended, Maelstrom, Programs, 
 
 /// A request is given up after this many timeouts. The simulator's clients wait for at most four.
 const PATIENCE_IN_TIMEOUTS: u64 = 8;
+/// After the faults, each server must answer a read of each key, up to this number.
+const MOST_PROBED_KEYS: u16 = 32;
 
 /// Reads that find out whether the server of this machine works. They are in no history.
 pub(super) struct Probe {
     /// When the next one is due. `None` while one is under way, and once no more are needed.
     next_at_ns: Option<u64>,
+    /// The key that it reads.
+    pub(super) key: u16,
     /// How the last one has ended.
     pub(super) last: String,
     /// True if one has had a reply, perhaps an error.
@@ -60,7 +64,7 @@ impl Clients {
 
     /// Begins to probe the server of this machine, if clients ask that.
     pub(super) fn begin_probes(&mut self, machine: Machine<'_>, why: &str) {
-        let probe = Probe { next_at_ns: Some(0), last: why.to_owned(), has_replied: false, has_served: false };
+        let probe = Probe { next_at_ns: Some(0), key: 0, last: why.to_owned(), has_replied: false, has_served: false };
         self.probe = machine.cluster.asked().contains(&machine.node).then_some(probe);
     }
 
@@ -119,8 +123,11 @@ impl Clients {
     /// Begins a probe if one is due, and lets all requests go on.
     pub(super) fn advance(&mut self, machine: Machine<'_>, job: Option<Id>, kernel: &mut Kernel) -> Result<(), Limit> {
         let now_ns = kernel.now_ns();
-        if self.probe.as_mut().and_then(|probe| probe.next_at_ns.take_if(|at_ns| *at_ns <= now_ns)).is_some() {
-            self.begin((None, Command::PROBE), machine, job, kernel)?;
+        if let Some(probe) = &mut self.probe
+            && probe.next_at_ns.take_if(|at_ns| *at_ns <= now_ns).is_some()
+        {
+            let command = Command::probe(probe.key);
+            self.begin((None, command), machine, job, kernel)?;
         }
         kernel.network.deliver_locally(now_ns);
         self.connections.advance(machine, &mut kernel.network, now_ns, &mut self.ended);
@@ -182,6 +189,12 @@ impl Clients {
 
     fn end_probe(&mut self, machine: Machine<'_>, (has_served, has_replied): (bool, bool), now_ns: u64) {
         let Some(probe) = &mut self.probe else { return };
+        let workload = &machine.cluster.workload;
+        let reads_more = self.is_healed && workload.served_by != ServedBy::Leader;
+        if has_served && reads_more && probe.key + 1 < workload.keys.min(MOST_PROBED_KEYS) {
+            (probe.key, probe.next_at_ns) = (probe.key + 1, Some(now_ns));
+            return;
+        }
         (probe.has_served, probe.has_replied) = (has_served, has_replied);
         probe.last.clone_from(&self.last_error);
         // After the faults, the simulator's own requests show that some server leads.

@@ -2,7 +2,7 @@
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
-use std::os::unix::fs::FileExt;
+use std::os::unix::fs::{FileExt, PermissionsExt};
 use std::path::Path;
 use std::rc::Rc;
 use std::{fmt, fs, io};
@@ -120,13 +120,17 @@ pub(super) fn export(drive: &Drive, folder: &Path) -> io::Result<()> {
     let Some((disk, Ok(data))) = kept.files.as_ref().map(|disk| (disk, disk.find(DATA, true))) else { return Ok(()) };
     let mut open = vec![(data, folder.to_owned())];
     while let Some((inode, path)) = open.pop() {
+        // Servers refuse data that others may read. The user must be able to remove it.
+        let permissions = |own: u32| fs::Permissions::from_mode(disk.metadata(inode).mode & 0o777 | own);
         match disk.metadata(inode).kind {
             FileKind::Directory => {
                 fs::create_dir_all(&path)?;
+                fs::set_permissions(&path, permissions(0o700))?;
                 open.extend(disk.entries(inode)?.iter().map(|(name, inode)| (*inode, path.join(name))));
             }
             FileKind::File => {
                 let file = fs::File::create(path)?;
+                file.set_permissions(permissions(0o400))?;
                 file.set_len(disk.metadata(inode).length)?;
                 disk.parts(inode).iter().try_for_each(|(at, bytes)| file.write_all_at(bytes, *at))?;
             }

@@ -43,7 +43,11 @@ impl Host {
             return Ok(());
         };
         let servers = if is_starting { self.last_lines() } else { String::new() };
-        Err(format!("the server of {name} does not answer a read\nthe last try: {}{servers}", shown(&probe.last)))
+        Err(format!(
+            "the server of {name} does not answer a read\nthe last try, of k{}: {}{servers}",
+            probe.key,
+            shown(&probe.last)
+        ))
     }
 
     /// For a cluster that is not ready: further lines with what each process has printed last.

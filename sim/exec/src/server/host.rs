@@ -338,7 +338,7 @@ impl Host {
         let timeout_ns = self.place.cluster.0.timeout.0;
         if let Some(service) = self.services.iter_mut().find(|service| service.job == Some(job)) {
             let kept = self.drive.0.borrow();
-            service.ended(end, self.kernel.now_ns() + timeout_ns, kept.harmless_refusals(&service.role.name))?;
+            service.ended(end, (self.kernel.now_ns(), timeout_ns), kept.harmless_refusals(&service.role.name))?;
             if self.clients.probe.as_ref().is_some_and(|probe| probe.is_good(self.place.machine())) {
                 self.clients.begin_probes(self.place.machine(), "it has ended");
             }

@@ -8,6 +8,9 @@ use super::output::Output;
 use crate::cluster::{Machine, Role};
 use crate::kernel::{Ending, Id, JobEnd, Kernel, Limit};
 
+/// A disk error excuses the end of a process for so many timeouts.
+const EXCUSE_IN_TIMEOUTS: u64 = 10;
+
 /// Times are on the machine's monotonic clock.
 pub(super) struct Service {
     pub(super) role: Role,
@@ -52,6 +55,10 @@ impl Service {
         match fault {
             Fault::ProcessCrash { .. } => self.kill(kernel),
             Fault::Upgrade { .. } => self.stop(kernel),
+            Fault::Pause { .. } => {
+                log::info!(target: "machine", "{} is paused", self.role.name);
+                Ok(())
+            }
             _ => Ok(()),
         }
     }
@@ -111,8 +118,14 @@ impl Service {
     /// Called when the process has ended, and was not killed. An error is the end of the run.
     ///
     /// `harmless` are the refusals that an earlier start of it has survived. `None` if there was no such start.
-    pub(super) fn ended(&mut self, end: JobEnd, restart_ns: u64, harmless: Option<&[String]>) -> Result<(), Stop> {
-        let JobEnd { ending, refusal, has_met_bad_disk } = end;
+    pub(super) fn ended(
+        &mut self,
+        end: JobEnd,
+        (now_ns, timeout_ns): (u64, u64),
+        harmless: Option<&[String]>,
+    ) -> Result<(), Stop> {
+        let JobEnd { ending, refusal, since_bad_disk_ns } = end;
+        let has_met_bad_disk = since_bad_disk_ns.is_some_and(|ns| ns <= EXCUSE_IN_TIMEOUTS * timeout_ns);
         let (name, text) = (&self.role.name, format!("{} has ended {ending}", self.role.name));
         log::info!(target: "machine", "{text}");
         self.job = None;
@@ -121,7 +134,7 @@ impl Service {
         if self.stopping_since_ns.take().is_some() && !is_crash && !matches!(ending, Ending::Signal(libc::SIGABRT)) {
             return Ok(());
         }
-        self.start_at_ns = self.start_at_ns.and(Some(restart_ns));
+        self.start_at_ns = self.start_at_ns.and(Some(now_ns + timeout_ns));
         if self.role.may_exit == Some(true) || has_met_bad_disk && !is_crash {
             return Ok(());
         }

@@ -51,7 +51,7 @@ fn set_up(cluster: &Cluster) -> Result<Disks, Failure> {
     // The first server is the last to shut down.
     while !is_off(&world, 0) && world.step() {}
     if let Some(failure) = world.failure() {
-        let advice = "\nTo see the set-up in a timeline, write first_starts = \"all\" and replay any seed.";
+        let advice = "\nThe set-up has left no disks. To see it, up to its shutdown, write first_starts = \"all\" and replay any seed.";
         return Err(Failure { detail: failure.detail.clone() + advice, ..failure.clone() });
     }
     let clock_error_ns = (world.now_ns() + PAUSE_NS) as i64;

@@ -49,8 +49,10 @@ impl Command {
         Self { operation, key: key as u16, value: (u64::from(client) + 1) * 10_000_000 + u64::from(number) + 1 }
     }
 
-    /// A read of the first key.
-    pub(crate) const PROBE: Self = Self { operation: Operation::Get, key: 0, value: 1 };
+    /// A read that is in no history.
+    pub(crate) fn probe(key: u16) -> Self {
+        Self { operation: Operation::Get, key, value: 1 }
+    }
 
     /// What a compare-and-set expects: the value of the client's previous request.
     fn expected(self) -> u64 {

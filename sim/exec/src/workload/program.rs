@@ -84,7 +84,9 @@ impl Programs {
             self.jobs.extract_if(.., |_, (call, _)| call.is_some_and(|request| request.until_ns <= now_ns))
         {
             kernel.signal_job(job, libc::SIGKILL)?;
-            ended.extend(call.map(|request| (request, Reply::TIMEOUT)));
+            ended.extend(call.map(|request| {
+                (request, Reply::Silence { why: "the client program has printed no result in time", was_sent: true })
+            }));
         }
         Ok(())
     }

@@ -18,6 +18,8 @@ def sync(path):
 
 
 def carry_out(method, key, body):
+    if socket.gethostname() != "n1" and "fails-one-key" in HABITS and key == "k5":
+        return "500 Broken", ""
     if socket.gethostname() != "n1":
         return f"307 Elsewhere\r\nLocation: http://n1:80/{key}", ""
     if method == "GET":

@@ -35,6 +35,14 @@ static void fail_much_later(void) {
     _exit(1);
 }
 
+static void abort_after_a_full_disk(long ms) {
+    if (QUIET(access, "log", F_OK) == 0) pause();
+    int file = create("log", "");
+    while (QUIET(write, file, large, 4096) > 0) nap(100);
+    nap(ms);
+    abort();
+}
+
 int main(int count, char **arguments) {
     pthread_t thread;
     long result = 20;
@@ -50,6 +58,8 @@ int main(int count, char **arguments) {
     if (IS("unknown")) QUIET(msgget, -1, 0);
     if (IS("optional")) _exit(syscall(SYS_inotify_init) < 0);
     if (IS("recovers")) syscall(SYS_inotify_init), say("inotify is not supported"), fail_much_later();
+    if (IS("falls-back")) syscall(SYS_inotify_init), nap(2000), _exit(1);
+    if (IS("aborts-later")) abort_after_a_full_disk(atol(arguments[2]));
     if (IS("flags")) restore_flags();
     if (IS("32-bit")) __asm__ volatile("int $0x80" : "+a"(result));
     if (IS("full-eventfd")) QUIET(write, QUIET(eventfd, 1), &(long){-2}, 8);

@@ -132,7 +132,8 @@ fn conclusion(text: &mut String, reporter: &Reporter<'_>, tally: &Tally) {
         );
     }
     let never_met = never_met_by(scenario, report);
-    if !never_met.is_empty() {
+    // Runs that fail before their first event miss everything.
+    if !never_met.is_empty() && (report.totals.events > 0 || others.is_empty()) {
         let _ = writeln!(
             text,
             "INCOMPLETE: in {}, these never occurred: {}.\nThe scenario names them, but its runs say nothing about \
