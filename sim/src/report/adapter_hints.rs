@@ -47,6 +47,10 @@ fn renamed(subject: &SubjectInfo, hint: String) -> String {
 /// be recorded. Returns nothing if the run fails for another reason, for example because a node cannot start. A panic
 /// does not count as such a failure.
 pub(crate) fn hints_at(world: AnyWorld, failure: &Failure) -> Vec<String> {
+    // Users of real servers write no subject, and a further run takes long.
+    if world.subject().is_machine {
+        return Vec::new();
+    }
     let checkers: Vec<&'static str> = all_of(world.subject()).map(|about| about.name).collect();
     world.without(&checkers).with_nodes(|world, adapter| {
         let _ = catch_panic(|| while world.events() < failure.event && world.step(adapter) {});
