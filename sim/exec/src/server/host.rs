@@ -211,7 +211,7 @@ impl Host {
         let (cluster, node) = (&self.place.cluster.0, self.place.node);
         match input {
             Input::Receive { message: Message::Packet(packet), .. } => {
-                self.kernel.network.deliver(packet, self.kernel.now_ns())
+                self.kernel.network.deliver(packet, self.kernel.now_ns());
             }
             Input::Receive { message: Message::Line(line), .. } => {
                 if let Printed::ForNode(_) =

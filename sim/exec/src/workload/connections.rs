@@ -105,7 +105,7 @@ impl Connections {
         let mut place = 0;
         while let Some(exchange) = self.busy.get_mut(place) {
             let parsed = exchange.advance(&machine.cluster.workload, network, now_ns);
-            let timeout = (exchange.request.until_ns <= now_ns).then(|| match exchange.sent {
+            let timeout = (exchange.request.until_ns <= now_ns).then_some(match exchange.sent {
                 0 => Reply::Silence { why: "no connection in time", was_sent: false },
                 _ => Reply::TIMEOUT,
             });

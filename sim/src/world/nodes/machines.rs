@@ -163,7 +163,7 @@ impl<O: Observer> Simulator<O> {
         });
         let Some(refused) = take_refused() else { return false };
         let who = node.map_or("a function of the subject".to_owned(), |node| node.to_string());
-        self.crash_with(format!("{who} {}", describe(refused)));
+        self.crash_with(&format!("{who} {}", describe(refused)));
         true
     }
 
@@ -175,13 +175,13 @@ impl<O: Observer> Simulator<O> {
         if !self.fail_if_refused(node) {
             // In a `Test`, each host may run other code.
             let host = node.filter(|_| self.script.is_some()).map(|node| format!("{node}: "));
-            self.crash_with(host.unwrap_or_default() + message);
+            self.crash_with(&(host.unwrap_or_default() + message));
         }
     }
 
-    fn crash_with(&mut self, detail: String) {
+    fn crash_with(&mut self, detail: &str) {
         let (event, now_ns) = (self.trace.events, self.cluster.now_ns);
-        self.failure = Some(Failure::new(FailureKind::Crash, "crash", self.with_remark(&detail), event, now_ns));
+        self.failure = Some(Failure::new(FailureKind::Crash, "crash", self.with_remark(detail), event, now_ns));
     }
 
     /// Drops the node that has [crashed](AnyAdapter::crashed). A real crash runs no destructors, so what they do is no
