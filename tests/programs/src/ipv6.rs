@@ -47,3 +47,16 @@ fn a_connected_socket_gets_datagrams_until_the_port_of_its_peer_is_closed() {
     };
     Test::new().client("app", script).check(3);
 }
+
+#[test]
+fn an_address_beyond_loopback_is_unreachable() {
+    const FAR: &str = "[2001:db8::1]:80";
+    let script = async |_| {
+        assert_eq!(TcpStream::connect(FAR).await.unwrap_err().kind(), ErrorKind::NetworkUnreachable);
+        let socket = UdpSocket::bind("[::]:0").await?;
+        assert_eq!(socket.send_to(b"a", FAR).await.unwrap_err().kind(), ErrorKind::NetworkUnreachable);
+        assert_eq!(socket.connect(FAR).await.unwrap_err().kind(), ErrorKind::NetworkUnreachable);
+        Ok(())
+    };
+    Test::new().client("app", script).check(3);
+}

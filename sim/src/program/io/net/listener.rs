@@ -40,7 +40,8 @@ impl TcpListener {
     }
 
     fn bind_to(address: SocketAddr, place: Place) -> io::Result<Self> {
-        let (socket, address) = Socket::open(Network::open_tcp, address, place)?;
+        let socket = Socket::open(Network::open_tcp, address, place)?;
+        let address = socket.convert_local(address)?;
         socket.call(|sockets, id, _| {
             sockets.network.options(id).reuses_address = true;
             sockets.network.bind(id, address)?;

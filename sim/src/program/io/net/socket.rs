@@ -37,25 +37,29 @@ pub(super) trait Call<T>: FnOnce(&mut Sockets, SocketId, u64) -> Result<T, Error
 impl<T, F: FnOnce(&mut Sockets, SocketId, u64) -> Result<T, ErrorKind>> Call<T> for F {}
 
 impl Socket {
-    /// Opens a socket for the family of `address`. Also returns the address as the model takes it.
-    pub(super) fn open(
-        open: fn(&mut Network) -> SocketId,
-        address: SocketAddr,
-        place: Place,
-    ) -> io::Result<(Self, SocketAddrV4)> {
+    /// Opens a socket for the family of `address`.
+    pub(super) fn open(open: fn(&mut Network) -> SocketId, address: SocketAddr, place: Place) -> io::Result<Self> {
         let running = Running::node(NEEDS_TCP)?;
         let id = open(&mut running.io().sockets().network);
         running.io().sockets().network.options(id).is_ipv6 = address.is_ipv6();
         running.io().census().count(SOCKETS, place, 1);
-        let socket = Self { process: running.io().process, id, place, ttl: USUAL_TTL.into() };
-        socket.convert(address).map(|address| (socket, address))
+        Ok(Self { process: running.io().process, id, place, ttl: USUAL_TTL.into() })
     }
 
-    /// `address` as the model takes it.
-    pub(super) fn convert(&self, address: SocketAddr) -> io::Result<SocketAddrV4> {
-        self.call(|sockets, id, _| Ok(sockets.network.address_from_program(id, address)))?.map_err(|kind| {
+    /// An address to bind to, as the model takes it.
+    pub(super) fn convert_local(&self, address: SocketAddr) -> io::Result<SocketAddrV4> {
+        self.convert(address, ErrorKind::AddrNotAvailable)
+    }
+
+    /// An address to connect or send to, as the model takes it.
+    pub(super) fn convert_remote(&self, address: SocketAddr) -> io::Result<SocketAddrV4> {
+        self.convert(address, ErrorKind::NetworkUnreachable)
+    }
+
+    fn convert(&self, address: SocketAddr, otherwise: ErrorKind) -> io::Result<SocketAddrV4> {
+        self.call(|sockets, id, _| Ok(sockets.network.address_from_program(id, address)))?.map_err(|_| {
             let why = "the only IPv6 address of a simulated node is ::1, and only a socket for IPv6 reaches it";
-            io::Error::new(kind, format!("{}: {why}", address.ip()))
+            io::Error::new(otherwise, format!("{}: {why}", address.ip()))
         })
     }
 

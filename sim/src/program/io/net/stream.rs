@@ -58,7 +58,8 @@ impl TcpStream {
     }
 
     async fn connect_to(address: SocketAddr, place: Place) -> io::Result<Self> {
-        let (socket, to) = Socket::open(Network::open_tcp, address, place)?;
+        let socket = Socket::open(Network::open_tcp, address, place)?;
+        let to = socket.convert_remote(address)?;
         socket.note_dial(to)?;
         let connect = |sockets: &mut Sockets, id, now_ns| sockets.connect(id, to, now_ns);
         poll_fn(|context| socket.poll(context, Direction::Write, connect)).await?;

@@ -40,7 +40,8 @@ impl UdpSocket {
     }
 
     fn bind_to(address: SocketAddr, place: Place) -> io::Result<Self> {
-        let (socket, address) = Socket::open(Network::open_udp, address, place)?;
+        let socket = Socket::open(Network::open_udp, address, place)?;
+        let address = socket.convert_local(address)?;
         socket.call(|sockets, id, _| sockets.network.bind(id, address))?;
         Ok(Self { socket, may_broadcast: false.into() })
     }
@@ -55,7 +56,7 @@ impl UdpSocket {
 
     /// `to` as the model takes it, if the socket may send there.
     fn destination(&self, to: SocketAddr) -> io::Result<SocketAddrV4> {
-        let to = self.socket.convert(to)?;
+        let to = self.socket.convert_remote(to)?;
         if is_broadcast(*to.ip()) && !self.broadcast()? { Err(ErrorKind::PermissionDenied.into()) } else { Ok(to) }
     }
 
