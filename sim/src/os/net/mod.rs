@@ -245,7 +245,9 @@ impl Network {
     /// Binds the socket if it is not bound, and returns the two ends of what it sends to `to`.
     fn route(&mut self, id: SocketId, mut to: SocketAddrV4) -> Result<[SocketAddrV4; 2], ErrorKind> {
         if self.sockets[&id].address.port() == 0 {
-            self.socket(id).address = SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, self.free_port()?);
+            // On Linux, `connect` and `bind` have different errors when no port is free.
+            let port = self.free_port().or(Err(ErrorKind::AddrNotAvailable))?;
+            self.socket(id).address = SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, port);
         }
         if to.ip().is_unspecified() {
             to.set_ip(if self.sockets[&id].options.is_ipv6 { ipv6::LOOPBACK } else { Ipv4Addr::LOCALHOST });
