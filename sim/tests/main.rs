@@ -13,6 +13,7 @@ mod recovery;
 mod small_raft;
 #[cfg(feature = "proptest")]
 mod strategies;
+mod workloads;
 
 #[global_allocator]
 static ALLOCATOR: sim::CountingAllocator = sim::CountingAllocator::new(std::alloc::System);

@@ -9,6 +9,9 @@ use super::wrapping::{WIDTH, wrapped};
 /// Stands for the checker in a failure that is no fault of the subject: the simulator cannot run it.
 pub(crate) const LIMIT: &str = "simulator_limit";
 
+/// Stands for the checker in a run whose history has no anomaly, but is not known to be valid.
+pub(crate) const UNDECIDED: &str = "undecided";
+
 /// The checker of long runs.
 pub(crate) const GROWTH: &str = "growth";
 
@@ -109,7 +112,11 @@ impl Failure {
 
     /// The kind as reports name it.
     pub(crate) fn kind_in_words(&self) -> String {
-        if self.checker == LIMIT { "no fault of the server".to_owned() } else { self.kind.to_string() }
+        match self.checker.as_str() {
+            LIMIT => "no fault of the server".to_owned(),
+            UNDECIDED => "unknown".to_owned(),
+            _ => self.kind.to_string(),
+        }
     }
 
     /// The detail in lines that fit the width of reports. The second and later lines are indented by `spaces`.

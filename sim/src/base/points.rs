@@ -34,6 +34,21 @@ pub(crate) struct Points {
     pub(crate) has_fault_points: bool,
     /// For each feature, how often a `sometimes` assertion was met. `None` if none was reached. May be empty.
     pub(crate) met: Vec<Option<u64>>,
+    /// The same for the assertions of real servers, sorted by name.
+    pub(crate) named: Named,
+}
+
+/// How often each assertion was met, sorted by name.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub(crate) struct Named(pub(crate) Vec<(String, u64)>);
+
+impl Named {
+    pub(crate) fn add(&mut self, name: &str, count: u64) {
+        match self.0.binary_search_by(|(known, _)| known.as_str().cmp(name)) {
+            Ok(place) => self.0[place].1 += count,
+            Err(place) => self.0.insert(place, (name.to_owned(), count)),
+        }
+    }
 }
 
 thread_local! {
@@ -167,6 +182,11 @@ impl Points {
             let enabled = points.next_calls.iter_mut().enumerate().filter(|(group, _)| groups >> group & 1 == 1);
             enabled.for_each(|(_, next_calls)| *next_calls = calls);
         });
+    }
+
+    /// For the lent points: adds to [`named`](Self::named).
+    pub(crate) fn note_named(name: &str, count: u64) {
+        LENT.with_borrow_mut(|points| points.named.add(name, count));
     }
 
     /// For the lent points: the faults inside the process of `node`.

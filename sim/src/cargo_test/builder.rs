@@ -1,21 +1,26 @@
 //! [`Test`]: a test of services on tokio, without a trait to implement.
 
+use std::cell::RefCell;
 use std::fmt;
 use std::net::IpAddr;
 use std::panic::AssertUnwindSafe;
+use std::rc::Rc;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
+
+use litemap::LiteMap;
 
 use super::check::check;
 use super::tapes::check_tape;
 use crate::base::{HostSet, MAX_HOSTS, Names, NodeId};
 use crate::plan::{FaultClass, HostRole, LONGEST_NS, Nemesis};
-use crate::program::hosts::Code;
+use crate::program::hosts::{Code, Either};
 use crate::program::map::{AnyError, MapAnswer, MapCommand};
 use crate::program::script::{Error, Faults};
 use crate::program::{Node, Process};
 use crate::run::{CampaignReport, Scenario};
 use crate::subject::{Effort, Layout, Options, SubjectInfo, System, find_hosts};
+use crate::workload::{Call, Reply, Rules, Workload};
 
 /// The name of the host that runs the workload.
 const WORKLOAD: &str = "workload";
@@ -66,6 +71,8 @@ pub struct Test {
     roles: Vec<HostRole>,
     code: Vec<Code>,
     workload: Option<Code>,
+    /// `None` if the workload is that of puts and gets.
+    rules: Option<Rules>,
     nemesis: Option<Nemesis>,
     timeout: Duration,
     within: Duration,
@@ -80,6 +87,7 @@ impl Test {
             roles: Vec::new(),
             code: Vec::new(),
             workload: None,
+            rules: None,
             nemesis: None,
             timeout: Duration::from_millis(200),
             within: Duration::from_secs(300),
@@ -214,18 +222,67 @@ impl Test {
         let calls = Arc::new((put, get));
         let run = async move |node: Node<System>| {
             let (client, calls) = (connect(), Arc::clone(&calls));
-            let call = async move |command| match command {
-                MapCommand::Put { key, value } => calls.0(&client, key.to_string(), value.to_string())
-                    .await
-                    .map(|()| MapAnswer::Done)
-                    .map_err(E::into),
-                MapCommand::Get { key } => {
-                    calls.1(&client, key.to_string()).await.map(MapAnswer::Found).map_err(F::into)
-                }
+            let call = async move |command| {
+                Ok(Either::Plain(match command {
+                    Either::Plain(MapCommand::Put { key, value }) => {
+                        calls.0(&client, key.to_string(), value.to_string()).await.map_err(E::into)?;
+                        MapAnswer::Done
+                    }
+                    Either::Plain(MapCommand::Get { key }) => {
+                        MapAnswer::Found(calls.1(&client, key.to_string()).await.map_err(F::into)?)
+                    }
+                    Either::OfWorkload(_) => unreachable!("the test has no such workload"),
+                }))
             };
             Ok(node.for_each_command(call).await?)
         };
         Self { workload: Some(Code::Workload(Arc::new(run))), ..self }
+    }
+
+    /// Like [`workload`](Self::workload), for a [set, a log, transactions or another workload](crate::workload).
+    ///
+    /// `connect` makes your client: one for each client of the simulator, and again after a crash of this host. `call` carries out one
+    /// call with it, and must end. An error means that the outcome is unknown. Return [`Reply::Failed`] if the call has had no effect.
+    ///
+    /// ```
+    /// use sim::workload::{Action, Guarantee, Reply, Workload};
+    /// # struct Client;
+    /// # impl Client {
+    /// #     fn new(_: &str) -> Self { Self }
+    /// #     async fn add(&self, _: u64) -> std::io::Result<()> { Ok(()) }
+    /// #     async fn members(&self) -> std::io::Result<Vec<u64>> { Ok(Vec::new()) }
+    /// # }
+    ///
+    /// let test = sim::Test::new().calls(
+    ///     Workload::set().promises(Guarantee::Eventual),
+    ///     || Client::new("db:3000"),
+    ///     async |client, call| match call.action {
+    ///         Action::Add { value } => client.add(value).await.map(|()| Reply::Done),
+    ///         _ => client.members().await.map(Reply::Values),
+    ///     },
+    /// );
+    /// ```
+    #[track_caller]
+    pub fn calls<C: 'static, E: Into<AnyError>>(
+        self,
+        workload: Workload,
+        connect: impl Fn() -> C + Send + Sync + 'static,
+        call: impl AsyncFn(&C, Call) -> Result<Reply, E> + Send + Sync + 'static,
+    ) -> Self {
+        assert!(self.workload.is_none(), "a test has one workload");
+        let code = Arc::new((connect, call));
+        let run = async move |node: Node<System>| {
+            let (clients, code) = (RefCell::new(LiteMap::<u16, Rc<C>>::new()), Arc::clone(&code));
+            let call = async move |command| {
+                let Either::OfWorkload(call @ Call { client, .. }) = command else {
+                    unreachable!("the test has a workload")
+                };
+                let client = Rc::clone(clients.borrow_mut().entry(client).or_insert_with(|| Rc::new(code.0())));
+                code.1(&client, call).await.map(Either::OfWorkload).map_err(E::into)
+            };
+            Ok(node.for_each_command(call).await?)
+        };
+        Self { workload: Some(Code::Workload(Arc::new(run))), rules: Some(workload.rules), ..self }
     }
 
     /// Adds a host that calls `condition` again and again, once the scripts and the faults of the seed have ended. The condition must come to
@@ -296,7 +353,7 @@ impl Test {
         let SubjectInfo { has_scripts, has_clients, has_eventually, client_hosts, .. } = *system.0.subject;
         assert!(
             has_scripts || has_clients || has_eventually,
-            "the test checks nothing: call `client`, `workload` or `eventually`"
+            "the test checks nothing: call `client`, `workload`, `calls` or `eventually`"
         );
         let mut nemesis = self.nemesis.clone().unwrap_or_else(|| Nemesis::plain(&[]));
         nemesis.nodes = vec![((test.names.len() as u8).saturating_sub(client_hosts), 1)];
@@ -331,7 +388,7 @@ impl Test {
         }
         System::new(Layout {
             scenario,
-            subject: subject(!clients.is_empty(), self.workload.is_some(), !conditions.is_empty(), self.options),
+            subject: subject(self, !clients.is_empty(), !conditions.is_empty()),
             names: Names::new(self.names.clone()),
             roles: self.roles.clone(),
             clients,
@@ -348,16 +405,19 @@ fn in_ns(time: Duration) -> u64 {
 }
 
 /// The constants of a test that has these parts. There are few kinds of tests, so they are kept for good.
-fn subject(has_scripts: bool, has_workload: bool, has_condition: bool, options: Options) -> &'static SubjectInfo {
+fn subject(test: &Test, has_scripts: bool, has_condition: bool) -> &'static SubjectInfo {
     static KNOWN: Mutex<Vec<&'static SubjectInfo>> = Mutex::new(Vec::new());
+    let (has_workload, options) = (test.workload.is_some(), test.options);
     let mut info = SubjectInfo::of::<Process<System>>().clone();
+    info.workload = test.rules;
     (info.has_scripts, info.has_clients, info.has_eventually) = (has_scripts, has_workload, has_condition);
     (info.client_hosts, info.options) = (has_workload.into(), Options { uses_tokio: true, ..options });
     if has_scripts {
         // A script relies on time, and on messages that only its own faults lose.
         info.effort = Effort { has_other_orders: false, shrinks_steps: false, ..Effort::USUAL };
     }
-    let key = |info: &SubjectInfo| (info.has_scripts, info.has_clients, info.has_eventually, info.options);
+    let key =
+        |info: &SubjectInfo| (info.has_scripts, info.has_clients, info.has_eventually, info.options, info.workload);
     let mut known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
     known.iter().copied().find(|other| key(other) == key(&info)).unwrap_or_else(|| {
         let kept = &*Box::leak(Box::new(info));

@@ -2,13 +2,14 @@
 
 use crate::base::{About, Failure, GROWTH};
 use crate::subject::SubjectInfo;
+use crate::workload;
 use crate::world::healed::{CHANGES_END, LEFTOVERS, MEMBERS_SERVE, SPLIT_VOTES};
 use crate::world::is_failure_to_recover;
 
 /// The checkers of `sim`, and then those of `subject` itself.
 pub(crate) fn all_of(subject: &SubjectInfo) -> impl Iterator<Item = &'static About> + use<> {
     let is_own = |own: &&About| super::ALL.iter().all(|about| about.name != own.name);
-    super::ALL.iter().chain(subject.checkers.iter().filter(is_own))
+    super::ALL.iter().chain(subject.workload.map(|_| &workload::CHECKER)).chain(subject.checkers.iter().filter(is_own))
 }
 
 /// The property that `failure` violates. `None` if no checker has found it.

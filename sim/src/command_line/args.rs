@@ -50,8 +50,8 @@ Exit codes:
   4  a node crashed by itself
   5  two runs of the same seed differed
   6  nothing failed, but the runs did not test all that they should: a fault or feature never
-     occurred, a shard is incomplete, `explore` has too many states, or a real server met a limit
-     of the simulator
+     occurred, a shard is incomplete, `explore` has too many states, the checker of a workload
+     cannot decide, or a real server met a limit of the simulator
 If failures of several kinds occur, the code is the first of 1, 3, 4 and 5 that applies.
 
 Environment variables:
@@ -128,6 +128,9 @@ pub(super) struct ReplayArgs {
     /// may come from another version of the program
     #[arg(long, value_name = "PAGE", requires = "html")]
     pub(super) beside: Option<PathBuf>,
+    /// Write the calls of the clients to this file, as JSON that `check` and elle-cli read
+    #[arg(long, value_name = "FILE")]
+    pub(super) history: Option<PathBuf>,
     /// Stop the run at this virtual time, such as 4200ms or 9s
     #[arg(long, value_name = "TIME", value_parser = parse_time)]
     pub(super) until: Option<Duration>,

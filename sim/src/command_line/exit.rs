@@ -4,7 +4,7 @@ use std::process::ExitCode;
 
 use super::output::warn;
 use super::protocol::Outcome;
-use crate::base::{Failure, FailureKind, LIMIT};
+use crate::base::{Failure, FailureKind, LIMIT, UNDECIDED};
 
 /// Nothing failed.
 pub(super) const CLEAN: u8 = 0;
@@ -18,7 +18,7 @@ pub(super) const UNMET: u8 = 6;
 #[must_use]
 pub fn code<'a>(failures: impl Iterator<Item = &'a Failure>) -> u8 {
     let code = |failure: &Failure| match failure.kind {
-        _ if failure.checker == LIMIT => UNMET,
+        _ if failure.checker == LIMIT || failure.checker == UNDECIDED => UNMET,
         FailureKind::Safety => 1,
         FailureKind::Liveness => 3,
         FailureKind::Crash => 4,

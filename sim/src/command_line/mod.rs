@@ -22,6 +22,8 @@
 
 mod again;
 mod args;
+#[cfg(feature = "check")]
+mod check;
 mod engine;
 mod exit;
 mod explain;
@@ -44,6 +46,8 @@ use std::process::ExitCode;
 use crate::run::Scenario;
 use crate::subject::Subject;
 
+#[cfg(feature = "check")]
+pub use check::check_history;
 #[doc(hidden)]
 pub use engine::EngineArgs;
 #[doc(hidden)]

@@ -24,6 +24,7 @@ use crate::run::{AnyWorld, RunReport};
 use crate::shrink::folder::{export_disks, timeline_of, title_of};
 use crate::subject::SubjectInfo;
 use crate::trace::{Divergence, Length, MOST_ON_A_PAGE, Named, Record, Slice, mermaid, perfetto, shiviz, timeline};
+use crate::workload::History;
 use crate::world::length::MOST_RECORDED;
 
 /// Recording more events than this takes seconds or minutes.
@@ -137,14 +138,17 @@ fn show(
     let mut problems = Vec::new();
     if args.json {
         problems.extend(print_json(&Document::new(session, run, report)).err());
-        if args.html.is_none() {
+        if args.html.is_none() && args.history.is_none() {
             return exit::conclude(code, &problems);
         }
     }
     if report.totals.events > MOST_RECORDED {
         let events = counted(report.totals.events, "event");
         let problem = format!("the run has {events}; the limit for a timeline is {}", grouped(MOST_RECORDED));
-        if args.html.is_some() || !matches!(args.trace, TraceFormat::Short | TraceFormat::Full) {
+        if args.html.is_some()
+            || args.history.is_some()
+            || !matches!(args.trace, TraceFormat::Short | TraceFormat::Full)
+        {
             problems.push(problem);
         } else {
             warn(&problem);
@@ -162,11 +166,27 @@ fn show(
     if !args.json {
         problems.extend(print(text(session, args, run, &world, report)?.trim_end()).err());
     }
+    if let Some(file) = &args.history {
+        problems.extend(
+            write_history(&world, file).map_err(|error| format!("--history: {}: {error}", file.display())).err(),
+        );
+    }
     if let Some(file) = &args.html {
         let page = page(session, run, &world, report, beside, record)?;
         problems.extend(fs::write(file, page).map_err(|error| format!("--html: {}: {error}", file.display())).err());
     }
     exit::conclude(code, &problems)
+}
+
+fn write_history(world: &AnyWorld, file: &Path) -> std::io::Result<()> {
+    let lines = world.workload_history().map(History::json_lines).unwrap_or_else(|| {
+        let (history, left_out) = world.history().as_registers();
+        if left_out > 0 {
+            warn(&format!("--history: {} left out, since registers have no appends", counted(left_out, "key")));
+        }
+        history.json_lines()
+    });
+    fs::write(file, format!("[{}]\n", lines.join(",\n")))
 }
 
 /// The run in the format that the user chose.

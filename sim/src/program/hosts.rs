@@ -1,5 +1,6 @@
 //! The [`Program`] behind a [`Test`](crate::Test): each node runs the code that the test has given for it.
 
+use std::fmt;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,6 +12,7 @@ use super::{Condition, Node, Program, View};
 use crate::base::{Choice, Order, Points};
 use crate::linearizability::{Access, Outcome};
 use crate::subject::{Options, System};
+use crate::workload::{Call, Reply, Workload};
 
 /// One check of a condition may take so many of the longest timeouts. The condition must stay true for more than twice as long.
 const TIMEOUTS_IN_CHECK: u32 = 10;
@@ -46,11 +48,28 @@ pub struct Problem(Option<String>);
 
 impl View for Problem {}
 
+/// A command or an answer: of puts and gets, or of a [`Workload`].
+#[derive(Clone)]
+#[non_exhaustive]
+pub enum Either<Plain, OfWorkload> {
+    Plain(Plain),
+    OfWorkload(OfWorkload),
+}
+
+impl<Plain: fmt::Debug, OfWorkload: fmt::Debug> fmt::Debug for Either<Plain, OfWorkload> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Plain(value) => value.fmt(f),
+            Self::OfWorkload(value) => value.fmt(f),
+        }
+    }
+}
+
 impl Program for System {
     type Settings = Self;
     type Message = ();
-    type Command = MapCommand;
-    type Answer = MapAnswer;
+    type Command = Either<MapCommand, Call>;
+    type Answer = Either<MapAnswer, Reply>;
     type Disk = Drive;
     type View = Problem;
 
@@ -59,6 +78,12 @@ impl Program for System {
     const USES_TCP: bool = true;
     const ENDS_REQUESTS: bool = true;
     const OPTIONS: Options = Options { may_end: true, ..Options::new() };
+    // Each test says which workload it has, if any.
+    const WORKLOAD: Option<Workload<Self::Command, Self::Answer>> = Some(Workload::register().within(
+        Either::OfWorkload,
+        |command| if let Either::OfWorkload(call) = command { Some(call) } else { None },
+        |answer| if let Either::OfWorkload(reply) = answer { Some(reply.clone()) } else { None },
+    ));
     const EVENTUALLY: Option<Condition<Self>> = Some(|cluster| {
         let problem = cluster.running().find_map(|(node, problem)| Some(format!("{node}: {}", problem.0.as_ref()?)));
         problem.map_or(Ok(()), Err)
@@ -81,16 +106,16 @@ impl Program for System {
         }
     }
 
-    fn draw_command(_: &Self, client: u16, number: u32, choice: &mut Choice) -> MapCommand {
-        map::draw_command(client, number, choice)
+    fn draw_command(_: &Self, client: u16, number: u32, choice: &mut Choice) -> Self::Command {
+        Either::Plain(map::draw_command(client, number, choice))
     }
 
-    fn access(command: &MapCommand) -> Option<Access> {
-        Some(map::access(*command))
+    fn access(command: &Self::Command) -> Option<Access> {
+        if let Either::Plain(command) = command { Some(map::access(*command)) } else { None }
     }
 
-    fn outcome(answer: &MapAnswer) -> Option<Outcome> {
-        Some(map::outcome(answer))
+    fn outcome(answer: &Self::Answer) -> Option<Outcome> {
+        if let Either::Plain(answer) = answer { Some(map::outcome(answer)) } else { None }
     }
 
     /// A test has no trait in which it could show more.

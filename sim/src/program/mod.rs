@@ -306,11 +306,13 @@ use std::fmt::Debug;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::base::{About, Choice, Fingerprint, NodeId};
+use crate::base::{About, Choice, NodeId};
 use crate::linearizability::{Access, Op, Outcome, Verdict};
 use crate::subject::{
-    Claim, ClusterState, Disk, LeadershipMessage, Options, Silence, kind_of, no_command, note_default_invariant,
+    Claim, ClusterState, Disk, LeadershipMessage, Options, Silence, assert_draws_nothing, digest_of, kind_of,
+    note_default_invariant,
 };
+use crate::workload::Workload;
 
 use calls::Says;
 pub use calls::{Call, CallError, Packet, Replies};
@@ -367,7 +369,8 @@ pub trait Program: Sized + 'static {
     /// Reads may be equal, unless the program shows them in a log or among its [decided](Node::decide) commands.
     fn draw_command(settings: &Self::Settings, client: u16, number: u32, choice: &mut Choice) -> Self::Command {
         let _ = (settings, client, number, choice);
-        no_command()
+        const { assert_draws_nothing::<Self::Command>(Self::WORKLOAD.is_some()) };
+        unreachable!("the simulator draws no commands from this protocol")
     }
 
     /// True if the program uses tasks or timers of tokio, such as `tokio::spawn` and `tokio::time::sleep`. This needs the
@@ -454,10 +457,13 @@ pub trait Program: Sized + 'static {
 
     // ---- Clients' operations ----
 
+    /// Ready-made clients with their checker, instead of [`draw_command`](Self::draw_command): see [`workload`](crate::workload).
+    const WORKLOAD: Option<Workload<Self::Command, Self::Answer>> = None;
+
     /// A number that identifies this command among all commands of the run, and is not 0. By default it is computed from
     /// the `Debug` text of the command, which must therefore not depend on the order of a hash map.
     fn command_digest(command: &Self::Command) -> u64 {
-        Fingerprint::of_words(command).max(1)
+        digest_of(Self::WORKLOAD, command)
     }
 
     /// What `command` reads or writes in a map from keys to values. With [`outcome`](Self::outcome), the checker

@@ -11,6 +11,7 @@ use crate::subject::{
     Claim, Disk, EXITS, Input, LeadershipMessage, LogEntry, Observation, Options, Outputs, Setup, Silence, Subject,
     conditions_of,
 };
+use crate::workload::Workload;
 
 /// If a timer is late by less than this, the program's clock shows the due time of the timer.
 ///
@@ -206,6 +207,7 @@ impl<P: Program> Subject for Process<P> {
     const MARKS: &'static [&'static str] = P::MARKS;
     const HAS_INVARIANT: bool = P::HAS_INVARIANT;
     conditions_of!(P, Self::view);
+    const WORKLOAD: Option<Workload<P::Command, P::Answer>> = P::WORKLOAD;
     const CHECKERS: &'static [About] = P::CHECKERS;
     const SHOWS_DECIDED: bool = P::View::SHOWS_DECIDED;
     const WRITES_MAY_OVERTAKE: bool = P::FILES > 1 || P::Disk::HAS_FILES;

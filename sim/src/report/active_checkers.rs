@@ -230,6 +230,9 @@ impl ActiveCheckers {
             has_fault_points |= world.has_fault_points();
             asked += world.history().ops().len();
             answered += world.history().ops().iter().filter(|op| op.returned.is_some()).count();
+            for op in world.workload_history().iter().flat_map(|history| &history.ops).filter(|op| op.is_write()) {
+                (asked, answered) = (asked + 1, answered + usize::from(op.reply().is_some()));
+            }
             if let Some(failure) = world.failure().filter(|_| hints.is_empty()) {
                 hints = hints_at(AnyWorld::new(scenario.plan(seed), seed)?, failure);
             }
@@ -270,11 +273,14 @@ impl ActiveCheckers {
         let missing =
             |checker| NEEDS.iter().find(|(part, checkers)| !shown.contains(part) && checkers.contains(&checker));
         let mut idle: LiteMap<Part, Vec<&'static str>> = LiteMap::new();
-        let (mut active, is_test) = (Vec::new(), scenario.plan(0).settings.layout().is_some());
-        for checker in all_of(subject).map(|about| about.name).filter(|name| !off.contains(name)) {
+        // The workload of real servers is in their settings.
+        let settings = scenario.plan(0).settings;
+        let (mut active, is_test) = (Vec::new(), settings.layout().is_some());
+        for checker in all_of(settings.subject).map(|about| about.name).filter(|name| !off.contains(name)) {
             match missing(checker).map(|(part, _)| part) {
                 None => active.push(checker),
                 Some(Part::Decided | Part::Invariant) if has_log => {}
+                Some(Part::Access) if settings.subject.workload.is_some() => {}
                 // A real server cannot show more, and neither can a `Test`.
                 Some(part) if (subject.is_machine || is_test) && *part != Part::Heal => {}
                 Some(part) if part.is_of_raft() && !may_be_raft || part.needs_clients() && !subject.has_clients => {}

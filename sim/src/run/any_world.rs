@@ -11,6 +11,7 @@ use crate::plan::{Decisions, PlanError};
 use crate::subject::{AnyAdapter, AnyPlan, SubjectInfo};
 use crate::trace::{History, Totals};
 
+use crate::workload;
 use crate::world::{Simulator, Timetable};
 
 /// A [`World`](crate::World) without its nodes. They are in an adapter, which each step borrows.
@@ -168,15 +169,20 @@ impl AnyWorld {
         self.0.observer.history()
     }
 
+    /// `None` unless the subject has a workload.
+    pub(crate) fn workload_history(&self) -> Option<&workload::History> {
+        self.0.workload_history()
+    }
+
     pub(crate) fn plan(&self) -> &AnyPlan {
         &self.0.cluster().plan
     }
 
     pub(crate) fn totals(&self) -> Totals {
         let (mut totals, checkers) = (self.0.totals(), &self.0.observer);
-        totals.operations = checkers.operations();
+        totals.operations += checkers.operations();
         totals.repeats = checkers.history().repeats();
-        totals.keys_left_open = checkers.keys_left_open();
+        totals.keys_left_open += checkers.keys_left_open();
         totals.marks.add(checkers.marks());
         totals
     }

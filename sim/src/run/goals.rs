@@ -2,6 +2,8 @@
 //! finds no bugs with it, and looks as if all were well. So a campaign that is long enough must have met everything
 //! that its scenario names.
 
+use std::sync::{Mutex, PoisonError};
+
 use super::any_scenario::AnyScenario;
 use super::campaign::CampaignReport;
 use crate::plan::{Fault, FaultClass, FaultCounts, Plan, Shape, WriteError};
@@ -43,7 +45,24 @@ pub(crate) fn never_met_by(scenario: &AnyScenario, report: &CampaignReport) -> V
     };
     let features = scenario.features.iter().copied().filter(|name| is_needed(name) && exercised(name) == 0);
     let marks: &[_] = if report.runs < RUNS_THAT_REACH_ALL { &[] } else { &scenario.marks };
-    faults.chain(features).chain(marks.iter().copied().filter(|name| reached(name) == 0)).collect()
+    let named = totals
+        .features
+        .named
+        .0
+        .iter()
+        .filter(|(_, count)| *count == 0 && report.runs > 1)
+        .map(|(name, _)| for_good(name));
+    faults.chain(features).chain(marks.iter().copied().filter(|name| reached(name) == 0)).chain(named).collect()
+}
+
+/// A copy of `name` that lasts as long as the process. There is only one of each name.
+fn for_good(name: &str) -> &'static str {
+    static KNOWN: Mutex<Vec<&'static str>> = Mutex::new(Vec::new());
+    let mut known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
+    known
+        .binary_search(&name)
+        .map(|place| known[place])
+        .unwrap_or_else(|place| *known.insert_mut(place, name.to_owned().leak()))
 }
 
 /// True if faults of this class could strike nothing in any of the runs, because the protocol has no disk or no messages.

@@ -140,7 +140,10 @@ pub(crate) fn write_run(
         shrunk.tape.to_json(),
         timeline_in(&world, &shrunk.failure, if is_long { Length::Short } else { Length::Full }),
         json_lines(world.records()[world.records().len().saturating_sub(MOST_RECORDS)..].iter().map(Named::record)),
-        json_lines(world.history().ops().iter().map(Named::operation)),
+        match world.workload_history() {
+            Some(history) => history.json_lines().join("\n") + "\n",
+            None => json_lines(world.history().ops().iter().map(Named::operation)),
+        },
         test_source(&shrunk.tape, original.seed),
         page,
     ];

@@ -73,8 +73,10 @@ pub(crate) const fn has_values<T>() -> bool {
     size_of::<Option<T>>() > 0
 }
 
-/// The default of `draw_command`. It compiles only for a protocol without clients.
-pub(crate) fn no_command<Command>() -> Command {
-    const { assert!(!has_values::<Command>(), "implement `draw_command`, or write `type Command = sim::NoClients`") };
-    unreachable!("a protocol without clients gets no commands")
+/// Called at compile time by the default of `draw_command`, which is only for a protocol without clients or with a workload.
+pub(crate) const fn assert_draws_nothing<Command>(has_workload: bool) {
+    assert!(
+        has_workload || !has_values::<Command>(),
+        "implement `draw_command`, or write `type Command = sim::NoClients`"
+    );
 }

@@ -5,8 +5,9 @@ use std::path::Path;
 use std::time::Duration;
 
 use super::Subject;
-use crate::base::Failure;
+use crate::base::{Failure, Points};
 use crate::plan::Fault;
+use crate::workload::Workload;
 
 /// The value of [`Subject::MACHINE`].
 ///
@@ -67,6 +68,10 @@ pub struct Deployment {
     pub ready_within: Option<Duration>,
     /// Ends the first line of each failure.
     pub remark: &'static str,
+    /// Takes the place of [`Subject::WORKLOAD`], which only converts commands and answers.
+    pub workload: Option<Workload>,
+    /// True if machines are to be told [`MachineEvent::Recovered`].
+    pub has_checks: bool,
 }
 
 /// What a [`Machine`] is told.
@@ -79,4 +84,11 @@ pub enum MachineEvent {
     Ends(Fault),
     /// All faults are over.
     Healed,
+    /// The cluster has done all that it must after the faults. [`Subject::EVENTUALLY`] must become true once more.
+    Recovered,
+}
+
+/// Like [`sometimes`](crate::sometimes), with a name that need not be among the features.
+pub fn sometimes_named(condition: bool, name: &str) {
+    Points::note_named(name, condition.into());
 }

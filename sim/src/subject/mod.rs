@@ -34,18 +34,19 @@ use serde::de::DeserializeOwned;
 use crate::base::{About, Choice, Fingerprint};
 use crate::linearizability::{Access, Op, Outcome, Verdict};
 use crate::plan::faults::WriteError;
+use crate::workload::Workload;
 
 pub use crate::old_paths::in_subject::*;
 pub use claim::{Candidacy, Claim, LeadershipMessage, Promise, Silence};
 pub use condition::{ClusterState, Condition, NoClients};
-pub(crate) use condition::{conditions_of, has_values, no_command};
+pub(crate) use condition::{assert_draws_nothing, conditions_of, has_values};
 pub(crate) use default_invariant::{check_invariant_is_asked, has_own_invariant, was_called as note_default_invariant};
 pub use disk::Disk;
 pub(crate) use effort::Effort;
 pub(crate) use input::ShownClient;
 pub use input::{Input, RequestId, Setup};
 #[doc(hidden)]
-pub use machine::{Deployment, Machine, MachineEvent};
+pub use machine::{Deployment, Machine, MachineEvent, sometimes_named};
 pub(crate) use names::{kind_of, name_of};
 pub use observation::{AppliedDigest, LogEntry, Observation, Role, TermAndVote};
 pub use options::Options;
@@ -60,6 +61,14 @@ pub(crate) use within::delegate_to_inner;
 /// A busy node gets so many polls before the healed phase gives up on it. It may be doing a long job that ends.
 /// A failing test makes about ten such runs, so a larger number would delay its report by minutes in a debug build.
 pub(crate) const POLLS_TO_REST: u32 = 1_000_000;
+
+/// The default of [`Subject::command_digest`].
+pub(crate) fn digest_of<Command: Debug, Answer>(workload: Option<Workload<Command, Answer>>, command: &Command) -> u64 {
+    match workload.and_then(|workload| (workload.call_of)(command)) {
+        Some(call) => call.digest(),
+        None => Fingerprint::of_words(command).max(1),
+    }
+}
 
 pub use self::replayed::Replayed;
 pub use self::synchronous::Synchronous;
@@ -145,6 +154,7 @@ pub use crate::base::node::{MAX_NODES, NodeId, NodeSet};
 ///
 /// | Function | What is checked |
 /// |---|---|
+/// | [`WORKLOAD`](Self::WORKLOAD) | a set, a log, a queue, transactions, a lock or registers keep the guarantees that you name |
 /// | [`access`](Self::access) and [`outcome`](Self::outcome) | what clients saw is linearizable (`linearizability`). With `observe` or `decided`, a node that answers a read also has everything that was committed when the read came (`linearizable_reads`) |
 /// | [`model_input`](Self::model_input), [`model_output`](Self::model_output), [`check_model`](Self::check_model) | further commands, such as transactions, are linearizable by your own model (`linearizability`) |
 /// | [`takes_effect_once`](Self::takes_effect_once) | a request that a client repeats takes effect once and gets the same answer (`exactly_once`) |
@@ -250,17 +260,18 @@ pub trait Subject: Sized {
     /// The next command of a client. `number` counts the requests of this client from 0. Put `client` and `number` into
     /// the command, so that no two commands of a run are equal. Draw everything else, such as a key, from `choice`.
     ///
-    /// Required, unless the [`Command`](Self::Command) is [`NoClients`].
+    /// Required, unless there is a [`WORKLOAD`](Self::WORKLOAD), or the [`Command`](Self::Command) is [`NoClients`].
     fn draw_command(settings: &Self::Settings, client: u16, number: u32, choice: &mut Choice) -> Self::Command {
         let _ = (settings, client, number, choice);
-        no_command()
+        const { assert_draws_nothing::<Self::Command>(Self::WORKLOAD.is_some()) };
+        unreachable!("the simulator draws no commands from this protocol")
     }
 
     /// A number that identifies this command among all commands of the run, and is not
     /// [`LogEntry::NO_COMMAND`] (0). The checkers compare it with [`LogEntry::digest`] to find the command in logs.
     /// By default it is computed from the `Debug` text of the command.
     fn command_digest(command: &Self::Command) -> u64 {
-        Fingerprint::of_words(command).max(1)
+        digest_of(Self::WORKLOAD, command)
     }
 
     // ---- The state of a Raft ----
@@ -547,6 +558,11 @@ pub trait Subject: Sized {
     }
 
     // ---- Clients' operations ----
+
+    /// Ready-made clients with their checker: see [`workload`](crate::workload). The commands are then [`Call`](crate::workload::Call)s,
+    /// the answers are [`Reply`](crate::workload::Reply)s, and [`draw_command`](Self::draw_command) is not needed. It switches on the [check of
+    /// liveness](crate::Scenario::with_liveness) in every scenario of the subject.
+    const WORKLOAD: Option<Workload<Self::Command, Self::Answer>> = None;
 
     /// What `command` reads or writes in a map from keys to values. The history of a run is checked against such a map.
     /// `None` for commands that are no operation on a map.

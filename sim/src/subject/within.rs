@@ -104,6 +104,7 @@ macro_rules! delegate_to_inner {
         const LEARNS_COMMITS_WHILE_LEADING: bool = $S::LEARNS_COMMITS_WHILE_LEADING;
         const ENDS_REQUESTS: bool = $S::ENDS_REQUESTS;
         const OPTIONS: $crate::subject::Options = $S::OPTIONS;
+        const WORKLOAD: Option<$crate::workload::Workload<$S::Command, $S::Answer>> = $S::WORKLOAD;
         const PACED: bool = $S::PACED;
         const READS_WHEN_IDLE: bool = $S::READS_WHEN_IDLE;
         const PROGRESSES_UNDER_LOAD: bool = $S::PROGRESSES_UNDER_LOAD;

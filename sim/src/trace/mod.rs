@@ -5,6 +5,8 @@
 
 mod causes;
 pub(crate) mod divergence;
+#[cfg(feature = "command-line")]
+mod export;
 #[doc(hidden)]
 pub mod history;
 mod log_lines;

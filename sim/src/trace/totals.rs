@@ -1,6 +1,7 @@
 //! Counts of what happened, in one run or in many.
 
 use super::marks::{Mark, MarkCounts};
+use crate::base::{Named, Points};
 use crate::plan::{FaultClass, FaultCounts};
 
 /// Counts of what happened in one run, or in all runs of a campaign.
@@ -22,7 +23,7 @@ pub struct Totals {
     pub operations: u64,
     /// How often clients repeated a request because they had no answer.
     pub repeats: u64,
-    /// Keys whose history was too costly to check for linearizability.
+    /// Keys whose history was too costly to check for linearizability, and runs whose [workload](crate::workload) has no verdict.
     pub keys_left_open: u64,
     /// How often each class of faults took effect.
     pub faults: FaultCounts,
@@ -103,6 +104,8 @@ pub struct FeatureCounts {
     counts: Vec<u64>,
     /// The features whose [`sometimes`](crate::sometimes) assertion was reached, whether it was met or not.
     asserted: Vec<usize>,
+    /// The assertions of real servers, which are no features.
+    pub(crate) named: Named,
 }
 
 impl FeatureCounts {
@@ -125,15 +128,17 @@ impl FeatureCounts {
         self.asserted.contains(&feature)
     }
 
-    /// These counts, and for each feature how often an assertion was `met`.
-    pub(crate) fn with_assertions(&self, met: &[Option<u64>]) -> Self {
+    /// These counts, and how often each assertion was met.
+    pub(crate) fn with_assertions(&self, Points { met, named, .. }: &Points) -> Self {
         let asserted = (0..met.len()).filter(|feature| met[*feature].is_some()).collect();
-        let mut all = Self { counts: met.iter().map(|count| count.unwrap_or(0)).collect(), asserted };
+        let mut all =
+            Self { counts: met.iter().map(|count| count.unwrap_or(0)).collect(), asserted, named: named.clone() };
         all.add(self);
         all
     }
 
     fn add(&mut self, other: &Self) {
+        other.named.0.iter().for_each(|(name, count)| self.named.add(name, *count));
         for feature in &other.asserted {
             if let Err(place) = self.asserted.binary_search(feature) {
                 self.asserted.insert(place, *feature);

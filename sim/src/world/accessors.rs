@@ -71,8 +71,10 @@ impl<O: Observer> Simulator<O> {
             recoveries: (self.has_recovered() || has_converged).into(),
             faults: self.counts,
             most_chains: self.by_priority.as_ref().map_or(0, |order| order.chains()),
-            features: self.features.with_assertions(&self.points.met),
+            features: self.features.with_assertions(&self.points),
             marks,
+            operations: self.workload_history().map_or(0, |history| history.ops.len() as u64),
+            keys_left_open: self.is_undecided.into(),
             ..Totals::default()
         }
     }

@@ -8,6 +8,7 @@ use crate::base::{Choices, Clock, HostSet, MAX_NODES, NodeId, PerHost, PerNode, 
 use crate::plan::{Clients, Engine, Fault, FaultClass, FaultCounts, LONGEST_NS, PlanError};
 use crate::subject::AnyPlan;
 use crate::trace::{FeatureCounts, Trace};
+use crate::workload;
 use crate::world::{
     Alarms, Ambushes, ByPriority, Client, Cluster, DamageBudget, EARLY_NS, Event, Growth, Host, Links, Observer,
     Simulator, TapedRun, Unfinished, View,
@@ -35,6 +36,7 @@ impl<O: Observer> Simulator<O> {
         let nodes = plan.nodes;
         plan.members = plan.members.intersection(plan.subject().servers(nodes));
         let ready_within = plan.settings.deployment.as_ref().and_then(|deployment| deployment.ready_within);
+        let workload = plan.subject().workload.map(|rules| Box::new(workload::Clients::new(rules)));
         let mut simulator = Self {
             choices,
             queue: Queue::new(),
@@ -64,6 +66,8 @@ impl<O: Observer> Simulator<O> {
             recovery: None,
             responders: Responders::default(),
             earlier_requests: None,
+            workload,
+            is_undecided: false,
             script: plan.settings.layout().map(|layout| Script::new(layout, plan.faults.len())),
             points: Points::new(plan.subject().features, small_knobs(&plan)),
             growth: Growth::new(),

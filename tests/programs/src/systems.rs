@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use proptest::prelude::*;
 use sim::net::UdpSocket;
+use sim::workload::{Action, Guarantee, Reply, Workload};
 use sim::{Nemesis, Test};
 
 use crate::store::{ask, failure_of, get, put, serve, serve_requests};
@@ -114,4 +115,37 @@ proptest! {
         let plan = ring(count, 64).scenario("ring").plan(seed);
         sim::strategies::check_plan::<sim::program::Process<sim::script::System>>(&plan, seed)?;
     }
+}
+
+/// One store, whose clients must read their own writes.
+fn with_sessions(syncs_rename: bool) -> Test {
+    Test::new()
+        .host("db", move || serve(syncs_rename))
+        .faults(Nemesis::crashes())
+        .timeout(Duration::from_millis(400))
+        .calls(
+            Workload::register().promises(Guarantee::ReadYourWrites),
+            || AtomicU64::new(0),
+            async |last_client, call| {
+                let client = u64::from(call.client) + 1;
+                assert!([0, client].contains(&last_client.swap(client, Relaxed)), "two clients share one value");
+                match call.action {
+                    Action::Put { key, value } => {
+                        put("db", &key.to_string(), &value.to_string()).await.map(|()| Reply::Done)
+                    }
+                    Action::Get { key } => {
+                        get("db", &key.to_string()).await.map(|value| Reply::Value(value.parse().ok()))
+                    }
+                    _ => unreachable!(),
+                }
+            },
+        )
+}
+
+#[test]
+fn a_workload_of_calls_finds_a_store_that_loses_a_rename() {
+    assert!(with_sessions(true).check(6).totals.operations > 100);
+    let scenario = with_sessions(false).scenario("hosts");
+    let failure = (0..200).find_map(|seed| sim::run::run_seed(&scenario, seed).unwrap().failure).expect("a failure");
+    assert_eq!(failure.checker, "workload", "{failure:?}");
 }

@@ -23,6 +23,8 @@ use crate::run::{AnyScenario, CampaignReport};
 pub(super) const PROGRESS: &str = "progress.json";
 const RUNS: &str = "runs.jsonl";
 const FORMAT: u32 = 1;
+/// The counts of the assertions of real servers begin with this.
+const ASSERTION: &str = "assertion.";
 /// The time between two checkpoints.
 const INTERVAL: Duration = Duration::from_secs(10);
 
@@ -131,6 +133,9 @@ impl Progress<Tally> {
         tally.report = CampaignReport { runs, nodes, trace_hash, ..CampaignReport::default() };
         let totals = &mut tally.report.totals;
         totals.for_each_count(features, |name, count| *count = counts.get(&name.join(".")).copied().unwrap_or(0));
+        for (name, count) in counts.iter().filter_map(|(name, count)| Some((name.strip_prefix(ASSERTION)?, count))) {
+            totals.features.named.add(name, *count);
+        }
         tally.report.unknown = totals.keys_left_open;
         if campaign.shard.is_some() {
             read_details(&folder.join(RUNS), runs_bytes, &mut tally)?;
@@ -226,6 +231,9 @@ impl Checkpoints {
         }
         let mut counts = BTreeMap::new();
         tally.report.totals.for_each_count(self.features, |name, count| _ = counts.insert(name.join("."), *count));
+        for (name, count) in &tally.report.totals.features.named.0 {
+            counts.insert(format!("{ASSERTION}{name}"), *count);
+        }
         let CampaignReport { runs, nodes, trace_hash, .. } = tally.report;
         let (campaign, runs_bytes) = (self.identity.clone(), self.runs_bytes);
         let progress =

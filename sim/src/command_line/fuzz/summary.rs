@@ -80,7 +80,22 @@ fn total_rows(text: &mut String, reporter: &Reporter<'_>, tally: &Tally) {
     }
     let operations = counted(totals.operations, "client operation");
     let (retried, unchecked) = (grouped(totals.repeats), counted(totals.keys_left_open, "key"));
-    row(text, "histories", &format!("{operations}, {retried} of them retried; {unchecked} too costly to check"));
+    let histories = match reporter.scenario.plan(0).subject().workload {
+        Some(rules) => {
+            format!("{operations}, checked for {rules}; {} without a verdict", counted(totals.keys_left_open, "run"))
+        }
+        None => format!("{operations}, {retried} of them retried; {unchecked} too costly to check"),
+    };
+    row(text, "histories", &histories);
+    let named = &totals.features.named.0;
+    if !named.is_empty() {
+        let met = named.iter().filter(|(_, count)| *count > 0).count();
+        row(
+            text,
+            "assertions",
+            &format!("{met} of {} assertions and operations have succeeded in some run", named.len()),
+        );
+    }
 }
 
 /// The rows that say how often each fault, feature and rare state occurred: two to a line.

@@ -12,6 +12,7 @@ use crate::base::logs::Route;
 use crate::base::{About, Failure, Names, NodeId, NodeSet};
 use crate::linearizability::{Op, Verdict};
 use crate::subject::{Deployment, Disk, Effort, Layout, Options, Subject, has_values};
+use crate::workload::{Kind, Rules};
 
 /// The constants of a subject, and its functions that need no run. Most fields are named after an item of [`Subject`].
 #[derive(Clone, Debug)]
@@ -22,6 +23,8 @@ pub(crate) struct SubjectInfo {
     pub(crate) marks: &'static [&'static str],
     pub(crate) checkers: &'static [About],
     pub(crate) options: Options,
+    /// For a `sim::Test` and for machines, that of the settings.
+    pub(crate) workload: Option<Rules>,
     pub(crate) only_members_campaign: bool,
     pub(crate) leads_without_vote: bool,
     pub(crate) redirects_joint_changes: bool,
@@ -82,6 +85,10 @@ impl SubjectInfo {
                 marks: S::MARKS,
                 checkers: S::CHECKERS,
                 options: S::OPTIONS,
+                workload: match S::WORKLOAD {
+                    Some(workload) => Some(workload.rules),
+                    None => None,
+                },
                 only_members_campaign: S::ONLY_MEMBERS_CAMPAIGN,
                 leads_without_vote: S::LEADS_WITHOUT_VOTE,
                 redirects_joint_changes: S::REDIRECTS_JOINT_CHANGES,
@@ -142,16 +149,19 @@ impl SubjectInfo {
         }
     }
 
-    /// The same subject with another number of client hosts.
-    fn with_client_hosts(&'static self, client_hosts: u8) -> &'static Self {
+    /// The same subject with the client hosts and the workload of `deployment`.
+    fn deployed(&'static self, deployment: &Deployment) -> &'static Self {
         static KNOWN: Mutex<Vec<&'static SubjectInfo>> = Mutex::new(Vec::new());
-        if client_hosts == self.client_hosts {
+        let (client_hosts, workload) = (deployment.client_hosts, deployment.workload.map(|workload| workload.rules));
+        let is_same = |other: &&Self| {
+            ((other.type_name)(), other.client_hosts, other.workload) == ((self.type_name)(), client_hosts, workload)
+        };
+        if is_same(&self) {
             return self;
         }
         let mut known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
-        let is_same = |other: &&Self| ((other.type_name)(), other.client_hosts) == ((self.type_name)(), client_hosts);
         let found = known.iter().copied().find(is_same);
-        found.unwrap_or_else(|| *known.push_mut(Box::leak(Box::new(Self { client_hosts, ..self.clone() }))))
+        found.unwrap_or_else(|| *known.push_mut(Box::leak(Box::new(Self { client_hosts, workload, ..self.clone() }))))
     }
 
     /// Reads settings of this subject from JSON.
@@ -174,8 +184,14 @@ impl SubjectInfo {
         !self.is_machine && (self.options.uses_tokio || self.uses_tcp || self.has_files)
     }
 
+    /// True if something is checked only after the faults.
     pub(crate) fn has_conditions(&self) -> bool {
-        self.has_eventually || self.has_at_end
+        self.has_eventually || self.has_at_end || self.workload.is_some()
+    }
+
+    /// True if a healthy service may fail requests. Transactions that run at once may abort each other.
+    pub(crate) fn may_fail_requests(&self) -> bool {
+        self.options.may_fail_requests || self.workload.is_some_and(|rules| rules.kind == Kind::ListAppend)
     }
 
     /// True if [`Subject::CHECKERS`] has a checker of this name.
@@ -226,7 +242,7 @@ impl AnySettings {
     fn of_value(subject: &'static SubjectInfo, value: Arc<dyn Value>) -> Self {
         let subject = Layout::of(&*value).map_or(subject, |layout| layout.subject);
         let deployment = (subject.deployment)(&*value).map(Arc::new);
-        let subject = deployment.as_ref().map_or(subject, |deployed| subject.with_client_hosts(deployed.client_hosts));
+        let subject = deployment.as_ref().map_or(subject, |deployment| subject.deployed(deployment));
         Self { subject, value: AssertUnwindSafe(value), deployment }
     }
 

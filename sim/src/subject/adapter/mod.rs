@@ -30,6 +30,7 @@ use super::{Claim, LeadershipMessage, LogEntry, MachineEvent, Observation, Reque
 use crate::base::{Choice, HostSet, NodeId, PerNode};
 use crate::linearizability::{Access, Outcome};
 use crate::plan::{Operation, WriteError};
+use crate::workload::{Call, Reply};
 
 /// The values of one run whose types only the subject knows. A function that takes a handle by value removes its value.
 pub(crate) trait AnyAdapter {
@@ -96,6 +97,10 @@ pub(crate) trait AnyAdapter {
     // ---- Commands and answers ----
 
     fn draw_command(&mut self, id: RequestId, choice: &mut Choice) -> Command;
+    /// The command for a call of the subject's workload.
+    fn command_of(&mut self, call: Call) -> Option<Command>;
+    fn call(&self, command: &Command) -> Option<&Call>;
+    fn reply(&self, answer: &Handle) -> Option<Reply>;
     fn copy_command(&mut self, command: &Command) -> Command;
     fn drop_command(&mut self, command: Command);
     fn describe_command(&self, command: &Command) -> String;
@@ -181,6 +186,8 @@ pub(crate) struct Command {
     pub(crate) access: Option<Access>,
     pub(crate) takes_effect_once: bool,
     pub(crate) is_confirmed_read: bool,
+    /// True for a [read](Self::is_read), and for a call of a workload that only reads. Checkers of Raft take only the first for a read.
+    pub(crate) changes_nothing: bool,
 }
 
 impl Command {

@@ -13,11 +13,13 @@ use super::{
 use crate::base::{Aside, Choice, HostSet, MAX_HOSTS, MAX_NODES, NodeId, PerNode};
 use crate::linearizability::Outcome;
 use crate::subject::{ClusterState, Disk, Input, LogEntry, Observation, RequestId, Setup, Subject, name_of};
+use crate::workload::{Call, Clients, Reply, Rules};
 
 /// Everything of a run that has a type of the subject `S`.
 #[derive(Clone, Debug)]
 pub(crate) struct Adapter<S: Subject> {
     pub(super) settings: S::Settings,
+    workload: Option<Rules>,
     /// The settings of nodes that were upgraded.
     pub(super) upgraded: [Option<Box<S::Settings>>; MAX_HOSTS],
     /// `None` for a node that is down, and for the node that is being stepped.
@@ -58,6 +60,7 @@ impl<S: Subject> Adapter<S> {
         }
         Self {
             settings: settings.get::<S::Settings>().clone(),
+            workload: settings.subject.workload,
             upgraded: [const { None }; MAX_HOSTS],
             nodes: [const { None }; MAX_HOSTS],
             crashed: None,
@@ -67,6 +70,18 @@ impl<S: Subject> Adapter<S> {
             commands: Slots::new(),
             answers: Slots::new(),
             saved: Vec::new(),
+        }
+    }
+
+    #[inline]
+    fn insert_command(&mut self, command: S::Command, is_read_call: bool) -> Command {
+        let access = S::access(&command);
+        Command {
+            access,
+            takes_effect_once: S::takes_effect_once(&command),
+            is_confirmed_read: S::is_confirmed_read(&command),
+            changes_nothing: is_read_call || access.is_some_and(|access| access.is_read()),
+            handle: self.commands.insert(command).0,
         }
     }
 
@@ -311,13 +326,27 @@ impl<S: Subject> AnyAdapter for Adapter<S> {
     }
 
     fn draw_command(&mut self, id: RequestId, choice: &mut Choice) -> Command {
-        let command = S::draw_command(&self.settings, id.client, id.number, choice);
-        Command {
-            access: S::access(&command),
-            takes_effect_once: S::takes_effect_once(&command),
-            is_confirmed_read: S::is_confirmed_read(&command),
-            handle: self.commands.insert(command).0,
-        }
+        let command = match (S::WORKLOAD, self.workload) {
+            // In a run, the simulator draws the calls. This one only shows what they look like.
+            (Some(workload), Some(rules)) => {
+                (workload.command_of)(Clients::new(rules).draw(id.client, id.number, choice))
+            }
+            _ => S::draw_command(&self.settings, id.client, id.number, choice),
+        };
+        self.insert_command(command, false)
+    }
+
+    fn command_of(&mut self, call: Call) -> Option<Command> {
+        let (workload, is_read) = (S::WORKLOAD?, call.action.is_read());
+        Some(self.insert_command((workload.command_of)(call), is_read))
+    }
+
+    fn call(&self, command: &Command) -> Option<&Call> {
+        (S::WORKLOAD?.call_of)(self.commands.get(&command.handle))
+    }
+
+    fn reply(&self, answer: &Handle) -> Option<Reply> {
+        (S::WORKLOAD?.reply_of)(self.answers.get(answer))
     }
 
     fn copy_command(&mut self, command: &Command) -> Command {

@@ -184,6 +184,12 @@ impl Client {
         self.leader.unwrap_or_else(|| NodeId(self.target.below(u64::from(nodes)) as u8))
     }
 
+    /// Like [`target`](Self::target), but the client keeps asking that node until a request fails.
+    pub(crate) fn stay_with_target(&mut self, nodes: u8) -> NodeId {
+        let target = self.target(nodes);
+        *self.leader.insert(target)
+    }
+
     /// Ends request `id`, and remembers the leader that the client now knows of. Returns false if `id` is not the
     /// current request.
     pub(crate) fn end(&mut self, id: RequestId, leader: Option<NodeId>) -> bool {

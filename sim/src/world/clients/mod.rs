@@ -4,3 +4,4 @@ pub(crate) mod client;
 pub(crate) mod operations;
 pub(crate) mod requests;
 pub(crate) mod responses;
+mod workload;

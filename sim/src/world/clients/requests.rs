@@ -53,7 +53,7 @@ impl<O: Observer> Simulator<O> {
     /// Sends a new request of a client that does not wait for answers.
     fn send_stream_request(&mut self, adapter: &mut dyn AnyAdapter, client: u16, every_ns: u64, timeout_ns: u64) {
         let request = self.new_request(adapter, client);
-        let (id, to) = (request.id, self.draw_target(client, request.command.is_read()));
+        let (id, to) = (request.id, self.draw_target(client, request.command.changes_nothing));
         if !self.has_taped_requests() {
             self.queue.push(self.cluster.now_ns + every_ns, Event::ClientWakes { client });
             self.queue.push(self.cluster.now_ns + timeout_ns, Event::RequestTimesOut { id, attempt: 1 });
@@ -65,7 +65,7 @@ impl<O: Observer> Simulator<O> {
     /// that a tape leaves out because they reached no node.
     fn send_closed_request(&mut self, adapter: &mut dyn AnyAdapter, client: u16, timeout_ns: u64, lost_attempts: u16) {
         let request = self.new_request(adapter, client);
-        let (id, to) = (request.id, self.draw_target(client, request.command.is_read()));
+        let (id, to) = (request.id, self.draw_target(client, request.command.changes_nothing));
         let state = &mut self.clients[usize::from(client)];
         state.attempts += u32::from(lost_attempts);
         if request.command.takes_effect_once {
@@ -94,7 +94,7 @@ impl<O: Observer> Simulator<O> {
         // The probing client must write: a cluster that can commit nothing may still answer a read.
         let must_write = self.is_probe(client) || self.is_busy_client(client) || self.is_loading_client(client);
         for _ in 0..MOST_DRAWS {
-            if !must_write || !command.is_read() {
+            if !must_write || !command.changes_nothing {
                 break;
             }
             adapter.drop_command(command);
@@ -110,12 +110,18 @@ impl<O: Observer> Simulator<O> {
             *choice = taped.command(id, choice);
         }
         self.enter_client(id.client, &self.clients[usize::from(id.client)].choice);
-        adapter.draw_command(id, &mut self.clients[usize::from(id.client)].choice)
+        let choice = &mut self.clients[usize::from(id.client)].choice;
+        let call =
+            self.workload.as_ref().and_then(|clients| adapter.command_of(clients.draw(id.client, id.number, choice)));
+        call.unwrap_or_else(|| adapter.draw_command(id, choice))
     }
 
     /// Chooses the node that a client sends its request to.
     fn draw_target(&mut self, client: u16, is_read: bool) -> NodeId {
         let (state, nodes) = (&mut self.clients[usize::from(client)], self.cluster.plan.nodes);
+        if self.workload.as_ref().is_some_and(|clients| clients.rules.has_sessions()) {
+            return state.stay_with_target(nodes);
+        }
         if is_read { state.target_of_read(nodes) } else { state.target(nodes) }
     }
 
@@ -197,6 +203,9 @@ impl<O: Observer> Simulator<O> {
         }
         let model_input = adapter.model_input(&command);
         self.observer.asked(&self.cluster, &Question { model_input, id, digest, access, is_repeated });
+        if let Some(clients) = self.workload.as_mut().filter(|_| !is_repeated) {
+            adapter.call(&command).inspect(|call| clients.sent(call));
+        }
         ClientRequest { id, command }
     }
 

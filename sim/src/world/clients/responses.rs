@@ -17,7 +17,10 @@ impl<O: Observer> Simulator<O> {
             let Some(subject) = adapter.node(node) else { break };
             let answered = Answered { node, subject, adapter, id, response: &response, at: self.stamp(), is_read };
             self.observer.answered(&self.cluster, &answered)?;
-            let kind = self.responders.kind_of(adapter, &response, is_read);
+            let kind = match self.workload {
+                None => self.responders.kind_of(adapter, &response, is_read),
+                Some(_) => self.note_reply(adapter, id, &response)?,
+            };
             self.note_response(node, id, kind);
             if self.is_healed() {
                 self.note_answer_after_faults(adapter, id, matches!(response, Response::Done { .. }));

@@ -37,6 +37,7 @@ impl<O: Observer> Simulator<O> {
         let was_running = self.cluster.running.contains(node);
         self.cluster.running = self.cluster.running.without(node);
         adapter.crash(node);
+        self.end_sessions_on(node);
         self.alarms.set(node, NEVER);
         if let Some(taped) = &mut self.taped {
             taped.crashed(node);

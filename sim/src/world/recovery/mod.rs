@@ -58,6 +58,8 @@ pub(crate) struct Recovery {
     /// Why the condition was false when it was last checked. `None` if it was true.
     problem: Option<String>,
     lasts_whole_bound: bool,
+    /// True until machines are told to run their own checks, if they have any.
+    has_checks_left: bool,
     /// How often the end of the run was put off.
     delays: u8,
     restless: Restless,
@@ -115,7 +117,8 @@ impl<O: Observer> Simulator<O> {
         let goes_on = self.cluster.subject.has_conditions() || !self.busy_nodes(adapter, healed).is_empty();
         let Some(heal) = self.cluster.plan.heal.as_ref().filter(|_| goes_on).cloned() else { return false };
         let Some(phase) = self.healed_phase.take_if(|_| self.failure.is_none()) else { return false };
-        self.watch_recovery(adapter, &heal, phase.healed.into(), None);
+        let probes = if self.workload.is_some() { self.begin_probes(&heal) } else { None };
+        self.watch_recovery(adapter, &heal, phase.healed.into(), probes);
         true
     }
 
@@ -137,6 +140,13 @@ impl<O: Observer> Simulator<O> {
             probes,
             problem,
             lasts_whole_bound,
+            has_checks_left: self
+                .cluster
+                .plan
+                .settings
+                .deployment
+                .as_ref()
+                .is_some_and(|deployment| deployment.has_checks),
             delays: 0,
             silent: HostSet::default(),
             rounds: None,
@@ -235,9 +245,26 @@ impl<O: Observer> Simulator<O> {
             self.ends_ns = recovery.deadline_ns;
         }
         self.ends_ns > now_ns
+            || self.begin_checks_of_machines(adapter)
             || self.waits_for_rest(adapter)
             || self.check_at_end(adapter)
             || self.failure.is_none() && self.continue_rounds(adapter)
+    }
+
+    /// Lets machines run their own checks, once. Returns true if the run goes on, to wait for them.
+    fn begin_checks_of_machines(&mut self, adapter: &mut dyn AnyAdapter) -> bool {
+        let Some(recovery) = self.recovery.as_mut().filter(|recovery| recovery.has_checks_left) else { return false };
+        let (nodes, now_ns) = (recovery.nodes, self.cluster.now_ns);
+        (recovery.has_checks_left, recovery.problem) = (false, Some("the checks have not begun".to_owned()));
+        self.restart_bound(0);
+        self.trace.events += 1;
+        self.trace.fold(now_ns);
+        self.trace.note(now_ns, Some(NodeId(0)), Source::Plan, || What::Timer);
+        self.trace.remark(|| "RECOVERED: the checks begin".to_owned());
+        let result = self.notify_machines(adapter, nodes, MachineEvent::Recovered);
+        self.end_event(result);
+        self.check_condition(adapter);
+        true
     }
 
     /// The nodes of a run that has passed that have not responded since the faults, although several others have.

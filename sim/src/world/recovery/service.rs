@@ -1,4 +1,5 @@
-//! What a service must do after the faults. Each node has a client of its own, which sends it probes.
+//! What a service must do after the faults. Each node has a client of its own, which sends it probes. The final reads of a
+//! [workload](crate::workload) come first.
 //!
 //! 1. The first probes are drawn like any other requests. Each kind of command among them is a goal: some node must carry
 //!    out a command of that kind. A goal is sent to one node after the other. More goals come from the requests during
@@ -11,6 +12,7 @@ use crate::base::{HostSet, NodeId, PerHost};
 use crate::linearizability::Verb;
 use crate::plan::{Clients, Heal};
 use crate::subject::{AnyAdapter, Command, Handle, RequestId, Response};
+use crate::workload::Progress;
 use crate::world::{Client, Event, MOST_DRAWS, Observer, Simulator};
 
 /// So many commands are drawn as goals.
@@ -78,7 +80,7 @@ pub(crate) struct Goal {
     is_read: Option<bool>,
     /// `None` if any key will do.
     key: Option<u64>,
-    /// True unless it is a plain read or write. A service may refuse other commands because of its state: a withdrawal
+    /// True unless it is a plain read or write, or a call of a workload. A service may refuse other commands because of its state: a withdrawal
     /// from an empty account, for example.
     may_be_refused: bool,
     /// How often a command is drawn to find one of this kind.
@@ -93,7 +95,7 @@ impl Goal {
             name: Self::name_of(adapter, command),
             is_read: command.access.map(|access| access.is_read()),
             key: command.access.map(|access| access.key),
-            may_be_refused: !Self::is_plain(command),
+            may_be_refused: !Self::is_plain(command) && adapter.call(command).is_none(),
             most_draws: MOST_DRAWS,
             example: adapter.describe_command(command),
         }
@@ -154,6 +156,8 @@ pub(super) struct OpenProbe {
 pub(super) struct Probes {
     /// The number of the client of the first node.
     pub(super) first_client: u16,
+    /// True while the final reads of a workload go on.
+    reads_at_end: bool,
     /// The goals that are not met yet. The first one is being sent.
     pub(super) goals: Vec<Goal>,
     goals_to_draw: u8,
@@ -182,7 +186,11 @@ pub(super) struct Probes {
 
 impl Probes {
     fn is_served(&self) -> bool {
-        self.goals.is_empty() && self.goals_to_draw == 0 && self.recalled.is_empty() && self.has_served
+        self.goals.is_empty()
+            && self.goals_to_draw == 0
+            && self.recalled.is_empty()
+            && self.has_served
+            && !self.reads_at_end
     }
 
     /// Keeps track of the kinds of commands that were only refused.
@@ -219,8 +227,10 @@ impl<O: Observer> Simulator<O> {
             Clients::Closed { timeout_ns: own_ns, .. } => own_ns.clamp(2 * timeout_ns, 8 * timeout_ns),
             Clients::Stream { .. } | Clients::Open { .. } => 2 * timeout_ns,
         };
+        self.begin_final_reads();
         Some(Probes {
             first_client,
+            reads_at_end: self.reads_at_end(),
             goals: self.earlier_requests.as_ref().map(|earlier| earlier.first_goals()).unwrap_or_default(),
             goals_to_draw: GOALS,
             recalled: self.earlier_requests.take().map(|earlier| earlier.into_goals()).unwrap_or_default(),
@@ -266,7 +276,7 @@ impl<O: Observer> Simulator<O> {
         }
         let subject = self.cluster.subject;
         recovery.rounds =
-            (!subject.options.may_fail_requests && subject.effort.has_long_recovery).then(|| Rounds::after(probes));
+            (!subject.may_fail_requests() && subject.effort.has_long_recovery).then(|| Rounds::after(probes));
     }
 
     /// Sends a probe to the node whose turn it is, unless its client still waits for a response.
@@ -321,8 +331,8 @@ impl<O: Observer> Simulator<O> {
     fn send_probe_to(&mut self, adapter: &mut dyn AnyAdapter, probes: &mut Probes, node: NodeId, is_random: bool) {
         let client = probes.first_client + u16::from(node.0);
         let id = self.clients[usize::from(client)].begin();
-        let wanted = if is_random { None } else { self.draw_for_goal(adapter, probes, id) };
-        let is_new_goal = wanted.is_none() && probes.goals_to_draw > 0;
+        let wanted = if is_random || probes.reads_at_end { None } else { self.draw_for_goal(adapter, probes, id) };
+        let is_new_goal = wanted.is_none() && probes.goals_to_draw > 0 && !probes.reads_at_end;
         let most_draws = wanted.as_ref().and(probes.goals.first()).map(|goal| goal.most_draws);
         let command = wanted.unwrap_or_else(|| self.draw_command(adapter, id));
         let kind = Goal::of(adapter, &command).with_draws(most_draws);
@@ -441,6 +451,17 @@ impl<O: Observer> Simulator<O> {
         // A service that refuses everything makes no progress.
         if before != (probes.goals.len(), probes.recalled.len(), probes.has_served) && probes.has_served {
             (probes.turn, probes.has_had_last_chance) = ((node, 0), false);
+            self.restart_bound(0);
+        }
+    }
+
+    /// Called when a final read of a workload has made `progress`.
+    pub(crate) fn note_final_read(&mut self, progress: Progress) {
+        let reads_at_end = self.reads_at_end();
+        let Some(Recovery { probes: Some(probes), .. }) = self.recovery.as_deref_mut() else { return };
+        (probes.reads_at_end, probes.turn.1) = (reads_at_end, 0);
+        if progress == Progress::Advances {
+            probes.has_had_last_chance = false;
             self.restart_bound(0);
         }
     }

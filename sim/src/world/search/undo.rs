@@ -95,6 +95,8 @@ impl<O: SearchedObserver> Simulator<O> {
             healed_phase: _,
             recovery: _,
             earlier_requests: _,
+            workload: _,
+            is_undecided: _,
             script: _,
             points: _,
             pause_after: _,

@@ -1,0 +1,76 @@
+//! `check`: checks a history from a file.
+
+use std::collections::BTreeMap;
+use std::ffi::OsString;
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+use clap::Parser;
+use clap::error::ErrorKind;
+use serde::Serialize;
+
+use super::exit;
+use super::output::{print, print_json, usage_error};
+use crate::base::text_file;
+use crate::workload::{Rules, read_history};
+
+/// Check a history from raft-sim, Jepsen (EDN) or elle-cli (JSON)
+///
+/// The exit code is 0 if the history is valid, 1 if it is not, 6 if that is unknown, and 2 for bad input. A file may have
+/// 1 GiB, and values may be nested 127 deep. docs/workloads.md has the guarantees and the format.
+#[derive(Parser, Debug)]
+struct Args {
+    /// The history. `replay --history FILE` writes that of a run
+    file: PathBuf,
+    /// What the clients did: register, set, log, queue, list-append or lock
+    #[arg(long, value_name = "NAME")]
+    workload: String,
+    /// What the system promises, with commas between, such as snapshot-isolation [default: the strictest guarantee]
+    #[arg(long, value_name = "GUARANTEES", value_delimiter = ',')]
+    promises: Vec<String>,
+    /// Print one JSON document instead of text
+    #[arg(long)]
+    json: bool,
+}
+
+#[derive(Serialize)]
+struct Document<'a> {
+    workload: &'a str,
+    promises: String,
+    verdict: &'a str,
+    /// The number of cases of each.
+    anomalies: BTreeMap<&'a str, usize>,
+    report: &'a str,
+}
+
+/// The command `check`, for [`Program::command`](super::Program::command).
+///
+/// # Errors
+/// One line about a wrong argument or file.
+pub fn check_history(arguments: Vec<OsString>) -> Result<ExitCode, String> {
+    let args = match Args::try_parse_from(arguments) {
+        Ok(args) => args,
+        Err(help) if help.kind() == ErrorKind::DisplayHelp => {
+            return help.print().map(|()| ExitCode::SUCCESS).map_err(|error| error.to_string());
+        }
+        Err(error) => return Err(usage_error(&error)),
+    };
+    let rules = Rules::named(&args.workload, &args.promises)?;
+    let text = text_file::read(&args.file).map_err(|error| error.to_string());
+    let history = text.and_then(|text| read_history(&text, rules.kind));
+    let report = history.map_err(|problem| format!("{}: {problem}", args.file.display()))?.check(rules);
+    let (workload, text) = (rules.name(), report.text(usize::MAX));
+    let (code, verdict, last_line) = match (report.findings.is_empty(), &report.doubt) {
+        (false, _) => (1, "invalid", "FAILED: the history is not"),
+        (true, Some(_)) => (exit::UNMET, "unknown", "UNKNOWN: the history is not known to be"),
+        (true, None) => (exit::CLEAN, "valid", "Nothing was violated: the history is"),
+    };
+    let printed = match args.json {
+        true => {
+            let anomalies = report.anomalies().collect();
+            print_json(&Document { workload, promises: rules.to_string(), verdict, anomalies, report: &text })
+        }
+        false => print(&format!("{text}\n{last_line} valid for {workload} ({rules}).")),
+    };
+    exit::conclude(code, printed.err().as_slice())
+}

@@ -1,0 +1,39 @@
+//! The checker of each workload. All but that of linearizable registers take about as long as sorting the history.
+
+mod cycles;
+mod graph;
+mod index;
+mod lists;
+mod lock;
+mod log;
+mod queue;
+mod register;
+mod sessions;
+mod set;
+#[cfg(test)]
+mod tests;
+mod writes;
+
+use super::report::Report;
+use super::{Guarantee, History, Kind, Rules};
+
+impl History {
+    pub(crate) fn check(&self, rules: Rules) -> Report {
+        let mut report = match rules.kind {
+            Kind::Register if rules.has(Guarantee::Linearizable) => Ok(register::check(self)),
+            Kind::Register => sessions::check(self, rules),
+            Kind::Set => set::check(self, rules),
+            Kind::Log => log::check(self, rules),
+            Kind::Queue => queue::check(self, rules),
+            Kind::ListAppend => lists::check(self, rules),
+            Kind::Lock => Ok(lock::check(self, rules)),
+        }
+        .unwrap_or_else(Report::undecided);
+        if !self.ops.iter().any(|op| op.reply().is_some() && op.is_write()) {
+            let what =
+                if rules.kind == Kind::Lock { "the lock was never granted" } else { "no write was acknowledged" };
+            report.doubt = Some(format!("{what}, so nothing was checked"));
+        }
+        report
+    }
+}

@@ -1,0 +1,56 @@
+//! Linearizable registers, by the checker of [`linearizability`](crate::linearizability).
+
+use crate::linearizability::{self, Access, KeyValue, Outcome, Value, Verb, Verdict};
+use crate::workload::report::{Anomaly, Report};
+use crate::workload::{Action, History, NIL, Reply};
+
+const NOT_LINEARIZABLE: Anomaly =
+    Anomaly { rank: 0, name: "not-linearizable", meaning: "a reply fits no order of the operations on its key" };
+/// So many operations are shown before the one that does not fit.
+const SHOWN: usize = 3;
+/// The limit of steps for each key. It takes some seconds.
+const WORK: u64 = 10 * linearizability::WORK;
+
+pub(super) fn check(history: &History) -> Report {
+    let value_of = |value: u64| (value != NIL).then(|| Value::of(&value.to_le_bytes()));
+    let (mut ops, mut indexes, mut reads) = (Vec::new(), Vec::new(), 0);
+    for (index, op) in history.iter().filter(|(_, op)| !op.has_failed()) {
+        let (key, verb, outcome) = match (&op.action, op.reply()) {
+            (Action::Get { key }, Some(Reply::Value(value))) => {
+                (key, Verb::Get, Outcome::Found(value.and_then(value_of)))
+            }
+            (Action::Put { key, value }, _) => (key, value_of(*value).map_or(Verb::Delete, Verb::Put), Outcome::Done),
+            (Action::CompareAndSet { key, expected, value }, _) => {
+                let new = value_of(*value).unwrap_or(Value::EMPTY);
+                (key, Verb::CompareAndSet { expected: value_of(*expected), new }, Outcome::Done)
+            }
+            _ => continue,
+        };
+        let returned = op.reply().map(|_| (op.acknowledged(), outcome));
+        reads += usize::from(returned.is_some() && !matches!(op.action, Action::Put { .. }));
+        ops.push(linearizability::Op {
+            client: 0,
+            called: op.called.order,
+            input: Access { key: *key, verb },
+            returned,
+        });
+        indexes.push(index);
+    }
+    let mut report = Report { summary: format!("operations: {}", ops.len()), ..Report::default() };
+    match linearizability::check(&KeyValue, &ops, WORK) {
+        Verdict::Linearizable => report.doubt_if(reads == 0, "no read has succeeded, so nothing was checked"),
+        Verdict::Unknown { keys } => {
+            report.doubt_if(
+                true,
+                &format!("the search for an order of {} was given up after {WORK} steps", history.key(keys[0])),
+            );
+        }
+        Verdict::Violated(stuck) => report.note(NOT_LINEARIZABLE, indexes[stuck.unplaced], &|| {
+            let fitting = &stuck.linearized[stuck.linearized.len().saturating_sub(SHOWN)..];
+            let lines: String =
+                fitting.iter().map(|place| format!("  {}\n", history.describe(indexes[*place]))).collect();
+            format!("{lines}✗ {}", history.describe(indexes[stuck.unplaced]))
+        }),
+    }
+    report
+}

@@ -1,0 +1,263 @@
+//! Registers whose reads may be stale.
+//!
+//! The writes to a key take effect in some order that keeps to their times. Each session guarantee says that the value of a read is no
+//! older than certain writes. The history is valid if all these conditions together have no cycle.
+
+use std::ops::Range;
+
+use super::graph::{Builder, Hop, Limit, Shape};
+use super::index::{self, Row};
+use super::writes::Writes;
+use crate::workload::report::{Anomaly, LOST, Report, picture};
+use crate::workload::{Action, Guarantee, History, NIL, Reply, Rules};
+
+// The kinds of edges.
+const TIME: u8 = 1;
+const OWN_WRITE: u8 = 2;
+const OWN_READ: u8 = 4;
+const WRITE_OF_WRITER: u8 = 8;
+const READ_OF_WRITER: u8 = 16;
+const FINAL: u8 = 32;
+
+/// For each kind of edge that a read adds: its anomaly, and why the read must not return an older value.
+const DEMANDS: [(u8, Anomaly, &str); 5] = [
+    (
+        OWN_WRITE,
+        Anomaly { rank: 3, name: "read-your-writes", meaning: "a session does not see its own write" },
+        "its session has written the value above",
+    ),
+    (
+        OWN_READ,
+        Anomaly { rank: 3, name: "monotonic-reads", meaning: "a session reads an older value than before" },
+        "its session has read the value above",
+    ),
+    (
+        WRITE_OF_WRITER,
+        Anomaly {
+            rank: 3,
+            name: "monotonic-writes",
+            meaning: "a session sees a write, but not an earlier one of the same writer",
+        },
+        "its session has seen a later write of the session above",
+    ),
+    (
+        READ_OF_WRITER,
+        Anomaly {
+            rank: 3,
+            name: "writes-follow-reads",
+            meaning: "a session sees a write, but not what its writer had read",
+        },
+        "its session has seen a write whose writer had read the value above",
+    ),
+    (FINAL, LOST, "it is a final read"),
+];
+
+/// Each read is compared with each session whose writes it has seen, up to this many times in all.
+const MOST_COMPARISONS: usize = 20_000_000;
+/// The operation of the node that stands for a key without a value.
+const INITIAL: u32 = u32::MAX;
+
+struct Register {
+    key: u64,
+    /// The initial state, and then the writes in the order of their calls.
+    nodes: Range<u32>,
+}
+
+struct Checker<'a> {
+    history: &'a History,
+    rules: Rules,
+    registers: Vec<Register>,
+    /// For each node, its write, and by when that has taken effect.
+    writes: Vec<(u32, u64)>,
+    /// For each operation that has succeeded: its register, and the node that it writes or reads.
+    targets: Vec<Option<(u32, u32)>>,
+    report: Report,
+}
+
+pub(super) fn check(history: &History, rules: Rules) -> Result<Report, String> {
+    let mut ops: Vec<Row> = Vec::new();
+    for (index, op) in history.iter() {
+        match op.action {
+            Action::Put { value: NIL, .. } | Action::CompareAndSet { .. } => {
+                return Err(format!(
+                    "this check knows only reads and writes of unique values, but there is {}",
+                    history.describe(index)
+                ));
+            }
+            Action::Get { key } | Action::Put { key, .. } => ops.push((key, 0, index)),
+            _ => {}
+        }
+    }
+    index::sort(&mut ops);
+    let (registers, writes, report) = Default::default();
+    let mut checker = Checker { history, rules, registers, writes, targets: vec![None; history.ops.len()], report };
+    index::groups(&ops).try_for_each(|ops| checker.add_register(ops))?;
+
+    let mut graph = Builder::new(checker.writes.len());
+    checker.link_by_time(&mut graph);
+    checker.link_sessions(&mut graph);
+    checker.link_final_reads(&mut graph);
+    let graph = graph.build();
+    let cycle = [!FINAL, FINAL | TIME, u8::MAX]
+        .iter()
+        .find_map(|&kinds| graph.shortest_cycle(Shape { kinds, limit: Limit::None }));
+    cycle.inspect(|cycle| checker.note_cycle(cycle));
+
+    let Checker { mut report, targets, writes, .. } = checker;
+    let reads =
+        history.ops.iter().zip(&targets).filter(|(op, _)| op.action.is_read()).filter_map(|(_, target)| *target);
+    let with_values = reads.clone().filter(|(_, node)| writes[*node as usize].0 != INITIAL).count();
+    report.summary = format!("reads: {}, {with_values} of them with a value", reads.count());
+    report.doubt_if(with_values == 0, "no read has returned a value, so nothing was checked");
+    Ok(report)
+}
+
+impl Checker<'_> {
+    /// `ops` are all operations on one key.
+    fn add_register(&mut self, ops: &[Row]) -> Result<(), String> {
+        let (history, register, initial) = (self.history, self.registers.len() as u32, self.writes.len() as u32);
+        let put = |&(_, _, index): &Row| {
+            if let Action::Put { value, .. } = history.op(index).action { Some((value, 0, index)) } else { None }
+        };
+        let mut writes = Writes::new(history, ops.iter().filter_map(put).collect())?;
+        self.writes.push((INITIAL, 0));
+        for (_, _, index) in ops.iter().filter_map(put).filter(|row| !history.op(row.2).has_failed()) {
+            self.targets[index as usize] = Some((register, self.writes.len() as u32));
+            self.writes.push((index, history.op(index).acknowledged()));
+        }
+        for &(_, _, index) in ops {
+            self.targets[index as usize] = match history.op(index).reply() {
+                Some(Reply::Value(None)) => Some((register, initial)),
+                Some(Reply::Value(Some(value))) => {
+                    let place = writes.read(history, *value, index, &mut self.report);
+                    let target = place.and_then(|place| self.targets[writes.op(place) as usize]);
+                    if let Some((place, (_, node))) = place.zip(target) {
+                        self.writes[node as usize].1 = writes.known_since(history, place);
+                    }
+                    target
+                }
+                _ => continue,
+            };
+        }
+        self.registers.push(Register { key: ops[0].0, nodes: initial..self.writes.len() as u32 });
+        Ok(())
+    }
+
+    fn link_by_time(&self, graph: &mut Builder) {
+        let span =
+            |node: u32| (self.history.op(self.writes[node as usize].0).called.order, self.writes[node as usize].1);
+        for Register { nodes, .. } in &self.registers {
+            (nodes.start + 1..nodes.end).for_each(|node| graph.link(nodes.start, node, TIME, 0));
+            graph.link_by_time(nodes.start + 1..nodes.end, &span, TIME);
+        }
+    }
+
+    fn link_sessions(&mut self, graph: &mut Builder) {
+        let (history, rules) = (self.history, self.rules);
+        let place_of = |session: u32, register: u32| u64::from(session) << 32 | u64::from(register);
+        // The acknowledged writes and the reads of each session on each register: that place, the operation, and its node.
+        let (mut written, mut read, mut by_session): (Vec<Row>, Vec<Row>, Vec<Row>) = Default::default();
+        for (index, op) in history.iter().filter(|(_, op)| op.reply().is_some()) {
+            let Some((register, node)) = self.targets[index as usize] else { continue };
+            let rows = if op.action.is_read() { &mut read } else { &mut written };
+            rows.push((place_of(op.session, register), index.into(), node));
+            by_session.extend(op.action.is_read().then_some((op.session.into(), 0, index)));
+        }
+        [&mut written, &mut read, &mut by_session].into_iter().for_each(|rows| index::sort(rows));
+        // The same reads, each with a hub that stands for the newest value up to it.
+        let mut newest = if rules.has(Guarantee::WritesFollowReads) { read.clone() } else { Vec::new() };
+        for place in 0..newest.len() {
+            let hub = graph.hub();
+            graph.link(std::mem::replace(&mut newest[place].2, hub), hub, READ_OF_WRITER, 0);
+            newest[..place]
+                .last()
+                .filter(|row| row.0 == newest[place].0)
+                .inspect(|row| graph.link(row.2, hub, READ_OF_WRITER, 0));
+        }
+        let last_before = |rows: &[Row], place: u64, op: u32| {
+            rows[..rows.partition_point(|row| (row.0, row.1) < (place, op.into()))]
+                .last()
+                .filter(|row| row.0 == place)
+                .map(|row| row.2)
+        };
+        let own = [(Guarantee::ReadYourWrites, &written, OWN_WRITE), (Guarantee::MonotonicReads, &read, OWN_READ)];
+        let of_writers = [
+            (Guarantee::MonotonicWrites, &written, WRITE_OF_WRITER),
+            (Guarantee::WritesFollowReads, &newest, READ_OF_WRITER),
+        ];
+        let [own, of_writers] = [own, of_writers]
+            .map(|all| all.into_iter().filter(|(guarantee, ..)| rules.has(*guarantee)).collect::<Vec<_>>());
+        let mut comparisons = 0;
+        for reads in index::groups(&by_session) {
+            // Each session whose writes this one has seen, with the latest of them.
+            let mut writers: Vec<(u32, u32)> = Vec::new();
+            for &(session, _, index) in reads {
+                let Some((register, node)) = self.targets[index as usize] else { continue };
+                let own = own.iter().map(|demand| (demand, (session as u32, index)));
+                let others = of_writers.iter().flat_map(|demand| writers.iter().map(move |writer| (demand, *writer)));
+                for ((_, rows, kind), (session, until)) in own.chain(others) {
+                    comparisons += 1;
+                    last_before(rows, place_of(session, register), until)
+                        .inspect(|older| graph.link(*older, node, *kind, index));
+                }
+                if comparisons > MOST_COMPARISONS {
+                    return self
+                        .report
+                        .doubt_if(true, "there are too many sessions to compare each read with all that it has seen");
+                }
+                let write = self.writes[node as usize].0;
+                if write != INITIAL && !of_writers.is_empty() {
+                    match writers.iter_mut().find(|(session, _)| *session == history.op(write).session) {
+                        Some((_, latest)) => *latest = write.max(*latest),
+                        None => writers.push((history.op(write).session, write)),
+                    }
+                }
+            }
+        }
+    }
+
+    /// The last final read of a key is no older than any write that was known before it.
+    fn link_final_reads(&self, graph: &mut Builder) {
+        let mut last: Vec<Option<(u64, u32, u32)>> = vec![None; self.registers.len()];
+        for (index, op) in self.history.iter().filter(|(_, op)| op.is_final && op.action.is_read()) {
+            if let Some((register, node)) = self.targets[index as usize] {
+                last[register as usize] = last[register as usize].max(Some((op.acknowledged(), index, node)));
+            }
+        }
+        for (register, (_, index, node)) in
+            self.registers.iter().zip(last).filter_map(|(register, last)| Some((register, last?)))
+        {
+            let known = register
+                .nodes
+                .clone()
+                .filter(|write| self.writes[*write as usize].1 < self.history.op(index).called.order);
+            known.for_each(|write| graph.link(write, node, FINAL, index));
+        }
+    }
+
+    fn note_cycle(&mut self, cycle: &[Hop]) {
+        let history = self.history;
+        let demand_of = |hop: &Hop| DEMANDS.iter().find(|(kind, ..)| *kind == hop.kind);
+        let demands = cycle.iter().filter_map(|hop| Some((demand_of(hop)?.1, hop.reason)));
+        let Some((anomaly, reader)) = demands.min_by_key(|(anomaly, _)| anomaly.rank) else { return };
+        let row = |hop: &Hop| {
+            let write = self.writes[hop.from as usize].0;
+            let node = match write {
+                INITIAL => {
+                    let register = self.registers.partition_point(|register| register.nodes.end <= hop.from);
+                    format!("{} has no value", history.key(self.registers[register].key))
+                }
+                _ => history.describe(write),
+            };
+            let reason = match demand_of(hop) {
+                Some((_, _, why)) => format!("{}, and {why}", history.describe(hop.reason)),
+                None if write == INITIAL => "each write comes after that".to_owned(),
+                None => "the next write begins after this one was acknowledged or read".to_owned(),
+            };
+            (node, reason)
+        };
+        let text = picture(&cycle.iter().map(row).collect::<Vec<_>>())
+            + "\nEach value must be older than the next, which is impossible.";
+        self.report.note(anomaly, reader, &|| text.clone());
+    }
+}

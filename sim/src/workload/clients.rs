@@ -1,0 +1,252 @@
+//! The clients of a workload in one run: they draw calls, and keep the history.
+
+use super::final_reads::{FinalReads, Progress};
+use super::report::Report;
+use super::{Action, Call, History, Kind, Moment, Op, Reply, Rules, Step};
+use crate::base::{Choice, NodeId};
+
+/// A list is replaced by a new one after so many appends, so that reads stay short.
+const APPENDS_TO_A_LIST: u32 = 16;
+const MOST_STEPS: u64 = 4;
+/// A client gives up a lock after so many releases that have not succeeded.
+const MOST_RELEASES: u8 = 8;
+const NOWHERE: u32 = u32::MAX;
+
+#[derive(Clone, Debug)]
+pub(crate) struct Clients {
+    pub(crate) rules: Rules,
+    pub(crate) history: History,
+    clients: Vec<Client>,
+    /// For each operation, the number of its attempts that have arrived and were not refused.
+    open_attempts: Vec<u32>,
+    sessions: u32,
+    /// The next value that is written, or the next owner of the lock.
+    next_value: u64,
+    /// For each list that is in use, how many appends it and its predecessors have got.
+    appends: Vec<u32>,
+    /// The position after the last one that any client knows of.
+    log_end: u64,
+    final_reads: Option<FinalReads>,
+}
+
+#[derive(Clone, Debug, Default)]
+struct Client {
+    /// For each call, the index of its operation.
+    ops: Vec<u32>,
+    /// The last operation and its node, while its session lasts.
+    last: Option<(u32, NodeId)>,
+    /// Where it continues to read the log.
+    position: u64,
+    /// The owner for which it may hold the lock, and how often it has tried to release that.
+    lock: Option<(u64, u8)>,
+}
+
+impl Clients {
+    pub(crate) fn new(rules: Rules) -> Self {
+        let (history, clients, open_attempts) = Default::default();
+        let appends = vec![0; rules.keys.into()];
+        Self {
+            rules,
+            history,
+            clients,
+            open_attempts,
+            sessions: 0,
+            next_value: 1,
+            appends,
+            log_end: 0,
+            final_reads: None,
+        }
+    }
+
+    // ---- Calls ----
+
+    /// Draws a call. It has no effect on later ones until it is [sent](Self::sent).
+    pub(crate) fn draw(&self, client: u16, number: u32, choice: &mut Choice) -> Call {
+        if let Some(action) = self.final_reads.as_ref().and_then(FinalReads::next) {
+            return Call { client, number, action: action.clone(), is_final: true };
+        }
+        let (state, value) = (self.clients.get(usize::from(client)), self.next_value);
+        let (is_read, key) = (choice.chance_ppm(500_000), choice.below(self.rules.keys.into()));
+        let action = match self.rules.kind {
+            Kind::Register if is_read => Action::Get { key },
+            Kind::Register => Action::Put { key, value },
+            // A read of a set is large.
+            Kind::Set if is_read && choice.chance_ppm(500_000) => Action::Read,
+            Kind::Set => Action::Add { value },
+            Kind::Log if is_read => {
+                Action::Poll { from: self.draw_position(state.map_or(0, |state| state.position), choice) }
+            }
+            Kind::Log => Action::Append { value },
+            Kind::Queue if is_read => Action::Dequeue,
+            Kind::Queue => Action::Enqueue { value },
+            Kind::ListAppend => Action::Transaction(self.draw_steps(choice)),
+            Kind::Lock => match state.and_then(|state| state.lock) {
+                Some((owner, _)) => Action::Release { owner },
+                None => Action::Acquire { owner: value },
+            },
+        };
+        Call { client, number, action, is_final: false }
+    }
+
+    /// Mostly a reader continues at `position`. Sometimes it goes back, or waits for a position that does not exist yet.
+    fn draw_position(&self, position: u64, choice: &mut Choice) -> u64 {
+        match choice.below(16) {
+            0 => choice.within((0, position)),
+            1 => position.saturating_sub(choice.within((1, 4))),
+            2 => self.log_end.saturating_add(choice.within((0, 3))),
+            _ => position,
+        }
+    }
+
+    fn draw_steps(&self, choice: &mut Choice) -> Vec<Step> {
+        let (keys, mut steps) = (u64::from(self.rules.keys), Vec::new());
+        let mut value = self.next_value;
+        for _ in 0..choice.within((1, MOST_STEPS)) {
+            let slot = choice.below(keys);
+            let key = slot + keys * u64::from(self.appends[slot as usize] / APPENDS_TO_A_LIST);
+            let is_read = choice.chance_ppm(500_000);
+            steps.push(if is_read { Step::Read { key } } else { Step::Append { key, value } });
+            value += u64::from(!is_read);
+        }
+        steps
+    }
+
+    fn client(&mut self, client: u16) -> &mut Client {
+        self.clients.resize_with(self.clients.len().max(usize::from(client) + 1), Client::default);
+        &mut self.clients[usize::from(client)]
+    }
+
+    /// Called when a client sends a new call.
+    pub(crate) fn sent(&mut self, call: &Call) {
+        let client = self.client(call.client);
+        match &call.action {
+            Action::Poll { from } => client.position = *from,
+            Action::Release { .. } => {
+                client.lock =
+                    client.lock.map(|(owner, tries)| (owner, tries + 1)).filter(|(_, tries)| *tries < MOST_RELEASES);
+            }
+            Action::Acquire { owner } => (client.lock, self.next_value) = (Some((*owner, 0)), owner + 1),
+            Action::Put { value, .. }
+            | Action::Add { value }
+            | Action::Append { value }
+            | Action::Enqueue { value } => {
+                self.next_value = value + 1;
+            }
+            Action::Transaction(steps) => {
+                for step in steps {
+                    if let Step::Append { key, value } = step {
+                        self.appends[(key % u64::from(self.rules.keys)) as usize] += 1;
+                        self.next_value = value + 1;
+                    }
+                }
+            }
+            _ => {}
+        }
+    }
+
+    // ---- The history ----
+
+    fn index(&self, client: u16, number: u32) -> Option<u32> {
+        self.clients.get(usize::from(client))?.ops.get(number as usize).copied().filter(|index| *index != NOWHERE)
+    }
+
+    /// Called when a call arrives at a node that is up. All attempts of a call are one operation.
+    pub(crate) fn arrived(&mut self, call: &Call, node: NodeId, now: Moment) {
+        if let Some(index) = self.index(call.client, call.number) {
+            self.open_attempts[index as usize] += 1;
+            self.history.ops[index as usize].end.take_if(|(_, reply)| *reply == Reply::Failed);
+            // Another node may answer it, so it shares its session with no other operation.
+            if self.history.op(index).end.is_none() {
+                self.history.ops[index as usize].session = self.new_session();
+                self.client(call.client).last = None;
+            }
+            return;
+        }
+        let (index, last) = (self.history.ops.len() as u32, self.client(call.client).last);
+        let last = last.filter(|(_, asked)| *asked == node && !call.is_final).map(|(index, _)| self.history.op(index));
+        let session =
+            last.filter(|op| op.end.as_ref().is_some_and(|(at, _)| at.order < now.order)).map(|op| op.session);
+        let session = session.unwrap_or_else(|| self.new_session());
+        let client = self.client(call.client);
+        client.ops.resize(client.ops.len().max(call.number as usize + 1), NOWHERE);
+        (client.ops[call.number as usize], client.last) = (index, (!call.is_final).then_some((index, node)));
+        let (origin, action) = ((call.client.into(), call.number), call.action.clone());
+        self.push(Op { session, origin, action, is_final: call.is_final, called: now, end: None });
+    }
+
+    fn new_session(&mut self) -> u32 {
+        self.sessions += 1;
+        self.sessions - 1
+    }
+
+    fn push(&mut self, op: Op) {
+        self.history.ops.push(op);
+        self.open_attempts.push(1);
+    }
+
+    /// Called when a node answers or refuses a call. An error says that the reply is of the wrong kind.
+    pub(crate) fn answered(&mut self, client: u16, number: u32, reply: Reply, now: Moment) -> Result<Progress, String> {
+        let Some(index) = self.index(client, number) else { return Ok(Progress::None) };
+        let (op, open_attempts) = (&mut self.history.ops[index as usize], &mut self.open_attempts[index as usize]);
+        if !op.action.fits(&reply) {
+            let (action, reply) = (&op.action, format!("{reply:?}"));
+            return Err(format!("a reply does not fit its call\n{action:?} is answered with {reply:.200}"));
+        }
+        *open_attempts = open_attempts.saturating_sub(u32::from(reply == Reply::Failed));
+        if op.end.is_some() || reply == Reply::Failed && *open_attempts > 0 {
+            return Ok(Progress::None);
+        }
+        let state = &mut self.clients[usize::from(client)];
+        match (&op.action, &reply) {
+            (Action::Poll { from }, Reply::Events(events)) => {
+                state.position = events.iter().fold(*from, |from, event| event.resumes_at(from));
+                self.log_end = events.iter().fold(self.log_end, |end, event| event.resumes_at(end));
+            }
+            (_, Reply::Position(position)) => self.log_end = self.log_end.max(position.saturating_add(1)),
+            (Action::Acquire { owner }, Reply::Busy | Reply::Failed) | (Action::Release { owner }, Reply::Done) => {
+                state.lock.take_if(|(held, _)| held == owner);
+            }
+            _ => {}
+        }
+        op.end = Some((now, reply));
+        Ok(match self.final_reads.as_mut().filter(|_| op.is_final) {
+            Some(reads) => reads.answered(&mut self.history, index, self.rules),
+            None => Progress::None,
+        })
+    }
+
+    /// Ends the sessions of the clients that run on `node`, which has crashed, or those of all clients. From now on, they claim no lock.
+    pub(crate) fn end_sessions(&mut self, node: Option<NodeId>, now: Moment) {
+        for client in 0..self.clients.len() {
+            let state = &mut self.clients[client];
+            let has_ended = state.last.take_if(|(_, asked)| node.is_none_or(|node| node == *asked));
+            if let Some(((index, _), (owner, _))) = has_ended.zip(state.lock) {
+                let (origin, session) = (self.history.op(index).origin, self.new_session());
+                self.push(Op {
+                    session,
+                    origin,
+                    action: Action::Release { owner },
+                    is_final: false,
+                    called: now,
+                    end: None,
+                });
+            }
+        }
+    }
+
+    // ---- After the faults ----
+
+    /// From now on, only final reads are drawn, until they have seen all. `nodes` is the size of the cluster.
+    pub(crate) fn begin_final_reads(&mut self, nodes: u8) {
+        self.final_reads = Some(FinalReads::new(self.rules, &self.history, nodes));
+    }
+
+    pub(crate) fn reads_at_end(&self) -> bool {
+        self.final_reads.as_ref().is_some_and(|reads| reads.next().is_some())
+    }
+
+    pub(crate) fn check(&mut self) -> Report {
+        self.final_reads.iter().for_each(|reads| reads.give_up(&mut self.history));
+        self.history.check(self.rules)
+    }
+}

@@ -1,0 +1,126 @@
+//! A value of JSON or EDN.
+
+use std::borrow::Cow;
+use std::fmt;
+
+use serde::de::{Deserialize, Deserializer, Error, MapAccess, SeqAccess, Visitor};
+
+use crate::workload::history::FIRST_NAME;
+
+/// It borrows its texts from the input, which makes reading several times as fast as with `serde_json::Value`.
+#[derive(Debug)]
+pub(super) enum Datum<'a> {
+    Nil,
+    /// Less than [`FIRST_NAME`].
+    Number(u64),
+    /// A string, a keyword without its colon, a truth value, or any other number.
+    Text(Cow<'a, str>),
+    List(Vec<Datum<'a>>),
+    Map(Vec<(Datum<'a>, Datum<'a>)>),
+}
+
+impl<'a> Datum<'a> {
+    pub(super) fn integer(number: i128) -> Self {
+        let small = u64::try_from(number).ok().filter(|number| *number < FIRST_NAME);
+        small.map_or_else(|| Self::Text(number.to_string().into()), Self::Number)
+    }
+
+    /// The value of a key in a map. `Nil` if there is none.
+    pub(super) fn get(&self, name: &str) -> &Self {
+        let Self::Map(entries) = self else { return &Self::Nil };
+        entries.iter().find(|(key, _)| key.is(name)).map_or(&Self::Nil, |(_, value)| value)
+    }
+
+    /// True if it is the text `name`, in any letter case.
+    pub(super) fn is(&self, name: &str) -> bool {
+        matches!(self, Self::Text(text) if text.eq_ignore_ascii_case(name))
+    }
+
+    pub(super) fn is_nil(&self) -> bool {
+        matches!(self, Self::Nil)
+    }
+
+    /// Its number, also if that is in quotes. Many servers return numbers so.
+    pub(super) fn number(&self) -> Option<u64> {
+        match self {
+            Self::Number(number) => Some(*number),
+            Self::Text(text) => {
+                text.parse().ok().filter(|number: &u64| *number < FIRST_NAME && number.to_string() == *text)
+            }
+            _ => None,
+        }
+    }
+}
+
+impl fmt::Display for Datum<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let texts: Vec<String> = match self {
+            Self::Nil => return f.write_str("null"),
+            Self::Number(number) => return number.fmt(f),
+            Self::Text(text) => return text.fmt(f),
+            Self::List(items) => items.iter().map(Self::to_string).collect(),
+            Self::Map(entries) => entries.iter().map(|(key, value)| format!("{key}: {value}")).collect(),
+        };
+        format!("[{}]", texts.join(", ")).fmt(f)
+    }
+}
+
+impl<'de> Deserialize<'de> for Datum<'de> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_any(DatumVisitor)
+    }
+}
+
+struct DatumVisitor;
+
+impl<'de> Visitor<'de> for DatumVisitor {
+    type Value = Datum<'de>;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("any value")
+    }
+
+    fn visit_unit<E: Error>(self) -> Result<Self::Value, E> {
+        Ok(Datum::Nil)
+    }
+
+    fn visit_bool<E: Error>(self, value: bool) -> Result<Self::Value, E> {
+        Ok(Datum::Text(if value { "true" } else { "false" }.into()))
+    }
+
+    fn visit_u64<E: Error>(self, number: u64) -> Result<Self::Value, E> {
+        Ok(Datum::integer(number.into()))
+    }
+
+    fn visit_i64<E: Error>(self, number: i64) -> Result<Self::Value, E> {
+        Ok(Datum::integer(number.into()))
+    }
+
+    fn visit_f64<E: Error>(self, number: f64) -> Result<Self::Value, E> {
+        Ok(Datum::Text(number.to_string().into()))
+    }
+
+    fn visit_borrowed_str<E: Error>(self, text: &'de str) -> Result<Self::Value, E> {
+        Ok(Datum::Text(text.into()))
+    }
+
+    fn visit_str<E: Error>(self, text: &str) -> Result<Self::Value, E> {
+        Ok(Datum::Text(text.to_owned().into()))
+    }
+
+    fn visit_seq<A: SeqAccess<'de>>(self, mut sequence: A) -> Result<Self::Value, A::Error> {
+        let mut items = Vec::new();
+        while let Some(item) = sequence.next_element()? {
+            items.push(item);
+        }
+        Ok(Datum::List(items))
+    }
+
+    fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Self::Value, A::Error> {
+        let mut entries = Vec::with_capacity(8);
+        while let Some(entry) = map.next_entry()? {
+            entries.push(entry);
+        }
+        Ok(Datum::Map(entries))
+    }
+}

@@ -1,0 +1,106 @@
+//! Tells the clients of a [workload](crate::workload) what happens to their calls, and checks their history at the end.
+
+use crate::base::{Failure, FailureKind, NodeId, UNDECIDED, Violation};
+use crate::subject::{AnyAdapter, Command, Handle, RequestId, Response};
+use crate::workload::{CHECKER, Clients, History, Moment, Progress, Reply};
+use crate::world::{Checked, Observer, ResponseKind, Simulator};
+
+/// A failure describes so many cases of an anomaly. `check` shows all losses.
+const MOST_CASES: usize = 8;
+
+impl<O: Observer> Simulator<O> {
+    fn moment(&self) -> Moment {
+        Moment { order: self.trace.events, ns: Some(self.cluster.now_ns) }
+    }
+
+    /// `None` unless the subject has a workload.
+    pub(crate) fn workload_history(&self) -> Option<&History> {
+        self.workload.as_ref().map(|clients| &clients.history)
+    }
+
+    /// True while the final reads of a workload go on.
+    pub(crate) fn reads_at_end(&self) -> bool {
+        self.workload.as_deref().is_some_and(Clients::reads_at_end)
+    }
+
+    #[inline(never)]
+    pub(crate) fn note_call(&mut self, adapter: &dyn AnyAdapter, command: &Command, node: NodeId) {
+        let now = self.moment();
+        if let Some((clients, call)) = self.workload.as_mut().zip(adapter.call(command)) {
+            clients.arrived(call, node, now);
+        }
+    }
+
+    /// Records a response. Returns what it means for liveness.
+    #[inline(never)]
+    pub(crate) fn note_reply(
+        &mut self,
+        adapter: &dyn AnyAdapter,
+        id: RequestId,
+        response: &Response<Handle>,
+    ) -> Result<ResponseKind, Box<Violation>> {
+        let (reply, kind) = match response {
+            Response::Done { answer, .. } => match adapter.reply(answer) {
+                Some(Reply::Failed) => (Reply::Failed, ResponseKind::NoEffect),
+                Some(reply) => (reply, ResponseKind::Done),
+                None => return Ok(ResponseKind::Unclear),
+            },
+            Response::NotLeader { .. } => (Reply::Failed, ResponseKind::NotLeader),
+            Response::NoEffect => (Reply::Failed, ResponseKind::NoEffect),
+        };
+        let now = self.moment();
+        let Some(clients) = &mut self.workload else { return Ok(kind) };
+        match clients.answered(id.client, id.number, reply, now) {
+            Ok(Progress::None) => {}
+            Ok(progress) => self.note_final_read(progress),
+            Err(problem) if !self.observer.ignores(CHECKER.name) => {
+                return Err(Violation::new(CHECKER.name, problem));
+            }
+            Err(_) => {}
+        }
+        Ok(kind)
+    }
+
+    /// Called when `node` crashes. The clients that run on it lose their sessions.
+    pub(crate) fn end_sessions_on(&mut self, node: NodeId) {
+        let (subject, now) = (self.cluster.subject, self.moment());
+        let has_clients = subject.is_machine || subject.client_hosts > 0;
+        if let Some(clients) = self.workload.as_mut().filter(|_| has_clients) {
+            clients.end_sessions(Some(node), now);
+        }
+    }
+
+    /// Called when the clients stop, and the probes begin.
+    pub(crate) fn begin_final_reads(&mut self) {
+        let now = self.moment();
+        if let Some(clients) = &mut self.workload {
+            clients.end_sessions(None, now);
+            clients.begin_final_reads(self.cluster.plan.nodes);
+        }
+    }
+
+    /// Fails the run if its history has an anomaly. An error says why a history without any is not known to be valid.
+    pub(crate) fn check_workload(&mut self) -> Checked {
+        let is_checked = self.failure.is_none() && !self.observer.ignores(CHECKER.name);
+        let Some(clients) = self.workload.as_deref_mut().filter(|_| is_checked) else { return Ok(()) };
+        let report = clients.check();
+        let Some(finding) = report.findings.first() else {
+            return report.doubt.as_ref().map_or(Ok(()), |_| Err(Violation::new(UNDECIDED, report.text(0))));
+        };
+        let op = &clients.history.ops[finding.op as usize];
+        let at = op.end.as_ref().map_or(op.called, |(at, _)| *at);
+        let detail = self.with_remark(&report.text(MOST_CASES));
+        self.failure = Some(Failure::new(FailureKind::Safety, CHECKER.name, detail, at.order, at.ns.unwrap_or(0)));
+        Ok(())
+    }
+
+    /// Called at the end of a run. One without a healed phase may have too little for a verdict, and is then only counted.
+    pub(crate) fn end_workload(&mut self) {
+        match self.check_workload() {
+            Err(doubt) if self.recovery.as_ref().is_some_and(|recovery| recovery.has_succeeded()) => {
+                self.fail(FailureKind::Liveness, &doubt);
+            }
+            result => self.is_undecided = result.is_err(),
+        }
+    }
+}
