@@ -3,6 +3,7 @@
 // Its allocator counts for each thread apart, so the other tests do not change its numbers.
 mod allocations;
 mod bench;
+mod check;
 mod command_line;
 mod compatibility;
 mod known_failures;

@@ -20,7 +20,7 @@ fn main() -> ExitCode {
     cli::with_kvstore_go(cli::with_raft_core())
         .alias("cargo sim")
         .default_count(SEEDS)
-        .other_build(INSTALLED, &["kvstore", "tikv-raft", "cluster"], &["bench", "score"])
+        .other_build(INSTALLED, &["kvstore", "tikv-raft", "cluster"], &["bench", "check", "score"])
         .other_build(WITH_OPENRAFT, &["openraft"], &[])
         .run(std::env::args_os())
 }

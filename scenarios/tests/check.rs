@@ -1,0 +1,90 @@
+//! `raft-sim check`, and the histories that `replay` writes for it.
+
+use std::fs;
+
+use crate::shell::{folder, shell, words};
+
+const WRITE_SKEW: &str = "; Both read both lists.
+[{:type :invoke, :process 0, :f :txn, :value [[:r :x nil] [:append :y 1]]}
+ {:type :invoke, :process 1, :f :txn, :value [[:r :y nil] [:append :x 2]]}
+ {:type :info, :process :nemesis, :f :start, :value {\"n1\" #{1.5 \"n2\"}}}
+ {:type :ok, :process 0, :f :txn, :value [[:r :x nil] [:append :y 1]]}
+ #jepsen.history.Op{:type :ok, :process 1, :f :txn, :value [[:r :y []] [:append :x 2]]}
+ {:type :invoke, :process 1, :f :txn, :value [[:r :x nil]]}
+ {:type :ok, :process 1, :f :txn, :value [[:r :x [2]]]}]";
+
+const LOSS: &str = r#"{"type": "invoke", "process": 0, "f": "add", "value": 1, "time": 1000000}
+{"type": "ok", "process": 0, "f": "add", "value": 1, "time": 5000000}
+{"type": "invoke", "process": 0, "f": "read"}
+{"type": "ok", "process": 0, "f": "read", "value": []}
+"#;
+
+/// The exit code of `check` for a file with this text, and all that it prints.
+fn check(text: &str, options: &str) -> (i32, String) {
+    let here = folder(&std::thread::current().name().unwrap_or("check").replace("::", "-"));
+    fs::write(here.join("history"), text).expect("the folder is writable");
+    let output = shell(&here, &format!("raft-sim check history --workload {options}"));
+    (output.status.code().expect("it exits"), words(&output.stdout) + &words(&output.stderr))
+}
+
+#[test]
+fn write_skew_breaks_serializability_but_not_snapshot_isolation() {
+    let (code, report) = check(WRITE_SKEW, "list-append --promises serializable");
+    assert!(code == 1 && report.starts_with("G2: "), "{report}");
+    assert!(report.contains("┌─▶ T1 process 0 (line 2): read x [], append 1 to y"), "{report}");
+    assert_eq!(check(WRITE_SKEW, "List_Append --promises Snapshot-Isolation").0, 0);
+}
+
+#[test]
+fn a_loss_is_reported_with_its_time_also_from_a_windows_file() {
+    let (code, report) = check(&format!("\u{feff}{}", LOSS.replace('\n', "\r\n")), "set");
+    assert!(code == 1 && report.contains("1, acknowledged at 5 ms to process 0 (line 1)"), "{report}");
+    let document: serde_json::Value = serde_json::from_str(&check(LOSS, "set --json").1).expect("it is JSON");
+    assert!(document["verdict"] == "invalid" && document["anomalies"]["lost"] == 1, "{document}");
+}
+
+#[test]
+fn a_history_that_shows_nothing_is_unknown() {
+    let twice = LOSS.replace("\"read\"}", "\"add\", \"value\": 1}");
+    for (text, reason) in
+        [("", "no write"), (&LOSS.replacen("\"ok\"", "\"info\"", 1), "no write"), (&twice, "unique values")]
+    {
+        let (code, report) = check(text, "set");
+        assert!(code == 6 && report.contains(reason), "{report}");
+    }
+}
+
+#[test]
+fn bad_input_names_its_line() {
+    let deep = |open: &str| format!("\n{open} {}", "[".repeat(100_000) + &"]".repeat(100_000) + "}");
+    for (text, problem) in [
+        (&LOSS.replace("[]", "[}")[..], "line 4: "),
+        (&LOSS.replace("[]", "7"), "line 4: the value of a read must be a list"),
+        (&LOSS.replace("\"read\"", "\"get\""), "line 3: in this workload, \"f\" is add or read"),
+        (&LOSS.replacen("\"ok\"", "\"invoke\"", 1), "line 2: process 0 begins a call, but that of line 1"),
+        (&LOSS[..LOSS.len() - 9], "line 4: the file ends"),
+        (&format!("[{LOSS}"), "line 5: the file ends without ]"),
+        ("{:type :ok,\n :process 0 ]", "line 2: ] closes nothing"),
+        ("hello", "line 1: expected an entry"),
+        (&deep("{\"value\":"), "line 2: values are nested more than 127 deep"),
+        (&deep("{:value"), "line 2: values are nested more than 127 deep"),
+    ] {
+        let (code, error) = check(text, "set");
+        assert!(
+            code == 2 && error.lines().count() == 1 && error.contains(&format!("history: {problem}")),
+            "{problem}: {error}"
+        );
+    }
+    assert!(
+        check(LOSS, "set --promises fencing")
+            .1
+            .contains("set has no guarantee 'fencing'; it has linearizable, eventual")
+    );
+}
+
+#[test]
+fn the_history_of_a_run_can_be_checked() {
+    let line = "raft-sim replay 3 --history run.json >/dev/null && raft-sim check run.json --workload register";
+    let output = shell(&folder("history-of-a-run"), line);
+    assert!(output.status.success(), "{}{}", words(&output.stdout), words(&output.stderr));
+}
