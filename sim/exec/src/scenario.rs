@@ -10,7 +10,7 @@ use crate::cluster::Protocol;
 use crate::host::{Limit, Sandbox};
 use crate::{Cluster, Server};
 
-/// The scenario of a cluster file, for [`sim::check`] and for campaigns. Its runs are checked for linearizability and liveness.
+/// The scenario of a cluster file, for [`sim::check`] and for campaigns. Its runs are checked as its workload says, and for liveness.
 ///
 /// # Errors
 /// One line that says what is wrong in the file, or what this machine must allow.

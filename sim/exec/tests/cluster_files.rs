@@ -175,6 +175,24 @@ fn a_mistake_about_the_workload_names_its_key() {
 }
 
 #[test]
+fn a_mistake_about_guarantees_operations_or_checks_names_its_key() {
+    assert_refused(&[
+        (in_workload("kind = 'bag'"), "workload.kind: there is no workload 'bag'; there are register, set"),
+        (in_workload("kind = 'set'"), "workload.kind: only a register can do without"),
+        (in_workload("promises = ['fencing']"), "workload.promises: register has no guarantee 'fencing'"),
+        (
+            in_workload("promises = ['eventual', 'linearizable']"),
+            "workload.promises: linearizable contradicts eventual",
+        ),
+        (in_workload("watch = true"), "workload.watch: only a log"),
+        (in_workload("concurrent = true"), "workload.concurrent: this protocol does not use it"),
+        (in_workload("[[operation]]\ncommand = 'true'\nevery = '0s'"), "operation.every: 0s is not between"),
+        (in_workload("[[check]]\ncommand = 'true'\nnodes = [9]"), "check.nodes: 9 is not the id"),
+        (in_workload("[[check]]\ncommand = 'no-such-program'"), "check.command: no-such-program is not in PATH"),
+    ]);
+}
+
+#[test]
 fn a_mistake_about_the_faults_names_its_key() {
     if !sim_exec::is_available() {
         return;

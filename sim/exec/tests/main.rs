@@ -12,3 +12,4 @@ mod isolation;
 mod machine_faults;
 mod network_model;
 mod servers;
+mod workloads;

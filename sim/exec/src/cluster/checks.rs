@@ -101,6 +101,13 @@ impl Description {
         }
         self.workload.check()?;
         check_ids("workload.nodes", self.workload.nodes.as_ref(), self.nodes)?;
+        for operation in &self.operation {
+            check_ids("operation.nodes", operation.nodes.as_ref(), self.nodes)?;
+            for (key, time) in [("operation.every", operation.every), ("operation.within", operation.within)] {
+                time.map_or(Ok(()), |time| time_within(key, time, MS..=HOUR))?;
+            }
+        }
+        self.check.iter().try_for_each(|check| check_ids("check.nodes", check.nodes.as_ref(), self.nodes))?;
         if !self.names.is_empty() && self.names.len() != usize::from(self.nodes) {
             return Err(format!("names: there are {}, and {} nodes need one each", self.names.len(), self.nodes));
         }
@@ -198,6 +205,7 @@ impl Workload {
         within("workload.keys", self.keys, 1..=10_000)?;
         within("workload.value_bytes", self.value_bytes, 0..=1 << 20)?;
         self.port.map_or(Ok(()), |port| within("workload.port", port, 1..=u16::MAX.into()))?;
+        self.check_kind()?;
         if self.refusals.iter().any(String::is_empty) {
             return Err("workload.refusals: an empty text would match every error".to_owned());
         }
@@ -206,6 +214,7 @@ impl Workload {
         for (key, is_given, applies, is_required) in [
             ("port", self.port.is_some(), has_templates, true),
             ("command", self.command.is_some(), self.protocol == Program, true),
+            ("concurrent", self.concurrent, self.protocol == Program, false),
             ("get", self.get.is_some(), has_templates, false),
             ("put", self.put.is_some(), has_templates, false),
             ("cas", self.cas.is_some(), has_templates, false),
@@ -232,6 +241,28 @@ impl Workload {
             }
         }
         self.operations().iter().filter(|_| has_templates).try_for_each(|operation| self.check_template(*operation))
+    }
+
+    fn check_kind(&self) -> Result<(), String> {
+        let kind = self.kind();
+        sim::workload::Workload::named(&kind, &[]).map_err(|problem| format!("workload.kind: {problem}"))?;
+        sim::workload::Workload::named(&kind, &self.promises)
+            .map_err(|problem| format!("workload.promises: {problem}"))?;
+        let problem = match kind.as_str() {
+            _ if self.watch && kind != "log" => "watch: only a log has watches",
+            "register"
+                if self.calls().is_some()
+                    && self.operations.as_ref().is_some_and(|all| all.contains(&Operation::Cas)) =>
+            {
+                "operations: cas needs a linearizable register"
+            }
+            "register" => return Ok(()),
+            _ if self.protocol != Protocol::Program => "kind: only a register can do without protocol = \"program\"",
+            _ if self.operations.is_some() => "operations: only a register has them",
+            _ if self.value_bytes > 0 => "value_bytes: only a register has it; pad the values in your client",
+            _ => return Ok(()),
+        };
+        Err(format!("workload.{problem}"))
     }
 
     fn check_template(&self, operation: Operation) -> Result<(), String> {

@@ -7,6 +7,7 @@ mod programs;
 mod roles;
 mod start;
 mod template;
+mod workload;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -16,11 +17,13 @@ use std::time::Duration;
 
 use serde::de::{Error, Unexpected, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
+use sim::NodeId;
 
 pub(crate) use self::faults::Faults;
 pub(crate) use self::roles::Role;
 pub(crate) use self::start::{FIRST_START_ONE_IN, FirstStarts, Start};
 pub(crate) use self::template::{Machine, fill, split};
+pub(crate) use self::workload::{Operation, Protocol, ServedBy, Workload};
 
 use self::programs::Program;
 use self::start::Ready;
@@ -99,6 +102,10 @@ pub(crate) struct Description {
     pub(crate) may_exit: bool,
     pub(crate) workload: Workload,
     #[serde(default)]
+    pub(crate) operation: Vec<OwnOperation>,
+    #[serde(default)]
+    pub(crate) check: Vec<OwnCheck>,
+    #[serde(default)]
     pub(crate) faults: Faults,
 
     /// The folder of the file. This and the following fields are in a tape, and not in the file.
@@ -139,103 +146,32 @@ pub(crate) enum FileSystemKind {
     Ext4,
 }
 
-/// What clients ask for, and how they say it.
+/// A command that runs at random times while the faults last.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Workload {
-    pub(crate) protocol: Protocol,
-    pub(crate) port: Option<u16>,
-    /// The user's client program.
-    pub(crate) command: Option<String>,
-    /// Templates for the requests.
-    pub(crate) get: Option<String>,
-    pub(crate) put: Option<String>,
-    pub(crate) cas: Option<String>,
-    /// JSON pointers into the body of a reply.
-    pub(crate) value_at: Option<String>,
-    pub(crate) swapped_at: Option<String>,
-    #[serde(default)]
-    pub(crate) base64: bool,
-    /// An error or an invalid reply that contains one of these texts says that the request has had no effect.
-    #[serde(default)]
-    pub(crate) refusals: Vec<String>,
-    /// Which operations clients ask for. By default, those that the protocol has or that have a template.
-    pub(crate) operations: Option<Vec<Operation>>,
-    #[serde(default = "default_clients")]
-    pub(crate) clients: u16,
-    #[serde(default = "default_keys")]
-    pub(crate) keys: u16,
-    /// Values are padded to this length.
-    #[serde(default)]
-    pub(crate) value_bytes: u32,
-    #[serde(default)]
-    pub(crate) served_by: ServedBy,
-    /// The ids of the servers that clients ask. By default, all.
+pub(crate) struct OwnOperation {
+    pub(crate) command: String,
+    /// The ids of the servers that run it. By default, all.
     pub(crate) nodes: Option<Vec<u8>>,
-    /// The number of machines for clients. Without any, clients run on those of the servers.
-    #[serde(default)]
-    pub(crate) machines: u8,
+    /// The mean pause between two runs on one server.
+    pub(crate) every: Option<Span>,
+    /// It is killed after this time.
+    pub(crate) within: Option<Span>,
 }
 
-fn default_clients() -> u16 {
-    3
+/// A command that must succeed once the cluster has recovered.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct OwnCheck {
+    pub(crate) command: String,
+    /// The ids of the servers that run it. By default, all.
+    pub(crate) nodes: Option<Vec<u8>>,
 }
 
-fn default_keys() -> u16 {
-    8
-}
-
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub(crate) enum Protocol {
-    Redis,
-    Http,
-    Maelstrom,
-    Program,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub(crate) enum Operation {
-    Get,
-    Put,
-    Cas,
-}
-
-/// The nodes that must carry out requests after the faults.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub(crate) enum ServedBy {
-    #[default]
-    All,
-    /// Any one node. The others must still reply.
-    Leader,
-    /// The others get no requests.
-    First,
-}
-
-impl Workload {
-    pub(crate) fn operations(&self) -> &[Operation] {
-        match &self.operations {
-            Some(operations) => operations,
-            None if self.cas.is_some() || self.protocol == Protocol::Maelstrom => {
-                &[Operation::Get, Operation::Put, Operation::Cas]
-            }
-            None => &[Operation::Get, Operation::Put],
-        }
-    }
-
-    pub(crate) fn is_refusal(&self, reply: &str) -> bool {
-        self.refusals.iter().any(|refusal| reply.contains(refusal))
-    }
-
-    pub(crate) fn template(&self, operation: Operation) -> Option<&str> {
-        let is_redis = self.protocol == Protocol::Redis;
-        match operation {
-            Operation::Get => self.get.as_deref().or(is_redis.then_some("GET {key}")),
-            Operation::Put => self.put.as_deref().or(is_redis.then_some("SET {key} {value}")),
-            Operation::Cas => self.cas.as_deref(),
-        }
+impl Description {
+    /// True if `node` is a server, and among these `ids` if there are any.
+    pub(crate) fn runs_on(&self, ids: Option<&Vec<u8>>, node: NodeId) -> bool {
+        !self.is_client(node) && ids.is_none_or(|ids| ids.contains(&(node.0 + 1)))
     }
 }
 

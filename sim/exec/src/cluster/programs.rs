@@ -35,6 +35,8 @@ impl Description {
         add("", "cluster_setup", &mut self.cluster_setup.iter());
         add("", "ready", &mut self.ready_command().into_iter());
         add("workload.", "command", &mut self.workload.command.iter());
+        add("operation.", "command", &mut self.operation.iter().map(|operation| &operation.command));
+        add("check.", "command", &mut self.check.iter().map(|check| &check.command));
         for role in &self.role {
             let prefix = format!("role.{}.", role.name);
             add(&prefix, "command", &mut [&role.command].into_iter());

@@ -90,6 +90,7 @@ impl Cluster {
             deployment.names = (0..cluster.machines()).map(|node| cluster.name(NodeId(node))).collect();
         }
         deployment.client_hosts = cluster.client_machines();
+        (deployment.workload, deployment.has_checks) = (cluster.workload.calls(), !cluster.check.is_empty());
         deployment.ready_within =
             (cluster.start != Start::Timed).then(|| Duration::from_nanos(cluster.ready_within_ns()));
         deployment.remark = match cluster.start {

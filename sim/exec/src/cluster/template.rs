@@ -5,7 +5,7 @@ use std::net::Ipv4Addr;
 use sim::NodeId;
 
 use super::{Description, Role};
-use crate::kernel::DATA;
+use crate::kernel::{DATA, SDK_OUTPUT};
 
 /// Splits a command into words, as a shell does.
 pub(crate) fn split(command: &str) -> Result<Vec<String>, String> {
@@ -98,8 +98,13 @@ impl<'a> Machine<'a> {
         let (first, arguments) = words.split_first().ok_or("a command is empty")?;
         let program = self.cluster.program(first)?;
         let env = self.role.map_or(&self.cluster.env, |role| &role.env);
-        let usual =
-            [("HOME", DATA.to_owned()), ("LANG", "C.UTF-8".to_owned()), ("PATH", self.cluster.path_for(&program))];
+        let usual = [
+            ("HOME", DATA.to_owned()),
+            ("LANG", "C.UTF-8".to_owned()),
+            ("PATH", self.cluster.path_for(&program)),
+            ("ANTITHESIS_SDK_LOCAL_OUTPUT", SDK_OUTPUT.to_owned()),
+            ("ANTITHESIS_OUTPUT_DIR", SDK_OUTPUT.trim_end_matches("/sdk.jsonl").to_owned()),
+        ];
         let usual = usual.into_iter().filter(|(name, _)| !env.contains_key(*name));
         let own = env.iter().map(|(name, value)| (name.as_str(), self.fill(value)));
         let environment = usual.chain(own).map(|(name, value)| format!("{name}={value}")).collect();

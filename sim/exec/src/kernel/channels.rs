@@ -16,6 +16,14 @@ const MOST_MESSAGES: usize = 256;
 /// A longer line of output is cut into several.
 const LONGEST_LINE: usize = 64 << 20;
 
+/// Where a job prints lines.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Printed {
+    Output,
+    Errors,
+    Assertions,
+}
+
 /// One direction of a pipe or of a Unix socket.
 #[derive(Default)]
 pub(super) struct Channel {
@@ -176,25 +184,28 @@ impl Kernel {
         }
     }
 
-    /// Takes bytes that a job writes to its standard output or its standard error.
-    pub(super) fn print(&mut self, job: Id, is_error: bool, bytes: &[u8]) {
-        let Some(unfinished) = self.jobs.get_mut(&job).map(|job| &mut job.unfinished[usize::from(is_error)]) else {
+    /// Takes bytes that a job writes for the owner of the machine.
+    pub(super) fn print(&mut self, job: Id, to: Printed, bytes: &[u8]) {
+        let Some(unfinished) = self.jobs.get_mut(&job).map(|job| &mut job.unfinished[to as usize]) else {
             return;
         };
         for part in bytes.split_inclusive(|byte| *byte == b'\n') {
             unfinished.extend(part);
             if part.ends_with(b"\n") || unfinished.len() > LONGEST_LINE {
                 let text = String::from_utf8_lossy(std::mem::take(unfinished).trim_ascii_end()).into_owned();
-                self.notices.push(Notice::Line { job, is_error, text });
+                self.notices.push(match to {
+                    Printed::Assertions => Notice::Assertion { line: text },
+                    _ => Notice::Line { job, is_error: to == Printed::Errors, text },
+                });
             }
         }
     }
 
     /// Ends the last lines of a job.
     pub(super) fn print_rest(&mut self, job: Id) {
-        for is_error in [false, true] {
-            if self.jobs.get(&job).is_some_and(|job| !job.unfinished[usize::from(is_error)].is_empty()) {
-                self.print(job, is_error, b"\n");
+        for to in [Printed::Output, Printed::Errors, Printed::Assertions] {
+            if self.jobs.get(&job).is_some_and(|job| !job.unfinished[to as usize].is_empty()) {
+                self.print(job, to, b"\n");
             }
         }
     }

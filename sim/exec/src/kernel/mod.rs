@@ -40,7 +40,7 @@ use sim::Choice;
 use sim::choices::Choices;
 use sim::os::{FileSystem, Network, PendingSync};
 
-pub(crate) use self::paths::{DATA, VOLATILE, WRITABLE, is_below};
+pub(crate) use self::paths::{DATA, SDK_OUTPUT, VOLATILE, WRITABLE, is_below};
 pub(crate) use self::processes::{Ending, JobEnd};
 pub(crate) use crate::host::Limit;
 
@@ -72,6 +72,8 @@ pub(crate) struct Hardware {
 pub(crate) enum Notice {
     /// A job has printed a line.
     Line { job: Id, is_error: bool, text: String },
+    /// A job has written a line to [`SDK_OUTPUT`].
+    Assertion { line: String },
     /// The first process of a job has ended.
     Ended { job: Id, end: JobEnd },
     /// A job has asked for a call or a file that Linux has, and the simulator lacks.

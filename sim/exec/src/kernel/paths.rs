@@ -15,6 +15,8 @@ pub(crate) const DATA: &str = "/data";
 pub(crate) const WRITABLE: [&str; 5] = [DATA, "/tmp", "/run", "/var/tmp", "/dev/shm"];
 /// Those of them that are empty after a boot.
 pub(crate) const VOLATILE: [&str; 2] = ["/run", "/dev/shm"];
+/// The file to which the SDKs of Antithesis write. What is written there goes to the owner of the machine, and not to the disk.
+pub(crate) const SDK_OUTPUT: &str = "/var/tmp/antithesis/sdk.jsonl";
 /// Nothing real is visible below these, since it would differ from run to run.
 const MADE_UP: [&str; 3] = ["/proc", "/sys", "/dev"];
 /// A path may lead through this many symbolic links.

@@ -52,7 +52,7 @@ pub(super) struct Job {
     /// The channel of its standard input.
     pub(super) input: u64,
     /// What it has printed since the last newline, on its standard output and its standard error.
-    pub(super) unfinished: [Vec<u8>; 2],
+    pub(super) unfinished: [Vec<u8>; 3],
     /// The number of its calls so far.
     pub(super) calls: u64,
     /// The last call that has failed because the simulator lacks a feature, its number among the `calls`, and its time.

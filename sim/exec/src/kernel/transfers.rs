@@ -8,11 +8,11 @@ use syscalls::Sysno;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::calls::{Answer, Call, Error, Outcome, unsupported};
-use super::channels::Attached;
+use super::channels::{Attached, Printed};
 use super::descriptors::{FileId, Object};
 use super::files::Synced;
 use super::interfaces::netlink_address;
-use super::paths::Device;
+use super::paths::{Device, SDK_OUTPUT};
 use super::polling::{READABLE, WRITABLE};
 use super::signals::Sender;
 use super::sockets::write_address;
@@ -292,6 +292,10 @@ impl Kernel {
         files: Vec<FileId>,
     ) -> Result<usize, Error> {
         self.has_changed |= self.length_of(transfer.file).is_none();
+        if self.inode_of(transfer.file).is_some_and(|inode| self.disk.find(SDK_OUTPUT, false) == Ok(inode)) {
+            self.print(self.processes[&call.process].job, Printed::Assertions, bytes);
+            return Ok(bytes.len());
+        }
         let file = self.file(transfer.file);
         let (position, appends, waits) =
             (file.position, transfer.file_flags & libc::O_APPEND != 0, !file.has(libc::O_NONBLOCK));
@@ -328,7 +332,7 @@ impl Kernel {
                 Ok(count)
             }
             &mut Object::Output { job, is_error } => {
-                self.print(job, is_error, bytes);
+                self.print(job, if is_error { Printed::Errors } else { Printed::Output }, bytes);
                 Ok(bytes.len())
             }
             Object::Netlink(_) => {

@@ -3,13 +3,14 @@
 use std::collections::BTreeMap;
 
 use sim::subject::RequestId;
+use sim::workload::{self, Action, Call};
 use sim::{Choice, NodeId, Outputs, Response};
 
 use super::host::Stop;
 use super::{Feature, Server};
-use crate::cluster::{Machine, Operation, Protocol, ServedBy};
+use crate::cluster::{Machine, Protocol, ServedBy};
 use crate::kernel::{Id, Kernel, Limit};
-use crate::workload::{Answer, Command, Connections, Ended, Maelstrom, Programs, Reply, Request};
+use crate::workload::{Answer, Asked, Connections, Ended, Maelstrom, Programs, Reply, Request};
 
 /// A request is given up after this many timeouts. The simulator's clients wait for at most four.
 const PATIENCE_IN_TIMEOUTS: u64 = 8;
@@ -43,12 +44,15 @@ pub(super) struct Clients {
     pub(super) last_error: String,
     /// On a client machine, the servers that some clients ask next. The others ask any.
     next_servers: BTreeMap<u16, NodeId>,
+    /// The same for a workload with sessions: the place of each client's server among those that are asked, and its last request unless
+    /// that has succeeded.
+    sessions: BTreeMap<u16, (usize, Option<u32>)>,
     choice: Choice,
 }
 
 impl Clients {
     pub(super) fn new(maelstrom: Maelstrom, choice: Choice) -> Self {
-        let (connections, programs, ended, last_error, next_servers) = Default::default();
+        let (connections, programs, ended, last_error, next_servers, sessions) = Default::default();
         Self {
             connections,
             maelstrom,
@@ -58,6 +62,7 @@ impl Clients {
             is_healed: false,
             last_error,
             next_servers,
+            sessions,
             choice,
         }
     }
@@ -85,7 +90,7 @@ impl Clients {
     /// Begins a request, or a probe if there is no `id`. `job` is the server's process, if that runs.
     pub(super) fn begin(
         &mut self,
-        (id, command): (Option<RequestId>, Command),
+        (id, asked): (Option<RequestId>, Asked),
         machine: Machine<'_>,
         job: Option<Id>,
         kernel: &mut Kernel,
@@ -93,28 +98,29 @@ impl Clients {
         let (cluster, now_ns) = (machine.cluster, kernel.now_ns());
         let server = match id.filter(|_| cluster.is_client(machine.node)) {
             Some(id) => {
-                let server =
-                    self.next_servers.remove(&id.client).unwrap_or_else(|| *self.choice.pick(&cluster.asked()));
+                let server = self.choose_server(machine, id);
                 log::info!(target: "client", "asks {}", cluster.name(server));
                 server
             }
             None => machine.node,
         };
-        let request = Request { id, command, server, until_ns: now_ns + PATIENCE_IN_TIMEOUTS * cluster.timeout.0 };
+        let request = Request { id, asked, server, until_ns: now_ns + PATIENCE_IN_TIMEOUTS * cluster.timeout.0 };
         let why = match cluster.workload.protocol {
             Protocol::Redis | Protocol::Http => {
                 self.connections.begin(request, machine, &mut kernel.network, now_ns);
                 return Ok(());
             }
-            Protocol::Program if self.programs.begin(request, machine, kernel)? => return Ok(()),
+            Protocol::Program if self.programs.begin(&request, machine, kernel)? => return Ok(()),
             Protocol::Program => "all copies of the client program are busy",
-            Protocol::Maelstrom => match job.and_then(|job| Some((job, self.maelstrom.begin(request, machine)?))) {
-                Some((job, line)) => {
-                    kernel.feed(job, &line);
-                    return Ok(());
+            Protocol::Maelstrom => {
+                match job.and_then(|job| Some((job, self.maelstrom.begin(request.clone(), machine)?))) {
+                    Some((job, line)) => {
+                        kernel.feed(job, &line);
+                        return Ok(());
+                    }
+                    None => "the node has not answered init",
                 }
-                None => "the node has not answered init",
-            },
+            }
         };
         self.ended.push((request, Reply::Silence { why, was_sent: false }));
         Ok(())
@@ -126,8 +132,8 @@ impl Clients {
         if let Some(probe) = &mut self.probe
             && probe.next_at_ns.take_if(|at_ns| *at_ns <= now_ns).is_some()
         {
-            let command = Command::probe(probe.key);
-            self.begin((None, command), machine, job, kernel)?;
+            let asked = Asked::probe(&machine.cluster.workload, probe.key);
+            self.begin((None, asked), machine, job, kernel)?;
         }
         kernel.network.deliver_locally(now_ns);
         self.connections.advance(machine, &mut kernel.network, now_ns, &mut self.ended);
@@ -142,34 +148,42 @@ impl Clients {
         now_ns: u64,
         out: &mut dyn Outputs<Server>,
     ) -> Result<(), Stop> {
+        let workload = &machine.cluster.workload;
         for (request, reply) in std::mem::take(&mut self.ended) {
+            let checks_sessions = workload.calls().is_some_and(|calls| calls.checks_sessions());
+            let changes_servers = machine.cluster.is_client(machine.node) && workload.names_server();
             let has_replied = !matches!(reply, Reply::Silence { .. });
             let result = match reply {
                 Reply::Done(answer) => Ok(answer),
                 Reply::Invalid(problem) => {
-                    let command = request.command;
+                    let command = request.asked;
                     return Err(Stop::Failure(format!("a reply of the server {problem}\nthe request: {command:?}")));
                 }
                 Reply::Error { text, is_definite } => Err((text, is_definite)),
                 Reply::Silence { why, was_sent } => Err((why.to_owned(), !was_sent)),
             };
             if let Err((text, _)) = &result {
-                log::info!(target: "client", "{:?}: {text}", request.command);
+                log::info!(target: "client", "{:?}: {text}", request.asked);
                 self.last_error.clone_from(text);
             }
             let Some(id) = request.id else {
                 self.end_probe(machine, (result.is_ok(), has_replied), now_ns);
                 continue;
             };
-            self.choose_next_server(machine, (id.client, request.server), result.is_ok());
+            // The final reads go to each server in turn.
+            let moves_on =
+                request.asked.call().is_some_and(|call| call.is_final) && workload.served_by != ServedBy::Leader;
+            self.choose_next_server(machine, (id, request.server), result.is_ok() && !moves_on);
             match result {
                 Ok(answer) => {
-                    if matches!(answer, Answer::Written) && !self.is_healed {
+                    if has_written(&request.asked, &answer) && !self.is_healed {
                         out.exercised(Feature::Write as u8);
                     }
                     out.respond(id, Response::Done { answer, index: None });
                 }
-                Err((_, is_definite)) if is_definite || request.command.operation == Operation::Get => {
+                // Only a request without an answer tells the simulator that the session of its client has ended.
+                Err((_, is_definite)) if checks_sessions && (!is_definite || changes_servers) => out.give_up(id),
+                Err((_, is_definite)) if is_definite || request.asked.is_read() => {
                     out.respond(id, Response::NoEffect);
                 }
                 Err(_) => out.give_up(id),
@@ -178,19 +192,35 @@ impl Clients {
         Ok(())
     }
 
-    /// After a failure, a client asks the next server, so that it soon finds one that works. It stays with a leader.
-    fn choose_next_server(&mut self, machine: Machine<'_>, (client, server): (u16, NodeId), is_done: bool) {
+    /// The server that a client on this machine asks.
+    fn choose_server(&mut self, machine: Machine<'_>, RequestId { client, number }: RequestId) -> NodeId {
+        let asked = machine.cluster.asked();
+        if !machine.cluster.workload.calls().is_some_and(|calls| calls.has_sessions()) {
+            return self.next_servers.remove(&client).unwrap_or_else(|| *self.choice.pick(&asked));
+        }
+        let (place, open) =
+            self.sessions.entry(client).or_insert_with(|| (self.choice.below(asked.len() as u64) as usize, None));
+        *place += usize::from(open.replace(number).is_some());
+        asked[*place % asked.len()]
+    }
+
+    /// After a failure, a client asks the next server, so that it soon finds one that works. It stays with a leader, and in its session.
+    fn choose_next_server(&mut self, machine: Machine<'_>, (id, server): (RequestId, NodeId), is_done: bool) {
+        if let Some((_, open)) = self.sessions.get_mut(&id.client) {
+            open.take_if(|number| *number == id.number && is_done);
+            return;
+        }
         let asked = machine.cluster.asked();
         let place = asked.iter().position(|other| *other == server).unwrap_or(0) + usize::from(!is_done);
         if !is_done || machine.cluster.workload.served_by == ServedBy::Leader {
-            self.next_servers.insert(client, asked[place % asked.len()]);
+            self.next_servers.insert(id.client, asked[place % asked.len()]);
         }
     }
 
     fn end_probe(&mut self, machine: Machine<'_>, (has_served, has_replied): (bool, bool), now_ns: u64) {
         let Some(probe) = &mut self.probe else { return };
         let workload = &machine.cluster.workload;
-        let reads_more = self.is_healed && workload.served_by != ServedBy::Leader;
+        let reads_more = self.is_healed && workload.served_by != ServedBy::Leader && workload.kind() == "register";
         if has_served && reads_more && probe.key + 1 < workload.keys.min(MOST_PROBED_KEYS) {
             (probe.key, probe.next_at_ns) = (probe.key + 1, Some(now_ns));
             return;
@@ -200,6 +230,17 @@ impl Clients {
         // After the faults, the simulator's own requests show that some server leads.
         let is_enough = has_served || self.is_healed && probe.is_good(machine);
         probe.next_at_ns = (!is_enough).then_some(now_ns + machine.cluster.timeout.0 / 2);
+    }
+}
+
+/// True if the server has stored a value, or has granted the lock.
+fn has_written(asked: &Asked, answer: &Answer) -> bool {
+    match (asked, answer) {
+        (_, Answer::Reply(workload::Reply::Busy)) => false,
+        (Asked::Call(Call { action, .. }), Answer::Reply(_)) => {
+            !action.is_read() && !matches!(action, Action::Dequeue | Action::Release { .. })
+        }
+        _ => matches!(answer, Answer::Written),
     }
 }
 

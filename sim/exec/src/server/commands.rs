@@ -1,10 +1,10 @@
-//! The commands that a machine runs before the faults: those of the set-up, and the probes for readiness.
+//! The commands that must succeed on a machine: those of the set-up, the probes for readiness, and the checks after the faults.
 //!
 //! They run one after the other. One that fails is repeated, since it may need a server that is not up yet.
 
 use std::collections::VecDeque;
 
-use super::output::Output;
+use super::output::{Output, short_command};
 use crate::cluster::{Machine, Role, Start};
 use crate::kernel::{Ending, Id, Kernel, Limit};
 
@@ -17,6 +17,7 @@ enum Stage {
     Machine,
     Cluster,
     Probe,
+    Check,
 }
 
 /// Times are on the machine's monotonic clock.
@@ -48,6 +49,13 @@ impl Commands {
             roles.iter().for_each(|role| add(Stage::Probe, role.ready.as_slice(), Some(role)));
         }
         Self { queue, ..Self::default() }
+    }
+
+    /// Those of a machine whose cluster has recovered.
+    pub(super) fn checks(machine: Machine<'_>) -> Self {
+        let own =
+            machine.cluster.check.iter().filter(|check| machine.cluster.runs_on(check.nodes.as_ref(), machine.node));
+        Self { queue: own.map(|check| (Stage::Check, check.command.clone(), None)).collect(), ..Self::default() }
     }
 
     /// True until the servers may start.
@@ -101,8 +109,9 @@ impl Commands {
             Stage::Machine => "setup",
             Stage::Cluster => "cluster_setup",
             Stage::Probe => "ready",
+            Stage::Check => "[[check]]",
         };
-        format!("the command `{:.60}` of {key}", command.split_whitespace().collect::<Vec<_>>().join(" "))
+        format!("the command {} of {key}", short_command(command))
     }
 
     /// What keeps the machine from being ready, if a command does.

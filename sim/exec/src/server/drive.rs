@@ -12,7 +12,7 @@ use sim::os::{FileKind, FileSystem};
 
 use super::host::Place;
 use crate::cluster::FileSystemKind;
-use crate::kernel::{DATA, VOLATILE, WRITABLE, is_below};
+use crate::kernel::{DATA, SDK_OUTPUT, VOLATILE, WRITABLE, is_below};
 
 /// The disk of a machine. While the machine is up, its kernel has the files.
 #[derive(Default, Debug)]
@@ -87,6 +87,9 @@ pub(super) fn boot_disk(place: &Place, old: Option<FileSystem>, wall_ns: u64) ->
         }
     };
     WRITABLE.iter().for_each(|folder| make_folders(&mut disk, &format!("{folder}/")));
+    make_folders(&mut disk, SDK_OUTPUT);
+    // It may exist. A process could not create it on a full disk.
+    let _ = disk.create_file(SDK_OUTPUT, 0o666);
     // The file of a role replaces that of the whole cluster.
     let mut files = BTreeMap::new();
     for role in [None].into_iter().chain(roles.iter().map(Some)) {

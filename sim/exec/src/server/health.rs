@@ -7,7 +7,11 @@ use crate::cluster::Start;
 pub(super) fn check<'a>(hosts: impl Iterator<Item = &'a Host> + Clone) -> Result<(), String> {
     // A command that fails explains why other machines are not ready either.
     if let Some((host, problem)) = hosts.clone().find_map(|host| Some((host, host.commands.problem()?))) {
-        let servers = if host.commands.prepares_machine() { String::new() } else { host.last_lines() };
+        let servers = if host.commands.prepares_machine() || host.phase == Phase::Running {
+            String::new()
+        } else {
+            host.last_lines()
+        };
         return Err(format!("on {}, {problem}{servers}", host.place.name()));
     }
     hosts.clone().try_for_each(Host::check_health)?;
@@ -38,6 +42,9 @@ impl Host {
         }
         if let Some(problem) = self.services.iter().find_map(|service| service.problem(&name)) {
             return Err(problem);
+        }
+        if let Some(problem) = self.operations.problem() {
+            return Err(format!("on {name}, {problem}"));
         }
         let Some(probe) = self.clients.probe.as_ref().filter(|probe| !probe.is_good(self.place.machine())) else {
             return Ok(());

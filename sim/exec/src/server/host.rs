@@ -6,9 +6,11 @@ use sim::faults::{Fault, WriteError};
 use sim::subject::MachineEvent;
 use sim::{Choice, Input, NodeId, Outputs, Response};
 
+use super::assertions::{self, ASSERTIONS};
 use super::clients::Clients;
 use super::commands::Commands;
 use super::drive::{Drive, Sync};
+use super::operations::Operations;
 use super::output::Output;
 use super::service::{Change, Service};
 use super::{Feature, Message, Server};
@@ -74,6 +76,9 @@ pub(super) struct Host {
     pub(super) phase: Phase,
     drive: Drive,
     pub(super) commands: Commands,
+    pub(super) operations: Operations,
+    /// Decides when the operations run.
+    seed: u64,
     pub(super) services: Vec<Service>,
     pub(super) clients: Clients,
     /// The faults that make writes fail.
@@ -83,7 +88,7 @@ pub(super) struct Host {
 }
 
 impl Host {
-    pub(super) fn new(place: Place, mut kernel: Kernel, drive: Drive, choice: Choice) -> Self {
+    pub(super) fn new(place: Place, mut kernel: Kernel, drive: Drive, (choice, seed): (Choice, u64)) -> Self {
         let (machine, roles, boots) = (place.machine(), place.roles(), drive.0.borrow().boots);
         kernel.set_hosts(machine.hosts());
         let phase = if boots == 1 && machine.cluster.start != Start::Timed { Phase::Starting } else { Phase::Running };
@@ -96,6 +101,8 @@ impl Host {
         let mut host = Self {
             services: roles.into_iter().map(service).collect(),
             clients: Clients::new(Maelstrom::new(place.node, boots), choice),
+            operations: Operations::of(machine),
+            seed,
             announce_at_ns: place.cluster.0.moves.then_some(0),
             place,
             kernel,
@@ -106,6 +113,9 @@ impl Host {
             client_output: Output::default(),
         };
         host.follow_commands();
+        if phase == Phase::Running {
+            host.operations.begin(seed, host.kernel.now_ns());
+        }
         host
     }
 
@@ -125,6 +135,9 @@ impl Host {
     pub(super) fn begin(&mut self) -> Result<(), Limit> {
         let cluster = &self.place.cluster.0;
         (self.phase, self.clients.probe) = (Phase::Running, None);
+        if cluster.start != Start::SetUp {
+            self.operations.begin(self.seed, self.kernel.now_ns());
+        }
         if cluster.workload.machines > 0 || cluster.start == Start::SetUp {
             self.clients.disconnect(&mut self.kernel)?;
         }
@@ -156,8 +169,10 @@ impl Host {
                 struck.try_for_each(|service| service.begin_fault(fault, &mut self.kernel))?;
             }
             MachineEvent::Ends(fault) => self.end_faults(&|other| *other == fault),
+            MachineEvent::Recovered => self.commands = Commands::checks(self.place.machine()),
             _ => {
                 self.end_faults(&|_| true);
+                self.operations.end();
                 self.clients.is_healed = true;
                 self.clients.begin_probes(self.place.machine(), "it has not replied");
             }
@@ -255,6 +270,7 @@ impl Host {
             }
         }
         self.commands.advance(machine, &mut self.kernel)?;
+        self.operations.advance(machine, &mut self.kernel)?;
         if self.announce_at_ns.take_if(|at_ns| *at_ns <= now_ns).is_some() {
             self.announce_at_ns = Some(now_ns + ANNOUNCE_NS);
             let others = (0..machine.addresses.len() as u8).map(NodeId).filter(|node| *node != machine.node);
@@ -283,6 +299,7 @@ impl Host {
             self.kernel.deadline_ns(),
             self.clients.deadline_ns(),
             self.commands.deadline_ns(),
+            self.operations.deadline_ns(),
             self.announce_at_ns,
             stop_ns,
         ];
@@ -325,6 +342,9 @@ impl Host {
                     self.output_of(job).into_iter().for_each(|output| output.add_line(&text));
                 }
             }
+            Notice::Assertion { line } => {
+                assertions::take(&line).unwrap_or_else(|problem| out.violate(ASSERTIONS.name, problem));
+            }
             Notice::Refused { job, what } => {
                 role_of(job).inspect(|role| self.drive.0.borrow_mut().note_refusal(role, &what));
                 self.output_of(job).into_iter().for_each(|output| output.add_refusal(what.clone()));
@@ -349,6 +369,8 @@ impl Host {
             return Err(Stop::Failure(
                 self.client_output.after(&format!("the client program has ended {}", end.ending)),
             ));
+        } else {
+            self.operations.ended(job, end.ending, self.kernel.now_ns());
         }
         Ok(())
     }
@@ -356,7 +378,10 @@ impl Host {
     /// Takes a line of a job's standard output. Returns false if it is only text.
     fn take_output(&mut self, job: Id, line: &str, out: &mut dyn Outputs<Server>) -> Result<bool, Stop> {
         let (machine, Clients { maelstrom, programs, ended, .. }) = (self.place.machine(), &mut self.clients);
-        if machine.cluster.workload.protocol != Protocol::Maelstrom || self.commands.job == Some(job) {
+        if machine.cluster.workload.protocol != Protocol::Maelstrom
+            || self.commands.job == Some(job)
+            || self.operations.has(job)
+        {
             return programs.take(job, line, &machine.cluster.workload, ended).map_err(Stop::Failure);
         }
         match maelstrom.take(line, machine, ended) {

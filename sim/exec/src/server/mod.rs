@@ -3,15 +3,17 @@
 //! | Concern | Files |
 //! |---|---|
 //! | A machine that is up, and what it keeps when it is down | `host.rs`, `drive.rs` |
-//! | Its processes | `service.rs` (one for each role), `commands.rs` (set-up and probes), `output.rs` |
+//! | Its processes | `service.rs` (one for each role), `commands.rs` (set-up, probes and checks), `operations.rs`, `output.rs`, `assertions.rs` |
 //! | Requests | `clients.rs` |
 //! | Before and after the faults | `set_up.rs`, `health.rs` |
 
+mod assertions;
 mod clients;
 mod commands;
 mod drive;
 mod health;
 mod host;
+mod operations;
 mod output;
 mod service;
 mod set_up;
@@ -21,17 +23,19 @@ use std::net::Ipv4Addr;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::rc::Rc;
 
+use sim::checkers::About;
 use sim::choices::Choices;
 use sim::linearizability::{Access, Outcome};
 use sim::os::Packet;
 use sim::subject::{Condition, Machine, MachineEvent};
+use sim::workload::Workload;
 use sim::{Choice, Input, NodeId, Outputs, Setup, Subject};
 
 use self::drive::Drive;
 use self::host::{Host, Phase, Place, Stop};
 use crate::cluster::{Cluster, FileSystemKind};
 use crate::kernel::{Hardware, Kernel, Limit, VOLATILE, is_below};
-use crate::workload::{Answer, Command};
+use crate::workload::{Answer, Asked, Command};
 
 /// What wall clocks show at the start of a run: 2027-01-15, 08:00 UTC.
 const EPOCH_NS: u64 = 1_800_000_000 * 1_000_000_000;
@@ -123,7 +127,7 @@ impl Server {
             has_write_back: cluster.file_system == FileSystemKind::Ext4,
         };
         let kernel = Kernel::boot(hardware, disk, (BOOT_NS, wall_ns), choice.below(u64::MAX))?;
-        Ok(Host::new(place, kernel, Drive(Rc::clone(&self.drive.0)), choice))
+        Ok(Host::new(place, kernel, Drive(Rc::clone(&self.drive.0)), (choice, seed.wrapping_add(1))))
     }
 
     fn try_step(&mut self, now_ns: u64, input: Input<Self>, out: &mut dyn Outputs<Self>) -> Result<(), Stop> {
@@ -170,7 +174,7 @@ fn address(node: NodeId, moves: u8) -> Ipv4Addr {
 impl Subject for Server {
     type Settings = Cluster;
     type Message = Message;
-    type Command = Command;
+    type Command = Asked;
     type Answer = Answer;
     type Disk = Drive;
 
@@ -193,6 +197,12 @@ impl Subject for Server {
         )
         .with_deployment(Cluster::deployment, set_up::prepare, |server| server.begins = true),
     );
+
+    const CHECKERS: &'static [About] = &[assertions::ASSERTIONS];
+
+    // The cluster file says which workload there is, if any.
+    const WORKLOAD: Option<Workload<Asked, Answer>> =
+        Some(Workload::register().within(Asked::Call, Asked::call, Answer::reply));
 
     const EVENTUALLY: Option<Condition<Self>> =
         Some(|cluster| health::check(cluster.running().filter_map(|(_, server)| server.host.as_ref())));
@@ -262,16 +272,20 @@ impl Subject for Server {
         }
     }
 
-    fn draw_command(cluster: &Cluster, client: u16, number: u32, choice: &mut Choice) -> Command {
-        Command::draw(&cluster.0.workload, client, number, choice)
+    fn draw_command(cluster: &Cluster, client: u16, number: u32, choice: &mut Choice) -> Asked {
+        Asked::Register(Command::draw(&cluster.0.workload, client, number, choice))
     }
 
-    fn command_digest(command: &Command) -> u64 {
-        command.value
+    fn command_digest(asked: &Asked) -> u64 {
+        match asked {
+            Asked::Register(command) => command.value,
+            Asked::Call(call) => call.digest(),
+            Asked::Ping => 1,
+        }
     }
 
-    fn access(command: &Command) -> Option<Access> {
-        Some(command.access())
+    fn access(asked: &Asked) -> Option<Access> {
+        if let Asked::Register(command) = asked { Some(command.access()) } else { None }
     }
 
     fn outcome(answer: &Answer) -> Option<Outcome> {

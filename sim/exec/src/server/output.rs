@@ -46,3 +46,8 @@ impl Output {
         }
     }
 }
+
+/// The beginning of a command, on one line and in quotes.
+pub(super) fn short_command(command: &str) -> String {
+    format!("`{:.60}`", command.split_whitespace().collect::<Vec<_>>().join(" "))
+}

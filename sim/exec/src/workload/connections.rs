@@ -93,10 +93,10 @@ impl Connections {
         });
         let (workload, redirect) = (&machine.cluster.workload, &redirects.0);
         let (question, body_at) = match workload.protocol {
-            Protocol::Redis => (redis::request(request.command, workload, redirect.is_asking), None),
-            _ => http::request(request.command, workload, server, redirect.path.as_deref()),
+            Protocol::Redis => (redis::request(request.command(), workload, redirect.is_asking), None),
+            _ => http::request(request.command(), workload, server, redirect.path.as_deref()),
         };
-        let pause = body_at.filter(|_| request.command.value.is_multiple_of(PAUSE_ONE_IN)).map(|at| (at, None));
+        let pause = body_at.filter(|_| request.command().value.is_multiple_of(PAUSE_ONE_IN)).map(|at| (at, None));
         self.busy.push(Exchange { request, server, socket, redirects, question, sent: 0, pause, reply: Vec::new() });
     }
 
@@ -123,7 +123,7 @@ impl Connections {
                 Step::Ends(reply) => ended.push((request, reply)),
                 Step::Redirect(redirect) => match redirect.target(machine, server).filter(|_| count < MOST_REDIRECTS) {
                     Some(server) => {
-                        log::info!(target: "client", "{:?}: follows {}", request.command, redirect.text);
+                        log::info!(target: "client", "{:?}: follows {}", request.command(), redirect.text);
                         self.send((request, server), (redirect, count + 1), machine, network, now_ns);
                     }
                     None => ended.push((request, Reply::Error { text: redirect.text, is_definite: true })),
@@ -198,9 +198,9 @@ impl Exchange {
             };
             let parsed = match workload.protocol {
                 Protocol::Redis => {
-                    redis::reply(&self.reply, self.request.command, workload, self.redirects.0.is_asking)
+                    redis::reply(&self.reply, self.request.command(), workload, self.redirects.0.is_asking)
                 }
-                _ => http::reply(&self.reply, has_ended, self.request.command, workload),
+                _ => http::reply(&self.reply, has_ended, self.request.command(), workload),
             };
             match parsed {
                 Some((step, is_reusable)) => return Some((step, is_reusable && self.sent == self.question.len())),

@@ -63,7 +63,7 @@ impl Maelstrom {
 
     /// The line for a request. `None` if the node cannot take it.
     pub(crate) fn begin(&mut self, request: Request, machine: Machine<'_>) -> Option<String> {
-        let command = request.command;
+        let command = request.command();
         let body = match command.operation {
             _ if !self.is_ready => return None,
             Operation::Get => json!({"type": "read", "key": command.key}),
@@ -96,7 +96,7 @@ impl Maelstrom {
         let id = body["in_reply_to"].as_u64().unwrap_or(0);
         self.is_ready |= body["type"] == "init_ok";
         match self.open.remove(&id) {
-            Some(request) => ended.push((request, reply(body, request.command.operation))),
+            Some(request) => ended.push((request.clone(), reply(body, request.command().operation))),
             // A node may pass a request on, and let its leader answer the client.
             None if id / IDS_OF_NODE != self.last_id / IDS_OF_NODE
                 && id / IDS_OF_NODE < machine.addresses.len() as u64 =>

@@ -1,18 +1,20 @@
 //! Turns the requests of the simulator's clients into what a real server understands, and its replies into outcomes.
 //!
 //! A request travels to a client machine, or to that of a server if there are none. From there it reaches a server through a
-//! connection (`connections.rs`, with `redis.rs` or `http/`), its standard input (`maelstrom.rs`), or the user's client (`program.rs`).
+//! connection (`connections.rs`, with `redis.rs` or `http/`), its standard input (`maelstrom.rs`), or the user's client (`program.rs`, with `watches.rs`).
 
 mod connections;
 mod http;
 mod maelstrom;
 mod program;
 mod redis;
+mod watches;
 
 use std::fmt;
 
 use sim::linearizability::{Access, Outcome, Value, Verb};
 use sim::subject::RequestId;
+use sim::workload::{self, Action, Call, Step};
 use sim::{Choice, NodeId};
 
 pub(crate) use self::connections::Connections;
@@ -25,6 +27,64 @@ use crate::cluster::{Operation, Workload};
 const PADDING: char = '_';
 
 /// What a client asks for.
+#[derive(Clone)]
+pub enum Asked {
+    /// The workload is that of linearizable registers.
+    Register(Command),
+    Call(Call),
+    /// The probe of a workload that has no harmless read.
+    Ping,
+}
+
+impl Asked {
+    /// A request that is in no history, and finds out whether a server works.
+    pub(crate) fn probe(workload: &Workload, key: u16) -> Self {
+        match workload.kind().as_str() {
+            "register" => Self::Register(Command { operation: Operation::Get, key, value: 1 }),
+            "set" => Self::Call(Call::probe(Action::Read)),
+            "list-append" => Self::Call(Call::probe(Action::Transaction(vec![Step::Read { key: key.into() }]))),
+            _ => Self::Ping,
+        }
+    }
+
+    /// `None` unless it is an operation on a register.
+    pub(crate) fn on_register(&self) -> Option<Command> {
+        match *self {
+            Self::Register(command) => Some(command),
+            Self::Call(Call { action: Action::Get { key }, number, .. }) => {
+                Some(Command { operation: Operation::Get, key: key as u16, value: number.into() })
+            }
+            Self::Call(Call { action: Action::Put { key, value }, .. }) => {
+                Some(Command { operation: Operation::Put, key: key as u16, value })
+            }
+            _ => None,
+        }
+    }
+
+    pub(crate) fn call(&self) -> Option<&Call> {
+        if let Self::Call(call) = self { Some(call) } else { None }
+    }
+
+    pub(crate) fn is_read(&self) -> bool {
+        match self {
+            Self::Register(command) => command.operation == Operation::Get,
+            Self::Call(call) => call.action.is_read(),
+            Self::Ping => true,
+        }
+    }
+}
+
+impl fmt::Debug for Asked {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Register(command) => command.fmt(f),
+            Self::Call(call) => call.fmt(f),
+            Self::Ping => f.write_str("Ping"),
+        }
+    }
+}
+
+/// An operation on a register.
 #[derive(Clone, Copy)]
 pub struct Command {
     pub(crate) operation: Operation,
@@ -47,11 +107,6 @@ impl Command {
             choice.below(keys)
         };
         Self { operation, key: key as u16, value: (u64::from(client) + 1) * 10_000_000 + u64::from(number) + 1 }
-    }
-
-    /// A read that is in no history.
-    pub(crate) fn probe(key: u16) -> Self {
-        Self { operation: Operation::Get, key, value: 1 }
     }
 
     /// What a compare-and-set expects: the value of the client's previous request.
@@ -106,6 +161,8 @@ pub enum Answer {
     Accepted,
     Found(Option<String>),
     Mismatch,
+    /// The result of a call that is no operation on a register.
+    Reply(workload::Reply),
 }
 
 impl Answer {
@@ -120,9 +177,19 @@ impl Answer {
         }))
     }
 
+    /// The same for a workload. No client writes 0, so that stands for a value that is no number.
+    pub(crate) fn reply(&self) -> Option<workload::Reply> {
+        Some(match self {
+            Self::Accepted | Self::Mismatch => return None,
+            Self::Written => workload::Reply::Done,
+            Self::Found(value) => workload::Reply::Value(value.as_ref().map(|value| value.parse().unwrap_or(0))),
+            Self::Reply(reply) => reply.clone(),
+        })
+    }
+
     pub(crate) fn outcome(&self) -> Option<Outcome> {
         Some(match self {
-            Self::Accepted => return None,
+            Self::Accepted | Self::Reply(_) => return None,
             Self::Written => Outcome::Done,
             Self::Found(value) => Outcome::Found(value.as_ref().map(|value| Value::of(value.as_bytes()))),
             Self::Mismatch => Outcome::Mismatch,
@@ -138,20 +205,27 @@ impl fmt::Debug for Answer {
             Self::Found(None) => f.write_str("no value"),
             Self::Found(Some(value)) => write!(f, "{:.60}", value.escape_debug().to_string()),
             Self::Mismatch => f.write_str("mismatch"),
+            Self::Reply(reply) => write!(f, "{:.300}", format!("{reply:?}")),
         }
     }
 }
 
 /// A request that has reached a machine.
-#[derive(Clone, Copy)]
+#[derive(Clone)]
 pub(crate) struct Request {
     /// `None` for a probe of the machine's own.
     pub(crate) id: Option<RequestId>,
-    pub(crate) command: Command,
+    pub(crate) asked: Asked,
     /// The server that is asked first.
     pub(crate) server: NodeId,
     /// When it is given up, on the machine's monotonic clock.
     pub(crate) until_ns: u64,
+}
+
+impl Request {
+    fn command(&self) -> Command {
+        self.asked.on_register().expect("only a client program gets other calls")
+    }
 }
 
 /// How a request has ended.
@@ -173,6 +247,7 @@ pub(crate) enum Reply {
 
 impl Reply {
     const TIMEOUT: Self = Self::Silence { why: "no reply in time", was_sent: true };
+    const NO_RESULT: Self = Self::Silence { why: "the client program has printed no result in time", was_sent: true };
 
     fn error(text: String, workload: &Workload) -> Self {
         Self::Error { is_definite: workload.is_refusal(&text), text }

@@ -1,107 +1,210 @@
 //! The user's client program. It reads one call on each line of its standard input, and prints the result as a line of JSON.
 //!
-//! Each copy has one call at a time, and asks one server. A machine starts copies as it needs them.
+//! Each copy asks one server. A machine starts copies as it needs them:
+//!
+//! | The workload | A call goes to |
+//! |---|---|
+//! | is `concurrent` | the one copy for its server, which may have any number of calls |
+//! | has sessions | the copy of its client. That is replaced if it is busy, or asks another server |
+//! | otherwise | any copy that has no call |
 
 use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 use sim::NodeId;
+use sim::workload::{self, Action, Call};
 
-use super::{Answer, Ended, Reply, Request};
+use super::watches::Watches;
+use super::{Answer, Asked, Command, Ended, Reply, Request};
 use crate::cluster::{Machine, Operation, Workload};
 use crate::kernel::{Id, Kernel, Limit};
 
+struct Process {
+    /// `None` if the command does not name it.
+    server: Option<NodeId>,
+    user: User,
+    /// Each with its id.
+    calls: Vec<(u64, Request)>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum User {
+    All,
+    Any,
+    /// `None` stands for the probes of the machine.
+    Client(Option<u16>),
+    /// It is killed once it has no call.
+    Nobody,
+}
+
 #[derive(Default)]
 pub(crate) struct Programs {
-    /// The copies that run, each with its call and its server. That is `None` if the command does not name it.
-    jobs: BTreeMap<Id, (Option<Request>, Option<NodeId>)>,
+    copies: BTreeMap<Id, Process>,
+    watches: Watches,
+    last_id: u64,
 }
 
 impl Programs {
     /// Returns false if all copies are busy.
-    pub(crate) fn begin(&mut self, request: Request, machine: Machine<'_>, kernel: &mut Kernel) -> Result<bool, Limit> {
+    pub(crate) fn begin(
+        &mut self,
+        request: &Request,
+        machine: Machine<'_>,
+        kernel: &mut Kernel,
+    ) -> Result<bool, Limit> {
         let workload = &machine.cluster.workload;
-        let command = workload.command.as_deref().unwrap_or_default();
-        let server = command.contains("{server}").then_some(request.server);
-        let copies = || self.jobs.iter().filter(|(_, (_, its_server))| *its_server == server);
-        let job = match copies().find(|(_, (call, _))| call.is_none()) {
-            Some((job, _)) => *job,
-            // One more than there are clients, for probes.
-            None if copies().count() > workload.clients.into() => return Ok(false),
-            None => {
-                let (command, environment) =
-                    Machine { server: request.server, ..machine }.command(command).map_err(Limit)?;
-                kernel.spawn(&command, &environment)?
+        let Some(job) = self.choose_copy(request, machine, kernel)? else { return Ok(false) };
+        self.last_id += 1;
+        let (id, client) = (self.last_id, request.id.map_or(0, |id| u32::from(id.client) + 1));
+        let members = match &request.asked {
+            Asked::Call(call @ Call { action: Action::Poll { .. }, .. }) if workload.watch => {
+                self.watches.poll((request, call), (job, id), machine.cluster.timeout.0, kernel);
+                return Ok(true);
             }
+            Asked::Call(call) if request.asked.on_register().is_none() => call.json_members(),
+            Asked::Ping => r#""f":"ping""#.to_owned(),
+            _ => members_of(request.command(), workload),
         };
-        let text = |name| request.command.text_of(name, workload);
-        let call = match request.command.operation {
-            Operation::Get => json!({"f": "get", "key": text("key")}),
-            Operation::Put => json!({"f": "put", "key": text("key"), "value": text("value")}),
-            Operation::Cas => {
-                json!({"f": "cas", "key": text("key"), "expected": text("expected"), "value": text("value")})
-            }
-        };
-        kernel.feed(job, &call.to_string());
-        self.jobs.insert(job, (Some(request), server));
+        // Programs for plain registers may rely on having no other keys.
+        let has_id = workload.concurrent || workload.calls().is_some();
+        kernel.feed(
+            job,
+            &if has_id { format!(r#"{{"id":{id},"client":{client},{members}}}"#) } else { format!("{{{members}}}") },
+        );
+        self.copies.entry(job).and_modify(|copy| copy.calls.push((id, request.clone())));
         Ok(true)
+    }
+
+    fn choose_copy(
+        &mut self,
+        request: &Request,
+        machine: Machine<'_>,
+        kernel: &mut Kernel,
+    ) -> Result<Option<Id>, Limit> {
+        let workload = &machine.cluster.workload;
+        let server = workload.names_server().then_some(request.server);
+        let user = match workload.calls() {
+            _ if workload.concurrent => User::All,
+            Some(calls) if calls.has_sessions() => User::Client(request.id.map(|id| id.client)),
+            _ => User::Any,
+        };
+        let mut fitting = self.copies.iter().filter(|(_, copy)| (copy.server, copy.user) == (server, user));
+        let count = fitting.clone().count();
+        if let Some((job, _)) = fitting.find(|(_, copy)| copy.calls.is_empty() || user == User::All) {
+            return Ok(Some(*job));
+        }
+        // One more than there are clients, for probes.
+        if count > workload.clients.into() {
+            return Ok(None);
+        }
+        let replaced = self.copies.values_mut().filter(|copy| copy.user == user && matches!(user, User::Client(_)));
+        replaced.for_each(|copy| copy.user = User::Nobody);
+        let command = workload.command.as_deref().unwrap_or_default();
+        let (command, environment) = Machine { server: request.server, ..machine }.command(command).map_err(Limit)?;
+        let job = kernel.spawn(&command, &environment)?;
+        self.copies.insert(job, Process { server, user, calls: Vec::new() });
+        Ok(Some(job))
     }
 
     /// Takes a line that a copy has printed. Returns false if it is no JSON object, and so only text.
     pub(crate) fn take(&mut self, job: Id, line: &str, workload: &Workload, ended: &mut Ended) -> Result<bool, String> {
-        let (Ok(result @ Value::Object(_)), Some((call, _))) = (serde_json::from_str(line), self.jobs.get_mut(&job))
+        let (Ok(result @ Value::Object(_)), Some(copy)) = (serde_json::from_str(line), self.copies.get_mut(&job))
         else {
             return Ok(false);
         };
-        let request =
-            call.take().ok_or_else(|| format!("the client program prints a result without a call: {line:.200}"))?;
-        let reply = match (result["type"].as_str(), request.command.operation, result.get("value")) {
-            (Some("ok"), Operation::Get, Some(Value::Null)) => Reply::Done(Answer::Found(None)),
-            (Some("ok"), Operation::Get, Some(Value::String(value))) => {
-                Reply::Done(Answer::found(value.as_bytes(), workload))
+        let has_ids = workload.concurrent || workload.watch;
+        let place = match result["id"].as_u64().filter(|id| has_ids && (1..=self.last_id).contains(id)) {
+            Some(id) => match copy.calls.iter().position(|(open, _)| *open == id) {
+                Some(place) => place,
+                // It is for a watch, or it is late.
+                None => return self.watches.take(id, &result, line).map(|()| true),
+            },
+            None if has_ids => {
+                return Err(format!("the client program prints a line without the \"id\" of a call: {line:.200}"));
             }
-            (Some("ok"), Operation::Get, Some(number @ Value::Number(_))) => {
-                Reply::Done(Answer::found(number.to_string().as_bytes(), workload))
+            None if copy.calls.is_empty() => {
+                return Err(format!("the client program prints a result without a call: {line:.200}"));
             }
-            (Some("ok"), Operation::Put | Operation::Cas, _) => Reply::Done(Answer::Written),
-            (Some("mismatch"), Operation::Cas, _) => Reply::Done(Answer::Mismatch),
-            (Some(kind @ ("fail" | "info")), ..) => Reply::Error { text: line.to_owned(), is_definite: kind == "fail" },
-            _ => {
-                let command = request.command;
-                return Err(format!(
-                    "the client program answers `{command:?}` with {line:.200}; \"type\" must be ok (for a get, with a \"value\"), fail, info, or for a cas mismatch"
-                ));
-            }
+            None => 0,
         };
+        let (_, request) = copy.calls.remove(place);
+        let reply = reply_in((&result, line), &request.asked, workload).map_err(|problem| {
+            format!("the client program answers `{:?}` with {line:.200}; {problem}", request.asked)
+        })?;
         ended.push((request, reply));
         Ok(true)
     }
 
-    /// Kills the copies whose call has taken too long.
+    /// Gives up the calls that have taken too long. Kills their copies, unless those serve other calls too.
     pub(crate) fn advance(&mut self, kernel: &mut Kernel, ended: &mut Ended) -> Result<(), Limit> {
         let now_ns = kernel.now_ns();
-        for (job, (call, _)) in
-            self.jobs.extract_if(.., |_, (call, _)| call.is_some_and(|request| request.until_ns <= now_ns))
-        {
-            kernel.signal_job(job, libc::SIGKILL)?;
-            ended.extend(call.map(|request| {
-                (request, Reply::Silence { why: "the client program has printed no result in time", was_sent: true })
-            }));
+        for copy in self.copies.values_mut() {
+            for (_, request) in copy.calls.extract_if(.., |(_, request)| request.until_ns <= now_ns) {
+                ended.push((request, Reply::NO_RESULT));
+                copy.user = if copy.user == User::All { User::All } else { User::Nobody };
+            }
         }
+        for (job, _) in self.copies.extract_if(.., |_, copy| copy.user == User::Nobody && copy.calls.is_empty()) {
+            kernel.signal_job(job, libc::SIGKILL)?;
+        }
+        self.watches.advance(now_ns, ended);
         Ok(())
     }
 
     /// Kills all copies. Their calls never end.
     pub(crate) fn kill_all(&mut self, kernel: &mut Kernel) -> Result<(), Limit> {
-        std::mem::take(&mut self.jobs).into_keys().try_for_each(|job| kernel.signal_job(job, libc::SIGKILL))
+        std::mem::take(&mut self.copies).into_keys().try_for_each(|job| kernel.signal_job(job, libc::SIGKILL))
     }
 
     /// True if `job` is a copy that should be running.
     pub(crate) fn has(&self, job: Id) -> bool {
-        self.jobs.contains_key(&job)
+        self.copies.contains_key(&job)
     }
 
     pub(crate) fn deadline_ns(&self) -> Option<u64> {
-        self.jobs.values().filter_map(|(call, _)| *call).map(|request| request.until_ns).min()
+        let calls = self.copies.values().flat_map(|copy| &copy.calls);
+        calls.map(|(_, request)| request.until_ns).chain(self.watches.deadline_ns()).min()
     }
+}
+
+/// The members of the JSON object for a call on a register.
+fn members_of(command: Command, workload: &Workload) -> String {
+    let text = |name| command.text_of(name, workload);
+    let call = match command.operation {
+        Operation::Get => json!({"f": "get", "key": text("key")}),
+        Operation::Put => json!({"f": "put", "key": text("key"), "value": text("value")}),
+        Operation::Cas => json!({"f": "cas", "key": text("key"), "expected": text("expected"), "value": text("value")}),
+    };
+    call.to_string().trim_matches(['{', '}']).to_owned()
+}
+
+/// An error says what is wrong with the result.
+fn reply_in((result, line): (&Value, &str), asked: &Asked, workload: &Workload) -> Result<Reply, String> {
+    let (kind, operation) =
+        (result["type"].as_str().unwrap_or_default(), asked.on_register().map(|command| command.operation));
+    Ok(Reply::Done(match (kind, operation, asked) {
+        ("fail" | "info", ..) => return Ok(Reply::Error { text: line.to_owned(), is_definite: kind == "fail" }),
+        ("ok", Some(Operation::Get), _) => match result.get("value") {
+            Some(Value::Null) => Answer::Found(None),
+            Some(Value::String(value)) => Answer::found(value.as_bytes(), workload),
+            Some(number @ Value::Number(_)) => Answer::found(number.to_string().as_bytes(), workload),
+            _ => return Err("a get needs a \"value\": a text, a number or null".to_owned()),
+        },
+        ("ok", Some(_), _) => Answer::Written,
+        ("mismatch", Some(Operation::Cas), _) => Answer::Mismatch,
+        ("ok", _, Asked::Call(Call { action: Action::Read | Action::Poll { .. } | Action::Dequeue, .. }))
+            if result.get("value").is_none() =>
+        {
+            return Err("it needs a \"value\"".to_owned());
+        }
+        ("ok", _, Asked::Call(call)) => Answer::Reply(call.read_reply(line)?),
+        ("ok", ..) => Answer::Reply(workload::Reply::Done),
+        ("busy", _, Asked::Call(Call { action: Action::Acquire { .. }, .. })) => Answer::Reply(workload::Reply::Busy),
+        _ => {
+            return Err(
+                "\"type\" must be ok, fail or info; a cas may also end with mismatch, and an acquire with busy"
+                    .to_owned(),
+            );
+        }
+    }))
 }

@@ -5,7 +5,7 @@ use super::*;
 /// What a workload with these `keys` makes of a reply. `None` if the reply is incomplete.
 fn outcome(keys: &str, operation: Operation, bytes: &str, has_ended: bool) -> Option<String> {
     let workload = toml::from_str(&format!("protocol = 'http'\n{keys}")).expect("the keys are valid");
-    let reply = match reply(bytes.as_bytes(), has_ended, Command { operation, ..Command::probe(0) }, &workload)?.0 {
+    let reply = match reply(bytes.as_bytes(), has_ended, Command { operation, key: 0, value: 1 }, &workload)?.0 {
         Step::Ends(reply) => reply,
         Step::Redirect(Redirect { server, path, .. }) => return Some(format!("to {server:?} {}", path?)),
     };

@@ -1,0 +1,132 @@
+//! The table `[workload]` of a cluster file.
+
+use serde::{Deserialize, Serialize};
+
+/// What clients ask for, and how they say it.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Workload {
+    /// The name of one of `sim`'s workloads. By default, `register`.
+    pub(crate) kind: Option<String>,
+    /// The names of its guarantees.
+    #[serde(default)]
+    pub(crate) promises: Vec<String>,
+    pub(crate) protocol: Protocol,
+    pub(crate) port: Option<u16>,
+    /// The user's client program.
+    pub(crate) command: Option<String>,
+    /// True if one copy of it takes several calls at once.
+    #[serde(default)]
+    pub(crate) concurrent: bool,
+    /// True if it reads a log by watches, and not by polls.
+    #[serde(default)]
+    pub(crate) watch: bool,
+    /// Templates for the requests.
+    pub(crate) get: Option<String>,
+    pub(crate) put: Option<String>,
+    pub(crate) cas: Option<String>,
+    /// JSON pointers into the body of a reply.
+    pub(crate) value_at: Option<String>,
+    pub(crate) swapped_at: Option<String>,
+    #[serde(default)]
+    pub(crate) base64: bool,
+    /// An error or an invalid reply that contains one of these texts says that the request has had no effect.
+    #[serde(default)]
+    pub(crate) refusals: Vec<String>,
+    /// Which operations clients ask for. By default, those that the protocol has or that have a template.
+    pub(crate) operations: Option<Vec<Operation>>,
+    #[serde(default = "default_clients")]
+    pub(crate) clients: u16,
+    #[serde(default = "default_keys")]
+    pub(crate) keys: u16,
+    /// Values are padded to this length.
+    #[serde(default)]
+    pub(crate) value_bytes: u32,
+    #[serde(default)]
+    pub(crate) served_by: ServedBy,
+    /// The ids of the servers that clients ask. By default, all.
+    pub(crate) nodes: Option<Vec<u8>>,
+    /// The number of machines for clients. Without any, clients run on those of the servers.
+    #[serde(default)]
+    pub(crate) machines: u8,
+}
+
+fn default_clients() -> u16 {
+    3
+}
+
+fn default_keys() -> u16 {
+    8
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Protocol {
+    Redis,
+    Http,
+    Maelstrom,
+    Program,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Operation {
+    Get,
+    Put,
+    Cas,
+}
+
+/// The nodes that must carry out requests after the faults.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum ServedBy {
+    #[default]
+    All,
+    /// Any one node. The others must still reply.
+    Leader,
+    /// The others get no requests.
+    First,
+}
+
+impl Workload {
+    /// The name of the workload, as `sim` spells it.
+    pub(crate) fn kind(&self) -> String {
+        self.kind.as_deref().unwrap_or("register").trim().to_lowercase().replace(['_', ' '], "-")
+    }
+
+    /// `None` for linearizable registers, which have calls of their own, with compare-and-set.
+    pub(crate) fn calls(&self) -> Option<sim::workload::Workload> {
+        let is_plain =
+            self.kind() == "register" && self.promises.iter().all(|name| name.eq_ignore_ascii_case("linearizable"));
+        let named = sim::workload::Workload::named(&self.kind(), &self.promises).ok().filter(|_| !is_plain);
+        named.map(|workload| workload.keys(self.keys.max(1)))
+    }
+
+    /// False for a client program that chooses its server itself.
+    pub(crate) fn names_server(&self) -> bool {
+        self.command.as_ref().is_none_or(|command| command.contains("{server}"))
+    }
+
+    pub(crate) fn operations(&self) -> &[Operation] {
+        match &self.operations {
+            Some(operations) => operations,
+            None if self.cas.is_some() || self.protocol == Protocol::Maelstrom => {
+                &[Operation::Get, Operation::Put, Operation::Cas]
+            }
+            None => &[Operation::Get, Operation::Put],
+        }
+    }
+
+    pub(crate) fn is_refusal(&self, reply: &str) -> bool {
+        self.refusals.iter().any(|refusal| reply.contains(refusal))
+    }
+
+    pub(crate) fn template(&self, operation: Operation) -> Option<&str> {
+        let is_redis = self.protocol == Protocol::Redis;
+        match operation {
+            Operation::Get => self.get.as_deref().or(is_redis.then_some("GET {key}")),
+            Operation::Put => self.put.as_deref().or(is_redis.then_some("SET {key} {value}")),
+            Operation::Cas => self.cas.as_deref(),
+        }
+    }
+}

@@ -1,0 +1,118 @@
+//! The workloads of `sim` on a real server, the user's own operations and checks, and assertions.
+
+use sim::Scenario;
+use sim::campaign::never_met;
+use sim::run::run_seed;
+use sim_exec::Server;
+
+use crate::servers::{assert_clean, assert_found, assert_never_passes, edited};
+
+const CALLS: &str = "tests/servers/calls.toml";
+const SET: &str = "kind = \"set\"";
+const FORGETS: (&str, &str) = ("--appendonly yes", "--appendonly no");
+
+/// Redis passes with its log, and fails without it.
+fn assert_needs_its_log(lines: &str) {
+    if !sim_exec::is_available() {
+        return;
+    }
+    let report = run_seed(&edited(CALLS, &[(SET, lines)]), 1).expect("the plan is valid");
+    assert!(report.failure.is_none() && report.totals.operations > 10, "{report:?}");
+    assert_found(&edited(CALLS, &[(SET, lines), FORGETS]), "workload");
+}
+
+#[test]
+fn a_set_is_checked() {
+    assert_needs_its_log("kind = 'Set'\npromises = ['eventual']");
+}
+
+#[test]
+fn a_log_is_checked_by_polls_and_by_watches() {
+    assert_needs_its_log("kind = 'log'");
+    assert_needs_its_log("kind = 'log'\nwatch = true");
+}
+
+#[test]
+fn a_queue_is_checked() {
+    assert_needs_its_log("kind = 'queue'");
+}
+
+#[test]
+fn transactions_are_checked_with_several_calls_open() {
+    assert_needs_its_log("kind = 'list-append'\nconcurrent = true");
+}
+
+#[test]
+fn fencing_tokens_are_checked() {
+    assert_needs_its_log("kind = 'lock'\npromises = ['mutual-exclusion', 'fencing']");
+}
+
+#[test]
+fn a_built_in_client_checks_session_guarantees() {
+    let lines = (r#"protocol = "program""#, "protocol = 'redis'\nport = 6379");
+    let edits = [(SET, "promises = ['read-your-writes']"), lines, ("command = \"/usr/bin/python3", "# \""), FORGETS];
+    if sim_exec::is_available() {
+        assert_clean(&edited(CALLS, &edits[..3]));
+        assert_found(&edited(CALLS, &edits), "workload");
+    }
+}
+
+#[test]
+fn a_result_of_the_wrong_shape_is_reported() {
+    if sim_exec::is_available() {
+        assert_never_passes(&edited(CALLS, &[("SMEMBERS set", "SCARD set")]), "crash", "must be a list");
+    }
+}
+
+/// The set, with these further tables.
+fn with_tables(tables: &str) -> Scenario<Server> {
+    edited(CALLS, &[("[workload]", &format!("{tables}\n[workload]"))])
+}
+
+#[test]
+fn operations_run_during_the_faults_and_checks_after_them() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    let operation = "[[operation]]\ncommand = 'touch /tmp/done'\nevery = '100ms'";
+    let check = "[[check]]\ncommand = 'ls /tmp/done'";
+    assert_clean(&with_tables(&format!("{operation}\n{check}")));
+    assert_never_passes(&with_tables(check), "liveness", "`ls /tmp/done` of [[check]] has ended with");
+}
+
+#[test]
+fn an_operation_that_never_succeeds_is_named() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    let scenario = with_tables("[[operation]]\ncommand = 'sleep 1000'\nwithin = '300ms'");
+    assert_eq!(never_met(&scenario, &assert_clean(&scenario)), ["a success of the operation `sleep 1000`"]);
+}
+
+/// An operation that states assertions: each with its type, `hit`, `must_hit` and `condition`.
+fn asserting(assertions: &[(&str, bool, bool, bool)]) -> Scenario<Server> {
+    let line = |(number, (kind, hit, must_hit, condition)): (usize, &(&str, bool, bool, bool))| {
+        let members =
+            format!(r#""assert_type": "{kind}", "hit": {hit}, "must_hit": {must_hit}, "condition": {condition}"#);
+        format!(r#"{{"antithesis_assert": {{"id": "a{number}", "message": "a{number}", {members}, "details": [7]}}}}"#)
+    };
+    let lines: Vec<String> = assertions.iter().enumerate().map(line).collect();
+    let command = "sh -c 'cat lines > $ANTITHESIS_SDK_LOCAL_OUTPUT'";
+    with_tables(&format!(
+        "[files]\nlines = '''{}\n'''\n[[operation]]\ncommand = \"{command}\"\nevery = '100ms'",
+        lines.join("\n")
+    ))
+}
+
+#[test]
+fn assertions_in_the_format_of_antithesis_fail_a_run_or_a_campaign() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    assert_never_passes(&asserting(&[("always", true, true, false)]), "assertions", "\"a0\" is false\ndetails: [7]");
+    assert_never_passes(&asserting(&[("reachability", true, false, false)]), "assertions", "must be unreachable");
+    let met = [("always", true, true, true), ("sometimes", true, true, true), ("always", false, false, false)];
+    let unmet = [("always", false, true, false), ("sometimes", true, true, false)];
+    let scenario = asserting(&[&met[..], &unmet].concat());
+    assert_eq!(never_met(&scenario, &assert_clean(&scenario)), ["the assertion \"a3\"", "the assertion \"a4\""]);
+}
