@@ -1,16 +1,13 @@
-"""Registers in a stream of NATS JetStream: a put publishes a message, and a get asks the leader for a subject's last one.
+"""A set in a stream of NATS JetStream. Each element is a subject with one message.
 
 Usage: nats_client.py SERVER [--create]
 """
 
-import base64
 import itertools
 import json
 import socket
 import sys
 from typing import Any
-
-NO_MESSAGE = 10037
 
 
 class Connection:
@@ -35,21 +32,20 @@ class Connection:
         raise OSError("the server has closed the connection")
 
 
-def perform(server: Connection, call: dict[str, str]) -> dict[str, str | None]:
-    if call["f"] == "put":
-        reply = server.ask(f"kv.{call['key']}", call["value"])
-        return {"type": "info", "error": reply["error"]["description"]} if "error" in reply else {"type": "ok"}
-    reply = server.ask("$JS.API.STREAM.MSG.GET.kv", json.dumps({"last_by_subj": f"kv.{call['key']}"}))
-    if "message" in reply:
-        return {"type": "ok", "value": base64.b64decode(reply["message"]["data"]).decode()}
-    if reply["error"].get("err_code") == NO_MESSAGE:
-        return {"type": "ok", "value": None}
-    return {"type": "fail", "error": reply["error"]["description"]}
+def perform(server: Connection, call: dict[str, Any]) -> dict[str, Any]:
+    if call["f"] == "add":
+        reply = server.ask(f"set.{call['value']}", "added")
+    else:
+        reply = server.ask("$JS.API.STREAM.INFO.set", json.dumps({"subjects_filter": "set.*"}))
+    if "error" in reply:
+        return {"type": "info", "error": reply["error"]["description"]}
+    subjects = reply.get("state", {}).get("subjects", {})
+    return {"type": "ok", "value": [name.split(".")[1] for name, count in subjects.items() for _ in range(count)]}
 
 
 if "--create" in sys.argv:
-    stream = {"name": "kv", "subjects": ["kv.*"], "num_replicas": 3, "storage": "file"}
-    sys.exit(Connection().ask("$JS.API.STREAM.CREATE.kv", json.dumps(stream)).get("error"))
+    stream = {"name": "set", "subjects": ["set.*"], "num_replicas": 3, "storage": "file"}
+    sys.exit(Connection().ask("$JS.API.STREAM.CREATE.set", json.dumps(stream)).get("error"))
 
 connection = None
 for line in sys.stdin:
