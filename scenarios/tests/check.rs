@@ -54,6 +54,63 @@ fn a_history_that_shows_nothing_is_unknown() {
     }
 }
 
+/// A history from its entries, each with the process, the type and the other members. They are separated by `;`.
+fn history(entries: &str) -> String {
+    let entry = |entry: &str| {
+        let [process, kind, rest] = entry.trim().splitn(3, ' ').collect::<Vec<_>>()[..] else { panic!("{entry}") };
+        format!("{{:process {process} :type :{kind} {rest}}}\n")
+    };
+    entries.split(';').map(entry).collect()
+}
+
+#[test]
+fn histories_that_come_close_to_valid_ones_do_not_pass() {
+    let enqueued = "0 invoke :f :enqueue :value 1; 0 ok :f :enqueue; 0 invoke :f :enqueue :value 2; 0 ok :f :enqueue; \
+                    0 invoke :f :dequeue; 0 ok :value 1";
+    let added = "0 invoke :f :add :value 1; 0 ok :f :add; 0 invoke :f :read; 0 ok :value [1]; 0 invoke :f :add :value 2; 0 ok :f :add";
+    for (workload, code, entries) in [
+        // A dequeue excuses nothing once its outcome is known.
+        (
+            "queue",
+            1,
+            format!(
+                "{enqueued}; 1 invoke :f :dequeue; 0 invoke :f :drain; 0 ok :f :drain :value []; 1 fail :f :dequeue"
+            ),
+        ),
+        ("queue", 6, format!("{enqueued}; 0 invoke :f :drain; 0 info :f :drain")),
+        ("set", 6, format!("{added}; 0 invoke :f :read :final? true; 0 fail :f :read")),
+        (
+            "set --promises eventual",
+            1,
+            format!(
+                "{added}; 0 invoke :f :read :final? true; 0 ok :value [1]; 1 invoke :f :read :final? true; 1 ok :value [1 2]"
+            ),
+        ),
+        (
+            "lock",
+            1,
+            "0 invoke :f :acquire :owner :a; 0 ok :f :acquire; 0 invoke :f :release :owner :a; 0 ok :f :release; \
+             0 invoke :f :acquire :owner :a; 0 ok :f :acquire; 1 invoke :f :acquire :owner :b; 1 ok :f :acquire"
+                .to_owned(),
+        ),
+        (
+            "list-append --promises read-committed",
+            1,
+            "0 invoke :value [[:append 0 1]]; 0 info :f :txn; 1 invoke :value [[:r 0 nil]]; 1 ok :value [[:r 0 [1]]]; \
+             1 invoke :value [[:r 0 nil]] :final true; 1 ok :value [[:r 0 []]]"
+                .to_owned(),
+        ),
+        (
+            "register",
+            1,
+            "0 invoke :f :put :key 1 :value 7; 0 ok :f :put; 0 invoke :f :get :key 2; 0 ok :value 7".to_owned(),
+        ),
+    ] {
+        let (found, report) = check(&history(&entries), workload);
+        assert_eq!(found, code, "{entries}\n{report}");
+    }
+}
+
 #[test]
 fn bad_input_names_its_line() {
     let deep = |open: &str| format!("\n{open} {}", "[".repeat(100_000) + &"]".repeat(100_000) + "}");

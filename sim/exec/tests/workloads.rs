@@ -58,6 +58,25 @@ fn a_built_in_client_checks_session_guarantees() {
 }
 
 #[test]
+fn a_transaction_that_fails_wrongly_is_found_in_a_session_too() {
+    let level = (SET, "kind = 'list-append'\npromises = ['strong-session-serializable']");
+    let lies = ("{\"type\": \"ok\", **perform", "{\"type\": \"ok\" if call[\"id\"] % 5 else \"fail\", **perform");
+    if sim_exec::is_available() {
+        assert_never_passes(&edited(CALLS, &[level, lies]), "workload", "G1a: ");
+    }
+}
+
+#[test]
+fn a_server_that_delivers_nothing_of_its_log_is_found() {
+    let one_log = ("(sys.argv[1], 6379)", "(\"n1\", 6379)");
+    let stuck = ("entries(call[\"from\"])}", "entries(call[\"from\"]) if sys.argv[1] == \"n1\" else []}");
+    if sim_exec::is_available() {
+        let edits = [(SET, "kind = 'log'"), ("nodes = 1", "nodes = 2"), one_log, stuck];
+        assert_never_passes(&edited(CALLS, &edits), "workload", "lost: ");
+    }
+}
+
+#[test]
 fn a_result_of_the_wrong_shape_is_reported() {
     if sim_exec::is_available() {
         assert_never_passes(&edited(CALLS, &[("SMEMBERS set", "SCARD set")]), "crash", "must be a list");

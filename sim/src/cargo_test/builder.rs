@@ -258,7 +258,8 @@ impl Test {
     ///     || Client::new("db:3000"),
     ///     async |client, call| match call.action {
     ///         Action::Add { value } => client.add(value).await.map(|()| Reply::Done),
-    ///         _ => client.members().await.map(Reply::Values),
+    ///         Action::Read => client.members().await.map(Reply::Values),
+    ///         _ => unreachable!(),
     ///     },
     /// );
     /// ```

@@ -187,6 +187,14 @@ impl Clients {
     /// Called when a node answers or refuses a call. An error says that the reply is of the wrong kind.
     pub(crate) fn answered(&mut self, client: u16, number: u32, reply: Reply, now: Moment) -> Result<Progress, String> {
         let Some(index) = self.index(client, number) else { return Ok(Progress::None) };
+        // The drain has ended because this dequeue may have taken a message. It would have waited for that message otherwise.
+        let op = self.history.op(index);
+        if op.action == Action::Dequeue
+            && matches!(reply, Reply::Failed | Reply::Value(None))
+            && self.final_reads.as_ref().is_some_and(|reads| reads.has_passed(&self.history, op))
+        {
+            return Ok(Progress::None);
+        }
         let (op, open_attempts) = (&mut self.history.ops[index as usize], &mut self.open_attempts[index as usize]);
         if !op.action.fits(&reply) {
             let (action, reply) = (&op.action, format!("{reply:?}"));
@@ -215,22 +223,30 @@ impl Clients {
         })
     }
 
-    /// Ends the sessions of the clients that run on `node`, which has crashed, or those of all clients. From now on, they claim no lock.
+    /// Ends the sessions of the clients that run on `node`, which has crashed, or those of all clients.
     pub(crate) fn end_sessions(&mut self, node: Option<NodeId>, now: Moment) {
         for client in 0..self.clients.len() {
-            let state = &mut self.clients[client];
-            let has_ended = state.last.take_if(|(_, asked)| node.is_none_or(|node| node == *asked));
-            if let Some(((index, _), (owner, _))) = has_ended.zip(state.lock) {
-                let (origin, session) = (self.history.op(index).origin, self.new_session());
-                self.push(Op {
-                    session,
-                    origin,
-                    action: Action::Release { owner },
-                    is_final: false,
-                    called: now,
-                    end: None,
-                });
+            if self.clients[client].last.is_some_and(|(_, asked)| node.is_none_or(|node| node == asked)) {
+                self.end_session(client, now);
             }
+        }
+    }
+
+    /// Called after a node has refused a call. The client turns to another.
+    pub(crate) fn end_session_of(&mut self, client: u16, number: u32, now: Moment) {
+        let last = self.clients.get(usize::from(client)).and_then(|state| state.last);
+        if last.is_some_and(|(index, _)| self.index(client, number) == Some(index)) {
+            self.end_session(client.into(), now);
+        }
+    }
+
+    /// From now on, the client claims no lock.
+    fn end_session(&mut self, client: usize, now: Moment) {
+        let state = &mut self.clients[client];
+        if let Some(((index, _), (owner, _))) = state.last.take().zip(state.lock) {
+            let (origin, session, action) =
+                (self.history.op(index).origin, self.new_session(), Action::Release { owner });
+            self.push(Op { session, origin, action, is_final: false, called: now, end: None });
         }
     }
 

@@ -1,10 +1,13 @@
 //! The reads after the faults, which show what was lost.
 //!
 //! They are sent in rounds. A system whose reads may be stale gets further rounds until nothing is missing, or its time for recovery is
-//! over. One replica may be stuck, so there must be as many complete rounds in a row as there are nodes. A log or a queue is read once.
+//! over. One replica may be stuck, so there must be as many complete rounds in a row as there are nodes. Only these, or the last round
+//! with a miss, stay marked as final.
+//!
+//! A log or a queue is read once, to its end. Each node is then asked for the last entry of the log.
 
 use super::report::LOST;
-use super::{Action, Event, Guarantee, History, Kind, Reply, Rules, Step};
+use super::{Action, Event, Guarantee, History, Kind, Op, Reply, Rules, Step};
 
 /// One transaction reads so many lists.
 const LISTS_IN_A_READ: usize = 8;
@@ -13,6 +16,8 @@ const LISTS_IN_A_READ: usize = 8;
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Progress {
     None,
+    /// The reader has got nothing. It should wait at the same node.
+    Waits,
     /// The next read is worth sending at once.
     Repeats,
     /// The same, and the time for recovery begins again.
@@ -26,8 +31,11 @@ pub(super) struct FinalReads {
     place: usize,
     /// The number of complete rounds in a row, and how many are needed.
     rounds: (u8, u8),
-    /// When the last round ended in which something was missing.
-    last_miss: Option<u64>,
+    /// The reads of the last round in which something was missing, and those since then.
+    missed: Vec<u32>,
+    since: Vec<u32>,
+    /// The position of the last entry of the log that a read has got.
+    last_entry: Option<u64>,
     /// How often the time for recovery may still begin again. A queue may deliver the same message for ever.
     credit: usize,
 }
@@ -50,12 +58,12 @@ impl FinalReads {
             Kind::Register => (keys.iter().map(|key| Action::Get { key: *key }).collect(), nodes),
             Kind::Set => (vec![Action::Read], nodes),
             Kind::ListAppend => (keys.chunks(LISTS_IN_A_READ).map(read_lists).collect(), nodes),
-            Kind::Log => (vec![Action::Poll { from: 0 }], 1),
+            Kind::Log => (vec![Action::Poll { from: 0 }], nodes + 1),
             Kind::Queue => (vec![Action::Dequeue], 1),
             Kind::Lock => (Vec::new(), 0),
         };
         let credit = 4 * history.ops.len() + round.len() * usize::from(rounds);
-        Self { round, place: 0, rounds: (0, rounds), last_miss: None, credit }
+        Self { round, place: 0, rounds: (0, rounds), missed: Vec::new(), since: Vec::new(), last_entry: None, credit }
     }
 
     /// `None` once all is read.
@@ -69,42 +77,79 @@ impl FinalReads {
         // Another node was asked for the same, and has answered first.
         op.is_final = self.next() == Some(&op.action);
         let Some(reply) = op.reply().filter(|_| op.is_final) else { return Progress::None };
-        let has_data = match (&mut self.round[self.place], reply) {
-            (Action::Poll { from }, Reply::Events(events)) => {
-                *from = events.iter().fold(*from, |from, event| event.resumes_at(from));
-                events.iter().any(|event| !matches!(event, Event::Progress { .. }))
-            }
-            (Action::Dequeue, reply) => *reply != Reply::Value(None),
-            _ => false,
-        };
-        let now = op.acknowledged();
+        let has_data = self.take(reply);
+        // An open dequeue excuses a missing message, but one that was sent just now may still end.
+        let previous = self.since.last().or(self.missed.last()).map_or(0, |read| history.op(*read).acknowledged());
+        let mut recent = history.ops.iter().rev().take_while(|op| op.called.order > previous);
+        let is_early = recent.any(|op| op.action == Action::Dequeue && op.end.is_none());
+        self.since.push(index);
         self.place = (self.place + 1) % self.round.len();
-        if self.place == 0 {
-            let report = history.check(rules);
-            let is_lost = report.count(LOST) > 0;
-            let is_certain =
-                report.findings.len() > usize::from(is_lost) || is_lost && rules.has(Guarantee::Linearizable);
-            self.rounds.0 = if is_certain { self.rounds.1 } else { self.rounds.0 + 1 };
-            if !is_certain && (is_lost || report.is_unfinished) {
-                self.rounds.0 = 0;
-                if !has_data {
-                    self.last_miss = Some(now);
-                    return Progress::None;
-                }
-            }
+        if self.place == 0 && !self.end_round(history, rules, is_early) && !has_data {
+            self.note_miss(history, rules);
+            return if rules.kind == Kind::Log { Progress::Waits } else { Progress::None };
         }
         self.credit = self.credit.saturating_sub(1);
-        if self.credit > 0 && (has_data || self.last_miss.is_none()) || self.next().is_none() {
+        if self.credit > 0 && (has_data || self.missed.is_empty()) || self.next().is_none() {
             Progress::Advances
         } else {
             Progress::Repeats
         }
     }
 
+    /// Moves on in a log. Returns true if `reply` has something from a log or a queue.
+    fn take(&mut self, reply: &Reply) -> bool {
+        match (&mut self.round[self.place], reply) {
+            (Action::Poll { from }, Reply::Events(events)) => {
+                for event in events {
+                    *from = event.resumes_at(*from);
+                    if let Event::Entry { position, .. } = *event {
+                        self.last_entry = self.last_entry.max(Some(position));
+                    }
+                }
+                events.iter().any(|event| !matches!(event, Event::Progress { .. }))
+            }
+            (Action::Dequeue, reply) => *reply != Reply::Value(None),
+            _ => false,
+        }
+    }
+
+    /// Returns false if further reads must find something that is missing.
+    fn end_round(&mut self, history: &History, rules: Rules, is_early: bool) -> bool {
+        let report = history.check(rules);
+        let is_lost = report.count(LOST) > 0;
+        if report.findings.len() > usize::from(is_lost) || is_lost && rules.has(Guarantee::Linearizable) {
+            self.rounds.0 = self.rounds.1;
+            return true;
+        }
+        if is_lost || report.is_unfinished || is_early {
+            return false;
+        }
+        self.rounds.0 += 1;
+        if let (Action::Poll { from }, Some(position)) = (&mut self.round[0], self.last_entry) {
+            *from = position;
+        }
+        true
+    }
+
+    fn note_miss(&mut self, history: &mut History, rules: Rules) {
+        if !matches!(rules.kind, Kind::Log | Kind::Queue) {
+            self.since.iter().for_each(|read| history.ops[*read as usize].is_final = false);
+            self.rounds.0 = 0;
+        }
+        self.missed = std::mem::take(&mut self.since);
+    }
+
     /// Called at the end of the run. If the reads have not seen all, the last round with a miss is the one that counts.
     pub(super) fn give_up(&self, history: &mut History) {
-        if let Some(last) = self.last_miss.filter(|_| self.next().is_some() && self.rounds.1 > 1) {
-            history.ops.iter_mut().filter(|op| op.acknowledged() > last).for_each(|op| op.is_final = false);
+        if self.next().is_some() && !self.missed.is_empty() {
+            self.since.iter().for_each(|read| history.ops[*read as usize].is_final = false);
+            self.missed.iter().for_each(|read| history.ops[*read as usize].is_final = true);
         }
+    }
+
+    /// True if the reads are over, and `op` has begun before their end.
+    pub(super) fn has_passed(&self, history: &History, op: &Op) -> bool {
+        self.next().is_none()
+            && self.since.last().is_some_and(|last| op.called.order <= history.op(*last).acknowledged())
     }
 }

@@ -6,7 +6,7 @@ use crate::base::{About, one_line};
 
 /// Something that a system promises its clients. The first guarantee of each [workload](super::Workload) here is its default.
 ///
-/// A session is the calls of one client, until the outcome of one is unknown or the client turns to another node.
+/// A session is the calls of one client, until the outcome of one is unknown or the client turns to another node, as it does after a refusal.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub enum Guarantee {

@@ -60,6 +60,8 @@ pub(crate) struct History {
     /// The keys and values of a file that are no numbers.
     pub(super) names: Vec<String>,
     pub(super) is_file: bool,
+    /// True if the outcome of a drain is unknown. It may have taken any number of messages.
+    pub(super) has_open_drain: bool,
 }
 
 impl History {
@@ -72,10 +74,10 @@ impl History {
         &self.ops[index as usize]
     }
 
-    /// The final reads that have succeeded: when the first began, and the one that has ended last.
-    pub(super) fn final_reads(&self) -> Option<(u64, u32)> {
+    /// Of the final reads that have succeeded, the one that has ended last.
+    pub(super) fn last_final_read(&self) -> Option<u32> {
         let reads = self.iter().filter(|(_, op)| op.is_final && op.reply().is_some());
-        Some((reads.clone().next()?.1.called.order, reads.max_by_key(|(_, op)| op.acknowledged())?.0))
+        reads.max_by_key(|(_, op)| op.acknowledged()).map(|(index, _)| index)
     }
 
     pub(super) fn value(&self, value: u64) -> String {

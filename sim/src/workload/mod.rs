@@ -159,13 +159,6 @@ impl Workload {
         self.rules.has_sessions()
     }
 
-    /// True if the checker must know when a client loses its connection.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn checks_sessions(&self) -> bool {
-        self.rules.checks_sessions() || self.rules.kind == Kind::Lock
-    }
-
     /// For a subject whose commands and answers are not only those of workloads.
     #[doc(hidden)]
     #[must_use]

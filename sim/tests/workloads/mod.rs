@@ -1,6 +1,7 @@
 //! For each anomaly, a small wrong store is found and its run is shrunk. The same store without the bug is clean.
 
 mod collections;
+mod raft;
 mod transactions;
 
 use std::collections::VecDeque;
@@ -93,7 +94,7 @@ impl<D: Data> Bugs<D> {
             failure.is_some_and(|failure| failure.detail.starts_with(&format!("{anomaly}: ")))
         };
         let Some(seed) = (0..20_000).find(shows_it) else { panic!("no run with the bug {bug:?} shows {anomaly}") };
-        let how = Shrinking { jobs: 1, most_events: 100_000, may_go_on: &|| true };
+        let how = Shrinking { jobs: 1, most_events: 400_000, may_go_on: &|| true };
         let shrunk = shrink_seed(&scenario, seed, &how).expect("the plan is valid").expect("the run fails");
         assert!(
             shrunk.failure.detail.starts_with(anomaly) && shrunk.steps.1 < shrunk.steps.0,

@@ -1,7 +1,7 @@
 //! The assertions that processes state in the format of Antithesis' SDKs: one line of JSON each, in a file that the kernel intercepts.
 
 use serde::Deserialize;
-use serde_json::Value;
+use serde_json::value::RawValue;
 use sim::checkers::About;
 use sim::subject::sometimes_named;
 
@@ -10,7 +10,12 @@ pub(super) const ASSERTIONS: About = About {
     property: "each `always` assertion of a process holds, and no `unreachable` one is reached",
 };
 
-/// The value of `antithesis_assert`.
+/// Other lines are events, guidance, and the version of the SDK.
+#[derive(Deserialize)]
+struct Line {
+    antithesis_assert: Option<Assertion>,
+}
+
 #[derive(Deserialize)]
 struct Assertion {
     id: Option<String>,
@@ -22,10 +27,15 @@ struct Assertion {
     must_hit: bool,
     #[serde(default)]
     condition: bool,
-    #[serde(default)]
-    location: Value,
-    #[serde(default)]
-    details: Value,
+    location: Option<Location>,
+    /// Its texts need not be valid Unicode.
+    details: Option<Box<RawValue>>,
+}
+
+#[derive(Deserialize)]
+struct Location {
+    file: Option<String>,
+    begin_line: Option<i64>,
 }
 
 #[derive(Deserialize)]
@@ -39,17 +49,15 @@ enum Kind {
 /// Takes a line of the file. An error is the violation of [`ASSERTIONS`].
 pub(super) fn take(line: &str) -> Result<(), String> {
     let plain = |text: &str| format!("{:.200}", text.replace(char::is_control, " "));
-    let mut entry = match serde_json::from_str::<Value>(line) {
-        Ok(entry) => entry,
+    let assertion = match serde_json::from_str(line) {
+        Ok(Line { antithesis_assert }) => antithesis_assert,
         // A process that is killed may leave half a line.
-        Err(error) if error.is_eof() => return Ok(()),
-        Err(error) => return Err(format!("a line of sdk.jsonl is no JSON\n{error}: {}", plain(line))),
+        Err(error) if error.is_eof() => None,
+        Err(error) => return Err(format!("a line of sdk.jsonl is malformed\n{error}: {}", plain(line))),
     };
-    // Other lines are events, guidance, and the version of the SDK.
-    let Some(assertion) = entry.get_mut("antithesis_assert").map(Value::take) else { return Ok(()) };
-    let Assertion { id, message, assert_type, hit, must_hit, condition, location, details } =
-        serde_json::from_value(assertion)
-            .map_err(|error| format!("an assertion in sdk.jsonl is malformed\n{error}: {}", plain(line)))?;
+    let Some(Assertion { id, message, assert_type, hit, must_hit, condition, location, details }) = assertion else {
+        return Ok(());
+    };
     let (is_met, problem) = match assert_type {
         Kind::Always => (hit, (!condition).then_some("is false")),
         Kind::Sometimes => (hit && condition, None),
@@ -60,11 +68,11 @@ pub(super) fn take(line: &str) -> Result<(), String> {
     }
     let Some(problem) = problem.filter(|_| hit) else { return Ok(()) };
     let mut text = format!("the assertion \"{}\" {problem}", plain(&message));
-    if let Some(file) = location["file"].as_str() {
-        text += &format!("\nat {}:{}", plain(file), location["begin_line"]);
+    if let Some(Location { file: Some(file), begin_line }) = location {
+        text += &format!("\nat {}:{}", plain(&file), begin_line.unwrap_or(0));
     }
-    if !details.is_null() {
-        text += &format!("\ndetails: {:.1000}", details.to_string());
+    if let Some(details) = details {
+        text += &format!("\ndetails: {:.1000}", details.get().replace(char::is_control, " "));
     }
     Err(text)
 }

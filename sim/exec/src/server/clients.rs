@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use sim::subject::RequestId;
-use sim::workload::{self, Action, Call};
+use sim::workload::{self, Action, Call, Event};
 use sim::{Choice, NodeId, Outputs, Response};
 
 use super::host::Stop;
@@ -150,8 +150,6 @@ impl Clients {
     ) -> Result<(), Stop> {
         let workload = &machine.cluster.workload;
         for (request, reply) in std::mem::take(&mut self.ended) {
-            let checks_sessions = workload.calls().is_some_and(|calls| calls.checks_sessions());
-            let changes_servers = machine.cluster.is_client(machine.node) && workload.names_server();
             let has_replied = !matches!(reply, Reply::Silence { .. });
             let result = match reply {
                 Reply::Done(answer) => Ok(answer),
@@ -170,9 +168,11 @@ impl Clients {
                 self.end_probe(machine, (result.is_ok(), has_replied), now_ns);
                 continue;
             };
-            // The final reads go to each server in turn.
-            let moves_on =
-                request.asked.call().is_some_and(|call| call.is_final) && workload.served_by != ServedBy::Leader;
+            // The final reads go to each server in turn. A reader of a log waits until its server has delivered something.
+            let is_waiting =
+                matches!(&result, Ok(Answer::Reply(workload::Reply::Events(events))) if events.iter().all(is_progress));
+            let is_final = request.asked.call().is_some_and(|call| call.is_final);
+            let moves_on = is_final && !is_waiting && workload.served_by != ServedBy::Leader;
             self.choose_next_server(machine, (id, request.server), result.is_ok() && !moves_on);
             match result {
                 Ok(answer) => {
@@ -181,8 +181,10 @@ impl Clients {
                     }
                     out.respond(id, Response::Done { answer, index: None });
                 }
-                // Only a request without an answer tells the simulator that the session of its client has ended.
-                Err((_, is_definite)) if checks_sessions && (!is_definite || changes_servers) => out.give_up(id),
+                // A refusal would end the session of the client.
+                Err((_, true)) if keeps_session(machine) && request.asked.call().is_some() => {
+                    out.respond(id, Response::Done { answer: Answer::Reply(workload::Reply::Failed), index: None });
+                }
                 Err((_, is_definite)) if is_definite || request.asked.is_read() => {
                     out.respond(id, Response::NoEffect);
                 }
@@ -231,6 +233,16 @@ impl Clients {
         let is_enough = has_served || self.is_healed && probe.is_good(machine);
         probe.next_at_ns = (!is_enough).then_some(now_ns + machine.cluster.timeout.0 / 2);
     }
+}
+
+/// True if a client on this machine uses the same connection after a call has failed.
+fn keeps_session(machine: Machine<'_>) -> bool {
+    let cluster = machine.cluster;
+    !cluster.is_client(machine.node) || !cluster.workload.names_server() || cluster.asked().len() == 1
+}
+
+fn is_progress(event: &Event) -> bool {
+    matches!(event, Event::Progress { .. })
 }
 
 /// True if the server has stored a value, or has granted the lock.

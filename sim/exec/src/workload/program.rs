@@ -192,11 +192,6 @@ fn reply_in((result, line): (&Value, &str), asked: &Asked, workload: &Workload) 
         },
         ("ok", Some(_), _) => Answer::Written,
         ("mismatch", Some(Operation::Cas), _) => Answer::Mismatch,
-        ("ok", _, Asked::Call(Call { action: Action::Read | Action::Poll { .. } | Action::Dequeue, .. }))
-            if result.get("value").is_none() =>
-        {
-            return Err("it needs a \"value\"".to_owned());
-        }
         ("ok", _, Asked::Call(call)) => Answer::Reply(call.read_reply(line)?),
         ("ok", ..) => Answer::Reply(workload::Reply::Done),
         ("busy", _, Asked::Call(Call { action: Action::Acquire { .. }, .. })) => Answer::Reply(workload::Reply::Busy),

@@ -182,23 +182,29 @@ impl Checker<'_> {
         self.link(&list, &order, first_reason);
     }
 
-    /// The last final read of the list must have all that was acknowledged before it.
+    /// Each final read of the list must have all that was acknowledged or read before it.
     fn check_losses(&mut self, list: &List<'_>) {
-        let history = self.history;
-        let finals = list.reads.iter().filter(|read| history.op(read.op).is_final);
-        let Some(last) = finals.max_by_key(|read| history.op(read.op).acknowledged()) else { return };
-        let mut is_there = vec![false; list.appends.len()];
-        last.list.iter().filter_map(|value| list.find(*value)).for_each(|place| is_there[place] = true);
-        for (Append { value, op, .. }, _) in list.appends.iter().zip(is_there).filter(|(_, is_there)| !is_there) {
-            if history.op(*op).acknowledged() < history.op(last.op).called.order {
-                let case = || {
-                    format!(
-                        "{} in {}, acknowledged {}",
-                        history.value(*value),
-                        history.key(list.key),
-                        history.when_and_who(*op)
-                    )
+        let (history, mut is_lost) = (self.history, Vec::new());
+        for last in list.reads.iter().filter(|read| history.op(read.op).is_final) {
+            let is_earlier = |op: u32| history.op(op).acknowledged() < history.op(last.op).called.order;
+            let mut witnesses: Vec<Option<u32>> =
+                list.appends.iter().map(|append| Some(append.op).filter(|op| is_earlier(*op))).collect();
+            if let Some(longest) =
+                list.reads.iter().filter(|read| is_earlier(read.op)).max_by_key(|read| read.list.len())
+            {
+                let seen = longest.list.iter().filter_map(|value| list.find(*value));
+                for place in seen.filter(|place| !history.op(list.appends[*place].op).has_failed()) {
+                    witnesses[place].get_or_insert(longest.op);
+                }
+            }
+            last.list.iter().filter_map(|value| list.find(*value)).for_each(|place| witnesses[place] = None);
+            is_lost.resize(witnesses.len(), false);
+            for (place, Append { value, op, .. }) in list.appends.iter().enumerate() {
+                let Some(witness) = witnesses[place].filter(|_| !std::mem::replace(&mut is_lost[place], true)) else {
+                    continue;
                 };
+                let (key, how) = (history.key(list.key), if witness == *op { "acknowledged" } else { "returned" });
+                let case = || format!("{} in {key}, {how} {}", history.value(*value), history.when_and_who(witness));
                 self.report.note(LOST, last.op, &case);
             }
         }

@@ -35,14 +35,16 @@ fn check_holders(history: &History, grants: &[Row], releases: &[Row], report: &m
     // Of the grants so far, the one that lasts longest: when it ends, and its operation.
     let mut holder: Option<(u64, u32)> = None;
     for &(granted, owner, index) in grants {
-        let released = index::find(releases, owner).map_or(u64::MAX, |place| releases[place].1);
+        let asked = (owner, history.op(index).called.order);
+        let release = releases.get(releases.partition_point(|release| (release.0, release.1) < asked));
+        let released = release.filter(|release| release.0 == owner).map_or(u64::MAX, |release| release.1);
         if let Some((until, other)) = holder.filter(|(until, _)| granted < *until && granted < released) {
             report.note(TWO_HOLDERS, index, &|| {
                 let release = releases.iter().find(|release| release.1 == until);
                 let end = release.map_or("and never released".to_owned(), |release| {
                     format!("and held until {}", history.name(release.2))
                 });
-                format!("granted {}, {end}\ngranted {}", history.when_and_who(other), history.when_and_who(index))
+                format!("granted {}, {end}\n  and again {}", history.when_and_who(other), history.when_and_who(index))
             });
         }
         holder = holder.max(Some((released, index)));
@@ -53,7 +55,7 @@ fn check_tokens(history: &History, grants: &[Row], report: &mut Report) {
     let token_of = |index| if let Some(Reply::Token(token)) = history.op(index).reply() { Some(*token) } else { None };
     let mut note = |earlier: u32, later: u32| {
         let line = |index| format!("token {} is granted {}", token_of(index).unwrap_or(0), history.when_and_who(index));
-        report.note(STALE_TOKEN, later, &|| format!("{}\n{}", line(earlier), line(later)));
+        report.note(STALE_TOKEN, later, &|| format!("{}\n  and {}", line(earlier), line(later)));
     };
     // For each grant, the greatest token up to it.
     let (mut greatest, mut by_token): (Vec<Option<(u64, u32)>>, Vec<Row>) = Default::default();

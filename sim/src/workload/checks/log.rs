@@ -15,8 +15,11 @@ const FALSE_PROGRESS: Anomaly = Anomaly {
     name: "false-progress",
     meaning: "a notice of progress covers entries that the reader has not got",
 };
-const REORDERED: Anomaly =
-    Anomaly { rank: 7, name: "reordered", meaning: "an entry comes before one that was known before its append began" };
+const REORDERED: Anomaly = Anomaly {
+    rank: 7,
+    name: "reordered",
+    meaning: "an entry gets a position that the log had passed before its append began",
+};
 const TRUNCATED: Anomaly = Anomaly {
     rank: 8,
     name: "truncated",
@@ -109,7 +112,7 @@ impl Log<'_> {
         }
     }
 
-    /// An append that begins after another was acknowledged or read gets a greater position.
+    /// An append that begins after another was acknowledged or read gets a greater position. It does not get one that is truncated.
     fn check_order(&mut self) {
         let Self { history, rules, writes, fates, report, .. } = self;
         // The time of each acknowledgement, the position, and the append.
@@ -126,6 +129,12 @@ impl Log<'_> {
             };
             acknowledged.push((known, position, writes.op(place)));
         }
+        for (index, _, events) in polls(history) {
+            let first = events
+                .iter()
+                .filter_map(|event| if let Event::Truncated { first } = event { Some(*first) } else { None });
+            acknowledged.extend(first.map(|first| (history.op(index).acknowledged(), first, index)));
+        }
         index::sort(&mut acknowledged);
         for place in 1..acknowledged.len() {
             let (before, row) = (acknowledged[place - 1], &mut acknowledged[place]);
@@ -138,8 +147,10 @@ impl Log<'_> {
                 && position < greatest
             {
                 let case = || {
+                    let what =
+                        if history.op(other).is_write() { "appends at" } else { "is told that the log begins at" };
                     format!(
-                        "{} appends at {greatest}, and then {} at {position}",
+                        "{} {what} {greatest}, and then {} appends at {position}",
                         history.name(other),
                         history.name(append)
                     )
@@ -221,7 +232,7 @@ impl Log<'_> {
                 .or(missed_by[place]);
         }
 
-        // The final reads say nothing about the positions before `first`.
+        // The final reads begin at `start`, and the log at `first`.
         let (mut start, mut first) = (u64::MAX, 0);
         for (_, from, events) in polls(history).filter(|(index, ..)| history.op(*index).is_final) {
             start = start.min(from);
@@ -230,27 +241,24 @@ impl Log<'_> {
                 .filter(|event| matches!(event, Event::Truncated { .. }))
                 .for_each(|event| first = event.resumes_at(first));
         }
-        let (final_reads, first) = (history.final_reads(), first.max(start));
-        let is_empty = |last: &u32| match history.op(*last).reply() {
-            Some(Reply::Events(events)) => events.iter().all(|event| matches!(event, Event::Progress { .. })),
-            _ => false,
-        };
+        // If the last final poll has got nothing: that poll, and its position.
+        let last = history.last_final_read();
+        let is_empty = |events: &[Event]| events.iter().all(|event| matches!(event, Event::Progress { .. }));
+        let end = polls(history).find(|(index, _, events)| Some(*index) == last && is_empty(events));
         for (place, fate) in fates.iter().enumerate() {
-            let known = writes.known_since(history, place);
-            let is_due = match final_reads {
-                Some((began, _)) => {
-                    known < began && !fate.is_read_at_end && fate.positions.map_or(0, |[_, last]| last.0) >= first
-                }
-                None => known < u64::MAX && !fate.is_read,
-            };
-            match missed_by[place].or(final_reads.map(|(_, last)| last).filter(|last| is_due && is_empty(last))) {
+            let (known, position) = (writes.known_since(history, place), fate.positions.map_or(0, |[_, last]| last.0));
+            let is_due = known < last.map_or(u64::MAX, |last| history.op(last).called.order) && position >= first;
+            let is_covered = position >= start;
+            let ends_early =
+                end.filter(|(_, from, _)| is_due && is_covered && (!fate.is_read_at_end || position >= *from));
+            match missed_by[place].or(ends_early.map(|(last, ..)| last)) {
                 Some(reader) if known < u64::MAX => writes.note_loss(history, place, reader, report),
-                _ => report.is_unfinished |= is_due,
+                _ => report.is_unfinished |= is_due && !if is_covered { fate.is_read_at_end } else { fate.is_read },
             }
         }
         report.doubt_if(
             report.is_unfinished,
-            "acknowledged entries were never read, and no final poll has reached the end of the log",
+            "acknowledged entries were never read, and the final polls do not cover the whole log",
         );
     }
 }

@@ -34,6 +34,8 @@ impl History {
                 if rules.kind == Kind::Lock { "the lock was never granted" } else { "no write was acknowledged" };
             report.doubt = Some(format!("{what}, so nothing was checked"));
         }
+        let lacks_end = self.ops.iter().any(|op| op.is_final) && self.last_final_read().is_none();
+        report.doubt_if(lacks_end, "no final read has succeeded, so losses were not checked");
         report
     }
 }

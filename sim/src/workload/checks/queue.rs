@@ -26,17 +26,17 @@ pub(super) fn check(history: &History, rules: Rules) -> Result<Report, String> {
         }
     }
 
-    let final_reads = history.final_reads();
-    let drained = final_reads.filter(|(_, last)| !matches!(history.op(*last).reply(), Some(Reply::Value(Some(_)))));
-    let (began, ended) = drained.map_or((u64::MAX, u64::MAX), |(began, last)| (began, history.op(last).acknowledged()));
+    let is_empty = |last: &u32| !matches!(history.op(*last).reply(), Some(Reply::Value(Some(_))));
+    let drained = history.last_final_read().filter(|last| is_empty(last) && !history.has_open_drain);
+    let (began, ended) =
+        drained.map(|last| history.op(last)).map_or((u64::MAX, u64::MAX), |op| (op.called.order, op.acknowledged()));
     let missing: Vec<usize> = (0..writes.len())
         .filter(|place| takers[*place].is_none() && writes.known_since(history, *place) < began)
         .collect();
     // Each of these may have taken a message that nobody has seen.
-    let is_open = |op: &&Op| op.called.order <= ended && op.end.as_ref().is_none_or(|(at, _)| at.order > ended);
-    let open = history.ops.iter().filter(|op| op.action == Action::Dequeue).filter(is_open).count();
-    let is_short = missing.len() > open && !rules.has(Guarantee::AtMostOnce);
-    if let Some((_, last)) = drained.filter(|_| is_short) {
+    let is_open = |op: &&Op| op.action == Action::Dequeue && op.called.order <= ended && op.end.is_none();
+    let (open, may_lose) = (history.ops.iter().filter(is_open).count(), rules.has(Guarantee::AtMostOnce));
+    if let Some(last) = drained.filter(|_| missing.len() > open && !may_lose) {
         missing.iter().for_each(|place| writes.note_loss(history, *place, last, &mut report));
     }
 
@@ -44,7 +44,7 @@ pub(super) fn check(history: &History, rules: Rules) -> Result<Report, String> {
     report.summary = format!(
         "messages: {} acknowledged, {delivered} delivered, {} lost, {duplicated} duplicated, {} unexpected",
         writes.acknowledged(history),
-        if rules.has(Guarantee::AtMostOnce) && drained.is_some() { missing.len() } else { report.count(LOST) },
+        if may_lose && drained.is_some() { missing.len() } else { report.count(LOST) },
         report.count(UNEXPECTED)
     );
     if open > 0 && !missing.is_empty() {
@@ -55,6 +55,9 @@ pub(super) fn check(history: &History, rules: Rules) -> Result<Report, String> {
     }
     report.is_unfinished = drained.is_none();
     report.doubt_if(delivered == 0, "no message was delivered, so nothing was checked");
-    report.doubt_if(is_short, "messages are missing, but no final dequeue has found the queue empty");
+    report.doubt_if(
+        drained.is_none() && !missing.is_empty() && !may_lose,
+        "messages are missing, but no final dequeue has found the queue empty",
+    );
     Ok(report)
 }

@@ -216,21 +216,14 @@ impl Checker<'_> {
         }
     }
 
-    /// The last final read of a key is no older than any write that was known before it.
+    /// A final read is no older than any write that was known before it.
     fn link_final_reads(&self, graph: &mut Builder) {
-        let mut last: Vec<Option<(u64, u32, u32)>> = vec![None; self.registers.len()];
         for (index, op) in self.history.iter().filter(|(_, op)| op.is_final && op.action.is_read()) {
-            if let Some((register, node)) = self.targets[index as usize] {
-                last[register as usize] = last[register as usize].max(Some((op.acknowledged(), index, node)));
-            }
-        }
-        for (register, (_, index, node)) in
-            self.registers.iter().zip(last).filter_map(|(register, last)| Some((register, last?)))
-        {
-            let known = register
+            let Some((register, node)) = self.targets[index as usize] else { continue };
+            let known = self.registers[register as usize]
                 .nodes
                 .clone()
-                .filter(|write| self.writes[*write as usize].1 < self.history.op(index).called.order);
+                .filter(|write| self.writes[*write as usize].1 < op.called.order);
             known.for_each(|write| graph.link(write, node, FINAL, index));
         }
     }

@@ -13,13 +13,12 @@ const REORDERED: Anomaly = Anomaly { rank: 4, name: "reordered", meaning: "the r
 /// What the reads say about one element. Reads are counted in the order of their calls.
 #[derive(Clone, Default)]
 struct Element {
-    /// The number of reads that began before it was known.
-    earlier_reads: usize,
-    /// The first of the other reads that lacks it, or the number of all reads.
+    /// The first read that began after it was known and lacks it, or the number of all reads.
     first_miss: usize,
+    /// The same among the final reads.
+    first_final_miss: usize,
     last_seen_by: Option<u32>,
     is_duplicated: bool,
-    is_in_last_read: bool,
     /// The length and the index of the shortest read that has it.
     shortest_read: Option<(usize, u32)>,
 }
@@ -34,15 +33,16 @@ pub(super) fn check(history: &History, rules: Rules) -> Result<Report, String> {
         }
     }
     // Jepsen's histories end with a final read, but do not mark it.
-    let is_last_final = history.is_file || rules.has(Guarantee::Linearizable);
-    let last =
-        history.final_reads().map(|(_, last)| last).or(reads.last().map(|read| read.0).filter(|_| is_last_final));
+    let is_last_final =
+        (history.is_file || rules.has(Guarantee::Linearizable)) && !history.ops.iter().any(|op| op.is_final);
+    let mut finals: Vec<u32> = reads.iter().map(|read| read.0).filter(|index| history.op(*index).is_final).collect();
+    finals.extend(reads.last().map(|read| read.0).filter(|_| is_last_final));
 
     let mut elements = vec![Element::default(); writes.len()];
     for (place, element) in elements.iter_mut().enumerate() {
         let known = writes.known_since(history, place);
-        element.earlier_reads = reads.partition_point(|(index, _)| history.op(*index).called.order <= known);
-        element.first_miss = element.earlier_reads;
+        element.first_miss = reads.partition_point(|(index, _)| history.op(*index).called.order <= known);
+        element.first_final_miss = finals.partition_point(|index| history.op(*index).called.order <= known);
     }
     for (number, (index, values)) in reads.iter().enumerate() {
         for (value, place) in values.iter().filter_map(|value| Some((*value, writes.find(*value)?))) {
@@ -56,16 +56,15 @@ pub(super) fn check(history: &History, rules: Rules) -> Result<Report, String> {
             }
             element.first_miss += usize::from(element.first_miss == number);
             element.shortest_read = element.shortest_read.into_iter().chain([(values.len(), *index)]).min();
-            element.is_in_last_read |= last == Some(*index);
+            element.first_final_miss += usize::from(finals.get(element.first_final_miss) == Some(index));
         }
     }
 
     let (mut stale, mut confirmed) = (0, 0);
     for (place, element) in elements.iter().enumerate() {
-        let known = writes.known_since(history, place);
         confirmed += usize::from(element.last_seen_by.is_some());
-        if let Some(last) = last.filter(|last| known < history.op(*last).called.order && !element.is_in_last_read) {
-            writes.note_loss(history, place, last, &mut report);
+        if let Some(reader) = finals.get(element.first_final_miss) {
+            writes.note_loss(history, place, *reader, &mut report);
         } else if let Some(&(reader, _)) = reads.get(element.first_miss) {
             stale += 1;
             if rules.has(Guarantee::Linearizable) {
@@ -84,7 +83,7 @@ pub(super) fn check(history: &History, rules: Rules) -> Result<Report, String> {
         writes.acknowledged(history)
     );
     report.doubt_if(confirmed == 0, "no element was read, so nothing was checked");
-    report.doubt_if(last.is_none(), "there is no final read, so losses were not checked");
+    report.doubt_if(finals.is_empty(), "there is no final read, so losses were not checked");
     Ok(report)
 }
 

@@ -5,6 +5,7 @@ use std::fmt;
 
 use serde::de::{Deserialize, Deserializer, Error, MapAccess, SeqAccess, Visitor};
 
+use crate::base::sort_by_key;
 use crate::workload::history::FIRST_NAME;
 
 /// It borrows its texts from the input, which makes reading several times as fast as with `serde_json::Value`.
@@ -27,8 +28,12 @@ impl<'a> Datum<'a> {
 
     /// The value of a key in a map. `Nil` if there is none.
     pub(super) fn get(&self, name: &str) -> &Self {
-        let Self::Map(entries) = self else { return &Self::Nil };
-        entries.iter().find(|(key, _)| key.is(name)).map_or(&Self::Nil, |(_, value)| value)
+        self.find(name).unwrap_or(&Self::Nil)
+    }
+
+    pub(super) fn find(&self, name: &str) -> Option<&Self> {
+        let Self::Map(entries) = self else { return None };
+        entries.iter().find(|(key, _)| key.is(name)).map(|(_, value)| value)
     }
 
     /// True if it is the text `name`, in any letter case.
@@ -59,7 +64,11 @@ impl fmt::Display for Datum<'_> {
             Self::Number(number) => return number.fmt(f),
             Self::Text(text) => return text.fmt(f),
             Self::List(items) => items.iter().map(Self::to_string).collect(),
-            Self::Map(entries) => entries.iter().map(|(key, value)| format!("{key}: {value}")).collect(),
+            Self::Map(entries) => {
+                let mut texts: Vec<String> = entries.iter().map(|(key, value)| format!("{key}: {value}")).collect();
+                sort_by_key(&mut texts, String::clone);
+                texts
+            }
         };
         format!("[{}]", texts.join(", ")).fmt(f)
     }

@@ -12,10 +12,10 @@ const MOST_LEVELS: u8 = 127;
 pub(super) fn read(text: &str) -> Result<(Datum<'_>, &str), (usize, String)> {
     let (value, rest) = edn::read(text).map_err(|error| {
         let problem = match error.code {
-            Code::UnexpectedEOF => return (1, "the file ends in the middle of this entry".to_owned()),
+            Code::UnexpectedEOF => return (1, "this entry is not complete, or a key in it has no value".to_owned()),
             Code::UnmatchedDelimiter(bracket) => format!("{bracket} closes nothing"),
             Code::HashMapDuplicateKey | Code::SetDuplicateKey => "a map or a set has a key twice".to_owned(),
-            Code::InvalidNumber => "a number is invalid, or has more than 64 bits".to_owned(),
+            Code::InvalidNumber => "a number is invalid, has more than 64 bits, or ends with N or M".to_owned(),
             code => format!("this is no valid EDN ({code:?})"),
         };
         (error.line.unwrap_or(1), problem)

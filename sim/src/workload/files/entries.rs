@@ -59,6 +59,9 @@ pub(super) fn reply(
     intern: Intern<'_>,
 ) -> Result<Reply, String> {
     Ok(match action {
+        Action::Get { .. } | Action::Read | Action::Poll { .. } | Action::Dequeue if entry.find("value").is_none() => {
+            return Err("the result of a read needs a \"value\"".to_owned());
+        }
         Action::Get { .. } | Action::Dequeue if value.is_nil() => Reply::Value(None),
         Action::Dequeue if entry.get("f").is("drain") => Reply::Values(values(value, "the value of a drain", intern)?),
         Action::Get { .. } | Action::Dequeue => Reply::Value(Some(intern(value)?)),

@@ -91,10 +91,16 @@ impl Names {
 
 struct Process {
     session: u32,
-    /// The index of the operation that has not ended.
-    open: Option<usize>,
-    /// For a lock, the owner of the last grant that it may have got.
-    owner: u64,
+    open: Option<OpenCall>,
+}
+
+/// A call that has not ended.
+struct OpenCall {
+    index: usize,
+    /// Empty for a transaction. Elle ignores its `f`.
+    f: String,
+    /// False for a read that does not name its register.
+    has_key: bool,
 }
 
 struct Reader {
@@ -117,56 +123,77 @@ impl Reader {
         if process.is("nemesis") {
             return Ok(());
         }
-        if process.is_nil() || !["invoke", "ok", "fail", "info"].iter().any(|name| kind.is(name)) {
+        if process.is_nil() || !["invoke", "ok", "fail", "busy", "info"].iter().any(|name| kind.is(name)) {
             return Err("an entry needs a \"process\", and a \"type\" that is invoke, ok, fail or info".to_owned());
         }
         self.entries += 1;
         let (now, name) = (Moment { order: self.entries, ns: entry.get("time").number() }, self.names.intern(process));
         let sessions = &mut self.sessions;
         let mut new_session = || std::mem::replace(sessions, *sessions + 1);
-        let state =
-            self.processes.entry(name).or_insert_with(|| Process { session: new_session(), open: None, owner: NIL });
-        let index = match (state.open.take(), kind.is("invoke")) {
+        let state = self.processes.entry(name).or_insert_with(|| Process { session: new_session(), open: None });
+        match (state.open.take(), kind.is("invoke")) {
             (None, true) => {
-                state.open = Some(self.history.ops.len());
-                let action = action(self.kind, entry, [self.entries, state.owner], &mut self.names)?;
-                let is_final =
-                    ["final", "final?"].iter().any(|key| entry.get(key).is("true")) || entry.get("f").is("drain");
+                let f = if self.kind == Kind::ListAppend { String::new() } else { entry.get("f").to_string() };
+                state.open = Some(OpenCall { index: self.history.ops.len(), f, has_key: register(entry).0.is_some() });
+                let (session, action) = (state.session, action(self.kind, entry, &mut self.names)?);
                 self.history.ops.push(Op {
-                    session: state.session,
+                    session,
                     origin: (name, line),
                     action,
-                    is_final,
+                    is_final: is_final(entry),
                     called: now,
                     end: None,
                 });
-                return Ok(());
+                Ok(())
             }
-            (Some(index), false) => index,
-            (Some(index), true) => {
-                let earlier = self.history.ops[index].origin.1;
-                return Err(format!("process {process:.40} begins a call, but that of line {earlier} has not ended"));
+            (Some(call), false) => {
+                state.session = if kind.is("info") { new_session() } else { state.session };
+                self.end(&call, entry, now)
             }
-            (None, false) => return Err(format!("process {process:.40} has no call that could end here")),
-        };
-        let op = &mut self.history.ops[index];
-        if let (Action::Acquire { owner }, false) = (&op.action, kind.is("fail")) {
-            state.owner = *owner;
+            (Some(call), true) => {
+                let earlier = self.history.ops[call.index].origin.1;
+                Err(format!("process {process:.40} begins a call, but that of line {earlier} has not ended"))
+            }
+            (None, false) => Err(format!("process {process:.40} has no call that could end here")),
         }
-        if kind.is("info") {
-            state.session = new_session();
+    }
+
+    fn end(&mut self, call: &OpenCall, entry: &Datum<'_>, now: Moment) -> Result<(), String> {
+        let (op, kind, f) = (&mut self.history.ops[call.index], entry.get("type"), entry.get("f"));
+        if !f.is_nil() && !call.f.is_empty() && !f.is(&call.f) && op.action != Action::Dequeue {
+            return Err(format!("this is the end of {f:.40}, but the call of line {} is {}", op.origin.1, call.f));
+        }
+        op.is_final |= is_final(entry);
+        self.history.has_open_drain |= kind.is("info") && call.f.eq_ignore_ascii_case("drain");
+        if !kind.is("ok") {
+            op.end = (!kind.is("info")).then_some((now, Reply::Failed));
             return Ok(());
         }
         let mut value = entry.get("value");
-        if let (Action::Get { key }, Some((own_key, own_value))) = (&mut op.action, pair(value)) {
+        if let (Action::Get { key }, (Some(own_key), own_value)) = (&mut op.action, register(entry)) {
+            if call.has_key && *key != self.names.intern(own_key) {
+                return Err(format!(
+                    "this result is for the key {own_key:.40}, but the read of line {} is not",
+                    op.origin.1
+                ));
+            }
             (*key, value) = (self.names.intern(own_key), own_value);
         }
-        let mut intern = |datum: &Datum<'_>| Ok(self.names.intern(datum));
-        op.end = Some((
-            now,
-            if kind.is("ok") { entries::reply(&op.action, entry, value, &mut intern)? } else { Reply::Failed },
-        ));
+        op.end = Some((now, entries::reply(&op.action, entry, value, &mut |datum| Ok(self.names.intern(datum)))?));
         Ok(())
+    }
+}
+
+fn is_final(entry: &Datum<'_>) -> bool {
+    ["final", "final?"].iter().any(|key| entry.get(key).is("true")) || entry.get("f").is("drain")
+}
+
+/// The key of a register if the entry has one, and its value. Jepsen writes `[key value]` in a history of several registers.
+fn register<'a>(entry: &'a Datum<'a>) -> (Option<&'a Datum<'a>>, &'a Datum<'a>) {
+    let value = entry.get("value");
+    match (entry.find("key"), pair(value)) {
+        (None, Some((key, rest))) if !entry.get("f").is("cas") || pair(rest).is_some() => (Some(key), rest),
+        (key, _) => (key, value),
     }
 }
 
@@ -177,18 +204,17 @@ fn pair<'a>(datum: &'a Datum<'a>) -> Option<(&'a Datum<'a>, &'a Datum<'a>)> {
     }
 }
 
-/// The action of an entry whose type is `invoke`. `owners` are those of an acquire and of a release, unless the entry names one.
-fn action(kind: Kind, entry: &Datum<'_>, owners: [u64; 2], names: &mut Names) -> Result<Action, String> {
-    let (f, value) = (entry.get("f"), entry.get("value"));
-    // Jepsen writes `[key value]` in a history of several registers.
-    let (key, in_register) =
-        pair(value).filter(|(_, rest)| !f.is("cas") || pair(rest).is_some()).unwrap_or((&Datum::Number(0), value));
-    let mut owner = |usual| Some(names.intern(entry.get("owner"))).filter(|owner| *owner != NIL).unwrap_or(usual);
+/// The action of an entry whose type is `invoke`.
+fn action(kind: Kind, entry: &Datum<'_>, names: &mut Names) -> Result<Action, String> {
+    let (f, value, (key, in_register)) = (entry.get("f"), entry.get("value"), register(entry));
+    let (key, owner) = (key.unwrap_or(&Datum::Number(0)), || entry.find("owner").unwrap_or(entry.get("process")));
     Ok(match kind {
-        Kind::Lock if f.is("acquire") => Action::Acquire { owner: owner(owners[0]) },
-        Kind::Lock if f.is("release") => Action::Release { owner: owner(owners[1]) },
-        Kind::Register if f.is("read") => Action::Get { key: names.intern(key) },
-        Kind::Register if f.is("write") => Action::Put { key: names.intern(key), value: names.intern(in_register) },
+        Kind::Lock if f.is("acquire") => Action::Acquire { owner: names.intern(owner()) },
+        Kind::Lock if f.is("release") => Action::Release { owner: names.intern(owner()) },
+        Kind::Register if f.is("read") || f.is("get") => Action::Get { key: names.intern(key) },
+        Kind::Register if f.is("write") || f.is("put") => {
+            Action::Put { key: names.intern(key), value: names.intern(in_register) }
+        }
         Kind::Register if f.is("cas") => {
             let (expected, value) = pair(in_register)
                 .filter(|(_, new)| !new.is_nil())
@@ -198,6 +224,11 @@ fn action(kind: Kind, entry: &Datum<'_>, owners: [u64; 2], names: &mut Names) ->
                 expected: names.intern(expected),
                 value: names.intern(value),
             }
+        }
+        Kind::Set if f.is("read") && pair(value).is_some_and(|(_, set)| set.is_nil()) => {
+            return Err(
+                "this reads one of several sets; put the entries of each key into a file of their own".to_owned()
+            );
         }
         Kind::Set if f.is("read") => Action::Read,
         Kind::Log if f.is("poll") => Action::Poll { from: number(entry.get("from"), "\"from\"")? },
@@ -210,7 +241,6 @@ fn action(kind: Kind, entry: &Datum<'_>, owners: [u64; 2], names: &mut Names) ->
         Kind::Set if f.is("add") => Action::Add { value: names.intern(value) },
         Kind::Log if f.is("append") => Action::Append { value: names.intern(value) },
         Kind::Queue if f.is("enqueue") => Action::Enqueue { value: names.intern(value) },
-        // Elle ignores `f`.
         Kind::ListAppend => {
             let steps = items(value, "the value of a transaction")?.iter();
             let steps =

@@ -19,7 +19,7 @@ impl<O: Observer> Simulator<O> {
             self.observer.answered(&self.cluster, &answered)?;
             let kind = match self.workload {
                 None => self.responders.kind_of(adapter, &response, is_read),
-                Some(_) => self.note_reply(adapter, id, &response)?,
+                Some(_) => self.note_reply(adapter, (id, node), &response)?,
             };
             self.note_response(node, id, kind);
             if self.is_healed() {

@@ -36,7 +36,7 @@ impl<O: Observer> Simulator<O> {
     pub(crate) fn note_reply(
         &mut self,
         adapter: &dyn AnyAdapter,
-        id: RequestId,
+        (id, node): (RequestId, NodeId),
         response: &Response<Handle>,
     ) -> Result<ResponseKind, Box<Violation>> {
         let (reply, kind) = match response {
@@ -50,9 +50,13 @@ impl<O: Observer> Simulator<O> {
         };
         let now = self.moment();
         let Some(clients) = &mut self.workload else { return Ok(kind) };
-        match clients.answered(id.client, id.number, reply, now) {
+        let progress = clients.answered(id.client, id.number, reply, now);
+        if !matches!(response, Response::Done { .. }) {
+            clients.end_session_of(id.client, id.number, now);
+        }
+        match progress {
             Ok(Progress::None) => {}
-            Ok(progress) => self.note_final_read(progress),
+            Ok(progress) => self.note_final_read(node, progress),
             Err(problem) if !self.observer.ignores(CHECKER.name) => {
                 return Err(Violation::new(CHECKER.name, problem));
             }

@@ -455,10 +455,14 @@ impl<O: Observer> Simulator<O> {
         }
     }
 
-    /// Called when a final read of a workload has made `progress`.
-    pub(crate) fn note_final_read(&mut self, progress: Progress) {
+    /// Called when a final read of a workload has made `progress` at `node`.
+    pub(crate) fn note_final_read(&mut self, node: NodeId, progress: Progress) {
         let reads_at_end = self.reads_at_end();
         let Some(Recovery { probes: Some(probes), .. }) = self.recovery.as_deref_mut() else { return };
+        if progress == Progress::Waits {
+            probes.turn.0 = node;
+            return;
+        }
         (probes.reads_at_end, probes.turn.1) = (reads_at_end, 0);
         if progress == Progress::Advances {
             probes.has_had_last_chance = false;

@@ -73,6 +73,7 @@ impl<O: SearchedObserver> Simulator<O> {
             machines,
             connections,
             clients,
+            workload,
             responders,
             trace,
             // Empty between two moves. A search does not go on after a failure.
@@ -95,7 +96,6 @@ impl<O: SearchedObserver> Simulator<O> {
             healed_phase: _,
             recovery: _,
             earlier_requests: _,
-            workload: _,
             is_undecided: _,
             script: _,
             points: _,
@@ -120,6 +120,9 @@ impl<O: SearchedObserver> Simulator<O> {
         self.machines.clone_from(machines);
         self.connections.clone_from(connections);
         self.trace.clone_from(trace);
+        if workload.is_some() {
+            self.workload.clone_from(workload);
+        }
         for node in NodeId::all(self.cluster.plan.nodes).filter(|node| changes.nodes.contains(*node)) {
             copy_host(&mut self.hosts[node], &hosts[node]);
             copy_node_view(&mut self.cluster.view.nodes[node], &view.nodes[node]);

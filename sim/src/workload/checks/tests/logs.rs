@@ -1,6 +1,6 @@
 //! Logs. The brute force tries each position for each value.
 
-use super::{Random, compare, rules};
+use super::{Random, compare, precedes, rules};
 use crate::workload::{Action, Event, Guarantee, Kind, Op, Reply};
 
 const VALUES: usize = 3;
@@ -65,7 +65,11 @@ fn fits(ops: &[Op], positions: [Option<u64>; VALUES], may_truncate: bool) -> boo
                     next == Some(position) && positions.get(value as usize) == Some(&next)
                 }
                 Event::Progress { position } => next.is_none_or(|next| next > position),
-                Event::Truncated { first } => may_truncate || first <= from,
+                Event::Truncated { first } => {
+                    let is_later = |value: &usize| append_of(*value).is_some_and(|append| precedes(op, append));
+                    (may_truncate || first <= from)
+                        && (0..VALUES).filter(is_later).all(|value| positions[value].is_none_or(|at| at >= first))
+                }
             };
             from = event.resumes_at(from);
             is_right

@@ -100,10 +100,13 @@ fn a_lock_agrees_with_a_comparison_of_all_grants() {
     let has_one_holder = |ops: &[Op]| {
         let holds = |op: &&Op, now: u64| {
             let Action::Acquire { owner } = op.action else { return false };
+            let asked = op.called.order;
             op.acknowledged() <= now
-                && !ops
-                    .iter()
-                    .any(|op| op.action == Action::Release { owner } && !op.has_failed() && op.called.order <= now)
+                && !ops.iter().any(|op| {
+                    op.action == Action::Release { owner }
+                        && !op.has_failed()
+                        && (asked..=now).contains(&op.called.order)
+                })
         };
         (0..100).all(|now| ops.iter().filter(|op| holds(op, now)).count() < 2)
     };
