@@ -45,7 +45,7 @@ fn a_loss_is_reported_with_its_time_also_from_a_windows_file() {
 
 #[test]
 fn a_history_that_shows_nothing_is_unknown() {
-    let twice = LOSS.replace("\"read\"}", "\"add\", \"value\": 1}");
+    let twice = LOSS.replace("\"read\"}", "\"add\", \"value\": 1}").replace("\"read\", \"value\": []", "\"add\"");
     for (text, reason) in
         [("", "no write"), (&LOSS.replacen("\"ok\"", "\"info\"", 1), "no write"), (&twice, "unique values")]
     {
@@ -78,7 +78,30 @@ fn histories_that_come_close_to_valid_ones_do_not_pass() {
             ),
         ),
         ("queue", 6, format!("{enqueued}; 0 invoke :f :drain; 0 info :f :drain")),
+        ("queue", 6, format!("{enqueued}; 1 invoke :f :dequeue; 0 invoke :f :drain; 0 ok :f :drain :value []")),
         ("set", 6, format!("{added}; 0 invoke :f :read :final? true; 0 fail :f :read")),
+        ("set", 6, added.to_owned()),
+        (
+            "set",
+            1,
+            "0 invoke :f :add :value [:a :b]; 0 ok :f :add; 0 invoke :f :read; 0 ok :value [[\"a, b\"]]".to_owned(),
+        ),
+        (
+            "register --promises eventual",
+            6,
+            "0 invoke :f :put :value [:a 1]; 0 ok :f :put; 0 invoke :f :put :value [:b 2]; 0 ok :f :put; \
+             0 invoke :f :get :key :a :final true; 0 ok :value 1; 0 invoke :f :get :key :b :final true; 0 info :f :get"
+                .to_owned(),
+        ),
+        // The second entry came after one that is not truncated.
+        (
+            "log --promises truncation",
+            1,
+            "0 invoke :f :append :value 1; 0 ok :f :append; 0 invoke :f :append :value 2; 0 ok :f :append; \
+             0 invoke :f :poll :from 0 :final true; 0 ok :value [{:truncated 5} {:position 5 :value 1}]; \
+             0 invoke :f :poll :from 6 :final true; 0 ok :value []"
+                .to_owned(),
+        ),
         (
             "set --promises eventual",
             1,
@@ -122,6 +145,9 @@ fn bad_input_names_its_line() {
         (&LOSS[..LOSS.len() - 9], "line 4: the file ends"),
         (&format!("[{LOSS}"), "line 5: the file ends without ]"),
         ("{:type :ok,\n :process 0 ]", "line 2: ] closes nothing"),
+        (&LOSS.replace("1, \"time\": 5", "2, \"time\": 5"), "line 2: this result has the value 2"),
+        (&LOSS.replace("[]", "[18446744073709551617]"), "line 4: a number of more than 64 bits"),
+        (&LOSS.replace("\"time\"", "\"key\""), "line 2: this is a second key"),
         ("hello", "line 1: expected an entry"),
         (&deep("{\"value\":"), "line 2: values are nested more than 127 deep"),
         (&deep("{:value"), "line 2: values are nested more than 127 deep"),

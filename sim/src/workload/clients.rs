@@ -27,6 +27,8 @@ pub(crate) struct Clients {
     /// The position after the last one that any client knows of.
     log_end: u64,
     final_reads: Option<FinalReads>,
+    /// The size of the cluster, while the final reads wait for the first write that is acknowledged.
+    postponed: Option<u8>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -55,6 +57,7 @@ impl Clients {
             appends,
             log_end: 0,
             final_reads: None,
+            postponed: None,
         }
     }
 
@@ -109,6 +112,13 @@ impl Clients {
             value += u64::from(!is_read);
         }
         steps
+    }
+
+    /// True if the last call of `client` has got the lock.
+    pub(crate) fn is_granted(&self, client: u16) -> bool {
+        let last = self.clients.get(usize::from(client)).and_then(|state| state.last);
+        last.map(|(index, _)| self.history.op(index))
+            .is_some_and(|op| self.rules.kind == Kind::Lock && op.is_acknowledged_write())
     }
 
     fn client(&mut self, client: u16) -> &mut Client {
@@ -217,6 +227,10 @@ impl Clients {
             _ => {}
         }
         op.end = Some((now, reply));
+        if let Some(nodes) = self.postponed.take_if(|_| op.is_acknowledged_write()) {
+            self.begin_final_reads(nodes);
+            return Ok(Progress::Advances);
+        }
         Ok(match self.final_reads.as_mut().filter(|_| op.is_final) {
             Some(reads) => reads.answered(&mut self.history, index, self.rules),
             None => Progress::None,
@@ -252,9 +266,13 @@ impl Clients {
 
     // ---- After the faults ----
 
-    /// From now on, only final reads are drawn, until they have seen all. `nodes` is the size of the cluster.
+    /// Once there is something to read, only final reads are drawn, until they have seen all. `nodes` is the size of the cluster.
     pub(crate) fn begin_final_reads(&mut self, nodes: u8) {
-        self.final_reads = Some(FinalReads::new(self.rules, &self.history, nodes));
+        if self.rules.kind == Kind::Lock || self.history.ops.iter().any(Op::is_acknowledged_write) {
+            self.final_reads = Some(FinalReads::new(self.rules, &self.history, nodes));
+        } else {
+            self.postponed = Some(nodes);
+        }
     }
 
     pub(crate) fn reads_at_end(&self) -> bool {
@@ -264,5 +282,34 @@ impl Clients {
     pub(crate) fn check(&mut self) -> Report {
         self.final_reads.iter().for_each(|reads| reads.give_up(&mut self.history));
         self.history.check(self.rules)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::base::Choices;
+
+    const NOW: Moment = Moment { order: 1, ns: None };
+
+    fn after_call(kind: Kind, action: Action) -> Clients {
+        let mut clients = Clients::new(Rules::new(kind));
+        clients.arrived(&Call { client: 0, number: 0, action, is_final: false }, NodeId(0), NOW);
+        clients.begin_final_reads(1);
+        clients
+    }
+
+    #[test]
+    fn final_reads_wait_until_a_write_is_acknowledged() {
+        let mut clients = after_call(Kind::Set, Action::Add { value: 1 });
+        assert!(!clients.reads_at_end());
+        assert_eq!(clients.answered(0, 0, Reply::Done, NOW), Ok(Progress::Advances));
+        assert!(clients.reads_at_end());
+    }
+
+    #[test]
+    fn an_owner_that_may_have_the_lock_is_released_after_the_faults() {
+        let clients = after_call(Kind::Lock, Action::Acquire { owner: 7 });
+        assert_eq!(clients.draw(1, 0, &mut Choices::new(0).plan()).action, Action::Release { owner: 7 });
     }
 }

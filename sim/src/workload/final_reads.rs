@@ -4,7 +4,8 @@
 //! over. One replica may be stuck, so there must be as many complete rounds in a row as there are nodes. Only these, or the last round
 //! with a miss, stay marked as final.
 //!
-//! A log or a queue is read once, to its end. Each node is then asked for the last entry of the log.
+//! A log or a queue is read once, to its end. Each node is then asked for the last entry of the log. A lock has no reads: instead, each
+//! owner that may still have it is released.
 
 use super::report::LOST;
 use super::{Action, Event, Guarantee, History, Kind, Op, Reply, Rules, Step};
@@ -40,6 +41,19 @@ pub(super) struct FinalReads {
     credit: usize,
 }
 
+/// The owners that may have got the lock, and whose release has not succeeded.
+fn open_owners(history: &History) -> Vec<u64> {
+    let mut owners = Vec::new();
+    for op in &history.ops {
+        match op.action {
+            Action::Acquire { owner } if !op.has_failed() => owners.push(owner),
+            Action::Release { owner } if op.reply().is_some() => owners.retain(|open| *open != owner),
+            _ => {}
+        }
+    }
+    owners
+}
+
 impl FinalReads {
     pub(super) fn new(rules: Rules, history: &History, nodes: u8) -> Self {
         let mut keys: Vec<u64> = Vec::new();
@@ -60,7 +74,7 @@ impl FinalReads {
             Kind::ListAppend => (keys.chunks(LISTS_IN_A_READ).map(read_lists).collect(), nodes),
             Kind::Log => (vec![Action::Poll { from: 0 }], nodes + 1),
             Kind::Queue => (vec![Action::Dequeue], 1),
-            Kind::Lock => (Vec::new(), 0),
+            Kind::Lock => (open_owners(history).into_iter().map(|owner| Action::Release { owner }).collect(), 1),
         };
         let credit = 4 * history.ops.len() + round.len() * usize::from(rounds);
         Self { round, place: 0, rounds: (0, rounds), missed: Vec::new(), since: Vec::new(), last_entry: None, credit }

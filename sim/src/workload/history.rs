@@ -43,6 +43,10 @@ impl Op {
         !self.action.is_read() && !matches!(self.action, Action::Dequeue | Action::Release { .. })
     }
 
+    pub(super) fn is_acknowledged_write(&self) -> bool {
+        self.is_write() && self.reply().is_some()
+    }
+
     pub(super) fn has_failed(&self) -> bool {
         self.end.is_some() && self.reply().is_none()
     }

@@ -39,6 +39,8 @@ pub(crate) struct Report {
     pub(crate) findings: Vec<Finding>,
     /// Why a history without findings is not known to be valid.
     pub(crate) doubt: Option<String>,
+    /// True if faults can cause this doubt in a correct system. A run is then only counted as one without a verdict.
+    pub(crate) is_excused: bool,
     /// What was checked, in numbers.
     pub(super) summary: String,
     /// True if the final reads have not reached the end of a log or a queue.

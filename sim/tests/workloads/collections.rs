@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use sim::Choice;
 use sim::run::run_seed;
 use sim::workload::{Action, Call, Event, Guarantee, Reply, Workload};
+use sim::{Choice, Nemesis, Scenario};
 
-use super::{Bugs, Data};
+use super::{Bugs, Data, MS, Store};
 
 const WORKLOADS: [Workload; 4] =
     [Workload::set(), Workload::set().promises(Guarantee::Eventual), Workload::log(), Workload::queue()];
@@ -119,17 +119,21 @@ fn a_queue_delivers_each_message_once() {
 struct Lock {
     owner: Option<u64>,
     token: u64,
+    now_ns: u64,
+    granted_ns: u64,
 }
 
 impl Data for Lock {
     const WORKLOAD: Workload = Workload::lock().promises(Guarantee::MutualExclusion).promises(Guarantee::Fencing);
 
     fn work(&mut self, bug: &str, call: &Call, _: usize, choice: &mut Choice) -> Option<Reply> {
+        self.owner.take_if(|_| bug == "has a lease" && self.now_ns > self.granted_ns + 800 * MS);
         let bug = if choice.below(8) == 0 { bug } else { "" };
         Some(match call.action {
             Action::Acquire { .. } if self.owner.is_some() && bug != "expires" => Reply::Busy,
             Action::Acquire { owner } => {
                 (self.owner, self.token) = (Some(owner), self.token + u64::from(bug != "reuses tokens"));
+                self.granted_ns = self.now_ns;
                 Reply::Token(self.token)
             }
             Action::Release { owner } => {
@@ -139,6 +143,25 @@ impl Data for Lock {
             _ => unreachable!(),
         })
     }
+
+    fn note_time(&mut self, now_ns: u64) {
+        self.now_ns = now_ns;
+    }
+}
+
+#[test]
+fn clients_hold_a_lock_until_its_lease_ends() {
+    let nemesis = Nemesis {
+        nodes: vec![(1, 1)],
+        faults: Vec::new(),
+        duration: (20, 20),
+        clients: (2, 5),
+        quiet_ppm: 0,
+        ..Nemesis::network()
+    };
+    let scenario = Scenario::<Store<Lock>>::standard("store", nemesis, "has a lease".to_owned(), (100 * MS, 200 * MS));
+    let failures = (0..40).filter_map(|seed| run_seed(&scenario, seed).expect("a valid plan").failure);
+    assert!(failures.filter(|failure| failure.detail.starts_with("two-holders")).count() >= 10);
 }
 
 #[test]

@@ -21,6 +21,8 @@ trait Data: Default + 'static {
 
     /// Works on a call, for which this is step number `turn`. `None` if it needs another.
     fn work(&mut self, bug: &str, call: &Call, turn: usize, choice: &mut Choice) -> Option<Reply>;
+
+    fn note_time(&mut self, _now_ns: u64) {}
 }
 
 /// One server, which works on its open calls in turn.
@@ -53,6 +55,7 @@ impl<D: Data> Subject for Store<D> {
     }
 
     fn step(&mut self, now_ns: u64, input: Input<Self>, out: &mut impl Outputs<Self>) {
+        self.data.note_time(now_ns);
         if let Input::Request { id, command } = input {
             self.open.push_back((id, command, 0));
         } else if let Some((id, call, turn)) = self.open.pop_front() {

@@ -31,6 +31,8 @@ const TRUNCATED: Anomaly = Anomaly {
 struct Fate {
     /// Its first and its last position, each with the operation that shows it.
     positions: Option<[(u64, u32); 2]>,
+    /// The position that the log had reached when its append began.
+    least_position: u64,
     is_read: bool,
     is_read_at_end: bool,
 }
@@ -140,9 +142,10 @@ impl Log<'_> {
             let (before, row) = (acknowledged[place - 1], &mut acknowledged[place]);
             (row.1, row.2) = (row.1, row.2).max((before.1, before.2));
         }
-        for (place, fate) in fates.iter().enumerate() {
+        for (place, fate) in fates.iter_mut().enumerate() {
             let append = writes.op(place);
             let earlier = acknowledged[..index::place(&acknowledged, history.op(append).called.order)].last();
+            fate.least_position = earlier.map_or(0, |row| row.1);
             if let (Some(&(_, greatest, other)), Some([(position, shown_by), _])) = (earlier, fate.positions)
                 && position < greatest
             {
@@ -246,7 +249,8 @@ impl Log<'_> {
         let is_empty = |events: &[Event]| events.iter().all(|event| matches!(event, Event::Progress { .. }));
         let end = polls(history).find(|(index, _, events)| Some(*index) == last && is_empty(events));
         for (place, fate) in fates.iter().enumerate() {
-            let (known, position) = (writes.known_since(history, place), fate.positions.map_or(0, |[_, last]| last.0));
+            let (known, position) =
+                (writes.known_since(history, place), fate.positions.map_or(fate.least_position, |[_, last]| last.0));
             let is_due = known < last.map_or(u64::MAX, |last| history.op(last).called.order) && position >= first;
             let is_covered = position >= start;
             let ends_early =

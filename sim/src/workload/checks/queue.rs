@@ -54,6 +54,9 @@ pub(super) fn check(history: &History, rules: Rules) -> Result<Report, String> {
         );
     }
     report.is_unfinished = drained.is_none();
+    report.is_excused = drained.is_some() && !may_lose && (1..=open).contains(&missing.len());
+    report
+        .doubt_if(report.is_excused, "messages are missing, but dequeues with an unknown outcome may have taken them");
     report.doubt_if(delivered == 0, "no message was delivered, so nothing was checked");
     report.doubt_if(
         drained.is_none() && !missing.is_empty() && !may_lose,

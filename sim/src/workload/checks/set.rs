@@ -84,6 +84,12 @@ pub(super) fn check(history: &History, rules: Rules) -> Result<Report, String> {
     );
     report.doubt_if(confirmed == 0, "no element was read, so nothing was checked");
     report.doubt_if(finals.is_empty(), "there is no final read, so losses were not checked");
+    let ended = finals
+        .last()
+        .filter(|_| history.is_file && is_last_final)
+        .map_or(u64::MAX, |last| history.op(*last).acknowledged());
+    let is_later = history.ops.iter().any(|op| op.is_acknowledged_write() && op.called.order > ended);
+    report.doubt_if(is_later, "elements are added after the last read, so their loss was not checked");
     Ok(report)
 }
 

@@ -62,6 +62,8 @@ impl fmt::Display for Datum<'_> {
         let texts: Vec<String> = match self {
             Self::Nil => return f.write_str("null"),
             Self::Number(number) => return number.fmt(f),
+            // Without quotes, it could be spelled like a list.
+            Self::Text(text) if text.contains([',', ':', '[', ']', '"']) => return format!("{text:?}").fmt(f),
             Self::Text(text) => return text.fmt(f),
             Self::List(items) => items.iter().map(Self::to_string).collect(),
             Self::Map(entries) => {
@@ -106,6 +108,10 @@ impl<'de> Visitor<'de> for DatumVisitor {
     }
 
     fn visit_f64<E: Error>(self, number: f64) -> Result<Self::Value, E> {
+        // It may be a whole number that has lost its last digits.
+        if number.abs() >= FIRST_NAME as f64 {
+            return Err(E::custom("a number of more than 64 bits must be in quotes"));
+        }
         Ok(Datum::Text(number.to_string().into()))
     }
 

@@ -7,7 +7,7 @@ use crate::workload::{Action, Call, Event, Reply, Step};
 pub(super) type Intern<'a> = &'a mut dyn FnMut(&Datum<'_>) -> Result<u64, String>;
 
 pub(super) fn number(datum: &Datum<'_>, what: &str) -> Result<u64, String> {
-    datum.number().ok_or_else(|| format!("{what} must be a whole number from 0, and not {datum:.60}"))
+    datum.number().ok_or_else(|| format!("{what} must be a whole number from 0 to 2^63 - 1, and not {datum:.60}"))
 }
 
 pub(super) fn items<'a>(datum: &'a Datum<'a>, what: &str) -> Result<&'a [Datum<'a>], String> {

@@ -110,12 +110,14 @@ struct Reader {
     processes: BTreeMap<u64, Process>,
     sessions: u32,
     entries: u64,
+    /// The key of the one set, log, queue or lock, if an entry has named it.
+    key: Option<u64>,
 }
 
 impl Reader {
     fn new() -> Self {
         let (history, names, processes) = Default::default();
-        Self { kind: Kind::Register, history, names, processes, sessions: 0, entries: 0 }
+        Self { kind: Kind::Register, history, names, processes, sessions: 0, entries: 0, key: None }
     }
 
     fn take(&mut self, entry: &Datum<'_>, line: u32) -> Result<(), String> {
@@ -125,6 +127,12 @@ impl Reader {
         }
         if process.is_nil() || !["invoke", "ok", "fail", "busy", "info"].iter().any(|name| kind.is(name)) {
             return Err("an entry needs a \"process\", and a \"type\" that is invoke, ok, fail or info".to_owned());
+        }
+        if let Some(key) = entry.find("key").filter(|_| !matches!(self.kind, Kind::Register | Kind::ListAppend)) {
+            let key = self.names.intern(key);
+            if *self.key.get_or_insert(key) != key {
+                return Err("this is a second key; put the entries of each key into a file of their own".to_owned());
+            }
         }
         self.entries += 1;
         let (now, name) = (Moment { order: self.entries, ns: entry.get("time").number() }, self.names.intern(process));
@@ -160,7 +168,8 @@ impl Reader {
 
     fn end(&mut self, call: &OpenCall, entry: &Datum<'_>, now: Moment) -> Result<(), String> {
         let (op, kind, f) = (&mut self.history.ops[call.index], entry.get("type"), entry.get("f"));
-        if !f.is_nil() && !call.f.is_empty() && !f.is(&call.f) && op.action != Action::Dequeue {
+        let is_drain = op.action == Action::Dequeue && f.is("drain");
+        if !f.is_nil() && !call.f.is_empty() && !f.is(&call.f) && !is_drain {
             return Err(format!("this is the end of {f:.40}, but the call of line {} is {}", op.origin.1, call.f));
         }
         op.is_final |= is_final(entry);
@@ -178,6 +187,19 @@ impl Reader {
                 ));
             }
             (*key, value) = (self.names.intern(own_key), own_value);
+        }
+        let written = match op.action {
+            Action::Put { value, .. } => Some((value, register(entry).1)),
+            Action::Add { value: own } | Action::Append { value: own } | Action::Enqueue { value: own } => {
+                Some((own, value))
+            }
+            _ => None,
+        };
+        if let Some((_, other)) = written.filter(|(own, other)| !other.is_nil() && self.names.intern(other) != *own) {
+            return Err(format!(
+                "this result has the value {other:.40}, but the call of line {} writes another",
+                op.origin.1
+            ));
         }
         op.end = Some((now, entries::reply(&op.action, entry, value, &mut |datum| Ok(self.names.intern(datum)))?));
         Ok(())

@@ -146,11 +146,14 @@ impl<O: Observer> Simulator<O> {
             if self.is_probe(client) {
                 self.schedule_probe();
             }
-        } else if let Clients::Closed { think_ns, .. } = self.cluster.plan.clients
+        } else if let Clients::Closed { think_ns, timeout_ns, .. } = self.cluster.plan.clients
             && !self.has_taped_requests()
         {
             let state = &mut self.clients[usize::from(client)];
-            let think_ns = state.choice.within(think_ns) * state.backoff(self.cluster.subject.is_paced);
+            let mut think_ns = state.choice.within(think_ns) * state.backoff(self.cluster.subject.is_paced);
+            if self.workload.is_some() {
+                think_ns += self.draw_hold_ns(client, timeout_ns);
+            }
             self.trace.leads_to(Source::Client(client));
             self.queue.push(self.cluster.now_ns + think_ns, Event::ClientWakes { client });
         }

@@ -7,6 +7,8 @@ use crate::world::{Checked, Observer, ResponseKind, Simulator};
 
 /// A failure describes so many cases of an anomaly. `check` shows all losses.
 const MOST_CASES: usize = 8;
+/// One grant in so many is held for long, and then for up to so many timeouts of the client.
+const LONG_HOLDS: (u64, u64) = (8, 4);
 
 impl<O: Observer> Simulator<O> {
     fn moment(&self) -> Moment {
@@ -65,6 +67,15 @@ impl<O: Observer> Simulator<O> {
         Ok(kind)
     }
 
+    /// How much longer `client` waits before its next call because it has the lock. Leases expire and faults strike meanwhile.
+    #[inline(never)]
+    pub(super) fn draw_hold_ns(&mut self, client: u16, timeout_ns: u64) -> u64 {
+        let choice = &mut self.clients[usize::from(client)].choice;
+        let is_long =
+            self.workload.as_ref().is_some_and(|clients| clients.is_granted(client)) && choice.below(LONG_HOLDS.0) == 0;
+        if is_long { choice.within((0, timeout_ns.saturating_mul(LONG_HOLDS.1))) } else { 0 }
+    }
+
     /// Called when `node` crashes. The clients that run on it lose their sessions.
     pub(crate) fn end_sessions_on(&mut self, node: NodeId) {
         let (subject, now) = (self.cluster.subject, self.moment());
@@ -89,7 +100,9 @@ impl<O: Observer> Simulator<O> {
         let Some(clients) = self.workload.as_deref_mut().filter(|_| is_checked) else { return Ok(()) };
         let report = clients.check();
         let Some(finding) = report.findings.first() else {
-            return report.doubt.as_ref().map_or(Ok(()), |_| Err(Violation::new(UNDECIDED, report.text(0))));
+            self.is_undecided = report.is_excused;
+            let is_doubtful = report.doubt.is_some() && !report.is_excused;
+            return if is_doubtful { Err(Violation::new(UNDECIDED, report.text(0))) } else { Ok(()) };
         };
         let op = &clients.history.ops[finding.op as usize];
         let at = op.end.as_ref().map_or(op.called, |(at, _)| *at);
@@ -104,7 +117,7 @@ impl<O: Observer> Simulator<O> {
             Err(doubt) if self.recovery.as_ref().is_some_and(|recovery| recovery.has_succeeded()) => {
                 self.fail(FailureKind::Liveness, &doubt);
             }
-            result => self.is_undecided = result.is_err(),
+            result => self.is_undecided |= result.is_err(),
         }
     }
 }
