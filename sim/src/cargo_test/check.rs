@@ -82,6 +82,15 @@ fn run(scenario: &AnyScenario, seeds: u64) -> Result<CampaignReport, String> {
     if let Some(problem) = checkers.unanswered.as_ref().filter(|_| checkers.tests_nothing && !is_replay) {
         return Err(format!("{} in the scenario {}: {problem}", scenario.subject().name, scenario.name));
     }
+    if scenario.subject().workload.is_some() && report.unknown > 0 {
+        let (name, runs) = (scenario.subject().name, report.runs);
+        let problem =
+            format!("{} of {runs} runs have no verdict, since their histories show too little", report.unknown);
+        if report.unknown == runs && !is_replay {
+            return Err(format!("{name} in the scenario {}: {problem}", scenario.name));
+        }
+        let _ = writeln!(io::stderr(), "\nWarning: {name}: {problem}.");
+    }
     if scenario.engine() == Engine::Time && scenario.subject().effort.has_other_orders {
         let by_priority = scenario.clone().under(Engine::Pct(Pct::USUAL));
         if let Some((seed, failure)) = first_failure(&by_priority, first_half(seeds)).map_err(in_plan)? {

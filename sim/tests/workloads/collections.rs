@@ -23,7 +23,11 @@ type Queue = Bugs<Values<3>>;
 impl<const WORKLOAD: usize> Data for Values<WORKLOAD> {
     const WORKLOAD: Workload = WORKLOADS[WORKLOAD];
 
-    fn work(&mut self, bug: &str, call: &Call, _: usize, choice: &mut Choice) -> Option<Reply> {
+    fn work(&mut self, bug: &str, call: &Call, turn: usize, choice: &mut Choice) -> Option<Reply> {
+        let takes_silently = bug == "never delivers the first" && call.action == Action::Dequeue;
+        if turn > 0 || takes_silently && self.0.pop_if(|value| *value == 1).is_some() {
+            return None;
+        }
         let (values, bug) = (&mut self.0, if choice.below(8) == 0 || bug.starts_with("always") { bug } else { "" });
         Some(match call.action {
             Action::Add { value } | Action::Append { value } | Action::Enqueue { value } => {
@@ -113,6 +117,19 @@ fn a_queue_delivers_each_message_once() {
     for (bug, anomaly) in [("forgets", "lost"), ("retries", "duplicated"), ("fails wrongly", "unexpected")] {
         Queue::assert_found(bug, anomaly);
     }
+}
+
+#[test]
+fn a_run_has_no_verdict_if_an_open_dequeue_may_have_taken_a_message() {
+    let unknown = |bug| {
+        let runs = (0..30).map(|seed| run_seed(&Queue::scenario(bug), seed).expect("a valid plan"));
+        runs.inspect(|run| assert_eq!(run.failure, None))
+            .filter(|run| run.totals.recoveries > 0)
+            .map(|run| run.totals.keys_left_open)
+            .sum::<u64>()
+    };
+    assert_eq!(unknown(""), 0);
+    assert!(unknown("never delivers the first") > 0);
 }
 
 #[derive(Default)]
