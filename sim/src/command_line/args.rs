@@ -128,7 +128,7 @@ pub(super) struct ReplayArgs {
     /// may come from another version of the program
     #[arg(long, value_name = "PAGE", requires = "html")]
     pub(super) beside: Option<PathBuf>,
-    /// Write the calls of the clients to this file, as JSON that `check` and elle-cli read
+    /// Write the calls of the clients to this file, as JSON that `check` reads
     #[arg(long, value_name = "FILE")]
     pub(super) history: Option<PathBuf>,
     /// Stop the run at this virtual time, such as 4200ms or 9s

@@ -15,7 +15,7 @@ pub struct Call {
     pub number: u32,
     /// What the client asks for.
     pub action: Action,
-    /// True for the reads after the faults, which must see all that was acknowledged.
+    /// True for the reads after the faults, which must see all that was acknowledged, and for the last releases of a lock.
     pub is_final: bool,
 }
 
@@ -176,7 +176,7 @@ impl Call {
     }
 }
 
-/// Timelines show this. After the faults, a call with each first word must succeed, so transactions that only read have their own.
+/// Timelines show this. The check of liveness tells kinds of calls apart by their first word, so a transaction that only reads is a `Query`.
 impl fmt::Debug for Call {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Action::Transaction(steps) = &self.action else { return self.action.fmt(f) };

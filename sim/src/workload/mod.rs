@@ -71,7 +71,7 @@ pub(crate) use self::final_reads::Progress;
 pub(crate) use self::guarantees::{CHECKER, Kind, Rules};
 pub(crate) use self::history::{History, Moment, Op};
 
-/// What clients do, and what the system promises them. Without a call of [`promises`](Self::promises), that is the strictest guarantee.
+/// What clients do, and what the system promises them. Without a call of [`promises`](Self::promises), that is its first [`Guarantee`].
 ///
 /// The type parameters are the commands and answers of the subject. Leave them as they are.
 #[non_exhaustive]
@@ -123,7 +123,7 @@ impl Workload {
         Self::of(Rules::new(Kind::Lock))
     }
 
-    /// Checks `guarantee` instead of the strictest one. Call it again for each further guarantee.
+    /// Checks `guarantee` instead of the default. Call it again for each further guarantee.
     ///
     /// # Panics
     /// If the guarantee is for another workload, or contradicts an earlier one.

@@ -51,7 +51,7 @@ impl fmt::Display for Ending {
 pub(super) struct Job {
     /// The channel of its standard input.
     pub(super) input: u64,
-    /// What it has printed since the last newline, on its standard output and its standard error.
+    /// What it has printed since the last newline, on its standard output, its standard error and the file for assertions.
     pub(super) unfinished: [Vec<u8>; 3],
     /// The number of its calls so far.
     pub(super) calls: u64,

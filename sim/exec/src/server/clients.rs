@@ -44,8 +44,8 @@ pub(super) struct Clients {
     pub(super) last_error: String,
     /// On a client machine, the servers that some clients ask next. The others ask any.
     next_servers: BTreeMap<u16, NodeId>,
-    /// The same for a workload with sessions: the place of each client's server among those that are asked, and its last request unless
-    /// that has succeeded.
+    /// For each client of a workload with sessions: the index of its server, and its last request if that has not succeeded. After such
+    /// a request, the client turns to the next server.
     sessions: BTreeMap<u16, (usize, Option<u32>)>,
     choice: Choice,
 }

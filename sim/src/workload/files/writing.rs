@@ -73,7 +73,7 @@ impl Call {
 }
 
 impl History {
-    /// The entries of the history of a run, as elle-cli reads them. Calls with an unknown outcome end last.
+    /// The entries of the history of a run, in elle-cli's format. Calls with an unknown outcome end last.
     pub(crate) fn json_lines(&self) -> Vec<String> {
         // The moment, 1 for an end, and the operation.
         let mut entries: Vec<(u64, u64, u32)> = Vec::new();

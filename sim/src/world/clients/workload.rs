@@ -7,7 +7,7 @@ use crate::world::{Checked, Observer, ResponseKind, Simulator};
 
 /// A failure describes so many cases of an anomaly. `check` shows all losses.
 const MOST_CASES: usize = 8;
-/// One grant in so many is held for long, and then for up to so many timeouts of the client.
+/// One grant in 8 is held for long: up to 4 timeouts of the client.
 const LONG_HOLDS: (u64, u64) = (8, 4);
 
 impl<O: Observer> Simulator<O> {
