@@ -1,7 +1,10 @@
 //! The real processes of one machine.
 //!
 //! They have user, PID and IPC namespaces of their own, so their ids are the same in every run. The first process
-//! there does nothing but fork. When it ends, the kernel ends all others, and it ends with the tracer's thread.
+//! there does nothing but start others. When it ends, the kernel ends all others, and it ends with the tracer's thread.
+//!
+//! That process shares the tracer's memory, and so do its children until their `execve`. After a real `fork`, the tracer would
+//! have a page fault at its next write to each page.
 //!
 //! Their only real descriptors are that of the [shared pages](SharedPages), and those by which they [map files](super::lending). A
 //! seccomp filter traps every call that could give them another, or use one.
@@ -11,7 +14,7 @@ use std::fs::File;
 use std::rc::Rc;
 use std::sync::LazyLock;
 
-use libc::{c_int, c_ulong};
+use libc::{c_int, c_void};
 use nix::errno::Errno;
 use nix::sys::ptrace::{self, Options};
 use nix::unistd::Pid;
@@ -19,7 +22,7 @@ use seccompiler::{
     BackendError, BpfProgram, SeccompAction, SeccompCmpArgLen, SeccompCmpOp, SeccompCondition, SeccompFilter,
     SeccompRule, TargetArch,
 };
-use syscalls::Sysno;
+use syscalls::{Sysno, syscall};
 
 use super::lending::{LENDING_FD, Lender};
 use super::tracer::Tracer;
@@ -43,6 +46,8 @@ const UNTRAPPED: [Sysno; 12] = [
 
 /// The layout of memory depends on this limit.
 const STACK_BYTES: u64 = 8 << 20;
+/// The stack on which the first process prepares itself.
+const FIRST_STACK_BYTES: usize = 64 << 10;
 
 const NEEDS_NAMESPACES: &str = "allow unprivileged user namespaces (sysctl user.max_user_namespaces, \
                                 kernel.unprivileged_userns_clone, kernel.apparmor_restrict_unprivileged_userns; \
@@ -64,7 +69,7 @@ static OWN_PROCESS: LazyLock<c_int> =
 
 pub(crate) struct Sandbox {
     pub(crate) pages: SharedPages,
-    /// It stands at the trap of its next `fork`.
+    /// It stands at the trap of its next `clone`.
     first: Tracee,
     lender: Lender,
     _tracer: Rc<Tracer>,
@@ -74,18 +79,19 @@ impl Sandbox {
     pub(crate) fn new() -> Result<Self, Limit> {
         trapping::check_cpuid();
         let (tracer, pages, lender) = (Tracer::current()?, SharedPages::new()?, Lender::new()?);
-        let parent = *OWN_PROCESS;
         let filter = filter().map_err(Limit::of("make the seccomp filter"))?;
-        let flags = libc::CLONE_NEWUSER | libc::CLONE_NEWPID | libc::CLONE_NEWIPC | libc::SIGCHLD;
-        // SAFETY: this is a `fork`. The child makes only system calls, and never returns.
-        let first =
-            match Errno::result(unsafe { libc::syscall(libc::SYS_clone, flags, 0_usize, 0_usize, 0_usize, 0_usize) }) {
-                Ok(0) => be_first_process([pages.descriptor(), lender.descriptor()], parent, &filter),
-                Ok(first) => Tracee(Pid::from_raw(first as i32)),
-                Err(error) => {
-                    return Err(Limit(format!("cannot make a user namespace ({}): {NEEDS_NAMESPACES}", error.desc())));
-                }
-            };
+        let mut given = Given { pages: pages.descriptor(), lending: lender.descriptor(), parent: *OWN_PROCESS, filter };
+        let mut stack = vec![0_u8; FIRST_STACK_BYTES];
+        let flags = libc::CLONE_VM | libc::CLONE_NEWUSER | libc::CLONE_NEWPID | libc::CLONE_NEWIPC | libc::SIGCHLD;
+        // SAFETY: the child uses `stack` and `given` only until its first trap. Before this function returns, it has got there,
+        // or has ended, or is killed by the drop of `sandbox`.
+        let first = unsafe {
+            libc::clone(be_first_process, stack.as_mut_ptr_range().end.cast(), flags, (&raw mut given).cast())
+        };
+        let first = Errno::result(first)
+            .map(|first| Tracee(Pid::from_raw(first)))
+            .map_err(|error| Limit(format!("cannot make a user namespace ({}): {NEEDS_NAMESPACES}", error.desc())))?;
+        let sandbox = Self { pages, first, lender, _tracer: tracer };
         if let Stop::Ended(status) = first.wait()? {
             return Err(Limit(match libc::WEXITSTATUS(status) {
                 WITHOUT_PERSONALITY => NEEDS_PERSONALITY.to_owned(),
@@ -93,7 +99,6 @@ impl Sandbox {
                 _ => format!("cannot trace a process: {NEEDS_PTRACE}"),
             }));
         }
-        let sandbox = Self { pages, first, lender, _tracer: tracer };
         // With these options, new threads and processes are traced from their start, and all are killed if the tracer ends.
         let follows = Options::PTRACE_O_TRACECLONE | Options::PTRACE_O_TRACEFORK | Options::PTRACE_O_TRACEEXEC;
         let options =
@@ -118,8 +123,9 @@ impl Sandbox {
     ) -> Result<(Tracee, i32, Registers), Limit> {
         let [rdi, rsi, rdx] = self.pages.lend_command(command, environment)?;
         let mut caller = Caller::at_trap(self.first, &self.first.registers()?);
-        let id = caller.call(Sysno::fork, [0; 6])?;
-        let child = caller.child.ok_or_else(|| Limit(format!("cannot fork: {}", Errno::from_raw(-id as i32))))?;
+        let id = caller.call(Sysno::clone, [(libc::CLONE_VM | libc::SIGCHLD) as u64, 0, 0, 0, 0, 0])?;
+        let child =
+            caller.child.ok_or_else(|| Limit(format!("cannot start a process: {}", Errno::from_raw(-id as i32))))?;
         self.first.run_until(Stop::Trap)?;
         child.run_until(Stop::Trap)?;
         child.set_signal_mask(0)?;
@@ -145,54 +151,64 @@ fn filter() -> Result<BpfProgram, BackendError> {
     SeccompFilter::new(rules, SeccompAction::Trace(0), SeccompAction::Allow, TargetArch::x86_64)?.try_into()
 }
 
-/// Drops what it has inherited from the user's process, stops for its tracer, and then forks for ever. The tracer decides when
-/// each fork happens, and turns the first call of each child into an `execve`.
-fn be_first_process([pages, lending]: [c_int; 2], parent: c_int, filter: &BpfProgram) -> ! {
+/// What the first process gets from the tracer.
+struct Given {
+    pages: c_int,
+    lending: c_int,
+    /// See [`OWN_PROCESS`].
+    parent: c_int,
+    filter: BpfProgram,
+}
+
+/// Drops what it has inherited from the user's process, stops for its tracer, and then makes calls for ever. The tracer turns each of
+/// those into a `clone`, and the first call of each child into an `execve`. It returns an exit code if something is refused.
+extern "C" fn be_first_process(given: *mut c_void) -> c_int {
+    #[allow(clippy::enum_glob_use, reason = "it is a list of these calls")]
+    use Sysno::*;
+    // SAFETY: `Sandbox::new` passes a `Given`, and keeps it.
+    let Given { pages, lending, parent, ref filter } = *unsafe { &*given.cast::<Given>() };
     let program = libc::sock_fprog { len: filter.len() as u16, filter: filter.as_ptr().cast_mut().cast() };
-    let limit = |bytes| libc::rlimit { rlim_cur: bytes, rlim_max: bytes };
-    let none = 0 as c_ulong;
-    // SAFETY: other threads may have held locks at the fork, so these are all plain system calls. Their pointers are to local
-    // variables. `int3` only stops the process for its tracer.
+    let mut user = libc::pollfd { fd: parent, events: libc::POLLIN, revents: 0 };
+    // Two `sigaction`s of the kernel. With the second, ended children leave no zombies, and interrupt no `clone`. Unlike `SIG_IGN`, that
+    // flag ends at their `execve`.
+    let (default, no_zombies) = ([0_u64; 4], [0, libc::SA_NOCLDWAIT as u64, 0, 0]);
+    let (blocked, stack_limit, no_core) = (1_u64 << (libc::SIGCHLD - 1), [STACK_BYTES; 2], [0_u64; 2]);
+    // SAFETY: this process shares even `errno` with the tracer's thread, so it calls no function of the C library. The pointers are to
+    // local variables. `int3` only stops the process for its tracer, and the loop at the end touches no memory.
     unsafe {
-        libc::prctl(libc::PR_SET_PDEATHSIG, libc::SIGKILL as c_ulong);
+        _ = syscall!(prctl, libc::PR_SET_PDEATHSIG, libc::SIGKILL);
         // The user's process may have ended before that.
-        if libc::poll(&mut libc::pollfd { fd: parent, events: libc::POLLIN, revents: 0 }, 1, 0) > 0 {
-            libc::_exit(1);
+        if syscall!(poll, &raw mut user, 1, 0) == Ok(1) {
+            return 1;
         }
         // Ctrl-C is for the user's process alone.
-        libc::setsid();
-        libc::dup2(pages, SHARED_FD);
-        libc::dup2(lending, LENDING_FD);
-        libc::fcntl(SHARED_FD, libc::F_SETFD, 0);
-        libc::fcntl(LENDING_FD, libc::F_SETFD, 0);
-        if libc::syscall(libc::SYS_close_range, LENDING_FD + 1, c_int::MAX, 0) != 0 {
-            libc::_exit(WITHOUT_CLOSE_RANGE);
+        _ = syscall!(setsid);
+        _ = syscall!(dup2, pages, SHARED_FD);
+        _ = syscall!(dup2, lending, LENDING_FD);
+        _ = syscall!(fcntl, SHARED_FD, libc::F_SETFD, 0);
+        _ = syscall!(fcntl, LENDING_FD, libc::F_SETFD, 0);
+        if syscall!(close_range, LENDING_FD + 1, c_int::MAX, 0).is_err() {
+            return WITHOUT_CLOSE_RANGE;
         }
-        // `sigaction` of the kernel, with the default handler.
-        let default = [0_u64; 4];
         for signal in 1..=64 {
-            libc::syscall(libc::SYS_rt_sigaction, signal, default.as_ptr(), none, 8_usize);
+            _ = syscall!(rt_sigaction, signal, default.as_ptr(), 0, 8);
         }
-        // Ended children leave no zombies, and interrupt no `fork`. Unlike `SIG_IGN`, that flag ends at their `execve`.
-        let (no_zombies, blocked) = ([0, libc::SA_NOCLDWAIT as u64, 0, 0], 1_u64 << (libc::SIGCHLD - 1));
-        libc::syscall(libc::SYS_rt_sigaction, libc::SIGCHLD, no_zombies.as_ptr(), none, 8_usize);
-        libc::syscall(libc::SYS_rt_sigprocmask, libc::SIG_SETMASK, &raw const blocked, none, 8_usize);
-        libc::setrlimit(libc::RLIMIT_STACK, &limit(STACK_BYTES));
-        libc::setrlimit(libc::RLIMIT_CORE, &limit(0));
-        if libc::personality(libc::ADDR_NO_RANDOMIZE as c_ulong) == -1 {
-            libc::_exit(WITHOUT_PERSONALITY);
+        _ = syscall!(rt_sigaction, libc::SIGCHLD, no_zombies.as_ptr(), 0, 8);
+        _ = syscall!(rt_sigprocmask, libc::SIG_SETMASK, &raw const blocked, 0, 8);
+        _ = syscall!(setrlimit, libc::RLIMIT_STACK, stack_limit.as_ptr());
+        _ = syscall!(setrlimit, libc::RLIMIT_CORE, no_core.as_ptr());
+        if syscall!(personality, libc::ADDR_NO_RANDOMIZE).is_err() {
+            return WITHOUT_PERSONALITY;
         }
-        if libc::ptrace(libc::PTRACE_TRACEME, 0, none, none) == 0 {
+        if syscall!(ptrace, libc::PTRACE_TRACEME, 0, 0, 0).is_ok() {
             std::arch::asm!("int3");
-            libc::prctl(libc::PR_SET_TSC, libc::PR_TSC_SIGSEGV as c_ulong);
-            libc::prctl(libc::PR_SET_NO_NEW_PRIVS, 1 as c_ulong, none, none, none);
-            let mode = libc::SECCOMP_SET_MODE_FILTER;
-            if libc::syscall(libc::SYS_seccomp, mode, libc::SECCOMP_FILTER_FLAG_SPEC_ALLOW, &raw const program) == 0 {
-                loop {
-                    libc::syscall(libc::SYS_fork);
-                }
+            _ = syscall!(prctl, libc::PR_SET_TSC, libc::PR_TSC_SIGSEGV);
+            _ = syscall!(prctl, libc::PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0);
+            let (mode, flags) = (libc::SECCOMP_SET_MODE_FILTER, libc::SECCOMP_FILTER_FLAG_SPEC_ALLOW);
+            if syscall!(seccomp, mode, flags, &raw const program).is_ok() {
+                std::arch::asm!("2: mov eax, {}; syscall; jmp 2b", const libc::SYS_pause, options(noreturn));
             }
         }
-        libc::_exit(1)
     }
+    1
 }

@@ -156,7 +156,7 @@ impl SharedPages {
         self.put_strings(&bytes).map(|()| ADDRESS + STRINGS as u64)
     }
 
-    /// Returns the arguments of `execve` for a copy of the tracer's process, which has the tracer's mapping.
+    /// Returns the arguments of `execve` for a process that shares the tracer's memory.
     pub(super) fn lend_command(&mut self, command: &[String], environment: &[String]) -> Result<[u64; 3], Limit> {
         let lists = (self.start.addr() + STRINGS) as u64;
         let first = lists + 8 * (command.len() + environment.len() + 2) as u64;

@@ -191,8 +191,10 @@ impl Kernel {
     }
 
     fn random_bytes(&mut self, count: usize) -> Vec<u8> {
-        let words = std::iter::repeat_with(|| self.choice.below(u64::MAX).to_le_bytes());
-        words.flatten().take(count).collect()
+        let words: Vec<[u8; 8]> = (0..count.div_ceil(8)).map(|_| self.choice.below(u64::MAX).to_le_bytes()).collect();
+        let mut bytes = words.into_flattened();
+        bytes.truncate(count);
+        bytes
     }
 
     /// Ends all processes, as a power failure does, and returns the files with everything that was written to them.
