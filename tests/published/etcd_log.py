@@ -51,7 +51,8 @@ def watch(call: dict[str, Any]) -> None:
         if "canceled" in result or call["id"] in cancelled:
             break
         if "created" in result:
-            tell(call, type="ok")
+            asks = ", which asks for a notice of progress" if further else ""
+            tell(call, type="ok", note=f"a watch from revision {create['start_revision']}{asks}")
         elif result.get("watch_id") == "-1":
             tell(call, type="event", progress=result["header"]["revision"])
     tell(call, type="fail")
@@ -63,8 +64,10 @@ def append(call: dict[str, Any]) -> None:
         revision("kv/deleterange", key)
         return tell(call, type="fail")
     written, deleted = revision("kv/put", key), revision("kv/deleterange", key)
-    tell(call, type="ok", position=deleted if "--deletions" in sys.argv else written)
-    if has("--compact", call):
+    compacts = ", and then a compaction up to there" if has("--compact", call) else ""
+    note = f"a put at revision {written}, a delete at {deleted}{compacts}"
+    tell(call, type="ok", position=deleted if "--deletions" in sys.argv else written, note=note)
+    if compacts:
         post("kv/compaction", {"revision": deleted}).read()
 
 

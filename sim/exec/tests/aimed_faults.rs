@@ -41,7 +41,7 @@ fn aimed(calls: Calls, nth: u32) -> (Option<String>, String) {
         "works",
         &[Fault::AtCall { calls, nth, for_ns: 2_000 * MS }, Fault::Crash { nodes: N1, down_ns: 5_000 * MS }],
     );
-    let [crash] = after(&text, "FAULT crash of {")[..] else { panic!("{text}") };
+    let [crash] = after(&text, "FAULT power failure of {")[..] else { panic!("{text}") };
     (after(&text, "CALL: ").pop().map(str::to_owned), crash[..2].to_owned())
 }
 
@@ -51,7 +51,8 @@ fn a_fault_strikes_the_node_that_makes_the_awaited_call() {
         return;
     }
     let found = |call: &str| (Some(call.to_owned()), call[..2].to_owned());
-    assert_eq!(aimed(Calls::Rare(1), 1), found("n2 renames log"));
+    assert_eq!(aimed(Calls::Rare(1), 2), found("n2 renames log"));
+    assert_eq!(aimed(Calls::Cuts, 1), found("n3 resizes /data/log"));
     assert_eq!(aimed(Calls::Sends, 20), found("n3 writes to a socket"));
     assert_eq!(aimed(Calls::Syncs, 20), found("n2 begins to sync /data/log"));
     assert_eq!(aimed(Calls::OfLeader, 1).1, "n2");

@@ -286,6 +286,8 @@ fn the_keys_for_dense_runs_are_checked() {
         ),
         (at_top("leader = 'true'") + "[faults]\nruns = 'light'", "leader: only dense runs aim at it"),
         (in_faults("runs = 'dense'\nclasses = ['ambush']"), "faults.classes: only light runs have ambush"),
+        (in_faults("requests = 5"), "faults.requests: 5 is not between 100 and 1000000"),
+        (in_faults("runs = 'light'\nrequests = 500"), "faults.requests: only dense runs have bursts"),
         (at_top("leader = 'no-such-program'"), "leader: "),
     ]);
 }

@@ -8,10 +8,11 @@ use sim::faults::{Fault, TimedFault};
 use sim::plan::{Clients, Plan};
 use sim::run::record_seed;
 use sim::shrink::{Shrinking, shrink_seed, write_folder};
-use sim::trace::What;
+use sim::trace::{Length, Slice, What, timeline};
 use sim_exec::{Cluster, Server};
 
 use crate::servers::{assert_clean, assert_found, edited, folder};
+use crate::stories::assert_in_order;
 
 /// `deployed.py` with these habits, on so many nodes, and with further lines in `[workload]` and in `[faults]`.
 fn deployed(habits: &str, nodes: u8, workload: &str, faults: &str) -> Scenario<Server> {
@@ -126,7 +127,7 @@ fn a_kill_between_two_rare_calls_is_found_shrunk_and_told() {
     let scenario =
         deployed("tidies-up", 1, "clients = 3", "runs = 'dense'\nclasses = ['process_crash']\nduration = '2s'");
     let (seed, _) = assert_found(&scenario, "linearizability");
-    let how = Shrinking { most_events: 10_000, ..Shrinking::usual() };
+    let how = Shrinking { most_events: 60_000, ..Shrinking::usual() };
     let shrunk = shrink_seed(&scenario, seed, &how).expect("the plan is valid").expect("the seed fails");
     let kills = shrunk.tape.plan.faults.iter().filter(|timed| matches!(timed.fault, Fault::ProcessCrash { .. }));
     assert!(kills.count() <= 2, "{:?}", shrunk.tape.plan.faults);
@@ -144,39 +145,33 @@ fn a_kill_between_two_rare_calls_is_found_shrunk_and_told() {
         "✗",
         "─▶ nothing",
     ];
-    story.iter().try_fold(&*report, |rest, part| Some(rest.split_once(part)?.1)).unwrap_or_else(|| panic!("{report}"));
+    assert_in_order(&report, &story);
 }
 
 #[test]
-fn the_story_of_a_failed_check_has_the_operation_and_the_power_failure() {
+fn a_file_that_is_now_and_then_rewritten_in_place_is_found() {
     if !sim_exec::is_available() {
         return;
     }
-    let tables = r#"
-        [[operation]]
-        command = 'sh -c "true"'
-        every = '100ms'
-        [[check]]
-        command = 'sh -c "echo the cause; echo a hint; exit 3"'
-        [faults]
-        warm_up = '100ms'
-        runs = 'dense'
-        duration = '1s'
-        classes = ['crash']
-        [workload]"#;
-    let scenario = edited("tests/servers/deployed.toml", &[("[workload]", tables)]);
-    let how = Shrinking { may_go_on: &|| false, ..Shrinking::usual() };
-    let shrunk = shrink_seed(&scenario, 1, &how).expect("the plan is valid").expect("the seed fails");
-    let detail = &shrunk.failure.detail;
-    assert!(detail.contains("exit code 3\nits last lines:\n| the cause\n| a hint"), "{detail}");
-    assert!(!detail.contains("last news"), "{detail}");
+    let scenario =
+        deployed("overwrites", 1, "clients = 3", "runs = 'dense'\nclasses = ['process_crash']\nduration = '2s'");
+    let (seed, _) = assert_found(&scenario, "linearizability");
+    let (world, _) = record_seed(&scenario, seed).expect("the plan is valid");
+    let text = timeline(world.plan().nodes, world.records(), &Slice::default(), Length::Full);
+    assert!(text.contains("CALL: n1 opens and empties k"), "seed {seed}");
+}
 
-    let out = folder().join("failure");
-    write_folder::<Server>(&out, &shrunk, "").expect("the folder is writable");
-    let report = fs::read_to_string(out.join("report.txt")).expect("the folder has a report");
-    let (_, story) = report.split_once("the story").expect("the report has a story");
-    for part in ["/sh -c true", "FAULT power failure of {n1}", "n1: the command `sh -c"] {
-        assert!(story.contains(part), "{part}: {report}");
+#[test]
+fn bursts_grow_with_the_number_of_requests() {
+    if !sim_exec::is_available() {
+        return;
     }
-    assert!(!story.contains("promise"), "{report}");
+    let bursts_ns = |line: &str| {
+        let scenario = deployed("plain", 3, "", &format!("runs = 'dense'\n{line}"));
+        let faults = (0..20).flat_map(|seed| scenario.plan(seed).faults);
+        faults.filter(|timed| matches!(timed.fault, Fault::Burst { .. })).map(|timed| timed.fault.lasts_ns()).sum()
+    };
+    let [few, usual, many]: [u64; 3] = ["requests = 400", "", "requests = 80000"].map(bursts_ns);
+    assert_eq!(bursts_ns("requests = 4000"), usual);
+    assert!(2 * few < usual && 2 * usual < many, "{few}, {usual}, {many}");
 }

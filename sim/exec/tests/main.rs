@@ -14,4 +14,5 @@ mod isolation;
 mod machine_faults;
 mod network_model;
 mod servers;
+mod stories;
 mod workloads;

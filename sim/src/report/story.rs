@@ -86,7 +86,8 @@ impl Story {
             rows.extend(call.rows(world.records(), place == 0));
         }
         if requests.is_empty() {
-            rows.push(Row::at(last, Kind::Failure, format!("the run fails in {}", failure.checker)));
+            let what = failure.detail.lines().next().unwrap_or_default();
+            rows.push(Row::at(last, Kind::Failure, format!("the run fails in {}: {what:.200}", failure.checker)));
         }
         sort_by_key(&mut rows, |row| row.event);
         rows.insert(0, Row::at(&records[0], Kind::Request, setting(world, failure, records)));
@@ -108,7 +109,7 @@ impl Story {
 /// How many faults have struck, and the promise to clients that is broken, if one is.
 fn setting(world: &AnyWorld, failure: &Failure, records: &[Record]) -> String {
     let promise = match world.subject().workload {
-        Some(rules) if failure.checker == CHECKER.name => format!(" The promise to clients is: {rules}."),
+        Some(rules) if failure.checker == CHECKER.name => format!(" The promise to clients is: {}.", rules.in_words()),
         _ if failure.checker == history::NAME => " The promise to clients is: linearizable.".to_owned(),
         _ => String::new(),
     };
@@ -147,15 +148,13 @@ fn faults(records: &[Record], event: u64) -> Vec<Row> {
         let cause = record.cause.filter(|cause| rows.iter().all(|row| row.event != *cause));
         rows.extend(cause.and_then(|cause| awaited_call(records.get(cause as usize)?)));
         let is_end = |other: &&Record| matches!(other.what, What::FaultEnds { number: ended, .. } if ended == *number);
-        // Users of servers take a crash for the end of a process.
-        let says = says.replacen("crash of {", "power failure of {", 1);
         let end = later.iter().find(is_end);
         is_any_open |= end.is_none();
         let end = end.filter(|end| end.at_ns > record.at_ns);
         let what = [", down for ", ", and it is down", " held for ", " for "]
             .iter()
             .find_map(|time| says.split_once(time))
-            .map_or(&*says, |(what, _)| what);
+            .map_or(&**says, |(what, _)| what);
         rows.push(Row { text: format!("FAULT {says}"), ..row });
         rows.extend(end.map(|end| Row::at(end, Kind::Fault, format!("ENDS {what}"))));
     }
@@ -264,6 +263,8 @@ struct Call {
     answered: Option<u64>,
     /// As the checker has it. The client may never get it.
     answer: Option<String>,
+    /// The request and its answer in one text, where that is easier to read.
+    whole: Option<String>,
     /// True for a final read of a workload.
     is_final: bool,
 }
@@ -275,6 +276,7 @@ fn requests(world: &AnyWorld, failure: &Failure) -> Vec<Call> {
             called: call.called.event,
             answered: call.returned.map(|at| at.event),
             answer: Some(call.answer.clone()),
+            whole: None,
             is_final: false,
         };
         return puzzle.main_calls().into_iter().map(call).collect();
@@ -284,6 +286,7 @@ fn requests(world: &AnyWorld, failure: &Failure) -> Vec<Call> {
         called: op.called.order,
         answered: op.end.as_ref().map(|(at, _)| at.order),
         answer: op.end.as_ref().map(|(_, reply)| history.reply_in_words(reply)),
+        whole: history.transaction_in_words(op),
         is_final: op.is_final,
     };
     let is_at_fault = |call: &Call| call.answered.unwrap_or(call.called) == failure.event;
@@ -316,10 +319,20 @@ impl Call {
         }
         if let Some(record) = self.answered.and_then(|event| records.get(event as usize)) {
             let kind = if is_at_fault { Kind::Failure } else { Kind::Request };
-            rows.push(Row::at(record, kind, format!("{server} answers {client}: {}{answer}", request.says)));
+            let words = self.whole.clone().unwrap_or_else(|| format!("{}{answer}", request.says));
+            let note = note_on(arrival, &records[self.called as usize..=record.event as usize]);
+            let note = note.map_or(String::new(), |note| format!(" (the client notes: {note})"));
+            rows.push(Row::at(record, kind, format!("{server} answers {client}: {words}{note}")));
         }
         rows
     }
+}
+
+/// What a client program has noted in `records` about the request that has arrived in `arrival`.
+fn note_on<'a>(arrival: &Record, records: &'a [Record]) -> Option<&'a str> {
+    let (client, number) = arrival.request()?.shown();
+    let start = format!("client: note of c{client} #{number}: ");
+    lines(records).find_map(|(_, line)| line.text.strip_prefix(&start))
 }
 
 #[cfg(test)]

@@ -126,7 +126,9 @@ fn tied_to_call(failing: &FailingRun, from_ns: u64, variant: u64) -> Option<AnyP
     let ((number, kind), mut plan) = (failing.recording.last_call?, failing.plan.clone());
     // The other aims choose a node, such as the leader.
     let TimedFault {
-        at_ns, fault: Fault::AtCall { calls: calls @ (Calls::Rare(_) | Calls::All), nth, for_ns }, ..
+        at_ns,
+        fault: Fault::AtCall { calls: calls @ (Calls::Rare(_) | Calls::Cuts | Calls::All), nth, for_ns },
+        ..
     } = plan.faults.get_mut(number)?
     else {
         return None;

@@ -196,6 +196,15 @@ impl Rules {
 }
 
 /// The guarantees that are checked.
+impl Rules {
+    /// The names of the guarantees, and the meaning of those whose names do not tell it.
+    pub(crate) fn in_words(self) -> String {
+        let meaning = |guarantee, words| if self.has(guarantee) { words } else { "" };
+        let eventual = meaning(G::Eventual, " (reads may be stale, but must catch up after the faults)");
+        format!("{self}{eventual}{}", meaning(G::Truncation, " (old entries may be removed if readers are told)"))
+    }
+}
+
 impl fmt::Display for Rules {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let names = NAMES.iter().filter(|(guarantee, _)| self.has(*guarantee)).map(|(_, name)| *name);

@@ -175,6 +175,12 @@ impl History {
         format!("{}: {what}", self.name(index))
     }
 
+    /// The steps of a transaction with what it has read. `None` for another operation, or one that has not succeeded.
+    pub(crate) fn transaction_in_words(&self, op: &Op) -> Option<String> {
+        let (Action::Transaction(steps), Some(Reply::Lists(lists))) = (&op.action, op.reply()) else { return None };
+        Some(format!("Transaction {} ─▶ done", self.steps(steps, lists)))
+    }
+
     fn steps(&self, steps: &[Step], lists: &[Vec<u64>]) -> String {
         let (mut lists, mut text) = (lists.iter(), String::new());
         for step in steps.iter().take(SHOWN_STEPS) {

@@ -15,7 +15,7 @@ const MOST_SERVERS: u64 = 32;
 const MOST_CLIENT_MACHINES: u64 = 8;
 const MOST_ROLES: u64 = 32;
 
-fn within(key: &str, value: impl Into<u64>, range: RangeInclusive<u64>) -> Result<(), String> {
+pub(super) fn within(key: &str, value: impl Into<u64>, range: RangeInclusive<u64>) -> Result<(), String> {
     let value = value.into();
     if range.contains(&value) {
         Ok(())

@@ -9,7 +9,7 @@ use sim::plan::{Clients, DiskPlan, Heal, Network, Outside, Plan};
 use sim::subject::{MAX_NODES, NodeSet};
 use sim::{Choice, FaultClass, Nemesis, NodeId};
 
-use super::checks::{HOUR, check_ids, time_within};
+use super::checks::{HOUR, check_ids, time_within, within};
 use super::rounds::{self, Runs};
 use super::{Cluster, Description, Protocol, Span, Start};
 
@@ -75,6 +75,9 @@ const POWER_FAILURES: [FaultClass; 3] = [FaultClass::Crash, FaultClass::CrashInW
 pub(crate) struct Faults {
     /// By default mixed, and light in a file with planned faults.
     runs: Option<Runs>,
+    /// The bursts of a dense run have room for about so many requests.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) requests: Option<u32>,
     /// Each run has some of these. By default, all that apply.
     classes: Option<Vec<FaultClass>>,
     /// Taken out of `classes`.
@@ -211,6 +214,10 @@ impl Faults {
             time.map_or(Ok(()), |time| time_within(&format!("faults.{key}"), time, least_ns..=HOUR))?;
         }
         self.planned.iter().try_for_each(|planned| planned.check(cluster))?;
+        self.requests.map_or(Ok(()), |requests| within("faults.requests", requests, 100..=1_000_000))?;
+        if self.runs() == Runs::Light && self.requests.is_some() {
+            return Err("faults.requests: only dense runs have bursts; write runs = \"mixed\"".to_owned());
+        }
         if self.runs() == Runs::Light && cluster.leader.is_some() {
             return Err("leader: only dense runs aim at it; write runs = \"mixed\" in [faults]".to_owned());
         }

@@ -14,9 +14,9 @@ use sim::{Choice, NodeId};
 use super::{Cluster, Description, Protocol, Start};
 
 pub(super) const DURATION_IN_TIMEOUTS: u64 = 64;
-/// The bursts of a run have room for about so many requests.
+/// The default of the key `requests`. With another number, each burst grows or shrinks in proportion.
 const REQUESTS: u64 = 4_000;
-/// Fewer if their values would have more bytes than this.
+/// A run has fewer requests if their values would have more bytes than this.
 const BYTES: u64 = 32 << 20;
 /// The shortest of the times that are drawn.
 const SHORTEST_NS: u64 = 20_000;
@@ -69,13 +69,15 @@ pub(super) fn make_dense(plan: &mut Plan<Cluster>, from_ns: u64, keeps_length: b
     };
 
     let think_ns = latency_ns << choice.below(4);
+    let requests = cluster.faults.requests.map_or(REQUESTS, u64::from);
+    // Short bursts leave time for more faults. Long ones fill logs and files.
+    let most_requests = if choice.below(8) == 0 { draw_size(choice, 16, 256) } else { draw_size(choice, 2, 8) };
     let mut rounds = Rounds {
         cluster: &cluster,
         think_ns,
         request_ns: 4 * latency_ns + write_ns + think_ns / 2 + u64::from(count) * WORK_NS,
-        // Short bursts leave time for more faults. Long ones fill logs and files.
-        most_requests: if choice.below(8) == 0 { draw_size(choice, 16, 256) } else { draw_size(choice, 2, 8) },
-        requests_left: REQUESTS.min(BYTES / u64::from(cluster.workload.value_bytes.max(1))),
+        most_requests: (most_requests * requests / REQUESTS).max(2),
+        requests_left: requests.min(BYTES / u64::from(cluster.workload.value_bytes.max(1))),
         faults: Vec::new(),
         choice,
     };
@@ -129,7 +131,7 @@ impl Rounds<'_> {
         let burst_ns = requests * self.request_ns;
         let faults: Vec<Fault> = group.iter().map(|timed| self.vary(timed.fault)).collect();
         let lasts_ns = faults.iter().map(|fault| fault.lasts_ns()).min().unwrap_or(0);
-        let (aim, waits_ns) = self.draw_aim(at_ns, requests * clients, burst_ns);
+        let (aim, waits_ns) = self.draw_aim(&faults, at_ns, requests * clients, burst_ns);
         // The faults mostly strike in the first half of the burst.
         let ends_ns = at_ns + burst_ns / 4 + lasts_ns;
         if let [Fault::HoldThreads { longest_ns, .. }] = faults[..] {
@@ -154,9 +156,17 @@ impl Rounds<'_> {
     }
 
     /// Draws the call that the faults of a round wait for, and returns it with the longest wait.
-    fn draw_aim(&mut self, at_ns: u64, requests: u64, burst_ns: u64) -> (Fault, u64) {
+    fn draw_aim(&mut self, faults: &[Fault], at_ns: u64, requests: u64, burst_ns: u64) -> (Fault, u64) {
         let Self { cluster, choice, .. } = self;
         let is_first_start = at_ns == 0 && cluster.start == Start::First;
+        let kills = faults.iter().any(|fault| {
+            matches!(fault, Fault::Crash { .. } | Fault::CrashTogether { .. } | Fault::ProcessCrash { .. })
+        });
+        // The wait ends within the burst, so that the round is not wasted on a server that cuts no files.
+        if kills && !is_first_start && choice.below(4) == 0 {
+            let for_ns = choice.within((burst_ns / 2, burst_ns));
+            return (Fault::AtCall { calls: Calls::Cuts, nth: 1, for_ns }, for_ns);
+        }
         let (calls, nth) = match choice.below(8) {
             0..=3 if is_first_start => (Calls::Syncs, draw_size(choice, 1, 32)),
             _ if is_first_start => (Calls::Rare(1), draw_size(choice, 1, 256)),

@@ -223,7 +223,9 @@ impl Kernel {
     }
 
     pub(super) fn set_length(&mut self, inode: u64, length: u64) -> Result<(), Error> {
+        let cuts = length < self.disk.metadata(inode).length;
         self.disk.set_length(inode, length)?;
+        self.sites.has_cut = cuts;
         Ok(self.resize_mapping(inode, length)?)
     }
 

@@ -34,6 +34,8 @@ pub(crate) struct Sites {
     pub(crate) holds: Option<Holds>,
     /// The kind and the beginning of the line that the current call has printed.
     line: Option<(u64, String)>,
+    /// True if the current call has made a file shorter.
+    pub(super) has_cut: bool,
 }
 
 /// See [`Fault::HoldThreads`](sim::faults::Fault::HoldThreads).
@@ -106,7 +108,7 @@ impl Kernel {
 
     /// Called after a call that has succeeded, or has begun a sync.
     pub(super) fn note_call(&mut self, call: &Call) {
-        let line = self.sites.line.take();
+        let (line, has_cut) = (self.sites.line.take(), std::mem::take(&mut self.sites.has_cut));
         let Some(verb) = verb_of(call) else { return self.note_look(call) };
         // A signal may have ended the process.
         let Some(thread) = self.threads.get_mut(&call.thread) else { return };
@@ -129,6 +131,7 @@ impl Kernel {
             Calls::Sends => verb == WRITES && matches!(about, About::Socket(Some(_))),
             Calls::OfKind(kind) => kind == site as u32,
             Calls::Syncs => verb == SYNCS,
+            Calls::Cuts => has_cut,
             _ => true,
         });
         if *left == 0 {

@@ -104,7 +104,8 @@ impl Clients {
             }
             None => machine.node,
         };
-        let request = Request { id, asked, server, until_ns: now_ns + PATIENCE_IN_TIMEOUTS * cluster.timeout.0 };
+        let until_ns = now_ns + PATIENCE_IN_TIMEOUTS * cluster.timeout.0;
+        let request = Request { id, asked, server, until_ns, note: None };
         let why = match cluster.workload.protocol {
             Protocol::Redis | Protocol::Http => {
                 self.connections.begin(request, machine, &mut kernel.network, now_ns);
@@ -168,6 +169,9 @@ impl Clients {
                 self.end_probe(machine, (result.is_ok(), has_replied), now_ns);
                 continue;
             };
+            if let Some(note) = &request.note {
+                log::info!(target: "client", "note of c{} #{}: {note}", u32::from(id.client) + 1, id.number + 1);
+            }
             // The final reads go to each server in turn. A reader of a log waits until its server has delivered something.
             let is_waiting =
                 matches!(&result, Ok(Answer::Reply(workload::Reply::Events(events))) if events.iter().all(is_progress));

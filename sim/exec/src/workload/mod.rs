@@ -236,6 +236,13 @@ pub(crate) struct Request {
     pub(crate) server: NodeId,
     /// When it is given up, on the machine's monotonic clock.
     pub(crate) until_ns: u64,
+    /// What a client program says that it has done for it.
+    pub(crate) note: Option<String>,
+}
+
+/// The note in a result of a client program.
+fn note_in(result: &serde_json::Value) -> Option<String> {
+    result["note"].as_str().map(|note| format!("{note:.200}"))
 }
 
 impl Request {

@@ -15,7 +15,7 @@ use sim::NodeId;
 use sim::workload::{self, Action, Call};
 
 use super::watches::Watches;
-use super::{Answer, Asked, Command, Ended, Reply, Request};
+use super::{Answer, Asked, Command, Ended, Reply, Request, note_in};
 use crate::cluster::{Machine, Operation, Workload};
 use crate::kernel::{Id, Kernel, Limit};
 
@@ -131,7 +131,7 @@ impl Programs {
         let reply = reply_in((&result, line), &request.asked, workload).map_err(|problem| {
             format!("the client program answers `{:?}` with {line:.200}; {problem}", request.asked)
         })?;
-        ended.push((request, reply));
+        ended.push((Request { note: note_in(&result), ..request }, reply));
         Ok(true)
     }
 

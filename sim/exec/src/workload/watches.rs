@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 use sim::workload::{self, Action, Call, Event};
 
-use super::{Answer, Ended, Reply, Request};
+use super::{Answer, Ended, Reply, Request, note_in};
 use crate::kernel::{Id, Kernel};
 
 /// A poll waits for events for this part of a timeout. A final one waits for a whole timeout.
@@ -21,6 +21,8 @@ struct Watch {
     resumes_at: u64,
     events: Vec<Event>,
     is_confirmed: bool,
+    /// From the line that has confirmed it. It is the note of each poll.
+    note: Option<String>,
     /// The line with which the program has ended it.
     end: Option<String>,
     /// The poll that waits, and until when.
@@ -55,7 +57,8 @@ impl Watches {
                 job,
                 &format!(r#"{{"id":{id},"client":{},"f":"watch","from":{from}}}"#, u32::from(call.client) + 1),
             );
-            Watch { job, id, resumes_at: from, events: Vec::new(), is_confirmed: false, end: None, poll: None }
+            let (events, is_confirmed) = (Vec::new(), false);
+            Watch { job, id, resumes_at: from, events, is_confirmed, note: None, end: None, poll: None }
         });
         let until_ns = kernel.now_ns() + if call.is_final { timeout_ns } else { timeout_ns / WAITING_PART };
         self.watches.insert(call.client, Watch { poll: Some((request.clone(), until_ns)), ..watch });
@@ -68,7 +71,7 @@ impl Watches {
         };
         let wrong = |problem: &str| format!("the client program prints {line:.200} for a watch; {problem}");
         match result["type"].as_str() {
-            Some("ok") => watch.is_confirmed = true,
+            Some("ok") => (watch.is_confirmed, watch.note) = (true, note_in(result)),
             Some("event") => watch.events.push(Event::read(line).map_err(|problem| wrong(&problem))?),
             Some("fail" | "info") => watch.end = Some(line.to_owned()),
             _ => return Err(wrong("\"type\" must be ok, event or fail")),
@@ -92,7 +95,7 @@ impl Watches {
                     Reply::Done(Answer::Reply(workload::Reply::Events(std::mem::take(&mut watch.events))))
                 }
             };
-            ended.push((request, reply));
+            ended.push((Request { note: watch.note.clone(), ..request }, reply));
         }
     }
 

@@ -17,7 +17,7 @@ def udp(port=0):
 
 
 def works():
-    """All write a file. n3 sends most, and n2 syncs most. After two seconds, n2 renames its file."""
+    """All write a file. n3 sends most, and n2 syncs most. After two seconds, n2 renames its file. Before that, n3 cuts its own."""
     file, sender = os.open("log", os.O_CREAT | os.O_WRONLY), udp()
     for tick in range(1_000):
         os.write(file, b"x")
@@ -27,6 +27,8 @@ def works():
             os.fsync(file)
         if NAME == "n2" and tick == 200:
             os.rename("log", "old")
+        if tick == 100:
+            os.ftruncate(file, 0 if NAME == "n3" else 1_000)
         time.sleep(0.01)
 
 

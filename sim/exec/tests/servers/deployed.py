@@ -31,10 +31,11 @@ def carry_out(method, key, body):
         return "503 Refused", ""
     if not os.path.lexists("first"):
         os.symlink(key, "first")
-    with open("new", "w") as file:
+    name = key if "overwrites" in HABITS and next(WRITES) % 20 == 0 else "new"
+    with open(name, "w") as file:
         file.write(body)
-    sync("new")
-    os.rename("new", key)
+    sync(name)
+    os.rename(name, key)
     sync(".")
     CACHE.pop(key, None)
     if "tidies-up" in HABITS and next(WRITES) % 3 == 0:

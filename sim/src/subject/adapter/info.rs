@@ -11,6 +11,7 @@ use super::{Adapter, AnyAdapter};
 use crate::base::logs::Route;
 use crate::base::{About, Failure, Names, NodeId, NodeSet};
 use crate::linearizability::{Op, Verdict};
+use crate::plan::Fault;
 use crate::subject::{Deployment, Disk, Effort, Layout, Options, Subject, has_values};
 use crate::workload::{Kind, Rules};
 
@@ -182,6 +183,16 @@ impl SubjectInfo {
     /// True for a program that uses tokio, sockets or files.
     pub(crate) fn is_service(&self) -> bool {
         !self.is_machine && (self.options.uses_tokio || self.uses_tcp || self.has_files)
+    }
+
+    /// What timelines call a crash. Users of real servers take that word for the end of a process.
+    pub(crate) fn crash_word(&self) -> &'static str {
+        if self.is_machine { "power failure" } else { "crash" }
+    }
+
+    /// What timelines say of `fault`.
+    pub(crate) fn words_for(&self, fault: Fault) -> String {
+        fault.in_words(self.message_kinds).replacen("crash of {", &format!("{} of {{", self.crash_word()), 1)
     }
 
     /// True if something is checked only after the faults.

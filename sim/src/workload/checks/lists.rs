@@ -224,7 +224,13 @@ impl Checker<'_> {
                 kept.last().filter(|before| before.op == read.op && !self.rules.has(Guarantee::ReadCommitted))
                 && before.list[..before.foreign()] != read.list[..read.foreign()]
             {
-                self.note(INTERNAL, list.key, &[read.op], &|| "two reads of the transaction differ".to_owned());
+                let same = before.list.iter().zip(&read.list[..read.foreign()]).take_while(|(one, other)| one == other);
+                let new = read.list[..read.foreign()].get(same.count()).and_then(|value| list.find(*value));
+                let ops: Vec<u32> = [read.op].into_iter().chain(new.map(|place| list.appends[place].op)).collect();
+                self.note(INTERNAL, list.key, &ops, &|| match new {
+                    Some(_) => "two reads of the first transaction differ by an append of the second".to_owned(),
+                    None => "two reads of the transaction differ".to_owned(),
+                });
             }
             kept.push(read);
         }

@@ -43,7 +43,7 @@ impl<O: Observer> Simulator<O> {
     /// Lets a fault take effect, and schedules its end.
     fn strike(&mut self, adapter: &mut dyn AnyAdapter, number: usize) -> Checked {
         let fault = self.faults[number];
-        let strikes = || What::Fault { number, says: fault.in_words(self.cluster.subject.message_kinds) };
+        let strikes = || What::Fault { number, says: self.cluster.subject.words_for(fault) };
         // Timelines show each call of a fault point that returns true, and each task that is held. Often there is none.
         if !matches!(fault.kind(), Fault::Buggify { .. } | Fault::HoldTasks { .. }) {
             self.trace.note(self.cluster.now_ns, None, Source::Fault(number), strikes);
@@ -214,7 +214,7 @@ impl<O: Observer> Simulator<O> {
         }
         let fault = self.faults[number];
         self.note_large_change();
-        let ends = || What::FaultEnds { number, says: fault.in_words(self.cluster.subject.message_kinds) };
+        let ends = || What::FaultEnds { number, says: self.cluster.subject.words_for(fault) };
         self.trace.note(self.cluster.now_ns, None, Source::Fault(number), ends);
         if let Some(taped) = &mut self.taped
             && !matches!(fault.kind(), Fault::Wipe { .. })

@@ -122,7 +122,8 @@ impl<O: Observer> Simulator<O> {
         if self.is_healed() {
             return Ok(());
         }
-        let ends = || What::FaultEnds { number: fault, says: format!("crash of {{{node}}}") };
+        let ends =
+            || What::FaultEnds { number: fault, says: format!("{} of {{{node}}}", self.cluster.subject.crash_word()) };
         self.trace.note(self.cluster.now_ns, Some(node), Source::Fault(fault), ends);
         if let Some(taped) = &mut self.taped {
             taped.fault_ends(self.cluster.now_ns, fault, Some(node));

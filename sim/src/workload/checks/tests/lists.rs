@@ -1,6 +1,6 @@
 //! Transactions. The brute force tries each order of commits, and each snapshot.
 
-use super::{Random, compare, has_order, precedes, rules};
+use super::{Random, compare, draw, has_order, precedes, rules};
 use crate::workload::Guarantee::*;
 use crate::workload::{Action, Guarantee, Kind, Op, Reply, Step};
 
@@ -134,4 +134,16 @@ fn snapshot_isolation_agrees_with_a_search_for_snapshots() {
 fn read_committed_agrees_with_a_search_for_an_order_of_commits() {
     let names = anomalies(ReadCommitted);
     assert!(names.contains(&"G1c") && !names.contains(&"G-single") && !names.contains(&"lost-update"), "{names:?}");
+}
+
+#[test]
+fn two_reads_that_differ_are_shown_with_the_append_between_them() {
+    let history = draw(0, |random| {
+        random.add_last(Action::Transaction(vec![Step::Append { key: 1, value: 7 }]), Reply::Lists(Vec::new()), false);
+        let reads = Action::Transaction(vec![Step::Read { key: 1 }; 2]);
+        random.add_last(reads, Reply::Lists(vec![Vec::new(), vec![7]]), false);
+    });
+    let text = history.check(rules(Kind::ListAppend, &[RepeatableRead])).text(9);
+    let parts = ["differ by an append of the second", "read k1 [], read k1 [7]", "append 7 to k1"];
+    assert!(parts.iter().try_fold(&*text, |rest, part| Some(rest.split_once(part)?.1)).is_some(), "{text}");
 }

@@ -1,0 +1,82 @@
+//! What the report of a failure tells first.
+
+use std::fs;
+
+use sim::Scenario;
+use sim::shrink::{Shrinking, shrink_seed, write_folder};
+use sim_exec::Server;
+
+use crate::servers::{assert_found, edited, folder};
+
+/// The report of a failing seed that is not shrunk, with each sequence of spaces and line breaks as one space.
+fn report_of(scenario: &Scenario<Server>, seed: u64) -> String {
+    let how = Shrinking { may_go_on: &|| false, ..Shrinking::usual() };
+    let shrunk = shrink_seed(scenario, seed, &how).expect("the plan is valid").expect("the seed fails");
+    let out = folder().join("failure");
+    write_folder::<Server>(&out, &shrunk, "").expect("the folder is writable");
+    let report = fs::read_to_string(out.join("report.txt")).expect("the folder has a report");
+    report.split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
+#[track_caller]
+pub(crate) fn assert_in_order(text: &str, parts: &[&str]) {
+    let mut rest = text;
+    for part in parts {
+        rest = rest.split_once(part).unwrap_or_else(|| panic!("{part:?} is not in its place in: {text}")).1;
+    }
+}
+
+#[test]
+fn the_story_of_a_failed_check_has_the_operation_and_the_power_failure() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    let tables = r#"
+        [[operation]]
+        command = 'sh -c "true"'
+        every = '100ms'
+        [[check]]
+        command = 'sh -c "echo the cause; echo a hint; exit 3"'
+        [faults]
+        warm_up = '100ms'
+        runs = 'dense'
+        duration = '1s'
+        classes = ['crash']
+        [workload]"#;
+    let report = report_of(&edited("tests/servers/deployed.toml", &[("[workload]", tables)]), 1);
+    assert!(report.contains("exit code 3 its last lines: | the cause | a hint"), "{report}");
+    assert!(!report.contains("last news"), "{report}");
+    let last_row = "the run fails in liveness: the cluster does not recover from the faults: on n1, the command `sh -c";
+    for part in ["/sh -c true", "FAULT power failure of {n1}", "n1: the command `sh -c", last_row] {
+        assert_in_order(&report, &["the story", part]);
+    }
+    assert!(!report.contains("promise"), "{report}");
+}
+
+/// The report of a Redis that forgets everything in a power failure, with these edits of its workload and its client.
+fn forgetful(edits: &[(&str, &str)]) -> String {
+    let scenario = edited("tests/servers/calls.toml", &[edits, &[("--appendonly yes", "--appendonly no")]].concat());
+    report_of(&scenario, assert_found(&scenario, "workload").0)
+}
+
+#[test]
+fn a_story_has_the_notes_of_the_client_program() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    let add = (r#"{"type": "ok", **perform"#, r#"{"type": "ok", "note": f"sent\n{call.get('value')}", **perform"#);
+    let report = forgetful(&[add]);
+    let (_, rest) = report.split_once(": Add { value: ").expect("the story has the lost element");
+    let value = rest.split(' ').next().unwrap_or_default();
+    assert!(rest.starts_with(&format!("{value} }} ─▶ done (the client notes: sent {value})")), "{report}");
+}
+
+#[test]
+fn in_a_story_each_read_of_a_transaction_has_its_list() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    let report = forgetful(&[("kind = \"set\"", "kind = 'list-append'")]);
+    let story = report.split("FAILED").find(|part| part.contains("the story")).expect("the report has a story");
+    assert_in_order(story, &["✗", ": Transaction ", "read k", " [", "─▶ done", "(timeline.txt"]);
+}
