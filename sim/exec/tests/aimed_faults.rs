@@ -3,7 +3,7 @@
 use sim::NodeId;
 use sim::faults::{Calls, Fault, TimedFault};
 use sim::plan::{Clients, Plan};
-use sim::run::{World, finish};
+use sim::run::{World, finish, run_seed};
 use sim::subject::NodeSet;
 use sim::trace::{Length, Slice, timeline};
 use sim_exec::{Cluster, Server};
@@ -74,6 +74,16 @@ fn after_a_reordering_pause_the_last_sender_is_heard_first() {
     let heard = |pause| after(&run("listens", &[pause]), "hears ").concat();
     assert_eq!(heard(Fault::Pause { nodes: N1, for_ns: 2_000 * MS }), "123");
     assert!(heard(Fault::ReorderingPause { nodes: N1, for_ns: 2_000 * MS, apart_ns: MS }).ends_with("321"));
+}
+
+#[test]
+fn a_server_that_sends_without_an_end_does_not_stall_a_campaign() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    let scenario = edited("tests/servers/aimed.toml", &[("py works", "py floods")]);
+    let failure = run_seed(&scenario, 1).expect("the plan is valid").failure.expect("the run ends early");
+    assert!(failure.checker == "simulator_limit" && failure.detail.contains("sent more than 4 GiB"), "{failure:?}");
 }
 
 #[test]

@@ -4,15 +4,19 @@ use std::collections::BTreeSet;
 use std::fs;
 
 use sim::Scenario;
-use sim::faults::{Fault, TimedFault};
+use sim::faults::{Calls, Fault, TimedFault};
 use sim::plan::{Clients, Plan};
 use sim::run::record_seed;
-use sim::shrink::{Shrinking, shrink_seed, write_folder};
+use sim::shrink::{Shrinking, shrink_seed, shrink_tape, write_folder};
+use sim::subject::NodeSet;
+use sim::tape::Tape;
 use sim::trace::{Length, Slice, What, timeline};
 use sim_exec::{Cluster, Server};
 
 use crate::servers::{assert_clean, assert_found, edited, folder};
 use crate::stories::assert_in_order;
+
+const MS: u64 = 1_000_000;
 
 /// `deployed.py` with these habits, on so many nodes, and with further lines in `[workload]` and in `[faults]`.
 fn deployed(habits: &str, nodes: u8, workload: &str, faults: &str) -> Scenario<Server> {
@@ -146,6 +150,32 @@ fn a_kill_between_two_rare_calls_is_found_shrunk_and_told() {
         "─▶ nothing",
     ];
     assert_in_order(&report, &story);
+}
+
+#[test]
+fn a_failure_that_needs_many_requests_and_no_fault_shrinks_to_one_burst() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    let scenario = deployed("tires", 1, "clients = 3", "");
+    let round = |number: u64| {
+        let faults = [
+            Fault::Burst { think_ns: MS, for_ns: 10 * MS },
+            Fault::AtCall { calls: Calls::All, nth: 1, for_ns: MS },
+            Fault::Pause { nodes: NodeSet(1), for_ns: MS },
+        ];
+        faults.map(|fault| TimedFault::at((100 + 20 * number) * MS, fault))
+    };
+    let clients = Clients::Closed { count: 3, think_ns: (100 * MS, 200 * MS), timeout_ns: 200 * MS };
+    let faults = (0..100).flat_map(round).collect();
+    let mut plan = Plan { faults, clients, duration_ns: 2_100 * MS, heal: None, ..scenario.plan(1) };
+    (plan.network.latency_ns, plan.disk.write_ns) = ((1_000, 1_000), (1_000, 1_000));
+    let tape =
+        Tape { scenario: "cluster".to_owned(), seed: 1, expects: String::new(), plan, decisions: Default::default() };
+    let how = Shrinking { most_events: 60_000, ..Shrinking::usual() };
+    let shrunk = shrink_tape::<Server>(tape, &how).expect("the plan is valid").expect("the run fails");
+    let left = &shrunk.tape.plan.faults;
+    assert!(matches!(left[..], [TimedFault { fault: Fault::Burst { .. }, .. }]), "{left:?}");
 }
 
 #[test]

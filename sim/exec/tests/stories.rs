@@ -42,7 +42,8 @@ fn the_story_of_a_failed_check_has_the_operation_and_the_power_failure() {
         runs = 'dense'
         duration = '1s'
         classes = ['crash']
-        [workload]"#;
+        [workload]
+        machines = 1"#;
     let report = report_of(&edited("tests/servers/deployed.toml", &[("[workload]", tables)]), 1);
     assert!(report.contains("exit code 3 its last lines: | the cause | a hint"), "{report}");
     assert!(!report.contains("last news"), "{report}");

@@ -3,6 +3,8 @@
 //! A race is lost if anything before it is removed. So these passes try a few rounds of faults alone, with other seeds. Those runs are
 //! short, and have all that the race needs except for luck. If that is not enough, they look for the round at fault, and aim at its call.
 //!
+//! A race between requests may need no fault at all. Many short runs would spend their time on starting servers, so it gets a few runs of load alone.
+//!
 //! A round is the faults from one [aim](Fault::AtCall) to the next.
 
 use super::tries::{Candidate, FailingRun, Tries};
@@ -19,6 +21,8 @@ const EFFORTS: [u64; 3] = [15, 63, 511];
 const FEW: u64 = 5;
 /// An aim at one kind of call waits so many times longer.
 const LONGER: u64 = 3;
+/// A try with load alone is so many times longer than the bursts that it replaces. Each effort has that many times fewer of these tries.
+const MORE_LOAD: u64 = 8;
 
 pub(super) fn shrink(tries: &mut Tries<'_>, mut failing: FailingRun) -> FailingRun {
     failing = end_at_failure(tries, failing);
@@ -28,6 +32,9 @@ pub(super) fn shrink(tries: &mut Tries<'_>, mut failing: FailingRun) -> FailingR
         }
         if failing.plan.fault_count() <= FEW {
             break;
+        }
+        if let Some(without_faults) = try_load_alone(tries, &failing, effort) {
+            return end_at_failure(tries, without_faults);
         }
         failing = remove_last_faults(tries, failing);
     }
@@ -118,6 +125,23 @@ fn try_few_rounds(tries: &mut Tries<'_>, failing: &FailingRun, effort: u64) -> O
         Some(Candidate::new(plan, failing.decisions.clone()).with_seed(seeds.rerolled(made + number).seed()))
     };
     tries.first((1..=effort).filter_map(candidate).collect())
+}
+
+/// Tries one long burst in place of all rounds, with another seed each time. It is as fast as the fastest that the plan has.
+fn try_load_alone(tries: &mut Tries<'_>, failing: &FailingRun, effort: u64) -> Option<FailingRun> {
+    let bursts = failing.plan.faults.iter().filter_map(|timed| match timed.fault {
+        Fault::Burst { think_ns, for_ns } => Some((think_ns, for_ns)),
+        _ => None,
+    });
+    let (think_ns, _) = bursts.clone().min()?;
+    let for_ns = MORE_LOAD * bursts.filter(|burst| burst.0 == think_ns).map(|(_, for_ns)| for_ns).sum::<u64>();
+    let (at_ns, seeds, made) = (borders(&failing.plan)[0], Choices::new(tries.seed()), tries.made());
+    let faults = vec![TimedFault::at(at_ns, Fault::Burst { think_ns, for_ns })];
+    let plan = Plan { faults, duration_ns: at_ns + for_ns, ..failing.plan.clone() };
+    let candidate = |number| {
+        Candidate::new(plan.clone(), failing.decisions.clone()).with_seed(seeds.rerolled(made + number).seed())
+    };
+    tries.first((1..=effort.div_ceil(MORE_LOAD)).map(candidate).collect())
 }
 
 /// The plan in which the last round, from `from_ns` on, waits longer, and for the kind of call at which it has struck. In every other

@@ -129,6 +129,7 @@ pub(crate) struct Kernel {
     /// When the disk next gets changes by itself. `NEVER` if it does not.
     write_back_ns: u64,
     written_bytes: u64,
+    sent_bytes: u64,
     /// Covers every call with its time and result, and all bytes that programs have written.
     pub(crate) digest: u64,
     sandbox: Sandbox,
@@ -171,6 +172,7 @@ impl Kernel {
             has_changed: false,
             notices: Vec::new(),
             written_bytes: 0,
+            sent_bytes: 0,
             digest: 0,
         })
     }

@@ -20,6 +20,7 @@ use super::{Kernel, Limit};
 
 /// One read of a device returns at most this many bytes, and one write of a file takes at most this many.
 pub(super) const MOST_BYTES: usize = 256 << 20;
+/// The limit for what a machine writes to files between two boots, and the same for what it sends.
 const MOST_WRITTEN: u64 = 4 << 30;
 /// One try of a write to a socket or a pipe looks at this many bytes, which is more than fit.
 pub(super) const MOST_STREAM_BYTES: usize = 256 << 10;
@@ -309,11 +310,19 @@ impl Kernel {
             &mut Object::Socket { id, is_udp, .. } => {
                 let to = (is_udp && transfer.peer.0 != 0).then_some(transfer.peer);
                 let to = to.map(|to| self.read_address(call, (id, is_udp), to, Errno::ENETUNREACH)).transpose()?;
-                self.network.send(id, bytes, to).map_err(|error| match error {
+                let count = self.network.send(id, bytes, to).map_err(|error| match error {
                     ErrorKind::FileTooLarge => Errno::EMSGSIZE.into(),
                     ErrorKind::NotConnected => Errno::EDESTADDRREQ.into(),
-                    other => other.into(),
-                })
+                    other => Error::from(other),
+                })?;
+                // Such a run would take hours, since its virtual time hardly advances.
+                self.sent_bytes += count as u64;
+                if self.sent_bytes > MOST_WRITTEN {
+                    let text =
+                        "a machine has sent more than 4 GiB; look for servers that answer each other without an end";
+                    return Err(Limit(text.to_owned()).into());
+                }
+                Ok(count)
             }
             &mut Object::Stream { to: Some(channel), .. } => {
                 Ok(self.channel(channel).write(bytes, Attached { sender: None, files })?)

@@ -72,8 +72,8 @@ impl Host {
 
     /// For the report of a cluster that serves no requests: a line about them, and one for each process.
     pub(super) fn last_news(&self) -> Vec<String> {
-        // Checks run only after the cluster has served requests.
-        if self.commands.has_failed_check() {
+        // Checks run only after the cluster has served requests. A client machine has nothing else to tell.
+        if self.commands.has_failed_check() || self.services.is_empty() && self.clients.last_error.is_empty() {
             return Vec::new();
         }
         let requests = match self.clients.last_error.as_str() {

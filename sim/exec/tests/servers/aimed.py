@@ -55,6 +55,12 @@ def naps():
         print("naps are", "long" if time.monotonic() - began > 0.1 else "short", flush=True)
 
 
+def floods():
+    sender, datagram = udp(), bytes(65_000)
+    while NAME == "n1":
+        sender.sendto(datagram, ("10.0.0.99", 1))
+
+
 def checks():
     """Refuses to start with a damaged file."""
     if not os.path.exists("values"):

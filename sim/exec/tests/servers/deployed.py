@@ -31,6 +31,8 @@ def carry_out(method, key, body):
         return "503 Refused", ""
     if not os.path.lexists("first"):
         os.symlink(key, "first")
+    if "tires" in HABITS and next(WRITES) > 100:
+        return "200 OK", ""
     name = key if "overwrites" in HABITS and next(WRITES) % 20 == 0 else "new"
     with open(name, "w") as file:
         file.write(body)
