@@ -65,11 +65,12 @@ fn a_story_has_the_notes_of_the_client_program() {
     if !sim_exec::is_available() {
         return;
     }
-    let add = (r#"{"type": "ok", **perform"#, r#"{"type": "ok", "note": f"sent\n{call.get('value')}", **perform"#);
+    let add =
+        (r#"{"type": "ok", **perform"#, r#"{"type": "ok", "note": f"sent\udcff\n{call.get('value')}", **perform"#);
     let report = forgetful(&[add]);
     let (_, rest) = report.split_once(": Add { value: ").expect("the story has the lost element");
     let value = rest.split(' ').next().unwrap_or_default();
-    assert!(rest.starts_with(&format!("{value} }} ─▶ done (the client notes: sent {value})")), "{report}");
+    assert!(rest.starts_with(&format!("{value} }} ─▶ done (the client notes: sent? {value})")), "{report}");
 }
 
 #[test]

@@ -242,7 +242,8 @@ pub(crate) struct Request {
 
 /// The note in a result of a client program.
 fn note_in(result: &serde_json::Value) -> Option<String> {
-    result["note"].as_str().map(|note| format!("{note:.200}"))
+    let note = result.get("note").filter(|note| !note.is_null())?;
+    Some(format!("{:.200}", note.as_str().map_or_else(|| note.to_string(), str::to_owned)))
 }
 
 impl Request {

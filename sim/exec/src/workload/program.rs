@@ -108,6 +108,7 @@ impl Programs {
 
     /// Takes a line that a copy has printed. Returns false if it is no JSON object, and so only text.
     pub(crate) fn take(&mut self, job: Id, line: &str, workload: &Workload, ended: &mut Ended) -> Result<bool, String> {
+        let line = &*without_surrogates(line);
         let (Ok(result @ Value::Object(_)), Some(copy)) = (serde_json::from_str(line), self.copies.get_mut(&job))
         else {
             return Ok(false);
@@ -167,6 +168,23 @@ impl Programs {
     }
 }
 
+/// `line` with a question mark for each escaped half of a UTF-16 pair. Python prints such a half for a byte that is no UTF-8, and
+/// `serde_json` refuses it. Only texts for people can have them, since keys and values are ASCII.
+fn without_surrogates(line: &str) -> String {
+    let (mut text, mut rest) = (String::new(), line);
+    while let Some((before, after)) = rest.split_once('\\') {
+        let code = after.strip_prefix('u').and_then(|digits| u16::from_str_radix(digits.get(..4)?, 16).ok());
+        let (escape, count) = match code {
+            Some(0xd800..=0xdfff) => ("?", 5),
+            _ if after.starts_with('\\') => ("\\\\", 1),
+            _ => ("\\", 0),
+        };
+        text.extend([before, escape]);
+        rest = &after[count..];
+    }
+    text + rest
+}
+
 /// The members of the JSON object for a call on a register.
 fn members_of(command: Command, workload: &Workload) -> String {
     let text = |name| command.text_of(name, workload);
@@ -202,4 +220,12 @@ fn reply_in((result, line): (&Value, &str), asked: &Asked, workload: &Workload) 
             );
         }
     }))
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn only_escapes_of_surrogates_are_replaced() {
+        assert_eq!(super::without_surrogates(r#""a\udcff \\udcff \u00e9\n\ud"#), r#""a? \\udcff \u00e9\n\ud"#);
+    }
 }
