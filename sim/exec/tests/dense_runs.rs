@@ -160,7 +160,7 @@ fn a_failure_that_needs_many_requests_and_no_fault_shrinks_to_one_burst() {
     let scenario = deployed("tires", 1, "clients = 3", "");
     let round = |number: u64| {
         let faults = [
-            Fault::Burst { think_ns: MS, for_ns: 10 * MS },
+            Fault::Burst { think_ns: MS, for_ns: 2 * MS },
             Fault::AtCall { calls: Calls::All, nth: 1, for_ns: MS },
             Fault::Pause { nodes: NodeSet(1), for_ns: MS },
         ];

@@ -73,7 +73,10 @@ fn faults_wait_until_the_cluster_is_ready() {
         let row = text.lines().find(|row| row.contains(mark)).expect("it is in the timeline");
         row.trim().split('.').next().and_then(|ms| ms.parse().ok()).expect("a row begins with its time")
     };
-    assert!(ms_of("READY") >= 20_000 && (800..=801).contains(&(ms_of("FAULT crash") - ms_of("READY"))), "{text}");
+    assert!(
+        ms_of("READY") >= 20_000 && (800..=801).contains(&(ms_of("FAULT power failure") - ms_of("READY"))),
+        "{text}"
+    );
 }
 
 #[test]
