@@ -21,7 +21,7 @@ const EFFORTS: [u64; 3] = [15, 63, 511];
 const FEW: u64 = 5;
 /// An aim at one kind of call waits so many times longer.
 const LONGER: u64 = 3;
-/// A try with load alone is so many times longer than the bursts that it replaces. Each effort has that many times fewer of these tries.
+/// A try with load alone is eight times as long as the bursts that it replaces. So it counts as eight tries of an effort.
 const MORE_LOAD: u64 = 8;
 
 pub(super) fn shrink(tries: &mut Tries<'_>, mut failing: FailingRun) -> FailingRun {
@@ -127,7 +127,7 @@ fn try_few_rounds(tries: &mut Tries<'_>, failing: &FailingRun, effort: u64) -> O
     tries.first((1..=effort).filter_map(candidate).collect())
 }
 
-/// Tries one long burst in place of all rounds, with another seed each time. It is as fast as the fastest that the plan has.
+/// Tries one long burst in place of all rounds, with another seed each time. Its clients pause as briefly as in the plan's fastest burst.
 fn try_load_alone(tries: &mut Tries<'_>, failing: &FailingRun, effort: u64) -> Option<FailingRun> {
     let bursts = failing.plan.faults.iter().filter_map(|timed| match timed.fault {
         Fault::Burst { think_ns, for_ns } => Some((think_ns, for_ns)),
