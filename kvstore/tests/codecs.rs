@@ -3,6 +3,8 @@
 #[expect(unreachable_pub, reason = "a library of the fuzz targets as well")]
 #[path = "../fuzz/src/lib.rs"]
 mod any_bytes;
+#[path = "../../sim/src/base/property.rs"]
+mod property;
 
 use bytes::BytesMut;
 use kvstore::server::resp::Splitter;
@@ -14,6 +16,7 @@ use raft_core::{
     AppendEntries, AppendEntriesReply, AppendOutcome, Entry, InstallSnapshot, LogIndex, LogPosition, Membership,
     Message, NodeId, Payload, Round, Snapshot, Term,
 };
+use sim::environment::Environment;
 
 fn some_bytes() -> impl Strategy<Value = Bytes> {
     vec(any::<u8>(), 0..200).prop_map(Bytes::from)
@@ -154,6 +157,8 @@ fn every_number_of_every_message_comes_back_on_both_sides_of_each_power_of_two()
 }
 
 proptest! {
+    #![proptest_config(property::property(256))]
+
     #[test]
     fn messages_come_back(message in message()) {
         let bytes = encode_message(&message);

@@ -9,10 +9,16 @@ mod harness;
 mod layers;
 mod linearizability;
 mod machines;
+#[path = "../src/base/property.rs"]
+mod property;
+mod property_variables;
 mod recovery;
 mod small_raft;
 mod strategies;
 mod workloads;
+
+use property::property;
+use sim::environment::Environment;
 
 #[global_allocator]
 static ALLOCATOR: sim::CountingAllocator = sim::CountingAllocator::new(std::alloc::System);

@@ -2,7 +2,7 @@
 
 mod forgetful;
 mod plans;
-#[path = "../../sim/tests/checkers/property.rs"]
+#[path = "../../sim/src/base/property.rs"]
 mod property;
 
 use plans::any_plan;
@@ -10,6 +10,7 @@ use property::property;
 use proptest::prelude::*;
 use proptest::test_runner::TestRunner;
 use scenarios::subjects::raft_core_subject::RaftCore;
+use sim::environment::Environment;
 use sim::run_plan;
 use sim::strategies::check_plan;
 

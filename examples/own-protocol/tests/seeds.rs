@@ -2,6 +2,7 @@
 
 use own_protocol::{Node, scenario};
 use proptest::prelude::*;
+use proptest::test_runner::RngSeed;
 use sim::Campaign;
 use sim::strategies::{any_plan, check_plan};
 
@@ -12,6 +13,9 @@ fn the_log_survives_faults() {
 }
 
 proptest! {
+    // The same cases in every run. `PROPTEST_RNG_SEED` draws other ones, and `PROPTEST_CASES` sets their number.
+    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(0), ..ProptestConfig::default() })]
+
     #[test]
     fn the_log_survives_any_plan(plan in any_plan(Just(())), seed: u64) {
         check_plan::<Node<false>>(&plan, seed)?;

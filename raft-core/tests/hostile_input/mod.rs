@@ -10,7 +10,7 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 
 use proptest::prelude::*;
-use proptest::test_runner::{Config, RngSeed, TestRunner};
+use proptest::test_runner::{Config, TestRunner};
 
 use crate::property;
 use inputs::{Stimulus, stimuli};
@@ -73,8 +73,10 @@ const KINDS: [&str; 40] = [
 #[test]
 fn plausible_input_reaches_every_kind() {
     let counts = RefCell::new(BTreeMap::from(KINDS.map(|kind| (kind, 0))));
-    let same_every_time = Config { cases: 2000, rng_seed: RngSeed::Fixed(0), ..property(2000) };
-    let result = TestRunner::new(same_every_time).run(&(any_start(), stimuli(12)), |(start, stimuli)| {
+    let config = property(2000);
+    // Fewer cases would miss the rare kinds.
+    let config = Config { cases: config.cases.max(2000), ..config };
+    let result = TestRunner::new(config).run(&(any_start(), stimuli(12)), |(start, stimuli)| {
         for kind in hold_against(start, stimuli).reached {
             *counts.borrow_mut().get_mut(kind).expect("a kind that is listed") += 1;
         }

@@ -162,6 +162,8 @@ mod tests {
     use proptest::prelude::*;
 
     proptest! {
+        #![proptest_config(crate::base::property::property(256))]
+
             // The model to compare with is a simple Vec.
             #[test]
             fn holds_what_a_vec_holds(steps in prop::collection::vec((0usize..700, 0..4), 1..40)) {

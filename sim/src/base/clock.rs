@@ -109,6 +109,8 @@ mod tests {
     const S: u64 = 1_000_000_000;
 
     proptest! {
+        #![proptest_config(crate::base::property::property(256))]
+
         #[test]
         fn a_deadline_is_reached_at_its_world_time_and_not_before(
             drift in -100_000i32..100_000, local in 1u64 << 42..1 << 50, by in -(1i64 << 40)..1 << 40

@@ -153,6 +153,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(crate::base::property::property(256))]
+
         // The model to compare with is a set of the standard library.
         #[test]
         fn a_number_is_new_once(numbers in prop::collection::vec(1u64..3000, 0..3000)) {

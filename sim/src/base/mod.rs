@@ -23,6 +23,8 @@ pub(crate) mod panics;
 pub(crate) mod parallel;
 pub(crate) mod points;
 mod process_faults;
+#[cfg(test)]
+mod property;
 pub(crate) mod pulse;
 pub mod queue;
 pub(crate) mod sorting;

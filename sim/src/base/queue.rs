@@ -261,6 +261,8 @@ mod tests {
     use proptest::prelude::*;
 
     proptest! {
+        #![proptest_config(crate::base::property::property(256))]
+
         // The model to compare with is a sorted list.
         #[test]
         fn pops_by_time_then_insertion_like_a_sorted_list(

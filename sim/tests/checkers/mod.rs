@@ -32,7 +32,6 @@ mod one_vote;
 mod pre_vote;
 mod progress_order;
 mod promises;
-mod property;
 mod puppets;
 mod read_confirmation;
 mod same_state;

@@ -13,7 +13,7 @@ use sim::checkers::state_machine_safety::StateMachineSafety;
 use sim::{LogEntry, Membership, NodeId};
 
 use crate::checkers::entries::{entry, forged};
-use crate::checkers::property::property;
+use crate::property;
 
 const NODES: u8 = 3;
 const CASES: u32 = 2000;

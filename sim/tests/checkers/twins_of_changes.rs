@@ -4,8 +4,8 @@ use proptest::prelude::*;
 use sim::checkers::membership::Memberships;
 use sim::{Membership, NodeId, NodeSet};
 
-use crate::checkers::property::property;
 use crate::checkers::twins::assert_both_verdicts_are_drawn;
+use crate::property;
 
 const CASES: u32 = 2000;
 

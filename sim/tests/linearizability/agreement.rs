@@ -1,7 +1,6 @@
 //! The checker and its twin agree on random small histories.
 
 use proptest::prelude::*;
-use proptest::test_runner::RngSeed;
 use sim::linearizability::{KeyValue, Verdict, WORK, check};
 
 use super::twin::{Map, Reply, Verbal, Wish, carry_out, is_linearizable, is_order};
@@ -134,7 +133,7 @@ fn agree(wishes: &[Wish]) -> Result<(), TestCaseError> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(0), ..ProptestConfig::with_cases(6_000) })]
+    #![proptest_config(crate::property(6_000))]
 
     #[test]
     fn on_all_verbs(drawn in prop::collection::vec(drawn(any_verb()), 1..8)) {

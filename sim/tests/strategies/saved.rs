@@ -6,7 +6,6 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use proptest::prelude::*;
-use proptest::test_runner::{Config, RngSeed};
 use sim::strategies::{any_plan, check_plan};
 use sim::subject::RequestId;
 use sim::{Choice, Disk, FILES, Fault, Input, Outputs, Response, Setup, Subject, Tape, replay_tape, run_tape};
@@ -79,7 +78,7 @@ impl Subject for Fragile {
 }
 
 proptest! {
-    #![proptest_config(Config { failure_persistence: None, rng_seed: RngSeed::Fixed(0), ..Config::default() })]
+    #![proptest_config(crate::property(256))]
 
     #[test]
     #[ignore = "it fails, and other tests look at how"]
@@ -95,6 +94,8 @@ const FOLDER: &str = "fragile-store-saved-strategies-saved-the_fragile_store_sur
 fn run_failing_test(artifacts: &Path, tape: Option<&Path>) -> (bool, String) {
     let mut command = Command::new(std::env::current_exe().expect("this test"));
     command.args([FAILING, "--exact", "--ignored"]).env("RAFT_SIM_ARTIFACTS", artifacts);
+    // With fewer cases, the test might pass.
+    command.env_remove("PROPTEST_CASES").env_remove("RAFT_SIM_SEEDS");
     if let Some(tape) = tape {
         command.env("RAFT_SIM_TAPE", tape);
     }
@@ -140,7 +141,9 @@ fn the_simplest_failing_case_is_saved_and_its_replay_line_fails_in_the_same_way(
     assert_eq!(failure.signature, tape.expects);
 
     let (passed, text) = run_failing_test(&artifacts, Some(&case));
-    assert!(!passed && text.contains(&failure.detail) && text.contains("shrunk from"), "{text}");
+    assert!(!passed && text.contains(&failure.detail), "{text}");
+    // With some seeds, the saved run has no step to remove.
+    assert!(text.contains("shrunk from") || text.contains("no shorter run"), "{text}");
     for (name, _) in FILES {
         assert!(folder.join(name).is_file(), "{name}");
     }

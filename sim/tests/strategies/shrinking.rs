@@ -16,9 +16,14 @@ use sim::{
 const MS: u64 = 1_000_000;
 const TIMEOUT_NS: (u64, u64) = (150 * MS, 300 * MS);
 
-/// Proptest's own configuration, but with the same cases every time.
+/// Proptest's default limit for shrinking, and at least its default number of cases: each test must find a failure.
+/// `seed` is added to the seed from the environment.
 fn config(seed: u64) -> Config {
-    Config { failure_persistence: None, rng_seed: RngSeed::Fixed(seed), ..Config::default() }
+    const CASES: u32 = 256;
+    let usual = crate::property(CASES);
+    let RngSeed::Fixed(first) = usual.rng_seed else { panic!("property tests are seeded") };
+    let rng_seed = RngSeed::Fixed(first.wrapping_add(seed));
+    Config { cases: usual.cases.max(CASES), rng_seed, max_shrink_iters: 4 * CASES, ..usual }
 }
 
 /// The simplest value that proptest finds for which `fails` is true.

@@ -56,9 +56,13 @@
 //! #     }
 //! # }
 //! use proptest::prelude::*;
+//! use proptest::test_runner::RngSeed;
 //! use sim::strategies::{any_plan, check_plan};
 //!
 //! proptest! {
+//!     // The same cases in every run. `PROPTEST_RNG_SEED` draws other ones, and `PROPTEST_CASES` sets their number.
+//!     #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(0), ..ProptestConfig::default() })]
+//!
 //!     # /*
 //!     #[test]
 //!     # */
