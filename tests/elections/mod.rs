@@ -1,40 +1,85 @@
 //! Elections under random plans. Proptest shrinks a plan that fails.
 
-mod forgetful;
+mod mutant;
 mod plans;
 #[path = "../../sim/src/base/property.rs"]
 mod property;
 
-use plans::any_plan;
+use mutant::{Bug, Mutant};
+use plans::{MS, any_plan};
 use property::property;
 use proptest::prelude::*;
-use proptest::test_runner::TestRunner;
-use scenarios::subjects::raft_core_subject::RaftCore;
+use proptest::test_runner::{Config, TestError, TestRunner};
+use scenarios::subjects::raft_core_subject::{RaftCore, Settings};
 use sim::environment::Environment;
-use sim::run_plan;
 use sim::strategies::check_plan;
+use sim::{Plan, run_plan};
 
 #[test]
 fn elections_hold_under_any_plan() {
-    let result = TestRunner::new(property(200))
+    let result = TestRunner::new(property(500))
         .run(&(any_plan(), any::<u64>()), |(plan, seed)| check_plan::<RaftCore>(&plan, seed));
     if let Err(failure) = result {
         panic!("{failure}");
     }
 }
 
-/// The property can fail, and the plan that it finds is small: here for a Raft whose disk forgets votes.
-#[test]
-fn a_disk_that_forgets_votes_is_caught_with_a_small_plan() {
-    let broken = |plan: &sim::Plan<_>, seed| {
-        let failure = run_plan::<forgetful::RaftWithForgetfulDisk>(plan, seed).expect("a plan").failure;
-        failure.is_some()
+/// Runs the property on a mutant with `bug`, with all checkers on. Asserts that `checker` reports the shrunk case, and
+/// that its plan is small.
+///
+/// A bug breaks several rules, and proptest accepts any failure while it shrinks. So only failures whose detail
+/// contains `symptom` count.
+///
+/// Removing a node or a fault changes the timing of a run, so shrinking often stops at a local minimum. The search then
+/// goes on with the next failing case.
+fn assert_shrinks_to(bug: Bug, checker: &str, symptom: &str, is_small: fn(&Plan<Settings>) -> bool) {
+    // Both limits are far above what a seed needs.
+    const CASES: u32 = 20_000;
+    const SEARCHES: u32 = 100;
+    let failure_of = |plan: &Plan<Settings>, seed| {
+        let failure = run_plan::<Mutant>(&bug.in_plan(plan), seed).expect("a plan").failure;
+        failure.filter(|failure| failure.detail.contains(symptom))
     };
-    let result = TestRunner::new(property(200)).run(&(any_plan(), any::<u64>()), |(plan, seed)| {
-        prop_assert!(!broken(&plan, seed));
-        Ok(())
+    let config = property(CASES);
+    let mut runner = TestRunner::new(Config { cases: config.cases.max(CASES), ..config });
+    for search in 1..=SEARCHES {
+        let result = runner.run(&(any_plan(), any::<u64>()), |(plan, seed)| {
+            prop_assert!(failure_of(&plan, seed).is_none());
+            Ok(())
+        });
+        let Err(TestError::Fail(_, (plan, seed))) = result else { panic!("no run fails with '{symptom}': {result:?}") };
+        let failure = failure_of(&plan, seed).expect("the shrunk case still fails");
+        println!("search {search}: {}: {}\n{plan:#?}", failure.checker, failure.detail);
+        assert_eq!(failure.checker, checker);
+        if is_small(&plan) {
+            return;
+        }
+    }
+    panic!("none of {SEARCHES} failing cases has shrunk to a small plan");
+}
+
+/// The number of faults and operations in `plan`.
+fn disturbances(plan: &Plan<Settings>) -> usize {
+    plan.faults.len() + plan.operations.len()
+}
+
+#[test]
+fn a_forgotten_vote_shrinks_to_one_crash() {
+    assert_shrinks_to(Bug::ForgetsVote, "one_vote", "forgets that it voted", |plan| {
+        plan.nodes <= 2 && disturbances(plan) == 1 && plan.duration_ns < 400 * MS
     });
-    let Err(proptest::test_runner::TestError::Fail(_, (plan, seed))) = result else { panic!("nothing was found") };
-    assert!(broken(&plan, seed), "what is handed over still fails");
-    assert_eq!(plan.faults.len(), 0, "no fault is needed to lose a vote that was never written: {plan:?}");
+}
+
+#[test]
+fn a_violation_of_election_safety_shrinks_to_three_nodes_without_faults() {
+    assert_shrinks_to(Bug::CountsRefusals, "election_safety", "two leaders in term", |plan| {
+        plan.nodes <= 3 && disturbances(plan) == 0 && plan.duration_ns < 400 * MS
+    });
+}
+
+#[test]
+fn a_violation_of_log_matching_shrinks_to_three_nodes_with_few_faults() {
+    assert_shrinks_to(Bug::IgnoresPreviousTerm, "log_matching", "another log after one of term", |plan| {
+        plan.nodes <= 3 && disturbances(plan) <= 3 && plan.duration_ns < 1_000 * MS
+    });
 }

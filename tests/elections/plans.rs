@@ -3,13 +3,18 @@
 use proptest::option;
 use proptest::prelude::*;
 use proptest::sample::select;
+use scenarios::subjects::CatalogueSubject;
 use scenarios::subjects::raft_core_subject::{RaftCore, Settings};
 use sim::strategies::any_plan_of;
-use sim::{FaultClass, Nemesis, NodeSet, OperationClass, Plan, Subject};
+use sim::{Fault, FaultClass, Nemesis, NodeSet, OperationClass, Outside, Plan, Subject, TimedFault};
 
-const MS: u64 = 1_000_000;
+pub(crate) const MS: u64 = 1_000_000;
 
-/// A cluster of 1 to 7 nodes for up to three seconds, with one client.
+/// The states of nodes outside the healed set that a Raft survives with any settings.
+const HARMLESS: [Outside; 4] = [Outside::Down, Outside::Paused, Outside::CutOff, Outside::Mute];
+
+/// A cluster of 1 to 7 nodes with one client, and up to three seconds of faults. In most plans, a quorum must then
+/// recover.
 pub(crate) fn any_plan() -> impl Strategy<Value = Plan<Settings>> {
     use FaultClass::{
         Ambush, ClockDrift, Crash, CrashInWrite, Duplication, Isolation, LinkCut, Loss, LostWrite, OneWayPartition,
@@ -22,11 +27,39 @@ pub(crate) fn any_plan() -> impl Strategy<Value = Plan<Settings>> {
         message_kinds: RaftCore::MESSAGE_KINDS.len() as u8,
         operations: vec![OperationClass::TransferLeadership, OperationClass::ChangeMembership],
         operations_ppm: 500_000,
+        heal_ppm: 800_000,
+        outside: [&HARMLESS[..], &[Outside::Deaf, Outside::Connected, Outside::HungDisk]].concat(),
         duration: (2, 15),
         clients: (1, 1),
         ..Nemesis::plain(&[network, nodes].concat())
     };
-    any_plan_of(nemesis, any_settings(), (100 * MS, 200 * MS)).prop_map(fit_settings)
+    let plans = any_plan_of(nemesis, any_settings(), (100 * MS, 200 * MS)).prop_map(fit_heal).prop_map(fit_settings);
+    let knobs = prop_oneof![Just(0), Just(u64::MAX), any::<u64>()];
+    (plans, knobs).prop_map(|(plan, groups)| with_small_knobs(plan, groups))
+}
+
+/// Makes the [knobs](sim::knob) of `groups` small. One knob is the spread of the first election timeouts: if it is
+/// small, votes split.
+fn with_small_knobs(mut plan: Plan<Settings>, groups: u64) -> Plan<Settings> {
+    if groups != 0 {
+        plan.faults.insert(0, TimedFault::at(0, Fault::Buggify { groups, calls: 0 }));
+    }
+    plan
+}
+
+/// Fits the healed phase to the settings, which are drawn apart from it. Removes the phase if the timeouts are too
+/// close together for the network and the disks: Raft then promises no progress (§5.6).
+fn fit_heal(mut plan: Plan<Settings>) -> Plan<Settings> {
+    let (shortest_ms, longest_ms) = plan.settings.election_timeout_ms;
+    let vote_ns = plan.network.latency_ns.1 + plan.disk.write_ns.1;
+    plan.heal.take_if(|_| 2 * vote_ns > (longest_ms - shortest_ms) * MS);
+    let (catch_up_ns, survived) = (RaftCore::catch_up_ns(&plan), RaftCore::lives_with(&plan.settings));
+    if let Some(heal) = &mut plan.heal {
+        heal.election_timeout_ns = (shortest_ms * MS, longest_ms * MS);
+        heal.catch_up_ns = catch_up_ns;
+        heal.outside.retain(|state| HARMLESS.contains(state) || survived.contains(state));
+    }
+    plan
 }
 
 /// Settings for seven nodes.
