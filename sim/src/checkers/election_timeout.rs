@@ -5,7 +5,7 @@
 //! This is judged by the messages that were delivered to the server, by its own clock, and by when it asks to be woken,
 //! since only a deadline can make it campaign. The timeout starts anew after the events that Figure 2 names. Two events
 //! are left open there, and after these it may start anew or not: the end of a role, and a vote that is given to the
-//! same candidate once more.
+//! same candidate once more. A candidate whose own vote is not durable yet has lost no election, and may wait anew too.
 //!
 //! A server that asks for pre-votes may show the role `PreCandidate`, or `Candidate` in the term that it had before.
 
@@ -14,7 +14,7 @@ use std::hash::{Hash, Hasher};
 use super::About;
 use crate::base::in_ms;
 use crate::base::{NodeId, PerNode, Violation};
-use crate::subject::{AnyAdapter, Claim, Role};
+use crate::subject::{AnyAdapter, Claim, Role, TermAndVote};
 use crate::world::facts::Change;
 use crate::world::{Checked, Cluster, Observer, Start, VoteRequest};
 
@@ -255,6 +255,8 @@ pub(crate) struct Checker {
     timeouts: ElectionTimeouts,
     /// By node: the latest term whose leader has asked it to campaign.
     handed_over: PerNode<Option<u64>>,
+    /// True once a disk has shown a term and vote.
+    sees_disks: bool,
 }
 
 /// The hash ignores everything: a search has no times to judge by.
@@ -312,12 +314,18 @@ impl Checker {
 impl Observer for Checker {
     fn started(&mut self, cluster: &Cluster, start: &Start) -> Checked {
         let node = start.node;
+        self.sees_disks |= start.disk.state().term_and_vote.is_some();
         // In a run that plays a tape, a node may notice its deadline a little early.
         let widened = |(shortest_ns, longest_ns): (u64, u64)| {
             (shortest_ns.saturating_sub(cluster.early_ns), longest_ns.saturating_add(cluster.early_ns))
         };
         let range_ns = cluster.rules[node].election_timeout_ns.filter(|_| cluster.keeps_time);
         self.timeouts.started(node, range_ns.map(widened), cluster.local_ns(node));
+        Ok(())
+    }
+
+    fn vote_written(&mut self, _: &Cluster, _: NodeId, _: TermAndVote) -> Checked {
+        self.sees_disks = true;
         Ok(())
     }
 
@@ -363,8 +371,12 @@ impl Observer for Checker {
     }
 
     fn woken(&mut self, cluster: &Cluster, node: NodeId) {
-        if matches!(cluster.seen(node).role, Role::PreCandidate | Role::Candidate) {
+        let seen = cluster.seen(node);
+        if matches!(seen.role, Role::PreCandidate | Role::Candidate) {
             self.timeouts.deadline_noticed(node, cluster.rules[node].has_pre_vote, cluster.local_ns(node));
+        }
+        if seen.role == Role::Candidate && self.sees_disks && cluster.view.nodes[node].durable != seen.term_and_vote {
+            self.timeouts.may_wait(node, cluster.local_ns(node));
         }
     }
 }

@@ -19,8 +19,9 @@ pub(super) const ABOUT: &[About] = &[About {
 }];
 
 /// For each candidate, the answers of voters are remembered for this many terms. One would not be enough: a node may
-/// lose its latest term in a crash, and then ask about an earlier one again.
-const REMEMBERED: usize = 8;
+/// lose its latest term in a crash, and then ask about an earlier one again. That may be a much earlier one, if it
+/// skips terms.
+const REMEMBERED: usize = 64;
 
 /// Remembers which nodes would vote for which candidate.
 #[derive(Clone, PartialEq, Hash, Debug, Default)]

@@ -120,12 +120,13 @@ pub fn restarted(node: NodeId, durable: u64, found: u64) -> Result<(), Box<Viola
 /// Remembers which nodes are installing a snapshot.
 #[derive(Clone, PartialEq, Hash, Debug, Default)]
 pub(crate) struct Checker {
-    /// By node: true while a snapshot from a leader is in its log, and not yet on its disk.
+    /// By node: true while a snapshot from a leader is in its log, and not yet in its state machine.
     is_installing: PerNode<bool>,
 }
 
 impl Observer for Checker {
     fn started(&mut self, _: &Cluster, start: &Start) -> Checked {
+        self.is_installing[start.node] = false;
         let Some(found) = &start.found else { return Ok(()) };
         restarted(start.node, start.disk.state().snapshot_index, found.snapshot_index)
     }
@@ -145,13 +146,17 @@ impl Observer for Checker {
 
     #[inline]
     fn stepped(&mut self, _: &Cluster, change: &Change) -> Checked {
-        let Change { node, now, .. } = change;
+        let Change { node, before, now, .. } = change;
         if !change.applies {
             return Ok(());
         }
-        // A snapshot from a leader is in the log at once. The state machine continues from it only when it is durable.
+        // A snapshot from a leader is in the log at once. The state machine continues from it only when it is durable,
+        // and the node may learn of that later. From then on, it must not apply entries instead.
         let is_installing = &mut self.is_installing[*node];
-        *is_installing = *is_installing && change.adapter.disk(*node).state().snapshot_index < now.snapshot_index;
+        let is_writing = || change.adapter.disk(*node).state().snapshot_index < now.snapshot_index;
+        *is_installing = *is_installing
+            && now.applied_index < now.snapshot_index
+            && (now.applied_index == before.applied_index || is_writing());
         if *is_installing { Ok(()) } else { applied(*node, now.snapshot_index, now.applied_index) }
     }
 

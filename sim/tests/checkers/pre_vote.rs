@@ -79,3 +79,13 @@ fn a_server_without_pre_votes_and_an_only_voter_may_campaign() {
     PreVotes::default().campaigns(N1, 4, Membership::of_all(5)).expect("it asks nobody first");
     asking().campaigns(N1, 4, Membership::of_all(1)).expect("it is a quorum by itself");
 }
+
+#[test]
+fn pre_votes_for_many_later_terms_do_not_hide_those_for_an_earlier_one() {
+    let mut pre_votes = asking();
+    for term in (100..120).chain([7]) {
+        pre_votes.would_vote(N2, N1, term);
+    }
+    assert_eq!(pre_votes.campaigns(N1, 7, Membership::of_all(3)), Ok(()));
+    assert!(pre_votes.campaigns(N1, 8, Membership::of_all(3)).is_err());
+}

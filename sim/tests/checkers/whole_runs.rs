@@ -544,6 +544,20 @@ fn election_timeout_is_told_of_campaigns_of_leaders_and_of_deadlines() {
 }
 
 #[test]
+fn a_candidate_may_wait_anew_only_while_its_vote_is_not_durable() {
+    let manners = Manners { election_timeout_ns: Some((0, 6 * ACT_NS)), ..Manners::default() };
+    let campaigns = [N1, N2, N3].map(|node| (node, Shows(shows(1).voted_for(node).campaigns())));
+    let waits_after = |first: [(NodeId, Act); 3]| {
+        let acts = then(first.to_vec(), campaigns.iter().cloned().cycle().take(15));
+        play_with(manners, acts).expect("nobody has a deadline after the last act").detail
+    };
+    let unwritten = waits_after([N1, N2, N3].map(|node| (node, Votes(1, None))));
+    assert!(unwritten.contains("sleeps for ever"), "{unwritten}");
+    let written = waits_after([N1, N2, N3].map(|node| (node, Votes(1, Some(node)))));
+    assert!(written.contains("n1 sleeps for 3"), "{written}");
+}
+
+#[test]
 fn handovers_is_told_of_messages_and_of_what_was_acknowledged() {
     let hand_over = (N1, HandsOver(1, N2));
     let acts = elected(N1, 1, N2, &[1]);

@@ -357,6 +357,14 @@ fn snapshots_is_told_of_logs_that_are_compacted_too_far() {
 }
 
 #[test]
+fn a_durable_snapshot_may_be_restored_later_but_no_entry_is_applied_instead() {
+    let installed = || shows(1).voted_for(N1).log(&[1, 1, 1]).committed(3).compacted(3);
+    let waits = || then(three_commits(), [(N2, Snapshots(3, &[1, 1, 1])), (N2, Shows(installed()))]);
+    assert_eq!(play(then(waits(), [(N2, Shows(follower(1, &[1, 1, 1], 3).compacted(3)))])), None);
+    assert_failed(play(then(waits(), [(N2, Shows(installed().applied(1)))])), "snapshots", &["applied only 1"]);
+}
+
+#[test]
 fn snapshots_is_told_of_entries_that_a_snapshot_takes() {
     let acts = [(N2, Shows(shows(1).log(&[1, 1, 1]))), (N2, Shows(follower(1, &[1, 1], 2).compacted(2)))];
     assert_failed(play(then(three_commits(), acts)), "snapshots", &["n2 drops its entries up to 3"]);

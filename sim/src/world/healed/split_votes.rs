@@ -6,9 +6,11 @@ use crate::world::{Observer, Simulator};
 
 /// A checker for [`Subject::CHECKERS`](crate::Subject::CHECKERS) of a Raft.
 ///
-/// After the faults, voters that agree on the configuration may begin at most 24 terms in a row without a leader. In some runs
-/// [with fault points](crate::Scenario::with_buggify), the first random number of each start is nearly the same on all nodes. A Raft
-/// that draws its election timeout from it then starts with equal timers.
+/// After the faults, voters that agree on the configuration may begin at most 24 terms in a row without a leader. If
+/// one's election timeout is up to n times as long as another's, they may begin n times as many.
+///
+/// In some runs [with fault points](crate::Scenario::with_buggify), the first random number of each start is nearly the
+/// same on all nodes. A Raft that draws its election timeout from it then starts with equal timers.
 pub const SPLIT_VOTES: About = About {
     name: "split_votes",
     property: "after the faults, few terms in a row pass without a leader, even if all timers start equal",
@@ -51,9 +53,12 @@ impl<O: Observer> Simulator<O> {
         let first = all().next().and_then(|seen| seen.membership);
         let is_wasted = cluster.view.latest_led < before && all().all(|seen| seen.membership == first);
         leaderless.terms = if is_wasted { leaderless.terms + 1 } else { 0 };
-        if leaderless.terms > MOST_TERMS {
+        // A voter with short timeouts begins many terms before the one that can win is due.
+        let longest = || cluster.members(healed).filter_map(|node| Some(cluster.rules[node].election_timeout_ns?.1));
+        let most_terms = MOST_TERMS * longest().max().unwrap_or(1).div_ceil(longest().min().unwrap_or(1).max(1)).max(1);
+        if leaderless.terms > most_terms {
             let detail =
-                format!("the core {healed:?} has begun more than {MOST_TERMS} terms in a row without a leader");
+                format!("the core {healed:?} has begun more than {most_terms} terms in a row without a leader");
             self.fail(FailureKind::Liveness, &Violation::new(SPLIT_VOTES.name, detail));
         }
     }
