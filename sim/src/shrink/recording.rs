@@ -169,6 +169,12 @@ impl Recording {
                 moved.push((at_ns, to_ns));
                 continue;
             }
+            // Only at time 0 does this fault make knobs small.
+            if at_ns == 0 && matches!(recording.steps[number].cause, Cause::Fault(Fault::Buggify { .. })) {
+                now_ns.get_or_insert(0);
+                moved.push((0, 0));
+                continue;
+            }
             let to_ns = (at_ns + put_off_ns).max(now_ns.map_or(0, |now_ns| now_ns + 1));
             (put_off_ns, now_ns) = (to_ns - at_ns, Some(to_ns));
             moved.push((at_ns, to_ns));
