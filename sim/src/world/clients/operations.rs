@@ -8,7 +8,7 @@ use crate::world::{Checked, Observer, Simulator};
 
 impl<O: Observer> Simulator<O> {
     /// An operator asks the leader for the operation with this number in the plan. The operation is dropped if no node
-    /// leads, or if the disks of the new leader or of all new voters are destroyed.
+    /// leads, or if the disks of the new leader or of all new voters are destroyed or damaged.
     #[inline(never)]
     pub(crate) fn operator_asks(&mut self, adapter: &mut dyn AnyAdapter, number: usize) -> Checked {
         if self.is_healed() {
@@ -17,7 +17,7 @@ impl<O: Observer> Simulator<O> {
         let planned = self.cluster.plan.operations[number].operation;
         let nodes = self.cluster.plan.nodes;
         let client_hosts = NodeSet::all(nodes).difference(self.cluster.subject.servers(nodes));
-        let operation = without_gone(planned, self.damage_budget.gone().union(client_hosts));
+        let operation = without_gone(planned, self.damage_budget.gone().union(self.rotten()).union(client_hosts));
         let leader = self.current_leader();
         let asks = || {
             let says = leader.map_or(String::new(), |leader| format!("──▶ {leader}  "));

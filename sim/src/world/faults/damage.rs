@@ -179,12 +179,17 @@ impl<O: Observer> Simulator<O> {
 
     // ---- What the cluster can lose ----
 
+    /// The nodes with a damaged record on their disks. They may never start again.
+    pub(crate) fn rotten(&self) -> NodeSet {
+        let nodes = self.cluster.members(NodeSet::all(self.cluster.plan.nodes));
+        nodes.filter(|node| self.hosts[*node].is_rotten).fold(NodeSet::default(), NodeSet::with)
+    }
+
     /// True if the cluster survives that `node` never comes back: without it, the other nodes are a quorum of every
     /// configuration that counts, and a quorum of them has everything that is committed.
     fn can_lose(&self, adapter: &dyn AnyAdapter, node: NodeId) -> bool {
         let all = NodeSet::all(self.cluster.plan.nodes);
-        let rotten = self.cluster.members(all).filter(|node| self.hosts[*node].is_rotten);
-        let damaged = rotten.fold(NodeSet::default().with(node), NodeSet::with);
+        let damaged = self.rotten().with(node);
         // Another disk that lies may be lost as well.
         let lies = |other: NodeId| self.hosts[other].disk_before_lie.is_some();
         let is_another_lying = self.cluster.members(all).any(|other| other != node && lies(other));
