@@ -143,6 +143,13 @@ fn group_of(name: &str) -> usize {
 /// In a run, if `name` is not among the features.
 #[track_caller]
 pub fn sometimes(condition: bool, name: &'static str) {
+    assert!(count_feature(condition, name), "`sometimes` names {name:?}: add that name to FEATURES");
+}
+
+/// Like [`sometimes`], but returns false if `name` is not among the features. This is for a subject that another one
+/// may wrap without its features.
+#[doc(hidden)]
+pub fn count_feature(condition: bool, name: &'static str) -> bool {
     let is_known = LENT.try_with(|points| {
         let mut points = points.borrow_mut();
         let Some(features) = points.features else { return true };
@@ -151,7 +158,7 @@ pub fn sometimes(condition: bool, name: &'static str) {
         *points.met[feature].get_or_insert(0) += u64::from(condition);
         true
     });
-    assert!(is_known.unwrap_or(true), "`sometimes` names {name:?}: add that name to FEATURES");
+    is_known.unwrap_or(true)
 }
 
 impl Points {

@@ -16,6 +16,7 @@ pub struct Options {
     pub(crate) may_fail_requests: bool,
     pub(crate) has_shutdowns: bool,
     pub(crate) empty_when_idle: &'static [&'static str],
+    pub(crate) outpaces_stale_voters: bool,
 }
 
 impl Options {
@@ -30,6 +31,7 @@ impl Options {
             may_fail_requests: false,
             has_shutdowns: false,
             empty_when_idle: &[],
+            outpaces_stale_voters: false,
         }
     }
 
@@ -71,6 +73,14 @@ impl Options {
     #[must_use]
     pub const fn empty_when_idle(self, names: &'static [&'static str]) -> Self {
         Self { empty_when_idle: names, ..self }
+    }
+
+    /// For a Raft in which a new voter is elected even if it needs the vote of a server that has missed the change of
+    /// members, and campaigns more often. In plain Raft that server can stay a term ahead for ever, so without this
+    /// option no [healed phase](crate::Heal) depends on such a vote.
+    #[must_use]
+    pub const fn outpaces_stale_voters(self) -> Self {
+        Self { outpaces_stale_voters: true, ..self }
     }
 }
 

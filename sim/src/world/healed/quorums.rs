@@ -14,6 +14,8 @@ const JOINS_IF_NOT_NEEDED_PPM: u32 = 300_000;
 struct Candidate {
     /// True if no configuration gives the node a vote.
     has_no_vote: bool,
+    /// True if a stale voter asks this node for its vote. Without such nodes, nobody hears of the stale voter's terms.
+    hears_stale_voter: bool,
     /// A random number.
     order: u64,
     /// True if the node joins even if the healed set could do without it.
@@ -56,13 +58,24 @@ impl<O: Observer> Simulator<O> {
     fn draw_candidates(&self, adapter: &dyn AnyAdapter) -> Vec<Candidate> {
         let all = NodeSet::all(self.cluster.plan.nodes);
         let memberships = self.memberships_that_give_votes(adapter, all);
+        let has_vote = |node: NodeId| memberships.iter().any(|membership| membership.is_voter(node));
+        let is_stale = |node: &NodeId| {
+            let own = self.cluster.membership_of(*node);
+            has_vote(*node)
+                && own.is_voter(*node)
+                && self.cluster.members(all).any(|it| has_vote(it) && !own.is_voter(it))
+        };
+        let stale =
+            self.cluster.members(all).find(is_stale).filter(|_| self.cluster.subject.options.outpaces_stale_voters);
         let mut candidates: Vec<Candidate> = self
             .cluster
             .members(all.difference(self.damage_budget.gone()))
             .map(|node| {
                 let mut choice = self.choices.of_node(Kind::Heal, node);
                 Candidate {
-                    has_no_vote: !memberships.iter().any(|membership| membership.is_voter(node)),
+                    has_no_vote: !has_vote(node),
+                    hears_stale_voter: stale
+                        .is_some_and(|it| it != node && self.cluster.membership_of(it).is_voter(node)),
                     order: choice.below(u64::MAX),
                     joins_if_not_needed: choice.chance_ppm(JOINS_IF_NOT_NEEDED_PPM),
                     node,
@@ -101,14 +114,15 @@ impl<O: Observer> Simulator<O> {
     /// The votes of rivals do not count. A rival is a voter whose own configuration gives the candidate no vote. So it
     /// never asks the candidate for a vote, and the candidate learns of its term only when the rival refuses it. If the
     /// rival campaigns without asking first, and its clock runs faster, the candidate may stay one term behind for
-    /// ever.
+    /// ever. They do count for a subject that [promises more](crate::Options::outpaces_stale_voters).
     pub(super) fn can_elect(&self, healed: NodeSet) -> bool {
+        let fears_rivals = !self.cluster.subject.options.outpaces_stale_voters;
         self.cluster.members(healed).any(|candidate| {
             let membership = self.cluster.membership_of(candidate);
             let last = self.cluster.view.last_position(candidate);
             let is_rival = |voter: NodeId| {
                 let own = self.cluster.membership_of(voter);
-                own.is_voter(voter) && !own.is_voter(candidate)
+                fears_rivals && own.is_voter(voter) && !own.is_voter(candidate)
             };
             let would_vote = self
                 .cluster
