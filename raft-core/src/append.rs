@@ -43,10 +43,12 @@ impl<P: Command, R: Rng> Raft<P, R> {
         self.matches_leader_up_to(last_new);
         let Role::Follower(follower) = &self.role else { return };
         // Beyond what matches, this log may hold entries that no leader will ever commit.
-        let committed = leader_commit.min(follower.matched);
+        let committed = leader_commit.max(follower.read_index).min(follower.matched);
         self.commit_up_to(committed, effects);
         if is_heartbeat {
             self.answer_heartbeat(effects);
+        } else if self.durability.oldest_submitted_at().is_some() {
+            self.reassure_leader(effects);
         }
         self.send_owed_append_reply(effects);
     }
@@ -118,6 +120,17 @@ impl<P: Command, R: Rng> Raft<P, R> {
         let Role::Follower(follower) = &self.role else { return };
         if let (Some(leader), false) = (follower.leader, self.can_acknowledge()) {
             self.send_append_reply(leader, follower.round, AppendOutcome::Heard, effects);
+        }
+    }
+
+    /// The leader sends more while an earlier write is still under way. A busy leader sends no heartbeats, so once in
+    /// each round this is answered like one.
+    #[inline]
+    pub(crate) fn reassure_leader(&mut self, effects: &mut Vec<Effect<P>>) {
+        let Role::Follower(follower) = &mut self.role else { return };
+        if follower.reassured_in < follower.round {
+            follower.reassured_in = follower.round;
+            self.answer_heartbeat(effects);
         }
     }
 

@@ -7,12 +7,44 @@ use core::ops::Range;
 use core::time::Duration;
 
 use crate::entry::Entry;
-use crate::ids::{LogIndex, LogPosition, NodeId, TermAndVote};
+use crate::ids::{LogIndex, LogPosition, NodeId, Term, TermAndVote};
 use crate::membership::{Membership, MembershipError};
 use crate::snapshot::Snapshot;
 
-/// The settings of one node. All nodes of a cluster should agree on all but `id` and `priority`; while they are
-/// changed from one to the other, node by node, a cluster goes on working.
+/// The settings of one node.
+///
+/// Nodes may have different settings, and a node may restart with other ones. Only these rules span nodes:
+///
+/// - **The first members.** `voters` and `learners` are the same on all nodes that the cluster began with.
+/// - **Heartbeats.** Each node's `heartbeat_interval` is at most half of every node's `election_timeout.start`.
+///   Otherwise followers campaign against a live leader. That is safe, but without `pre_vote` it deposes the leader.
+/// - **Leases.** While any node has leases, every node has `check_quorum`, and an `election_timeout.start` at least as
+///   long as that node's. Otherwise a read by lease can be stale. The others need no leases themselves.
+///
+/// # Progress
+///
+/// A majority whose nodes can reach each other elects a leader and commits, under these conditions. Safety needs none
+/// of them.
+///
+/// - An election takes a round trip and two writes, on the slowest of those disks. **Every** node's `election_timeout`
+///   starts well above that, and its range is wider than that (§5.6).
+/// - No node's timeouts are more than 100 times as long as another's.
+/// - Nodes outside the majority may be down or cut off. If one is heard but hears nobody, or is removed but still runs,
+///   every node needs `pre_vote` and `check_quorum`.
+///
+/// # Changing a running cluster
+///
+/// Restart one node at a time, and finish each step on all nodes before the next.
+///
+/// | To | Steps |
+/// |---|---|
+/// | turn leases on | 1. Set `check_quorum`, and the same `election_timeout`. 2. Set `lease_clock_drift_ppm`. |
+/// | turn leases off | 1. Unset `lease_clock_drift_ppm`. Only then may `check_quorum` be turned off. |
+/// | raise timeouts | 1. Raise `election_timeout`. 2. Raise `heartbeat_interval`. |
+/// | lower timeouts | 1. Lower `heartbeat_interval`. 2. Lower `election_timeout`. |
+/// | change timeouts, with leases | 1. Turn leases off. 2. Change the timeouts as above. 3. Turn leases on. |
+///
+/// Reads by [lease](crate::ReadMode::Lease) go on while leases are off, at the cost of a round of heartbeats.
 #[derive(Clone, Debug)]
 pub struct Config {
     /// This node.
@@ -24,7 +56,8 @@ pub struct Config {
     pub learners: Vec<NodeId>,
 
     /// An election timeout is drawn uniformly from this range, anew for each campaign (§5.2). Its start should
-    /// be several times `heartbeat_interval`, which should be several times a round trip (§5.6).
+    /// be several times `heartbeat_interval`, which should be several times a round trip (§5.6). A slow disk on one
+    /// voter needs [longer timeouts](Config#progress) on all nodes.
     pub election_timeout: Range<Duration>,
     /// A leader lets no follower hear nothing for longer than this.
     pub heartbeat_interval: Duration,
@@ -33,11 +66,11 @@ pub struct Config {
     /// never steps down may be heard and hear nobody.
     pub pre_vote: bool,
     /// Whether a leader that hears nothing from a quorum for an election timeout steps down, and a server that is in
-    /// touch with a leader ignores those who campaign against it (dissertation §6.2, §4.2.3).
+    /// touch with a leader ignores those who campaign against it (dissertation §6.2, §4.2.3). A restarted server counts
+    /// as in touch for its shortest election timeout.
     pub check_quorum: bool,
     /// How fast any two clocks of the cluster drift apart at most, in microseconds a second, below a million; `None`: no
-    /// leases. Needs `check_quorum`, and the same `election_timeout`, on every node: a lease counts on nobody being
-    /// elected meanwhile.
+    /// leases. A lease counts on nobody being elected meanwhile, so all nodes must keep the [rule for leases](Config).
     pub lease_clock_drift_ppm: Option<u32>,
     /// Which of several servers with equally long logs should rather lead: the higher. A server refuses to vote for one
     /// of lower priority, unless that one's log is further. Transfers and servers without a vote ignore this.
@@ -63,9 +96,10 @@ pub struct Config {
     pub trailing_entries: u64,
     /// The most bytes of a snapshot one message carries. At least 1.
     pub snapshot_chunk_bytes: u64,
-    /// The most bytes of a snapshot sent ahead of a follower's acknowledgement. At least 1.
+    /// The most bytes that one transfer of a snapshot loads or sends ahead of the follower's acknowledgement.
+    /// At least 1. A follower that makes no progress is sent single bytes until it does.
     pub snapshot_bytes_in_flight: u64,
-    /// The most bytes of a snapshot sent to one follower in a heartbeat interval. At least 1.
+    /// The most bytes that one transfer of a snapshot sends in each heartbeat interval. At least 1.
     pub snapshot_bytes_per_heartbeat: u64,
 }
 
@@ -155,7 +189,7 @@ pub struct Restored<P> {
     pub term_and_vote: TermAndVote,
     /// The node's latest snapshot, which the state machine has been restored from.
     pub snapshot: Option<Arc<Snapshot>>,
-    /// The place right before the first of `entries`: not after the last entry of the snapshot.
+    /// The place right before the first of `entries`: any place up to the last entry of the snapshot.
     pub base: LogPosition,
     /// The durable log after `base`.
     pub entries: Vec<Entry<P>>,
@@ -177,6 +211,26 @@ impl<P> Default for Restored<P> {
 
 impl<P> Restored<P> {
     pub(crate) fn validate(&self) -> Result<(), ConfigError> {
+        let TermAndVote { term, voted_for } = self.term_and_vote;
+        if term > Term::LIMIT || term == Term(0) && voted_for.is_some() {
+            return Err(ConfigError::RestoredTermOutOfRange { term });
+        }
+        self.validate_log()?;
+        self.validate_places()
+    }
+
+    /// Peers refuse an entry or a snapshot at index 0 or of term 0, and the start of a log has no other term.
+    fn validate_places(&self) -> Result<(), ConfigError> {
+        let base = (self.base != LogPosition::ORIGIN).then_some(self.base);
+        let first = self.entries.first().map(|entry| LogPosition { index: self.base.index.next(), term: entry.term });
+        let places = [base, first, self.snapshot.as_ref().map(|snapshot| snapshot.last)];
+        match places.into_iter().flatten().find(|place| place.index == LogIndex(0) || place.term == Term(0)) {
+            Some(position) => Err(ConfigError::RestoredPositionZero { position }),
+            None => Ok(()),
+        }
+    }
+
+    fn validate_log(&self) -> Result<(), ConfigError> {
         let applied = self.snapshot.as_ref().map_or(LogPosition::ORIGIN, |snapshot| snapshot.last);
         let last_index = self.base.index.0.saturating_add(self.entries.len() as u64);
         // What peers send ends at the limit, and what this node appended may follow: no log comes near twice that.
@@ -258,6 +312,19 @@ pub enum ConfigError {
         /// The bytes it has.
         size: u64,
     },
+    /// The restored term is above [`Term::LIMIT`], or is 0 and has a vote.
+    RestoredTermOutOfRange {
+        /// That term.
+        term: Term,
+    },
+    /// The restored snapshot, base or first entry has index 0 or term 0. Both start at 1.
+    RestoredPositionZero {
+        /// Its index and term.
+        position: LogPosition,
+    },
+    /// The restored snapshot has no voter, though [`Config::voters`] has some. The snapshot's members would count, and
+    /// no server would ever lead.
+    RestoredSnapshotWithoutVoters,
 }
 
 impl fmt::Display for ConfigError {
@@ -285,6 +352,12 @@ impl fmt::Display for ConfigError {
             Self::RestoredChunkBeyondEnd { received, size } => {
                 write!(f, "{received} bytes are staged of a snapshot of {size}")
             }
+            Self::RestoredTermOutOfRange { term: Term(0) } => write!(f, "the restored vote is in term 0"),
+            Self::RestoredTermOutOfRange { term } => write!(f, "the restored term {term} is above {}", Term::LIMIT),
+            Self::RestoredPositionZero { position: LogPosition { index, term } } => {
+                write!(f, "the restored log or snapshot has index {index} with term {term}, but both start at 1")
+            }
+            Self::RestoredSnapshotWithoutVoters => write!(f, "the restored snapshot has no voter"),
         }
     }
 }
@@ -294,7 +367,6 @@ impl core::error::Error for ConfigError {}
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ids::Term;
 
     /// What a server holds that has compacted all of its log, up to `index`.
     fn compacted_to(index: u64) -> Restored<u64> {

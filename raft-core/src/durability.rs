@@ -8,6 +8,7 @@ use alloc::collections::VecDeque;
 use core::hash::{Hash, Hasher};
 
 use crate::ids::{LogIndex, Sequence, TermAndVote};
+use crate::memory::Trim;
 use crate::raft::Raft;
 use crate::time::Time;
 
@@ -99,6 +100,7 @@ impl Durability {
             self.term_and_vote = write.term_and_vote;
             self.index = self.index.max(write.index);
         }
+        self.in_flight.trim();
         is_news
     }
 }

@@ -37,7 +37,11 @@ pub enum Effect<P> {
     /// The snapshot, received from the leader and durable now, takes the place of the state machine.
     RestoreSnapshot(Arc<Snapshot>),
     /// Read a part of a snapshot, of this node's own or of one restored, and come back with
-    /// [`Input::SnapshotChunkLoaded`](crate::Input::SnapshotChunkLoaded), now or later.
+    /// [`Input::SnapshotChunkLoaded`](crate::Input::SnapshotChunkLoaded), now or later, in any order.
+    ///
+    /// Answer each one, with `None` if the read fails. The transfer waits for an open load however long it takes, and
+    /// does not ask for its bytes again. Only when this node stops leading may the driver drop its open loads. A driver
+    /// that reads slowly should: the next term begins new transfers.
     LoadSnapshotChunk {
         /// The follower it is for.
         to: NodeId,
@@ -141,7 +145,8 @@ pub enum SnapshotWrite {
     Chunk {
         /// Which snapshot.
         snapshot: Arc<Snapshot>,
-        /// Where `data` begins; everything before is staged already.
+        /// Where `data` begins: at 0, or at the end of what is staged of this snapshot. After a restart, that is the
+        /// end that [`Restored::staged`](crate::Restored::staged) has named.
         offset: u64,
         /// The bytes.
         data: Arc<[u8]>,
@@ -169,8 +174,11 @@ pub enum ProposalOutcome {
     /// Another entry was committed in its place, or one of a later term before it: the command took no effect. Said only
     /// once that is certain, since a truncated entry can still return from another server (Figure 8).
     Superseded,
-    /// Nobody here knows: a snapshot took the place of the part of the log where the entry would stand, or this node is a
-    /// member no more and hears of nothing.
+    /// Nobody here knows, and the command may still take effect. One of these has happened:
+    ///
+    /// - A snapshot took the place of the part of the log where the entry would stand.
+    /// - This node is a member no more, and hears of nothing.
+    /// - This node stopped leading ten longest election timeouts ago. It may have been removed, and never hear more.
     Unknown,
 }
 
@@ -218,7 +226,8 @@ pub enum ReadOutcome {
         /// The leader of the current term, where known.
         leader: Option<NodeId>,
     },
-    /// Nobody could vouch for the state in time: leadership changed or the leader did not answer. Ask again.
+    /// The read was not ready in time: leadership changed, the leader did not answer, or the state machine is too far
+    /// behind. Ask again.
     Lost,
 }
 

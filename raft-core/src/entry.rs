@@ -33,6 +33,7 @@ pub enum Payload<P> {
 impl<P: Command> Entry<P> {
     /// How many bytes the entry counts in all limits: those of its command, and 16 for the entry itself.
     #[must_use]
+    #[inline]
     pub fn size_bytes(&self) -> u64 {
         let payload = match &self.payload {
             Payload::Noop => 0,

@@ -27,13 +27,16 @@ impl<P: Hash, R> Raft<P, R> {
             memberships,
             role,
             heard_leader_at,
-            no_vote_before,
+            term_step,
+            term_step_until: _,
             durability,
             // Empty between two steps.
             unsaved: _,
             proposals,
             reads,
             snapshot,
+            // The driver may keep them, or not.
+            replaced_snapshots: _,
             installing,
             staged,
         } = self;
@@ -42,7 +45,7 @@ impl<P: Hash, R> Raft<P, R> {
         let is_in_touch = |heard: &Time| *now < heard.after(config.shortest_election_timeout);
         // Leases need it too.
         let has_heard = config.check_quorum && heard_leader_at.as_ref().is_some_and(is_in_touch);
-        (self.next_deadline().is_some(), has_heard, now < no_vote_before).hash(hasher);
+        (self.next_deadline().is_some(), has_heard, term_step).hash(hasher);
         if let Role::Leader(leader) = role {
             let left = |deadline: Time| deadline.0.saturating_sub(now.0);
             left(leader.heartbeat_deadline).hash(hasher);

@@ -35,7 +35,8 @@ pub enum Input<P> {
         proposals: Vec<(ProposalId, P)>,
     },
     /// A client wants to read without writing to the log. Ends in exactly one
-    /// [`Effect::ReadOutcome`](crate::Effect::ReadOutcome), unless the process ends first.
+    /// [`Effect::ReadOutcome`](crate::Effect::ReadOutcome) within two longest election timeouts, unless the process
+    /// ends first.
     Read {
         /// Comes back with the outcome.
         id: ReadId,
@@ -80,7 +81,7 @@ pub enum Input<P> {
         snapshot: SnapshotId,
         /// Where `data` begins, in bytes from the start of the snapshot.
         offset: u64,
-        /// The bytes asked for; `None` where the snapshot is gone.
+        /// The bytes asked for; `None` where the snapshot is gone or cannot be read.
         data: Option<Arc<[u8]>>,
     },
     /// The driver could not reach `peer`: what was sent to it lately is probably lost. A hint, never needed.
@@ -100,7 +101,8 @@ pub enum ReadMode {
     ReadIndex,
     /// A quorum answered a round that began so recently that nobody else can have been elected since (§6.4.1). Trusts
     /// clocks to drift no more than [`Config::lease_clock_drift_ppm`](crate::Config::lease_clock_drift_ppm); without
-    /// that setting, or without a lease that holds, the read goes by [`ReadIndex`](Self::ReadIndex).
+    /// that setting, or without a lease that holds, the read goes by [`ReadIndex`](Self::ReadIndex). A leader that
+    /// has asked another server to take over holds no lease for the rest of its term.
     Lease,
 }
 

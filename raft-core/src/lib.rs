@@ -15,14 +15,14 @@
 //! Raft::new(&config, what the disk holds, now, rng)
 //!
 //! loop:
-//!     wait for a message, a request, a completed write, or next_deadline()
+//!     wait for a message, a request, a completed write, or next_deadline(); a deadline that has passed goes first
 //!     raft.step(now, input, &mut effects)
 //!     for each effect, in order:
 //!         Persist            start the write; when it is durable: step(Persisted { sequence })
 //!         Send               put it on the wire
 //!         Apply              apply raft.log().slice(first..=last) to the state machine
 //!         RestoreSnapshot    put the snapshot, which is durable now, in the state machine's place
-//!         LoadSnapshotChunk  read a part of a snapshot; then: step(SnapshotChunkLoaded { .. })
+//!         LoadSnapshotChunk  read a part of a snapshot; then, always: step(SnapshotChunkLoaded { .. })
 //!         ProposalOutcome    answer the client
 //!         ReadOutcome        answer the client, from the state machine as it is now
 //!         TransferOutcome    answer the operator
@@ -41,6 +41,8 @@
 //! - **Writes complete in order**, each whole. `Persisted` is cumulative, so that one fsync may cover many.
 //! - **Messages** may be lost, delayed, duplicated and reordered, never forged: the driver vouches for the sender.
 //! - **Every proposal, read and transfer ends in exactly one outcome** while the process lives, or until [`Effect::Fatal`].
+//!   A proposal waits without a limit only for this node's disk, or while this node leads and cannot commit: the disks
+//!   of its quorum hang, or it has lost its quorum and has no [`Config::check_quorum`].
 //! - **No input panics.** Nonsense is refused with an [`InputError`] and changes nothing.
 //!
 //! # Restarts
@@ -54,8 +56,8 @@
 //!
 //! The application decides when to take one. It writes the bytes, and says so with [`Input::SnapshotTaken`]; the
 //! [`Persist`] that follows drops what the log needs no more ([`SnapshotWrite::Taken`]). A follower that lacks what was
-//! dropped is sent the bytes in parts, which it stages with [`SnapshotWrite::Chunk`]. Keep the latest snapshot, and those
-//! that [`Raft::snapshots_in_use`] names.
+//! dropped is sent the bytes in parts, which it stages with [`SnapshotWrite::Chunk`]. Keep [`Raft::snapshot`], and
+//! those that [`Raft::snapshots_in_use`] names.
 //!
 //! # Members
 //!
@@ -67,6 +69,13 @@
 //!
 //! [`Input::Read`] costs a round of heartbeats, shared with all reads that wait, or with a lease nothing. A follower asks
 //! its leader and then serves the read itself. Leases trust clocks: see [`Config::lease_clock_drift_ppm`].
+//!
+//! # Costs
+//!
+//! Time is linear in the number of reads, proposals and entries, however many are open at once, apart from a lookup in
+//! a tree for some reads. Memory follows what is open and what the log holds, and is given back after a burst. What is
+//! sent to a slow or dead follower is bounded by the windows of [`Config`], which also has the steps to change settings
+//! in a running cluster.
 //!
 //! # One server alone
 //!
@@ -117,7 +126,9 @@ mod leadership;
 mod log;
 mod lost_log;
 mod membership;
+mod memory;
 mod message;
+mod pending_reads;
 mod pre_vote;
 mod progress;
 mod proposal;
@@ -130,6 +141,7 @@ mod settings;
 mod snapshot;
 mod snapshot_receive;
 mod snapshot_send;
+mod snapshot_transfer;
 mod status;
 mod time;
 mod transfer;
@@ -150,8 +162,9 @@ pub use message::{
     AppendEntries, AppendEntriesReply, AppendOutcome, InstallSnapshot, InstallSnapshotReply, LogLost, Message, PreVote,
     PreVoteReply, ReadIndex, ReadIndexReply, RequestVote, RequestVoteReply, TimeoutNow,
 };
-pub use progress::{Flow, InFlight, Progress, SnapshotTransfer};
+pub use progress::{Flow, InFlight, Progress};
 pub use raft::Raft;
 pub use snapshot::{Snapshot, SnapshotId};
+pub use snapshot_transfer::SnapshotTransfer;
 pub use status::{FlowStatus, FollowerStatus, Status};
 pub use time::Time;

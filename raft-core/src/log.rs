@@ -5,6 +5,7 @@ use core::ops::RangeInclusive;
 
 use crate::entry::{Entry, Payload};
 use crate::ids::{LogIndex, LogPosition, Term};
+use crate::memory::Trim;
 
 /// The log from its base on: what comes up to the base is compacted into a snapshot (§7). Reading is public; only the
 /// core writes.
@@ -137,6 +138,7 @@ impl<P> Log<P> {
     /// Drops the entry at `first` and all after it. `first` is after the base.
     pub(crate) fn truncate_from(&mut self, first: LogIndex) {
         self.entries.truncate(self.count_up_to(first.previous()));
+        self.entries.trim();
     }
 
     /// Drops the entries up to `index`, which becomes the base. An index outside the log changes nothing.
@@ -150,6 +152,7 @@ impl<P> Log<P> {
         // Moving the remaining entries costs no more than dropping the compacted ones.
         if compacted >= self.entries.len() - compacted {
             self.entries.drain(..compacted);
+            self.entries.trim();
             self.start = index;
         }
     }

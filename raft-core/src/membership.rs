@@ -8,6 +8,7 @@ use alloc::vec::Vec;
 use core::fmt;
 
 use crate::ids::{LogIndex, NodeId};
+use crate::memory::Trim;
 
 /// The members of a cluster and what each of them is.
 ///
@@ -329,6 +330,7 @@ impl Memberships {
     pub(crate) fn forget_before(&mut self, index: LogIndex) {
         let after = self.known.partition_point(|(from, _)| *from <= index);
         self.known.drain(..after.saturating_sub(1));
+        self.known.trim();
     }
 }
 

@@ -72,7 +72,7 @@ impl<P> Message<P> {
         }
     }
 
-    /// The term the message speaks of: the one the sender is in, but for a pre-vote, which is about the next.
+    /// The term the message speaks of: the one the sender is in, but for a pre-vote, which is about a later one.
     #[must_use]
     pub fn term(&self) -> Term {
         match self {
@@ -112,7 +112,7 @@ impl<P> Message<P> {
 #[derive(Clone, Copy, PartialEq, Hash, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct PreVote {
-    /// The term that the sender would campaign in: the one after its own.
+    /// The term that the sender would campaign in: a later one than its own, usually the next.
     pub term: Term,
     /// Where its log ends.
     pub last: LogPosition,

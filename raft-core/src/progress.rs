@@ -4,8 +4,10 @@ use alloc::collections::VecDeque;
 use alloc::sync::Arc;
 
 use crate::ids::{LogIndex, Round};
+use crate::memory::Trim;
 use crate::settings::Settings;
 use crate::snapshot::Snapshot;
+use crate::snapshot_transfer::SnapshotTransfer;
 use crate::time::Time;
 
 /// One follower, as its leader sees it.
@@ -29,6 +31,8 @@ pub struct Progress {
     /// When the follower was last sent anything, and last heard of.
     pub(crate) sent_at: Time,
     pub(crate) heard_at: Time,
+    /// Whether the follower has said anything to this leader.
+    pub(crate) has_answered: bool,
     /// The latest round that the follower has answered.
     pub(crate) answered: Round,
 }
@@ -43,7 +47,7 @@ pub enum Flow {
     },
     /// The logs meet: appends are sent ahead of their acknowledgements, as far as the window allows.
     Replicate(InFlight),
-    /// What the follower lacks has been compacted: it gets a snapshot, and nothing else meanwhile.
+    /// What the follower lacks has been compacted: it gets a snapshot, and only heartbeats besides.
     Snapshot(SnapshotTransfer),
     /// The follower lost what it had acknowledged: it gets nothing more.
     Lost,
@@ -55,30 +59,6 @@ pub struct InFlight {
     /// The last entry of each, and its bytes.
     appends: VecDeque<(LogIndex, u64)>,
     bytes: u64,
-}
-
-/// A snapshot on its way to a follower.
-#[derive(Clone, PartialEq, Eq, Hash, Debug)]
-pub struct SnapshotTransfer {
-    pub(crate) snapshot: Arc<Snapshot>,
-    /// How many bytes are durable on the follower, and how many have been sent.
-    acknowledged: u64,
-    sent: u64,
-    /// What may be sent before a heartbeat interval is over, and when it began.
-    budget: u64,
-    refilled_at: Time,
-    /// Whether the part that follows `acknowledged` is to be sent again, and whether it has been.
-    repeat: Repeat,
-    /// Heartbeats since the follower last acknowledged anything new.
-    silent_heartbeats: u32,
-}
-
-/// Whether one part of a snapshot is to be sent again ahead of its turn.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-enum Repeat {
-    NotNeeded,
-    Due,
-    Done,
 }
 
 /// No conflict makes the window smaller than this: a lost append is noticed by what is sent after it, and where that is too
@@ -108,6 +88,7 @@ impl Progress {
             matched_in: Round(0),
             sent_at: now,
             heard_at: now,
+            has_answered: false,
             answered: Round(0),
         }
     }
@@ -238,15 +219,7 @@ impl Progress {
     }
 
     pub(crate) fn begin_snapshot(&mut self, snapshot: Arc<Snapshot>, budget: u64, now: Time) {
-        self.flow = Flow::Snapshot(SnapshotTransfer {
-            snapshot,
-            acknowledged: 0,
-            sent: 0,
-            budget,
-            refilled_at: now,
-            repeat: Repeat::NotNeeded,
-            silent_heartbeats: 0,
-        });
+        self.flow = Flow::Snapshot(SnapshotTransfer::new(snapshot, budget, now));
     }
 
     pub(crate) fn give_up(&mut self) {
@@ -274,6 +247,7 @@ impl InFlight {
             self.bytes -= bytes;
             self.appends.pop_front();
         }
+        self.appends.trim();
     }
 
     /// How many appends are under way.
@@ -286,84 +260,5 @@ impl InFlight {
     #[must_use]
     pub fn bytes(&self) -> u64 {
         self.bytes
-    }
-}
-
-/// After so many heartbeats without an acknowledgement, what was sent is taken for lost; after so many, also what the
-/// follower had acknowledged: it may have been restarted without it.
-const SILENCE_TO_RESEND: u32 = 2;
-const SILENCE_TO_START_OVER: u32 = 8;
-
-impl SnapshotTransfer {
-    /// The part to send next, as offset and length, if the window and the rate allow one now.
-    pub(crate) fn next_chunk(&mut self, settings: &Settings) -> Option<(u64, u64)> {
-        if self.repeat == Repeat::Due && self.budget > 0 && self.acknowledged < self.sent {
-            self.repeat = Repeat::Done;
-            let left = self.sent - self.acknowledged;
-            let length = left.min(settings.snapshot_chunk_bytes).min(self.budget);
-            self.budget -= length;
-            return Some((self.acknowledged, length));
-        }
-        let is_first = self.sent == 0 && self.snapshot.size == 0;
-        let is_done = self.sent >= self.snapshot.size && !is_first;
-        if is_done || self.budget == 0 || self.sent - self.acknowledged >= settings.snapshot_bytes_in_flight {
-            return None;
-        }
-        let (offset, left) = (self.sent, self.snapshot.size - self.sent);
-        let window = settings.snapshot_bytes_in_flight - (self.sent - self.acknowledged);
-        let length = left.min(settings.snapshot_chunk_bytes).min(window).min(self.budget);
-        // An empty snapshot is one empty part: its budget tells that it has gone.
-        self.budget = if is_first { 0 } else { self.budget - length };
-        self.sent += length;
-        Some((offset, length))
-    }
-
-    /// `received` bytes are durable on the follower.
-    ///
-    /// The same said twice means that a part arrived which does not come next: the one that does is late or lost. It is
-    /// sent again at once, but only once.
-    #[inline]
-    pub(crate) fn acknowledged(&mut self, received: u64) {
-        if received > self.acknowledged {
-            self.acknowledged = received;
-            self.sent = self.sent.max(received);
-            self.repeat = Repeat::NotNeeded;
-            self.silent_heartbeats = 0;
-        } else if received == self.acknowledged && self.repeat == Repeat::NotNeeded {
-            self.repeat = Repeat::Due;
-        }
-    }
-
-    /// Time has passed: after a heartbeat interval more may be sent, and what went unanswered is sent again.
-    pub(crate) fn time_passed(&mut self, settings: &Settings, now: Time) {
-        if now < self.refilled_at.after(settings.heartbeat_interval) {
-            return;
-        }
-        self.refilled_at = now;
-        self.budget = settings.snapshot_bytes_per_heartbeat;
-        if self.silent_heartbeats >= SILENCE_TO_RESEND {
-            // One that does not answer is sent one part at a time: it may be dead.
-            self.budget = self.budget.min(settings.snapshot_chunk_bytes);
-        }
-        self.silent_heartbeats += 1;
-        if self.silent_heartbeats.is_multiple_of(SILENCE_TO_RESEND) {
-            self.sent = self.acknowledged;
-            self.repeat = Repeat::NotNeeded;
-        }
-        if self.silent_heartbeats >= SILENCE_TO_START_OVER {
-            (self.acknowledged, self.sent, self.silent_heartbeats) = (0, 0, 0);
-        }
-    }
-
-    /// How many of the snapshot's bytes the follower has acknowledged.
-    #[must_use]
-    pub fn acknowledged_bytes(&self) -> u64 {
-        self.acknowledged
-    }
-
-    /// Which snapshot.
-    #[must_use]
-    pub fn snapshot(&self) -> &Snapshot {
-        &self.snapshot
     }
 }

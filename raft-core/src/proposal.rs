@@ -9,7 +9,9 @@ use crate::command::Command;
 use crate::effect::{Effect, ProposalOutcome, RejectReason};
 use crate::entry::{Entry, Payload};
 use crate::ids::{LogIndex, ProposalId, Term};
+use crate::memory::Trim;
 use crate::raft::{Raft, Role};
+use crate::time::Time;
 
 /// A proposal that this node put into its log and whose end is open.
 ///
@@ -25,42 +27,31 @@ pub(crate) struct OpenProposal {
 /// The open proposals.
 #[derive(Clone, Hash, Debug, Default)]
 pub(crate) struct OpenProposals {
-    by_index: VecDeque<OpenProposal>,
-    /// The term of the last entry applied while any was open.
-    applied_term: Term,
+    /// By term, and within a term by index.
+    open: VecDeque<OpenProposal>,
+    /// When this node gives them up. `None` while it leads, and if there is nothing to give up.
+    pub(crate) deadline: Option<Time>,
 }
 
-impl OpenProposals {
-    /// Entries up to one of `term` have been applied. Terms never fall along a log, so that nothing of an earlier one
-    /// can be committed any more.
-    fn applied<P>(&mut self, term: Term, effects: &mut Vec<Effect<P>>) {
-        if term > self.applied_term {
-            self.applied_term = term;
-            self.by_index.retain(|open| {
-                if open.term < term {
-                    let outcome = ProposalOutcome::Superseded;
-                    effects.push(Effect::ProposalOutcome { id: open.id, outcome });
-                }
-                open.term >= term
-            });
-        }
+impl<P, R> Raft<P, R> {
+    /// This node has stopped leading. Only another leader can tell it what becomes of its proposals. It does not wait
+    /// for ever: it may be removed meanwhile, and nobody would tell it.
+    pub(crate) fn orphan_proposals(&mut self) {
+        self.proposals.deadline = (!self.proposals.open.is_empty()).then(|| self.now.after(self.config.long_wait()));
     }
 
-    /// This node will never learn how they end.
-    pub(crate) fn give_up<P>(&mut self, effects: &mut Vec<Effect<P>>) {
-        for open in self.by_index.drain(..) {
-            effects.push(Effect::ProposalOutcome { id: open.id, outcome: ProposalOutcome::Unknown });
-        }
-    }
-
-    fn insert(&mut self, proposal: OpenProposal) {
-        // Behind those of the same index: a node that led twice may have one from each term there.
-        let place = self.by_index.partition_point(|open| open.index <= proposal.index);
-        self.by_index.insert(place, proposal);
-    }
-
-    fn pop_up_to(&mut self, index: LogIndex) -> Option<OpenProposal> {
-        self.by_index.pop_front_if(|open| open.index <= index)
+    /// Ends the proposals of which this node may never learn more. Those that it knows to be decided wait for its disk.
+    #[cold]
+    pub(crate) fn give_up_proposals(&mut self, effects: &mut Vec<Effect<P>>) {
+        self.proposals.deadline = None;
+        self.proposals.open.retain(|open| {
+            let is_decided = open.index <= self.commit_index;
+            if !is_decided {
+                effects.push(Effect::ProposalOutcome { id: open.id, outcome: ProposalOutcome::Unknown });
+            }
+            is_decided
+        });
+        self.proposals.open.trim();
     }
 }
 
@@ -113,7 +104,7 @@ impl<P: Command, R: Rng> Raft<P, R> {
     }
 
     pub(crate) fn await_outcome(&mut self, id: ProposalId, index: LogIndex) {
-        self.proposals.insert(OpenProposal { index, term: self.term, id });
+        self.proposals.open.push_back(OpenProposal { index, term: self.term, id });
     }
 
     /// Appends an entry of this leader's own term.
@@ -139,15 +130,18 @@ impl<P: Command, R: Rng> Raft<P, R> {
 
     /// Ends the proposals whose place in the log is settled: everything up to `index` has been applied.
     pub(crate) fn settle_proposals(&mut self, index: LogIndex, effects: &mut Vec<Effect<P>>) {
-        if !self.proposals.by_index.is_empty() {
+        if !self.proposals.open.is_empty() {
             self.settle_open_proposals(index, effects);
         }
     }
 
     #[inline(never)]
     fn settle_open_proposals(&mut self, index: LogIndex, effects: &mut Vec<Effect<P>>) {
-        while let Some(open) = self.proposals.pop_up_to(index) {
+        // Terms never fall along a log, so nothing of an earlier term can be committed any more.
+        let term = self.log.term_at(index).unwrap_or_default();
+        while let Some(open) = self.proposals.open.pop_front_if(|open| open.index <= index || open.term < term) {
             let outcome = match self.log.entry(open.index) {
+                _ if open.index > index => ProposalOutcome::Superseded,
                 Some(entry) if entry.term == open.term => {
                     ProposalOutcome::Committed { index: open.index, term: open.term }
                 }
@@ -157,8 +151,9 @@ impl<P: Command, R: Rng> Raft<P, R> {
             };
             effects.push(Effect::ProposalOutcome { id: open.id, outcome });
         }
-        if let Some(term) = self.log.term_at(index) {
-            self.proposals.applied(term, effects);
+        if self.proposals.open.is_empty() {
+            self.proposals.deadline = None;
         }
+        self.proposals.open.trim();
     }
 }

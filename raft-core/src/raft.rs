@@ -18,11 +18,11 @@ use crate::leadership::Leader;
 use crate::log::Log;
 use crate::membership::{Membership, Memberships};
 use crate::message::Message;
+use crate::pending_reads::PendingReads;
 use crate::proposal::OpenProposals;
 use crate::quorum::Tally;
-use crate::read::Reads;
 use crate::settings::Settings;
-use crate::snapshot::Snapshot;
+use crate::snapshot::{Snapshot, SnapshotId};
 use crate::snapshot_receive::Staged;
 use crate::time::{Span, Time};
 
@@ -48,19 +48,23 @@ pub struct Raft<P, R = ChaCha8Rng> {
     pub(crate) memberships: Memberships,
     pub(crate) role: Role,
 
-    /// When a leader, of whatever term, was last heard of.
+    /// The latest time at which this node may have heard from a leader, of whatever term.
     pub(crate) heard_leader_at: Option<Time>,
-    /// Before this time, what this node promised before it was restarted may still bind it.
-    pub(crate) no_vote_before: Time,
+    /// How many terms ahead its next campaign is, and when that is forgotten. 0 means the next term too: this node has
+    /// not been outpaced lately.
+    pub(crate) term_step: u64,
+    pub(crate) term_step_until: Time,
 
     pub(crate) durability: Durability,
     /// What this step changed and has not asked to be written yet.
     pub(crate) unsaved: Unsaved<P>,
     pub(crate) proposals: OpenProposals,
-    pub(crate) reads: Reads,
+    pub(crate) reads: PendingReads,
 
     /// The latest snapshot, taken or installed.
     pub(crate) snapshot: Option<Arc<Snapshot>>,
+    /// Earlier snapshots, each with the write that replaces it. Until that is durable, a restart may need the snapshot.
+    pub(crate) replaced_snapshots: Vec<(Sequence, SnapshotId)>,
     /// A snapshot that is installed and not durable yet, so that the state machine does not have it.
     pub(crate) installing: Option<Arc<Snapshot>>,
     /// A snapshot on its way here.
@@ -89,6 +93,10 @@ pub(crate) struct Follower {
     pub(crate) matched: LogIndex,
     /// The leader's latest round.
     pub(crate) round: Round,
+    /// The latest round in which the leader was told that this node follows it, and waits for its disk.
+    pub(crate) reassured_in: Round,
+    /// The highest read index that the leader has given this node. It is committed.
+    pub(crate) read_index: LogIndex,
 }
 
 #[derive(Clone, Hash, Debug)]
@@ -152,12 +160,13 @@ impl<P: Command, R: Rng> Raft<P, R> {
             Some(snapshot) => (snapshot.last.index, snapshot.membership.clone()),
             None => (LogIndex(0), Arc::new(initial)),
         };
+        if membership.voters().next().is_none() && !config.voters.is_empty() {
+            return Err(ConfigError::RestoredSnapshotWithoutVoters);
+        }
         let log = Log::new(base, entries);
         let memberships = Memberships::new(applied, membership);
-        let is_restarted = term_and_vote.term > Term(0);
-        // A leader's lease may rest on what this node said before it was restarted.
-        let silence =
-            if is_restarted && settings.lease.is_some() { settings.longest_election_timeout } else { Span(0) };
+        // It may have answered a leader right before its restart, and that leader's lease may rest on the answer.
+        let heard_leader_at = (term_and_vote.term > Term(0)).then_some(now);
         let mut raft = Self {
             rng,
             now,
@@ -169,12 +178,14 @@ impl<P: Command, R: Rng> Raft<P, R> {
             last_applied: applied,
             memberships,
             role: Role::Follower(Follower::new(None, now.after(election_timeout), LogIndex(0))),
-            heard_leader_at: None,
-            no_vote_before: now.after(silence),
+            heard_leader_at,
+            term_step: 0,
+            term_step_until: now,
             durability: Durability::restored(term_and_vote, log.last_index()),
             unsaved: Unsaved { term_and_vote: false, snapshot: None, log: None },
             proposals: OpenProposals::default(),
-            reads: Reads::default(),
+            reads: PendingReads::default(),
+            replaced_snapshots: Vec::new(),
             installing: None,
             staged: staged.map(|(snapshot, received)| Staged::restored(snapshot, received)),
             snapshot,
@@ -220,11 +231,14 @@ impl<P: Command, R: Rng> Raft<P, R> {
         if let Message::RequestVote(request) = &message
             && request.term >= self.term
             && !request.is_transfer
+            // A vote that is given already may be sent again.
+            && (request.term, Some(from)) != (self.term, self.voted_for)
             && self.ignores_candidates()
         {
             return;
         }
         if message.term() > self.term && says_its_term(&message) {
+            self.note_if_outpaced(&message);
             self.adopt_term(message.term(), effects);
         }
         match message {
@@ -245,7 +259,10 @@ impl<P: Command, R: Rng> Raft<P, R> {
 
     #[inline(never)]
     fn deadline_reached(&mut self, effects: &mut Vec<Effect<P>>) {
-        self.give_up_forwarded_reads(effects);
+        self.give_up_pending_reads(effects);
+        if self.proposals.deadline.is_some_and(|deadline| deadline <= self.now) {
+            self.give_up_proposals(effects);
+        }
         match &self.role {
             Role::Follower(Follower { deadline, .. })
             | Role::PreCandidate(PreCandidate { deadline, .. })
@@ -331,15 +348,19 @@ fn says_its_term<P>(message: &Message<P>) -> bool {
 
 /// Observation.
 impl<P, R> Raft<P, R> {
-    /// When to step with [`Input::DeadlineReached`] if nothing else happens first; `None`: never.
-    /// Ask again after every step.
+    /// When to step with [`Input::DeadlineReached`]; `None`: never. Ask again after every step.
+    ///
+    /// No other input runs the timers. So step with it whenever this time has passed, even if other inputs are waiting.
     #[must_use]
+    #[inline]
     pub fn next_deadline(&self) -> Option<Time> {
         let of_role = match &self.role {
             _ if self.is_stopped => Time::NEVER,
-            Role::Follower(follower) => follower.deadline,
-            Role::PreCandidate(candidate) => candidate.deadline,
-            Role::Candidate(candidate) => candidate.deadline,
+            Role::Follower(Follower { deadline, .. })
+            | Role::PreCandidate(PreCandidate { deadline, .. })
+            | Role::Candidate(Candidate { deadline, .. }) => {
+                self.proposals.deadline.unwrap_or(Time::NEVER).min(*deadline)
+            }
             Role::Leader(leader) => leader.next_deadline(),
         };
         let deadline = match self.reads.next_deadline() {

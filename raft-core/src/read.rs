@@ -10,30 +10,10 @@ use crate::effect::{Effect, ReadOutcome};
 use crate::ids::{LogIndex, NodeId, ReadId, Round};
 use crate::input::ReadMode;
 use crate::leadership::{FollowerOfMine, Leader};
+use crate::memory::Trim;
 use crate::message::{Message, ReadIndex, ReadIndexReply};
 use crate::raft::{Raft, Role};
 use crate::time::{Span, Time};
-
-/// The reads of this node's own clients, in whatever role it is.
-#[derive(Clone, Hash, Debug, Default)]
-pub(crate) struct Reads {
-    /// Vouched for by the leader, and waiting for the state machine to get there.
-    ready: VecDeque<(ReadId, LogIndex)>,
-    /// Sent on to the leader, the oldest first.
-    forwarded: VecDeque<Forwarded>,
-    /// Names the last question to a leader. Begins at random, so that the answer to a question from before a restart
-    /// is not taken for the answer to one from after it.
-    last_number: Option<u64>,
-}
-
-#[derive(Clone, Copy, Hash, Debug)]
-struct Forwarded {
-    number: u64,
-    id: ReadId,
-    deadline: Time,
-    /// The leader's answer.
-    index: Option<LogIndex>,
-}
 
 /// The reads that wait for a leader to be sure of itself, in the order in which they came.
 #[derive(Clone, Hash, Debug, Default)]
@@ -54,13 +34,6 @@ struct WaitingRead {
 enum ReadOrigin {
     Here(ReadId),
     Follower { id: NodeId, number: u64 },
-}
-
-impl Reads {
-    #[inline]
-    pub(crate) fn next_deadline(&self) -> Option<Time> {
-        self.forwarded.front().map(|read| read.deadline)
-    }
 }
 
 impl LeaderReads {
@@ -152,14 +125,16 @@ impl<P: Command, R: Rng> Raft<P, R> {
         let Role::Leader(leader) = &mut self.role else { return };
         let late = leader.reads.0.partition_point(|read| read.deadline <= self.now);
         LeaderReads(leader.reads.0.drain(..late).collect()).lose(effects);
+        leader.reads.0.trim();
     }
 
     /// Something of this leader's own term was committed, and with it all that was before: now it knows what a read must see.
     pub(crate) fn place_waiting_reads(&mut self, effects: &mut Vec<Effect<P>>) {
         let Role::Leader(leader) = &mut self.role else { return };
         if !leader.reads.0.is_empty() {
-            for read in &mut leader.reads.0 {
-                read.index.get_or_insert(self.commit_index);
+            // Those without an index came before all others.
+            for read in leader.reads.0.iter_mut().take_while(|read| read.index.is_none()) {
+                read.index = Some(self.commit_index);
             }
             self.vouch_for_reads(effects);
         }
@@ -184,6 +159,7 @@ impl<P: Command, R: Rng> Raft<P, R> {
                 break;
             }
             leader.reads.0.pop_front();
+            leader.reads.0.trim();
             self.vouch(origin, index, effects);
         }
         // A leader that is a quorum by itself has answered the round when it begins.
@@ -194,9 +170,11 @@ impl<P: Command, R: Rng> Raft<P, R> {
 
     fn vouch(&mut self, origin: ReadOrigin, index: LogIndex, effects: &mut Vec<Effect<P>>) {
         match origin {
+            ReadOrigin::Here(id) if index <= self.last_applied => {
+                effects.push(Effect::ReadOutcome { id, outcome: ReadOutcome::Ready { index } });
+            }
             ReadOrigin::Here(id) => {
-                self.reads.ready.push_back((id, index));
-                self.serve_reads(effects);
+                self.reads.add_answered(id, self.now.after(self.config.longest_election_timeout), index);
             }
             ReadOrigin::Follower { id: to, number } => {
                 let reply = ReadIndexReply { term: self.term, number, index };
@@ -207,7 +185,7 @@ impl<P: Command, R: Rng> Raft<P, R> {
 
     /// The state machine has got further: reads that waited for it end.
     pub(crate) fn serve_reads(&mut self, effects: &mut Vec<Effect<P>>) {
-        if !self.reads.ready.is_empty() || !self.reads.forwarded.is_empty() {
+        if !self.reads.is_empty() {
             self.serve_waiting_reads(effects);
         }
     }
@@ -215,26 +193,14 @@ impl<P: Command, R: Rng> Raft<P, R> {
     #[cold]
     fn serve_waiting_reads(&mut self, effects: &mut Vec<Effect<P>>) {
         let applied = self.last_applied;
-        while let Some((id, index)) = self.reads.ready.pop_front_if(|(_, index)| *index <= applied) {
+        while let Some((id, index)) = self.reads.pop_ready(applied) {
             effects.push(Effect::ReadOutcome { id, outcome: ReadOutcome::Ready { index } });
         }
-        self.reads.forwarded.retain(|read| match read.index {
-            Some(index) if index <= applied => {
-                effects.push(Effect::ReadOutcome { id: read.id, outcome: ReadOutcome::Ready { index } });
-                false
-            }
-            _ => true,
-        });
     }
 
     fn forward_read(&mut self, leader: NodeId, id: ReadId, may_use_lease: bool, effects: &mut Vec<Effect<P>>) {
-        let number = match self.reads.last_number {
-            Some(last) => last.wrapping_add(1),
-            None => self.rng.next_u64(),
-        };
-        self.reads.last_number = Some(number);
         let deadline = self.now.after(self.config.longest_election_timeout);
-        self.reads.forwarded.push_back(Forwarded { number, id, deadline, index: None });
+        let number = self.reads.add_forwarded(id, deadline, &mut || self.rng.next_u64());
         let question = ReadIndex { term: self.term, number, may_use_lease };
         effects.push(Effect::Send { to: leader, message: Message::ReadIndex(question) });
     }
@@ -250,28 +216,29 @@ impl<P: Command, R: Rng> Raft<P, R> {
 
     #[cold]
     pub(crate) fn receive_read_index_reply(&mut self, answer: ReadIndexReply, effects: &mut Vec<Effect<P>>) {
-        if let Some(read) = self.reads.forwarded.iter_mut().find(|read| read.number == answer.number) {
-            read.index.get_or_insert(answer.index);
-            self.serve_reads(effects);
+        if !self.reads.answer(answer.number, answer.index) {
+            return;
         }
+        // The index is committed. An answer by lease comes without a heartbeat that says so.
+        if let Role::Follower(follower) = &mut self.role
+            && answer.term == self.term
+        {
+            follower.read_index = follower.read_index.max(answer.index);
+            let committed = follower.read_index.min(follower.matched);
+            self.commit_up_to(committed, effects);
+        }
+        self.serve_reads(effects);
     }
 
     /// The leader that was asked leads no more: what it has not answered by now, it hardly will.
     pub(crate) fn lose_forwarded_reads(&mut self, effects: &mut Vec<Effect<P>>) {
-        self.end_forwarded_reads(|read| read.index.is_none(), effects);
+        let mut lose = |id| effects.push(Effect::ReadOutcome { id, outcome: ReadOutcome::Lost });
+        self.reads.drop_unanswered(&mut lose);
     }
 
-    pub(crate) fn give_up_forwarded_reads(&mut self, effects: &mut Vec<Effect<P>>) {
-        let now = self.now;
-        self.end_forwarded_reads(|read| read.deadline <= now, effects);
-    }
-
-    fn end_forwarded_reads(&mut self, is_over: impl Fn(&Forwarded) -> bool, effects: &mut Vec<Effect<P>>) {
-        self.reads.forwarded.retain(|read| {
-            if is_over(read) {
-                effects.push(Effect::ReadOutcome { id: read.id, outcome: ReadOutcome::Lost });
-            }
-            !is_over(read)
-        });
+    pub(crate) fn give_up_pending_reads(&mut self, effects: &mut Vec<Effect<P>>) {
+        while let Some(id) = self.reads.pop_late(self.now) {
+            effects.push(Effect::ReadOutcome { id, outcome: ReadOutcome::Lost });
+        }
     }
 }

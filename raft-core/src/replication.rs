@@ -180,7 +180,7 @@ impl<P: Command, R: Rng> Raft<P, R> {
         let Role::Leader(leader) = &mut self.role else { return None };
         let place = leader.place_of(from)?;
         let progress = &mut leader.followers[place].progress;
-        progress.heard_at = self.now;
+        (progress.heard_at, progress.has_answered) = (self.now, true);
         if round > progress.answered {
             progress.answered = round;
             self.vouch_for_reads(effects);
@@ -199,6 +199,7 @@ impl<P: Command, R: Rng> Raft<P, R> {
 }
 
 /// How many of `entries`, one at least, one append may carry, and how many bytes they are.
+#[inline]
 fn fitting<P: Command>(entries: &[Entry<P>], config: &Settings) -> (usize, u64) {
     let mut total = 0;
     for (count, entry) in entries.iter().enumerate() {

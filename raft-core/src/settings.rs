@@ -68,6 +68,11 @@ fn lease(shortest: Span, drift_ppm: u32) -> Span {
 }
 
 impl Settings {
+    /// Ten longest election timeouts. Ordinary elections are over long before.
+    pub(crate) fn long_wait(&self) -> Span {
+        Span(self.longest_election_timeout.0.saturating_mul(10))
+    }
+
     /// Uniform over the configured range, by a widening multiplication of one draw: unlike rejection
     /// sampling it takes exactly one number from the generator, today and in later versions of it.
     pub(crate) fn draw_election_timeout(&self, rng: &mut impl Rng) -> Span {

@@ -96,6 +96,9 @@ impl<P: Command, R: Rng> Raft<P, R> {
             return;
         }
         self.stage(from, part, effects);
+        if self.durability.oldest_submitted_at().is_some() {
+            self.reassure_leader(effects);
+        }
     }
 
     /// Takes the part that comes next, and says how far the snapshot is here.
@@ -107,6 +110,10 @@ impl<P: Command, R: Rng> Raft<P, R> {
             Some(staged) if is_same(staged) => {}
             // The same leader has gone on to a later one meanwhile.
             Some(staged) if is_late(staged) => return,
+            // The disk keeps that one until the first part of this one is written.
+            Some(staged) if staged.received > 0 && offset > 0 => {
+                return self.acknowledge_snapshot(from, snapshot.id(), 0, effects);
+            }
             _ => self.staged = Some(Staged::new(snapshot.clone())),
         }
         let Some(staged) = &mut self.staged else { return };
@@ -144,7 +151,7 @@ impl<P: Command, R: Rng> Raft<P, R> {
         self.announce_membership(effects);
         self.commit_index = last.index;
         self.matches_leader_up_to(last.index);
-        self.snapshot = Some(snapshot.clone());
+        self.replace_snapshot(snapshot.clone());
         // The state machine gets it once a crash cannot take it back.
         self.installing = Some(snapshot);
     }

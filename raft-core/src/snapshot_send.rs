@@ -11,9 +11,10 @@ use crate::effect::{Effect, SnapshotWrite};
 use crate::entry::Entry;
 use crate::ids::{LogIndex, LogPosition, NodeId};
 use crate::message::{InstallSnapshot, InstallSnapshotReply, Message};
-use crate::progress::{Flow, SnapshotTransfer};
+use crate::progress::Flow;
 use crate::raft::{Raft, Role};
 use crate::snapshot::{Snapshot, SnapshotId};
+use crate::snapshot_transfer::SnapshotTransfer;
 
 impl<P: Command, R: Rng> Raft<P, R> {
     /// Keeps at most `bytes` of entries in the log behind a snapshot, besides at most
@@ -35,13 +36,24 @@ impl<P: Command, R: Rng> Raft<P, R> {
         let snapshot = Arc::new(Snapshot { last, membership, size, checksum });
         self.log.compact_to(self.base_behind(last_index));
         self.memberships.forget_before(last_index);
-        self.snapshot = Some(snapshot.clone());
+        self.replace_snapshot(snapshot.clone());
         self.unsaved.snapshot = Some(Box::new(SnapshotWrite::Taken { snapshot, base: self.log.base() }));
+    }
+
+    /// Makes `snapshot` the latest one, with the write of this step.
+    pub(crate) fn replace_snapshot(&mut self, snapshot: Arc<Snapshot>) {
+        let completed = self.durability.last_completed();
+        self.replaced_snapshots.retain(|(write, _)| *write > completed);
+        let earlier = self.snapshot.replace(snapshot);
+        self.replaced_snapshots.extend(earlier.map(|earlier| (self.durability.next_sequence(), earlier.id())));
     }
 
     /// The new base of the log after a snapshot up to `last_index`, as far back as the limits on trailing entries allow.
     fn base_behind(&self, last_index: LogIndex) -> LogIndex {
         let lowest = last_index.0.saturating_sub(self.config.trailing_entries).max(self.log.base().index.0);
+        if self.config.trailing_bytes == u64::MAX {
+            return LogIndex(lowest);
+        }
         let trailing = self.log.slice(LogIndex(lowest).next()..=last_index);
         let bytes_from_end = trailing.iter().rev().scan(0_u64, |bytes, entry: &Entry<P>| {
             *bytes = bytes.saturating_add(entry.size_bytes());
@@ -97,6 +109,9 @@ impl<P: Command, R: Rng> Raft<P, R> {
         let Some(transfer) = progress.snapshot_transfer().filter(|transfer| transfer.snapshot.id() == id) else {
             return;
         };
+        let Some(length) = transfer.loaded(offset) else { return };
+        // The answer may be that to a longer load of an earlier transfer.
+        let data = data.map(|data| if data.len() as u64 > length { data[..length as usize].into() } else { data });
         let snapshot = transfer.snapshot.clone();
         match data {
             Some(data) => {
@@ -133,23 +148,29 @@ impl<P: Command, R: Rng> Raft<P, R> {
 }
 
 impl<P, R> Raft<P, R> {
-    /// The snapshots that are being sent to followers. Keep their files besides that of [`Raft::snapshot`]: without its file,
-    /// a transfer must start again with the latest snapshot.
+    /// The snapshots to keep besides [`Raft::snapshot`]. Any earlier one may be deleted at once. One may be named
+    /// twice.
+    ///
+    /// - A snapshot that is being sent to a follower. Without it, the transfer must start again with the latest one.
+    /// - A snapshot whose replacement is not [reported durable](crate::Input::Persisted) yet. A restart may need it.
     pub fn snapshots_in_use(&self) -> impl Iterator<Item = SnapshotId> {
-        self.progress().filter_map(|(_, progress)| match progress.flow() {
+        let sent = self.progress().filter_map(|(_, progress)| match progress.flow() {
             Flow::Snapshot(transfer) => Some(transfer.snapshot.id()),
             _ => None,
-        })
+        });
+        let on_disk = self.replaced_snapshots.iter().filter(|(write, _)| *write > self.durability.last_completed());
+        sent.chain(on_disk.map(|(_, snapshot)| *snapshot))
     }
 
-    /// For each follower that has answered this leader within the longest election timeout: the last entry that it has, or
-    /// will have once the snapshot on its way to it is installed. Nothing on any other node.
+    /// For each follower that has answered this leader within the longest election timeout: the last entry that it is
+    /// known to have, or will have once the snapshot on its way to it is installed. Nothing on any other node.
     ///
     /// If the log is compacted beyond that entry, the follower needs another snapshot. An application that limits the log in
     /// bytes can raise the [limit](Self::limit_trailing_bytes) for a follower that is catching up.
     pub fn positions_of_reachable_followers(&self) -> impl Iterator<Item = LogIndex> {
         let patience = self.config.longest_election_timeout;
-        let reachable = self.progress().filter(move |(_, progress)| self.now < progress.heard_at.after(patience));
+        let answered = self.progress().filter(|(_, progress)| progress.has_answered);
+        let reachable = answered.filter(move |(_, progress)| self.now < progress.heard_at.after(patience));
         reachable.filter_map(|(_, progress)| match progress.flow() {
             Flow::Probe { .. } | Flow::Replicate(_) => Some(progress.match_index()),
             Flow::Snapshot(transfer) => Some(progress.match_index().max(transfer.snapshot.last.index)),

@@ -2,6 +2,7 @@
 
 mod by_hand;
 mod catching_up;
+mod costs;
 mod features;
 mod hostile_input;
 mod leadership;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use raft_core::{
-    Entry, Input as CoreInput, LogIndex, LogPosition, Payload, Persist, Raft, Snapshot, SnapshotId, SnapshotWrite,
+    Entry, Flow, Input as CoreInput, LogIndex, LogPosition, Payload, Persist, Raft, Snapshot, SnapshotId, SnapshotWrite,
 };
 use rand_chacha::rand_core::Rng;
 
@@ -55,7 +55,9 @@ pub(super) fn data_bytes(write: &Persist<Bytes>) -> usize {
 /// keep a file that is much larger than the latest snapshot: it gets the latest one instead.
 pub(super) fn is_snapshot_in_use<R>(raft: &Raft<Bytes, R>, id: SnapshotId) -> bool {
     let latest_size = raft.snapshot().map_or(0, |latest| latest.size);
-    id.size <= 2 * latest_size + LONG_LOG_BYTES.get() && raft.snapshots_in_use().any(|used| used == id)
+    // `snapshots_in_use` also names the one that is being replaced. The log removes that file only afterwards.
+    let is_sent = |flow: &Flow| matches!(flow, Flow::Snapshot(transfer) if transfer.snapshot().id() == id);
+    id.size <= 2 * latest_size + LONG_LOG_BYTES.get() && raft.progress().any(|(_, progress)| is_sent(progress.flow()))
 }
 
 impl<F: Files, R: Rng> Replica<F, R> {

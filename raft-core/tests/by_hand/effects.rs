@@ -90,6 +90,15 @@ impl Effects {
         self.0.iter().filter_map(outcome).collect()
     }
 
+    /// The numbers of the questions for a read index.
+    pub(crate) fn questions(&self) -> Vec<u64> {
+        let number = |(_, message)| match message {
+            Message::ReadIndex(question) => Some(question.number),
+            _ => None,
+        };
+        self.sends().into_iter().filter_map(number).collect()
+    }
+
     /// How leadership transfers ended.
     pub(crate) fn transfer_outcomes(&self) -> Vec<(u64, TransferOutcome)> {
         let outcome = |effect: &Effect<Command>| match effect {

@@ -295,6 +295,18 @@ impl LoneNode {
         self.now = Time(self.now.0 + ms * NS_PER_MS);
     }
 
+    /// Moves the clock on, and reports each deadline on the way when it comes.
+    pub(crate) fn run_for_ms(&mut self, ms: u64) -> Effects {
+        let end = Time(self.now.0 + ms * NS_PER_MS);
+        let mut all = Effects::default();
+        while let Some(deadline) = self.raft.next_deadline().filter(|deadline| *deadline <= end) {
+            self.now = self.now.max(deadline);
+            all.0.extend(self.step(Input::DeadlineReached).0);
+        }
+        self.now = end;
+        all
+    }
+
     /// The time left until the next deadline.
     pub(crate) fn patience(&self) -> Duration {
         Duration::from_nanos(self.raft.next_deadline().expect("the node waits for something").0 - self.now.0)
@@ -312,6 +324,16 @@ impl LoneNode {
         while let Some(sequence) = self.unwritten.pop_back() {
             self.unwritten.clear();
             all.0.extend(self.step(Input::Persisted { sequence }).0);
+        }
+        all
+    }
+
+    /// Answers the loads that `effects` ask for, with zeros.
+    pub(crate) fn load(&mut self, effects: &Effects) -> Effects {
+        let mut all = Effects::default();
+        for (to, snapshot, offset, length) in effects.loads() {
+            let data = Some(vec![0; length as usize].into());
+            all.0.extend(self.step(Input::SnapshotChunkLoaded { to: NodeId(to), snapshot, offset, data }).0);
         }
         all
     }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use raft_core::{
     AppendEntries, AppendEntriesReply, AppendOutcome, Entry, InstallSnapshot, InstallSnapshotReply, LogIndex,
     LogPosition, Member, MemberChange, MemberRole, Membership, Message, NodeId, Payload, PreVote, PreVoteReply,
-    RequestVote, RequestVoteReply, Round, Snapshot, SnapshotId, Term, TimeoutNow,
+    ReadIndexReply, RequestVote, RequestVoteReply, Round, Snapshot, SnapshotId, Term, TimeoutNow,
 };
 
 /// What clients replicate in these tests.
@@ -144,7 +144,12 @@ pub(crate) fn accepted_in(round: u64, term: u64, match_index: u64) -> Message<Co
 
 /// The follower recognises the leader, and acknowledges no entries.
 pub(crate) fn heard(term: u64) -> Message<Command> {
-    append_reply(0, term, AppendOutcome::Heard)
+    heard_in(0, term)
+}
+
+/// The same, with `round` as the latest round that the follower has heard of.
+pub(crate) fn heard_in(round: u64, term: u64) -> Message<Command> {
+    append_reply(round, term, AppendOutcome::Heard)
 }
 
 /// The refusal of an append of the leader's first attempt.
@@ -185,4 +190,9 @@ pub(crate) fn snapshot_received(term: u64, snapshot: SnapshotId, received: u64) 
 /// The leader asks the receiver to campaign at once, and take over.
 pub(crate) fn timeout_now(term: u64) -> Message<Command> {
     Message::TimeoutNow(TimeoutNow { term: Term(term) })
+}
+
+/// The leader's answer to the question `number` of a follower: the read must see the log up to `index`.
+pub(crate) fn read_index(term: u64, number: u64, index: u64) -> Message<Command> {
+    Message::ReadIndexReply(ReadIndexReply { term: Term(term), number, index: LogIndex(index) })
 }

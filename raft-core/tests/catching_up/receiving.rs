@@ -452,3 +452,16 @@ fn a_part_of_a_snapshot_of_what_is_committed_does_not_interrupt_a_later_one() {
     assert_eq!(staged(&get(&mut follower, &snapshot(at(2, 1), 1..=3, 8), 0, 3)), []);
     assert_eq!(staged(&get(&mut follower, &ten(), 3, 5)), [(3, 5, true)]);
 }
+
+// A driver may append each part to the file that it has staged.
+#[test]
+fn a_later_part_of_another_snapshot_does_not_make_the_staged_one_start_again() {
+    let (staged, other) = (snapshot(at(10, 1), 1..=3, 8), snapshot(at(11, 1), 1..=3, 8));
+    let mut follower = node().term(2).follower();
+    follower.receive(2, install_snapshot(2, &staged, 0, &[0; 4]));
+    follower.persist();
+    assert_eq!(follower.receive(2, install_snapshot(2, &other, 4, &[0; 4])).writes().len(), 0);
+    follower.receive(3, heartbeat(3, at(0, 0), 0));
+    follower.persist();
+    assert_eq!(follower.receive(3, install_snapshot(3, &staged, 0, &[0; 4])).writes().len(), 0);
+}

@@ -4,7 +4,7 @@ use raft_core::{Effect, FlowStatus, Input, InputError, LogIndex, Message, NodeId
 
 use crate::by_hand::effects::Effects;
 use crate::by_hand::lone_node::{Builder, LoneNode, node};
-use crate::by_hand::messages::{accepted, at, conflict, conflict_in, heartbeat, snapshot, snapshot_received};
+use crate::by_hand::messages::{accepted, at, conflict, conflict_in, heard, heartbeat, snapshot, snapshot_received};
 
 /// Server 1, whose log begins after a snapshot of so many bytes, at entry 10. Its first entry as a leader is 11.
 fn with_snapshot(size: u64) -> Builder {
@@ -19,9 +19,27 @@ fn parts_for(follower: u64, effects: &Effects) -> Vec<Part> {
     loads.map(|(_, _, offset, length)| (offset, length)).collect()
 }
 
-/// The leader learns that 2 has nothing at all. Returns what it wants to be loaded.
+/// Answers the loads among `effects`. Returns the parts for 2.
+fn load_for_2(leader: &mut LoneNode, effects: &Effects) -> Vec<Part> {
+    leader.load(effects);
+    parts_for(2, effects)
+}
+
+/// The leader learns that 2 has nothing at all. Its loads stay open.
+fn ask_for_2(leader: &mut LoneNode) -> Effects {
+    leader.receive(2, conflict(2, 10, at(0, 0)))
+}
+
+/// The leader learns that 2 has nothing at all. Returns the parts that it loads and sends.
 fn send_to_2(leader: &mut LoneNode) -> Vec<Part> {
-    parts_for(2, &leader.receive(2, conflict(2, 10, at(0, 0))))
+    let effects = ask_for_2(leader);
+    load_for_2(leader, &effects)
+}
+
+/// The leader's next heartbeat. Returns the parts that it loads and sends to 2.
+fn beat(leader: &mut LoneNode) -> Vec<Part> {
+    let effects = leader.deadline();
+    load_for_2(leader, &effects)
 }
 
 fn id_of(leader: &LoneNode) -> SnapshotId {
@@ -30,7 +48,8 @@ fn id_of(leader: &LoneNode) -> SnapshotId {
 
 fn acknowledge(leader: &mut LoneNode, received: u64) -> Vec<Part> {
     let id = id_of(leader);
-    parts_for(2, &leader.receive(2, snapshot_received(2, id, received)))
+    let effects = leader.receive(2, snapshot_received(2, id, received));
+    load_for_2(leader, &effects)
 }
 
 fn loaded(leader: &mut LoneNode, snapshot: SnapshotId, offset: u64, data: Option<&[u8]>) -> Effects {
@@ -86,7 +105,7 @@ fn a_snapshot_goes_in_parts() {
 #[test]
 fn a_part_that_was_loaded_is_sent() {
     let mut leader = with_snapshot(8).configured(|config| config.snapshot_chunk_bytes = 4).leader();
-    send_to_2(&mut leader);
+    ask_for_2(&mut leader);
     let id = id_of(&leader);
     let effects = loaded(&mut leader, id, 4, Some(&[5, 6, 7, 8]));
     let [(2, Message::InstallSnapshot(part))] = &effects.sends()[..] else { panic!("{effects:?}") };
@@ -96,7 +115,7 @@ fn a_part_that_was_loaded_is_sent() {
 #[test]
 fn a_part_that_reaches_beyond_the_end_is_refused() {
     let mut leader = with_snapshot(8).leader();
-    send_to_2(&mut leader);
+    ask_for_2(&mut leader);
     let snapshot = id_of(&leader);
     for (offset, length) in [(0, 9), (8, 1), (u64::MAX, 1), (3, 0)] {
         let data = Some(vec![0; length].into());
@@ -123,7 +142,7 @@ fn no_more_is_sent_in_a_heartbeat_interval_than_the_rate_allows() {
         .leader();
     assert_eq!(send_to_2(&mut leader), [(0, 4), (4, 4), (8, 2)]);
     assert_eq!(acknowledge(&mut leader, 10), [], "the follower is fast, the rate is spent");
-    assert_eq!(parts_for(2, &leader.deadline()), [(10, 4), (14, 4), (18, 2)]);
+    assert_eq!(beat(&mut leader), [(10, 4), (14, 4), (18, 2)]);
 }
 
 #[test]
@@ -157,29 +176,50 @@ fn parts_that_were_lost_are_sent_again() {
         .leader();
     send_to_2(&mut leader);
     acknowledge(&mut leader, 4);
-    let again = (0..4).map(|_| parts_for(2, &leader.deadline())).find(|parts| !parts.is_empty());
-    assert_eq!(again, Some(vec![(4, 4), (8, 4)]), "from what is acknowledged on");
+    let again = (0..4).map(|_| beat(&mut leader)).find(|parts| !parts.is_empty());
+    assert_eq!(again, Some(vec![(4, 1)]), "from what is acknowledged on");
+    assert_eq!(acknowledge(&mut leader, 5), [(5, 4), (9, 4)]);
 }
 
 #[test]
 fn an_empty_snapshot_that_was_lost_is_sent_again() {
     let mut leader = with_snapshot(0).leader();
     assert_eq!(send_to_2(&mut leader), [(0, 0)]);
-    let again = (0..4).map(|_| parts_for(2, &leader.deadline())).find(|parts| !parts.is_empty());
+    let again = (0..4).map(|_| beat(&mut leader)).find(|parts| !parts.is_empty());
     assert_eq!(again, Some(vec![(0, 0)]));
 }
 
-// It may have restarted, and lost the acknowledged parts of a snapshot that was incomplete.
+// It has restarted, and lost the acknowledged parts of a snapshot that was incomplete.
 #[test]
-fn a_follower_that_falls_silent_for_long_is_sent_the_snapshot_from_its_start() {
-    let mut leader = with_snapshot(20)
-        .configured(|config| (config.snapshot_chunk_bytes, config.snapshot_bytes_in_flight) = (4, 4))
-        .leader();
+fn a_follower_that_answers_a_probe_with_less_is_sent_the_snapshot_from_there() {
+    for left in [0, 11] {
+        let mut leader = with_snapshot(20)
+            .configured(|config| (config.snapshot_chunk_bytes, config.snapshot_bytes_in_flight) = (4, 4))
+            .leader();
+        send_to_2(&mut leader);
+        acknowledge(&mut leader, 12);
+        assert_eq!(beat(&mut leader), []);
+        assert_eq!(acknowledge(&mut leader, left), [], "before a probe, this is a late answer");
+        assert_eq!(beat(&mut leader), [(12, 1)]);
+        assert_eq!(acknowledge(&mut leader, left), [(left, 4)]);
+    }
+}
+
+#[test]
+fn a_follower_that_answers_a_probe_without_progress_is_sent_no_more() {
+    let mut leader = with_snapshot(20).leader();
     send_to_2(&mut leader);
     acknowledge(&mut leader, 12);
-    let mut offsets = (0..20).flat_map(|_| parts_for(2, &leader.deadline())).map(|(offset, _)| offset);
-    assert_eq!(offsets.next(), Some(12));
-    assert!(offsets.any(|offset| offset == 0));
+    assert_eq!([beat(&mut leader), beat(&mut leader)], [vec![], vec![(12, 1)]]);
+    assert_eq!(acknowledge(&mut leader, 12), []);
+}
+
+#[test]
+fn a_follower_that_has_acknowledged_every_byte_is_probed_with_the_last_one() {
+    let mut leader = with_snapshot(8).leader();
+    send_to_2(&mut leader);
+    acknowledge(&mut leader, 8);
+    assert_eq!([beat(&mut leader), beat(&mut leader)], [vec![], vec![(7, 1)]]);
 }
 
 #[test]
@@ -255,7 +295,7 @@ fn an_unreachable_follower_keeps_its_place_in_the_snapshot() {
 fn leader_with_later_snapshot() -> (LoneNode, SnapshotId) {
     let mut leader = with_snapshot(8).configured(|config| config.trailing_entries = 0).leader();
     let earlier = id_of(&leader);
-    send_to_2(&mut leader);
+    ask_for_2(&mut leader);
     leader.receive(3, accepted(2, 11));
     leader.snapshot_taken(11, 16);
     leader.persist();
@@ -289,11 +329,12 @@ fn a_snapshot_that_is_gone_is_replaced_by_the_latest() {
 #[test]
 fn a_latest_snapshot_that_cannot_be_read_is_tried_again() {
     let mut leader = with_snapshot(8).leader();
-    send_to_2(&mut leader);
+    ask_for_2(&mut leader);
     let id = id_of(&leader);
     assert_eq!(loaded(&mut leader, id, 0, None).0, []);
-    let again = (0..4).map(|_| parts_for(2, &leader.deadline())).find(|parts| !parts.is_empty());
-    assert_eq!(again, Some(vec![(0, 8)]));
+    let again = (0..4).map(|_| beat(&mut leader)).find(|parts| !parts.is_empty());
+    assert_eq!(again, Some(vec![(0, 1)]));
+    assert_eq!(acknowledge(&mut leader, 1), [(1, 7)]);
 }
 
 #[test]
@@ -309,7 +350,7 @@ fn a_part_of_what_is_not_sent_any_more_is_dropped() {
 #[test]
 fn a_part_loaded_for_an_earlier_leadership_is_dropped() {
     let mut leader = with_snapshot(8).leader();
-    send_to_2(&mut leader);
+    ask_for_2(&mut leader);
     let id = id_of(&leader);
     leader.receive(3, heartbeat(3, at(11, 2), 10));
     assert_eq!(loaded(&mut leader, id, 0, Some(&[0; 8])).0, []);
@@ -421,15 +462,16 @@ fn a_part_that_is_sent_again_counts_against_the_rate() {
 
 // The follower may be down.
 #[test]
-fn a_follower_that_has_been_silent_for_two_heartbeats_is_sent_one_part_in_each() {
+fn a_silent_follower_is_sent_one_byte_in_each_heartbeat() {
     let mut leader = with_snapshot(40)
         .configured(|config| (config.snapshot_chunk_bytes, config.snapshot_bytes_in_flight) = (4, 12))
         .leader();
     assert_eq!(send_to_2(&mut leader).len(), 3);
-    let parts: Vec<_> = (0..3).map(|_| parts_for(2, &leader.deadline()).len()).collect();
-    assert_eq!(parts, [0, 3, 0], "all are sent again once");
-    assert_eq!(acknowledge(&mut leader, 12), [(12, 4)]);
-    assert_eq!(parts_for(2, &leader.deadline()), [(16, 4), (20, 4)], "it lives");
+    assert_eq!(beat(&mut leader), []);
+    for _probe in 0..100 {
+        assert_eq!(beat(&mut leader), [(0, 1)]);
+    }
+    assert_eq!(acknowledge(&mut leader, 12), [(12, 4), (16, 4), (20, 4)], "it lives");
 }
 
 #[test]
@@ -448,8 +490,16 @@ fn reachable_followers_count_with_the_snapshot_on_its_way_and_silent_ones_not_at
     assert!(positions(&with_snapshot(8).follower()).is_empty());
     let mut leader = with_snapshot(8).leader();
     send_to_2(&mut leader);
-    assert_eq!(positions(&leader), [10, 0]);
+    assert_eq!(positions(&leader), [10]);
     leader.wait_ms(300);
     leader.receive(3, accepted(2, 11));
     assert_eq!(positions(&leader), [11]);
+}
+
+#[test]
+fn a_follower_is_reachable_only_once_it_has_answered() {
+    let mut leader = node().leader();
+    assert_eq!(leader.raft.positions_of_reachable_followers().count(), 0);
+    leader.receive(3, heard(1));
+    assert_eq!(leader.raft.positions_of_reachable_followers().collect::<Vec<_>>(), [LogIndex(0)]);
 }

@@ -90,15 +90,12 @@ fn time_changes_a_followers_fingerprint_only_when_it_loses_touch_with_its_leader
 
 #[test]
 fn time_changes_the_fingerprint_of_a_restarted_voter_only_when_its_silence_ends() {
-    let with_leases = |config: &mut raft_core::Config| {
-        (config.check_quorum, config.lease_clock_drift_ppm) = (true, Some(0));
-    };
-    let server = node().configured(with_leases).term(3).follower();
+    let server = node().configured(|config| config.check_quorum = true).term(3).follower();
     let seen = |ms| fingerprint(&at_ms(&server, ms));
-    let longest = 300;
-    assert_eq!(seen(0), seen(longest - 1));
-    assert_ne!(seen(longest - 1), seen(longest));
-    assert_eq!(seen(longest), seen(longest + 1));
+    let shortest = 150;
+    assert_eq!(seen(0), seen(shortest - 1));
+    assert_ne!(seen(shortest - 1), seen(shortest));
+    assert_eq!(seen(shortest), seen(shortest + 1));
 }
 
 #[test]

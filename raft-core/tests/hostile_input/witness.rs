@@ -672,6 +672,10 @@ impl Witness {
 }
 
 fn begin(config: &Config, restored: Restored<u64>, now: Time, draws: u64) -> Raft<u64, Jitter> {
+    // A hostile world can leave a snapshot in which nobody votes. Only a server that joins may start with one.
+    let has_no_voter = restored.snapshot.as_ref().is_some_and(|snapshot| snapshot.membership.voters().next().is_none());
+    let joining = Config { voters: Vec::new(), learners: Vec::new(), ..config.clone() };
+    let config = if has_no_voter { &joining } else { config };
     Raft::new(config, restored, now, Jitter(draws)).expect("a valid configuration, and a disk that a Raft has written")
 }
 

@@ -242,7 +242,7 @@ fn without_the_check_a_vote_is_granted_though_a_leader_is_heard() {
 
 #[test]
 fn a_server_that_never_heard_a_leader_votes_at_once() {
-    let mut voter = watchful().term(4).follower();
+    let mut voter = watchful().follower();
     voter.receive(3, request_vote(5, at(0, 0)));
     assert_eq!(voter.persist().sends(), [(3, vote(5))]);
 }
@@ -298,15 +298,24 @@ fn a_leader_that_has_stepped_down_listens_to_candidates() {
     assert_eq!(server.persist().sends_to(3), [vote(5)]);
 }
 
-// A lease may rest on what it answered before the restart.
+// A leader's lease may rest on what it answered before the restart, even if it has no leases itself.
 #[test]
-fn with_leases_a_server_that_restarts_votes_for_nobody_at_first() {
-    let leased = |config: &mut Config| config.lease_clock_drift_ppm = Some(100);
-    let mut voter = watchful().configured(leased).term(4).follower();
-    voter.now = after(voter.now, SHORTEST);
-    assert_eq!(voter.receive(3, request_vote(5, at(0, 0))).0, []);
-    voter.now = after(Time(0), LONGEST);
-    voter.receive(3, request_vote(5, at(0, 0)));
+fn a_server_that_restarts_votes_for_nobody_at_first() {
+    for drift_ppm in [None, Some(100)] {
+        let leased = |config: &mut Config| config.lease_clock_drift_ppm = drift_ppm;
+        let mut voter = watchful().configured(leased).term(4).follower();
+        voter.now = after(Time(0), SHORTEST - NANOSECOND);
+        assert_eq!(voter.receive(3, request_vote(5, at(0, 0))).0, []);
+        voter.now = after(Time(0), SHORTEST);
+        voter.receive(3, request_vote(5, at(0, 0)));
+        assert_eq!(voter.persist().sends(), [(3, vote(5))]);
+    }
+}
+
+#[test]
+fn a_server_that_restarts_votes_at_once_in_a_transfer() {
+    let mut voter = watchful().term(4).follower();
+    voter.receive(3, transfer_vote(5));
     assert_eq!(voter.persist().sends(), [(3, vote(5))]);
 }
 

@@ -314,6 +314,7 @@ fn every_role_takes_up_the_term_of_a_vote_that_it_refuses() {
 #[test]
 fn a_pre_candidate_asks_for_no_votes_when_its_own_vote_becomes_durable_late() {
     let mut server = polite().term(4).candidate_with_unwritten_vote();
+    server.receive(2, heartbeat(4, at(0, 0), 0));
     server.deadline();
     assert_eq!((server.role(), server.term()), (RoleName::PreCandidate, 4));
     assert_eq!(server.persist().sends(), []);

@@ -232,3 +232,19 @@ fn a_removed_server_that_hears_of_nobody_gives_up_its_proposals() {
     let effects = removed.deadline();
     assert_eq!(effects.outcomes(), [(7, ProposalOutcome::Unknown), (3, ProposalOutcome::Unknown)]);
 }
+
+#[test]
+fn a_leader_that_goes_reports_what_it_has_committed_once_its_own_disk_has_it() {
+    let mut leader = node().steady_leader();
+    leader.propose(6);
+    leader.change_membership(7, &[remove(1)]);
+    leader.propose(8);
+    leader.receive(2, accepted(1, 3));
+    assert_eq!(leader.receive(3, accepted(1, 3)).outcomes(), [(8, ProposalOutcome::Unknown)]);
+    assert_eq!(leader.run_for_ms(10_000).outcomes(), []);
+    let outcomes = leader.persist().outcomes();
+    assert!(
+        matches!(outcomes[..], [(6, ProposalOutcome::Committed { .. }), (7, ProposalOutcome::Committed { .. })]),
+        "{outcomes:?}"
+    );
+}

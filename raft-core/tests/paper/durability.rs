@@ -65,9 +65,30 @@ fn a_vote_request_speaks_of_a_durable_log() {
 #[test]
 fn only_the_latest_campaign_asks_for_votes() {
     let mut server = node().term(2).candidate_with_unwritten_vote();
+    server.receive(2, heartbeat(2, at(0, 0), 0));
     server.deadline();
     assert_eq!(server.persist_oldest().sends(), []);
     assert_eq!(server.persist_oldest().sends_to(2), [request_vote(3, at(0, 0))]);
+}
+
+#[test]
+fn a_candidate_stays_in_its_term_until_its_own_vote_is_durable() {
+    for builder in [node(), node().with_defaults()] {
+        let mut server = builder.term(2).candidate_with_unwritten_vote();
+        assert_eq!(server.run_for_ms(3_000).0, []);
+        assert_eq!(server.persist().sends_to(2), [request_vote(2, at(0, 0))]);
+        assert_eq!(server.deadline().roles().len(), 1, "now it can lose the election");
+    }
+}
+
+#[test]
+fn a_lone_voter_leads_however_slow_its_disk_is() {
+    for write_ms in [310, 10_000] {
+        let mut server = node().of(1).with_defaults().candidate_with_unwritten_vote();
+        server.run_for_ms(write_ms);
+        server.persist_oldest();
+        assert_eq!((server.role(), server.term()), (RoleName::Leader, 1));
+    }
 }
 
 #[test]

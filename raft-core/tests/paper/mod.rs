@@ -6,6 +6,7 @@ mod durability;
 mod elections;
 mod figures;
 mod flow;
+mod orphaned_proposals;
 mod proposals;
 mod refusals;
 mod replication;

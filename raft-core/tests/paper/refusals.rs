@@ -327,6 +327,46 @@ fn a_stored_log_and_snapshot_that_do_not_meet_are_refused() {
 }
 
 #[test]
+fn a_stored_term_beyond_the_limit_is_refused() {
+    for term in [Term::LIMIT.0 + 1, u64::MAX] {
+        let error = ConfigError::RestoredTermOutOfRange { term: Term(term) };
+        assert_eq!(node().term(term).try_start().err(), Some(error));
+        assert!(error.to_string().contains(&term.to_string()), "{error}");
+    }
+    assert_eq!(node().term(Term::LIMIT.0).try_start().err(), None);
+}
+
+#[test]
+fn a_stored_vote_in_term_0_is_refused() {
+    assert_eq!(node().voted_for(2).try_start().err(), Some(ConfigError::RestoredTermOutOfRange { term: Term(0) }));
+    assert_eq!(node().term(1).voted_for(2).try_start().err(), None);
+}
+
+// Peers would refuse it.
+#[test]
+fn a_stored_snapshot_base_or_entry_with_index_0_or_term_0_is_refused() {
+    let taken = |last| node().term(5).snapshot(snapshot(last, [1, 2, 3], 8));
+    for (builder, position) in [
+        (taken(at(0, 0)), at(0, 0)),
+        (taken(at(0, 1)), at(0, 1)),
+        (taken(at(1, 0)), at(1, 0)),
+        (taken(at(2, 1)).base(at(1, 0)).log([1]), at(1, 0)),
+        (taken(at(1, 1)).base(at(0, 1)).log([1]), at(0, 1)),
+        (node().log([0, 1]), at(1, 0)),
+    ] {
+        assert_eq!(builder.try_start().err(), Some(ConfigError::RestoredPositionZero { position }));
+    }
+    assert_eq!(taken(at(1, 1)).try_start().err(), None);
+}
+
+#[test]
+fn a_stored_snapshot_without_voters_is_refused_unless_the_server_joins() {
+    let taken = || node().snapshot(snapshot(at(3, 2), [], 8));
+    assert_eq!(taken().try_start().err(), Some(ConfigError::RestoredSnapshotWithoutVoters));
+    assert_eq!(taken().of(0).try_start().err(), None);
+}
+
+#[test]
 fn a_staged_snapshot_with_more_bytes_than_its_size_is_refused() {
     let staged = |received| node().staged(snapshot(at(3, 2), [1, 2, 3], 8), received).try_start().err();
     assert_eq!(staged(9), Some(ConfigError::RestoredChunkBeyondEnd { received: 9, size: 8 }));

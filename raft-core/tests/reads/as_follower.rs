@@ -5,7 +5,7 @@ use raft_core::{LogIndex, Message, NodeId, ReadIndex, ReadIndexReply, ReadMode, 
 use crate::by_hand::cluster::Cluster;
 use crate::by_hand::effects::Effects;
 use crate::by_hand::lone_node::{LoneNode, node};
-use crate::by_hand::messages::{accepted, accepted_in, append, at, heartbeat, timeout_now, vote};
+use crate::by_hand::messages::{accepted, accepted_in, append, at, heartbeat, read_index, timeout_now, vote};
 
 fn ready(index: u64) -> ReadOutcome {
     ReadOutcome::Ready { index: LogIndex(index) }
@@ -28,7 +28,7 @@ fn number(effects: &Effects) -> u64 {
 }
 
 fn answer(number: u64, index: u64) -> Message<u64> {
-    Message::ReadIndexReply(ReadIndexReply { term: Term(1), number, index: LogIndex(index) })
+    read_index(1, number, index)
 }
 
 #[test]
@@ -52,10 +52,61 @@ fn a_follower_that_has_applied_enough_answers_at_once() {
 fn a_forwarded_read_waits_until_the_follower_has_applied_enough() {
     let mut follower = follower();
     let number = number(&follower.read(7, ReadMode::ReadIndex));
-    assert_eq!(follower.receive(2, answer(number, 3)).read_outcomes(), []);
-    assert_eq!(follower.receive(2, heartbeat(1, at(3, 1), 2)).read_outcomes(), []);
-    let effects = follower.receive(2, heartbeat(1, at(3, 1), 3));
-    assert_eq!((effects.applies(), effects.read_outcomes()), (vec![(3, 3)], vec![(7, ready(3))]));
+    assert_eq!(follower.receive(2, answer(number, 5)).read_outcomes(), []);
+    follower.receive(2, append(1, at(3, 1), [1], 5));
+    assert_eq!(follower.persist().read_outcomes(), []);
+    follower.receive(2, append(1, at(4, 1), [1], 5));
+    let effects = follower.persist();
+    assert_eq!((effects.applies(), effects.read_outcomes()), (vec![(5, 5)], vec![(7, ready(5))]));
+}
+
+// An answer by lease comes without a heartbeat that says what is committed.
+#[test]
+fn a_follower_commits_up_to_its_read_index_without_a_heartbeat() {
+    let mut follower = follower();
+    let number = number(&follower.read(7, ReadMode::Lease));
+    let effects = follower.receive(2, answer(number, 2));
+    assert_eq!((effects.applies(), effects.read_outcomes()), (vec![(2, 2)], vec![(7, ready(2))]));
+}
+
+#[test]
+fn a_read_index_commits_only_what_matches_the_leaders_log() {
+    let mut follower = node().log([1, 1, 1]).follower();
+    follower.receive(2, heartbeat(2, at(2, 1), 0));
+    follower.persist();
+    let number = number(&follower.read(7, ReadMode::Lease));
+    let effects = follower.receive(2, read_index(2, number, 3));
+    assert_eq!((follower.commit(), effects.read_outcomes()), (2, vec![]));
+}
+
+#[test]
+fn entries_that_arrive_after_the_read_index_are_committed_up_to_it() {
+    let mut follower = follower();
+    let number = number(&follower.read(7, ReadMode::Lease));
+    follower.receive(2, answer(number, 4));
+    follower.receive(2, append(1, at(3, 1), [1, 1], 1));
+    assert_eq!((follower.commit(), follower.persist().read_outcomes()), (4, vec![(7, ready(4))]));
+}
+
+#[test]
+fn a_read_index_of_another_term_commits_nothing() {
+    let mut follower = node().log([1, 1, 2]).follower_of(2);
+    let number = number(&follower.read(7, ReadMode::Lease));
+    follower.receive(2, read_index(1, number, 3));
+    assert_eq!(follower.commit(), 0);
+}
+
+#[test]
+fn reads_that_wait_for_the_state_machine_end_in_the_order_of_their_indexes() {
+    let mut follower = follower();
+    for (id, index) in [(7, 5), (8, 4)] {
+        let number = number(&follower.read(id, ReadMode::ReadIndex));
+        follower.receive(2, answer(number, index));
+    }
+    for (prev, id) in [(3, 8), (4, 7)] {
+        follower.receive(2, append(1, at(prev, 1), [1], 5));
+        assert_eq!(follower.persist().read_outcomes(), [(id, ready(prev + 1))]);
+    }
 }
 
 #[test]
@@ -155,7 +206,7 @@ fn a_forwarded_read_that_is_not_answered_is_lost_after_the_longest_election_time
 fn a_forwarded_read_whose_index_is_never_reached_is_lost_too() {
     let mut follower = follower();
     let number = number(&follower.read(7, ReadMode::ReadIndex));
-    follower.receive(2, answer(number, 3));
+    follower.receive(2, answer(number, 4));
     follower.wait_ms(100);
     follower.receive(2, heartbeat(1, at(3, 1), 1));
     follower.now = Time(300_000_000);
@@ -183,9 +234,10 @@ fn a_forwarded_read_is_lost_when_another_leads() {
 fn a_forwarded_read_that_was_answered_survives_a_change_of_leader() {
     let mut follower = follower();
     let number = number(&follower.read(7, ReadMode::ReadIndex));
-    follower.receive(2, answer(number, 3));
-    assert_eq!(follower.receive(3, heartbeat(2, at(3, 1), 2)).read_outcomes(), []);
-    assert_eq!(follower.receive(3, heartbeat(2, at(3, 1), 3)).read_outcomes(), [(7, ready(3))]);
+    follower.receive(2, answer(number, 4));
+    assert_eq!(follower.receive(3, heartbeat(2, at(3, 1), 3)).read_outcomes(), []);
+    follower.receive(3, append(2, at(3, 1), [1], 4));
+    assert_eq!(follower.persist().read_outcomes(), [(7, ready(4))]);
 }
 
 #[test]
@@ -281,7 +333,7 @@ fn a_follower_sees_what_was_committed_before_it_read() {
 fn a_server_that_has_stopped_waits_for_no_answer() {
     let mut follower = follower();
     let number = number(&follower.read(7, ReadMode::ReadIndex));
-    follower.receive(2, answer(number, 3));
+    follower.receive(2, answer(number, 4));
     assert!(follower.raft.next_deadline().is_some());
     let effects = follower.receive(3, append(2, at(0, 0), [2], 1));
     assert!(effects.fatal().is_some(), "it contradicts what is committed");

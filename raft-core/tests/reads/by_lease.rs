@@ -196,15 +196,15 @@ fn grants_after(mut voter: LoneNode, ms: u64, last: LogPosition) -> bool {
 
 // A lease may rest on an answer that it gave before the restart, and it has forgotten when that was.
 #[test]
-fn a_restarted_voter_grants_no_vote_for_the_longest_election_timeout() {
+fn a_restarted_voter_grants_no_vote_for_the_shortest_election_timeout() {
     assert!(!grants_after(restarted(with_lease(0)), 0, at(1, 3)));
-    assert!(!grants_after(restarted(with_lease(0)), 299, at(1, 3)));
-    assert!(grants_after(restarted(with_lease(0)), 300, at(1, 3)));
+    assert!(!grants_after(restarted(with_lease(0)), 149, at(1, 3)));
+    assert!(grants_after(restarted(with_lease(0)), 150, at(1, 3)));
 }
 
 #[test]
 fn a_restarted_voter_grants_no_pre_vote_either() {
-    for (ms, is_granted) in [(299, false), (300, true)] {
+    for (ms, is_granted) in [(149, false), (150, true)] {
         let mut voter = restarted(with_lease(0));
         voter.wait_ms(ms);
         let granted = crate::by_hand::messages::pre_vote_granted(4);
@@ -213,8 +213,8 @@ fn a_restarted_voter_grants_no_pre_vote_either() {
 }
 
 #[test]
-fn without_leases_a_restarted_voter_votes_at_once() {
-    assert!(grants_after(restarted(node().configured(|config| config.check_quorum = true)), 0, at(1, 3)));
+fn without_the_check_of_the_quorum_a_restarted_voter_votes_at_once() {
+    assert!(grants_after(restarted(node()), 0, at(1, 3)));
 }
 
 #[test]

@@ -3,4 +3,5 @@
 mod as_follower;
 mod by_lease;
 mod by_round;
+mod changing_leases;
 mod outcomes;

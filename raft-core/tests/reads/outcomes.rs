@@ -7,7 +7,7 @@ use raft_core::{LogIndex, ReadMode, ReadOutcome, RoleName};
 
 use crate::by_hand::cluster::Cluster;
 use crate::by_hand::lone_node::node;
-use crate::by_hand::messages::{accepted_in, at, heartbeat};
+use crate::by_hand::messages::{accepted, accepted_in, at, heartbeat};
 
 #[test]
 fn reads_that_wait_are_lost_when_their_leader_is_deposed() {
@@ -146,4 +146,16 @@ proptest! {
             }
         }
     }
+}
+
+#[test]
+fn a_read_that_waits_for_the_leaders_own_disk_is_lost_after_the_longest_timeout() {
+    let mut leader = node().steady_leader();
+    leader.propose(7);
+    leader.receive(2, accepted(1, 2));
+    leader.receive(3, accepted(1, 2));
+    let round = leader.read(1, ReadMode::ReadIndex).appends_to(2)[0].round;
+    leader.receive(2, accepted_in(round.0, 1, 2));
+    assert_eq!(leader.run_for_ms(299).read_outcomes(), []);
+    assert_eq!(leader.run_for_ms(1).read_outcomes(), [(1, ReadOutcome::Lost)]);
 }
