@@ -9,11 +9,12 @@ use mutant::{Bug, Mutant};
 use plans::{MS, any_plan};
 use property::property;
 use proptest::prelude::*;
+use proptest::strategy::ValueTree;
 use proptest::test_runner::{Config, TestError, TestRunner};
 use scenarios::subjects::raft_core_subject::{RaftCore, Settings};
 use sim::environment::Environment;
 use sim::strategies::check_plan;
-use sim::{Plan, run_plan};
+use sim::{Plan, Subject, Totals, run_plan};
 
 #[test]
 fn elections_hold_under_any_plan() {
@@ -22,6 +23,19 @@ fn elections_hold_under_any_plan() {
     if let Err(failure) = result {
         panic!("{failure}");
     }
+}
+
+/// Among the features are the freedoms that `raft-core` gives its driver and its operator.
+#[test]
+fn the_plans_use_every_feature_that_their_faults_allow() {
+    let (mut runner, mut totals) = (TestRunner::deterministic(), Totals::default());
+    for seed in 0..1_000 {
+        let plan = any_plan().new_tree(&mut runner).expect("a plan").current();
+        totals.add(&run_plan::<RaftCore>(&plan, seed).expect("a plan").totals);
+    }
+    let counted = RaftCore::FEATURES.iter().enumerate().filter(|(_, name)| !RaftCore::MARKS.contains(name));
+    let unused: Vec<_> = counted.filter(|(place, _)| totals.features.of(*place) == 0).map(|(_, name)| *name).collect();
+    assert_eq!(unused, ["lost_logs"]);
 }
 
 /// Runs the property on a mutant with `bug`, with all checkers on. Asserts that `checker` reports the shrunk case, and

@@ -6,7 +6,7 @@ use proptest::sample::select;
 use scenarios::subjects::CatalogueSubject;
 use scenarios::subjects::raft_core_subject::{RaftCore, Settings};
 use sim::strategies::any_plan_of;
-use sim::{Fault, FaultClass, Nemesis, NodeSet, OperationClass, Outside, Plan, Subject, TimedFault};
+use sim::{Fault, FaultClass, Nemesis, NodeId, NodeSet, OperationClass, Outside, Plan, Subject, TimedFault};
 
 pub(crate) const MS: u64 = 1_000_000;
 
@@ -18,10 +18,10 @@ const HARMLESS: [Outside; 4] = [Outside::Down, Outside::Paused, Outside::CutOff,
 pub(crate) fn any_plan() -> impl Strategy<Value = Plan<Settings>> {
     use FaultClass::{
         Ambush, ClockDrift, Crash, CrashInWrite, Duplication, Isolation, LinkCut, Loss, LostWrite, OneWayPartition,
-        Partition, Pause, Reordering, SlowDisk, StaleReplay, TornWrite,
+        Partition, Pause, Reordering, RollingUpgrade, SlowDisk, StaleReplay, TornWrite,
     };
     let network = [Loss, Duplication, Reordering, StaleReplay, Partition, OneWayPartition, Isolation, LinkCut];
-    let nodes = [Crash, CrashInWrite, LostWrite, TornWrite, SlowDisk, Pause, ClockDrift, Ambush];
+    let nodes = [Crash, CrashInWrite, LostWrite, TornWrite, SlowDisk, Pause, ClockDrift, Ambush, RollingUpgrade];
     let nemesis = Nemesis {
         nodes: (1..=7).map(|nodes| (nodes, 1)).collect(),
         message_kinds: RaftCore::MESSAGE_KINDS.len() as u8,
@@ -31,11 +31,20 @@ pub(crate) fn any_plan() -> impl Strategy<Value = Plan<Settings>> {
         outside: [&HARMLESS[..], &[Outside::Deaf, Outside::Connected, Outside::HungDisk]].concat(),
         duration: (2, 15),
         clients: (1, 1),
-        ..Nemesis::plain(&[network, nodes].concat())
+        ..Nemesis::plain(&[&network[..], &nodes].concat())
     };
-    let plans = any_plan_of(nemesis, any_settings(), (100 * MS, 200 * MS)).prop_map(fit_heal).prop_map(fit_settings);
+    let plans = any_plan_of(nemesis, any_settings(), (100 * MS, 200 * MS));
     let knobs = prop_oneof![Just(0), Just(u64::MAX), any::<u64>()];
-    (plans, knobs).prop_map(|(plan, groups)| with_small_knobs(plan, groups))
+    (plans, any_nodes(), knobs).prop_map(|(plan, varied, groups)| {
+        with_small_knobs(fit_settings(fit_heal(with_own_settings(plan, varied))), groups)
+    })
+}
+
+/// Upgrades `nodes` at the start. Each then draws settings of its own, such as a part of the range of timeouts.
+fn with_own_settings(mut plan: Plan<Settings>, nodes: NodeSet) -> Plan<Settings> {
+    let upgrade = |node| TimedFault::at(0, Fault::Upgrade { nodes: NodeSet::default().with(node), down_ns: 0 });
+    plan.faults.splice(..0, NodeId::all(plan.nodes).filter(|node| nodes.contains(*node)).map(upgrade));
+    plan
 }
 
 /// Makes the [knobs](sim::knob) of `groups` small. One knob is the spread of the first election timeouts: if it is
@@ -54,10 +63,12 @@ fn fit_heal(mut plan: Plan<Settings>) -> Plan<Settings> {
     let vote_ns = plan.network.latency_ns.1 + plan.disk.write_ns.1;
     plan.heal.take_if(|_| 2 * vote_ns > (longest_ms - shortest_ms) * MS);
     let (catch_up_ns, survived) = (RaftCore::catch_up_ns(&plan), RaftCore::lives_with(&plan.settings));
+    // An upgrade may turn PreVote and CheckQuorum off.
+    let is_upgraded = plan.faults.iter().any(|timed| matches!(timed.fault, Fault::Upgrade { .. }));
     if let Some(heal) = &mut plan.heal {
         heal.election_timeout_ns = (shortest_ms * MS, longest_ms * MS);
         heal.catch_up_ns = catch_up_ns;
-        heal.outside.retain(|state| HARMLESS.contains(state) || survived.contains(state));
+        heal.outside.retain(|state| HARMLESS.contains(state) || survived.contains(state) && !is_upgraded);
     }
     plan
 }

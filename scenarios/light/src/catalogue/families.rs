@@ -62,7 +62,7 @@ pub(super) fn families(is_paced: bool) -> Vec<Family> {
                 clients: (1, 1),
                 ..usual()
             },
-            features: Some(&["pre_votes", "step_downs", "priority_refusals"]),
+            features: Some(&["pre_votes", "step_downs", "priority_refusals", "own_timeouts", "own_heartbeats"]),
             focus: Focus::Elections,
         },
         Family {
@@ -86,7 +86,7 @@ pub(super) fn families(is_paced: bool) -> Vec<Family> {
                 quiet_ppm: 0,
                 ..usual()
             },
-            features: Some(&["backpressure"]),
+            features: Some(&["backpressure", "largest_limits", "joined_write_reports", "shared_ids"]),
             focus: Focus::Replication,
         },
         Family {
@@ -133,7 +133,7 @@ pub(super) fn families(is_paced: bool) -> Vec<Family> {
             name: "priorities",
             about: "some nodes are preferred as leaders, but none may win with a log that lacks committed entries",
             nemesis: Nemesis { faults: faults(&[Partition, Crash, Pause, Ambush]), ..usual() },
-            features: Some(&["priority_refusals"]),
+            features: Some(&["priority_refusals", "high_priorities"]),
             focus: Focus::Priorities,
         },
         Family {
@@ -145,7 +145,14 @@ pub(super) fn families(is_paced: bool) -> Vec<Family> {
                 clients: (3, 8),
                 ..usual()
             },
-            features: Some(&["read_index_reads", "lease_reads", "forwarded_reads", "lost_reads"]),
+            features: Some(&[
+                "read_index_reads",
+                "lease_reads",
+                "forwarded_reads",
+                "lost_reads",
+                "own_leases",
+                "own_drift_bounds",
+            ]),
             focus: Focus::Reads,
         },
         Family {
@@ -168,7 +175,15 @@ pub(super) fn families(is_paced: bool) -> Vec<Family> {
                 operations: vec![ChangeMembership],
                 ..usual()
             },
-            features: Some(&["snapshots_taken", "snapshots_sent", "snapshots_installed"]),
+            features: Some(&[
+                "snapshots_taken",
+                "snapshots_sent",
+                "snapshots_installed",
+                "own_snapshot_limits",
+                "reordered_loads",
+                "late_snapshot_reports",
+                "deleted_snapshots",
+            ]),
             focus: Focus::Snapshots,
         },
         Family {

@@ -37,6 +37,10 @@ impl Family {
         if features.is_none() {
             nemesis.faults.extend(S::SURVIVES);
         }
+        let has_upgrades = S::VARY_NODES.is_some() && nemesis.about.is_empty();
+        if has_upgrades && !nemesis.faults.contains(&FaultClass::RollingUpgrade) {
+            nemesis.faults.push(FaultClass::RollingUpgrade);
+        }
         leave_out_what_does_not_apply::<S>(&mut nemesis);
         let most_nodes = files.map_or(sim::MAX_NODES as u8, cluster_files::nodes);
         let has_effect = |class: &FaultClass| class.least_nodes() <= most_nodes && !S::WITHOUT_EFFECT.contains(class);
@@ -47,11 +51,12 @@ impl Family {
             let drawn_nodes = nemesis.draw_nodes(choice);
             let mut settings = S::draw_settings(choice);
             S::bring_out(focus, &mut settings, choice);
-            if let Some(timeouts) = files.as_ref().and_then(ClusterFiles::timeouts) {
+            let timeouts = files.as_ref().and_then(ClusterFiles::timeouts);
+            if let Some(timeouts) = timeouts {
                 S::set_timeouts(&mut settings, timeouts);
             }
             let nodes = files.as_ref().map_or(drawn_nodes, cluster_files::nodes);
-            draw_plan::<S>(&nemesis, choice, nodes, settings)
+            draw_plan::<S>(&nemesis, choice, nodes, settings, has_upgrades && timeouts.is_none())
         })
         .with_late_messages(&S::late_messages());
         if features.is_none() {
@@ -98,6 +103,7 @@ fn draw_plan<S: CatalogueSubject>(
     choice: &mut Choice,
     nodes: u8,
     settings: S::Settings,
+    varies_nodes: bool,
 ) -> Plan<S::Settings> {
     let Timeouts { election_ms: (shortest_ms, longest_ms), heartbeat_ms } = S::timeouts(&settings);
     // With fewer than two heartbeats in the shortest election timeout, no leader can be expected to stay in office.
@@ -110,6 +116,9 @@ fn draw_plan<S: CatalogueSubject>(
     let draw = if S::PACED { Nemesis::draw_paced } else { Nemesis::draw };
     let mut plan = draw(&nemesis, choice, nodes, settings, (shortest_ms * MS, longest_ms * MS));
     plan.heal = plan.heal.filter(|_| keeps_leaders);
+    if let Some(vary_nodes) = S::VARY_NODES.filter(|_| varies_nodes) {
+        vary_nodes(&mut plan, choice);
+    }
     let catch_up_ns = S::catch_up_ns(&plan);
     let is_upgraded = plan.faults.iter().any(|timed| matches!(timed.fault, Fault::Upgrade { .. }));
     if let Some(heal) = &mut plan.heal {

@@ -57,6 +57,9 @@ impl Focus {
     ];
 }
 
+/// Changes a drawn plan.
+type VaryNodes<Settings> = fn(&mut Plan<Settings>, &mut Choice);
+
 /// A subject that the catalogue can draw plans for.
 pub trait CatalogueSubject: Subject + 'static {
     /// What `raft-sim list` says of the subject.
@@ -75,6 +78,10 @@ pub trait CatalogueSubject: Subject + 'static {
 
     /// The faults outside Raft's contract that the subject promises to survive. Its swarm has them too.
     const SURVIVES: &'static [FaultClass] = &[];
+
+    /// Gives the nodes of a drawn plan settings of their own from the start. A subject that has this also gets rolling
+    /// upgrades in every scenario that is not about one fault of disks. It is not called if files give the timeouts.
+    const VARY_NODES: Option<VaryNodes<Self::Settings>> = None;
 
     /// The focuses that the subject supports. It takes no part in scenarios that have another focus.
     const FOCUSES: &'static [Focus];

@@ -10,6 +10,7 @@ use super::disk_handovers::DiskHandovers;
 use super::expectations::Expectation;
 use super::limits::Limits;
 use super::open_proposals::OpenProposals;
+use super::open_reads::OpenReads;
 use super::refusals::REFUSALS;
 use super::settings::Settings;
 use super::shadow::Shadow;
@@ -24,11 +25,15 @@ const DISK_HANDOVERS: About = About {
     name: "disk_handovers",
     property: "a leader hands over by itself only if a write hangs, and steps down if that fails",
 };
-const LAST_OUTCOMES: About =
-    About { name: "last_outcomes", property: "a leader that leaves after its removal ends all its proposals" };
-const CONFIGURED: About = About {
+const LAST_OUTCOMES: About = About {
+    name: "last_outcomes",
+    property: "a read ends within two election timeouts, and a deposed leader ends its proposals within ten, or at \
+               once if it leaves after its removal",
+};
+pub(super) const CONFIGURED: About = About {
     name: "configured",
-    property: "a server keeps to its settings for flow control, snapshot rates, compaction and priorities",
+    property: "a server keeps to its settings for flow control, snapshot rates, compaction and priorities, and names \
+               the snapshots that a restart needs",
 };
 const LARGE_NUMBERS: About = About {
     name: "large_numbers",
@@ -62,9 +67,19 @@ pub(super) fn is_costly_start(jitter: &mut Choice) -> bool {
 pub(super) struct Audit {
     handovers: DiskHandovers,
     proposals: OpenProposals,
-    costly: Option<Box<(Limits, SnapshotRate)>>,
+    costly: Option<Box<Costly>>,
     /// Only after a restart. Without the costly checks, it ends once its indexes have passed their limit.
     shadow: Option<Box<Shadow>>,
+}
+
+/// The checks that only some starts have.
+#[derive(Clone, Debug)]
+struct Costly {
+    /// The latest time so far. A clock may be set back.
+    now: Time,
+    limits: Limits,
+    rate: SnapshotRate,
+    reads: OpenReads,
 }
 
 #[inline]
@@ -83,10 +98,13 @@ impl Audit {
         setup: &Setup<'_, Settings>,
         config: &Config,
         restored: &Restored<Command>,
+        now: Time,
     ) -> Result<Box<Self>, String> {
-        let (mut choice, now) = (setup.jitter.clone(), Time(setup.now_ns));
+        let mut choice = setup.jitter.clone();
         let is_costly = is_costly_start(&mut choice);
-        let costly = is_costly.then(|| Box::new((Limits::new(config), SnapshotRate::new(config, now))));
+        let (limits, rate, reads) = (Limits::new, SnapshotRate::new, OpenReads::new);
+        let costly = is_costly
+            .then(|| Box::new(Costly { now, limits: limits(config), rate: rate(config), reads: reads(config) }));
         // Only a log that is compacted can have large indexes.
         let may_shift = restored.term_and_vote.term.0 > 0 && setup.settings.snapshots.is_some();
         let has_shadow = may_shift && (is_costly || restored.base.index.0 > 0);
@@ -94,7 +112,7 @@ impl Audit {
         let shadow = has_shadow.then(start).transpose()?;
         Ok(Box::new(Self {
             handovers: DiskHandovers::new(config, now),
-            proposals: OpenProposals::default(),
+            proposals: OpenProposals::new(config),
             costly,
             shadow,
         }))
@@ -127,7 +145,7 @@ impl Audit {
             report(FOLLOWERS, expectation.check(raft, now, effects), out);
         }
         report(DISK_HANDOVERS, self.handovers.after_step(raft, now, effects), out);
-        report(LAST_OUTCOMES, self.proposals.after_step(raft, effects), out);
+        report(LAST_OUTCOMES, self.proposals.after_step(raft, now, effects), out);
         Ok(())
     }
 
@@ -140,12 +158,15 @@ impl Audit {
         effects: &mut Vec<Effect<Command>>,
         out: &mut impl Outputs<RaftCore>,
     ) -> Result<(), InputError> {
-        if let Some((limits, _)) = self.costly.as_deref_mut() {
-            limits.before_step(raft);
+        if let Some(costly) = &mut self.costly {
+            costly.now = costly.now.max(now);
+            costly.limits.before_step(raft);
+            costly.reads.before_step(costly.now, &input);
         }
         raft.step(now, input.clone(), effects)?;
-        if let Some((limits, rate)) = self.costly.as_deref_mut() {
-            report(CONFIGURED, limits.after_step(raft, &input, effects).and(rate.after_step(now, effects)), out);
+        if let Some(Costly { now, limits, rate, reads }) = self.costly.as_deref_mut() {
+            report(CONFIGURED, limits.after_step(raft, &input, effects).and(rate.after_step(*now, effects)), out);
+            report(LAST_OUTCOMES, reads.after_step(*now, effects), out);
         }
         if let Some(shadow) = &mut self.shadow
             && let Err(problem) = shadow.follow(raft, now, input, effects, |feature| out.exercised(feature as u8))

@@ -33,6 +33,8 @@ pub struct RaftDisk {
     staged: Option<(Arc<Snapshot>, Vec<u8>)>,
     /// The disk has lost entries that it had reported as durable.
     has_lost_entries: bool,
+    /// The last write was torn, and has only truncated the log.
+    was_only_truncated: bool,
     /// The record that has gone bad: its checksum no longer matches.
     rotten: Option<Record>,
 }
@@ -78,6 +80,17 @@ impl RaftDisk {
 
     pub(super) fn snapshot(&self) -> Option<&(Arc<Snapshot>, Arc<[u8]>)> {
         self.snapshot.as_ref()
+    }
+
+    pub(super) fn was_only_truncated(&self) -> bool {
+        self.was_only_truncated
+    }
+
+    /// A state of the state machine that is later than that of the snapshot, and that the log leads up to.
+    pub(super) fn later_state(&self) -> Option<&TakenSnapshot> {
+        let snapshot_index = self.snapshot.as_ref().map_or(0, |(snapshot, _)| snapshot.last.index.0);
+        let is_later = |taken: &&TakenSnapshot| (snapshot_index + 1..=self.last_index()).contains(&taken.last_index.0);
+        self.taken.as_deref().filter(is_later)
     }
 
     pub(super) fn staged_bytes(&self) -> &[u8] {
@@ -141,24 +154,25 @@ impl Disk for RaftDisk {
         }
         if let Some(log) = &write.log {
             let kept = (log.first.0 - self.base.index.0) as usize - 1;
-            if kept < self.entries.len() {
+            let before = self.entries.len();
+            if kept < before {
                 self.entries.truncate(kept);
             }
+            self.was_only_truncated = log.entries.is_empty() && kept < before;
             self.entries.extend_from_slice(&log.entries);
         }
     }
 
-    /// A write consists of the term and vote, then the change to the snapshots, then the entries. Each has a checksum.
-    /// A crash leaves any number of them, from the first on.
+    /// A write consists of the term and vote, the change to the snapshots, the truncation of the log, and the entries.
+    /// Each has a checksum. A crash leaves any number of them, from the first on.
     fn torn(write: &Write, choice: &mut Choice) -> Option<Write> {
         let Write::Persist(write) = write else { return None };
         let mut torn = write.clone();
-        let entries = torn.log.as_ref().map_or(0, |log| log.entries.len());
-        let parts = entries + usize::from(torn.snapshot.is_some());
+        let of_log = torn.log.as_ref().map_or(0, |log| 1 + log.entries.len());
+        let parts = of_log + usize::from(torn.snapshot.is_some());
         let kept = choice.below(parts as u64 + 1) as usize;
-        let kept_entries = (kept + entries).saturating_sub(parts);
-        match &mut torn.log {
-            Some(log) if kept_entries > 0 => log.entries = log.entries.slice(0..kept_entries),
+        match (&mut torn.log, (kept + of_log).checked_sub(parts + 1)) {
+            (Some(log), Some(kept_entries)) => log.entries = log.entries.slice(0..kept_entries),
             _ => torn.log = None,
         }
         if kept == 0 {

@@ -109,7 +109,8 @@ pub(super) fn transfer_to(raft: &Core, to: NodeId) -> Option<(SnapshotId, u64)> 
 }
 
 fn snapshots_hash(raft: &Core) -> u64 {
-    raft.snapshots_in_use().fold(0, |hash, id| Fingerprint::of((hash, id)))
+    let sent = raft.progress().filter_map(|(id, _)| transfer_to(raft, id));
+    sent.fold(0, |hash, (id, _)| Fingerprint::of((hash, id)))
 }
 
 fn last_contact(raft: &Core, follower: NodeId) -> Option<Time> {

@@ -20,6 +20,12 @@ impl Explorable for RaftCore {
             // `applied` identifies its content.
             map: _,
             applied,
+            // Only habits make use of these.
+            remembered: _,
+            earlier_base: _,
+            last_reported: _,
+            // The core knows it too.
+            staged_id: _,
             // Used only within the step that fills it.
             answers: _,
             answers_from: _,
@@ -47,6 +53,7 @@ impl Explorable for RaftCore {
             effects: _,
             inputs: _,
             trailing_entries: _,
+            has_compacted: _,
             is_sticky: _,
         } = self;
         raft.fingerprint(into);

@@ -28,6 +28,13 @@ macro_rules! features {
         impl Feature {
             pub(super) const NAMES: &'static [&'static str] = &[$($name,)* $($mark_name),*];
             pub(super) const MARKS: &'static [&'static str] = &[$($mark_name),*];
+
+            /// Counts the feature if it `is_used`, where there are no [`Outputs`] to tell.
+            pub(super) fn count_if(self, is_used: bool) {
+                if is_used {
+                    sim::count_feature(true, Self::NAMES[self as usize]);
+                }
+            }
         }
     };
 }
@@ -80,6 +87,52 @@ features! {
         LargeRound "large_rounds",
         /// The clock of a shadow reached such a limit.
         LargeTime "large_times",
+        /// A node drew other election timeouts than those of the cluster.
+        OwnTimeouts "own_timeouts",
+        /// A node drew another heartbeat interval.
+        OwnHeartbeats "own_heartbeats",
+        /// A node drew no leases in a cluster that has them.
+        OwnLeases "own_leases",
+        /// A node drew another bound for the drift of clocks.
+        OwnDriftBound "own_drift_bounds",
+        /// A node drew other limits for sending snapshots.
+        OwnSnapshotLimits "own_snapshot_limits",
+        /// A node drew another number of trailing entries.
+        OwnTrailingEntries "own_trailing_entries",
+        /// A server started with its limits for appends at the largest value.
+        LargestLimits "largest_limits",
+        /// A server started with a priority above 1.
+        HighPriority "high_priorities",
+        /// A server started with learners in its `Config`.
+        FirstLearners "first_learners",
+        /// The driver answered a load of a snapshot before an earlier one that was still open.
+        ReorderedLoad "reordered_loads",
+        /// The driver dropped open loads, because its server led no more.
+        DroppedLoad "dropped_loads",
+        /// The driver reported a snapshot after more entries had been applied, and later than it could have.
+        LateSnapshotReport "late_snapshot_reports",
+        /// A state machine was restored from a snapshot of the leader that has no bytes.
+        EmptySnapshot "empty_snapshots",
+        /// One `Persisted` covered several writes.
+        JoinedWriteReport "joined_write_reports",
+        /// A command was sent alone, because it was larger than the limit of an append that holds several others.
+        LargeCommand "large_commands",
+        /// The driver gave the core a `ProposeAll` without proposals.
+        EmptyBatch "empty_batches",
+        /// Two open proposals had the same id.
+        SharedId "shared_ids",
+        /// An operator asked to promote a learner once it has caught up.
+        LearnerToPromote "learners_to_promote",
+        /// The driver deleted a snapshot as soon as the core allowed it.
+        DeletedSnapshot "deleted_snapshots",
+        /// The disk kept entries that the core needed no more, so that a restart finds an earlier base.
+        EarlierBase "earlier_bases",
+        /// A server started without trailing entries that its disk had.
+        LaterBase "later_bases",
+        /// A server started with a state machine that was ahead of its snapshot.
+        RememberedState "remembered_states",
+        /// A server's clock began at 0 again at a restart.
+        NewClockOrigin "new_clock_origins",
     }
     // These are too rare to be expected in every 2,000 runs.
     marks {
@@ -95,6 +148,8 @@ features! {
         OlderLogRefused "older_log_refused",
         /// A leader was deposed before it could answer a read.
         ReadLostAtStepDown "read_lost_at_step_down",
+        /// A server started after a torn write that had only truncated its log.
+        BareTruncation "bare_truncation",
     }
 }
 

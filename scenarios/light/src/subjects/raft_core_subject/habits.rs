@@ -2,11 +2,15 @@
 
 use std::collections::VecDeque;
 
-use raft_core::{Input, NodeId, ProposalId, Raft, Restored, Sequence, SnapshotId};
-use sim::{Choice, Setup};
+use raft_core::{Config, Input, LogPosition, ProposalId, Raft, Restored, Sequence, SnapshotId};
+use sim::{Choice, NodeId, Setup};
 
 use super::audit::is_costly_start;
+use super::features::Feature;
+use super::ids::core_id;
+use super::late_answers::LateAnswers;
 use super::settings::Settings;
+use super::shared_id::SharedId;
 use crate::kv::Command;
 
 /// One deadline in so many comes with hints.
@@ -19,36 +23,55 @@ pub(super) struct Habits {
     /// It collects proposals while its disk is busy, and gives them to the core together.
     batches: bool,
     batch: Vec<(ProposalId, Command)>,
-    /// It reads some chunks of snapshots very slowly. One such read is under way at a time.
-    loads_late: bool,
-    late: Option<(NodeId, SnapshotId, Input<Command>)>,
+    pub(super) shared_id: Option<Box<SharedId>>,
+    pub(super) late: Option<Box<LateAnswers>>,
     /// It loses one snapshot that a later one has replaced, while a follower still gets it.
     loses_snapshot: bool,
     /// It gives the core inputs that are never needed. This counts its deadlines.
     hints: Option<usize>,
+    /// Its disk drops compacted entries one snapshot late.
+    pub(super) compacts_late: bool,
+    /// Its state machine goes on from its last stored state, even if the core was never told of that snapshot.
+    pub(super) remembers_state: bool,
+    /// The time on the machine's clock at which the core's clock shows 0.
+    pub(super) origin_ns: u64,
 }
 
 impl Habits {
-    /// Draws the habits of a start, and lets `restored` lose some or all of a snapshot that was on its way.
+    /// Draws the habits of a start. They also change `config`, and what the driver makes of its disk.
     ///
     /// Clusters without snapshots have none, so the benchmark and exhaustive searches keep the simplest driver.
-    pub(super) fn draw(setup: &Setup<'_, Settings>, restored: &mut Restored<Command>) -> Self {
+    pub(super) fn draw(setup: &Setup<'_, Settings>, config: &mut Config, restored: &mut Restored<Command>) -> Self {
         if setup.settings.snapshots.is_none() {
             return Self::default();
         }
-        // A copy leaves the core its numbers.
+        // A copy leaves the core its numbers. Only remainders are used, since they are independent of its timeouts.
         let mut choice = setup.jitter.clone();
         // The starts with batches are those with the costly checks, which know the limits of a batch.
         let batches = is_costly_start(&mut choice);
+        let random = choice.below(u64::MAX);
+        config.priority *= [1, 2, 3, u32::MAX][random as usize % 4];
+        add_learners(setup, config);
         let mut one_in = |count: u64| choice.below(u64::MAX) % count == 1;
-        let (loads_late, loses_all, loses_half) = (one_in(3), one_in(2), one_in(2));
-        // A hint makes the leader send again, which the costly checks would count against its limits.
-        let (loses_snapshot, hints) = (one_in(4), (one_in(4) && !batches).then_some(0));
-        restored.staged.take_if(|_| loses_all);
-        if let Some((_, received)) = restored.staged.as_mut().filter(|_| loses_half) {
-            *received /= 2;
-        }
-        Self { may_err: true, batches, loads_late, loses_snapshot, hints, ..Self::default() }
+        change_disk(restored, &mut one_in);
+        let habits = Self {
+            may_err: true,
+            batches,
+            batch: Vec::new(),
+            shared_id: (one_in(5) && !batches).then(Box::default),
+            // The costly checks also know the limits that late loads could break.
+            late: (one_in(4) || batches && !one_in(3)).then(|| Box::new(LateAnswers::new(config, random))),
+            loses_snapshot: one_in(4),
+            // A hint makes the leader send again, which the costly checks would count against its limits.
+            hints: (one_in(4) && !batches).then_some(0),
+            compacts_late: one_in(4),
+            remembers_state: one_in(2),
+            origin_ns: if one_in(2) { setup.now_ns } else { 0 },
+        };
+        Feature::HighPriority.count_if(config.priority > 1);
+        Feature::LargestLimits.count_if(config.max_bytes_in_flight == u64::MAX);
+        Feature::NewClockOrigin.count_if(habits.origin_ns > 0 && restored.term_and_vote.term.0 > 0);
+        habits
     }
 
     /// Called at the start, and at each deadline.
@@ -61,12 +84,18 @@ impl Habits {
 
     /// Returns the input for a proposal, or `None` if it waits for the next batch.
     #[inline]
-    pub(super) fn propose(&mut self, id: ProposalId, command: Command, is_writing: bool) -> Option<Input<Command>> {
+    pub(super) fn propose(
+        &mut self,
+        raft: &Raft<Command, Choice>,
+        id: ProposalId,
+        command: Command,
+        is_writing: bool,
+    ) -> Option<Input<Command>> {
         if self.batches && (is_writing || !self.batch.is_empty()) {
             self.batch.push((id, command));
             return None;
         }
-        Some(Input::Propose { id, command })
+        Some(Input::Propose { id: self.shared_id.as_mut().map_or(id, |shared| shared.share(raft, id)), command })
     }
 
     /// Called when a write is complete, and at each deadline.
@@ -75,12 +104,13 @@ impl Habits {
         (!self.batch.is_empty()).then(|| Input::ProposeAll { proposals: std::mem::take(&mut self.batch) })
     }
 
-    /// Called at each deadline. Now and then it reports a member as unreachable, and the `durable` write once more.
+    /// Called at each deadline. Now and then it reports a member as unreachable, and the `reported` write once more,
+    /// and proposes nothing.
     #[inline]
     pub(super) fn hint(
         &mut self,
         raft: &Raft<Command, Choice>,
-        durable: Sequence,
+        reported: Sequence,
         inputs: &mut VecDeque<Input<Command>>,
     ) {
         let Some(deadlines) = &mut self.hints else { return };
@@ -88,7 +118,8 @@ impl Habits {
         if deadlines.is_multiple_of(HINT_EVERY) {
             let place = *deadlines / HINT_EVERY % raft.progress().count().max(1);
             inputs.extend(raft.progress().nth(place).map(|(peer, _)| Input::PeerUnreachable { peer }));
-            inputs.push_back(Input::Persisted { sequence: durable });
+            inputs.extend([Input::Persisted { sequence: reported }, Input::ProposeAll { proposals: Vec::new() }]);
+            Feature::EmptyBatch.count_if(true);
         }
     }
 
@@ -96,20 +127,29 @@ impl Habits {
     pub(super) fn has_lost(&mut self, raft: &Raft<Command, Choice>, snapshot: SnapshotId) -> bool {
         raft.snapshot().is_some_and(|latest| latest.id() != snapshot) && std::mem::take(&mut self.loses_snapshot)
     }
+}
 
-    /// Returns the chunks whose reads complete now that `loaded` is read. A slow one completes once its follower gets another
-    /// snapshot; the core has asked for it again long before.
-    pub(super) fn load(
-        &mut self,
-        to: NodeId,
-        snapshot: SnapshotId,
-        loaded: Input<Command>,
-    ) -> [Option<Input<Command>>; 2] {
-        if self.loads_late && self.late.is_none() {
-            self.late = Some((to, snapshot, loaded));
-            return [None, None];
-        }
-        let late = self.late.take_if(|(follower, earlier, _)| *follower == to && *earlier != snapshot);
-        [late.map(|(_, _, loaded)| loaded), Some(loaded)]
+/// In some runs, the cluster begins with all nodes that do not vote as its learners.
+fn add_learners(setup: &Setup<'_, Settings>, config: &mut Config) {
+    if sim::knob("likeness of the first members", false, true) {
+        let (voters, learners): (Vec<_>, Vec<_>) = NodeId::all(setup.nodes).partition(|it| setup.members.contains(*it));
+        [config.voters, config.learners] = [voters, learners].map(|nodes| nodes.into_iter().map(core_id).collect());
+        Feature::FirstLearners.count_if(!config.learners.is_empty());
+    }
+}
+
+/// May drop some or all of a snapshot that was on its way, and the entries that the latest snapshot contains.
+fn change_disk(restored: &mut Restored<Command>, one_in: &mut dyn FnMut(u64) -> bool) {
+    let (loses_all, loses_half, drops_trailing) = (one_in(2), one_in(2), one_in(3));
+    restored.staged.take_if(|_| loses_all);
+    if let Some((_, received)) = restored.staged.as_mut().filter(|_| loses_half) {
+        *received /= 2;
+    }
+    let last = restored.snapshot.as_ref().map_or(LogPosition::ORIGIN, |snapshot| snapshot.last);
+    let trailing = last.index.0.saturating_sub(restored.base.index.0) as usize;
+    if drops_trailing && (1..=restored.entries.len()).contains(&trailing) {
+        restored.entries.drain(..trailing);
+        restored.base = last;
+        Feature::LaterBase.count_if(true);
     }
 }

@@ -10,6 +10,7 @@ use raft_core::{
 use sim::Choice;
 
 use super::expectations::{progress_of, transfer_to};
+use super::features::Feature;
 use crate::kv::Command;
 
 type Core = Raft<Command, Choice>;
@@ -66,6 +67,11 @@ impl Limits {
                         unacknowledged(raft, *to, *snapshot, offset + length).unwrap_or(*length),
                     )?;
                 }
+                Effect::Send { to, message: Message::InstallSnapshot(part) } => {
+                    let length = part.data.len() as u64;
+                    let in_flight = unacknowledged(raft, *to, part.snapshot.id(), part.offset + length);
+                    self.check_chunk(*to, length, in_flight.unwrap_or(length))?;
+                }
                 _ => {}
             }
         }
@@ -83,6 +89,8 @@ impl Limits {
         else {
             return Ok(());
         };
+        let most = self.config.max_bytes_per_append;
+        Feature::LargeCommand.count_if(most > 1 && size_bytes(&append.entries) > most);
         let window = self.windows.entry(to).or_default();
         let attempt = (append.term, append.attempt);
         let continues = window.appends.back().is_some_and(|(last, _)| *last == append.prev.index);
@@ -135,7 +143,8 @@ impl Limits {
     /// A snapshot up to `last` has made `base` the last compacted index.
     fn check_compaction(&self, last: LogIndex, base: LogIndex) -> Result<(), String> {
         let (kept, expected) = (last.0 - base.0, self.config.trailing_entries.min(last.0 - self.base.0));
-        if kept != expected {
+        // A server that keeps any number of entries has a limit in bytes.
+        if kept != expected && self.config.trailing_entries < u64::MAX {
             return Err(format!(
                 "it keeps {kept} entries that its snapshot covers, and its settings ask for {expected}"
             ));

@@ -6,7 +6,7 @@ use sim::{Membership, NodeId, NodeSet};
 use super::ids::{core_id, sim_id};
 
 /// The changes that turn the membership `now` into one with exactly these voters and learners. With `promotes`, new
-/// voters join as learners, and are promoted once they have caught up.
+/// voters join or stay as learners, and are promoted once they have caught up.
 pub fn changes_between(
     now: &raft_core::Membership,
     voters: NodeSet,
@@ -21,7 +21,9 @@ pub fn changes_between(
             Some(MemberRole::Voter) if voters.contains(node) => None,
             Some(MemberRole::Learner { is_promoted: false }) if learners.contains(node) => None,
             Some(MemberRole::Learner { is_promoted: true }) if voters.contains(node) && promotes => None,
-            None if voters.contains(node) && promotes => Some(MemberChange::AddVoterOnceCaughtUp(id)),
+            None | Some(MemberRole::Learner { .. }) if voters.contains(node) && promotes => {
+                Some(MemberChange::AddVoterOnceCaughtUp(id))
+            }
             _ if voters.contains(node) => Some(MemberChange::AddVoter(id)),
             _ if learners.contains(node) => Some(MemberChange::AddLearner(id)),
             Some(_) => Some(MemberChange::Remove(id)),

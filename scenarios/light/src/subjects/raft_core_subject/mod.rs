@@ -3,20 +3,25 @@
 mod audit;
 mod disk;
 mod disk_handovers;
+mod driver;
 mod expectations;
 mod explored;
 mod features;
 mod habits;
 mod ids;
+mod late_answers;
 mod leftovers;
 mod limits;
 mod members;
 mod messages;
 mod open_proposals;
+mod open_reads;
+mod own_settings;
 mod plans;
 mod refusals;
 mod settings;
 mod shadow;
+mod shared_id;
 mod snapshot;
 mod snapshot_rate;
 
@@ -24,14 +29,14 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use raft_core::{
-    Effect, FatalError, Input as CoreInput, LogIndex, Message, Payload, Persist, ProposalOutcome, Raft, ReadMode,
-    ReadOutcome, RejectReason, RoleName, Sequence, Snapshot, SnapshotWrite, Time,
+    Config, ConfigError, Effect, Input as CoreInput, LogIndex, LogPosition, Message, Payload, Raft, ReadMode, Restored,
+    RoleName, Sequence, SnapshotId, Time,
 };
 use sim::checkers::About;
 use sim::linearizability::{Access, Outcome};
 use sim::{
     AppliedDigest, Choice, Claim, Input, LeadershipMessage, LogEntry, Membership, NodeId, NodeSet, Observation,
-    Operation, Options, Outputs, RequestId, Response, Setup, Silence, Subject,
+    Options, Outputs, RequestId, Setup, Silence, Subject,
 };
 
 use self::audit::Audit;
@@ -39,7 +44,6 @@ use self::disk::identify;
 pub use self::disk::{RaftDisk, Write};
 use self::features::Feature;
 use self::habits::Habits;
-use self::ids::{OPERATION, proposal_id, read_id, request_id};
 use self::messages::{follows_leader_of, over_limit};
 pub use self::settings::Settings;
 use self::snapshot::{SnapshotStore, TakenSnapshot, restore};
@@ -56,12 +60,17 @@ pub use self::{
 };
 use crate::kv::{Answer, Command, Map, ReadPath, Value, Verb};
 
+/// The bytes that a server keeps behind its snapshot if its settings allow any number of entries.
+const TRAILING_BYTES: u64 = 4_000;
+
 /// A simulated server: the core, and the map that its log builds.
 #[derive(Clone, Debug)]
 pub struct RaftCore {
     raft: Raft<Command, Choice>,
     map: Map,
     applied: AppliedDigest,
+    /// The map had the entries up to here at the start, and skips them.
+    remembered: LogIndex,
     /// The answers to the commands that were applied last. The first answers the entry at `answers_from`.
     answers: Vec<Answer>,
     answers_from: LogIndex,
@@ -69,14 +78,19 @@ pub struct RaftCore {
     reads: Vec<(RequestId, i64)>,
     /// The bytes of the snapshots that this node has.
     snapshots: SnapshotStore,
-    /// What has arrived so far of a snapshot from the leader.
+    /// What has arrived so far of a snapshot from the leader, and which one that is.
     staged: Vec<u8>,
+    staged_id: Option<SnapshotId>,
     /// For encoding snapshots. Empty between steps.
     buffer: Vec<u8>,
     /// A snapshot is taken after this many entries. `None`: never.
     snapshot_every: Option<u64>,
     /// So many entries stay in the log then.
     trailing_entries: u64,
+    /// The core has compacted its log since the start. Before, the log has the base that the disk had.
+    has_compacted: bool,
+    /// The base of the log before the last compaction.
+    earlier_base: LogPosition,
     /// It may ignore vote requests.
     is_sticky: bool,
     /// A snapshot that this node took, until the core has recorded it.
@@ -87,6 +101,8 @@ pub struct RaftCore {
     last_asked: Sequence,
     /// The last write of the core that is durable. Writes complete in order.
     last_durable: Sequence,
+    /// The last write that the core knows to be durable.
+    last_reported: Sequence,
     /// New voters join as learners, and are promoted once they have caught up.
     promotes: bool,
     /// The disk has lost durable entries. Then the core is right to stop when the leader notices.
@@ -109,8 +125,11 @@ pub struct RaftCore {
 }
 
 impl raft_core::Command for Command {
+    /// Most commands are as large as they are in memory. Others claim to be empty, or larger than some limits.
+    #[inline]
     fn size_bytes(&self) -> usize {
-        size_of::<Self>()
+        const USUAL: usize = size_of::<Command>();
+        [USUAL, USUAL, 0, USUAL, 150, USUAL, 7, 600][self.request.number as usize % 8]
     }
 }
 
@@ -133,42 +152,54 @@ impl Subject for RaftCore {
     const PROGRESSES_UNDER_LOAD: bool = true;
     const HAS_LIMITS: bool = true;
     const CHECKERS: &'static [About] = audit::CHECKERS;
-    const OPTIONS: Options = Options::new().empty_when_idle(&WORK_IN_PROGRESS);
+    const OPTIONS: Options = Options::new().empty_when_idle(&WORK_IN_PROGRESS).outpaces_stale_voters();
 
     fn start(setup: Setup<'_, Settings>, disk: &RaftDisk) -> Result<Self, String> {
         super::check_timeouts(setup.settings.election_timeout_ms, setup.settings.heartbeat_ms)?;
         disk.check()?;
-        let config = setup.settings.config(&setup);
-        let mut restored = disk.restored();
-        let mut habits = Habits::draw(&setup, &mut restored);
+        let (mut config, mut restored) = (setup.settings.config(&setup), disk.restored());
+        let mut habits = Habits::draw(&setup, &mut config, &mut restored);
+        let now = Time(setup.now_ns - habits.origin_ns);
         let wrong_start = habits.errs().then(|| refusals::check_start(&config, &restored, &setup.jitter)).flatten();
-        let audit = Audit::draw(&setup, &config, &restored);
-        let raft = Raft::new(&config, restored, Time(setup.now_ns), setup.jitter).map_err(|error| error.to_string())?;
+        let audit = Audit::draw(&setup, &config, &restored, now);
+        let (staged_id, staged_length) =
+            restored.staged.as_ref().map(|(snapshot, length)| (snapshot.id(), *length)).unzip();
+        let raft = start_core(&config, restored, now, setup.jitter).map_err(|error| error.to_string())?;
         let mut snapshots = SnapshotStore::default();
-        let (mut map, mut applied) = Default::default();
+        let (mut map, mut applied, mut remembered) = Default::default();
         if let Some((snapshot, bytes)) = disk.snapshot() {
             (map, applied) = restore(snapshot, bytes)?;
-            snapshots.put(snapshot.id(), bytes.clone());
+            snapshots.put(snapshot.id(), bytes.clone(), Sequence(0));
         }
+        if let Some(later) = disk.later_state().filter(|_| habits.remembers_state) {
+            (map, remembered) = (later.map().ok_or("the stored state machine is damaged")?, later.last_index);
+            Feature::RememberedState.count_if(true);
+        }
+        Feature::BareTruncation.count_if(disk.was_only_truncated());
         Ok(Self {
             membership: membership(raft.membership()),
             features: features::FeatureTracker::new(&config, &raft),
             raft,
             map,
             applied,
+            remembered,
             answers: Vec::new(),
             answers_from: LogIndex(0),
             reads: Vec::new(),
             snapshots,
-            staged: disk.staged_bytes().to_vec(),
+            staged: disk.staged_bytes()[..staged_length.unwrap_or(0) as usize].to_vec(),
+            staged_id,
             buffer: Vec::new(),
             snapshot_every: setup.settings.snapshot_every(setup.node),
             trailing_entries: config.trailing_entries,
+            has_compacted: false,
+            earlier_base: LogPosition::ORIGIN,
             is_sticky: config.check_quorum,
             new_snapshot: None,
             write_before_snapshot: None,
             last_asked: Sequence(0),
             last_durable: Sequence(0),
+            last_reported: Sequence(0),
             promotes: setup.settings.promotes,
             has_lost_entries: disk.has_lost_entries(),
             has_stopped: false,
@@ -193,6 +224,7 @@ impl Subject for RaftCore {
         if self.has_stopped {
             return;
         }
+        let now = self.core_time(now_ns);
         // Not in the step that applied the last entry: the checkers must see an entry before compaction removes it.
         if !matches!(input, Input::Written) && self.is_snapshot_due() && self.new_snapshot.is_none() {
             self.take_snapshot(out);
@@ -200,8 +232,11 @@ impl Subject for RaftCore {
         // Most inputs are messages. The `Option` of `core_input` would make the compiler copy them field by field.
         if let Input::Receive { from, message } = input {
             binding_term(&message, self.is_sticky).inspect(|term| out.hears_term(*term));
-            self.step_core(Time(now_ns), CoreInput::Receive { from: core_id(from), message }, out);
+            self.step_core(now, CoreInput::Receive { from: core_id(from), message }, out);
             return;
+        }
+        if matches!(input, Input::DeadlineReached) && self.habits.late.is_some() {
+            self.give_late_answers(now, out);
         }
         if matches!(input, Input::Written | Input::DeadlineReached)
             && let Some(batch) = self.habits.take_batch()
@@ -209,14 +244,14 @@ impl Subject for RaftCore {
             self.inputs.push_back(batch);
         }
         if matches!(input, Input::DeadlineReached) {
-            self.habits.hint(&self.raft, self.last_durable, &mut self.inputs);
+            self.habits.hint(&self.raft, self.last_reported, &mut self.inputs);
             if self.habits.errs() {
-                refusals::check(&mut self.raft, Time(now_ns), self.last_asked, out);
+                refusals::check(&mut self.raft, now, self.last_asked, out);
             }
         }
-        match self.core_input(input) {
-            Some(input) => self.step_core(Time(now_ns), input, out),
-            None => self.step_again(Time(now_ns), out),
+        match self.core_input(now, input) {
+            Some(input) => self.step_core(now, input, out),
+            None => self.step_again(now, out),
         }
     }
 
@@ -225,7 +260,7 @@ impl Subject for RaftCore {
     }
 
     fn upgraded(settings: &Settings, node: NodeId, choice: &mut Choice) -> Option<Settings> {
-        Some(settings.upgraded(node, choice))
+        Some(own_settings::draw(settings, node, choice))
     }
 
     /// Leases rest on clocks that drift little.
@@ -235,7 +270,11 @@ impl Subject for RaftCore {
 
     #[inline]
     fn deadline_ns(&self) -> Option<u64> {
-        self.raft.next_deadline().map(|deadline| deadline.0)
+        let mut deadline = self.raft.next_deadline();
+        if let Some(late) = self.habits.late.as_ref().filter(|_| !self.has_stopped) {
+            deadline = deadline.into_iter().chain(late.next_due()).min();
+        }
+        deadline.map(|deadline| deadline.0.saturating_add(self.habits.origin_ns))
     }
 
     fn message_kind(message: &Self::Message) -> u8 {
@@ -283,10 +322,8 @@ impl Subject for RaftCore {
     }
 
     fn silence(settings: &Settings, node: NodeId) -> Option<Silence> {
-        settings.check_quorum.contains(node).then(|| Silence {
-            for_ns: settings.election_timeout_ms.0 * 1_000_000,
-            outlives_restart: settings.lease_clock_drift_ppm.is_some(),
-        })
+        let for_ns = settings.election_timeout_ms.0 * 1_000_000;
+        settings.check_quorum.contains(node).then_some(Silence { for_ns, outlives_restart: true })
     }
 
     fn asks_first(settings: &Settings, node: NodeId) -> bool {
@@ -311,7 +348,7 @@ impl Subject for RaftCore {
     }
 
     fn sizes(&self) -> Vec<(&'static str, u64)> {
-        work_in_progress(&self.raft, self.trailing_entries)
+        work_in_progress(&self.raft, if self.has_compacted { self.trailing_entries } else { u64::MAX })
     }
 
     #[inline]
@@ -369,7 +406,7 @@ impl Subject for RaftCore {
     }
 
     fn lease_vouchers(&self, now_ns: u64) -> NodeSet {
-        self.raft.lease_vouchers(Time(now_ns)).into_iter().map(sim_id).fold(NodeSet::default(), NodeSet::with)
+        self.raft.lease_vouchers(self.core_time(now_ns)).into_iter().map(sim_id).fold(NodeSet::default(), NodeSet::with)
     }
 
     fn observe_progress(&self) -> impl Iterator<Item = (NodeId, u64, u64)> {
@@ -377,224 +414,25 @@ impl Subject for RaftCore {
     }
 }
 
+/// Starts a core, with the settings that its `Config` has no field for.
+fn start_core(
+    config: &Config,
+    restored: Restored<Command>,
+    now: Time,
+    jitter: Choice,
+) -> Result<Raft<Command, Choice>, ConfigError> {
+    let mut raft = Raft::new(config, restored, now, jitter)?;
+    if config.trailing_entries == u64::MAX {
+        raft.limit_trailing_bytes(TRAILING_BYTES);
+    }
+    Ok(raft)
+}
+
 impl RaftCore {
-    /// Translates an input of the simulator to one of the core. `None` if the core need not know of it.
-    #[inline(always)]
-    fn core_input(&mut self, input: Input<Self>) -> Option<CoreInput<Command>> {
-        Some(match input {
-            Input::Receive { from, message } => CoreInput::Receive { from: core_id(from), message },
-            Input::Request { id, command } => match command.verb {
-                Verb::Read(path) => {
-                    self.reads.push((id, command.key));
-                    CoreInput::Read { id: read_id(id), mode: read_mode(path) }
-                }
-                _ => return self.habits.propose(proposal_id(id), command, self.last_durable < self.last_asked),
-            },
-            Input::Operate { operation: Operation::TransferLeadership { to } } => {
-                CoreInput::TransferLeadership { to: core_id(to) }
-            }
-            Input::Operate { operation: Operation::ChangeMembership { voters, learners } } => {
-                CoreInput::ChangeMembership {
-                    id: OPERATION,
-                    changes: changes_between(self.raft.membership(), voters, learners, self.promotes),
-                }
-            }
-            Input::Written => return self.written(),
-            Input::DeadlineReached => CoreInput::DeadlineReached,
-        })
-    }
-
-    /// The oldest write is durable. Returns the input that tells the core so.
-    fn written(&mut self) -> Option<CoreInput<Command>> {
-        if self.write_before_snapshot.take_if(|before| *before == self.last_durable).is_none() {
-            self.last_durable.0 += 1;
-            return Some(CoreInput::Persisted { sequence: self.last_durable });
-        }
-        // A snapshot from the leader may have replaced it in the meantime.
-        let latest = self.raft.snapshot().map(|latest| latest.last.index);
-        self.new_snapshot.take_if(|taken| latest.is_some_and(|latest| latest >= taken.last_index));
-        let taken = self.new_snapshot.as_ref()?;
-        let (size, checksum) = (taken.bytes.len() as u64, snapshot::checksum(&taken.bytes));
-        Some(CoreInput::SnapshotTaken { last_index: taken.last_index, size, checksum })
-    }
-
-    /// Gives an input to the core, and carries out all effects.
-    #[inline(always)]
-    fn step_core(&mut self, now: Time, input: CoreInput<Command>, out: &mut impl Outputs<Self>) {
-        self.features.on_input(&self.raft, &input);
-        let stepped = match &mut self.audit {
-            None => self.raft.step(now, input, &mut self.effects),
-            Some(audit) => audit.step(&mut self.raft, now, input, &mut self.effects, out),
-        };
-        if let Err(error) = stepped {
-            out.refuse(error.to_string());
-        }
-        if !self.effects.is_empty() || !self.inputs.is_empty() {
-            self.carry_out_effects(now, out);
-        }
-    }
-
-    /// Carries out the effects of a step in order, and gives the core the inputs that result from them.
-    #[inline(never)]
-    fn carry_out_effects(&mut self, now: Time, out: &mut impl Outputs<Self>) {
-        // Effects are popped from the end. That is faster than `drain` for the one or two effects of most steps.
-        self.effects.reverse();
-        while let Some(effect) = self.effects.last() {
-            // Before the effect is popped: a reference to the popped effect would cost a copy.
-            if !self.features.is_common(effect) {
-                self.features.on_rare_effect(&self.raft, effect, self.last_durable < self.last_asked, out);
-            }
-            match self.effects.pop() {
-                Some(Effect::Send { to, message }) => out.send(sim_id(to), message),
-                Some(Effect::Persist(write)) => self.persist(write, out),
-                Some(Effect::Apply { first, last }) => self.apply(first, last),
-                Some(effect) => self.carry_out_rare_effect(effect, out),
-                None => {}
-            }
-        }
-        if !self.inputs.is_empty() {
-            self.step_again(now, out);
-        }
-    }
-
-    /// Gives the core an input that resulted from carrying out an effect.
-    #[cold]
-    fn step_again(&mut self, now: Time, out: &mut impl Outputs<Self>) {
-        let Some(input) = self.inputs.pop_front().filter(|_| !self.has_stopped) else { return };
-        self.step_core(now, input, out);
-    }
-
-    /// Carries out the effects that occur seldom. They are apart to keep `carry_out_effects` fast.
-    #[inline(never)]
-    fn carry_out_rare_effect(&mut self, effect: Effect<Command>, out: &mut impl Outputs<Self>) {
-        match effect {
-            Effect::Send { .. } | Effect::Persist(_) | Effect::Apply { .. } => {}
-            Effect::RestoreSnapshot(snapshot) => self.restore(&snapshot, out),
-            Effect::LoadSnapshotChunk { to, snapshot, offset, length } => {
-                let data = self
-                    .snapshots
-                    .read(snapshot, offset, length)
-                    .filter(|_| !self.habits.has_lost(&self.raft, snapshot));
-                let loaded = CoreInput::SnapshotChunkLoaded { to, snapshot, offset, data };
-                self.inputs.extend(self.habits.load(to, snapshot, loaded).into_iter().flatten());
-            }
-            Effect::ProposalOutcome { id: OPERATION, .. } | Effect::TransferOutcome { .. } => out.end_operation(),
-            Effect::ProposalOutcome { id, outcome } => match self.response(outcome) {
-                Some(response) => out.respond(request_id(id.0), response),
-                None => out.give_up(request_id(id.0)),
-            },
-            Effect::ReadOutcome { id, outcome } => self.end_read(request_id(id.0), outcome, out),
-            // The follower will stop. If its disk has not lost entries, that is reported as a crash.
-            Effect::FollowerLostLog { .. } => {}
-            Effect::Fatal(FatalError::LogLost { .. }) if self.has_lost_entries => self.has_stopped = true,
-            Effect::Fatal(error) => out.stop(error.to_string()),
-            Effect::MembershipChanged { membership: members, .. } => self.membership = membership(&members),
-            Effect::RoleChanged { .. } => {}
-        }
-    }
-
+    /// What the core's clock shows when the machine's shows `now_ns`.
     #[inline]
-    fn persist(&mut self, write: Persist<Command>, out: &mut impl Outputs<Self>) {
-        let mut changed_from = write.log.as_ref().map(|log| log.first);
-        if let Some(snapshot) = &write.snapshot {
-            changed_from = self.persist_snapshot(snapshot).or(changed_from);
-        }
-        if let Some(first) = changed_from {
-            self.log_changed_from = Some(self.log_changed_from.map_or(first, |from| from.min(first)));
-        }
-        self.last_asked = write.sequence;
-        out.write(Write::Persist(write));
-    }
-
-    /// Keeps the bytes of a snapshot that the core records. Returns the first log index after it, if it replaces the
-    /// log.
-    #[cold]
-    fn persist_snapshot(&mut self, write: &SnapshotWrite) -> Option<LogIndex> {
-        match write {
-            SnapshotWrite::Taken { snapshot, .. } => {
-                if let Some(taken) = self.new_snapshot.take() {
-                    self.keep_snapshot(snapshot, taken.bytes.clone());
-                }
-                None
-            }
-            SnapshotWrite::Chunk { snapshot, offset, data, is_complete } => {
-                self.staged.truncate(*offset as usize);
-                self.staged.extend_from_slice(data);
-                is_complete.then(|| {
-                    let bytes = std::mem::take(&mut self.staged);
-                    self.keep_snapshot(snapshot, bytes.into());
-                    snapshot.last.index.next()
-                })
-            }
-        }
-    }
-
-    fn keep_snapshot(&mut self, snapshot: &Snapshot, bytes: Arc<[u8]>) {
-        self.snapshots.put(snapshot.id(), bytes);
-        self.snapshots.drop_unneeded(|id| self.raft.snapshots_in_use().any(|used| used == id));
-    }
-
-    /// Applies committed entries to the map, and keeps the answers for [`response`](Self::response).
-    #[inline]
-    fn apply(&mut self, first: LogIndex, last: LogIndex) {
-        self.answers.clear();
-        self.answers_from = first;
-        for entry in self.raft.log().slice(first..=last) {
-            self.applied.give(identify(entry).digest);
-            self.answers.push(match &entry.payload {
-                Payload::Command(command) => self.map.apply(command),
-                Payload::Noop | Payload::Membership(_) => Answer::Done,
-            });
-        }
-    }
-
-    /// Replaces the state machine by that of a snapshot from the leader.
-    fn restore(&mut self, snapshot: &Snapshot, out: &mut impl Outputs<Self>) {
-        let id = snapshot.id();
-        let bytes = self.snapshots.read(id, 0, id.size);
-        let restored = bytes.ok_or_else(|| "its bytes are gone".to_owned()).and_then(|bytes| restore(snapshot, &bytes));
-        match restored {
-            Ok((map, applied)) => {
-                (self.map, self.applied) = (map, applied);
-                self.answers.clear();
-            }
-            Err(problem) => out.stop(problem),
-        }
-    }
-
-    /// Answers a client's read, now that the core has finished it.
-    fn end_read(&mut self, id: RequestId, outcome: ReadOutcome, out: &mut impl Outputs<Self>) {
-        let Some(place) = self.reads.iter().position(|(read, _)| *read == id) else { return };
-        let (_, key) = self.reads.swap_remove(place);
-        let response = match outcome {
-            ReadOutcome::Ready { .. } => Response::Done { answer: self.map.look_up(key), index: None },
-            ReadOutcome::NotLeader { leader } => Response::NotLeader { leader: leader.map(sim_id) },
-            _ => Response::NoEffect,
-        };
-        out.respond(id, response);
-    }
-
-    /// Whether the session has moved on, so that the answer to the command at `index` is no longer known.
-    fn has_forgotten(&self, index: LogIndex) -> bool {
-        let place = index.0.checked_sub(self.answers_from.0);
-        place.and_then(|place| self.answers.get(place as usize)) == Some(&Answer::Forgotten)
-    }
-
-    /// The reply to a client. `None` if this node does not know what became of the command.
-    fn response(&self, outcome: ProposalOutcome) -> Option<Response<Answer>> {
-        Some(match outcome {
-            ProposalOutcome::Committed { index, .. } if self.has_forgotten(index) => return None,
-            ProposalOutcome::Committed { index, .. } => {
-                // The core has the entry applied right before this, so its answer is among the last.
-                let place = index.0.checked_sub(self.answers_from.0)?;
-                Response::Done { answer: *self.answers.get(place as usize)?, index: Some(index.0) }
-            }
-            ProposalOutcome::Rejected(RejectReason::NotLeader { leader }) => {
-                Response::NotLeader { leader: leader.map(sim_id) }
-            }
-            ProposalOutcome::Unknown => return None,
-            _ => Response::NoEffect,
-        })
+    fn core_time(&self, now_ns: u64) -> Time {
+        Time(now_ns.saturating_sub(self.habits.origin_ns))
     }
 
     /// Whether the node believes that it leads.

@@ -4,7 +4,7 @@ use sim::{
     Choice, Clients, Fault, FaultClass, Mark, Moment, NodeSet, Operation, OperationClass, Outside, Plan, Subject,
 };
 
-use super::{RaftCore, Settings};
+use super::{RaftCore, Settings, own_settings};
 use crate::cluster_files::Timeouts;
 use crate::subjects::{CatalogueSubject, Focus};
 
@@ -16,6 +16,7 @@ impl CatalogueSubject for RaftCore {
     const LONG_ONE_IN: u64 = 500;
     const HAS_FAULT_POINTS: bool = true;
     const REACHES: &'static [Mark] = Mark::ALL;
+    const VARY_NODES: Option<fn(&mut Plan<Settings>, &mut Choice)> = Some(own_settings::vary_nodes);
 
     fn late_messages() -> Vec<(u8, Moment)> {
         let kind = |name| Self::MESSAGE_KINDS.iter().position(|kind| *kind == name).expect("a type of raft-core") as u8;
@@ -206,7 +207,8 @@ fn everyone() -> NodeSet {
 /// configuration. A raises the term at each timeout, and sends B no vote requests. B learns of the new term only when
 /// its own vote requests are refused. This repeats as long as B campaigns after A.
 ///
-/// Timeouts are drawn anew each time, so the gap between A and B is a random walk over one timeout T, in steps of the
+/// B soon outpaces an A that is faster. With equal timeouts, they may meet in the same term again and again. Timeouts
+/// are drawn anew each time, so the gap between A and B is a random walk over one timeout T, in steps of the
 /// spread d between timeouts. It takes about (T/d)^2 timeouts. In one of a million cases it takes more than 64 times as
 /// many.
 fn rival_elections_ns(plan: &Plan<Settings>) -> u64 {
@@ -219,7 +221,8 @@ fn rival_elections_ns(plan: &Plan<Settings>) -> u64 {
         return 0;
     }
     let (shortest_ms, longest_ms) = plan.settings.election_timeout_ms;
-    let spread_ms = (longest_ms - shortest_ms).max(1);
+    // The spread of an upgraded node can be a fifth of its timeout.
+    let spread_ms = (longest_ms - shortest_ms).min(if is_upgraded { longest_ms / 5 } else { u64::MAX }).max(1);
     let ns =
         u128::from(longest_ms).saturating_pow(3).saturating_mul(u128::from(64 * MS)) / u128::from(spread_ms).pow(2);
     u64::try_from(ns).unwrap_or(u64::MAX)

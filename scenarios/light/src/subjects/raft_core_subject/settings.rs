@@ -12,7 +12,7 @@ use crate::kv::Map;
 /// The settings of a cluster. Times are in milliseconds, as in the configuration file.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct Settings {
-    /// The range of election timeouts. The end is not included.
+    /// The range of election timeouts. The end is not included. An upgraded node of `raft-core` has a part of it.
     pub election_timeout_ms: (u64, u64),
     /// The heartbeat interval.
     pub heartbeat_ms: u64,
@@ -209,13 +209,13 @@ impl Settings {
             forward_reads: self.forward_reads && own != 1,
             max_entries_per_append: self.append.0 - self.append.0 / 4 * own as usize,
             max_bytes_per_append: self.append.1,
-            max_appends_in_flight: self.in_flight.0 + own as usize,
+            max_appends_in_flight: self.in_flight.0.saturating_add(own as usize),
             max_bytes_in_flight: self.in_flight.1,
             max_uncommitted_bytes: self.max_uncommitted_bytes,
-            trailing_entries: self.snapshots.map_or(0, |(_, trailing)| trailing + own),
-            snapshot_chunk_bytes: chunk + own,
-            snapshot_bytes_in_flight: in_flight + own,
-            snapshot_bytes_per_heartbeat: per_heartbeat + own,
+            trailing_entries: self.snapshots.map_or(0, |(_, trailing)| trailing.saturating_add(own)),
+            snapshot_chunk_bytes: chunk.saturating_add(own),
+            snapshot_bytes_in_flight: in_flight.saturating_add(own),
+            snapshot_bytes_per_heartbeat: per_heartbeat.saturating_add(own),
             ..Config::new(core_id(setup.node), if is_initial { voters } else { Vec::new() })
         }
     }

@@ -1,19 +1,29 @@
 //! Snapshots of the state machine: when they are taken, and how they are encoded and kept.
 
+use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
-use raft_core::{LogIndex, Snapshot, SnapshotId};
+use raft_core::{LogIndex, Raft, Sequence, Snapshot, SnapshotId};
 use sim::engine::Fingerprint;
-use sim::{AppliedDigest, Outputs};
+use sim::{AppliedDigest, Choice, Outputs};
 
+use super::features::Feature;
 use super::{RaftCore, Write};
-use crate::kv::Map;
+use crate::kv::{Command, Map};
 
 /// A snapshot that the application took, and the core has not recorded yet.
 #[derive(Clone, PartialEq, Hash, Debug)]
 pub struct TakenSnapshot {
     pub(super) last_index: LogIndex,
     pub(super) bytes: Arc<[u8]>,
+    pub(super) checksum: u64,
+}
+
+impl TakenSnapshot {
+    /// Decodes its map.
+    pub(super) fn map(&self) -> Option<Map> {
+        decode(&self.bytes, self.checksum).map(|(map, _)| map)
+    }
 }
 
 /// Encodes the state machine: the digest of all entries that it was given, and the map. `buffer` is left empty, and
@@ -34,8 +44,14 @@ fn has_author() -> bool {
 }
 
 /// The reverse of [`encode`]. `None` if the bytes are damaged.
-fn decode(bytes: &[u8]) -> Option<(Map, AppliedDigest)> {
-    let (applied, map) = bytes.get(usize::from(has_author())..)?.split_first_chunk()?;
+///
+/// The snapshot of an empty map has no bytes. Its checksum is the digest of the entries.
+fn decode(bytes: &[u8], sum: u64) -> Option<(Map, AppliedDigest)> {
+    if bytes.is_empty() {
+        return Some((Map::default(), AppliedDigest::from_bits(sum)));
+    }
+    let (applied, map) =
+        bytes.get(usize::from(has_author())..).filter(|_| checksum(bytes) == sum)?.split_first_chunk()?;
     Some((Map::decode(map)?, AppliedDigest::from_bits(u64::from_le_bytes(*applied))))
 }
 
@@ -45,30 +61,62 @@ fn digest(map: &Map) -> u64 {
 }
 
 /// The FNV-1a hash of `bytes`.
-pub(super) fn checksum(bytes: &[u8]) -> u64 {
+fn checksum(bytes: &[u8]) -> u64 {
     bytes.iter().fold(0xCBF2_9CE4_8422_2325, |hash, byte| (hash ^ u64::from(*byte)).wrapping_mul(0x0000_0100_0000_01B3))
 }
 
-/// The snapshots whose bytes a node keeps: the latest, and those that it is still sending to followers.
+/// The snapshots whose bytes a node keeps. It deletes each as soon as the core allows it.
 #[derive(Clone, Hash, Debug, Default)]
-pub(super) struct SnapshotStore(Vec<(SnapshotId, Arc<[u8]>)>);
+pub(super) struct SnapshotStore(Vec<Stored>);
+
+#[derive(Clone, Debug)]
+struct Stored {
+    id: SnapshotId,
+    bytes: Arc<[u8]>,
+    /// The write that makes it the snapshot which a restart needs.
+    write: Sequence,
+}
+
+/// The numbers of writes make no difference to a search.
+impl Hash for Stored {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        (self.id, &self.bytes).hash(hasher);
+    }
+}
 
 impl SnapshotStore {
-    pub(super) fn put(&mut self, id: SnapshotId, bytes: Arc<[u8]>) {
-        self.0.push((id, bytes));
+    pub(super) fn put(&mut self, id: SnapshotId, bytes: Arc<[u8]>, write: Sequence) {
+        self.0.push(Stored { id, bytes, write });
     }
 
     /// A part of a snapshot. `None` if the snapshot is not kept, or ends before `offset + length`.
     pub(super) fn read(&self, id: SnapshotId, offset: u64, length: u64) -> Option<Arc<[u8]>> {
-        let (_, bytes) = self.0.iter().find(|(held, _)| *held == id)?;
+        let Stored { bytes, .. } = self.0.iter().find(|stored| stored.id == id)?;
         let part = bytes.get(offset as usize..(offset + length) as usize)?;
         Some(if part.len() == bytes.len() { bytes.clone() } else { part.into() })
     }
 
-    /// Drops all snapshots but the latest, and those for which `is_needed` is true.
-    pub(super) fn drop_unneeded(&mut self, is_needed: impl Fn(SnapshotId) -> bool) {
-        let last = self.0.last().map(|(id, _)| *id);
-        self.0.retain(|(id, _)| Some(*id) == last || is_needed(*id));
+    /// Deletes the snapshots that `raft` does not name. The writes up to `durable` are on the disk.
+    ///
+    /// # Errors
+    /// If a restart would need one of them.
+    #[inline]
+    pub(super) fn delete_unneeded(&mut self, raft: &Raft<Command, Choice>, durable: Sequence) -> Result<(), String> {
+        if self.0.len() > 1 { self.delete_earlier(raft, durable) } else { Ok(()) }
+    }
+
+    #[inline(never)]
+    fn delete_earlier(&mut self, raft: &Raft<Command, Choice>, durable: Sequence) -> Result<(), String> {
+        let is_named =
+            |id| raft.snapshot().is_some_and(|it| it.id() == id) || raft.snapshots_in_use().any(|it| it == id);
+        let on_disk = self.0.iter().rposition(|stored| stored.write <= durable).unwrap_or(0);
+        if let Some(needed) = self.0[on_disk..].iter().find(|stored| !is_named(stored.id)) {
+            return Err(format!("it lets the snapshot of {} be deleted, which a restart needs", needed.id.last.index));
+        }
+        let before = self.0.len();
+        self.0.retain(|stored| is_named(stored.id));
+        Feature::DeletedSnapshot.count_if(self.0.len() < before);
+        Ok(())
     }
 }
 
@@ -77,8 +125,7 @@ impl SnapshotStore {
 /// # Errors
 /// If `bytes` are not those of `snapshot`.
 pub(super) fn restore(snapshot: &Snapshot, bytes: &[u8]) -> Result<(Map, AppliedDigest), String> {
-    let is_whole = bytes.len() as u64 == snapshot.size && checksum(bytes) == snapshot.checksum;
-    let state = if is_whole { decode(bytes) } else { None };
+    let state = decode(bytes, snapshot.checksum).filter(|_| bytes.len() as u64 == snapshot.size);
     state.ok_or_else(|| format!("the snapshot of {} is damaged", snapshot.last.index))
 }
 
@@ -87,15 +134,19 @@ impl RaftCore {
     #[inline]
     pub(super) fn is_snapshot_due(&self) -> bool {
         let previous = || self.raft.snapshot().map_or(0, |snapshot| snapshot.last.index.0);
-        self.snapshot_every.is_some_and(|every| self.raft.last_applied().0 >= previous() + every)
+        self.snapshot_every.is_some_and(|every| self.raft.last_applied().0 >= self.remembered.0.max(previous() + every))
     }
 
     /// Starts to write a snapshot.
     #[inline(never)]
     pub(super) fn take_snapshot(&mut self, out: &mut impl Outputs<Self>) {
         let last_index = self.raft.last_applied();
-        let bytes = encode(&self.map, self.applied, self.raft.id().0 as u8, &mut self.buffer);
-        let taken = Arc::new(TakenSnapshot { last_index, bytes });
+        let taken = Arc::new(if self.map == Map::default() {
+            TakenSnapshot { last_index, bytes: Arc::default(), checksum: self.applied.to_bits() }
+        } else {
+            let bytes = encode(&self.map, self.applied, self.raft.id().0 as u8, &mut self.buffer);
+            TakenSnapshot { last_index, checksum: checksum(&bytes), bytes }
+        });
         self.new_snapshot = Some(taken.clone());
         self.write_before_snapshot = Some(self.last_asked);
         out.write(Write::Snapshot(taken));
@@ -104,8 +155,9 @@ impl RaftCore {
     /// A hash of the map, whenever a snapshot is due or has been installed. `None` at other times, which need no check:
     /// only snapshots can make the maps of two nodes differ that were given the same entries.
     pub(super) fn digest_at_snapshot(&self) -> Option<u64> {
+        let applied = self.raft.last_applied();
         let is_restored =
-            || self.raft.snapshot().is_some_and(|snapshot| snapshot.last.index == self.raft.last_applied());
+            || self.raft.snapshot().is_some_and(|it| it.last.index == applied) && self.remembered <= applied;
         (self.is_snapshot_due() || is_restored()).then(|| digest(&self.map))
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use raft_core::{Config, Effect, NodeId, Time};
+use raft_core::{Config, Effect, Message, NodeId, Time};
 
 use crate::kv::Command;
 
@@ -11,41 +11,42 @@ use crate::kv::Command;
 pub(super) struct SnapshotRate {
     bytes_per_interval: u64,
     interval_ns: u64,
-    /// The latest time so far. A clock may be set back.
-    now_ns: u64,
-    /// For each follower, when the first chunk of a snapshot was last sent, and the bytes since then.
-    sent: BTreeMap<NodeId, (u64, u64)>,
+    /// For each follower, a time within the last heartbeat interval, and the bytes that its transfer has sent since.
+    sent: BTreeMap<NodeId, (Time, u64)>,
 }
 
 impl SnapshotRate {
-    pub(super) fn new(config: &Config, now: Time) -> Self {
+    pub(super) fn new(config: &Config) -> Self {
         let interval_ns = config.heartbeat_interval.as_nanos() as u64;
-        Self {
-            bytes_per_interval: config.snapshot_bytes_per_heartbeat,
-            interval_ns,
-            now_ns: now.0,
-            sent: BTreeMap::new(),
-        }
+        Self { bytes_per_interval: config.snapshot_bytes_per_heartbeat, interval_ns, sent: BTreeMap::new() }
     }
 
+    /// `now` is the latest time that the core has been told.
+    ///
     /// # Errors
     /// If the step sends too much.
     pub(super) fn after_step(&mut self, now: Time, effects: &[Effect<Command>]) -> Result<(), String> {
-        self.now_ns = self.now_ns.max(now.0);
-        effects.iter().try_for_each(|effect| match effect {
-            Effect::LoadSnapshotChunk { to, offset, length, .. } => self.count(*to, *offset, *length),
-            _ => Ok(()),
-        })
+        for effect in effects {
+            match effect {
+                // This may be a new transfer.
+                Effect::LoadSnapshotChunk { to, offset: 0, .. } => drop(self.sent.remove(to)),
+                Effect::Send { to, message: Message::InstallSnapshot(part) } => {
+                    self.count(*to, now, part.data.len() as u64)?;
+                }
+                _ => {}
+            }
+        }
+        Ok(())
     }
 
-    fn count(&mut self, to: NodeId, offset: u64, length: u64) -> Result<(), String> {
-        let (began_ns, bytes) = self.sent.entry(to).or_default();
-        if offset == 0 {
-            (*began_ns, *bytes) = (self.now_ns, 0);
+    fn count(&mut self, to: NodeId, now: Time, length: u64) -> Result<(), String> {
+        let (since, bytes) = self.sent.entry(to).or_insert((now, 0));
+        if now.0 - since.0 >= self.interval_ns {
+            (*since, *bytes) = (now, 0);
         }
         *bytes += length;
-        // The time may begin and end in the middle of an interval.
-        let most = ((self.now_ns - *began_ns) / self.interval_ns + 2).saturating_mul(self.bytes_per_interval);
+        // This time may have a part of two of the leader's intervals.
+        let most = self.bytes_per_interval.saturating_mul(2);
         if *bytes > most {
             return Err(format!(
                 "it sends {to:?} {bytes} bytes of a snapshot in a time for which its settings allow {most}"
@@ -60,11 +61,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_interval_allows_its_bytes_and_no_more() {
-        let mut rate = SnapshotRate { bytes_per_interval: 10, interval_ns: 100, now_ns: 0, sent: BTreeMap::new() };
-        assert_eq!(rate.count(NodeId(2), 0, 20), Ok(()));
-        rate.after_step(Time(100), &[]).unwrap();
-        assert_eq!(rate.count(NodeId(2), 20, 10), Ok(()));
-        assert!(rate.count(NodeId(2), 30, 1).unwrap_err().contains("31 bytes"));
+    fn no_span_of_an_interval_has_more_than_the_bytes_of_two() {
+        let mut rate = SnapshotRate { bytes_per_interval: 10, interval_ns: 100, sent: BTreeMap::new() };
+        assert_eq!((rate.count(NodeId(2), Time(0), 20), rate.count(NodeId(2), Time(500), 20)), (Ok(()), Ok(())));
+        assert!(rate.count(NodeId(2), Time(599), 1).unwrap_err().contains("21 bytes"));
     }
 }

@@ -11,6 +11,7 @@ use sim::Choice;
 
 use self::shift::Shift;
 use super::features::Feature;
+use super::start_core;
 use crate::kv::Command;
 
 /// Where a number no longer fits into `i16`, `u16`, `i32`, `u32` and `f64`, and the most that the core accepts from a peer.
@@ -67,7 +68,7 @@ impl Shadow {
         let shift =
             Shift { terms: terms as i64, indexes: indexes as i64, rounds: rounds as i64, writes: writes as i64 };
         shift.restored(&mut restored);
-        let mut raft = Raft::new(config, restored, Time(now.0 + clock_shift_ns), jitter)
+        let mut raft = start_core(config, restored, Time(now.0 + clock_shift_ns), jitter)
             .map_err(|error| format!("it does not start with large numbers: {error}"))?;
         raft.skip_write_numbers(writes);
         let limits = [term_limit, index_limit, round_limit, clock_limit].map(Some);
@@ -122,7 +123,13 @@ impl Shadow {
                 (!self.is_exhausted).then(|| format!("it refuses the input: {error}"))
             }
         };
-        let Some(difference) = difference else { return Ok(()) };
+        // A campaign that skips terms stops at the limit.
+        let skips_to = |effect: &Effect<Command>| match effect {
+            Effect::Send { message: Message::PreVote(request), .. } => request.term,
+            _ => server.term(),
+        };
+        self.is_exhausted |= effects.iter().any(|effect| skips_to(effect).0 + self.shift.terms as u64 > Term::LIMIT.0);
+        let Some(difference) = difference.filter(|_| !self.is_exhausted) else { return Ok(()) };
         let (term, index, rounds) = (self.raft.term().0, self.raft.log().last_index().0, self.shift.rounds);
         Err(format!(
             "it acts differently with large numbers (term {term:#x}, last index {index:#x}, rounds from {rounds:#x}, \
@@ -183,28 +190,33 @@ fn is_beyond_limit(error: InputError) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use raft_core::{NodeId, TermAndVote};
+    use raft_core::{NodeId, Sequence, TermAndVote};
     use sim::choices::Choices;
 
     use super::*;
 
-    /// Lets a sole voter campaign four times. `change` alters what the server does in each step. Returns what was counted.
+    /// Lets a voter campaign four times, without a reply. `change` alters what the server does at each timeout. Returns
+    /// what was counted.
     fn campaigns(
         seed: u64,
         change: impl Fn(&mut Raft<Command, Choice>, &mut Vec<Effect<Command>>),
     ) -> Result<Vec<Feature>, String> {
-        let config = Config::new(NodeId(1), vec![NodeId(1)]);
+        let config = Config { pre_vote: false, ..Config::new(NodeId(1), vec![NodeId(1), NodeId(2)]) };
         let restored =
             || Restored { term_and_vote: TermAndVote { term: Term(7), voted_for: None }, ..Restored::default() };
         let choice = || Choices::new(seed).plan();
         let mut server = Raft::new(&config, restored(), Time(0), choice()).unwrap();
         let mut shadow = Shadow::start(&config, restored(), Time(0), choice(), &mut choice())?;
         let mut counted = Vec::new();
-        for _ in 0..4 {
+        for write in 1..=4 {
             let (now, mut effects) = (server.next_deadline().unwrap(), Vec::new());
             server.step(now, Input::DeadlineReached, &mut effects).unwrap();
             change(&mut server, &mut effects);
             shadow.follow(&server, now, Input::DeadlineReached, &effects, |feature| counted.push(feature))?;
+            let written = Input::Persisted { sequence: Sequence(write) };
+            effects.clear();
+            server.step(now, written.clone(), &mut effects).unwrap();
+            shadow.follow(&server, now, written, &effects, |feature| counted.push(feature))?;
         }
         assert!(counted.contains(&Feature::LargeTerm) || shadow.raft.term() == Term::LIMIT);
         Ok(counted)
