@@ -73,3 +73,9 @@ fn these_seeds_raise_no_false_alarm() {
         assert_eq!(sim::run_plan::<RaftCore>(&plan, seed).unwrap().failure, None, "{about}");
     }
 }
+
+#[test]
+fn a_member_may_fall_behind_by_writes_that_are_answered_after_recovery() {
+    let seed = 0x528a;
+    assert_eq!(sim::run_plan::<RaftCore>(&scenario("swarm").plan(seed), seed).unwrap().failure, None);
+}

@@ -111,8 +111,10 @@ impl<O: Observer> Simulator<O> {
         }
         let latest_commit = || self.cluster.members(healed).map(|node| self.cluster.seen(node).commit_index).max();
         let write_index = index.or_else(latest_commit);
+        // Writes of a load may still be answered after the healed set has settled. A member may fall behind by those.
         if let Some(phase) = &mut self.healed_phase
             && phase.probe == id.client
+            && phase.settled_under.is_none()
         {
             phase.write_index = write_index;
         }
