@@ -165,7 +165,11 @@ impl Audit {
         }
         raft.step(now, input.clone(), effects)?;
         if let Some(Costly { now, limits, rate, reads }) = self.costly.as_deref_mut() {
-            report(CONFIGURED, limits.after_step(raft, &input, effects).and(rate.after_step(*now, effects)), out);
+            report(
+                CONFIGURED,
+                limits.after_step(raft, &input, effects).and(rate.after_step(raft.term(), *now, effects)),
+                out,
+            );
             report(LAST_OUTCOMES, reads.after_step(*now, effects), out);
         }
         if let Some(shadow) = &mut self.shadow
