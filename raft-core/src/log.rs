@@ -31,6 +31,7 @@ impl<P> Log<P> {
 
     /// The index of the last entry; that of the base where there is none.
     #[must_use]
+    #[inline]
     pub fn last_index(&self) -> LogIndex {
         LogIndex(self.start.0 + self.entries.len() as u64)
     }
@@ -44,6 +45,7 @@ impl<P> Log<P> {
 
     /// The entry at `index`, if the log holds it.
     #[must_use]
+    #[inline]
     pub fn entry(&self, index: LogIndex) -> Option<&Entry<P>> {
         if index <= self.base.index {
             return None;
@@ -53,6 +55,7 @@ impl<P> Log<P> {
 
     /// The term at `index`: of the entry there, or of the base.
     #[must_use]
+    #[inline]
     pub fn term_at(&self, index: LogIndex) -> Option<Term> {
         if index == self.base.index { Some(self.base.term) } else { self.entry(index).map(|entry| entry.term) }
     }
@@ -61,12 +64,14 @@ impl<P> Log<P> {
     ///
     /// What is compacted was committed, and everyone who may ask holds the same there.
     #[must_use]
+    #[inline]
     pub fn contains(&self, position: LogPosition) -> bool {
         position.index < self.base.index || self.term_at(position.index) == Some(position.term)
     }
 
     /// The entries of `range` that the log holds.
     #[must_use]
+    #[inline]
     pub fn slice(&self, range: RangeInclusive<LogIndex>) -> &[Entry<P>] {
         let end = self.count_up_to(*range.end()).min(self.entries.len());
         let start = self.count_up_to(range.start().previous()).min(end);
@@ -74,6 +79,7 @@ impl<P> Log<P> {
     }
 
     /// How many of `entries` come before the one after `index`: at least those that are compacted.
+    #[inline]
     fn count_up_to(&self, index: LogIndex) -> usize {
         usize::try_from(index.max(self.base.index).0 - self.start.0).unwrap_or(usize::MAX)
     }

@@ -231,6 +231,7 @@ impl Disk for RaftDisk {
 }
 
 /// What the checkers know an entry by.
+#[inline]
 pub(super) fn identify(entry: &Entry<Command>) -> LogEntry {
     let digest = match &entry.payload {
         Payload::Command(command) => command.digest(),

@@ -259,10 +259,10 @@ impl RaftCore {
     fn apply(&mut self, first: LogIndex, last: LogIndex) {
         self.answers.clear();
         self.answers_from = first;
-        for (index, entry) in (first.0..).zip(self.raft.log().slice(first..=last)) {
+        for entry in self.raft.log().slice(first..=last) {
             self.applied.give(identify(entry).digest);
             self.answers.push(match &entry.payload {
-                Payload::Command(_) if index <= self.remembered.0 => Answer::Forgotten,
+                Payload::Command(_) if first.0 + self.answers.len() as u64 <= self.remembered.0 => Answer::Forgotten,
                 Payload::Command(command) => self.map.apply(command),
                 Payload::Noop | Payload::Membership(_) => Answer::Done,
             });
