@@ -114,7 +114,9 @@ fn a_transfer_skips_no_term() {
 // Server 3 cannot win, and begins term after term. It does not know of 4, which needs its vote.
 #[test]
 fn a_new_voter_with_longer_timeouts_is_elected_by_a_voter_that_has_missed_the_change() {
-    for (factor, pre_vote, refusals) in [(2, false, 0), (2, true, 0), (10, false, 0), (10, true, 0), (4, false, 11)] {
+    // `Config` promises progress up to a factor of 100.
+    let factors = [2, 10, 100].into_iter().flat_map(|factor| [(factor, false, 0), (factor, true, 0)]);
+    for (factor, pre_vote, refusals) in factors.chain([(4, false, 11)]) {
         let mut cluster = Cluster::of(3).configured(|config| config.check_quorum = true);
         cluster.elect(1);
         cluster.join(4);
