@@ -28,15 +28,15 @@ pub(super) enum Step {
     Redirect(Redirect),
 }
 
-/// A reply that names another server. The request has had no effect.
+/// A reply that names another server.
 #[derive(Default)]
 pub(super) struct Redirect {
     /// The reply, for reports.
     pub(super) text: String,
-    /// `None` for the same server. An empty name is the same host.
+    /// The host and the port. An empty name is the same host. `None` if the client lacks the protocol for them.
     pub(super) server: Option<(String, u16)>,
-    /// For HTTP, the new path.
-    pub(super) path: Option<String>,
+    /// For HTTP, the new URI.
+    pub(super) target: Option<http::Target>,
     /// For Redis, true after `ASK`.
     pub(super) is_asking: bool,
 }
@@ -96,7 +96,7 @@ impl Connections {
         let (workload, redirect) = (&machine.cluster.workload, &redirects.0);
         let (question, body_at) = match workload.protocol {
             Protocol::Redis => (redis::request(request.command(), workload, redirect.is_asking), None),
-            _ => http::request(request.command(), workload, server, redirect.path.as_deref()),
+            _ => http::request(request.command(), workload, server, redirect.target.as_ref()),
         };
         let pause = body_at.filter(|_| request.command().value.is_multiple_of(PAUSE_ONE_IN)).map(|at| (at, None));
         self.busy.push(Exchange { request, server, socket, redirects, question, sent: 0, pause, reply: Vec::new() });
@@ -115,7 +115,7 @@ impl Connections {
                 place += 1;
                 continue;
             };
-            let Exchange { request, server, socket, redirects: (_, count), .. } = self.busy.remove(place);
+            let Exchange { request, server, socket, redirects: (last, count), .. } = self.busy.remove(place);
             // After a pause, many late replies come at once.
             if is_reusable && self.idle.iter().filter(|(to, _)| *to == server).count() < MOST_IDLE {
                 self.idle.push((server, socket));
@@ -123,14 +123,19 @@ impl Connections {
                 network.close(socket);
             }
             match step {
-                Step::Ends(reply) => ended.push((request, reply)),
-                Step::Redirect(redirect) => match redirect.target(machine, server).filter(|_| count < MOST_REDIRECTS) {
-                    Some(server) => {
-                        log::info!(target: "client", "{:?}: follows {}", request.command(), redirect.text);
-                        self.send((request, server), (redirect, count + 1), machine, network, now_ns);
+                Step::Ends(reply) => ended.push((request, last.qualify(reply))),
+                Step::Redirect(redirect) => {
+                    match redirect.address(machine, server).filter(|_| count < MOST_REDIRECTS) {
+                        Some(server) => {
+                            log::info!(target: "client", "{:?}: follows {}", request.command(), redirect.text);
+                            self.send((request, server), (redirect, count + 1), machine, network, now_ns);
+                        }
+                        None => {
+                            let reply = Reply::Error { text: redirect.text.clone(), is_definite: true };
+                            ended.push((request, redirect.qualify(reply)));
+                        }
                     }
-                    None => ended.push((request, Reply::Error { text: redirect.text, is_definite: true })),
-                },
+                }
             }
         }
     }
@@ -148,14 +153,24 @@ impl Connections {
 
 impl Redirect {
     /// Where it leads, if it has come from `server`. `None` if no machine has the name.
-    fn target(&self, machine: Machine<'_>, server: SocketAddrV4) -> Option<SocketAddrV4> {
-        let Some((host, port)) = &self.server else { return Some(server) };
+    fn address(&self, machine: Machine<'_>, server: SocketAddrV4) -> Option<SocketAddrV4> {
+        let (host, port) = self.server.as_ref()?;
         let address = match host.as_str() {
             "" => *server.ip(),
             "localhost" => Ipv4Addr::LOCALHOST,
             host => host.parse().ok().or_else(|| Some(machine.address_of(machine.node_named(host)?)))?,
         };
         Some(SocketAddrV4::new(address, *port))
+    }
+
+    /// How a request ends that gets `reply` after this redirect. A refusal does not undo what has happened before.
+    fn qualify(&self, reply: Reply) -> Reply {
+        match reply {
+            _ if !self.target.as_ref().is_some_and(http::Target::may_have_effect) => reply,
+            Reply::Error { text, .. } => Reply::Error { text, is_definite: false },
+            Reply::Silence { why, .. } => Reply::Silence { why, was_sent: true },
+            Reply::Done(_) | Reply::Invalid(_) => reply,
+        }
     }
 }
 
@@ -203,7 +218,10 @@ impl Exchange {
                 Protocol::Redis => {
                     redis::reply(&self.reply, self.request.command(), workload, self.redirects.0.is_asking)
                 }
-                _ => http::reply(&self.reply, has_ended, self.request.command(), workload),
+                _ => {
+                    let sent_to = (self.server, self.redirects.0.target.as_ref());
+                    http::reply(&self.reply, has_ended, sent_to, self.request.command(), workload)
+                }
             };
             match parsed {
                 Some((step, is_reusable)) => return Some((step, is_reusable && self.sent == self.question.len())),

@@ -29,7 +29,7 @@ fn redirect(line: &str) -> Option<Redirect> {
     let [code @ ("-MOVED" | "-ASK"), _slot, server] = line.split(' ').collect::<Vec<_>>()[..] else { return None };
     let (host, port) = server.rsplit_once(':')?;
     let server = Some((host.to_owned(), port.parse().ok()?));
-    Some(Redirect { text: line[1..].to_owned(), server, path: None, is_asking: code == "-ASK" })
+    Some(Redirect { text: line[1..].to_owned(), server, target: None, is_asking: code == "-ASK" })
 }
 
 pub(super) fn reply(bytes: &[u8], command: Command, workload: &Workload, is_asking: bool) -> Parsed {

@@ -52,6 +52,10 @@ def carry_out(method, key, body):
         # For a moment, the key does not exist.
         os.rename(key, "moved")
         os.rename("moved", key)
+    if "points-to-a-closed-port" in HABITS and next(WRITES) % 2 == 0:
+        return "303 See Other\r\nLocation: http://n1:81/", ""
+    if "points-to-the-value" in HABITS:
+        return f"303 See Other\r\nLocation: {key}", ""
     return "200 OK", ""
 
 

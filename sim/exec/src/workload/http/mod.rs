@@ -1,5 +1,7 @@
 //! Requests in HTTP/1.1, from templates such as `PUT /kv/{key} {value}`.
 
+mod redirects;
+
 use std::net::SocketAddrV4;
 
 use base64::Engine;
@@ -7,60 +9,81 @@ use base64::prelude::BASE64_STANDARD;
 use httparse::Status;
 use serde_json::Value;
 
+use self::redirects::Progress;
+pub(super) use self::redirects::Target;
 use super::connections::{Parsed, Redirect, Step};
 use super::{Answer, Command, Reply};
 use crate::cluster::{Operation, Workload, fill};
 
-/// Returns the request, and where its body begins if it has one. `new_path` replaces the path of the template.
+/// The template of a command, filled in.
+struct Filled {
+    method: String,
+    path: String,
+    body: String,
+}
+
+impl Filled {
+    fn of(command: Command, workload: &Workload) -> Self {
+        let encoded = |text| if workload.base64 { BASE64_STANDARD.encode(text) } else { text };
+        let text = fill(workload.template(command.operation).unwrap_or_default(), &mut |name| {
+            command.text_of(name, workload).map(encoded)
+        });
+        let (method, rest) = text.trim().split_once(char::is_whitespace).unwrap_or_default();
+        let (path, body) = rest.trim().split_once(char::is_whitespace).unwrap_or((rest.trim(), ""));
+        Self { method: method.to_uppercase(), path: path.to_owned(), body: body.trim().to_owned() }
+    }
+}
+
+/// Returns the request, and where its body begins if it has one. `redirected` replaces `server` and the template's path.
 pub(super) fn request(
     command: Command,
     workload: &Workload,
     server: SocketAddrV4,
-    new_path: Option<&str>,
+    redirected: Option<&Target>,
 ) -> (Vec<u8>, Option<usize>) {
-    let encoded = |text| if workload.base64 { BASE64_STANDARD.encode(text) } else { text };
-    let text = fill(workload.template(command.operation).unwrap_or_default(), &mut |name| {
-        command.text_of(name, workload).map(encoded)
-    });
-    let (method, rest) = text.trim().split_once(char::is_whitespace).unwrap_or_default();
-    let (path, body) =
-        rest.trim().split_once(char::is_whitespace).map_or((rest.trim(), ""), |(path, body)| (path, body.trim()));
-    let kind = match body {
+    let Filled { method, path, body } = Filled::of(command, workload);
+    let (host, path) = redirected.map_or((server.to_string(), path), |to| (to.authority().to_owned(), to.path()));
+    if redirected.is_some_and(|to| to.progress == Progress::Processed) {
+        return (format!("GET {path} HTTP/1.1\r\nHost: {host}\r\n\r\n").into_bytes(), None);
+    }
+    let kind = match &body {
         _ if body.starts_with(['{', '[']) => "application/json",
         _ if body.contains('=') && !workload.base64 => "application/x-www-form-urlencoded",
         _ => "text/plain",
     };
-    let head = format!("{} {} HTTP/1.1\r\nHost: {server}\r\n", method.to_uppercase(), new_path.unwrap_or(path));
+    let head = format!("{method} {path} HTTP/1.1\r\nHost: {host}\r\n");
     let head = format!("{head}Content-Type: {kind}\r\nContent-Length: {}\r\n\r\n", body.len());
     (format!("{head}{body}").into_bytes(), (!body.is_empty()).then_some(head.len()))
 }
 
-/// Reads the header `Location` of a reply with this `status`. `None` unless the same request must go there, by plain HTTP.
-fn redirect(status: u16, location: &str, operation: Operation) -> Option<Redirect> {
-    // After 303, a write has happened already.
-    if !(matches!(status, 301 | 302 | 307 | 308) || status == 303 && operation == Operation::Get) {
+/// Where a request was sent: to a server, and after a redirect to this target.
+pub(super) type SentTo<'a> = (SocketAddrV4, Option<&'a Target>);
+
+/// `None` unless a reply with this `status` and header `Location` sends the client elsewhere.
+fn redirect(
+    (status, location): (u16, Option<&str>),
+    (server, redirected): SentTo<'_>,
+    command: Command,
+    workload: &Workload,
+) -> Option<Redirect> {
+    if location.is_none() && redirected.is_none() {
         return None;
     }
-    let text = format!("{status} {location}");
-    let Some(rest) = location.strip_prefix("http://").or(location.strip_prefix("//")) else {
-        return location.starts_with('/').then(|| Redirect {
-            text,
-            path: Some(location.to_owned()),
-            ..Redirect::default()
-        });
-    };
-    let (server, path) = rest.find('/').map_or((rest, "/"), |at| rest.split_at(at));
-    let (host, port) = server.rsplit_once(':').unwrap_or((server, "80"));
-    Some(Redirect {
-        text,
-        server: Some((host.to_owned(), port.parse().ok()?)),
-        path: Some(path.to_owned()),
-        is_asking: false,
-    })
+    let Filled { method, path, .. } = Filled::of(command, workload);
+    let from = redirected.cloned().unwrap_or_else(|| Target::new(&server.to_string(), &path));
+    let to = from.next(status, location, method == "POST")?;
+    let text = format!("{status} {}", location.unwrap_or("with a GET"));
+    Some(Redirect { text, server: to.server(), target: Some(to), is_asking: false })
 }
 
 /// `has_ended` is true if the server has closed the connection after these bytes.
-pub(super) fn reply(bytes: &[u8], has_ended: bool, command: Command, workload: &Workload) -> Parsed {
+pub(super) fn reply(
+    bytes: &[u8],
+    has_ended: bool,
+    sent_to: SentTo<'_>,
+    command: Command,
+    workload: &Workload,
+) -> Parsed {
     let not_understood = |why: String| {
         Some((
             Step::Ends(Reply::invalid(&format!("is not HTTP: {why}"), &String::from_utf8_lossy(bytes), workload)),
@@ -79,11 +102,11 @@ pub(super) fn reply(bytes: &[u8], has_ended: bool, command: Command, workload: &
         found.map(|header| String::from_utf8_lossy(header.value).trim().to_owned())
     };
     let header = |name: &str| exact_header(name).map(|value| value.to_lowercase());
-    let redirect = exact_header("location").and_then(|location| redirect(response.code?, &location, command.operation));
     let status = response.code?;
+    let redirect = redirect((status, exact_header("location").as_deref()), sent_to, command, workload);
     let body = match header("content-length").map(|length| length.parse()) {
         // An interim reply comes before the real one.
-        _ if status < 200 => return reply(rest, has_ended, command, workload),
+        _ if status < 200 => return reply(rest, has_ended, sent_to, command, workload),
         _ if matches!(status, 204 | 304) => Vec::new(),
         _ if header("transfer-encoding").is_some_and(|coding| coding.ends_with("chunked")) => match unchunked(rest) {
             Ok(body) => body?,
@@ -96,8 +119,16 @@ pub(super) fn reply(bytes: &[u8], has_ended: bool, command: Command, workload: &
         _ => has_ended.then(|| rest.to_vec())?,
     };
     let stays_open = response.version == Some(1) && header("connection").is_none_or(|value| value != "close");
-    let step =
-        redirect.map_or_else(|| Step::Ends(interpret(status, &body, command.operation, workload)), Step::Redirect);
+    let is_result =
+        command.operation != Operation::Get && sent_to.1.is_some_and(|to| to.progress == Progress::Processed);
+    let step = match redirect {
+        Some(redirect) => Step::Redirect(redirect),
+        // This status is about the page with the result. A 404 there is no mismatch.
+        None if is_result && !(200..300).contains(&status) => {
+            Step::Ends(Reply::error(text_of(status, &body), workload))
+        }
+        None => Step::Ends(interpret(status, &body, command.operation, workload)),
+    };
     Some((step, stays_open && !has_ended))
 }
 
@@ -119,8 +150,12 @@ fn unchunked(mut bytes: &[u8]) -> Result<Option<Vec<u8>>, httparse::InvalidChunk
     Ok(None)
 }
 
+fn text_of(status: u16, body: &[u8]) -> String {
+    format!("{status} {}", String::from_utf8_lossy(body).trim())
+}
+
 fn interpret(status: u16, body: &[u8], operation: Operation, workload: &Workload) -> Reply {
-    let text = format!("{status} {}", String::from_utf8_lossy(body).trim());
+    let text = text_of(status, body);
     match (operation, status) {
         (Operation::Get, 204) => Reply::Done(Answer::Found(None)),
         (Operation::Get, 202) => Reply::error(text, workload),

@@ -2,19 +2,28 @@
 
 use super::*;
 
+const SERVER: SocketAddrV4 = SocketAddrV4::new(std::net::Ipv4Addr::new(10, 0, 0, 1), 80);
+
+fn workload(keys: &str) -> Workload {
+    toml::from_str(&format!("protocol = 'http'\n{keys}")).expect("the keys are valid")
+}
+
 /// What a workload with these `keys` makes of a reply. `None` if the reply is incomplete.
 fn outcome(keys: &str, operation: Operation, bytes: &str, has_ended: bool) -> Option<String> {
-    let workload = toml::from_str(&format!("protocol = 'http'\n{keys}")).expect("the keys are valid");
-    let reply = match reply(bytes.as_bytes(), has_ended, Command { operation, key: 0, value: 1 }, &workload)?.0 {
-        Step::Ends(reply) => reply,
-        Step::Redirect(Redirect { server, path, .. }) => return Some(format!("to {server:?} {}", path?)),
-    };
-    Some(match reply {
+    let command = Command { operation, key: 0, value: 1 };
+    match reply(bytes.as_bytes(), has_ended, (SERVER, None), command, &workload(keys))?.0 {
+        Step::Ends(reply) => Some(name_of(reply)),
+        Step::Redirect(redirect) => panic!("{}", redirect.text),
+    }
+}
+
+fn name_of(reply: Reply) -> String {
+    match reply {
         Reply::Done(answer) => format!("{answer:?}"),
         Reply::Error { is_definite: true, .. } => "refused".to_owned(),
         Reply::Error { .. } | Reply::Silence { .. } => "unknown".to_owned(),
         Reply::Invalid(_) => "invalid".to_owned(),
-    })
+    }
 }
 
 fn outcome_of(keys: &str, operation: Operation, status: u16, body: &str) -> String {
@@ -73,14 +82,66 @@ fn a_write_that_is_only_accepted_is_not_done() {
     assert_eq!(outcome_of("", Operation::Put, 202, ""), "accepted");
 }
 
+/// What the client does after these replies to a compare-and-set with `method`. Each has a status and a `Location`.
+fn after(method: &str, replies: &[(u16, &str)]) -> String {
+    let workload = workload(&format!("cas = '{method} /a/b?q {{value}}'"));
+    let (command, mut last) = (Command { operation: Operation::Cas, key: 0, value: 1 }, Redirect::default());
+    for (status, location) in replies {
+        let location = if location.is_empty() { String::new() } else { format!("location: {location}\r\n") };
+        let bytes = format!("HTTP/1.1 {status} X\r\n{location}Content-Length: 0\r\n\r\n");
+        let step = reply(bytes.as_bytes(), false, (SERVER, last.target.as_ref()), command, &workload);
+        match step.expect("the reply is complete").0 {
+            Step::Ends(reply) => return name_of(reply),
+            Step::Redirect(redirect) => last = redirect,
+        }
+    }
+    let Some((host, port)) = last.server else { return "unreachable".to_owned() };
+    let (bytes, body_at) = request(command, &workload, SERVER, last.target.as_ref());
+    let head = String::from_utf8_lossy(&bytes).lines().take(2).collect::<Vec<_>>().join(" ").replace(" HTTP/1.1", "");
+    format!("{host}:{port} {head}{}", if body_at.is_some() { " with body" } else { "" })
+}
+
 #[test]
-fn a_redirect_names_a_server_and_a_path() {
-    let moved = |status, location| {
-        let bytes = format!("HTTP/1.1 {status} X\r\nLocation: {location}\r\nContent-Length: 0\r\n\r\n");
-        outcome("", Operation::Put, &bytes, false).expect("the reply is complete")
-    };
-    assert_eq!(moved(307, "http://n2:81/Key?a"), r#"to Some(("n2", 81)) /Key?a"#);
-    assert_eq!(moved(301, "http://n2"), r#"to Some(("n2", 80)) /"#);
-    assert_eq!(moved(308, "/other"), "to None /other");
-    assert_eq!([moved(303, "/result"), moved(307, "https://n2/")], ["unknown"; 2]);
+fn a_location_is_resolved_against_the_uri_of_the_request() {
+    for (location, expected) in [
+        ("http://n2:81/Key?a", "n2:81 PUT /Key?a Host: n2:81"),
+        ("HTTP://user@N2", "n2:80 PUT / Host: N2"),
+        ("http://n2:?a#part", "n2:80 PUT /?a Host: n2:"),
+        ("//n2/c", "n2:80 PUT /c Host: n2"),
+        ("/c", "10.0.0.1:80 PUT /c Host: 10.0.0.1:80"),
+        ("c?r", "10.0.0.1:80 PUT /a/c?r Host: 10.0.0.1:80"),
+        ("../../c/./d", "10.0.0.1:80 PUT /c/d Host: 10.0.0.1:80"),
+        ("?r", "10.0.0.1:80 PUT /a/b?r Host: 10.0.0.1:80"),
+    ] {
+        assert_eq!(after("PUT", &[(307, location)]), format!("{expected} with body"));
+    }
+    assert_eq!(after("PUT", &[(308, "http://n2/x/y"), (301, "z")]), "n2:80 PUT /x/z Host: n2 with body");
+}
+
+#[test]
+fn a_location_that_plain_http_cannot_reach_is_not_followed() {
+    for location in ["https://n2/", "http://n2:99999/", "http:///a", "mailto:a", "http://[::1]/"] {
+        assert_eq!(after("PUT", &[(307, location)]), "unreachable", "{location}");
+    }
+    assert_eq!([after("PUT", &[(307, "")]), after("PUT", &[(300, "/c")])], ["unknown"; 2]);
+}
+
+#[test]
+fn the_result_of_a_request_is_fetched_after_303() {
+    assert_eq!(after("POST", &[(303, "//n2/result")]), "n2:80 GET /result Host: n2");
+    assert_eq!(after("POST", &[(303, "/result"), (307, "//n2/result")]), "n2:80 GET /result Host: n2");
+    assert_eq!(after("POST", &[(303, "/result"), (200, "")]), "ok");
+}
+
+#[test]
+fn a_missing_page_with_the_result_is_no_mismatch() {
+    assert_eq!(after("POST", &[(303, "/result"), (404, "")]), "unknown");
+    assert_eq!(after("POST", &[(307, "/other"), (404, "")]), "mismatch");
+}
+
+#[test]
+fn a_post_is_repeated_after_302_and_becomes_a_get_if_that_is_not_allowed() {
+    assert_eq!(after("POST", &[(302, "//n2/c")]), "n2:80 POST /c Host: n2 with body");
+    assert_eq!(after("POST", &[(302, "//n2/c"), (405, "")]), "n2:80 GET /c Host: n2");
+    assert_eq!([after("POST", &[(307, "/c"), (405, "")]), after("PUT", &[(302, "/c"), (405, "")])], ["unknown"; 2]);
 }
