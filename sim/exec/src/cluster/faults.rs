@@ -96,7 +96,7 @@ pub(crate) struct Faults {
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Planned {
+pub(super) struct Planned {
     class: FaultClass,
     /// Since the cluster was ready, or since the start of a run that does not wait for that.
     at: Span,

@@ -2,6 +2,7 @@
 
 mod checks;
 mod faults;
+mod misplaced;
 mod parse;
 mod programs;
 mod roles;
@@ -219,7 +220,8 @@ impl Cluster {
             return Err(format!("a cluster file is a regular file of at most {} MiB", MOST_BYTES >> 20));
         }
         let text = std::fs::read_to_string(path).map_err(|error| error.to_string())?;
-        let mut description = parse::parse(&text)?;
+        let (mut description, warnings) = parse::parse(&text)?;
+        warnings.iter().for_each(|warning| eprintln!("warning: {}: {warning}", path.display()));
         let file = std::fs::canonicalize(path).map_err(|error| error.to_string())?;
         description.dir = file.parent().and_then(Path::to_str).ok_or("its path is not UTF-8")?.to_owned();
         description.model = MODEL;

@@ -3,7 +3,7 @@
 use serde::Deserialize;
 use toml::de::{DeTable, DeValue, Deserializer, Error};
 
-use super::Description;
+use super::{Description, misplaced};
 
 /// The keys whose values name variants of an enum. These may be written in any letter case.
 const CHOICES: [&str; 9] = [
@@ -19,25 +19,32 @@ const CHOICES: [&str; 9] = [
 ];
 
 /// The fields of [`Description`] that a tape has, and a file has not.
-const DERIVED: [&str; 5] = ["dir", "programs", "path", "model", "start"];
+pub(super) const DERIVED: [&str; 5] = ["dir", "programs", "path", "model", "start"];
 
-/// An error is one line. It begins with the number of the line or with the key, if there is one.
-pub(super) fn parse(text: &str) -> Result<Description, String> {
+/// Returns the description, and warnings. An error is one line. It begins with the number of the line or with the key,
+/// if there is one.
+pub(super) fn parse(text: &str) -> Result<(Description, Vec<String>), String> {
     let text = text.trim_start_matches('\u{feff}').replace("\r\n", "\n");
-    let describe = |error: Error| {
-        let before = error.span().filter(|span| span.end > 0).and_then(|span| text.get(..span.start));
-        let line = before.map_or(String::new(), |before| format!("line {}: ", before.matches('\n').count() + 1));
+    let line_at = |offset: usize| text.bytes().take(offset).filter(|byte| *byte == b'\n').count() + 1;
+    let line_of = |error: &Error| error.span().filter(|span| span.end > 0).map(|span| line_at(span.start));
+    let describe = |error: &Error| {
+        let line = line_of(error).map_or(String::new(), |line| format!("line {line}: "));
         let message = error.message().replace('\n', "; ");
         DERIVED.iter().fold(line + &message, |text, key| text.replace(&format!(", `{key}`"), ""))
     };
-    let mut table = DeTable::parse(&text).map_err(describe)?;
+    let mut table = DeTable::parse(&text).map_err(|error| describe(&error))?;
+    let misplaced = misplaced::find(table.get_ref(), &text);
     for (key, value) in table.get_mut().iter_mut() {
         if DERIVED.contains(&key.get_ref().as_ref()) {
             return Err(format!("{key}: a cluster file has no such key"));
         }
         lowercase_choices(key.get_ref(), value.get_mut());
     }
-    Description::deserialize(Deserializer::from(table)).map_err(describe)
+    let mut advice = misplaced.iter().map(|key| format!("line {}: {}", line_at(key.offset), key.advice));
+    match Description::deserialize(Deserializer::from(table)) {
+        Ok(description) => Ok((description, advice.collect())),
+        Err(error) => Err(describe(&error) + &advice.next().map_or(String::new(), |advice| format!(". In {advice}"))),
+    }
 }
 
 /// `path` is the dotted key of `value`.
@@ -49,5 +56,55 @@ fn lowercase_choices(path: &str, value: &mut DeValue<'_>) {
             table.iter_mut().for_each(|(key, value)| lowercase_choices(&format!("{path}.{key}"), value.get_mut()));
         }
         _ => {}
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::parse;
+
+    const TOP: &str = "nodes = 1\ncommand = 'a'\ntimeout = '1s'\n";
+    const WORKLOAD: &str = "[workload]\nprotocol = 'redis'\nport = 1\n";
+
+    fn warnings(tables: &str) -> Vec<String> {
+        parse(&format!("{TOP}{tables}\n{WORKLOAD}")).expect("the file is valid").1
+    }
+
+    #[test]
+    fn a_known_key_below_a_table_that_takes_any_gets_a_warning() {
+        let quote = "If it belongs here, put its name in quotes";
+        assert_eq!(
+            warnings("[env]\nTZ = 'UTC'\nfile_system = 'ext4'\n[files]\n  duration = '2s'"),
+            [
+                format!(
+                    "line 6: file_system is in the table env, but has its meaning only above the first table. {quote}"
+                ),
+                format!("line 8: duration is in the table files, but has its meaning only below [faults]. {quote}"),
+            ]
+        );
+        assert_eq!(
+            warnings("[[role]]\nname = 'a'\ncommand = 'b'\n[role.env]\nstop_signal = 'INT'"),
+            [format!("line 8: stop_signal is in the table role.env, but has its meaning only below [[role]]. {quote}")]
+        );
+    }
+
+    #[test]
+    fn keys_that_are_meant_to_be_there_get_no_warning() {
+        let tables = "files.setup = ''\nenv = { port = '1' }\n[[check]]\ncommand = 'a'\nnodes = [1]\n\
+            [[faults.planned]]\nclass = 'crash'\nat = '1s'\nfor = '1s'\nnodes = [1]\nrole = 'a'";
+        assert_eq!(warnings(tables), [""; 0]);
+        assert_eq!(warnings("[env]\n\"timeout\" = '5'\n'port' = '1'\nPORT = '1'\nmodel = 'a'"), [""; 0]);
+    }
+
+    #[test]
+    fn an_error_says_where_a_misplaced_key_belongs() {
+        for (tables, advice) in [
+            ("[env]\nmay_exit = true", "may_exit is in the table env, but has its meaning only above the first table"),
+            ("cpus = 4", "cpus is in the table workload, but has its meaning only above the first table"),
+            ("[faults]\nclients = 4", "clients is in the table faults, but has its meaning only below [workload]"),
+        ] {
+            let error = parse(&format!("{TOP}{WORKLOAD}{tables}")).expect_err("the file is invalid");
+            assert!(error.contains(advice), "{error}");
+        }
     }
 }
