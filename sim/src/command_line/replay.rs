@@ -115,7 +115,14 @@ fn show_part(
     }
     let until_ns = args.until.map_or(u128::MAX, |time| time.as_nanos());
     world.with_nodes(|world, adapter| {
-        world.catching_panics(&mut |world| while u128::from(world.next_ns()) <= until_ns && world.step(adapter) {});
+        world.catching_panics(&mut |world| {
+            while u128::from(world.next_ns()) <= until_ns {
+                if !world.step(adapter) {
+                    return;
+                }
+            }
+            world.stop(adapter);
+        });
         let export = |folder| export_disks(world, adapter, folder).map_err(|error| at_disks(folder, &error));
         args.disks.as_deref().map_or(Ok(()), export)
     })?;
@@ -303,7 +310,9 @@ fn verdict(
     }
     let Some(failure) = &report.failure else {
         if let Some(until) = args.until {
-            return format!("{text}Nothing was violated up to {} ms.", until.as_millis());
+            let is_open = report.totals.keys_left_open > 0;
+            let doubt = if is_open { " A part of the clients' history has no verdict at that time." } else { "" };
+            return format!("{text}Nothing was violated up to {} ms.{doubt}", until.as_millis());
         }
         return text
             + "Nothing was violated. If this run has failed before, the program has changed since: its source,\n\

@@ -147,6 +147,8 @@ impl AnyWorld {
         let _scope = self.enter();
         if let Err(message) = catch_panic(|| action(self)) {
             self.0.fail_with_panic(&message);
+            // If the user's model has panicked, it does so again.
+            let _ = catch_panic(|| self.0.check_history_after_failure());
         }
     }
 
@@ -163,6 +165,11 @@ impl AnyWorld {
             self.settle_growth(None);
         }
         goes_on
+    }
+
+    /// Makes the checks of the end of a run, for one that stops before its time.
+    pub(crate) fn stop(&mut self, adapter: &dyn AnyAdapter) {
+        self.0.stop_run(adapter);
     }
 
     pub(crate) fn history(&self) -> &History {

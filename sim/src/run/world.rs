@@ -77,6 +77,13 @@ impl<S: Subject> World<S> {
         self.any.step(&mut self.adapter)
     }
 
+    /// Checks the clients' history so far, which is otherwise checked only when the run ends. Call it if you stop
+    /// stepping before that. [`failure`](Self::failure) then has any violation.
+    pub fn check_history(&mut self) {
+        let _scope = self.any.enter();
+        self.any.stop(&self.adapter);
+    }
+
     /// Why the run failed, if it did.
     #[must_use]
     pub fn failure(&self) -> Option<&Failure> {

@@ -2,6 +2,7 @@
 
 mod collections;
 mod raft;
+mod stopped;
 mod transactions;
 
 use std::collections::VecDeque;

@@ -96,7 +96,7 @@ impl<O: Observer> Simulator<O> {
 
     /// Fails the run if its history has an anomaly. An error says why a history without any is not known to be valid.
     pub(crate) fn check_workload(&mut self) -> Checked {
-        let is_checked = self.failure.is_none() && !self.observer.ignores(CHECKER.name);
+        let is_checked = !self.has_violation() && !self.observer.ignores(CHECKER.name);
         let Some(clients) = self.workload.as_deref_mut().filter(|_| is_checked) else { return Ok(()) };
         let report = clients.check();
         let Some(finding) = report.findings.first() else {

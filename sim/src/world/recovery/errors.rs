@@ -206,11 +206,7 @@ impl<O: Observer> Simulator<O> {
         if rounds.late.len() < MOST_FAILURES {
             return Some(0);
         }
-        // If the history is wrong too, that says more.
-        self.end_run(adapter);
-        if self.failure.is_none() {
-            self.fail_with_errors(adapter, &rounds.late);
-        }
+        self.fail_with_errors(adapter, &rounds.late);
         None
     }
 

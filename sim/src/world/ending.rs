@@ -1,0 +1,62 @@
+//! The checks that are made once, when a run ends: at its time, with a failure, or because its user stops it.
+
+use crate::base::{Failure, FailureKind, NodeId, Violation};
+use crate::subject::AnyAdapter;
+use crate::trace::history::Stamp;
+use crate::world::{Observer, Simulator};
+
+impl<O: Observer> Simulator<O> {
+    /// Lets the observer look at every node once more, and checks the run as a whole.
+    pub(crate) fn end_run(&mut self, adapter: &dyn AnyAdapter) {
+        self.check_nodes(adapter);
+        if self.failure.is_none() {
+            self.check_linearizability();
+            self.end_workload();
+        }
+    }
+
+    /// The same for a run that stops before its time. Its history may be too short for a verdict.
+    pub(crate) fn stop_run(&mut self, adapter: &dyn AnyAdapter) {
+        self.check_nodes(adapter);
+        if self.failure.is_none() {
+            self.check_linearizability();
+            let doubt = self.check_workload();
+            self.is_undecided |= doubt.is_err();
+        }
+    }
+
+    /// Called when a run has ended. If a crash or a lack of progress has ended it, its history may have been wrong
+    /// before. The run then fails with that, so that a known crash hides no lost write.
+    #[cold]
+    pub(crate) fn check_history_after_failure(&mut self) {
+        if self.failure.is_some() && !self.has_violation() {
+            self.check_linearizability();
+            // The run has failed, so it does not matter whether its history has a verdict.
+            let _ = self.check_workload();
+        }
+    }
+
+    /// True if the run has violated a safety property.
+    pub(crate) fn has_violation(&self) -> bool {
+        self.failure.as_ref().is_some_and(|failure| failure.kind == FailureKind::Safety)
+    }
+
+    fn check_nodes(&mut self, adapter: &dyn AnyAdapter) {
+        for node in NodeId::all(self.cluster.plan.nodes) {
+            let Some(subject) = self.cluster.node(adapter, node).filter(|subject| subject.shows_state()) else {
+                continue;
+            };
+            if let Err(violation) = self.observer.ended(&self.cluster, node, subject) {
+                return self.fail(FailureKind::Safety, &violation);
+            }
+        }
+    }
+
+    fn check_linearizability(&mut self) {
+        self.enter_last_check();
+        if let Some((violation, Stamp { event, at_ns })) = self.observer.judge_run(&self.cluster) {
+            let Violation { checker, detail } = *violation;
+            self.failure = Some(Failure::new(FailureKind::Safety, checker, self.with_remark(&detail), event, at_ns));
+        }
+    }
+}
