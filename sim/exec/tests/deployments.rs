@@ -112,6 +112,30 @@ fn a_client_on_its_own_machine_follows_redirects() {
 }
 
 #[test]
+fn a_write_that_is_answered_with_303_has_happened_even_if_its_result_cannot_be_fetched() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    assert_clean(&deployed("points-to-a-closed-port points-to-the-value", [""; 3]));
+}
+
+#[test]
+fn a_server_that_detaches_is_told_to_stay_in_the_foreground() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    let detail = |command: &str, top: &str| {
+        let command = format!("{top}\ncommand = \"sh -c '{command}'\"\n#");
+        let scenario = edited("tests/servers/deployed.toml", &[("command =", &command)]);
+        record_seed(&scenario, 1).expect("the plan is valid").1.failure.expect("the run fails").detail
+    };
+    let advice = "A server must stay in the foreground";
+    assert!(detail("sleep 1000 &", "").contains(advice));
+    assert!(detail("sleep 1000 &", "may_exit = true").contains(advice));
+    assert!(!detail("exit 0", "").contains(advice) && !detail("sleep 1000 & exit 1", "").contains(advice));
+}
+
+#[test]
 fn a_server_that_takes_one_read_for_a_whole_request_is_found() {
     if !sim_exec::is_available() {
         return;
@@ -178,4 +202,18 @@ fn a_replay_stops_at_a_time_and_leaves_the_disks() {
         fs::read_dir(format!("{disks}/n1")).expect("the disk was written").count()
     };
     assert!(files_at("1ms") == 0 && files_at("100ms") > 0);
+}
+
+#[test]
+fn a_replay_that_stops_at_a_time_checks_the_history_so_far() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    deployed("cuts-values", ["", "value_bytes = 100", ""]);
+    let file = folder().join("cluster.toml").display().to_string();
+    let exit_code_at = |time| {
+        let arguments = ["servers", "replay", "1", "--cluster", &file, "--until", time, "--json"];
+        sim_exec::add_to(sim::command_line::Program::new("servers", "1")).run(arguments.iter().map(Into::into))
+    };
+    assert_eq!(["1ms", "900ms"].map(exit_code_at), [ExitCode::SUCCESS, ExitCode::FAILURE]);
 }

@@ -5,6 +5,7 @@ use sim::campaign::never_met;
 use sim::run::run_seed;
 use sim_exec::Server;
 
+use crate::c_program::CProgram;
 use crate::servers::{assert_clean, assert_found, assert_never_passes, edited};
 
 const CALLS: &str = "tests/servers/calls.toml";
@@ -134,4 +135,13 @@ fn assertions_in_the_format_of_antithesis_fail_a_run_or_a_campaign() {
     let unmet = [("always", false, true, false), ("sometimes", true, true, false)];
     let scenario = asserting(&[&met[..], &unmet].concat());
     assert_eq!(never_met(&scenario, &assert_clean(&scenario)), ["the assertion \"a3\"", "the assertion \"a4\""]);
+}
+
+#[test]
+fn an_assertion_that_stdio_would_buffer_fails_the_run() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    let failure = CProgram::compile("simulated/asserting.c").simulate_once("", "", 1).failure;
+    assert!(failure.starts_with("assertions: n1: the assertion \"buffered\" is false"), "{failure}");
 }

@@ -82,6 +82,11 @@ impl Status {
         Self::of_other(libc::S_IFDIR | 0o555, 1)
     }
 
+    fn of_terminal(inode: u64) -> Self {
+        const PTS_MAJOR: u32 = 136;
+        Self { special: libc::makedev(PTS_MAJOR, 0), ..Self::of_other(libc::S_IFCHR | 0o666, inode) }
+    }
+
     fn of_device(device: Device) -> Self {
         let minor = match device {
             Device::Null => 3,
@@ -116,6 +121,8 @@ impl Kernel {
             Place::Device(device) => Status::of_device(*device),
             Place::Link(_) => Status::of_other(libc::S_IFLNK | 0o777, 1),
             Place::Open(id) => match &self.files[id].object {
+                // The SDK for C++ never flushes. For a terminal, the C library does that after each line.
+                Object::Disk(inode) if self.is_for_assertions(*inode) => Status::of_terminal(*inode),
                 Object::Disk(inode) => self.status_on_disk(*inode),
                 Object::Real { file, .. } => Status::of_real(&file.metadata()?),
                 Object::Text(text, modified_ns) => Status::of_text(text, *modified_ns),

@@ -71,6 +71,11 @@ pub(super) fn read_path(call: &Call, at: u64) -> Result<String, Error> {
 }
 
 impl Kernel {
+    /// True if `inode` is that of [`SDK_OUTPUT`].
+    pub(super) fn is_for_assertions(&self, inode: u64) -> bool {
+        self.disk.find(SDK_OUTPUT, false) == Ok(inode)
+    }
+
     /// With `follows`, a link at the end of the path is followed too.
     pub(super) fn locate(&self, call: &Call, (directory, at): Name, follows: bool) -> Result<Place, Error> {
         let is_here = directory as i32 == libc::AT_FDCWD;

@@ -69,6 +69,8 @@ pub(crate) struct JobEnd {
     pub(crate) refusal: Option<&'static str>,
     /// How long ago it was last told that the disk has failed or is full.
     pub(crate) since_bad_disk_ns: Option<u64>,
+    /// True if other processes of the job still ran. They were killed.
+    pub(crate) has_left_processes: bool,
 }
 
 #[derive(Clone)]
@@ -308,6 +310,7 @@ impl Kernel {
         self.processes.values_mut().filter(|child| child.parent == id).for_each(|child| child.parent = INIT);
         self.has_changed = true;
         if id == job {
+            let has_left_processes = self.processes.values().any(|process| process.job == job);
             while let Some((&other, _)) = self.processes.iter().rfind(|(_, process)| process.job == job) {
                 self.end_process(other, Ending::Signal(libc::SIGKILL))?;
             }
@@ -319,7 +322,8 @@ impl Kernel {
                 };
                 let refusal = refusal.filter(|&(_, call, at_ns)| is_recent(call, at_ns)).map(|(name, ..)| name);
                 let since_bad_disk_ns = bad_disk_ns.map(|at_ns| self.now_ns - at_ns);
-                self.notices.push(Notice::Ended { job, end: JobEnd { ending, refusal, since_bad_disk_ns } });
+                let end = JobEnd { ending, refusal, since_bad_disk_ns, has_left_processes };
+                self.notices.push(Notice::Ended { job, end });
             }
         } else if let Some(process) = self.processes.get_mut(&parent) {
             if !process.actions.get(&libc::SIGCHLD).is_some_and(|action| action.is_ignored()) {

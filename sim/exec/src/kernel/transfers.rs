@@ -12,7 +12,7 @@ use super::channels::{Attached, Printed};
 use super::descriptors::{FileId, Object};
 use super::files::Synced;
 use super::interfaces::netlink_address;
-use super::paths::{Device, SDK_OUTPUT};
+use super::paths::Device;
 use super::polling::{READABLE, WRITABLE};
 use super::signals::Sender;
 use super::sockets::write_address;
@@ -299,7 +299,7 @@ impl Kernel {
         files: Vec<FileId>,
     ) -> Result<usize, Error> {
         self.has_changed |= self.length_of(transfer.file).is_none();
-        if self.inode_of(transfer.file).is_some_and(|inode| self.disk.find(SDK_OUTPUT, false) == Ok(inode)) {
+        if self.inode_of(transfer.file).is_some_and(|inode| self.is_for_assertions(inode)) {
             self.print(self.processes[&call.process].job, Printed::Assertions, bytes);
             return Ok(bytes.len());
         }

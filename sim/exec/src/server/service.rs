@@ -23,6 +23,8 @@ pub(super) struct Service {
     pub(super) start_at_ns: Option<u64>,
     /// True if its next start is that of the whole cluster.
     bootstraps: bool,
+    /// True if it has last ended with success, and has left other processes running.
+    has_detached: bool,
     pub(super) output: Output,
 }
 
@@ -39,7 +41,16 @@ impl Service {
     /// A process that does not start yet.
     pub(super) fn new(role: Role, bootstraps: bool) -> Self {
         let (faults, output) = Default::default();
-        Self { role, job: None, faults, stopping_since_ns: None, start_at_ns: None, bootstraps, output }
+        Self {
+            role,
+            job: None,
+            faults,
+            stopping_since_ns: None,
+            start_at_ns: None,
+            bootstraps,
+            has_detached: false,
+            output,
+        }
     }
 
     fn is_held_down(&self) -> bool {
@@ -129,7 +140,7 @@ impl Service {
         (now_ns, timeout_ns): (u64, u64),
         harmless: Option<&[String]>,
     ) -> Result<(), Stop> {
-        let JobEnd { ending, refusal, since_bad_disk_ns } = end;
+        let JobEnd { ending, refusal, since_bad_disk_ns, has_left_processes } = end;
         let has_met_bad_disk = since_bad_disk_ns.is_some_and(|ns| ns <= EXCUSE_IN_TIMEOUTS * timeout_ns);
         let (name, text) = (&self.role.name, format!("{} has ended {ending}", self.role.name));
         log::warn!(target: "machine", "{text}");
@@ -139,11 +150,12 @@ impl Service {
         if self.stopping_since_ns.take().is_some() && !is_crash && !matches!(ending, Ending::Signal(libc::SIGABRT)) {
             return Ok(());
         }
+        self.has_detached = has_left_processes && matches!(ending, Ending::Code(0));
         self.start_at_ns = self.start_at_ns.and(Some(now_ns + timeout_ns));
         if self.role.may_exit == Some(true) || has_met_bad_disk && !is_crash {
             return Ok(());
         }
-        let text = self.output.after(&text);
+        let text = self.output.after(&text) + self.advice();
         Err(match refusal.filter(|call| harmless.is_none_or(|harmless| harmless.iter().all(|other| other != call))) {
             Some(call) => Limit(format!("{name} needs a use of {call} that is not simulated\n{text}")).into(),
             None if harmless.is_none() => Stop::Failure(text + &self.output.refusals()),
@@ -151,11 +163,22 @@ impl Service {
         })
     }
 
+    /// A further line for the report of a process that has ended, or nothing.
+    fn advice(&self) -> &'static str {
+        match self.has_detached {
+            true => {
+                "\nIt seems to have detached, since it has left other processes running. A server must stay in the \
+                foreground: remove options such as --daemonize, and any & from its command."
+            }
+            false => "",
+        }
+    }
+
     /// Why the process is not up, if it is not. `host` is the name of its machine.
     pub(super) fn problem(&self, host: &str) -> Option<String> {
         let (name, signal) = (&self.role.name, self.signal());
         match (self.job, self.stopping_since_ns) {
-            (None, _) => Some(self.output.after(&format!("{name} of {host} does not stay up"))),
+            (None, _) => Some(self.output.after(&format!("{name} of {host} does not stay up")) + self.advice()),
             (_, Some(_)) => Some(
                 self.output.after(&format!("{name} of {host} does not end after {signal}"))
                     + "\nIf it needs another signal, set stop_signal. If it may be killed, set kill_after.",
