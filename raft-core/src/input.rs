@@ -73,7 +73,8 @@ pub enum Input<P> {
         /// A checksum over the bytes: see [`Snapshot::checksum`](crate::Snapshot::checksum).
         checksum: u64,
     },
-    /// The answer to [`Effect::LoadSnapshotChunk`](crate::Effect::LoadSnapshotChunk).
+    /// The answer to [`Effect::LoadSnapshotChunk`](crate::Effect::LoadSnapshotChunk). If its transfer has ended, it is
+    /// ignored, unless a later transfer waits for the same part.
     SnapshotChunkLoaded {
         /// The follower it is for.
         to: NodeId,

@@ -160,7 +160,7 @@ impl Audit {
     ) -> Result<(), InputError> {
         if let Some(costly) = &mut self.costly {
             costly.now = costly.now.max(now);
-            costly.limits.before_step(raft);
+            costly.limits.before_step(raft, &input);
             costly.reads.before_step(costly.now, &input);
         }
         raft.step(now, input.clone(), effects)?;

@@ -109,6 +109,8 @@ features! {
         ReorderedLoad "reordered_loads",
         /// The driver dropped open loads, because its server led no more.
         DroppedLoad "dropped_loads",
+        /// The driver answered a load of an earlier term, while its server sent the same snapshot again.
+        LoadOfEarlierTerm "loads_of_earlier_terms",
         /// The driver reported a snapshot after more entries had been applied, and later than it could have.
         LateSnapshotReport "late_snapshot_reports",
         /// A state machine was restored from a snapshot of the leader that has no bytes.

@@ -40,15 +40,17 @@ struct Periods {
 #[derive(Clone, Debug)]
 struct Held {
     answer: Answer,
-    due: Time,
+    /// `None` for a load of an ended transfer. It is due when the same snapshot goes to the same follower again.
+    due: Option<Time>,
     /// The core certainly still waits for it.
     is_awaited: bool,
 }
 
 #[derive(Clone, Debug)]
 pub(super) struct LateAnswers {
-    /// For writes, snapshots and loads.
-    periods: [Periods; 3],
+    writes: Periods,
+    snapshots: Periods,
+    loads: Periods,
     /// The oldest first.
     held: Vec<Held>,
     random: u64,
@@ -59,9 +61,22 @@ impl LateAnswers {
         let [heartbeat_ns, longest_ns] =
             [config.heartbeat_interval, config.election_timeout.end].map(|time| time.as_nanos() as u64);
         let periods = |left, one_in, length_ns| Periods { left, one_in, length_ns, ends: Time(0) };
-        // A vote must be reported well within the timeout of any node. Faults of the disk test longer waits.
-        let periods = [periods(4, 8, heartbeat_ns / 2), periods(2, 2, 2 * longest_ns), periods(2, 1, 2 * longest_ns)];
-        Self { periods, held: Vec::new(), random }
+        Self {
+            // A vote must be reported well within the timeout of any node. Faults of the disk test longer waits.
+            writes: periods(4, 8, heartbeat_ns / 2),
+            snapshots: periods(2, 2, 2 * longest_ns),
+            loads: periods(2, 1, 2 * longest_ns),
+            held: Vec::new(),
+            random,
+        }
+    }
+
+    fn periods_of(&mut self, answer: Answer) -> &mut Periods {
+        match answer {
+            Answer::Writes => &mut self.writes,
+            Answer::Snapshot => &mut self.snapshots,
+            Answer::Load(_) => &mut self.loads,
+        }
     }
 
     /// A random share of `bound`. A tape moves events by nanoseconds, which must not change it much.
@@ -72,35 +87,47 @@ impl LateAnswers {
 
     /// Returns true if `answer` is held back. Otherwise the caller gives it at once.
     pub(super) fn hold(&mut self, answer: Answer, now: Time) -> bool {
-        let kind = match answer {
+        match answer {
             Answer::Writes if self.held.iter().any(|held| held.answer == answer) => return true,
-            Answer::Writes => 0,
-            Answer::Snapshot => 1,
-            Answer::Load(_) => 2,
-        };
-        let Periods { left, one_in, length_ns, mut ends } = self.periods[kind];
+            Answer::Load(load) => self.release_old_loads(load, now),
+            _ => {}
+        }
+        let Periods { mut left, one_in, length_ns, mut ends } = *self.periods_of(answer);
         if ends <= now {
             if left == 0 || self.below(one_in) > 0 {
                 return false;
             }
-            ends = Time(now.0.saturating_add(length_ns));
-            (self.periods[kind].left, self.periods[kind].ends) = (left - 1, ends);
+            (left, ends) = (left - 1, Time(now.0.saturating_add(length_ns)));
+            *self.periods_of(answer) = Periods { left, one_in, length_ns, ends };
         }
         // In every second period, all answers come at its end.
-        let spread_ns = if self.periods[kind].left.is_multiple_of(2) { ends.0 - now.0 } else { 0 };
-        let due = Time(ends.0 - self.below(spread_ns));
+        let spread_ns = if left.is_multiple_of(2) { ends.0 - now.0 } else { 0 };
+        let due = Some(Time(ends.0 - self.below(spread_ns)));
         self.held.push(Held { answer, due, is_awaited: true });
         true
     }
 
-    pub(super) fn next_due(&self) -> Option<Time> {
-        self.held.iter().map(|held| held.due).min()
+    /// Makes the loads of ended transfers due that the core could take for answers to the transfer of `load`.
+    fn release_old_loads(&mut self, load: Load, now: Time) {
+        for held in self.held.iter_mut().filter(|held| held.due.is_none()) {
+            let is_like =
+                matches!(held.answer, Answer::Load(old) if (old.to, old.snapshot) == (load.to, load.snapshot));
+            held.due = is_like.then_some(now);
+            Feature::LoadOfEarlierTerm.count_if(is_like);
+        }
+    }
+
+    /// When the next answer is due, or `deadline` if that is earlier.
+    #[inline(never)]
+    pub(super) fn next_due_or(&self, deadline: Option<Time>) -> Option<Time> {
+        self.held.iter().filter_map(|held| held.due).chain(deadline).min()
     }
 
     /// Removes an answer that is due. Writes are reported at any deadline: the checkers know only when the disk had
     /// them.
     pub(super) fn pop_due(&mut self, now: Time) -> Option<Answer> {
-        let place = self.held.iter().position(|held| held.due <= now || held.answer == Answer::Writes)?;
+        let is_due = |held: &Held| held.due.is_some_and(|due| due <= now) || held.answer == Answer::Writes;
+        let place = self.held.iter().position(is_due)?;
         let answer = self.held.remove(place).answer;
         let is_load = |answer| matches!(answer, Answer::Load(_));
         Feature::ReorderedLoad.count_if(is_load(answer) && self.held[..place].iter().any(|held| is_load(held.answer)));
@@ -139,12 +166,18 @@ impl LateAnswers {
     }
 
     /// The server has another role or other followers, so its transfers may begin anew.
-    /// Half of the time, a server that `is_deposed` drops its open loads.
+    /// A server that `is_deposed` may drop its open loads, or answer them only when it sends the same snapshot again.
     pub(super) fn forget_transfers(&mut self, is_deposed: bool) {
-        let before = self.held.len();
-        if is_deposed && before > 0 && self.below(2) == 0 {
-            self.held.retain(|held| !matches!(held.answer, Answer::Load(_)));
-            Feature::DroppedLoad.count_if(self.held.len() < before);
+        let is_open_load = |held: &Held| matches!(held.answer, Answer::Load(_)) && held.due.is_some();
+        if is_deposed && self.held.iter().any(is_open_load) {
+            match self.below(4) {
+                0 => {
+                    self.held.retain(|held| !is_open_load(held));
+                    Feature::DroppedLoad.count_if(true);
+                }
+                1 => {}
+                _ => self.held.iter_mut().filter(|held| is_open_load(held)).for_each(|held| held.due = None),
+            }
         }
         self.held.iter_mut().for_each(|held| held.is_awaited = false);
     }

@@ -9,6 +9,7 @@ use raft_core::{
 };
 use sim::Choice;
 
+use super::TRAILING_BYTES;
 use super::expectations::{progress_of, transfer_to};
 use super::features::Feature;
 use crate::kv::Command;
@@ -24,6 +25,18 @@ pub(super) struct Limits {
     vote: (Term, Option<NodeId>),
     /// The last index that was compacted before the step.
     base: LogIndex,
+    /// Before a snapshot is reported: how many of the entries that it covers fit into [`TRAILING_BYTES`].
+    fitting_entries: u64,
+    /// The parts of snapshots that the core has asked for in its term, and has not sent.
+    loads: Vec<Part>,
+}
+
+/// A part of a snapshot on its way to a follower.
+#[derive(Clone, PartialEq, Debug)]
+struct Part {
+    to: NodeId,
+    snapshot: SnapshotId,
+    offset: u64,
 }
 
 /// The appends that a follower has not acknowledged. They are counted here, because the core's own count may be wrong.
@@ -37,10 +50,25 @@ struct Window {
 
 impl Limits {
     pub(super) fn new(config: &Config) -> Self {
-        Self { config: config.clone(), windows: BTreeMap::new(), vote: (Term(0), None), base: LogIndex(0) }
+        Self {
+            config: config.clone(),
+            windows: BTreeMap::new(),
+            vote: (Term(0), None),
+            base: LogIndex(0),
+            fitting_entries: 0,
+            loads: Vec::new(),
+        }
     }
 
-    pub(super) fn before_step(&mut self, raft: &Core) {
+    pub(super) fn before_step(&mut self, raft: &Core, input: &Input<Command>) {
+        if let Input::SnapshotTaken { last_index, .. } = input {
+            let (covered, mut bytes) = (raft.log().slice(raft.log().base().index.next()..=*last_index), 0);
+            let fitting = covered.iter().rev().take_while(|entry| {
+                bytes += entry.size_bytes();
+                bytes <= TRAILING_BYTES
+            });
+            self.fitting_entries = fitting.count() as u64;
+        }
         self.vote = (raft.term(), raft.voted_for());
         self.base = raft.log().base().index;
     }
@@ -55,12 +83,16 @@ impl Limits {
         input: &Input<Command>,
         effects: &[Effect<Command>],
     ) -> Result<(), String> {
+        if raft.term() != self.vote.0 {
+            self.loads.clear();
+        }
         for effect in effects {
             match effect {
                 Effect::Send { to, message: Message::AppendEntries(append) } if !append.entries.is_empty() => {
                     self.check_window(raft, *to, append)?;
                 }
                 Effect::LoadSnapshotChunk { to, snapshot, offset, length } => {
+                    self.loads.push(Part { to: *to, snapshot: *snapshot, offset: *offset });
                     self.check_chunk(
                         *to,
                         *length,
@@ -68,6 +100,7 @@ impl Limits {
                     )?;
                 }
                 Effect::Send { to, message: Message::InstallSnapshot(part) } => {
+                    self.check_load(&Part { to: *to, snapshot: part.snapshot.id(), offset: part.offset })?;
                     let length = part.data.len() as u64;
                     let in_flight = unacknowledged(raft, *to, part.snapshot.id(), part.offset + length);
                     self.check_chunk(*to, length, in_flight.unwrap_or(length))?;
@@ -111,6 +144,18 @@ impl Limits {
         Ok(())
     }
 
+    /// The window and the rate count a part when it is asked for, so any other would be sent beyond them.
+    fn check_load(&mut self, part: &Part) -> Result<(), String> {
+        let Some(place) = self.loads.iter().position(|load| load == part) else {
+            let Part { to, offset, .. } = part;
+            return Err(format!(
+                "it sends {to:?} a snapshot from byte {offset}, and has no open load of that in its term"
+            ));
+        };
+        self.loads.swap_remove(place);
+        Ok(())
+    }
+
     fn check_chunk(&self, to: NodeId, length: u64, in_flight: u64) -> Result<(), String> {
         let (most, most_in_flight) = (self.config.snapshot_chunk_bytes, self.config.snapshot_bytes_in_flight);
         if length > most || in_flight > most_in_flight {
@@ -142,9 +187,13 @@ impl Limits {
 
     /// A snapshot up to `last` has made `base` the last compacted index.
     fn check_compaction(&self, last: LogIndex, base: LogIndex) -> Result<(), String> {
-        let (kept, expected) = (last.0 - base.0, self.config.trailing_entries.min(last.0 - self.base.0));
-        // A server that keeps any number of entries has a limit in bytes.
-        if kept != expected && self.config.trailing_entries < u64::MAX {
+        let expected = match self.config.trailing_entries {
+            // A server that keeps any number of entries has a limit in bytes.
+            u64::MAX => self.fitting_entries,
+            entries => entries.min(last.0 - self.base.0),
+        };
+        let kept = last.0 - base.0;
+        if kept != expected {
             return Err(format!(
                 "it keeps {kept} entries that its snapshot covers, and its settings ask for {expected}"
             ));
@@ -229,7 +278,7 @@ mod tests {
         for mut inputs in [VecDeque::from([(ids[0], Input::DeadlineReached)]), proposals.collect()] {
             while let Some((id, input)) = inputs.pop_front() {
                 let ((raft, limits), mut effects) = (&mut servers[id.0 as usize - 1], Vec::new());
-                limits.before_step(raft);
+                limits.before_step(raft, &input);
                 raft.step(now, input.clone(), &mut effects).unwrap();
                 limits.after_step(raft, &input, &effects)?;
                 inputs.extend(effects.into_iter().filter_map(|effect| match effect {

@@ -272,7 +272,7 @@ impl Subject for RaftCore {
     fn deadline_ns(&self) -> Option<u64> {
         let mut deadline = self.raft.next_deadline();
         if let Some(late) = self.habits.late.as_ref().filter(|_| !self.has_stopped) {
-            deadline = deadline.into_iter().chain(late.next_due()).min();
+            deadline = late.next_due_or(deadline);
         }
         deadline.map(|deadline| deadline.0.saturating_add(self.habits.origin_ns))
     }
