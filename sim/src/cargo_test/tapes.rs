@@ -8,7 +8,7 @@ use crate::plan::PlanError;
 use crate::report::nearby::Doubts;
 use crate::shrink::folder::{timeline_of, warnings_of};
 use crate::subject::{Subject, SubjectInfo};
-use crate::tape::{AnyTape, ignored_settings};
+use crate::tape::{self, AnyTape};
 
 /// Plays a tape in a test, and fails the test as the run of the tape fails. `json` is the content of its file.
 ///
@@ -38,7 +38,7 @@ fn check_any_tape(subject: &'static SubjectInfo, json: &str) {
 
 fn play(subject: &'static SubjectInfo, json: &str) -> Result<(), String> {
     let tape = AnyTape::from_json(subject, json).map_err(|problem| problem.to_string())?;
-    ignored_settings(subject, json).iter().for_each(|key| warn(key));
+    tape::warnings(subject, json).iter().for_each(|warning| warn(warning));
     let head = format!("\nthe tape of {} in the scenario {} fails\n\n", subject.name, tape.scenario);
     let in_plan = |problem: PlanError| problem.to_string();
     let Some(doubts) = Doubts::of(&tape).map_err(in_plan)? else {

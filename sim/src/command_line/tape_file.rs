@@ -5,7 +5,7 @@ use std::path::Path;
 use super::output::warn;
 use crate::base::{parse_seed, text_file};
 use crate::subject::SubjectInfo;
-use crate::tape::{AnyTape, MOST_BYTES, ignored_settings, label};
+use crate::tape::{AnyTape, MOST_BYTES, label, warnings};
 
 /// What the argument `SEED|TAPE` names.
 pub(super) enum SeedOrTape<'a> {
@@ -56,7 +56,7 @@ impl<'a> TapeFile<'a> {
     pub(super) fn tape(&self, subject: &'static SubjectInfo) -> Result<AnyTape, String> {
         let path = self.path.display();
         let tape = AnyTape::from_json(subject, &self.text).map_err(|problem| format!("{path}: {problem}"))?;
-        ignored_settings(subject, &self.text).iter().for_each(|key| warn(&format!("{path}: {key}")));
+        warnings(subject, &self.text).iter().for_each(|warning| warn(&format!("{path}: {warning}")));
         Ok(tape)
     }
 }

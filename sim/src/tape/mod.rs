@@ -24,6 +24,9 @@ use crate::subject::{AnyPlan, AnySettings, Setup, Subject, SubjectInfo};
 /// The version of tapes that this crate reads and writes.
 pub const VERSION: u32 = 1;
 
+/// Grows when a release corrects the models of sockets, files or system calls, so that a tape may give another run.
+const OS_MODEL: u32 = 1;
+
 /// The value of [`Tape::expects`] for a run that does not fail.
 pub const CLEAN: &str = "clean";
 
@@ -58,6 +61,9 @@ pub(crate) type AnyTape = Tape<AnySettings>;
 #[serde(deny_unknown_fields)]
 struct Written<Settings> {
     version: u32,
+    /// The [`OS_MODEL`] that the tape was made with. `None` if its subject uses no such model, and in early tapes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    os_model: Option<u32>,
     subject: String,
     scenario: String,
     seed: String,
@@ -283,6 +289,7 @@ impl AnyTape {
         let (scenario, off) = self.scenario.split_once(WITHOUT).unwrap_or((&self.scenario, ""));
         Ok(Written {
             version: VERSION,
+            os_model: os_model_of(subject),
             subject: subject.name.to_owned(),
             scenario: scenario.to_owned(),
             without: off.split(WITHOUT).filter(|checker| !checker.is_empty()).map(str::to_owned).collect(),
@@ -298,12 +305,22 @@ impl AnyTape {
     }
 }
 
-/// One line for each key in the settings of the tape `json` that the subject ignores. They may be left from an earlier
-/// version of the settings, so the tape can be played.
-pub(crate) fn ignored_settings(subject: &'static SubjectInfo, json: &str) -> Vec<String> {
-    let settings = parse::<Written<RawSettings<'_>>>(json).ok().and_then(|written| written.plan.settings.0);
-    let unknown = settings.map_or_else(Vec::new, |settings| unknown_keys::in_settings(subject, settings.get(), None));
-    unknown.iter().map(|key| format!("tape: {}. It is ignored", key.describe())).collect()
+fn os_model_of(subject: &SubjectInfo) -> Option<u32> {
+    (subject.uses_tcp || subject.has_files || subject.is_machine).then_some(OS_MODEL)
+}
+
+/// Why the tape `json` may give another run than when it was made: it has other models, or settings that the subject
+/// ignores. Those may be left from an earlier version of the settings, so the tape can be played.
+pub(crate) fn warnings(subject: &'static SubjectInfo, json: &str) -> Vec<String> {
+    let Ok(written) = parse::<Written<RawSettings<'_>>>(json) else { return Vec::new() };
+    let model = os_model_of(subject).filter(|model| written.os_model != Some(*model)).map(|model| {
+        format!(
+            "the tape was made by a version with other models of sockets and files, so its run may differ here. If it \
+             still tests what it should, add \"os_model\": {model} below its \"version\". Otherwise make a new tape"
+        )
+    });
+    let unknown = written.plan.settings.0.iter().flat_map(|json| unknown_keys::in_settings(subject, json.get(), None));
+    model.into_iter().chain(unknown.map(|key| format!("tape: {}. It is ignored", key.describe()))).collect()
 }
 
 /// The sum of the highest request numbers of all clients.

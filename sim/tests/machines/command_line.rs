@@ -116,3 +116,17 @@ fn shrink_reads_no_cluster_file_for_the_tape_of_a_machine() {
     assert!(of_machine.contains("the log is corrupt"), "{of_machine}");
     assert!(of_ordinary.contains("the cluster file is unreadable"), "{of_ordinary}");
 }
+
+#[test]
+fn a_tape_of_a_machine_says_that_it_was_made_with_other_models() {
+    let tape = shrunk(&scenario::<true>(&plan_with_crash(Behaviour::StopsAfterRestart))).tape.write::<Fake<true>>();
+    let file = empty_folder("tape-of-other-models").join("tape.json");
+    let warns = |json: &str| {
+        fs::write(&file, json).expect("the tape is written");
+        let text = printed(["replay", "--tape", file.to_str().expect("a path in UTF-8")]);
+        assert!(text.contains("FAILED"), "{text}");
+        text.split_whitespace().collect::<Vec<_>>().join(" ").contains("other models of sockets and files")
+    };
+    let key = "\"os_model\": 1,";
+    assert!(!warns(&tape) && warns(&tape.replace(key, "")) && warns(&tape.replace(key, "\"os_model\": 2,")));
+}

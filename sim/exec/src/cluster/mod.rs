@@ -32,8 +32,8 @@ use self::start::Ready;
 
 /// A larger file is refused.
 const MOST_BYTES: u64 = 1 << 20;
-/// Grows when a released version gives the same tape another run.
-pub(crate) const MODEL: u32 = 2;
+/// Grows when a release changes a default of cluster files. A tape keeps the defaults that it was made with.
+const MODEL: u32 = 2;
 
 /// The settings of a run of real servers: the contents of a cluster file, and the hashes of the programs that it names.
 #[derive(Clone, Serialize, Deserialize)]

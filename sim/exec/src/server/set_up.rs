@@ -3,14 +3,14 @@
 //! It depends only on the settings. So each process makes it once, also for a tape.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, Once, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use sim::NodeId;
 use sim::run::{Failure, World};
 
 use super::Server;
 use super::drive::Kept;
-use crate::cluster::{Cluster, MODEL, Start};
+use crate::cluster::{Cluster, Start};
 
 /// Wall clocks show this much more at the start of a seed than at the end of the set-up.
 const PAUSE_NS: u64 = 60_000_000_000;
@@ -20,12 +20,6 @@ type Disks = Arc<[Kept]>;
 
 /// Called before each run.
 pub(super) fn prepare(cluster: &Cluster) -> Result<(), Failure> {
-    static WARNED: Once = Once::new();
-    if cluster.0.model != MODEL {
-        WARNED.call_once(|| {
-            eprintln!("warning: the tape was made by a version that simulates Linux differently, so its run is another one here");
-        });
-    }
     if cluster.0.start == Start::Saved { saved_disks(cluster).map(drop) } else { Ok(()) }
 }
 
