@@ -20,7 +20,7 @@ const LOSS: &str = r#"{"type": "invoke", "process": 0, "f": "add", "value": 1, "
 "#;
 
 /// The exit code of `check` for a file with this text, and all that it prints.
-fn check(text: &str, options: &str) -> (i32, String) {
+pub(crate) fn check(text: &str, options: &str) -> (i32, String) {
     let here = folder(&std::thread::current().name().unwrap_or("check").replace("::", "-"));
     fs::write(here.join("history"), text).expect("the folder is writable");
     let output = shell(&here, &format!("raft-sim check history --workload {options}"));
@@ -55,7 +55,7 @@ fn a_history_that_shows_nothing_is_unknown() {
 }
 
 /// A history from its entries, each with the process, the type and the other members. They are separated by `;`.
-fn history(entries: &str) -> String {
+pub(crate) fn history(entries: &str) -> String {
     let entry = |entry: &str| {
         let [process, kind, rest] = entry.trim().splitn(3, ' ').collect::<Vec<_>>()[..] else { panic!("{entry}") };
         format!("{{:process {process} :type :{kind} {rest}}}\n")
@@ -132,6 +132,110 @@ fn histories_that_come_close_to_valid_ones_do_not_pass() {
         let (found, report) = check(&history(&entries), workload);
         assert_eq!(found, code, "{entries}\n{report}");
     }
+}
+
+/// Each case has the options, the exit code, a part of the output, and the entries.
+pub(crate) fn assert_cases(cases: &[(&str, i32, &str, &str)]) {
+    for (options, code, part, entries) in cases {
+        let (found, report) = check(&history(entries), options);
+        assert!(found == *code && report.contains(part), "{options}: {entries}\nexit code {found}\n{report}");
+    }
+}
+
+#[test]
+fn a_lock_that_has_one_holder_orders_the_tokens_of_waiting_clients() {
+    let waits = "1 invoke :f :acquire; 0 invoke :f :acquire; 0 ok :value 4; 0 invoke :f :release; 0 ok :f :release; 1 ok :value 3";
+    assert_cases(&[
+        ("lock --promises mutual-exclusion,fencing", 1, "stale-token", waits),
+        // The first grant may have expired before its reply arrived.
+        ("lock --promises fencing", 0, "", waits),
+    ]);
+}
+
+#[test]
+fn grants_that_a_late_release_or_a_reentrant_lock_explains_are_unknown() {
+    let granted = "0 invoke :f :acquire; 0 ok :value 1";
+    let late = format!("0 invoke :f :release; 0 info :f :release; {granted}; 1 invoke :f :acquire; 1 ok :value 2");
+    assert_cases(&[
+        ("lock", 6, "a late release", &late),
+        ("lock", 1, "two-holders", &late.replace("info", "ok")),
+        ("lock", 6, "reentrant", &format!("{granted}; {granted}")),
+        ("lock --promises fencing", 6, "reentrant", &format!("{granted}; {granted}")),
+    ]);
+}
+
+#[test]
+fn each_final_reader_of_a_log_must_reach_its_end() {
+    let appended = "0 invoke :f :append :value 7; 0 ok :position 0; 0 invoke :f :append :value 8; 0 ok :f :append";
+    let poll = |process, from, events: &str| {
+        format!("{process} invoke :f :poll :from {from} :final true; {process} ok :value [{events}]")
+    };
+    let (first, second) = ("{:position 0 :value 7}", "{:position 1 :value 8}");
+    let lags = format!("{}; {}", poll(1, 0, first), poll(1, 1, ""));
+    let reads_all = |process| format!("{}; {}", poll(process, 0, &format!("{first} {second}")), poll(process, 2, ""));
+    let one_by_one = [poll(1, 0, first), poll(2, 1, ""), poll(3, 1, second), poll(4, 2, "")].join("; ");
+    let late_copy = "3 invoke :f :poll :from 2; 3 ok :value [{:position 2 :value 7}]";
+    assert_cases(&[
+        ("log", 1, "lost", &format!("{appended}; {lags}; {}", reads_all(2))),
+        ("log", 0, "", &format!("{appended}; {lags}; {}", reads_all(1))),
+        (
+            "log",
+            6,
+            "further polls",
+            &format!("{appended}; {lags}; 1 invoke :f :poll :from 1 :final true; {}", reads_all(2)),
+        ),
+        // As a run writes it.
+        ("log", 0, "", &format!("{appended}; {one_by_one}")),
+        // Nobody has looked at the positions in between.
+        ("log", 6, "never read", &format!("{appended}; {}; {}", poll(1, 0, first), poll(1, 5, ""))),
+        ("log --promises at-least-once", 0, "", &format!("{appended}; {}; {late_copy}", reads_all(1))),
+    ]);
+}
+
+#[test]
+fn a_queue_needs_a_drain_after_its_last_message() {
+    let first = "0 invoke :f :enqueue :value 1; 0 ok :f :enqueue; 0 invoke :f :dequeue; 0 ok :value 1";
+    let (second, drain) = ("0 invoke :f :enqueue :value 2; 0 ok :f :enqueue", "1 invoke :f :drain; 1 ok :value []");
+    let emptied = "1 invoke :f :dequeue :final true; 1 ok :value nil";
+    assert_cases(&[
+        ("queue", 6, "after the drain", &format!("{first}; {drain}; {second}")),
+        ("queue", 0, "", &format!("{first}; {emptied}; {second}")),
+        (
+            "queue",
+            6,
+            "after the drain",
+            &format!("{first}; {emptied}; {second}; 0 invoke :f :dequeue; 0 ok :value nil"),
+        ),
+        ("queue", 1, "lost", &format!("{first}; 2 invoke :f :drain; {second}; {drain}; 2 ok :value []")),
+        // A drain that never ends may have taken both.
+        (
+            "queue",
+            6,
+            "missing",
+            &format!("{first}; {second}; {}; 2 invoke :f :drain; {drain}", second.replace('2', "3")),
+        ),
+    ]);
+}
+
+#[test]
+fn stale_reads_show_no_loss_and_no_convergence_without_a_final_read() {
+    let written = "0 invoke :f :put :value [:a 1]; 0 ok :f :put; 0 invoke :f :put :value [:b 2]; 0 ok :f :put; \
+                   0 invoke :f :get :key :a; 0 ok :value 1";
+    let added = "0 invoke :f :add :value 1; 0 ok :f :add; 0 invoke :f :read; 0 ok :value [1]; 1 invoke :f :read; 1 ok :value []";
+    assert_cases(&[
+        ("register --promises eventual", 6, "no read of a is marked as final", written),
+        ("register --promises eventual", 6, "no read of b is marked as final", &format!("{written} :final true")),
+        ("register --promises read-your-writes", 0, "losses were not checked", written),
+        ("set --promises eventual", 1, "lost", added),
+        ("set --promises eventual", 6, "no final read", &format!("{added} :final false")),
+        ("set --promises eventual", 6, "no final read", &format!("{added}; 0 invoke :f :add :value 2; 0 ok :f :add")),
+    ]);
+}
+
+#[test]
+fn no_level_allows_a_read_of_an_append_that_begins_later() {
+    let early = "0 invoke :value [[:r 0 nil]]; 0 ok :value [[:r 0 [1]]]; 1 invoke :value [[:append 0 1]]; 1 ok :value [[:append 0 1]]";
+    assert_cases(&[("list-append --promises read-committed", 1, "whose append begins later", early)]);
 }
 
 #[test]

@@ -4,6 +4,7 @@
 mod allocations;
 mod bench;
 mod check;
+mod check_files;
 mod command_line;
 mod compatibility;
 mod known_failures;

@@ -24,7 +24,7 @@ pub(crate) mod parallel;
 pub(crate) mod points;
 mod process_faults;
 #[cfg(test)]
-mod property;
+pub(crate) mod property;
 pub(crate) mod pulse;
 pub mod queue;
 pub(crate) mod sorting;

@@ -25,7 +25,8 @@ pub(crate) fn read_at_most(path: &Path, most_bytes: usize) -> io::Result<String>
     Ok(decode(&bytes))
 }
 
-fn decode(bytes: &[u8]) -> String {
+/// The text in `bytes`, as [`read`] returns it.
+pub(crate) fn decode(bytes: &[u8]) -> String {
     let utf16 = |units: &[u8], unit: fn([u8; 2]) -> u16| {
         let units = units.chunks(2).map(|pair| unit([pair[0], pair.get(1).copied().unwrap_or_default()]));
         char::decode_utf16(units).map(|char| char.unwrap_or(char::REPLACEMENT_CHARACTER)).collect()

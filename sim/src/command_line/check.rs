@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use clap::Parser;
@@ -11,16 +11,15 @@ use serde::Serialize;
 
 use super::exit;
 use super::output::{print, print_json, usage_error};
-use crate::base::text_file;
-use crate::workload::{Rules, read_history};
+use crate::workload::{Kind, Options, Pairs, Rules, check_file, read_text};
 
 /// Check a history from raft-sim, Jepsen (EDN) or elle-cli (JSON)
 ///
 /// The exit code is 0 if the history is valid, 1 if it is not, 6 if that is unknown, and 2 for bad input. A file may have
-/// 1 GiB, and values may be nested 127 deep. docs/workloads.md has the guarantees and the format.
+/// 1 GiB once it is unpacked, and values may be nested 127 deep. docs/workloads.md has the guarantees and the format.
 #[derive(Parser, Debug)]
 struct Args {
-    /// The history. `replay --history FILE` writes that of a run
+    /// The history, plain or compressed with gzip, or - for the standard input. `replay --history FILE` writes that of a run
     file: PathBuf,
     /// What the clients did: register, set, log, queue, list-append or lock
     #[arg(long, value_name = "NAME")]
@@ -28,6 +27,12 @@ struct Args {
     /// The guarantees to check, comma-separated, such as snapshot-isolation [default: the first in docs/workloads.md]
     #[arg(long, value_name = "GUARANTEES", value_delimiter = ',')]
     promises: Vec<String>,
+    /// The value of each register before its first write, in JSON or EDN [default: no value]
+    #[arg(long, value_name = "VALUE", allow_negative_numbers = true)]
+    initial: Option<String>,
+    /// What a value of two elements is, if the file leaves that open
+    #[arg(long, value_name = "MEANING", ignore_case = true)]
+    pairs: Option<Pairs>,
     /// Print one JSON document instead of text
     #[arg(long)]
     json: bool,
@@ -56,9 +61,14 @@ pub fn check_history(arguments: Vec<OsString>) -> Result<ExitCode, String> {
         Err(error) => return Err(usage_error(&error)),
     };
     let rules = Rules::named(&args.workload, &args.promises)?;
-    let text = text_file::read(&args.file).map_err(|error| error.to_string());
-    let history = text.and_then(|text| read_history(&text, rules.kind));
-    let report = history.map_err(|problem| format!("{}: {problem}", args.file.display()))?.check(rules);
+    if args.initial.is_some() && rules.kind != Kind::Register {
+        return Err(format!("--initial is for the workload register, and not for {}", rules.name()));
+    }
+    let options = Options { pairs: args.pairs, initial: args.initial.as_deref() };
+    let name = if args.file == Path::new("-") { "standard input".into() } else { args.file.to_string_lossy() };
+    let text = read_text(&args.file).map_err(|error| error.to_string());
+    let report =
+        text.and_then(|text| check_file(&text, rules, options)).map_err(|problem| format!("{name}: {problem}"))?;
     let (workload, text) = (rules.name(), report.text(usize::MAX));
     let (code, verdict, last_line) = match (report.findings.is_empty(), &report.doubt) {
         (false, _) => (1, "invalid", "FAILED: the history is not"),

@@ -97,13 +97,25 @@ impl<State: Clone + Ord> Ops<State> {
     /// happened makes no difference: if another operation had come between one of them and the next write, it would
     /// have needed that state.
     fn drop_unseen(&mut self) {
-        while !self.list.iter().all(Seen::is_known) {
-            let (needed, before) = (self.needed(self.states.len()), self.list.len());
-            self.list.retain(|op| op.is_known() || needed[op.leaves as usize] > 0);
-            if self.list.len() == before {
-                return;
+        if self.list.iter().all(Seen::is_known) {
+            return;
+        }
+        let mut needed = self.needed(self.states.len());
+        // A compare-and-set that is removed needs nothing, so the operations that it has needed may go too.
+        let open = self.list.iter().filter(|op| !op.is_known() && op.needs != NONE);
+        let mut swaps: Vec<(u64, u64)> = open.map(|op| (op.leaves.into(), op.needs.into())).collect();
+        swaps.sort_unstable();
+        let mut unneeded: Vec<u64> =
+            swaps.iter().map(|swap| swap.0).filter(|state| needed[*state as usize] == 0).collect();
+        unneeded.dedup();
+        while let Some(state) = unneeded.pop() {
+            let first = swaps.partition_point(|swap| swap.0 < state);
+            for &(_, needs) in swaps[first..].iter().take_while(|swap| swap.0 == state) {
+                needed[needs as usize] -= 1;
+                unneeded.extend((needed[needs as usize] == 0).then_some(needs));
             }
         }
+        self.list.retain(|op| op.is_known() || needed[op.leaves as usize] > 0);
     }
 
     /// True if all operations that may change the state have footprints.

@@ -283,12 +283,27 @@ impl Clients {
         self.final_reads.iter().for_each(|reads| reads.give_up(&mut self.history));
         self.history.check(self.rules)
     }
+
+    /// Like [`check`](Self::check), for a run that stops before its time. Unfinished final reads then count as ordinary
+    /// ones, since further rounds might have found what they lack.
+    #[cfg_attr(not(test), expect(dead_code, reason = "no run stops early yet"))]
+    pub(crate) fn check_so_far(&mut self) -> Report {
+        let is_unfinished = self.reads_at_end();
+        if is_unfinished {
+            self.final_reads = None;
+            self.history.ops.iter_mut().for_each(|op| op.is_final = false);
+        }
+        let mut report = self.history.check(self.rules);
+        report.doubt_if(is_unfinished, "the final reads have not ended, so losses were not checked");
+        report
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::base::Choices;
+    use crate::workload::Guarantee;
 
     const NOW: Moment = Moment { order: 1, ns: None };
 
@@ -305,6 +320,30 @@ mod tests {
         assert!(!clients.reads_at_end());
         assert_eq!(clients.answered(0, 0, Reply::Done, NOW), Ok(Progress::Advances));
         assert!(clients.reads_at_end());
+    }
+
+    #[test]
+    fn a_final_read_that_lacks_a_value_shows_a_loss_only_at_the_deadline() {
+        for (rules, write, miss) in [
+            (
+                Rules::new(Kind::Register).with(Guarantee::Eventual),
+                Action::Put { key: 0, value: 1 },
+                Reply::Value(None),
+            ),
+            (Rules::new(Kind::Set).with(Guarantee::Eventual), Action::Add { value: 1 }, Reply::Values(Vec::new())),
+            (Rules::new(Kind::Log), Action::Append { value: 1 }, Reply::Events(Vec::new())),
+            (Rules::new(Kind::Queue), Action::Enqueue { value: 1 }, Reply::Value(None)),
+        ] {
+            let (mut clients, later) = (Clients::new(rules), Moment { order: 2, ns: None });
+            clients.arrived(&Call { client: 0, number: 0, action: write, is_final: false }, NodeId(0), NOW);
+            clients.answered(0, 0, Reply::Done, NOW).unwrap();
+            clients.begin_final_reads(1);
+            clients.arrived(&clients.draw(0, 1, &mut Choices::new(0).plan()), NodeId(0), later);
+            clients.answered(0, 1, miss, later).unwrap();
+            assert_eq!(clients.clone().check().anomalies().collect::<Vec<_>>(), [("lost", 1)], "{rules}");
+            let so_far = clients.check_so_far();
+            assert!(so_far.findings.is_empty() && so_far.doubt.is_some(), "{rules}");
+        }
     }
 
     #[test]

@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use super::names::{self, OTHER_LEVELS, is};
 use crate::base::{About, one_line};
 
 /// Something that a system promises its clients. The first guarantee of each [workload](super::Workload) here is its default.
@@ -122,7 +123,7 @@ pub(crate) const CHECKER: About = About {
 };
 
 /// In the order of [`Kind`].
-const KINDS: [(Kind, &str); 6] = [
+pub(super) const KINDS: [(Kind, &str); 6] = [
     (Kind::Register, "register"),
     (Kind::Set, "set"),
     (Kind::Log, "log"),
@@ -154,17 +155,17 @@ impl Rules {
     }
 
     pub(crate) fn named(name: &str, guarantees: &[String]) -> Result<Self, String> {
-        let is = |known: &str, name: &str| known.eq_ignore_ascii_case(&name.trim().replace(['_', ' '], "-"));
-        let Some(&(kind, _)) = KINDS.iter().find(|(_, known)| is(known, name)) else {
-            let known = KINDS.map(|(_, name)| name).join(", ");
-            return Err(format!("there is no workload '{}'; there are {known}", one_line(name)));
-        };
+        let &(kind, _) = KINDS.iter().find(|(_, known)| is(known, name)).ok_or_else(|| names::no_workload(name))?;
         let mut rules = Self::new(kind);
         for name in guarantees {
             let known = || NAMES.iter().filter(|(guarantee, _)| guarantee.applies_to(kind));
-            let Some(&(guarantee, name)) = known().find(|(_, known)| is(known, name)) else {
+            let others = OTHER_LEVELS.iter().filter(|(guarantee, _)| guarantee.applies_to(kind));
+            let Some(&(guarantee, name)) = known().chain(others).find(|(_, known)| is(known, name)) else {
                 let known = known().map(|(_, name)| *name).collect::<Vec<_>>().join(", ");
-                return Err(format!("{} has no guarantee '{}'; it has {known}", rules.name(), one_line(name)));
+                return Err(match names::lacking_level(name).filter(|_| kind == Kind::ListAppend) {
+                    Some(level) => format!("Elle's level {level} is not supported; {} has {known}", rules.name()),
+                    None => format!("{} has no guarantee '{}'; it has {known}", rules.name(), one_line(name)),
+                });
             };
             if rules.contradicts(guarantee) {
                 return Err(format!("{name} contradicts {rules}; name only one of them"));

@@ -1,6 +1,7 @@
 //! The operations of a run or of a file, and how reports spell them.
 
 use std::fmt::Write;
+use std::sync::Arc;
 
 use super::{Action, Event, NIL, Reply, Step};
 use crate::base::sort_by_key;
@@ -62,9 +63,15 @@ impl Op {
 pub(crate) struct History {
     /// In the order of their calls.
     pub(crate) ops: Vec<Op>,
-    /// The keys and values of a file that are no numbers.
-    pub(super) names: Vec<String>,
+    /// The keys and values of a file that are no numbers. The histories of its independent keys share them.
+    pub(super) names: Arc<Vec<String>>,
     pub(super) is_file: bool,
+    /// True if entries of the file share a line. Reports then also give their numbers.
+    pub(super) shares_lines: bool,
+    /// True if some entry of the file says whether it is final.
+    pub(super) marks_final_reads: bool,
+    /// The value of each register before its first write.
+    pub(super) initial: Option<u64>,
     /// True if the outcome of a drain is unknown. It may have taken any number of messages.
     pub(super) has_open_drain: bool,
 }
@@ -106,11 +113,16 @@ impl History {
         text + "]"
     }
 
+    /// Where an entry of a file is. `entry` is its number, from 1.
+    pub(super) fn place(&self, line: u32, entry: u64) -> String {
+        if self.shares_lines { format!("line {line}, entry {entry}") } else { format!("line {line}") }
+    }
+
     /// The name by which users find an operation in the timeline or the file.
     pub(super) fn name(&self, index: u32) -> String {
         let Op { origin: (who, number), called, end, .. } = self.op(index);
         if self.is_file {
-            return format!("process {} (line {number})", self.value(*who));
+            return format!("process {} ({})", self.value(*who), self.place(*number, called.order));
         }
         let end = end.as_ref().map_or("?".to_owned(), |(at, _)| at.order.to_string());
         format!("client {} #{} [{}, {end}]", who + 1, u64::from(*number) + 1, called.order)

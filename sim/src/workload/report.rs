@@ -33,6 +33,12 @@ pub(crate) struct Finding {
     cases: Vec<String>,
 }
 
+impl Finding {
+    fn has_room(&self) -> bool {
+        self.cases.len() < MOST_CASES || self.anomaly.name == LOST.name
+    }
+}
+
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Report {
     /// The gravest comes first.
@@ -54,15 +60,33 @@ impl Report {
 
     /// Counts a case of `anomaly`, which the operation `op` shows.
     pub(super) fn note(&mut self, anomaly: Anomaly, op: u32, case: &dyn Fn() -> String) {
+        let finding = self.finding(anomaly, op);
+        finding.count += 1;
+        if finding.has_room() {
+            finding.cases.push(case());
+        }
+    }
+
+    /// The finding of `anomaly`. If it is new, `op` shows it.
+    fn finding(&mut self, anomaly: Anomaly, op: u32) -> &mut Finding {
         let place = self.findings.iter().position(|found| found.anomaly.name == anomaly.name).unwrap_or_else(|| {
             let place = self.findings.partition_point(|found| found.anomaly.rank <= anomaly.rank);
             self.findings.insert(place, Finding { anomaly, op, count: 0, cases: Vec::new() });
             place
         });
-        let finding = &mut self.findings[place];
-        finding.count += 1;
-        if finding.cases.len() < MOST_CASES || anomaly.name == LOST.name {
-            finding.cases.push(case());
+        &mut self.findings[place]
+    }
+
+    /// Adds the findings of an independent part of the history. Each of their cases begins with the `name` of that part.
+    #[cfg(feature = "check")]
+    pub(super) fn add_findings(&mut self, name: &str, part: Self) {
+        for Finding { anomaly, op, count, cases } in part.findings {
+            let finding = self.finding(anomaly, op);
+            finding.count += count;
+            for case in cases {
+                let separator = if case.contains('\n') { "\n" } else { " " };
+                finding.cases.extend(finding.has_room().then(|| format!("{name}:{separator}{case}")));
+            }
         }
     }
 

@@ -85,6 +85,15 @@ impl Builder {
         }
     }
 
+    /// Replaces the node of each of the sorted `rows` by a hub. That node and the earlier ones of its group lead to the hub.
+    pub(super) fn replace_by_hubs(&mut self, rows: &mut [Row], kind: u8) {
+        for place in 0..rows.len() {
+            let hub = self.hub();
+            self.link(std::mem::replace(&mut rows[place].2, hub), hub, kind, 0);
+            rows[..place].last().filter(|row| row.0 == rows[place].0).inspect(|row| self.link(row.2, hub, kind, 0));
+        }
+    }
+
     pub(super) fn build(&self) -> Graph {
         let mut starts = vec![0; self.all as usize + 1];
         self.edges.iter().for_each(|(from, _)| starts[*from as usize] += 1);

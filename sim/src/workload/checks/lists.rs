@@ -59,6 +59,8 @@ struct Checker<'a> {
     reasons: Vec<(u64, u64)>,
     /// The number of appends that a read has seen.
     seen: usize,
+    /// The first read that has an append which begins after its end: the key, the value, and both transactions.
+    early_read: Option<(u64, u64, [u32; 2])>,
     report: Report,
 }
 
@@ -75,13 +77,19 @@ pub(super) fn check(history: &History, rules: Rules) -> Result<Report, String> {
     }
     index::sort(&mut steps);
     let graph = Builder::new(history.ops.len());
-    let mut checker = Checker { history, rules, graph, reasons: Vec::new(), seen: 0, report: Report::default() };
+    let (reasons, seen, early_read, report) = Default::default();
+    let mut checker = Checker { history, rules, graph, reasons, seen, early_read, report };
     for steps in index::groups(&steps) {
         checker.check_list(List::of(history, steps)?);
     }
-    let Checker { mut graph, reasons, seen, mut report, .. } = checker;
-    link_in_order(history, rules, &mut graph);
-    cycles::check(history, rules, &graph.build(), &reasons, &mut report);
+    link_in_order(history, rules, &mut checker.graph);
+    cycles::check(history, rules, &checker.graph.build(), &checker.reasons, &mut checker.report);
+    // No level allows it, but a cycle says more.
+    if let Some((key, value, ops)) = checker.early_read.filter(|_| checker.report.findings.is_empty()) {
+        checker
+            .note(UNEXPECTED, key, &ops, &|| format!("a read has {}, whose append begins later", history.value(value)));
+    }
+    let Checker { seen, mut report, .. } = checker;
     let count = |is_meant: fn(&Op) -> bool| history.ops.iter().filter(|op| is_meant(op)).count();
     report.summary = format!(
         "transactions: {} committed, {} failed, {} with an unknown outcome; appends that were read: {seen}",
@@ -101,12 +109,14 @@ fn link_in_order(history: &History, rules: Rules, graph: &mut Builder) {
             graph.link_by_time(0..history.ops.len() as u32, &span, REAL_TIME);
         }
         SESSION => {
-            let mut last: Vec<Option<u32>> = Vec::new();
-            for (index, op) in history.iter() {
-                last.resize(last.len().max(op.session as usize + 1), None);
-                let last = &mut last[op.session as usize];
-                last.inspect(|last| graph.link(*last, index, SESSION, 0));
-                *last = op.reply().map(|_| index).or(*last);
+            let mut by_session: Vec<Row> = history.iter().map(|(index, op)| (op.session.into(), 0, index)).collect();
+            index::sort(&mut by_session);
+            for ops in index::groups(&by_session) {
+                let mut last: Option<u32> = None;
+                for &(.., index) in ops {
+                    last.inspect(|last| graph.link(*last, index, SESSION, 0));
+                    last = history.op(index).reply().map(|_| index).or(last);
+                }
             }
         }
         _ => {}
@@ -155,6 +165,18 @@ impl<'a> List<'a> {
         self.appends.get(place + 1).is_some_and(|next| next.op == self.appends[place].op)
     }
 
+    /// See [`Checker::early_read`]. `order` has the appends of the longest read.
+    fn early_read(&self, history: &History, order: &[usize]) -> Option<(u64, u64, [u32; 2])> {
+        // For each length of the list, the append that begins last. Appends are in the order of their calls.
+        let mut latest = order.to_vec();
+        (1..latest.len()).for_each(|length| latest[length] = latest[length].max(latest[length - 1]));
+        self.reads.iter().find_map(|read| {
+            let Append { value, op, .. } = self.appends[*latest[..read.list.len()].last()?];
+            let is_early = history.op(read.op).acknowledged() < history.op(op).called.order;
+            is_early.then_some((self.key, value, [read.op, op]))
+        })
+    }
+
     fn ends_with(&self, list: &[u64], own: std::ops::Range<usize>) -> bool {
         own.len() <= list.len()
             && self.appends[own].iter().rev().zip(list.iter().rev()).all(|(append, value)| append.value == *value)
@@ -179,34 +201,45 @@ impl Checker<'_> {
         let Some(order) = self.find_order(&mut list) else { return };
         self.seen += order.len();
         self.check_reads(&list, &order);
+        self.early_read = self.early_read.or_else(|| list.early_read(self.history, &order));
         self.link(&list, &order, first_reason);
     }
 
     /// Each final read of the list must have all that was acknowledged or read before it.
     fn check_losses(&mut self, list: &List<'_>) {
-        let (history, mut is_lost) = (self.history, Vec::new());
-        for last in list.reads.iter().filter(|read| history.op(read.op).is_final) {
-            let is_earlier = |op: u32| history.op(op).acknowledged() < history.op(last.op).called.order;
-            let mut witnesses: Vec<Option<u32>> =
-                list.appends.iter().map(|append| Some(append.op).filter(|op| is_earlier(*op))).collect();
-            if let Some(longest) =
-                list.reads.iter().filter(|read| is_earlier(read.op)).max_by_key(|read| read.list.len())
-            {
-                let seen = longest.list.iter().filter_map(|value| list.find(*value));
-                for place in seen.filter(|place| !history.op(list.appends[*place].op).has_failed()) {
-                    witnesses[place].get_or_insert(longest.op);
+        let history = self.history;
+        let finals: Vec<&Read<'_>> = list.reads.iter().filter(|read| history.op(read.op).is_final).collect();
+        if finals.is_empty() {
+            return;
+        }
+        // For each append, the transaction that has first acknowledged or read it.
+        let mut witnesses: Vec<u32> = list.appends.iter().map(|append| append.op).collect();
+        let ended = |op: u32| history.op(op).acknowledged();
+        for read in &list.reads {
+            for place in read.list.iter().filter_map(|value| list.find(*value)) {
+                if ended(read.op) < ended(witnesses[place]) && !history.op(list.appends[place].op).has_failed() {
+                    witnesses[place] = read.op;
                 }
             }
-            last.list.iter().filter_map(|value| list.find(*value)).for_each(|place| witnesses[place] = None);
-            is_lost.resize(witnesses.len(), false);
-            for (place, Append { value, op, .. }) in list.appends.iter().enumerate() {
-                let Some(witness) = witnesses[place].filter(|_| !std::mem::replace(&mut is_lost[place], true)) else {
-                    continue;
-                };
-                let (key, how) = (history.key(list.key), if witness == *op { "acknowledged" } else { "returned" });
-                let case = || format!("{} in {key}, {how} {}", history.value(*value), history.when_and_who(witness));
-                self.report.note(LOST, last.op, &case);
+        }
+        // For each append, the first final read that begins later and lacks it.
+        let first_after = |op: &u32| finals.partition_point(|read| history.op(read.op).called.order <= ended(*op));
+        let mut misses: Vec<usize> = witnesses.iter().map(first_after).collect();
+        for (number, read) in finals.iter().enumerate() {
+            for place in read.list.iter().filter_map(|value| list.find(*value)) {
+                misses[place] += usize::from(misses[place] == number);
             }
+        }
+        for (place, Append { value, op, .. }) in list.appends.iter().enumerate() {
+            let Some(last) = finals.get(misses[place]) else { continue };
+            let (witness, how) = match ended(*op) < history.op(last.op).called.order {
+                true => (*op, "acknowledged"),
+                false => (witnesses[place], "returned"),
+            };
+            self.report.note(LOST, last.op, &|| {
+                let (value, key) = (history.value(*value), history.key(list.key));
+                format!("{value} in {key}, {how} {}", history.when_and_who(witness))
+            });
         }
     }
 

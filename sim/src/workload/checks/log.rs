@@ -2,6 +2,7 @@
 //! exactly the entries in the range that it has passed.
 
 use super::index::{self, Row};
+use super::log_ends::Ends;
 use super::writes::Writes;
 use crate::workload::report::{Anomaly, DUPLICATED, LOST, Report, UNEXPECTED};
 use crate::workload::{Action, Event, Guarantee, History, Reply, Rules};
@@ -55,7 +56,8 @@ pub(super) fn check(history: &History, rules: Rules) -> Result<Report, String> {
     log.collect_entries();
     log.check_order();
     let skippers = log.check_readers();
-    log.check_losses(&skippers);
+    let missed_by = log.find_skipped(&skippers);
+    log.check_losses(missed_by);
     let Log { writes, fates, mut report, .. } = log;
     let read = fates.iter().filter(|fate| fate.is_read).count();
     let duplicated = fates.iter().filter(|fate| fate.positions.is_some_and(|[first, last]| first.0 != last.0)).count();
@@ -77,22 +79,30 @@ fn polls(history: &History) -> impl Iterator<Item = (u32, u64, &[Event])> {
     })
 }
 
+/// Each time that a client has learned of an entry: the operation, the position, and the value.
+fn sightings(history: &History) -> impl Iterator<Item = (u32, u64, u64)> {
+    let appended = history.iter().filter_map(|(index, op)| match (&op.action, op.reply()?) {
+        (Action::Append { value }, Reply::Position(position)) => Some((index, *position, *value)),
+        _ => None,
+    });
+    appended.chain(polls(history).flat_map(|(index, _, events)| {
+        events.iter().filter_map(move |event| match *event {
+            Event::Entry { position, value } => Some((index, position, value)),
+            _ => None,
+        })
+    }))
+}
+
 impl Log<'_> {
     fn collect_entries(&mut self) {
         let Self { history, rules, writes, fates, entries, report } = self;
-        for (index, op) in history.iter() {
-            if let (Action::Append { value }, Some(Reply::Position(position))) = (&op.action, op.reply()) {
-                entries.push((*position, *value, index));
-            }
-        }
-        for (index, _, events) in polls(history) {
-            for event in events {
-                let Event::Entry { position, value } = *event else { continue };
-                entries.push((position, value, index));
-                if let Some(fate) = writes.read(history, value, index, report).map(|place| &mut fates[place]) {
-                    fate.is_read = true;
-                    fate.is_read_at_end |= history.op(index).is_final;
-                }
+        for (index, position, value) in sightings(history) {
+            entries.push((position, value, index));
+            if history.op(index).action.is_read()
+                && let Some(place) = writes.read(history, value, index, report)
+            {
+                fates[place].is_read = true;
+                fates[place].is_read_at_end |= history.op(index).is_final;
             }
         }
         index::sort(entries);
@@ -132,10 +142,12 @@ impl Log<'_> {
             acknowledged.push((known, position, writes.op(place)));
         }
         for (index, _, events) in polls(history) {
-            let first = events
-                .iter()
-                .filter_map(|event| if let Event::Truncated { first } = event { Some(*first) } else { None });
-            acknowledged.extend(first.map(|first| (history.op(index).acknowledged(), first, index)));
+            let reached = events.iter().filter_map(|event| match *event {
+                Event::Truncated { first } => Some(first),
+                Event::Entry { position, .. } if rules.has(Guarantee::AtLeastOnce) => Some(position),
+                _ => None,
+            });
+            acknowledged.extend(reached.max().map(|position| (history.op(index).acknowledged(), position, index)));
         }
         index::sort(&mut acknowledged);
         for place in 1..acknowledged.len() {
@@ -150,8 +162,13 @@ impl Log<'_> {
                 && position < greatest
             {
                 let case = || {
-                    let what =
-                        if history.op(other).is_write() { "appends at" } else { "is told that the log begins at" };
+                    let what = match history.op(other).reply() {
+                        Some(Reply::Events(events)) if events.contains(&Event::Truncated { first: greatest }) => {
+                            "is told that the log begins at"
+                        }
+                        Some(Reply::Events(_)) => "gets the entry at",
+                        _ => "appends at",
+                    };
                     format!(
                         "{} {what} {greatest}, and then {} appends at {position}",
                         history.name(other),
@@ -219,9 +236,9 @@ impl Log<'_> {
         skipped
     }
 
-    /// A value is lost if a reader has skipped it and no other has got it, or if the final reads have skipped it or have ended without it.
-    fn check_losses(&mut self, skipped: &[Row]) {
-        let Self { history, writes, fates, entries, report, .. } = self;
+    /// For each value, a reader that has skipped it if no other has got it, or a final one if no final one has got it.
+    fn find_skipped(&self, skipped: &[Row]) -> Vec<Option<u32>> {
+        let Self { history, writes, fates, entries, .. } = self;
         let mut missed_by: Vec<Option<u32>> = vec![None; fates.len()];
         // Of the ranges that have begun, the one that ends last: among all, and among those of final reads.
         let (mut longest, mut skipped) = ([(0, 0); 2], skipped.iter().peekable());
@@ -238,7 +255,35 @@ impl Log<'_> {
                 .next()
                 .or(missed_by[place]);
         }
+        missed_by
+    }
 
+    /// The ranges of positions whose entries are all known, each with its end. They are sorted and do not touch.
+    fn known_ranges(&self) -> Vec<Row> {
+        let mut ranges: Vec<Row> = self.entries.iter().map(|(at, ..)| (*at, at.saturating_add(1), 0)).collect();
+        for (_, mut from, events) in polls(self.history) {
+            let mut start = from;
+            for event in events {
+                if matches!(*event, Event::Truncated { first } if first > from) {
+                    ranges.push((std::mem::replace(&mut start, event.resumes_at(from)), from, 0));
+                }
+                from = event.resumes_at(from);
+            }
+            ranges.push((start, from, 0));
+        }
+        index::sort(&mut ranges);
+        ranges.dedup_by(|next, range| {
+            let touches = next.0 <= range.1;
+            range.1 = if touches { range.1.max(next.1) } else { range.1 };
+            touches
+        });
+        ranges
+    }
+
+    /// A value is lost if it is `missed_by` a reader, or if a final reader has ended before it.
+    fn check_losses(&mut self, mut missed_by: Vec<Option<u32>>) {
+        let known_ranges = self.known_ranges();
+        let Self { history, rules, writes, fates, report, .. } = self;
         // The final reads begin at `start`, and the log at `first`.
         let (mut start, mut first) = (u64::MAX, 0);
         for (_, from, events) in polls(history).filter(|(index, ..)| history.op(*index).is_final) {
@@ -248,25 +293,47 @@ impl Log<'_> {
                 .filter(|event| matches!(event, Event::Truncated { .. }))
                 .for_each(|event| first = event.resumes_at(first));
         }
-        // If the last final poll has got nothing: that poll, and its position.
-        let last = history.last_final_read();
-        let is_empty = |events: &[Event]| events.iter().all(|event| matches!(event, Event::Progress { .. }));
-        let end = polls(history).find(|(index, _, events)| Some(*index) == last && is_empty(events));
+        // The lowest position at which a value can be without any client having seen it there.
+        let unseen = |fate: &Fate| {
+            let before = &known_ranges[..known_ranges.partition_point(|range| range.0 <= fate.least_position)];
+            before.last().map_or(0, |range| range.1).max(fate.least_position)
+        };
+        let ((finished, interrupted), mut is_interrupted) = (Ends::of(history), false);
+        // Called if the value at `place` is at `position` or later since the moment `known`.
+        let mut expect = |place: usize, known: u64, position: u64| {
+            if position >= first {
+                missed_by[place] = missed_by[place].or(finished.missing(known, position));
+                is_interrupted |= interrupted.missing(known, position).is_some();
+            }
+        };
+        let may_repeat = rules.has(Guarantee::AtLeastOnce);
         for (place, fate) in fates.iter().enumerate() {
-            let (known, position) =
-                (writes.known_since(history, place), fate.positions.map_or(fate.least_position, |[_, last]| last.0));
-            let is_due = known < last.map_or(u64::MAX, |last| history.op(last).called.order) && position >= first;
-            let is_covered = position >= start;
-            let ends_early =
-                end.filter(|(_, from, _)| is_due && is_covered && (!fate.is_read_at_end || position >= *from));
-            match missed_by[place].or(ends_early.map(|(last, ..)| last)) {
+            let lowest = match fate.positions {
+                Some([(position, _), _]) if may_repeat => position.min(unseen(fate)),
+                Some([_, (position, _)]) => position,
+                None => unseen(fate),
+            };
+            expect(place, writes.known_since(history, place), lowest);
+        }
+        // A copy may be appended late, so it is due only after a client has seen it.
+        for (index, position, value) in sightings(history).filter(|_| may_repeat) {
+            writes.find(value).inspect(|place| expect(*place, history.op(index).acknowledged(), position));
+        }
+
+        let last_began = history.last_final_read().map_or(u64::MAX, |last| history.op(last).called.order);
+        for (place, fate) in fates.iter().enumerate() {
+            let known = writes.known_since(history, place);
+            let position = fate.positions.map_or_else(|| unseen(fate), |[_, last]| last.0);
+            let is_read = if position >= start { fate.is_read_at_end } else { fate.is_read };
+            match missed_by[place] {
                 Some(reader) if known < u64::MAX => writes.note_loss(history, place, reader, report),
-                _ => report.is_unfinished |= is_due && !if is_covered { fate.is_read_at_end } else { fate.is_read },
+                _ => report.is_unfinished |= known < last_began && position >= first && !is_read,
             }
         }
         report.doubt_if(
             report.is_unfinished,
             "acknowledged entries were never read, and the final polls do not cover the whole log",
         );
+        report.doubt_if(is_interrupted, "a final reader lacks entries, and its further polls have not succeeded");
     }
 }

@@ -6,8 +6,10 @@ mod index;
 mod lists;
 mod lock;
 mod log;
+mod log_ends;
 mod queue;
 mod register;
+mod seen_writes;
 mod sessions;
 mod set;
 #[cfg(test)]

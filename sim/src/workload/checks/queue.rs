@@ -26,10 +26,13 @@ pub(super) fn check(history: &History, rules: Rules) -> Result<Report, String> {
         }
     }
 
-    let is_empty = |last: &u32| !matches!(history.op(*last).reply(), Some(Reply::Value(Some(_))));
-    let drained = history.last_final_read().filter(|last| is_empty(last) && !history.has_open_drain);
-    let (began, ended) =
-        drained.map(|last| history.op(last)).map_or((u64::MAX, u64::MAX), |op| (op.called.order, op.acknowledged()));
+    let finds_empty =
+        |op: &Op| op.action == Action::Dequeue && matches!(op.reply(), Some(Reply::Value(None) | Reply::Values(_)));
+    let drained = history.last_final_read().filter(|last| finds_empty(history.op(*last)) && !history.has_open_drain);
+    // Of several drains, the one that ends last need not be the one that begins last.
+    let last_drain = history.ops.iter().rfind(|op| op.is_final && finds_empty(op)).filter(|_| drained.is_some());
+    let began = last_drain.map_or(u64::MAX, |op| op.called.order);
+    let ended = drained.map_or(u64::MAX, |last| history.op(last).acknowledged());
     let missing: Vec<usize> = (0..writes.len())
         .filter(|place| takers[*place].is_none() && writes.known_since(history, *place) < began)
         .collect();
@@ -62,5 +65,22 @@ pub(super) fn check(history: &History, rules: Rules) -> Result<Report, String> {
         drained.is_none() && !missing.is_empty() && !may_lose,
         "messages are missing, but no final dequeue has found the queue empty",
     );
+    if history.is_file && !may_lose && last_drain.is_some() {
+        // A run goes on for a few calls after its final dequeues, and leaves messages in the queue.
+        let is_drain = last_drain.is_some_and(|op| matches!(op.reply(), Some(Reply::Values(_))));
+        let last_empty = history.ops.iter().rfind(|op| finds_empty(op)).map_or(0, |op| op.called.order);
+        let (due, excuses) = match is_drain {
+            true => (u64::MAX, 0),
+            false => {
+                (last_empty, history.ops.iter().filter(|op| op.action == Action::Dequeue && op.end.is_none()).count())
+            }
+        };
+        let left =
+            (0..writes.len()).filter(|place| takers[*place].is_none() && writes.known_since(history, *place) < due);
+        report.doubt_if(
+            left.count() > excuses,
+            "messages are acknowledged after the drain began and never delivered, so their loss was not checked",
+        );
+    }
     Ok(report)
 }

@@ -1,5 +1,6 @@
 //! Linearizable registers, by the checker of [`linearizability`](crate::linearizability).
 
+use super::index::{self, Row};
 use crate::linearizability::{self, Access, KeyValue, Outcome, Value, Verb, Verdict};
 use crate::workload::report::{Anomaly, Report};
 use crate::workload::{Action, History, NIL, Reply};
@@ -37,6 +38,15 @@ pub(super) fn check(history: &History) -> Report {
         indexes.push(index);
     }
     let mut report = Report { summary: format!("operations: {}", ops.len()), ..Report::default() };
+    // A write before all entries gives each key its initial value. It has no place in `indexes`.
+    if let Some(initial) = history.initial.and_then(value_of) {
+        let mut keys: Vec<Row> = ops.iter().map(|op| (op.input.key, 0, 0)).collect();
+        index::sort(&mut keys);
+        for key in index::groups(&keys).map(|rows| rows[0].0) {
+            let input = Access { key, verb: Verb::Put(initial) };
+            ops.push(linearizability::Op { client: 0, called: 0, input, returned: Some((0, Outcome::Done)) });
+        }
+    }
     match linearizability::check(&KeyValue, &ops, WORK) {
         Verdict::Linearizable => report.doubt_if(reads == 0, "no read has succeeded, so nothing was checked"),
         Verdict::Unknown { keys } => {
@@ -47,8 +57,8 @@ pub(super) fn check(history: &History) -> Report {
         }
         Verdict::Violated(stuck) => report.note(NOT_LINEARIZABLE, indexes[stuck.unplaced], &|| {
             let fitting = &stuck.linearized[stuck.linearized.len().saturating_sub(SHOWN)..];
-            let lines: String =
-                fitting.iter().map(|place| format!("  {}\n", history.describe(indexes[*place]))).collect();
+            let fitting = fitting.iter().filter_map(|place| indexes.get(*place));
+            let lines: String = fitting.map(|index| format!("  {}\n", history.describe(*index))).collect();
             format!("{lines}✗ {}", history.describe(indexes[stuck.unplaced]))
         }),
     }

@@ -7,6 +7,7 @@ use std::ops::Range;
 
 use super::graph::{Builder, Hop, Limit, Shape};
 use super::index::{self, Row};
+use super::seen_writes::Seen;
 use super::writes::Writes;
 use crate::workload::report::{Anomaly, LOST, Report, picture};
 use crate::workload::{Action, Guarantee, History, NIL, Reply, Rules};
@@ -52,7 +53,7 @@ const DEMANDS: [(u8, Anomaly, &str); 5] = [
     (FINAL, LOST, "it is a final read"),
 ];
 
-/// Each read is compared with each session whose writes it has seen, up to this many times in all.
+/// Each read is compared with the sessions whose writes it has seen, up to this many times in all.
 const MOST_COMPARISONS: usize = 20_000_000;
 /// The operation of the node that stands for a key without a value.
 const INITIAL: u32 = u32::MAX;
@@ -84,6 +85,10 @@ pub(super) fn check(history: &History, rules: Rules) -> Result<Report, String> {
                     history.describe(index)
                 ));
             }
+            Action::Put { value, .. } if history.initial == Some(value) && !op.has_failed() => {
+                let write = history.describe(index);
+                return Err(format!("this check needs unique values, but the initial one is written by {write}"));
+            }
             Action::Get { key } | Action::Put { key, .. } => ops.push((key, 0, index)),
             _ => {}
         }
@@ -103,12 +108,21 @@ pub(super) fn check(history: &History, rules: Rules) -> Result<Report, String> {
         .find_map(|&kinds| graph.shortest_cycle(Shape { kinds, limit: Limit::None }));
     cycle.inspect(|cycle| checker.note_cycle(cycle));
 
+    let unread = checker.key_without_final_read();
     let Checker { mut report, targets, writes, .. } = checker;
     let reads =
         history.ops.iter().zip(&targets).filter(|(op, _)| op.action.is_read()).filter_map(|(_, target)| *target);
     let with_values = reads.clone().filter(|(_, node)| writes[*node as usize].0 != INITIAL).count();
     report.summary = format!("reads: {}, {with_values} of them with a value", reads.count());
     report.doubt_if(with_values == 0, "no read has returned a value, so nothing was checked");
+    // A run has final reads of its own, unless it has no recovery phase.
+    if let Some(key) = unread.filter(|_| history.is_file) {
+        let lack = format!("no read of {} is marked as final, so its losses were not checked", history.key(key));
+        report.doubt_if(rules.has(Guarantee::Eventual), &lack);
+        if !rules.has(Guarantee::Eventual) {
+            report.summary += &format!("\n{lack}");
+        }
+    }
     Ok(report)
 }
 
@@ -127,9 +141,9 @@ impl Checker<'_> {
         }
         for &(_, _, index) in ops {
             self.targets[index as usize] = match history.op(index).reply() {
-                Some(Reply::Value(None)) => Some((register, initial)),
-                Some(Reply::Value(Some(value))) => {
-                    let place = writes.read(history, *value, index, &mut self.report);
+                Some(Reply::Value(value)) if *value == history.initial => Some((register, initial)),
+                Some(Reply::Value(value)) => {
+                    let place = writes.read(history, value.unwrap_or(NIL), index, &mut self.report);
                     let target = place.and_then(|place| self.targets[writes.op(place) as usize]);
                     if let Some((place, (_, node))) = place.zip(target) {
                         self.writes[node as usize].1 = writes.known_since(history, place);
@@ -166,14 +180,7 @@ impl Checker<'_> {
         [&mut written, &mut read, &mut by_session].into_iter().for_each(|rows| index::sort(rows));
         // The same reads, each with a hub that stands for the newest value up to it.
         let mut newest = if rules.has(Guarantee::WritesFollowReads) { read.clone() } else { Vec::new() };
-        for place in 0..newest.len() {
-            let hub = graph.hub();
-            graph.link(std::mem::replace(&mut newest[place].2, hub), hub, READ_OF_WRITER, 0);
-            newest[..place]
-                .last()
-                .filter(|row| row.0 == newest[place].0)
-                .inspect(|row| graph.link(row.2, hub, READ_OF_WRITER, 0));
-        }
+        graph.replace_by_hubs(&mut newest, READ_OF_WRITER);
         let last_before = |rows: &[Row], place: u64, op: u32| {
             rows[..rows.partition_point(|row| (row.0, row.1) < (place, op.into()))]
                 .last()
@@ -187,45 +194,86 @@ impl Checker<'_> {
         ];
         let [own, of_writers] = [own, of_writers]
             .map(|all| all.into_iter().filter(|(guarantee, ..)| rules.has(*guarantee)).collect::<Vec<_>>());
-        let mut comparisons = 0;
+        // The sessions that can demand something of the reads of each register.
+        let demanding = of_writers.iter().flat_map(|(_, rows, _)| rows.iter());
+        let mut seen =
+            Seen::new(history, self.registers.len(), demanding.map(|row| (row.0 as u32, (row.0 >> 32) as u32)));
+        // For each register and each of `of_writers`: the session that has last read it, and a hub for what it must see.
+        let mut hubs: Vec<[Option<(u64, u32)>; 2]> = vec![[None; 2]; self.registers.len()];
         for reads in index::groups(&by_session) {
-            // Each session whose writes this one has seen, with the latest of them.
-            let mut writers: Vec<(u32, u32)> = Vec::new();
+            seen.begin_session();
             for &(session, _, index) in reads {
                 let Some((register, node)) = self.targets[index as usize] else { continue };
-                let own = own.iter().map(|demand| (demand, (session as u32, index)));
-                let others = of_writers.iter().flat_map(|demand| writers.iter().map(move |writer| (demand, *writer)));
-                for ((_, rows, kind), (session, until)) in own.chain(others) {
-                    comparisons += 1;
-                    last_before(rows, place_of(session, register), until)
+                for (_, rows, kind) in &own {
+                    last_before(rows, place_of(session as u32, register), index)
                         .inspect(|older| graph.link(*older, node, *kind, index));
                 }
-                if comparisons > MOST_COMPARISONS {
+                let news = seen.news_for(register);
+                for ((_, rows, kind), hub) in of_writers.iter().zip(&mut hubs[register as usize]) {
+                    let earlier = hub.filter(|hub| hub.0 == session).map(|hub| hub.1);
+                    let demands = news
+                        .iter()
+                        .filter_map(|(writer, write)| last_before(rows, place_of(*writer, register), *write));
+                    let mut new = None;
+                    demands.for_each(|older| {
+                        let to = *new.get_or_insert_with(|| graph.hub());
+                        graph.link(older, to, *kind, 0);
+                    });
+                    earlier.zip(new).inspect(|(earlier, new)| graph.link(*earlier, *new, *kind, 0));
+                    *hub = new.or(earlier).map(|hub| (session, hub));
+                    hub.inspect(|hub| graph.link(hub.1, node, *kind, index));
+                }
+                if seen.comparisons > MOST_COMPARISONS {
                     return self
                         .report
                         .doubt_if(true, "there are too many sessions to compare each read with all that it has seen");
                 }
                 let write = self.writes[node as usize].0;
                 if write != INITIAL && !of_writers.is_empty() {
-                    match writers.iter_mut().find(|(session, _)| *session == history.op(write).session) {
-                        Some((_, latest)) => *latest = write.max(*latest),
-                        None => writers.push((history.op(write).session, write)),
-                    }
+                    seen.add(history.op(write).session, write);
                 }
             }
         }
     }
 
+    /// The final reads that have succeeded, each with its register and its node.
+    fn final_reads(&self) -> impl Iterator<Item = (u32, (u32, u32))> {
+        let finals = self.history.iter().filter(|(_, op)| op.is_final && op.action.is_read());
+        finals.filter_map(|(index, _)| Some((index, self.targets[index as usize]?)))
+    }
+
     /// A final read is no older than any write that was known before it.
     fn link_final_reads(&self, graph: &mut Builder) {
-        for (index, op) in self.history.iter().filter(|(_, op)| op.is_final && op.action.is_read()) {
-            let Some((register, node)) = self.targets[index as usize] else { continue };
-            let known = self.registers[register as usize]
-                .nodes
-                .clone()
-                .filter(|write| self.writes[*write as usize].1 < op.called.order);
-            known.for_each(|write| graph.link(write, node, FINAL, index));
+        if self.final_reads().next().is_none() {
+            return;
         }
+        // The writes by their register and by when they were known. Each gets a hub for itself and those before it.
+        let mut known: Vec<Row> = Vec::new();
+        for (register, Register { nodes, .. }) in (0..).zip(&self.registers) {
+            known.extend(nodes.clone().map(|node| (register, self.writes[node as usize].1, node)));
+        }
+        index::sort(&mut known);
+        graph.replace_by_hubs(&mut known, FINAL);
+        for (index, (register, node)) in self.final_reads() {
+            let before = (register.into(), self.history.op(index).called.order);
+            let last = known[..known.partition_point(|row| (row.0, row.1) < before)].last();
+            last.filter(|row| row.0 == before.0).inspect(|row| graph.link(row.2, node, FINAL, index));
+        }
+    }
+
+    /// A key that no final read asks for, although it has a value when the last one begins.
+    fn key_without_final_read(&self) -> Option<u64> {
+        let history = self.history;
+        let began = history.last_final_read().map_or(u64::MAX, |last| history.op(last).called.order);
+        let mut is_asked = vec![false; self.registers.len()];
+        for op in history.ops.iter().filter(|op| op.is_final) {
+            if let Action::Get { key } = op.action {
+                is_asked[self.registers.partition_point(|register| register.key < key)] = true;
+            }
+        }
+        let has_value = |nodes: &Range<u32>| nodes.clone().skip(1).any(|node| self.writes[node as usize].1 < began);
+        let unasked = self.registers.iter().zip(is_asked).filter(|(_, is_asked)| !is_asked);
+        unasked.map(|(register, _)| register).find(|register| has_value(&register.nodes)).map(|register| register.key)
     }
 
     fn note_cycle(&mut self, cycle: &[Hop]) {
@@ -238,7 +286,8 @@ impl Checker<'_> {
             let node = match write {
                 INITIAL => {
                     let register = self.registers.partition_point(|register| register.nodes.end <= hop.from);
-                    format!("{} has no value", history.key(self.registers[register].key))
+                    let value = if history.initial.is_some() { "its initial value" } else { "no value" };
+                    format!("{} has {value}", history.key(self.registers[register].key))
                 }
                 _ => history.describe(write),
             };

@@ -3,7 +3,7 @@
 use super::index::{self, Row};
 use super::writes::Writes;
 use crate::workload::report::{Anomaly, DUPLICATED, LOST, Report, UNEXPECTED};
-use crate::workload::{Guarantee, History, Reply, Rules};
+use crate::workload::{Guarantee, History, Op, Reply, Rules};
 
 const STALE: Anomaly =
     Anomaly { rank: 3, name: "stale", meaning: "a read lacks an element that was known when it began" };
@@ -32,9 +32,14 @@ pub(super) fn check(history: &History, rules: Rules) -> Result<Report, String> {
             values.iter().for_each(|value| _ = writes.read(history, *value, index, &mut report));
         }
     }
-    // Jepsen's histories end with a final read, but do not mark it.
+    // Jepsen's histories end with a final read, but do not mark it. It follows all additions. If reads cannot be stale,
+    // any read is as good as a final one.
+    let is_unmarked = history.is_file && !history.marks_final_reads;
+    let began = reads.last().map_or(0, |read| history.op(read.0).called.order);
+    let is_before = |op: &Op| op.reply().map_or(op.called.order, |_| op.acknowledged()) < began;
+    let follows_all = history.ops.iter().filter(|op| op.is_write() && !op.has_failed()).all(is_before);
     let is_last_final =
-        (history.is_file || rules.has(Guarantee::Linearizable)) && !history.ops.iter().any(|op| op.is_final);
+        (is_unmarked && follows_all || rules.has(Guarantee::Linearizable)) && !history.ops.iter().any(|op| op.is_final);
     let mut finals: Vec<u32> = reads.iter().map(|read| read.0).filter(|index| history.op(*index).is_final).collect();
     finals.extend(reads.last().map(|read| read.0).filter(|_| is_last_final));
 

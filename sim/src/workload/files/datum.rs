@@ -16,8 +16,11 @@ pub(super) enum Datum<'a> {
     Number(u64),
     /// A string, a keyword without its colon, a truth value, or any other number.
     Text(Cow<'a, str>),
-    List(Vec<Datum<'a>>),
-    Map(Vec<(Datum<'a>, Datum<'a>)>),
+    List(Box<[Datum<'a>]>),
+    /// Only in EDN.
+    #[cfg_attr(not(feature = "check"), expect(dead_code))]
+    Set(Box<[Datum<'a>]>),
+    Map(Box<[(Datum<'a>, Datum<'a>)]>),
 }
 
 impl<'a> Datum<'a> {
@@ -34,6 +37,29 @@ impl<'a> Datum<'a> {
     pub(super) fn find(&self, name: &str) -> Option<&Self> {
         let Self::Map(entries) = self else { return None };
         entries.iter().find(|(key, _)| key.is(name)).map(|(_, value)| value)
+    }
+
+    /// One of `names` that is the key of two members of this map.
+    #[cfg(feature = "check")]
+    pub(super) fn repeated(&self, names: &[&'static str; 8]) -> Option<&'static str> {
+        let Self::Map(entries) = self else { return None };
+        let mut is_seen = [false; 8];
+        let mut places = entries.iter().filter_map(|(key, _)| names.iter().position(|name| key.is(name)));
+        places.find(|place| std::mem::replace(&mut is_seen[*place], true)).map(|place| names[place])
+    }
+
+    /// The elements of a list or a set.
+    pub(super) fn items(&self) -> Option<&[Self]> {
+        if let Self::List(items) | Self::Set(items) = self { Some(items) } else { None }
+    }
+
+    /// The elements of a list of two.
+    #[cfg(feature = "check")]
+    pub(super) fn pair(&self) -> Option<(&Self, &Self)> {
+        match self {
+            Self::List(items) if items.len() == 2 => Some((&items[0], &items[1])),
+            _ => None,
+        }
     }
 
     /// True if it is the text `name`, in any letter case.
@@ -66,6 +92,11 @@ impl fmt::Display for Datum<'_> {
             Self::Text(text) if text.contains([',', ':', '[', ']', '"']) => return format!("{text:?}").fmt(f),
             Self::Text(text) => return text.fmt(f),
             Self::List(items) => items.iter().map(Self::to_string).collect(),
+            Self::Set(items) => {
+                let mut texts: Vec<String> = items.iter().map(Self::to_string).collect();
+                sort_by_key(&mut texts, |text| (text.parse::<i128>().ok(), text.clone()));
+                texts
+            }
             Self::Map(entries) => {
                 let mut texts: Vec<String> = entries.iter().map(|(key, value)| format!("{key}: {value}")).collect();
                 sort_by_key(&mut texts, String::clone);
@@ -128,7 +159,7 @@ impl<'de> Visitor<'de> for DatumVisitor {
         while let Some(item) = sequence.next_element()? {
             items.push(item);
         }
-        Ok(Datum::List(items))
+        Ok(Datum::List(items.into()))
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Self::Value, A::Error> {
@@ -136,6 +167,6 @@ impl<'de> Visitor<'de> for DatumVisitor {
         while let Some(entry) = map.next_entry()? {
             entries.push(entry);
         }
-        Ok(Datum::Map(entries))
+        Ok(Datum::Map(entries.into()))
     }
 }

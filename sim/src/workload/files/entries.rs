@@ -11,14 +11,11 @@ pub(super) fn number(datum: &Datum<'_>, what: &str) -> Result<u64, String> {
 }
 
 pub(super) fn items<'a>(datum: &'a Datum<'a>, what: &str) -> Result<&'a [Datum<'a>], String> {
-    match datum {
-        Datum::List(items) => Ok(items),
-        Datum::Nil => Ok(&[]),
-        _ => Err(format!("{what} must be a list, and not {datum:.60}")),
-    }
+    let items = datum.items().or(datum.is_nil().then_some(&[]));
+    items.ok_or_else(|| format!("{what} must be a list, and not {datum:.60}"))
 }
 
-fn values(datum: &Datum<'_>, what: &str, intern: Intern<'_>) -> Result<Vec<u64>, String> {
+pub(super) fn values(datum: &Datum<'_>, what: &str, intern: Intern<'_>) -> Result<Vec<u64>, String> {
     let items = items(datum, what)?;
     let mut values = Vec::with_capacity(items.len());
     for item in items {
@@ -51,7 +48,7 @@ fn event(datum: &Datum<'_>, intern: Intern<'_>) -> Result<Event, String> {
     }
 }
 
-/// `value` is that of the entry, without the key of a register.
+/// `value` is that of the entry, without its key.
 pub(super) fn reply(
     action: &Action,
     entry: &Datum<'_>,

@@ -1,74 +1,58 @@
-//! Reads a history from a file: entries of JSON or EDN, one after the other or in a list.
+//! Turns the entries of a file into operations.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use super::datum::Datum;
-use super::edn;
 use super::entries::{self, items, number};
+use super::foreign;
+use super::keys::{Keys, Pairs};
+use super::syntax::{Entries, Place, read_value};
+use super::times::{Begun, Times};
 use crate::workload::history::FIRST_NAME;
 use crate::workload::{Action, History, Kind, Moment, NIL, Op, Reply};
 
-/// An error begins with the number of its line.
-pub(crate) fn read_history(text: &str, kind: Kind) -> Result<History, String> {
-    let mut reader = Reader { kind, history: History { is_file: true, ..History::default() }, ..Reader::new() };
-    let mut rest = skip_blanks(text);
-    let closer =
-        rest.chars().next().and_then(|first| [('[', ']'), ('(', ')')].into_iter().find(|pair| pair.0 == first));
-    rest = skip_blanks(&rest[closer.map_or(0, |_| 1)..]);
-    let is_json = rest.strip_prefix('{').is_some_and(|entry| entry.trim_start().starts_with('"'));
-    let (mut line, mut counted) = (1, 0);
-    loop {
-        let start = text.len() - rest.len();
-        line += text.as_bytes()[counted..start].iter().filter(|byte| **byte == b'\n').count();
-        counted = start;
-        match closer.map(|(_, closer)| (closer, rest.strip_prefix(closer))) {
-            Some((_, Some(after))) if skip_blanks(after).is_empty() => break,
-            Some((_, Some(_))) => return Err(format!("line {line}: the history ends here, but the file goes on")),
-            Some((closer, None)) if rest.is_empty() => {
-                return Err(format!("line {line}: the file ends without {closer}"));
-            }
-            None if rest.is_empty() => break,
-            _ if !rest.starts_with(['{', '#']) => {
-                let found = rest.split_whitespace().next().unwrap_or_default().replace(char::is_control, " ");
-                return Err(format!(
-                    "line {line}: expected an entry such as {{\"type\": \"invoke\", ...}}, but found {found:.40}"
-                ));
-            }
-            _ => {}
-        }
-        let read = if is_json { read_json(rest) } else { edn::read(rest) };
-        let (entry, after) = read.map_err(|(within, problem)| format!("line {}: {problem}", line + within - 1))?;
-        reader
-            .take(&entry, line as u32)
-            .map_err(|problem| format!("line {line}: {}", problem.replace(char::is_control, " ")))?;
-        rest = skip_blanks(after);
-    }
-    reader.history.names = reader.names.names;
-    Ok(reader.history)
+/// The members that an entry may have only once.
+const MEMBERS: [&str; 8] = ["type", "process", "f", "value", "key", "owner", "from", "position"];
+
+/// What the user says about a file.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Options<'a> {
+    pub(crate) pairs: Option<Pairs>,
+    /// The initial value of the registers, as text.
+    pub(crate) initial: Option<&'a str>,
 }
 
-/// Skips what may stand between entries: white space, commas, and the comments of EDN.
-fn skip_blanks(mut text: &str) -> &str {
-    loop {
-        text = text.trim_start_matches(|c: char| c.is_whitespace() || c == ',');
-        match text.strip_prefix(';') {
-            Some(comment) => text = comment.split_once('\n').map_or("", |(_, rest)| rest),
-            None => return text,
-        }
-    }
+pub(super) struct File {
+    /// The operations on all keys.
+    pub(super) history: History,
+    /// For each operation: its key, if it has one.
+    pub(super) keys: Vec<Option<u64>>,
+    /// The indexes of the drains with an unknown outcome, in order.
+    pub(super) open_drains: Vec<usize>,
+    /// The first entry `info` that ends no call, although it has the `f` of an operation.
+    pub(super) stray_info: Option<Place>,
 }
 
-/// Like [`edn::read`].
-fn read_json(text: &str) -> Result<(Datum<'_>, &str), (usize, String)> {
-    let mut values = serde_json::Deserializer::from_str(text).into_iter();
-    match values.next() {
-        Some(Ok(entry)) => Ok((entry, &text[values.byte_offset()..])),
-        Some(Err(error)) if !error.is_eof() => {
-            let problem = error.to_string().replace("recursion limit exceeded", "values are nested more than 127 deep");
-            Err((error.line(), problem.split(" at line ").next().unwrap_or_default().to_owned()))
-        }
-        _ => Err((1, "the file ends in the middle of this entry".to_owned())),
+/// An error says where the file is wrong.
+pub(super) fn read_file(text: &str, kind: Kind, options: Options<'_>) -> Result<File, String> {
+    let (history, names, processes, times, drains) = Default::default();
+    let keys = Keys::new(kind, options.pairs, text);
+    let mut reader = Reader { kind, history, names, keys, times, processes, sessions: 0, drains, stray_info: None };
+    let mut entries = Entries::new(text);
+    while let Some((entry, place)) = entries.next()? {
+        reader.take(&entry, place).map_err(|problem| foreign::explain(text, kind, format!("{place}: {problem}")))?;
     }
+    let Reader { mut history, mut names, keys, times, processes, mut drains, stray_info, .. } = reader;
+    // The calls of one process are in order, whatever its clock says.
+    if processes.len() > 1 {
+        times.check()?;
+    }
+    let keys = keys.finish(&history.ops)?;
+    history.initial = options.initial.map(|text| names.intern(&read_value(text))).filter(|value| *value != NIL);
+    (history.is_file, history.names) = (true, Arc::new(names.names));
+    drains.retain(|index: &usize| history.ops[*index].end.is_none());
+    Ok(File { history, keys, open_drains: drains, stray_info })
 }
 
 /// Numbers for the keys and values that are none.
@@ -91,62 +75,70 @@ impl Names {
 
 struct Process {
     session: u32,
-    open: Option<OpenCall>,
+    open: Option<Box<OpenCall>>,
 }
 
 /// A call that has not ended.
 struct OpenCall {
     index: usize,
+    place: Place,
+    begun: Begun,
     /// Empty for a transaction. Elle ignores its `f`.
     f: String,
-    /// False for a read that does not name its register.
-    has_key: bool,
 }
 
 struct Reader {
     kind: Kind,
     history: History,
     names: Names,
+    keys: Keys,
+    times: Times,
     processes: BTreeMap<u64, Process>,
     sessions: u32,
-    entries: u64,
-    /// The key of the one set, log, queue or lock, if an entry has named it.
-    key: Option<u64>,
+    /// The indexes of the calls of `drain`.
+    drains: Vec<usize>,
+    stray_info: Option<Place>,
 }
 
 impl Reader {
-    fn new() -> Self {
-        let (history, names, processes) = Default::default();
-        Self { kind: Kind::Register, history, names, processes, sessions: 0, entries: 0, key: None }
-    }
-
-    fn take(&mut self, entry: &Datum<'_>, line: u32) -> Result<(), String> {
+    fn take(&mut self, entry: &Datum<'_>, place: Place) -> Result<(), String> {
+        self.history.shares_lines |= place.shares_line;
         let (kind, process) = (entry.get("type"), entry.get("process"));
-        if process.is("nemesis") {
+        if process.is("nemesis") || process.is_nil() && kind.is("info") && !is_operation(self.kind, entry) {
             return Ok(());
         }
         if process.is_nil() || !["invoke", "ok", "fail", "busy", "info"].iter().any(|name| kind.is(name)) {
             return Err("an entry needs a \"process\", and a \"type\" that is invoke, ok, fail or info".to_owned());
         }
-        if let Some(key) = entry.find("key").filter(|_| !matches!(self.kind, Kind::Register | Kind::ListAppend)) {
-            let key = self.names.intern(key);
-            if *self.key.get_or_insert(key) != key {
-                return Err("this is a second key; put the entries of each key into a file of their own".to_owned());
-            }
+        if let Some(name) = entry.repeated(&MEMBERS) {
+            return Err(format!("this entry has \"{name}\" twice"));
         }
-        self.entries += 1;
-        let (now, name) = (Moment { order: self.entries, ns: entry.get("time").number() }, self.names.intern(process));
+        self.history.marks_final_reads |= final_mark(entry).is_some();
+        let name = self.names.intern(process);
+        let open = self.processes.get(&name).and_then(|state| state.open.as_ref());
+        // An `info` that ends no call is a remark.
+        let is_about = |call: &OpenCall| {
+            let f = entry.get("f");
+            f.is_nil() || call.f.is_empty() || f.is(&call.f) || is_operation(self.kind, entry)
+        };
+        if kind.is("info") && !open.is_some_and(|call| is_about(call)) {
+            self.stray_info = self.stray_info.or(Some(place).filter(|_| is_operation(self.kind, entry)));
+            return Ok(());
+        }
         let sessions = &mut self.sessions;
         let mut new_session = || std::mem::replace(sessions, *sessions + 1);
         let state = self.processes.entry(name).or_insert_with(|| Process { session: new_session(), open: None });
+        let now = Moment { order: place.entry, ns: entry.get("time").number() };
         match (state.open.take(), kind.is("invoke")) {
             (None, true) => {
                 let f = if self.kind == Kind::ListAppend { String::new() } else { entry.get("f").to_string() };
-                state.open = Some(OpenCall { index: self.history.ops.len(), f, has_key: register(entry).0.is_some() });
-                let (session, action) = (state.session, action(self.kind, entry, &mut self.names)?);
+                let (index, begun) = (self.history.ops.len(), self.times.begin(entry, place));
+                state.open = Some(Box::new(OpenCall { index, place, begun, f }));
+                let (session, origin) = (state.session, (name, place.line));
+                let action = self.begin(entry, place)?;
                 self.history.ops.push(Op {
                     session,
-                    origin: (name, line),
+                    origin,
                     action,
                     is_final: is_final(entry),
                     called: now,
@@ -156,108 +148,113 @@ impl Reader {
             }
             (Some(call), false) => {
                 state.session = if kind.is("info") { new_session() } else { state.session };
-                self.end(&call, entry, now)
+                self.end(&call, (entry, place), now)
             }
             (Some(call), true) => {
-                let earlier = self.history.ops[call.index].origin.1;
-                Err(format!("process {process:.40} begins a call, but that of line {earlier} has not ended"))
+                Err(format!("process {process:.40} begins a call, but that of {} has not ended", call.place))
             }
             (None, false) => Err(format!("process {process:.40} has no call that could end here")),
         }
     }
 
-    fn end(&mut self, call: &OpenCall, entry: &Datum<'_>, now: Moment) -> Result<(), String> {
+    fn begin(&mut self, entry: &Datum<'_>, place: Place) -> Result<Action, String> {
+        let (key, value) = self.keys.split_call(entry)?;
+        let key = key.map(|(naming, key)| (naming, self.names.intern(key)));
+        self.keys.add(place, key);
+        self.drains.extend((self.kind == Kind::Queue && entry.get("f").is("drain")).then_some(self.history.ops.len()));
+        action(self.kind, entry, (key.map_or(0, |(_, key)| key), value), &mut self.names)
+    }
+
+    fn end(&mut self, call: &OpenCall, (entry, place): (&Datum<'_>, Place), now: Moment) -> Result<(), String> {
         let (op, kind, f) = (&mut self.history.ops[call.index], entry.get("type"), entry.get("f"));
-        let is_drain = op.action == Action::Dequeue && f.is("drain");
+        let is_drain =
+            op.action == Action::Dequeue && (f.is("drain") || f.is_nil() && call.f.eq_ignore_ascii_case("drain"));
         if !f.is_nil() && !call.f.is_empty() && !f.is(&call.f) && !is_drain {
-            return Err(format!("this is the end of {f:.40}, but the call of line {} is {}", op.origin.1, call.f));
+            return Err(format!("this is the end of {f:.40}, but the call of {} is {}", call.place, call.f));
         }
         op.is_final |= is_final(entry);
-        self.history.has_open_drain |= kind.is("info") && call.f.eq_ignore_ascii_case("drain");
-        if !kind.is("ok") {
-            op.end = (!kind.is("info")).then_some((now, Reply::Failed));
+        if kind.is("info") {
             return Ok(());
         }
-        let mut value = entry.get("value");
-        if let (Action::Get { key }, (Some(own_key), own_value)) = (&mut op.action, register(entry)) {
-            if call.has_key && *key != self.names.intern(own_key) {
-                return Err(format!(
-                    "this result is for the key {own_key:.40}, but the read of line {} is not",
-                    op.origin.1
-                ));
-            }
-            (*key, value) = (self.names.intern(own_key), own_value);
+        self.times.end(call.begun, entry, place);
+        if !kind.is("ok") {
+            op.end = Some((now, Reply::Failed));
+            return Ok(());
         }
-        let written = match op.action {
-            Action::Put { value, .. } => Some((value, register(entry).1)),
-            Action::Add { value: own } | Action::Append { value: own } | Action::Enqueue { value: own } => {
-                Some((own, value))
+        let names = &mut self.names;
+        let (key, value) = self.keys.split_result((call.index, op), (entry, place), &mut |key| names.intern(key))?;
+        match &mut op.action {
+            Action::Get { key: own } | Action::Put { key: own, .. } | Action::CompareAndSet { key: own, .. } => {
+                *own = key.unwrap_or(*own);
             }
-            _ => None,
-        };
-        if let Some((_, other)) = written.filter(|(own, other)| !other.is_nil() && self.names.intern(other) != *own) {
+            _ => {}
+        }
+        if let Action::Put { value: own, .. }
+        | Action::Add { value: own }
+        | Action::Append { value: own }
+        | Action::Enqueue { value: own } = op.action
+            && !value.is_nil()
+            && names.intern(value) != own
+        {
             return Err(format!(
-                "this result has the value {other:.40}, but the call of line {} writes another",
-                op.origin.1
+                "this result has the value {value:.40}, but the call of {} writes another",
+                call.place
             ));
         }
-        op.end = Some((now, entries::reply(&op.action, entry, value, &mut |datum| Ok(self.names.intern(datum)))?));
+        let intern = &mut |datum: &Datum<'_>| Ok(names.intern(datum));
+        let reply = match is_drain && entry.find("value").is_some() {
+            true => Reply::Values(entries::values(value, "the value of a drain", intern)?),
+            false => entries::reply(&op.action, entry, value, intern)?,
+        };
+        op.end = Some((now, reply));
         Ok(())
     }
 }
 
+fn final_mark<'a>(entry: &'a Datum<'a>) -> Option<&'a Datum<'a>> {
+    entry.find("final").or_else(|| entry.find("final?"))
+}
+
 fn is_final(entry: &Datum<'_>) -> bool {
-    ["final", "final?"].iter().any(|key| entry.get(key).is("true")) || entry.get("f").is("drain")
+    final_mark(entry).is_some_and(|mark| mark.is("true")) || entry.get("f").is("drain")
 }
 
-/// The key of a register if the entry has one, and its value. Jepsen writes `[key value]` in a history of several registers.
-fn register<'a>(entry: &'a Datum<'a>) -> (Option<&'a Datum<'a>>, &'a Datum<'a>) {
-    let value = entry.get("value");
-    match (entry.find("key"), pair(value)) {
-        (None, Some((key, rest))) if !entry.get("f").is("cas") || pair(rest).is_some() => (Some(key), rest),
-        (key, _) => (key, value),
+/// The names that `f` may have in a workload.
+fn operations(kind: Kind) -> &'static [&'static str] {
+    match kind {
+        Kind::Register => &["read", "write", "cas", "get", "put"],
+        Kind::Set => &["add", "read"],
+        Kind::Log => &["append", "poll"],
+        Kind::Queue => &["enqueue", "dequeue", "drain"],
+        Kind::ListAppend => &["txn"],
+        Kind::Lock => &["acquire", "release"],
     }
 }
 
-fn pair<'a>(datum: &'a Datum<'a>) -> Option<(&'a Datum<'a>, &'a Datum<'a>)> {
-    match datum {
-        Datum::List(items) if items.len() == 2 => Some((&items[0], &items[1])),
-        _ => None,
-    }
+fn is_operation(kind: Kind, entry: &Datum<'_>) -> bool {
+    operations(kind).iter().any(|name| entry.get("f").is(name))
 }
 
-/// The action of an entry whose type is `invoke`.
-fn action(kind: Kind, entry: &Datum<'_>, names: &mut Names) -> Result<Action, String> {
-    let (f, value, (key, in_register)) = (entry.get("f"), entry.get("value"), register(entry));
-    let (key, owner) = (key.unwrap_or(&Datum::Number(0)), || entry.find("owner").unwrap_or(entry.get("process")));
+/// The action of an entry whose type is `invoke`. `value` is that of the entry, without the `key`.
+fn action(kind: Kind, entry: &Datum<'_>, (key, value): (u64, &Datum<'_>), names: &mut Names) -> Result<Action, String> {
+    let (f, owner) = (entry.get("f"), || entry.find("owner").unwrap_or(entry.get("process")));
     Ok(match kind {
         Kind::Lock if f.is("acquire") => Action::Acquire { owner: names.intern(owner()) },
         Kind::Lock if f.is("release") => Action::Release { owner: names.intern(owner()) },
-        Kind::Register if f.is("read") || f.is("get") => Action::Get { key: names.intern(key) },
-        Kind::Register if f.is("write") || f.is("put") => {
-            Action::Put { key: names.intern(key), value: names.intern(in_register) }
+        Kind::Register if f.is("read") && foreign::has_step(entry.get("value"), &["r", "read"]) => {
+            return Err("this read is a transaction".to_owned());
         }
+        Kind::Register if f.is("read") || f.is("get") => Action::Get { key },
+        Kind::Register if f.is("write") || f.is("put") => Action::Put { key, value: names.intern(value) },
         Kind::Register if f.is("cas") => {
-            let (expected, value) = pair(in_register)
-                .filter(|(_, new)| !new.is_nil())
-                .ok_or("the value of a cas must be [expected, new]")?;
-            Action::CompareAndSet {
-                key: names.intern(key),
-                expected: names.intern(expected),
-                value: names.intern(value),
-            }
-        }
-        Kind::Set if f.is("read") && pair(value).is_some_and(|(_, set)| set.is_nil()) => {
-            return Err(
-                "this reads one of several sets; put the entries of each key into a file of their own".to_owned()
-            );
+            let (expected, value) =
+                value.pair().filter(|(_, new)| !new.is_nil()).ok_or("the value of a cas must be [expected, new]")?;
+            Action::CompareAndSet { key, expected: names.intern(expected), value: names.intern(value) }
         }
         Kind::Set if f.is("read") => Action::Read,
         Kind::Log if f.is("poll") => Action::Poll { from: number(entry.get("from"), "\"from\"")? },
         Kind::Queue if f.is("dequeue") || f.is("drain") => Action::Dequeue,
-        Kind::Set | Kind::Log | Kind::Queue
-            if value.is_nil() && ["add", "append", "enqueue"].iter().any(|name| f.is(name)) =>
-        {
+        Kind::Set | Kind::Log | Kind::Queue if value.is_nil() && is_operation(kind, entry) => {
             return Err(format!("the call of {f} has no \"value\""));
         }
         Kind::Set if f.is("add") => Action::Add { value: names.intern(value) },
@@ -270,14 +267,9 @@ fn action(kind: Kind, entry: &Datum<'_>, names: &mut Names) -> Result<Action, St
             Action::Transaction(steps.collect::<Result<_, _>>()?)
         }
         _ => {
-            let known = match kind {
-                Kind::Register => "read, write or cas",
-                Kind::Set => "add or read",
-                Kind::Log => "append or poll",
-                Kind::Queue => "enqueue, dequeue or drain",
-                _ => "acquire or release",
-            };
-            return Err(format!("in this workload, \"f\" is {known}, and not {f:.40}"));
+            let known = &operations(kind)[..operations(kind).len().min(3)];
+            let (others, last) = (known[..known.len() - 1].join(", "), known[known.len() - 1]);
+            return Err(format!("in this workload, \"f\" is {others} or {last}, and not {f:.40}"));
         }
     })
 }

@@ -84,6 +84,8 @@ impl History {
             ]);
         }
         entries.sort_unstable();
+        // Without any mark, the last read of a set would count as final.
+        let has_final_reads = self.ops.iter().any(|op| op.is_final);
         let mut time = 0;
         let lines = entries.iter().enumerate().map(|(number, &(_, is_end, index))| {
             let op = self.op(index);
@@ -93,7 +95,8 @@ impl History {
                 None => ("info", None, None),
             };
             time = at.unwrap_or(time);
-            let members = members(&op.action, reply, op.is_final);
+            let mark = if op.action == Action::Read && !has_final_reads { r#","final":false"# } else { "" };
+            let members = members(&op.action, reply, op.is_final) + mark;
             format!(r#"{{"index":{number},"time":{time},"type":"{kind}","process":{},{members}}}"#, op.session)
         });
         lines.collect()

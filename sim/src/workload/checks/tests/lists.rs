@@ -2,6 +2,7 @@
 
 use super::{Random, compare, draw, has_order, precedes, rules};
 use crate::workload::Guarantee::*;
+use crate::workload::report::LOST;
 use crate::workload::{Action, Guarantee, Kind, Op, Reply, Step};
 
 /// Transactions read from a state before their own. Some read each list from another, or lack one transaction.
@@ -40,7 +41,7 @@ fn fill(random: &mut Random) -> [Vec<u64>; 2] {
     [0, 1].map(|key| appends.iter().filter(|append| append.1 == key).map(|append| append.2).collect())
 }
 
-fn fill_and_read_all(random: &mut Random) {
+pub(super) fn fill_and_read_all(random: &mut Random) {
     let lists = fill(random).to_vec();
     random.add_last(
         Action::Transaction(vec![Step::Read { key: 0 }, Step::Read { key: 1 }]),
@@ -97,7 +98,14 @@ fn is_valid(ops: &[Op], level: Guarantee) -> bool {
                 _ => sees(order.len()),
             }
     };
-    has_order(&ops.iter().collect::<Vec<_>>(), &may_follow, &|_| true)
+    let reads_ahead = |op: &Op, later: &Op| {
+        let Some(Reply::Lists(lists)) = op.reply() else { return false };
+        let mut reads = steps(op).iter().filter(|step| step.is_read()).zip(lists);
+        precedes(op, later)
+            && reads.any(|(step, list)| appended(steps(later), step.key()).any(|value| list.contains(&value)))
+    };
+    ops.iter().all(|op| ops.iter().all(|later| !reads_ahead(op, later)))
+        && has_order(&ops.iter().collect::<Vec<_>>(), &may_follow, &|_| true)
 }
 
 fn anomalies(level: Guarantee) -> Vec<&'static str> {
@@ -108,9 +116,9 @@ fn anomalies(level: Guarantee) -> Vec<&'static str> {
         rules,
         |random| _ = fill(random),
         &|ops| is_valid(ops, level),
-        if has_snapshots { |_| true } else { |_| false },
+        if has_snapshots { |_, _| true } else { |_, _| false },
     );
-    names.extend(compare(rules, fill_and_read_all, &|ops| is_valid(ops, level), |_| false));
+    names.extend(compare(rules, fill_and_read_all, &|ops| is_valid(ops, level), |_, _| false));
     names
 }
 
@@ -134,6 +142,37 @@ fn snapshot_isolation_agrees_with_a_search_for_snapshots() {
 fn read_committed_agrees_with_a_search_for_an_order_of_commits() {
     let names = anomalies(ReadCommitted);
     assert!(names.contains(&"G1c") && !names.contains(&"G-single") && !names.contains(&"lost-update"), "{names:?}");
+}
+
+#[test]
+fn final_reads_have_all_that_was_acknowledged_or_read_before_them() {
+    let fill = |random: &mut Random| {
+        let [all, _] = fill(random);
+        for _ in 0..3 {
+            let list = all[..all.len().saturating_sub(random.one_in(6).into())].to_vec();
+            random.add_last(Action::Transaction(vec![Step::Read { key: 0 }]), Reply::Lists(vec![list]), true);
+        }
+    };
+    let read = |op: &Op| -> Vec<u64> {
+        let Some(Reply::Lists(lists)) = op.reply() else { return Vec::new() };
+        let reads = steps(op).iter().filter(|step| step.is_read()).zip(lists);
+        reads.filter(|(step, _)| step.key() == 0).flat_map(|(_, list)| list.clone()).collect()
+    };
+    let mut all = 0;
+    for seed in 0..1_000 {
+        let history = draw(seed, fill);
+        let ops = || history.ops.iter().filter(|op| !op.has_failed());
+        let is_lost = |value: &u64| {
+            let knows = |op: &&Op| read(op).contains(value) || appended(steps(op), 0).any(|own| own == *value);
+            ops()
+                .filter(knows)
+                .any(|op| ops().any(|last| last.is_final && precedes(op, last) && !read(last).contains(value)))
+        };
+        let lost = ops().flat_map(|op| appended(steps(op), 0)).filter(is_lost).count();
+        assert_eq!(history.check(rules(Kind::ListAppend, &[ReadCommitted])).count(LOST), lost, "seed {seed}");
+        all += lost;
+    }
+    assert!(all > 100);
 }
 
 #[test]

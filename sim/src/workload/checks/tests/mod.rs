@@ -1,8 +1,12 @@
 //! Compares each checker with a brute-force one, on small random histories.
 
+mod cuts;
 mod lists;
+mod locks;
 mod logs;
-mod others;
+mod queues;
+mod registers;
+mod sets;
 
 use crate::base::{Choice, Choices};
 use crate::workload::report::Report;
@@ -16,6 +20,8 @@ struct Random {
     ops: Vec<Op>,
     /// For each client: its session, and when its last operation has ended.
     clients: [(u32, u64); 3],
+    is_file: bool,
+    initial: Option<u64>,
 }
 
 impl Random {
@@ -40,8 +46,12 @@ impl Random {
 
     /// Adds a read after all other operations.
     fn add_last(&mut self, action: Action, reply: Reply, is_final: bool) {
+        self.add_last_in(100 + self.ops.len() as u32, action, Some(reply), is_final);
+    }
+
+    fn add_last_in(&mut self, session: u32, action: Action, reply: Option<Reply>, is_final: bool) {
         let at = 100 + 2 * self.ops.len() as u64;
-        self.push(at as u32, action, (at, at + 1), Some(reply));
+        self.push(session, action, (at, at + 1), reply);
         self.ops.last_mut().expect("it was added").is_final = is_final;
     }
 
@@ -57,10 +67,11 @@ fn rules(kind: Kind, guarantees: &[Guarantee]) -> Rules {
 }
 
 fn draw(seed: u64, fill: fn(&mut Random)) -> History {
-    let mut random = Random { choice: Choices::new(seed).plan(), ops: Vec::new(), clients: [(0, 0), (1, 0), (2, 0)] };
+    let (choice, clients) = (Choices::new(seed).plan(), [(0, 0), (1, 0), (2, 0)]);
+    let mut random = Random { choice, ops: Vec::new(), clients, is_file: false, initial: None };
     fill(&mut random);
     random.ops.sort_by_key(|op| op.called.order);
-    History { ops: random.ops, ..History::default() }
+    History { ops: random.ops, is_file: random.is_file, initial: random.initial, ..History::default() }
 }
 
 /// A history has a finding only if it is not valid. One that is not valid has a finding, unless `may_miss` says so. Both verdicts must
@@ -69,22 +80,52 @@ fn compare(
     rules: Rules,
     fill: fn(&mut Random),
     is_valid: &dyn Fn(&[Op]) -> bool,
-    may_miss: fn(&Report) -> bool,
+    may_miss: fn(&[Op], &Report) -> bool,
 ) -> Vec<&'static str> {
     let (mut counts, mut names) = ([0; 2], Vec::new());
     for seed in 0..HISTORIES {
         let history = draw(seed, fill);
         let (report, is_valid) = (history.check(rules), is_valid(&history.ops));
-        let lines = || history.ops.iter().map(|op| format!("\n{op:?}")).collect::<String>();
-        let agrees = is_valid == report.findings.is_empty() || !is_valid && may_miss(&report);
-        assert!(agrees, "{rules}, seed {seed}, valid: {is_valid}\n{}{}", report.text(9), lines());
-        counts[usize::from(report.findings.is_empty())] += 1;
+        let agrees = is_valid == report.findings.is_empty() || !is_valid && may_miss(&history.ops, &report);
+        assert!(agrees, "{rules}, seed {seed}, valid: {is_valid}\n{}{}", report.text(9), lines(&history));
+        counts[0] += u64::from(!report.findings.is_empty());
+        counts[1] += u64::from(report.findings.is_empty() && report.doubt.is_none());
         names.extend(report.anomalies().map(|(name, _)| name));
     }
     assert!(counts.iter().all(|count| *count > HISTORIES / 50), "{rules}: {counts:?}");
     names.sort_unstable();
     names.dedup();
     names
+}
+
+/// A history without findings is valid if `has_evidence`, and otherwise unknown. Both must be frequent.
+fn compare_doubts(rules: Rules, fill: fn(&mut Random), has_evidence: &dyn Fn(&[Op]) -> bool) {
+    let mut counts = [0; 2];
+    for seed in 0..HISTORIES {
+        let history = draw(seed, fill);
+        let report = history.check(rules);
+        if report.findings.is_empty() {
+            let is_valid = report.doubt.is_none();
+            assert_eq!(
+                is_valid,
+                has_evidence(&history.ops),
+                "{rules}, seed {seed}\n{}{}",
+                report.text(9),
+                lines(&history)
+            );
+            counts[usize::from(is_valid)] += 1;
+        }
+    }
+    assert!(counts.iter().all(|count| *count > HISTORIES / 50), "{rules}: {counts:?}");
+}
+
+fn lines(history: &History) -> String {
+    history.ops.iter().map(|op| format!("\n{op:?}")).collect()
+}
+
+/// True if `reader` can have got the value of a write with this action.
+fn is_written(ops: &[Op], action: &Action, reader: &Op) -> bool {
+    ops.iter().any(|op| op.action == *action && !op.has_failed() && !precedes(reader, op))
 }
 
 fn precedes(one: &Op, other: &Op) -> bool {
