@@ -73,6 +73,15 @@ pub(super) fn fill_and_read_all(random: &mut Random) {
     }
 }
 
+/// Each entry has any position, and a reader that begins right there.
+fn fill_in_any_order(random: &mut Random) {
+    for value in 0..VALUES as u64 {
+        let position = 2 * value + random.choice.below(4);
+        random.add(Action::Append { value }, Reply::Done);
+        random.add(Action::Poll { from: position }, Reply::Events(vec![Event::Entry { position, value }]));
+    }
+}
+
 fn events(op: &Op) -> &[Event] {
     if let Some(Reply::Events(events)) = op.reply() { events } else { &[] }
 }
@@ -189,6 +198,13 @@ fn logs_agree_with_a_search_for_positions() {
     );
     assert!(!anomalies(&[Truncation], fill).contains("truncated"));
     assert_eq!(anomalies(&[AtLeastOnce], fill), "conflict false-progress gap lost reordered truncated unexpected");
+}
+
+#[test]
+fn an_entry_that_was_read_comes_before_later_appends() {
+    for guarantees in [&[][..], &[AtLeastOnce]] {
+        assert!(anomalies(guarantees, fill_in_any_order).contains("reordered"));
+    }
 }
 
 #[test]

@@ -31,7 +31,12 @@ impl Random {
 
     /// Some outcomes are unknown, and a few operations fail although they have had an effect.
     fn add(&mut self, action: Action, reply: Reply) {
-        let (client, middle) = (self.choice.below(3) as usize, 10 + 2 * self.ops.len() as u64);
+        let client = self.choice.below(3) as usize;
+        self.add_by(client, action, reply);
+    }
+
+    fn add_by(&mut self, client: usize, action: Action, reply: Reply) {
+        let middle = 10 + 2 * self.ops.len() as u64;
         let called = (middle - self.choice.below(7)).max(self.clients[client].1 + 1);
         let ended = middle.max(called) + self.choice.below(7);
         let reply = match self.choice.below(24) {

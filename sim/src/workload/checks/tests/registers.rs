@@ -21,6 +21,23 @@ pub(super) fn fill(random: &mut Random) {
     }
 }
 
+/// One client writes, and another reads each key several times.
+fn fill_for_one_reader(random: &mut Random) {
+    let mut written = [vec![None], vec![None]];
+    for value in 1..=8 {
+        let key = random.choice.below(2);
+        let read = Reply::Value(*random.choice.pick(&written[key as usize]));
+        if value <= 4 && (value == 1 || !random.one_in(3)) {
+            written[key as usize].push(Some(value));
+            random.add_by(0, Action::Put { key, value }, Reply::Done);
+        } else if value <= 4 {
+            random.add_by(0, Action::Get { key }, read);
+        } else {
+            random.add_last_in(9, Action::Get { key }, Some(read), false);
+        }
+    }
+}
+
 /// The key of an operation that has succeeded, and what it has written or read.
 fn effect(op: &Op) -> Option<(u64, Option<u64>)> {
     match (&op.action, op.reply()?) {
@@ -86,6 +103,9 @@ fn session_guarantees_agree_with_a_search_for_an_order_of_writes() {
             has_order(&writes, &in_time, &|order| guarantees.iter().all(|guarantee| keeps(ops, order, *guarantee)))
         };
         assert!(compare(rules(Kind::Register, guarantees), fill, &is_valid, |_, _| false).contains(&name), "{name}");
+        if guarantees == [MonotonicWrites] {
+            compare(rules(Kind::Register, guarantees), fill_for_one_reader, &is_valid, |_, _| false);
+        }
     }
 }
 
