@@ -100,8 +100,9 @@ pub(super) fn check(history: &History, rules: Rules) -> Result<Report, String> {
 
     let mut graph = Builder::new(checker.writes.len());
     checker.link_by_time(&mut graph);
-    checker.link_sessions(&mut graph);
-    checker.link_final_reads(&mut graph);
+    let known = checker.known_writes();
+    checker.link_sessions(&mut graph, &known);
+    checker.link_final_reads(&mut graph, known);
     let graph = graph.build();
     let cycle = [!FINAL, FINAL | TIME, u8::MAX]
         .iter()
@@ -166,7 +167,25 @@ impl Checker<'_> {
         }
     }
 
-    fn link_sessions(&mut self, graph: &mut Builder) {
+    /// Each register with its nodes, in the order in which they were first acknowledged or read.
+    fn known_writes(&self) -> Vec<Row> {
+        let mut known: Vec<Row> = Vec::new();
+        for (register, Register { nodes, .. }) in (0..).zip(&self.registers) {
+            known.extend(nodes.clone().map(|node| (register, self.writes[node as usize].1, node)));
+        }
+        index::sort(&mut known);
+        known
+    }
+
+    /// True if `node` is newer, by the times alone, than all others that were `known` when the operation `op` began.
+    fn is_newest(&self, known: &[Row], (register, node): (u32, u32), op: u32) -> bool {
+        let called = |op: u32| if op == INITIAL { 0 } else { self.history.op(op).called.order };
+        let from = (register.into(), called(self.writes[node as usize].0));
+        let rival = known[known.partition_point(|row| (row.0, row.1) < from)..].iter().find(|row| row.2 != node);
+        rival.is_none_or(|row| (row.0, row.1) >= (from.0, called(op)))
+    }
+
+    fn link_sessions(&mut self, graph: &mut Builder, known: &[Row]) {
         let (history, rules) = (self.history, self.rules);
         let place_of = |session: u32, register: u32| u64::from(session) << 32 | u64::from(register);
         // The acknowledged writes and the reads of each session on each register: that place, the operation, and its node.
@@ -208,7 +227,9 @@ impl Checker<'_> {
                     last_before(rows, place_of(session as u32, register), index)
                         .inspect(|older| graph.link(*older, node, *kind, index));
                 }
-                let news = seen.news_for(register);
+                // What a writer had done was known when its write began, so most reads need no comparison.
+                let is_safe = seen.last_write.is_none_or(|write| self.is_newest(known, (register, node), write));
+                let news = if is_safe { Vec::new() } else { seen.news_for(register) };
                 for ((_, rows, kind), hub) in of_writers.iter().zip(&mut hubs[register as usize]) {
                     let earlier = hub.filter(|hub| hub.0 == session).map(|hub| hub.1);
                     let demands = news
@@ -243,16 +264,10 @@ impl Checker<'_> {
     }
 
     /// A final read is no older than any write that was known before it.
-    fn link_final_reads(&self, graph: &mut Builder) {
+    fn link_final_reads(&self, graph: &mut Builder, mut known: Vec<Row>) {
         if self.final_reads().next().is_none() {
             return;
         }
-        // The writes by their register and by when they were known. Each gets a hub for itself and those before it.
-        let mut known: Vec<Row> = Vec::new();
-        for (register, Register { nodes, .. }) in (0..).zip(&self.registers) {
-            known.extend(nodes.clone().map(|node| (register, self.writes[node as usize].1, node)));
-        }
-        index::sort(&mut known);
         graph.replace_by_hubs(&mut known, FINAL);
         for (index, (register, node)) in self.final_reads() {
             let before = (register.into(), self.history.op(index).called.order);

@@ -21,20 +21,14 @@ pub(super) fn fill(random: &mut Random) {
     }
 }
 
-/// One client writes, and another reads each key several times.
+/// Two clients write both keys. A third reads them in turn, and so sees one writer after the other.
 fn fill_for_one_reader(random: &mut Random) {
-    let mut written = [vec![None], vec![None]];
-    for value in 1..=8 {
-        let key = random.choice.below(2);
-        let read = Reply::Value(*random.choice.pick(&written[key as usize]));
-        if value <= 4 && (value == 1 || !random.one_in(3)) {
-            written[key as usize].push(Some(value));
-            random.add_by(0, Action::Put { key, value }, Reply::Done);
-        } else if value <= 4 {
-            random.add_by(0, Action::Get { key }, read);
-        } else {
-            random.add_last_in(9, Action::Get { key }, Some(read), false);
-        }
+    for value in 0..4 {
+        random.add_by(value as usize % 2, Action::Put { key: value / 2, value }, Reply::Done);
+    }
+    for key in [1, 0, 1, 0] {
+        let value = Some(2 * key + random.choice.below(2)).filter(|_| !random.one_in(8));
+        random.add_last_in(9, Action::Get { key }, Some(Reply::Value(value)), false);
     }
 }
 
