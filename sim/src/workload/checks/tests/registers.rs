@@ -21,14 +21,15 @@ pub(super) fn fill(random: &mut Random) {
     }
 }
 
-/// Two clients write both keys. A third reads them in turn, and so sees one writer after the other.
+/// Three clients write one key, and two of them another. A reader reads both in turn, and so sees one writer after the
+/// other.
 fn fill_for_one_reader(random: &mut Random) {
-    for value in 0..4 {
-        random.add_by(value as usize % 2, Action::Put { key: value / 2, value }, Reply::Done);
+    for value in 0..5 {
+        random.add_by(value as usize % 3, Action::Put { key: value / 3, value }, Reply::Done);
     }
     for key in [1, 0, 1, 0] {
-        let value = Some(2 * key + random.choice.below(2)).filter(|_| !random.one_in(8));
-        random.add_last_in(9, Action::Get { key }, Some(Reply::Value(value)), false);
+        let value = 3 * key + random.choice.below(3 - key);
+        random.add_last_in(9, Action::Get { key }, Some(Reply::Value(Some(value))), false);
     }
 }
 
