@@ -144,7 +144,8 @@ pub(crate) fn assert_cases(cases: &[(&str, i32, &str, &str)]) {
 
 #[test]
 fn a_lock_that_has_one_holder_orders_the_tokens_of_waiting_clients() {
-    let waits = "1 invoke :f :acquire; 0 invoke :f :acquire; 0 ok :value 4; 0 invoke :f :release; 0 ok :f :release; 1 ok :value 3";
+    let waits = "1 invoke :f :acquire; 0 invoke :f :acquire; 0 ok :value 4; 0 invoke :f :release; \
+                 0 ok :f :release; 1 ok :value 3";
     assert_cases(&[
         ("lock --promises mutual-exclusion,fencing", 1, "stale-token", waits),
         // The first grant may have expired before its reply arrived.
@@ -221,7 +222,8 @@ fn a_queue_needs_a_drain_after_its_last_message() {
 fn stale_reads_show_no_loss_and_no_convergence_without_a_final_read() {
     let written = "0 invoke :f :put :value [:a 1]; 0 ok :f :put; 0 invoke :f :put :value [:b 2]; 0 ok :f :put; \
                    0 invoke :f :get :key :a; 0 ok :value 1";
-    let added = "0 invoke :f :add :value 1; 0 ok :f :add; 0 invoke :f :read; 0 ok :value [1]; 1 invoke :f :read; 1 ok :value []";
+    let added = "0 invoke :f :add :value 1; 0 ok :f :add; 0 invoke :f :read; 0 ok :value [1]; \
+                 1 invoke :f :read; 1 ok :value []";
     assert_cases(&[
         ("register --promises eventual", 6, "no read of a is marked as final", written),
         ("register --promises eventual", 6, "no read of b is marked as final", &format!("{written} :final true")),
@@ -234,7 +236,8 @@ fn stale_reads_show_no_loss_and_no_convergence_without_a_final_read() {
 
 #[test]
 fn no_level_allows_a_read_of_an_append_that_begins_later() {
-    let early = "0 invoke :value [[:r 0 nil]]; 0 ok :value [[:r 0 [1]]]; 1 invoke :value [[:append 0 1]]; 1 ok :value [[:append 0 1]]";
+    let early = "0 invoke :value [[:r 0 nil]]; 0 ok :value [[:r 0 [1]]]; 1 invoke :value [[:append 0 1]]; \
+                 1 ok :value [[:append 0 1]]";
     assert_cases(&[("list-append --promises read-committed", 1, "whose append begins later", early)]);
 }
 

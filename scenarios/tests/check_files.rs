@@ -54,7 +54,8 @@ struct OfOneKey {
 const WORKLOADS: [OfOneKey; 6] = [
     OfOneKey {
         workload: "register",
-        entries: "0 invoke :f :write <1>; 0 ok <1>; 0 invoke :f :cas <[1 2]>; 0 ok <[1 2]>; 0 invoke :f :read <nil>; 0 ok <2>",
+        entries: "0 invoke :f :write <1>; 0 ok <1>; 0 invoke :f :cas <[1 2]>; 0 ok <[1 2]>; \
+                  0 invoke :f :read <nil>; 0 ok <2>",
         good: "<2>",
         bad: "<1>",
     },
@@ -66,7 +67,8 @@ const WORKLOADS: [OfOneKey; 6] = [
     },
     OfOneKey {
         workload: "log",
-        entries: "0 invoke :f :append <1>; 0 ok :position 3 <1>; 0 invoke :f :poll :from 0 <nil>; 0 ok <[{:position 3 :value 1}]>",
+        entries: "0 invoke :f :append <1>; 0 ok :position 3 <1>; 0 invoke :f :poll :from 0 <nil>; \
+                  0 ok <[{:position 3 :value 1}]>",
         good: "{:position 3",
         bad: "{:position 4",
     },
@@ -78,13 +80,15 @@ const WORKLOADS: [OfOneKey; 6] = [
     },
     OfOneKey {
         workload: "list-append",
-        entries: "0 invoke <[[:append 0 1]]>; 0 ok <[[:append 0 1]]>; 0 invoke <[[:r 0 nil] [:r 1 nil]]>; 0 ok <[[:r 0 [1]] [:r 1 nil]]>",
+        entries: "0 invoke <[[:append 0 1]]>; 0 ok <[[:append 0 1]]>; 0 invoke <[[:r 0 nil] [:r 1 nil]]>; \
+                  0 ok <[[:r 0 [1]] [:r 1 nil]]>",
         good: "[1]",
         bad: "[]",
     },
     OfOneKey {
         workload: "lock --promises mutual-exclusion,fencing",
-        entries: "0 invoke :f :acquire <nil>; 0 ok <1>; 0 invoke :f :release <nil>; 0 ok <nil>; 1 invoke :f :acquire <nil>; 1 ok <2>",
+        entries: "0 invoke :f :acquire <nil>; 0 ok <1>; 0 invoke :f :release <nil>; 0 ok <nil>; \
+                  1 invoke :f :acquire <nil>; 1 ok <2>",
         good: "<2>",
         bad: "<1>",
     },
@@ -153,7 +157,10 @@ fn registers_may_have_an_initial_value() {
     ]);
     // A stale read of a value that was written has another cause.
     let overwritten = format!("{VALID}; 0 invoke :f :write :value 2; 0 ok :f :write; 1 invoke :f :read; 1 ok :value 1");
-    assert!(!check(&history(&overwritten), "register").1.contains("hint"));
+    for options in ["register", "register --promises eventual"] {
+        let (code, report) = check(&history(&format!("{overwritten} :final true")), options);
+        assert!(code == 1 && !report.contains("hint"), "{report}");
+    }
 }
 
 /// Gives each entry its time.
@@ -237,7 +244,8 @@ fn a_workload_that_is_lacking_is_named() {
 
 #[test]
 fn levels_have_the_names_of_elle_too() {
-    let stale = "0 invoke :value [[:append 0 1]]; 0 ok :value [[:append 0 1]]; 1 invoke :value [[:r 0 nil]]; 1 ok :value [[:r 0 []]]; \
+    let stale = "0 invoke :value [[:append 0 1]]; 0 ok :value [[:append 0 1]]; 1 invoke :value [[:r 0 nil]]; \
+                 1 ok :value [[:r 0 []]]; \
                  1 invoke :value [[:r 0 nil]]; 1 ok :value [[:r 0 [1]]]";
     assert_cases(&[
         ("list-append --promises strong-serializable", 1, "(strict-serializable)", stale),

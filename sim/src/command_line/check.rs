@@ -19,7 +19,8 @@ use crate::workload::{Kind, Options, Pairs, Rules, check_file, read_text};
 /// 1 GiB once it is unpacked, and values may be nested 127 deep. docs/workloads.md has the guarantees and the format.
 #[derive(Parser, Debug)]
 struct Args {
-    /// The history, plain or compressed with gzip, or - for the standard input. `replay --history FILE` writes that of a run
+    /// The history, plain or compressed with gzip, or - for the standard input. `replay --history FILE` writes
+    /// that of a run
     file: PathBuf,
     /// What the clients did: register, set, log, queue, list-append or lock
     #[arg(long, value_name = "NAME")]

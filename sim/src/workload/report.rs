@@ -77,7 +77,7 @@ impl Report {
         &mut self.findings[place]
     }
 
-    /// Adds the findings of an independent part of the history. Each of their cases begins with the `name` of that part.
+    /// Adds the findings of an independent part of the history. Each case begins with the `name` of that part.
     #[cfg(feature = "check")]
     pub(super) fn add_findings(&mut self, name: &str, part: Self) {
         for Finding { anomaly, op, count, cases } in part.findings {

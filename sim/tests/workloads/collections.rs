@@ -8,8 +8,13 @@ use sim::{Choice, Nemesis, Scenario};
 
 use super::{Bugs, Data, MS, Store};
 
-const WORKLOADS: [Workload; 4] =
-    [Workload::set(), Workload::set().promises(Guarantee::Eventual), Workload::log(), Workload::queue()];
+const WORKLOADS: [Workload; 5] = [
+    Workload::set(),
+    Workload::set().promises(Guarantee::Eventual),
+    Workload::log(),
+    Workload::queue(),
+    Workload::log().promises(Guarantee::AtLeastOnce),
+];
 
 /// A list of values, whose positions begin at 1.
 #[derive(Default)]
@@ -19,6 +24,7 @@ type Set = Bugs<Values<0>>;
 type EventualSet = Bugs<Values<1>>;
 type Log = Bugs<Values<2>>;
 type Queue = Bugs<Values<3>>;
+type LogWithCopies = Bugs<Values<4>>;
 
 impl<const WORKLOAD: usize> Data for Values<WORKLOAD> {
     const WORKLOAD: Workload = WORKLOADS[WORKLOAD];
@@ -48,7 +54,11 @@ impl<const WORKLOAD: usize> Data for Values<WORKLOAD> {
             Action::Read if bug == "wrong reply" => Reply::Done,
             Action::Read => Reply::Values(values[..values.len().saturating_sub(usize::from(bug == "lags"))].to_vec()),
             Action::Dequeue => Reply::Value(values.pop()),
+            Action::Poll { .. } if bug == "lags" => Reply::Events(Vec::new()),
             Action::Poll { from } => {
+                if bug == "copies late" && !values.is_empty() {
+                    values.push(*choice.pick(values));
+                }
                 let first = match bug {
                     "skips" | "compacts" => from.max(1) + 1,
                     "repeats" => from.saturating_sub(1),
@@ -109,6 +119,13 @@ fn a_log_gives_all_readers_its_entries_in_one_order() {
         Log::assert_found(bug, anomaly);
     }
     assert!(Log::assert_found("wrong position", "duplicated").contains("\nconflict: "));
+}
+
+#[test]
+fn a_log_may_lag_and_with_at_least_once_also_copy_entries() {
+    Log::assert_clean("lags");
+    LogWithCopies::assert_clean("copies late");
+    LogWithCopies::assert_found("forgets", "lost");
 }
 
 #[test]

@@ -85,7 +85,7 @@ impl Builder {
         }
     }
 
-    /// Replaces the node of each of the sorted `rows` by a hub. That node and the earlier ones of its group lead to the hub.
+    /// Replaces each node of the sorted `rows` by a hub. That node and the earlier ones of its group lead to it.
     pub(super) fn replace_by_hubs(&mut self, rows: &mut [Row], kind: u8) {
         for place in 0..rows.len() {
             let hub = self.hub();

@@ -217,7 +217,7 @@ impl Checker<'_> {
         let demanding = of_writers.iter().flat_map(|(_, rows, _)| rows.iter());
         let mut seen =
             Seen::new(history, self.registers.len(), demanding.map(|row| (row.0 as u32, (row.0 >> 32) as u32)));
-        // For each register and each of `of_writers`: the session that has last read it, and a hub for what it must see.
+        // For each register and each of `of_writers`: the session of its last read, and a hub for what that must see.
         let mut hubs: Vec<[Option<(u64, u32)>; 2]> = vec![[None; 2]; self.registers.len()];
         for reads in index::groups(&by_session) {
             seen.begin_session();

@@ -64,7 +64,10 @@ fn hint_at_initial_value(mut history: History, rules: Rules, report: &Report) ->
     };
     history.initial = Some(value);
     let with_it = history.check(rules);
+    let writes_it = |op: &Op| matches!(op.action, Action::Put { value: own, .. } if own == value);
     let result = match with_it.findings.first() {
+        // A check that needs unique values has not run.
+        None if with_it.doubt.is_some() && history.ops.iter().any(writes_it) => return None,
         None => "no anomaly is left",
         Some(finding) if history.op(finding.op).acknowledged() > history.op(first).acknowledged() => "this read fits",
         Some(_) => return None,

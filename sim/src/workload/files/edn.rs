@@ -1,7 +1,8 @@
 //! EDN, the format in which Jepsen stores its histories (<https://github.com/edn-format/edn>).
 //!
 //! Jepsen writes with Clojure's printer, which goes beyond EDN: `##Inf`, ratios, hexadecimal numbers, regular
-//! expressions, metadata, and maps with a namespace. These are read too. Tags, metadata and such namespaces are dropped.
+//! expressions, metadata, and maps with a namespace. These are read too. Tags, metadata and such
+//! namespaces are dropped.
 
 use std::borrow::Cow;
 

@@ -1,7 +1,8 @@
 //! Finds out whether the entries of a file are in the order of time.
 //!
 //! The order of the entries decides what comes before what. Jepsen takes the time before it appends an entry, so its
-//! times step back a little. A long step back means that the file has another order, such as one client after the other.
+//! times step back a little. A long step back means that the file has another order, such as one client after the
+//! other.
 
 use super::datum::Datum;
 use super::syntax::Place;
