@@ -17,6 +17,8 @@ pub(crate) struct CProgram {
     pub(crate) folder: PathBuf,
     /// Further lines for the top of its cluster file.
     pub(crate) keys: &'static str,
+    /// Its runs last at least so long, unless it ends.
+    pub(crate) least_ns: u64,
 }
 
 /// How a simulated run has ended.
@@ -45,7 +47,7 @@ impl CProgram {
         let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(test);
         let _ = fs::remove_dir_all(&folder);
         fs::create_dir_all(folder.join("real")).expect("the folder can be made");
-        let program = Self { folder: folder.canonicalize().expect("the folder exists"), keys: "" };
+        let program = Self { folder: folder.canonicalize().expect("the folder exists"), keys: "", least_ns: 0 };
         let mut cc = Command::new("cc");
         cc.args(["-pthread", "-o"]).arg(program.path()).arg(Path::new(SOURCES).join(source));
         let output = cc.output().expect("cc is installed");
@@ -79,6 +81,7 @@ impl CProgram {
         fs::write(&file, text).expect("the file can be written");
         let mut plan = sim_exec::scenario(file).expect("the file is valid").plan(seed);
         (plan.clients, plan.heal) = (Clients::Closed { count: 0, think_ns: (1, 1), timeout_ns: 1 }, None);
+        plan.duration_ns = plan.duration_ns.max(self.least_ns);
         World::recording(plan, seed).expect("the plan is valid")
     }
 

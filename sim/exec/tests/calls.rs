@@ -72,6 +72,16 @@ fn udp_sockets_are_as_in_linux() {
 }
 
 #[test]
+fn socket_options_are_as_in_linux() {
+    compare("socket_options.c");
+}
+
+#[test]
+fn asynchronous_io_is_as_in_linux() {
+    compare("aio.c");
+}
+
+#[test]
 fn unix_sockets_are_as_in_linux() {
     compare("unix_sockets.c");
 }

@@ -14,5 +14,6 @@ mod isolation;
 mod machine_faults;
 mod network_model;
 mod servers;
+mod socket_sequences;
 mod stories;
 mod workloads;

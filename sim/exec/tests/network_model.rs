@@ -273,6 +273,82 @@ fn a_close_with_unread_bytes_resets_the_peer() {
 }
 
 #[test]
+fn a_reset_does_not_drop_the_bytes_that_it_overtakes() {
+    for seed in 0..100 {
+        let mut link = Link { latency_ns: (1, 90 * MS), duplication_ppm: 200_000, ..Link::new(seed) };
+        let [client, server] = link.connect();
+        link.send(0, client, b"unread");
+        link.wait(SECOND);
+        link.send(1, server, &[7; 100_000]);
+        link.machines[1].close(server);
+        link.wait(2 * SECOND);
+        let reads = [(); 2].map(|()| link.receive(0, client).map(|bytes| bytes.len()));
+        // A second reset answers the acknowledgement of a first part, and may overtake the rest.
+        assert!(
+            matches!(reads, [Ok(1..), Err(ErrorKind::ConnectionReset)] | [Err(ErrorKind::ConnectionReset), Ok(0)]),
+            "seed {seed}: {reads:?}"
+        );
+    }
+}
+
+#[test]
+fn each_reset_names_its_cause() {
+    type Case = fn(&mut Link, [SocketId; 2]);
+    let cases: [(&str, Case); 7] = [
+        ("closed with unread bytes", |link, [client, server]| {
+            link.send(1, server, b"a");
+            link.wait(SECOND);
+            link.machines[0].close(client);
+        }),
+        ("closed with SO_LINGER 0", |link, [client, _]| {
+            link.machines[0].options(client).resets_at_close = true;
+            link.machines[0].close(client);
+        }),
+        ("after the socket was closed", |link, [client, server]| {
+            link.machines[0].close(client);
+            link.send(1, server, b"a");
+        }),
+        ("shut down in both directions", |link, [client, server]| {
+            link.machines[0].shut_down(client, true, true).unwrap();
+            link.send(1, server, b"a");
+        }),
+        ("no longer has this connection", |link, [_, server]| {
+            link.machines[0] = Network::new(ADDRESSES[0], Choices::new(1).plan());
+            link.send(1, server, b"a");
+        }),
+        ("keepalive probes got no reply", |link, [client, _]| {
+            link.keep_alive(client);
+            link.loss_ppm = ALL_PPM;
+        }),
+        ("nothing listens on the port", |link, _| {
+            let socket = link.machines[1].open_tcp();
+            let _ = link.machines[1].connect(socket, SocketAddrV4::new(ADDRESSES[0], 80), link.now_ns);
+        }),
+    ];
+    for (cause, case) in cases {
+        let (mut link, sockets) = connected();
+        case(&mut link, sockets);
+        link.wait(20 * SECOND);
+        let reset = link.sent.iter().map(|(_, packet)| format!("{packet:?}")).find(|text| text.starts_with("Reset"));
+        assert!(reset.as_ref().is_some_and(|text| text.contains(cause)), "{cause}: {reset:?}");
+    }
+}
+
+#[test]
+fn handshakes_at_the_same_time_do_not_overfill_a_backlog() {
+    let mut link = Link::new(0);
+    for _ in 0..12 {
+        let client = link.machines[0].open_tcp();
+        assert_eq!(link.machines[0].connect(client, SERVICE, 0), Err(ErrorKind::WouldBlock));
+    }
+    let counts = [(); 2].map(|()| {
+        link.wait(2 * SECOND);
+        std::iter::from_fn(|| link.machines[1].accept(link.listener).ok()).count()
+    });
+    assert_eq!(counts, [9, 3]);
+}
+
+#[test]
 fn old_packets_do_not_bring_a_connection_back() {
     let mut link = Link::new(0);
     let [client, server] = link.connect();

@@ -10,6 +10,6 @@ mod net;
 #[doc(hidden)]
 pub use self::files::Contents;
 pub use self::files::{FileKind, FileSystem, Metadata, PendingSync};
-pub use self::net::{Network, Packet, Readiness, SocketId, SocketOptions};
 #[cfg(feature = "io")]
-pub(crate) use self::net::{is_broadcast, is_shared};
+pub(crate) use self::net::is_shared;
+pub use self::net::{Network, Packet, Readiness, SocketId, SocketOptions};

@@ -27,6 +27,7 @@ mod leaks;
 mod map;
 mod service;
 mod shutdowns;
+mod socket_sequences;
 mod streams;
 #[cfg(feature = "hermetic")]
 mod threads;

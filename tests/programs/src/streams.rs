@@ -314,6 +314,31 @@ fn a_read_gets_all_that_a_peek_has_shown() {
     test.check(50);
 }
 
+/// Reads one of two bytes, replies, and closes in the same step.
+fn an_early_reply(resets_at_close: bool) -> sim::Test {
+    let serve = async move || -> io::Result<()> {
+        let mut stream = TcpListener::bind("0.0.0.0:80").await?.accept().await?.0;
+        stream.read_exact(&mut vec![0; 1 + usize::from(resets_at_close)]).await?;
+        stream.write_all(b"reply").await?;
+        if resets_at_close { stream.set_zero_linger() } else { Ok(()) }
+    };
+    sim::Test::new().host("db", serve).client("app", async |_| {
+        let (mut stream, mut reply) = (connect("db:80").await, Vec::new());
+        stream.write_all(b"ab").await?;
+        let end = stream.read_to_end(&mut reply).await;
+        assert_eq!(reply, b"reply");
+        // The second byte may also arrive after the close, and then the stream has ended before the reset.
+        assert!(end.is_ok() || end.is_err_and(|error| error.kind() == ErrorKind::ConnectionReset));
+        Ok(())
+    })
+}
+
+#[test]
+fn a_reply_arrives_before_the_reset_of_a_close() {
+    an_early_reply(false).check(100);
+    an_early_reply(true).check(100);
+}
+
 #[test]
 fn a_long_write_may_be_short() {
     let counts = transcripts(|| async {

@@ -132,6 +132,11 @@ impl Kernel {
             epoll_ctl => self.change_epoll(call),
             epoll_wait | epoll_pwait | epoll_pwait2 => self.wait_for_epoll(call),
             futex => self.futex(call),
+            io_setup => self.create_context(call),
+            io_destroy => self.destroy_context(call),
+            io_submit => self.submit(call),
+            io_cancel => self.cancel(call),
+            io_getevents | io_pgetevents => self.take_events(call),
 
             // ---- Descriptors ----
             close => self.close(call.process, a as i32).and(OK),
@@ -281,8 +286,8 @@ impl Kernel {
                 Err(Errno::ENOSYS.into())
             }
             // Optional features of Linux, which most programs can do without.
-            io_uring_setup | io_setup | memfd_create | inotify_init | inotify_init1 | get_mempolicy | set_mempolicy
-            | mbind | mincore | perf_event_open | sched_getattr => Err(Errno::ENOSYS.into()),
+            io_uring_setup | memfd_create | inotify_init | inotify_init1 | get_mempolicy | set_mempolicy | mbind
+            | mincore | perf_event_open | sched_getattr => Err(Errno::ENOSYS.into()),
             other => Err(unknown(other.name()).into()),
         }
     }

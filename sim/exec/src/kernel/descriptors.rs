@@ -11,7 +11,7 @@ use super::calls::{Answer, Call, Error, OK, Outcome, unsupported};
 use super::names::Listing;
 use super::paths::Device;
 use super::polling::Interest;
-use super::time::Timer;
+use super::time::{Timer, Wall};
 use super::unix::UnixAddress;
 use super::{Id, Kernel};
 
@@ -95,7 +95,7 @@ pub(super) enum Object {
     },
     Timer {
         timer: Timer,
-        is_wall: bool,
+        wall: Wall,
         /// How often it was set.
         settings: u64,
     },

@@ -14,7 +14,7 @@ use super::facts::USER;
 use super::paths::{Device, Name, Place};
 use super::scheduler::{NEVER, On};
 use super::time::{SECOND, read_time, timespec};
-use super::{Kernel, Limit, Notice};
+use super::{Kernel, Limit, Notice, Waiter};
 
 const BLOCK: u64 = 4_096;
 /// The size that the simulated disk claims to have.
@@ -300,7 +300,7 @@ impl Kernel {
             Synced::Part(inode, part) if self.syncs.is_empty() => self.disk.begin_sync_of_part(inode, part),
             Synced::Data(inode) | Synced::Part(inode, _) => self.disk.begin_data_sync(inode),
         };
-        self.syncs.push_back((call.thread, sync));
+        self.syncs.push_back((Waiter::Thread(call.thread), sync));
         self.notices.push(Notice::Sync { path: path.unwrap_or_else(|| "a removed file".to_owned()) });
         Ok(Outcome::Waits(On::Sync { result }.until(NEVER)))
     }
@@ -324,12 +324,16 @@ impl Kernel {
 
     /// Ends a sync; the oldest has `place` 0. One that fails makes nothing durable, and returns `EIO`.
     pub(crate) fn end_sync(&mut self, place: usize, fails: bool) {
-        let Some((id, sync)) = self.syncs.remove(place) else { return };
+        let Some((waiter, sync)) = self.syncs.remove(place) else { return };
         if fails {
             self.disk.fail_sync(sync);
         } else {
             self.disk.end_sync(sync);
         }
+        let id = match waiter {
+            Waiter::Thread(id) => id,
+            Waiter::Request(number) => return self.end_request_sync(number, fails),
+        };
         // The process may have been killed meanwhile.
         if let Some(&On::Sync { result }) = self.threads.get(&id).and_then(|thread| thread.waits_on()) {
             if fails {

@@ -5,11 +5,12 @@
 //! | Which thread runs, and what each call leads to | `scheduler.rs`, `calls.rs` |
 //! | Faults | `sites.rs` (at calls), `backlog.rs` (after a pause), `damage.rs` (in files) |
 //! | Threads and processes | `processes.rs`, `signals.rs`, `futex.rs` |
-//! | Descriptors | `descriptors.rs`, `transfers.rs` (reads and writes), `copies.rs` (from one to another), `polling.rs`, `channels.rs` (pipes) |
+//! | Descriptors | `descriptors.rs`, `transfers.rs` (reads and writes), `copies.rs` (from one to another), `polling.rs`, `channels.rs` (pipes), `aio.rs` |
 //! | Files | `paths.rs`, `names.rs`, `files.rs`, `locks.rs`, `mappings.rs` |
-//! | Sockets | `sockets.rs`, `unix.rs`, `rights.rs` (passing descriptors), `socket_options.rs`, `interfaces.rs` |
+//! | Sockets | `sockets.rs`, `unix.rs`, `rights.rs` (passing descriptors), `socket_options.rs`, `option_table.rs`, `packet_info.rs`, `interfaces.rs` |
 //! | Clocks, and other facts about the machine | `time.rs`, `facts.rs`, `proc.rs` |
 
+mod aio;
 mod backlog;
 mod calls;
 mod channels;
@@ -23,6 +24,8 @@ mod interfaces;
 mod locks;
 mod mappings;
 mod names;
+mod option_table;
+mod packet_info;
 mod paths;
 mod polling;
 mod proc;
@@ -37,7 +40,7 @@ mod time;
 mod transfers;
 mod unix;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::Ipv4Addr;
 
 use sim::Choice;
@@ -49,6 +52,7 @@ pub(crate) use self::processes::{Ending, JobEnd};
 pub(crate) use self::sites::{Holds, SiteCounts};
 pub(crate) use crate::host::Limit;
 
+use self::aio::Aio;
 use self::backlog::Backlog;
 use self::channels::Channel;
 use self::descriptors::{FileId, OpenFile};
@@ -91,6 +95,14 @@ pub(crate) enum Notice {
     Sync { path: String },
 }
 
+/// What waits for a sync.
+#[derive(Clone, Copy)]
+enum Waiter {
+    Thread(Id),
+    /// A request of [`aio`], by its number.
+    Request(u64),
+}
+
 pub(crate) struct Kernel {
     hardware: Hardware,
     pub(crate) network: Network,
@@ -115,14 +127,17 @@ pub(crate) struct Kernel {
     jobs: BTreeMap<Id, Job>,
     files: BTreeMap<FileId, OpenFile>,
     channels: BTreeMap<u64, Channel>,
-    /// The last number that an open file or a channel has got.
+    /// The last number that an open file, a channel or a request of [`aio`] has got.
     last_number: u64,
     locks: Vec<Lock>,
     mappings: Mappings,
     pub(crate) sites: Sites,
     backlog: Backlog,
-    /// The syncs under way, the oldest first, each with the thread that waits for it.
-    syncs: VecDeque<(Id, PendingSync)>,
+    aio: Aio,
+    /// The socket options that it has warned of.
+    lacking_options: BTreeSet<option_table::Key>,
+    /// The syncs under way, the oldest first.
+    syncs: VecDeque<(Waiter, PendingSync)>,
     /// True if something has happened that may end a thread's wait for descriptors, locks or children.
     has_changed: bool,
     pub(crate) notices: Vec<Notice>,
@@ -168,6 +183,8 @@ impl Kernel {
             mappings: Mappings::default(),
             sites: Sites::default(),
             backlog: Backlog::default(),
+            aio: Aio::default(),
+            lacking_options: BTreeSet::new(),
             syncs: VecDeque::new(),
             has_changed: false,
             notices: Vec::new(),

@@ -10,7 +10,7 @@ use super::calls::{Answer, Call, Error, OK, Outcome};
 use super::channels::Channel;
 use super::descriptors::{FileId, Object};
 use super::scheduler::{NEVER, On, State};
-use super::time::{deadline_after, deadline_in, read_time, timespec, timeval};
+use super::time::{Wall, deadline_after, deadline_in, read_time, timespec, timeval};
 
 // `poll` and `epoll` have the same bits.
 pub(super) const READABLE: u32 = (libc::EPOLLIN | libc::EPOLLRDNORM) as u32;
@@ -100,9 +100,10 @@ impl Kernel {
                 if_true(*value > 0, libc::EPOLLIN as u32) | if_true(*value < u64::MAX - 1, libc::EPOLLOUT as u32),
                 *wakeups,
             ),
-            Object::Timer { timer, settings, .. } => {
-                (if_true(timer.next_ns <= self.now_ns, libc::EPOLLIN as u32), timer.next_ns ^ settings.reverse_bits())
-            }
+            Object::Timer { timer, settings, wall } => (
+                if_true(timer.next_ns <= self.now_ns || *wall == Wall::Cancelled, libc::EPOLLIN as u32),
+                timer.next_ns ^ settings.reverse_bits(),
+            ),
             Object::Epoll(interests) => {
                 let due = interests.iter().filter_map(|((_, file), interest)| self.due(*file, interest));
                 due.fold((0, 0), |(_, sum), (_, wakeups)| (READABLE, wakeups.wrapping_add(sum)))
@@ -123,12 +124,17 @@ impl Kernel {
             .then_some((events & interest.events, wakeups))
     }
 
+    /// What a poll of `file` for the events `wanted` reports now.
+    pub(super) fn found(&self, file: FileId, wanted: u32) -> u32 {
+        self.events(file).0 & (wanted | ALWAYS)
+    }
+
     pub(super) fn is_any_ready(&self, files: &[(FileId, u32)]) -> bool {
-        files.iter().any(|(file, wanted)| self.events(*file).0 & (wanted | ALWAYS) != 0)
+        files.iter().any(|(file, wanted)| self.found(*file, *wanted) != 0)
     }
 
     /// When time alone makes a file ready.
-    fn ready_at_ns(&self, id: FileId) -> u64 {
+    pub(super) fn ready_at_ns(&self, id: FileId) -> u64 {
         let Some(file) = self.files.get(&id) else { return NEVER };
         match &file.object {
             Object::Socket { .. } if file.hidden_until_ns > self.now_ns => file.hidden_until_ns,
@@ -178,7 +184,7 @@ impl Kernel {
             let wanted = u32::from((word >> 32) as u16);
             let found = match self.file_of(call, word) {
                 _ if (word as i32) < 0 => 0,
-                Ok(file) => self.events(files.push_mut((file, wanted)).0).0 & (wanted | ALWAYS),
+                Ok(file) => self.found(files.push_mut((file, wanted)).0, wanted),
                 Err(_) => libc::POLLNVAL as u32,
             };
             entry[6..].copy_from_slice(&(found as u16).to_le_bytes());

@@ -178,6 +178,7 @@ impl Kernel {
         let process = self.process(id);
         (process.space, process.program, process.mapped_file) = (id, program.to_string_lossy().into_owned(), None);
         process.actions.retain(|_, action| action.is_ignored());
+        self.forget_contexts(id);
         self.close_all(id, |descriptor| descriptor.closes_on_exec);
         self.release_parent(id);
         Ok(())
@@ -304,6 +305,7 @@ impl Kernel {
     pub(super) fn end_process(&mut self, id: Id, ending: Ending) -> Result<(), Limit> {
         self.kill_threads(id);
         self.wake_at_dead_owners();
+        self.forget_contexts(id);
         self.close_all(id, |_| true);
         self.release_parent(id);
         let Some(Process { job, parent, group, .. }) = self.processes.remove(&id) else { return Ok(()) };

@@ -10,9 +10,9 @@ use super::{Id, Kernel};
 pub(super) const NOBODY: Id = 0;
 
 /// Where a `msghdr` has the address of its control messages. Their length and its flags follow.
-const CONTROL_AT: u64 = 32;
+pub(super) const CONTROL_AT: u64 = 32;
 /// The size of a `cmsghdr`: the length of the message, its level, and its type.
-const HEADER_BYTES: usize = 16;
+pub(super) const HEADER_BYTES: usize = 16;
 const MOST_CONTROL_BYTES: u64 = 20 << 10;
 /// `SCM_MAX_FD`.
 const MOST_FILES: usize = 253;

@@ -174,7 +174,7 @@ impl Kernel {
 
     fn next_timeout_ns(&self) -> u64 {
         let alarms = self.processes.values().map(|process| process.alarm.next_ns);
-        self.threads.values().map(Thread::runs_at_ns).chain(alarms).min().unwrap_or(NEVER)
+        self.threads.values().map(Thread::runs_at_ns).chain(alarms).fold(self.polls_due_ns(), u64::min)
     }
 
     /// When [`run`](Self::run) must be called next, if nothing else happens.
@@ -191,6 +191,7 @@ impl Kernel {
 
     fn wake_threads(&mut self) -> Result<(), Limit> {
         self.ring_alarms()?;
+        self.end_ready_polls();
         if !std::mem::take(&mut self.has_changed) {
             return Ok(());
         }
@@ -292,7 +293,7 @@ impl Kernel {
     }
 
     /// Notes the errors that may explain why a job ends.
-    fn note_error(&mut self, call: &Call, code: Errno) {
+    pub(super) fn note_error(&mut self, call: &Call, code: Errno) {
         let what = match (code, call.number) {
             (Errno::ENOSPC, _) => return self.note_bad_disk(call.process),
             // The C library tries these in every program, and does without them.

@@ -169,6 +169,9 @@ impl Kernel {
             return Ok(());
         };
         let (call, registers, progress) = (Call::of(id, thread)?, thread.registers, thread.progress);
+        if call.number == Sysno::io_destroy {
+            return Ok(());
+        }
         if call.number == Sysno::rt_sigtimedwait
             && self.pending_set(id) & call.memory.words(call.arguments[0]).map_or(0, |[set]| set) != 0
         {

@@ -13,6 +13,7 @@ use super::calls::{Answer, Call, Error, OK, Outcome};
 use super::descriptors::{FileId, Object};
 use super::interfaces::netlink_address;
 use super::polling::{READABLE, WRITABLE};
+use super::transfers::Transfer;
 use super::unix;
 
 /// `somaxconn`.
@@ -52,6 +53,31 @@ pub(super) fn write_address(call: &Call, (at, length_at): (u64, u64), address: &
     call.memory.write_int(length_at, address.len() as i32)
 }
 
+/// The code for an error of the model's `send` or `connect`.
+pub(super) fn error_of_send(error: ErrorKind) -> Error {
+    match error {
+        ErrorKind::FileTooLarge => Errno::EMSGSIZE.into(),
+        ErrorKind::NotConnected => Errno::EDESTADDRREQ.into(),
+        ErrorKind::PermissionDenied => Errno::EACCES.into(),
+        other => other.into(),
+    }
+}
+
+/// The address at `at`, if it is of a family that the socket takes.
+fn read_address(call: &Call, is_ipv6: bool, is_udp: bool, (at, length): (u64, u64)) -> Result<SocketAddr, Errno> {
+    let ([low, high, port @ .., a, b, c, d], length) = (call.memory.array::<8>(at)?, length as u32);
+    let port = u16::from_be_bytes(port);
+    Ok(match (i32::from(u16::from_le_bytes([low, high])), is_ipv6) {
+        _ if length < 16 => return Err(Errno::EINVAL),
+        // The model would take this destination for `::`.
+        (libc::AF_INET, true) if is_udp && [a, b, c, d] == [0; 4] => (Ipv4Addr::LOCALHOST, port).into(),
+        (libc::AF_INET, _) if is_udp || !is_ipv6 => ([a, b, c, d], port).into(),
+        (_, true) if length < 24 => return Err(Errno::EINVAL),
+        (libc::AF_INET6, true) => (call.memory.array::<16>(at + 8)?, port).into(),
+        _ => return Err(Errno::EAFNOSUPPORT),
+    })
+}
+
 impl Kernel {
     /// The socket in the first argument.
     pub(super) fn socket_of(&mut self, call: &Call) -> Result<FileId, Errno> {
@@ -60,26 +86,30 @@ impl Kernel {
         if self.files[&file].object.is_socket() { Ok(file) } else { Err(Errno::ENOTSOCK) }
     }
 
-    /// The address at `at`, as the model takes it for the socket `id`. `otherwise` is the error if no machine has it.
-    pub(super) fn read_address(
+    /// The address at `at` to connect or send to, as the model takes it for the socket `id`.
+    pub(super) fn read_destination(
         &mut self,
         call: &Call,
         (id, is_udp): (SocketId, bool),
-        (at, length): (u64, u64),
-        otherwise: Errno,
+        at: (u64, u64),
     ) -> Result<SocketAddrV4, Errno> {
-        let ([low, high, port @ .., a, b, c, d], length) = (call.memory.array::<8>(at)?, length as u32);
-        let (port, is_ipv6) = (u16::from_be_bytes(port), self.network.options(id).is_ipv6);
-        let address: SocketAddr = match (i32::from(u16::from_le_bytes([low, high])), is_ipv6) {
-            _ if length < 16 => return Err(Errno::EINVAL),
-            // The model would take this destination for `::`.
-            (libc::AF_INET, true) if is_udp && [a, b, c, d] == [0; 4] => (Ipv4Addr::LOCALHOST, port).into(),
-            (libc::AF_INET, _) if is_udp || !is_ipv6 => ([a, b, c, d], port).into(),
-            (_, true) if length < 24 => return Err(Errno::EINVAL),
-            (libc::AF_INET6, true) => (call.memory.array::<16>(at + 8)?, port).into(),
-            _ => return Err(Errno::EAFNOSUPPORT),
-        };
-        self.network.address_from_program(id, address).map_err(|_| otherwise)
+        let address = read_address(call, self.network.options(id).is_ipv6, is_udp, at)?;
+        self.network.address_from_program(id, address).map_err(|_| Errno::ENETUNREACH)
+    }
+
+    /// Returns at most `most` bytes, or one datagram with its sender.
+    pub(super) fn receive_from_network(
+        &mut self,
+        transfer: &Transfer,
+        id: SocketId,
+        most: usize,
+    ) -> Result<(Vec<u8>, Option<SocketAddrV4>), ErrorKind> {
+        let waits = !self.files[&transfer.file].has(libc::O_NONBLOCK) && transfer.flags & libc::MSG_DONTWAIT == 0;
+        match self.network.receive(id, most, transfer.flags & libc::MSG_PEEK != 0) {
+            // After a shutdown, only a read of a UDP socket that would wait returns 0.
+            Err(ErrorKind::WouldBlock) if waits && self.network.readiness(id).has_read_ended => Ok((Vec::new(), None)),
+            other => other,
+        }
     }
 
     /// An address that the model has returned for the socket `id`, as its program gets it.
@@ -128,8 +158,8 @@ impl Kernel {
         let ([_, at, length, ..], file) = (call.arguments, self.socket_of(call)?);
         match self.file(file).object {
             Object::Socket { id, .. } => {
-                let address = self.read_address(call, (id, false), (at, length), Errno::EADDRNOTAVAIL)?;
-                self.network.bind(id, address).map_err(Error::from).and(OK)
+                let address = read_address(call, self.network.options(id).is_ipv6, false, (at, length))?;
+                self.network.bind_for_program(id, address).map_err(Error::from).and(OK)
             }
             Object::Netlink(_) => OK,
             _ => self.bind_unix(call, file),
@@ -161,7 +191,7 @@ impl Kernel {
             self.network.disconnect(id);
             return OK;
         }
-        let to = self.read_address(call, (id, is_udp), (at, length), Errno::ENETUNREACH)?;
+        let to = self.read_destination(call, (id, is_udp), (at, length))?;
         if !is_udp && !was_connecting && self.network.peer_address(id).is_some() {
             return Err(Errno::EISCONN.into());
         }
@@ -169,7 +199,7 @@ impl Kernel {
         let is_connecting = result == Err(ErrorKind::WouldBlock);
         self.file(file).object = Object::Socket { id, is_udp, is_connecting };
         if !is_connecting {
-            return result.map_err(Error::from).and(OK);
+            return result.map_err(error_of_send).and(OK);
         }
         match self.wait_for(call, file, WRITABLE, 0) {
             Err(_) if was_connecting && self.file(file).has(libc::O_NONBLOCK) => Err(Errno::EALREADY.into()),

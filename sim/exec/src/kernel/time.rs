@@ -59,6 +59,21 @@ pub(super) struct Timer {
     every_ns: u64,
 }
 
+/// What setting the wall clock does to the timer of a descriptor.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Wall {
+    /// It is on another clock.
+    Unused,
+    /// It is on the wall clock, but was set to a duration.
+    Ignored,
+    /// It was set to a time of the wall clock.
+    Moves,
+    /// It moves, and is cancelled too: `TFD_TIMER_CANCEL_ON_SET`.
+    Cancels,
+    /// The clock was set since the last read, so the next read fails.
+    Cancelled,
+}
+
 impl Timer {
     pub(super) const OFF: Self = Self { next_ns: NEVER, every_ns: 0 };
 
@@ -89,6 +104,23 @@ impl Kernel {
             if let State::Waiting(Wait { until_ns, follows_wall: true, .. }) = &mut thread.state {
                 *until_ns = until_ns.saturating_sub_signed(by_ns);
             }
+        }
+        let mut has_moved = false;
+        for file in self.files.values_mut() {
+            if let Object::Timer { timer, wall: wall @ (Wall::Moves | Wall::Cancels | Wall::Cancelled), settings } =
+                &mut file.object
+            {
+                if (self.now_ns + 1..NEVER).contains(&timer.next_ns) {
+                    timer.next_ns = timer.next_ns.saturating_sub_signed(by_ns);
+                }
+                if *wall != Wall::Moves {
+                    (*wall, *settings) = (Wall::Cancelled, *settings + 1);
+                }
+                has_moved = true;
+            }
+        }
+        if has_moved {
+            self.rethink_waits();
         }
     }
 
@@ -182,36 +214,58 @@ impl Kernel {
     }
 
     pub(super) fn create_timer(&mut self, call: &Call) -> Answer {
-        let [clock, flags, ..] = call.arguments;
-        self.install(
-            call.process,
-            Object::Timer { timer: Timer::OFF, is_wall: is_wall(clock), settings: 0 },
-            libc::O_RDWR | flags as i32,
-        )
+        let [clock, flags, ..] = call.arguments.map(|argument| argument as i32);
+        let wall = match clock {
+            _ if flags & !(libc::TFD_CLOEXEC | libc::TFD_NONBLOCK) != 0 => return Err(Errno::EINVAL.into()),
+            libc::CLOCK_REALTIME => Wall::Ignored,
+            libc::CLOCK_MONOTONIC | libc::CLOCK_BOOTTIME => Wall::Unused,
+            // They need `CAP_WAKE_ALARM`.
+            libc::CLOCK_REALTIME_ALARM | libc::CLOCK_BOOTTIME_ALARM => return Err(Errno::EPERM.into()),
+            _ => return Err(Errno::EINVAL.into()),
+        };
+        self.install(call.process, Object::Timer { timer: Timer::OFF, wall, settings: 0 }, libc::O_RDWR | flags)
     }
 
-    /// `timerfd_settime` and `timerfd_gettime`. A timer does not move when the wall clock is set.
+    /// `timerfd_settime` and `timerfd_gettime`.
     pub(super) fn set_timer(&mut self, call: &Call) -> Answer {
+        const CANCELS: i32 = libc::TFD_TIMER_ABSTIME | libc::TFD_TIMER_CANCEL_ON_SET;
         let ([number, b, new_at, old_at, ..], now_ns, wall_offset_ns) =
             (call.arguments, self.now_ns, self.wall_offset_ns);
+        let new = match call.number {
+            Sysno::timerfd_gettime => None,
+            _ => Some((read_time(call, new_at, 1)?, read_time(call, new_at + 16, 1)?, b as i32)),
+        };
+        if new.is_some_and(|(.., flags)| flags & !CANCELS != 0) {
+            return Err(Errno::EINVAL.into());
+        }
         let file = self.file_of(call, number)?;
-        let Object::Timer { timer, is_wall, settings } = &mut self.file(file).object else {
+        let Object::Timer { timer, wall, settings } = &mut self.file(file).object else {
             return Err(Errno::EINVAL.into());
         };
         let old = timer.describe(now_ns, timespec);
-        if call.number == Sysno::timerfd_gettime {
+        let Some((every_ns, ns, flags)) = new else {
             call.memory.write_words(b, &old)?;
             return OK;
-        }
-        let (every_ns, ns) = (read_time(call, new_at, 1)?, read_time(call, new_at + 16, 1)?);
+        };
+        let was_cancelled = *wall == Wall::Cancelled && flags == CANCELS && ns != 0;
         *settings += 1;
-        *timer = match b as i32 & libc::TFD_TIMER_ABSTIME {
+        *wall = match flags {
+            _ if *wall == Wall::Unused => Wall::Unused,
+            CANCELS => Wall::Cancels,
+            libc::TFD_TIMER_ABSTIME => Wall::Moves,
+            _ => Wall::Ignored,
+        };
+        *timer = match flags & libc::TFD_TIMER_ABSTIME {
             _ if ns == 0 => Timer::OFF,
             0 => Timer { next_ns: now_ns.saturating_add(ns), every_ns },
-            _ => Timer { next_ns: ns.saturating_sub(if *is_wall { wall_offset_ns } else { 0 }), every_ns },
+            _ => Timer { next_ns: ns.saturating_sub(if *wall == Wall::Unused { 0 } else { wall_offset_ns }), every_ns },
         };
-        call.memory.offer(old_at, &old)?;
         self.rethink_waits();
+        // As in Linux, the timer is set all the same.
+        if was_cancelled {
+            return Err(Errno::ECANCELED.into());
+        }
+        call.memory.offer(old_at, &old)?;
         OK
     }
 }

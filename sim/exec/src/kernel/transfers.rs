@@ -1,6 +1,5 @@
 //! All calls that read or write bytes.
 
-use std::io::ErrorKind;
 use std::os::unix::fs::FileExt;
 
 use nix::errno::Errno;
@@ -12,10 +11,12 @@ use super::channels::{Attached, Printed};
 use super::descriptors::{FileId, Object};
 use super::files::Synced;
 use super::interfaces::netlink_address;
+use super::packet_info::write_messages;
 use super::paths::Device;
 use super::polling::{READABLE, WRITABLE};
 use super::signals::Sender;
-use super::sockets::write_address;
+use super::sockets::{error_of_send, write_address};
+use super::time::Wall;
 use super::{Kernel, Limit};
 
 /// One read of a device returns at most this many bytes, and one write of a file takes at most this many.
@@ -140,7 +141,7 @@ impl Kernel {
             return Err(Errno::EAGAIN.into());
         }
         let most = transfer.length() - progress;
-        let had_changed = self.has_changed;
+        let (had_changed, messages) = (self.has_changed, self.packet_info(transfer.file));
         let (bytes, Attached { sender, files }) = match self.take_bytes(&transfer, most.min(MOST_BYTES)) {
             Err(Error::Code(Errno::EAGAIN)) => {
                 self.has_changed = had_changed;
@@ -151,7 +152,10 @@ impl Kernel {
         };
         let is_short = !has(libc::MSG_PEEK) && sender.is_none() && files.is_empty() && (1..most).contains(&bytes.len());
         let goes_on = has(libc::MSG_WAITALL) && is_short;
-        let has_lost_files = !goes_on && self.receive_files(call, transfer.header, &files, transfer.flags)?;
+        let is_control_cut = match transfer.header.filter(|_| !messages.is_empty()) {
+            Some(header) => write_messages(call, header, &messages)?,
+            None => !goes_on && self.receive_files(call, transfer.header, &files, transfer.flags)?,
+        };
         let mut rest = &bytes[..];
         for (at, count) in transfer.parts(progress, bytes.len()) {
             call.memory.write(at, rest.split_off(..count).unwrap_or_default())?;
@@ -163,7 +167,7 @@ impl Kernel {
         write_address(call, transfer.peer, &sender.unwrap_or_default())?;
         if let Some(header) = transfer.header {
             let flags = if bytes.len() > most { libc::MSG_TRUNC } else { 0 } | transfer.flags & libc::MSG_CMSG_CLOEXEC;
-            call.memory.write_int(header + 48, flags | if has_lost_files { libc::MSG_CTRUNC } else { 0 })?;
+            call.memory.write_int(header + 48, flags | if is_control_cut { libc::MSG_CTRUNC } else { 0 })?;
         }
         Self::transferred(call, progress + if has(libc::MSG_TRUNC) { bytes.len() } else { bytes.len().min(most) })
     }
@@ -178,7 +182,7 @@ impl Kernel {
         let bytes = match &mut file.object {
             Object::Socket { .. } if file.hidden_until_ns > now_ns => return Err(Errno::EAGAIN.into()),
             &mut Object::Socket { id, .. } => {
-                let (bytes, sender) = self.network.receive(id, most, is_peek)?;
+                let (bytes, sender) = self.receive_from_network(transfer, id, most)?;
                 return Ok((bytes, from(sender.map(|sender| self.encode_for(id, sender)))));
             }
             Object::Netlink(reply) if reply.is_empty() => return Err(Errno::EAGAIN.into()),
@@ -212,6 +216,11 @@ impl Kernel {
                 let taken = if *is_semaphore { 1 } else { *value };
                 *value -= taken;
                 taken.to_le_bytes().to_vec()
+            }
+            Object::Timer { wall: wall @ Wall::Cancelled, timer, .. } => {
+                *wall = Wall::Cancels;
+                timer.take_expirations(now_ns);
+                return Err(Errno::ECANCELED.into());
             }
             Object::Timer { timer, .. } => match timer.take_expirations(now_ns) {
                 0 => return Err(Errno::EAGAIN.into()),
@@ -258,7 +267,8 @@ impl Kernel {
     }
 
     pub(super) fn fail_to_write(&mut self, call: &Call, transfer: &Transfer, error: Error) -> Answer {
-        if matches!(error, Error::Code(Errno::EPIPE)) && transfer.flags & libc::MSG_NOSIGNAL == 0 {
+        let is_udp = matches!(self.files[&transfer.file].object, Object::Socket { is_udp: true, .. });
+        if matches!(error, Error::Code(Errno::EPIPE)) && !is_udp && transfer.flags & libc::MSG_NOSIGNAL == 0 {
             self.raise(call.process, Some(call.thread), libc::SIGPIPE, Sender::KERNEL)?;
         }
         Err(error)
@@ -309,12 +319,8 @@ impl Kernel {
         match &mut file.object {
             &mut Object::Socket { id, is_udp, .. } => {
                 let to = (is_udp && transfer.peer.0 != 0).then_some(transfer.peer);
-                let to = to.map(|to| self.read_address(call, (id, is_udp), to, Errno::ENETUNREACH)).transpose()?;
-                let count = self.network.send(id, bytes, to).map_err(|error| match error {
-                    ErrorKind::FileTooLarge => Errno::EMSGSIZE.into(),
-                    ErrorKind::NotConnected => Errno::EDESTADDRREQ.into(),
-                    other => Error::from(other),
-                })?;
+                let to = to.map(|to| self.read_destination(call, (id, is_udp), to)).transpose()?;
+                let count = self.network.send(id, bytes, to).map_err(error_of_send)?;
                 // Such a run would take hours, since its virtual time hardly advances.
                 self.sent_bytes += count as u64;
                 if self.sent_bytes > MOST_WRITTEN {

@@ -249,7 +249,10 @@ impl Host {
         self.clients.respond(self.place.machine(), self.kernel.now_ns(), out)?;
         for packet in self.kernel.take_packets() {
             // Packets for other addresses are lost.
-            if let [10, 0, _, id @ 1..=255] = packet.to.ip().octets()
+            if packet.is_broadcast() {
+                let others = (0..self.place.addresses.len() as u8).map(NodeId).filter(|node| *node != self.place.node);
+                others.for_each(|node| out.send(node, Message::Packet(packet.clone())));
+            } else if let [10, 0, _, id @ 1..=255] = packet.to.ip().octets()
                 && usize::from(id) <= self.place.addresses.len()
             {
                 out.send(NodeId(id - 1), Message::Packet(packet));

@@ -49,12 +49,32 @@ static void sources(void) {
     show_name(SYS_getsockname, socket);
 }
 
+static void destinations(void) {
+    int socket = QUIET(socket, AF_INET6, SOCK_DGRAM, 0);
+    struct sockaddr_in6 address = address_of("::", 0);
+    CALL(setsockopt, socket, IPPROTO_IPV6, IPV6_V6ONLY, &(int){0}, 4);
+    CALL(setsockopt, socket, IPPROTO_IPV6, IPV6_RECVPKTINFO, &(int){1}, 4);
+    CALL(bind, socket, &address, sizeof address);
+    CALL(setsockopt, socket, IPPROTO_IPV6, IPV6_V6ONLY, &(int){1}, 4);
+    int port = show_name(SYS_getsockname, socket);
+    for (int is_mapped = 0; is_mapped < 2; is_mapped++) {
+        address = address_of(is_mapped ? "::ffff:127.0.0.1" : "::1", port);
+        QUIET(sendto, socket, "a", 1, 0, &address, sizeof address);
+        struct msghdr message = {.msg_control = large, .msg_controllen = 99};
+        CALL(recvmsg, socket, &message, 0);
+        struct in6_pktinfo *info = (void *)CMSG_DATA((struct cmsghdr *)large);
+        inet_ntop(AF_INET6, &info->ipi6_addr, buffer, 99);
+        say("%zu bytes, interface %d, %s", message.msg_controllen, info->ipi6_ifindex, buffer);
+    }
+}
+
 int main(void) {
     streams("::", 0);
     streams("::", 1);
     streams("::1", 0);
     streams("::ffff:127.0.0.1", 0);
     sources();
+    destinations();
     struct sockaddr_in6 foreign = address_of("2001:db8::1", 0);
     CALL(bind, QUIET(socket, AF_INET6, SOCK_STREAM, 0), &foreign, sizeof foreign);
 }

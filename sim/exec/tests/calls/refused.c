@@ -35,7 +35,6 @@ int main(void) {
     REFUSED(openat2, ENOSYS);
     REFUSED(fchmodat2, ENOSYS);
     REFUSED(io_uring_setup, ENOSYS);
-    REFUSED(io_setup, ENOSYS);
     REFUSED(pidfd_open, ENOSYS);
     REFUSED(pidfd_send_signal, ENOSYS);
     REFUSED(memfd_create, ENOSYS);

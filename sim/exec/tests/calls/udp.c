@@ -12,8 +12,20 @@ static void a_closed_port_refuses(void) {
     QUIET(close, sender);
 }
 
+// It fails for lack of a peer, and has its effect all the same.
+static void a_shutdown_ends_a_read(void) {
+    int socket = QUIET(socket, AF_INET, SOCK_DGRAM, 0);
+    struct sockaddr_in address = bind_anywhere(socket);
+    long child = LATER(QUIET(shutdown, socket, SHUT_RDWR));
+    CALL(read, socket, buffer, 1);
+    join(child);
+    CALL(sendto, socket, "a", 1, 0, &address, sizeof address);
+    QUIET(close, socket);
+}
+
 int main(void) {
     a_closed_port_refuses();
+    a_shutdown_ends_a_read();
     int sender = CALL(socket, AF_INET, SOCK_DGRAM, 0), receiver = QUIET(socket, AF_INET, SOCK_DGRAM, 0), count;
     struct sockaddr_in to = bind_anywhere(receiver), own = bind_anywhere(sender), from;
     struct iovec in = {buffer, 2}, out = {"message", 7};

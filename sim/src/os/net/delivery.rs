@@ -1,44 +1,28 @@
 //! Packets that arrive and leave, and the timers of connections.
 
-use std::io::ErrorKind;
-
-use super::packet::{Datagram, Kind, Packet};
-use super::tcp::{BUFFER_BYTES, Connection, State};
-use super::{Network, Role, Socket, is_broadcast, is_shared};
-
-/// What a datagram takes of a receive buffer beside its bytes.
-const DATAGRAM_OVERHEAD: usize = 768;
+use super::packet::{Header, Kind, Packet};
+use super::tcp::{Connection, State};
+use super::{Network, Role, Socket, SocketId};
 
 impl Network {
     /// Takes a packet from the network. One for another address is dropped.
     pub fn deliver(&mut self, packet: Packet, now_ns: u64) {
         let to = *packet.to.ip();
-        let is_member = || is_broadcast(to) || self.memberships.iter().any(|(_, group)| *group == to);
-        if !(self.is_own(to) || packet.header.is_none() && is_member()) {
+        if !(self.is_own(to) || packet.header.is_none() && self.is_member_of(to)) {
             return;
         }
         let Some(header) = packet.header else { return self.deliver_datagram(packet) };
         let is_its_own = |connection: &Connection| {
             (connection.local, connection.remote) == (packet.to, packet.from) && connection.state != State::Closed
         };
-        let found = self.sockets.iter_mut().find_map(|(id, socket)| {
-            let listener = socket.listener;
-            Some((*id, listener, socket.connection().filter(|connection| is_its_own(connection))?))
-        });
+        let found = self
+            .sockets
+            .iter_mut()
+            .find_map(|(id, socket)| Some((*id, socket.connection().filter(|connection| is_its_own(connection))?)));
         match found {
-            Some((id, listener, connection)) if connection.owns(header) => {
-                let was_open = connection.state == State::Open;
-                self.unsent.extend(connection.receive(header, packet.bytes, now_ns));
-                if let Some(listener) = listener.filter(|_| !was_open && connection.state == State::Open) {
-                    let listener = self.socket(listener);
-                    listener.wakeups += 1;
-                    if let Role::Listener { ready, .. } = &mut listener.role {
-                        ready.push_back(id);
-                    }
-                }
-            }
+            Some((id, connection)) if connection.owns(header) => self.deliver_segment(id, header, packet.bytes, now_ns),
             // If the peer has forgotten the old connection, it answers this with a reset (RFC 5961).
-            Some((_, _, connection)) if header.kind == Kind::Syn => {
+            Some((_, connection)) if header.kind == Kind::Syn => {
                 self.unsent.push(connection.segment(Kind::Probe, 0, Vec::new()));
             }
             None if header.kind == Kind::Syn => self.deliver_syn(&packet, header.connection[0], now_ns),
@@ -46,50 +30,43 @@ impl Network {
         }
     }
 
-    fn deliver_syn(&mut self, packet: &Packet, number: u64, now_ns: u64) {
-        let listener = self.sockets.iter().find_map(|(id, socket)| match &socket.role {
-            Role::Listener { backlog, ready } if socket.takes(packet.to) => {
-                Some((*id, socket.options, ready.len() > *backlog))
+    fn has_full_backlog(&self, listener: SocketId) -> bool {
+        matches!(&self.sockets[&listener].role, Role::Listener { backlog, ready } if ready.len() > *backlog)
+    }
+
+    fn deliver_segment(&mut self, id: SocketId, header: Header, bytes: Vec<u8>, now_ns: u64) {
+        let is_full = self.sockets[&id].listener.is_some_and(|listener| self.has_full_backlog(listener));
+        let Some(Socket { role: Role::Stream(connection), listener, .. }) = self.sockets.get_mut(&id) else { return };
+        let was_open = connection.state == State::Open;
+        // Other handshakes have filled the backlog since the SYN. The peer replies to the next SYN-ACK again.
+        if is_full && !was_open && !matches!(header.kind, Kind::Syn | Kind::Reset(_)) {
+            return;
+        }
+        self.unsent.extend(connection.receive(header, bytes, now_ns));
+        if connection.is_in_time_wait {
+            self.begin_time_wait(id, now_ns);
+        } else if let Some(listener) = listener.filter(|_| !was_open && connection.state == State::Open) {
+            let listener = self.socket(listener);
+            listener.wakeups += 1;
+            if let Role::Listener { ready, .. } = &mut listener.role {
+                ready.push_back(id);
             }
-            _ => None,
-        });
-        let Some((listener, options, is_full)) = listener else { return self.unsent.extend(packet.reset()) };
-        if !is_full {
-            let (ends, is_local) = ([packet.to, packet.from], self.is_own(*packet.from.ip()));
-            let id = [number, self.choice.within((1, u64::MAX - 1))];
-            let role = Role::Stream(Box::new(Connection::new(ends, id, State::SynReceived, is_local, now_ns)));
-            self.add(Socket {
-                address: packet.to,
-                bound_to: packet.to,
-                options,
-                role,
-                listener: Some(listener),
-                wakeups: 0,
-            });
         }
     }
 
-    fn deliver_datagram(&mut self, packet: Packet) {
-        let hears_sender = |socket: &Socket| match socket.role {
-            Role::Datagrams { peer, .. } => peer.is_none_or(|peer| peer == packet.from),
-            _ => false,
+    fn deliver_syn(&mut self, packet: &Packet, number: u64, now_ns: u64) {
+        let Some(listener) = self.receiver(packet, |socket| matches!(socket.role, Role::Listener { .. })) else {
+            return self.unsent.extend(packet.reset());
         };
-        let found = self.sockets.values_mut().find(|socket| hears_sender(socket) && socket.takes(packet.to));
-        let Some(Socket { role: Role::Datagrams { peer, queue, error }, wakeups, .. }) = found else {
-            if packet.datagram == Datagram::ToPeer && !is_shared(*packet.to.ip()) {
-                let (from, to) = (packet.to, packet.from);
-                self.unsent.push(Packet { from, to, header: None, datagram: Datagram::Refusal, bytes: Vec::new() });
-            }
-            return;
-        };
-        if packet.datagram == Datagram::Refusal {
-            *error = peer.map(|_| ErrorKind::ConnectionRefused);
-        } else if queue.iter().map(|(_, bytes)| bytes.len() + DATAGRAM_OVERHEAD).sum::<usize>() < BUFFER_BYTES {
-            queue.push_back((packet.from, packet.bytes));
-        } else {
-            return;
+        if !self.has_full_backlog(listener) {
+            let (ends, is_local) = ([packet.to, packet.from], self.is_own(*packet.from.ip()));
+            let (id, options) = ([number, self.choice.within((1, u64::MAX - 1))], self.sockets[&listener].options);
+            let connection = Connection::new(ends, id, State::SynReceived, &options, is_local, now_ns);
+            self.add(Socket {
+                listener: Some(listener),
+                ..Socket::new(packet.to, options, Role::Stream(Box::new(connection)))
+            });
         }
-        *wakeups += 1;
     }
 
     /// Carries packets between the sockets of this machine, until none is left.
@@ -120,6 +97,7 @@ impl Network {
         let mut unwanted = Vec::new();
         for (id, socket) in &mut self.sockets {
             let Role::Stream(connection) = &mut socket.role else { continue };
+            connection.resize_buffers(&socket.options);
             if connection.is_local == is_local {
                 connection.transmit(&socket.options, now_ns, &mut self.choice, &mut self.unsent);
             }

@@ -28,12 +28,28 @@ impl Network {
         Ok(SocketAddrV4::new(ip, address.port()))
     }
 
+    /// Like [`bind`](Self::bind), for an address as a program passes it.
+    ///
+    /// # Errors
+    /// Those of `bind` and of [`address_from_program`](Self::address_from_program).
+    pub fn bind_for_program(&mut self, id: SocketId, address: SocketAddr) -> Result<(), ErrorKind> {
+        let mapped = if let IpAddr::V6(ip) = address.ip() { ip.to_ipv4_mapped() } else { None };
+        if self.sockets[&id].address.port() != 0 || mapped.is_some() && self.options(id).is_ipv6_only {
+            return Err(ErrorKind::InvalidInput);
+        }
+        let address = self.address_from_program(id, address)?;
+        self.socket(id).is_ipv4_only = mapped.is_some_and(|ip| ip.is_unspecified());
+        self.bind(id, address).inspect_err(|_| self.socket(id).is_ipv4_only = false)?;
+        self.options(id).is_ipv6_only |= self.options(id).is_ipv6 && *address.ip() == LOOPBACK;
+        Ok(())
+    }
+
     /// Converts an address that another function returns for a socket into the form that its program gets.
     #[must_use]
     pub fn address_for_program(&self, id: SocketId, address: SocketAddrV4) -> SocketAddr {
         let ip = match *address.ip() {
             _ if !self.sockets[&id].options.is_ipv6 => return address.into(),
-            Ipv4Addr::UNSPECIFIED => Ipv6Addr::UNSPECIFIED,
+            Ipv4Addr::UNSPECIFIED if !self.sockets[&id].is_ipv4_only => Ipv6Addr::UNSPECIFIED,
             LOOPBACK => Ipv6Addr::LOCALHOST,
             ip => ip.to_ipv6_mapped(),
         };
@@ -41,9 +57,19 @@ impl Network {
     }
 }
 
+/// The address as a timeline shows it.
+#[cfg(feature = "logs")]
+pub(super) fn shown(address: SocketAddrV4) -> SocketAddr {
+    if *address.ip() == LOOPBACK { (Ipv6Addr::LOCALHOST, address.port()).into() } else { address.into() }
+}
+
 impl Socket {
     /// True if the socket can use addresses of the same family as `ip`.
     pub(super) fn has_family_of(&self, ip: Ipv4Addr) -> bool {
-        if ip == LOOPBACK { self.options.is_ipv6 } else { !(self.options.is_ipv6 && self.options.is_ipv6_only) }
+        if ip == LOOPBACK {
+            self.options.is_ipv6 && !self.is_ipv4_only
+        } else {
+            !(self.options.is_ipv6 && self.options.is_ipv6_only)
+        }
     }
 }

@@ -1,9 +1,11 @@
-//! The sockets of one machine, for TCP and UDP.
+//! The sockets of one machine, for TCP and UDP. `docs/sockets.md` says how they were compared with Linux.
 
 mod delivery;
 mod ipv6;
 mod packet;
+mod ports;
 mod tcp;
+mod udp;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::io::ErrorKind;
@@ -11,14 +13,15 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 
 pub use self::packet::Packet;
 
-use self::packet::Datagram;
+use self::packet::ResetCause;
+use self::ports::Claim;
 use self::tcp::{Connection, State};
+use self::udp::Udp;
 use crate::base::Choice;
 
 const SECOND: u64 = 1_000_000_000;
-const LARGEST_DATAGRAM: usize = 65_507;
-/// `ip_local_port_range`.
-const FREE_PORTS: (u64, u64) = (32_768, 60_999);
+/// The size of a send buffer and of a receive buffer, unless a program sets it.
+const BUFFER_BYTES: usize = 256 << 10;
 
 /// A socket of a [`Network`]. It is valid until it is closed.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -40,7 +43,7 @@ pub struct SocketOptions {
     pub user_timeout_ns: u64,
     /// `SO_LINGER` with a time of 0.
     pub resets_at_close: bool,
-    /// `SO_REUSEPORT`. The first of the sockets on a port gets everything.
+    /// `SO_REUSEPORT`. A hash of the sender chooses among the sockets on a port.
     pub shares_port: bool,
     /// `SO_REUSEADDR`. Without it, a port is in use for a minute after this side has closed a connection on it first.
     pub reuses_address: bool,
@@ -50,10 +53,16 @@ pub struct SocketOptions {
     pub is_ipv6: bool,
     /// `IPV6_V6ONLY`.
     pub is_ipv6_only: bool,
+    /// `SO_BROADCAST`.
+    pub may_broadcast: bool,
+    /// `SO_SNDBUF`, as Linux reports it. It limits the bytes that a connection has not got acknowledged.
+    pub send_buffer_bytes: usize,
+    /// `SO_RCVBUF`, as Linux reports it. It limits the bytes that have arrived and are not read.
+    pub receive_buffer_bytes: usize,
 }
 
 /// True for the addresses that stand for all machines of the network 10.0.0.0/24.
-pub(crate) fn is_broadcast(address: Ipv4Addr) -> bool {
+fn is_broadcast(address: Ipv4Addr) -> bool {
     address.is_broadcast() || address == Ipv4Addr::new(10, 0, 0, 255)
 }
 
@@ -86,6 +95,10 @@ struct Socket {
     address: SocketAddrV4,
     /// The part of the address that its program has chosen.
     bound_to: SocketAddrV4,
+    /// True for a socket of IPv6 that is bound to `::ffff:0.0.0.0`.
+    is_ipv4_only: bool,
+    /// It is higher for a socket that has got its address, or has begun to listen, later.
+    place: u64,
     options: SocketOptions,
     role: Role,
     /// The listener of a connection that is not accepted yet.
@@ -97,17 +110,9 @@ struct Socket {
 #[derive(Clone, Debug)]
 enum Role {
     Unconnected,
-    Listener {
-        backlog: usize,
-        ready: VecDeque<SocketId>,
-    },
+    Listener { backlog: usize, ready: VecDeque<SocketId> },
     Stream(Box<Connection>),
-    /// `error` is set when the peer's port has refused a datagram.
-    Datagrams {
-        peer: Option<SocketAddrV4>,
-        queue: VecDeque<(SocketAddrV4, Vec<u8>)>,
-        error: Option<ErrorKind>,
-    },
+    Datagrams(Udp),
 }
 
 /// The sockets of one machine.
@@ -125,8 +130,11 @@ pub struct Network {
     created: u64,
     unsent: Vec<Packet>,
     choice: Choice,
-    /// When TIME_WAIT ends, by port and [`reuses_address`](SocketOptions::reuses_address).
-    time_waits: BTreeMap<(u16, bool), u64>,
+    /// When TIME_WAIT ends.
+    time_waits: BTreeMap<Claim, u64>,
+    last_place: u64,
+    /// The key of the hash for `SO_REUSEPORT`, once that was needed.
+    hash_key: Option<u64>,
     /// The multicast groups that sockets have joined.
     memberships: Vec<(SocketId, Ipv4Addr)>,
     now_ns: u64,
@@ -143,6 +151,8 @@ impl Network {
             unsent: Vec::new(),
             choice,
             time_waits: BTreeMap::new(),
+            last_place: 0,
+            hash_key: None,
             memberships: Vec::new(),
             now_ns: 0,
         }
@@ -155,7 +165,7 @@ impl Network {
 
     /// Makes a UDP socket.
     pub fn open_udp(&mut self) -> SocketId {
-        self.open(Role::Datagrams { peer: None, queue: VecDeque::new(), error: None })
+        self.open(Role::Datagrams(Udp::default()))
     }
 
     fn open(&mut self, role: Role) -> SocketId {
@@ -171,9 +181,11 @@ impl Network {
             loops_multicast: true,
             is_ipv6: false,
             is_ipv6_only: false,
+            may_broadcast: false,
+            send_buffer_bytes: BUFFER_BYTES,
+            receive_buffer_bytes: BUFFER_BYTES,
         };
-        let address = SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, 0);
-        self.add(Socket { address, bound_to: address, options, role, listener: None, wakeups: 0 })
+        self.add(Socket::new(SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, 0), options, role))
     }
 
     fn add(&mut self, socket: Socket) -> SocketId {
@@ -195,87 +207,21 @@ impl Network {
         &mut self.socket(id).options
     }
 
-    /// Gives a socket an address. Port 0 stands for any free port.
-    ///
-    /// # Errors
-    /// If the socket is bound, the address is another machine's, or the port is in use.
-    pub fn bind(&mut self, id: SocketId, mut address: SocketAddrV4) -> Result<(), ErrorKind> {
-        let own = &self.sockets[&id];
-        if own.address.port() != 0 {
-            return Err(ErrorKind::InvalidInput);
-        }
-        if !(self.is_own(*address.ip()) || own.is_udp() && is_shared(*address.ip())) {
-            return Err(ErrorKind::AddrNotAvailable);
-        }
-        let covers = |other: &Socket| match other.address.ip().is_unspecified() {
-            true => {
-                [ipv6::LOOPBACK, self.address].into_iter().any(|ip| own.has_family_of(ip) && other.has_family_of(ip))
-            }
-            false => own.has_family_of(*other.address.ip()),
-        };
-        let is_in_the_way = |other: &Socket| {
-            other.is_udp() == own.is_udp()
-                && !matches!(other.role, Role::Stream(_))
-                && !(other.options.shares_port && own.options.shares_port)
-                && !(own.is_udp() && other.options.reuses_address && own.options.reuses_address)
-                && other.address.port() == address.port()
-                && if address.ip().is_unspecified() { covers(other) } else { other.takes(address) }
-        };
-        let waits = |reuses| self.time_waits.get(&(address.port(), reuses)).is_some_and(|end_ns| *end_ns > self.now_ns);
-        let is_waiting = !own.is_udp() && (waits(false) || waits(true) && !own.options.reuses_address);
-        let bound_to = address;
-        if address.port() == 0 {
-            address.set_port(self.free_port()?);
-        } else if is_waiting || self.sockets.values().any(is_in_the_way) {
-            return Err(ErrorKind::AddrInUse);
-        }
-        let socket = self.socket(id);
-        (socket.address, socket.bound_to) = (address, bound_to);
-        Ok(())
-    }
-
-    fn free_port(&mut self) -> Result<u16, ErrorKind> {
-        let first = self.choice.within(FREE_PORTS);
-        let mut ports = (first..=FREE_PORTS.1).chain(FREE_PORTS.0..first).map(|port| port as u16);
-        ports
-            .find(|port| self.sockets.values().all(|socket| socket.address.port() != *port))
-            .ok_or(ErrorKind::AddrInUse)
-    }
-
-    /// Binds the socket if it is not bound, and returns the two ends of what it sends to `to`.
-    fn route(&mut self, id: SocketId, mut to: SocketAddrV4) -> Result<[SocketAddrV4; 2], ErrorKind> {
-        if self.sockets[&id].address.port() == 0 {
-            // On Linux, `connect` and `bind` have different errors when no port is free.
-            let port = self.free_port().or(Err(ErrorKind::AddrNotAvailable))?;
-            self.socket(id).address = SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, port);
-        }
-        if to.ip().is_unspecified() {
-            to.set_ip(if self.sockets[&id].options.is_ipv6 { ipv6::LOOPBACK } else { Ipv4Addr::LOCALHOST });
-        }
-        let mut from = self.sockets[&id].address;
-        if from.ip().is_unspecified() || is_shared(*from.ip()) {
-            from.set_ip(match *to.ip() {
-                ipv6::LOOPBACK => ipv6::LOOPBACK,
-                ip if ip.is_loopback() => Ipv4Addr::LOCALHOST,
-                _ => self.address,
-            });
-        }
-        if from.ip().is_loopback() && !self.is_own(*to.ip()) { Err(ErrorKind::InvalidInput) } else { Ok([from, to]) }
-    }
-
     /// Lets a TCP socket accept connections. One more than `backlog` may wait.
     ///
     /// # Errors
-    /// If the socket is connected, or is for UDP.
+    /// If the socket is connected or is for UDP, or if another one has begun to listen on its port.
     pub fn listen(&mut self, id: SocketId, backlog: usize) -> Result<(), ErrorKind> {
-        if self.sockets[&id].address.port() == 0 {
-            self.bind(id, SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, 0))?;
-        }
         match &mut self.socket(id).role {
-            role @ Role::Unconnected => *role = Role::Listener { backlog, ready: VecDeque::new() },
+            Role::Unconnected => {
+                self.ensure_port(id).or(Err(ErrorKind::AddrInUse))?;
+                self.check_claim(id, self.local_address(id))?;
+                let (place, socket) = (self.next_place(), self.socket(id));
+                (socket.role, socket.place) = (Role::Listener { backlog, ready: VecDeque::new() }, place);
+            }
             Role::Listener { backlog: old, .. } => *old = backlog,
             Role::Stream(_) => return Err(ErrorKind::InvalidInput),
-            Role::Datagrams { .. } => return Err(ErrorKind::Unsupported),
+            Role::Datagrams(_) => return Err(ErrorKind::Unsupported),
         }
         Ok(())
     }
@@ -306,27 +252,17 @@ impl Network {
             self.socket(id).role = Role::Unconnected;
             return Err(error);
         }
+        match self.sockets[&id].role {
+            Role::Datagrams(_) => return self.connect_udp(id, to),
+            Role::Listener { .. } => return Err(ErrorKind::InvalidInput),
+            _ => {}
+        }
         let ends = self.route(id, to)?;
         let (number, is_local) = (self.choice.below(u64::MAX), self.is_own(*to.ip()));
         let socket = self.socket(id);
-        socket.address = ends[0];
-        match &mut socket.role {
-            Role::Datagrams { peer, .. } => *peer = Some(ends[1]),
-            Role::Listener { .. } => return Err(ErrorKind::InvalidInput),
-            role => {
-                *role = Role::Stream(Box::new(Connection::new(ends, [number, 0], State::SynSent, is_local, now_ns)));
-                return Err(ErrorKind::WouldBlock);
-            }
-        }
-        Ok(())
-    }
-
-    /// Lets a UDP socket forget its peer, and the address that it has got only for that peer.
-    pub fn disconnect(&mut self, id: SocketId) {
-        let socket = self.socket(id);
-        if let Role::Datagrams { peer, .. } = &mut socket.role {
-            (*peer, socket.address) = (None, socket.bound_to);
-        }
+        let connection = Connection::new(ends, [number, 0], State::SynSent, &socket.options, is_local, now_ns);
+        (socket.address, socket.role) = (ends[0], Role::Stream(Box::new(connection)));
+        Err(ErrorKind::WouldBlock)
     }
 
     /// Sends as many bytes as there is room for, or one datagram. `to` is needed for UDP without a peer.
@@ -336,19 +272,7 @@ impl Network {
     pub fn send(&mut self, id: SocketId, bytes: &[u8], to: Option<SocketAddrV4>) -> Result<usize, ErrorKind> {
         match &mut self.socket(id).role {
             Role::Stream(connection) => connection.write(bytes),
-            Role::Datagrams { .. } if bytes.len() > LARGEST_DATAGRAM => Err(ErrorKind::FileTooLarge),
-            Role::Datagrams { peer, error, .. } => {
-                let to = to.or(*peer).ok_or(ErrorKind::NotConnected)?;
-                error.take().map_or(Ok(()), Err)?;
-                let datagram = if *peer == Some(to) { Datagram::ToPeer } else { Datagram::Plain };
-                let [from, to] = self.route(id, to)?;
-                let packet = Packet { from, to, header: None, datagram, bytes: bytes.to_vec() };
-                if is_broadcast(*to.ip()) || to.ip().is_multicast() && self.options(id).loops_multicast {
-                    self.deliver(packet.clone(), self.now_ns);
-                }
-                self.unsent.push(packet);
-                Ok(bytes.len())
-            }
+            Role::Datagrams(_) => self.send_datagram(id, bytes, to),
             _ => Err(ErrorKind::BrokenPipe),
         }
     }
@@ -366,11 +290,7 @@ impl Network {
     ) -> Result<(Vec<u8>, Option<SocketAddrV4>), ErrorKind> {
         match &mut self.socket(id).role {
             Role::Stream(connection) => Ok((connection.read(most, is_peek)?, None)),
-            Role::Datagrams { queue, error, .. } => {
-                error.take().map_or(Ok(()), Err)?;
-                let datagram = if is_peek { queue.front().cloned() } else { queue.pop_front() };
-                datagram.map(|(from, bytes)| (bytes, Some(from))).ok_or(ErrorKind::WouldBlock)
-            }
+            Role::Datagrams(udp) => udp.read(is_peek),
             _ => Err(ErrorKind::NotConnected),
         }
     }
@@ -380,10 +300,15 @@ impl Network {
     /// # Errors
     /// If there is no connection.
     pub fn shut_down(&mut self, id: SocketId, reading: bool, writing: bool) -> Result<(), ErrorKind> {
-        match &mut self.socket(id).role {
+        let socket = self.socket(id);
+        match &mut socket.role {
             Role::Stream(connection) if connection.state != State::Closed => connection.shut_down(reading, writing),
             Role::Listener { .. } if reading => self.stop_listening(id),
-            Role::Listener { .. } | Role::Datagrams { peer: Some(_), .. } => {}
+            Role::Listener { .. } => {}
+            Role::Datagrams(udp) => {
+                socket.wakeups += 1;
+                udp.shut_down(reading, writing)?;
+            }
             _ => return Err(ErrorKind::NotConnected),
         }
         Ok(())
@@ -394,26 +319,27 @@ impl Network {
         (socket.role, socket.wakeups) = (Role::Unconnected, socket.wakeups + 1);
         for (_, mut waiting) in self.sockets.extract_if(.., |_, socket| socket.listener == Some(id)) {
             self.unsent
-                .extend(waiting.connection().and_then(|connection| connection.abort(ErrorKind::ConnectionReset)));
+                .extend(waiting.connection().and_then(|connection| connection.abort(ResetCause::ListenerClosed)));
         }
     }
 
-    /// Closes a socket. Bytes that were sent are still delivered, unless some that arrived were never read.
+    /// Closes a socket. Bytes that were written are still delivered. But if some that arrived were never read, or with
+    /// [`resets_at_close`](SocketOptions::resets_at_close), only those leave that the peer has room for, and a reset follows.
     pub fn close(&mut self, id: SocketId) {
         let socket = self.sockets.get_mut(&id).expect("the socket is not closed");
-        let (resets, port) = (socket.options.resets_at_close, socket.address.port());
+        let resets = socket.options.resets_at_close;
         match &mut socket.role {
             Role::Stream(connection) if connection.state == State::Open && connection.unread() == 0 && !resets => {
                 connection.is_orphan = true;
-                // A server would be blamed if a client had happened to get its port.
-                if !connection.has_peer_ended && u64::from(port) < FREE_PORTS.0 {
-                    self.time_waits.insert((port, socket.options.reuses_address), self.now_ns + 60 * SECOND);
-                }
                 return connection.shut_down(true, true);
             }
             Role::Stream(connection) => {
-                let reset = connection.abort(ErrorKind::ConnectionReset);
-                self.unsent.extend(reset);
+                // Linux has sent these bytes during the write.
+                if connection.state == State::Open {
+                    connection.send_bytes(false, self.now_ns, &mut self.choice, &mut self.unsent);
+                }
+                let cause = if connection.unread() > 0 { ResetCause::UnreadBytes } else { ResetCause::ZeroLinger };
+                self.unsent.extend(connection.abort(cause));
             }
             Role::Listener { .. } => self.stop_listening(id),
             _ => {}
@@ -430,19 +356,6 @@ impl Network {
         for id in open.map(|(id, _)| *id).collect::<Vec<_>>() {
             self.close(id);
         }
-    }
-
-    /// Lets a UDP socket join or leave a multicast group. As on Linux, all sockets of the machine then get its datagrams.
-    #[cfg(feature = "io")]
-    pub(crate) fn set_membership(&mut self, id: SocketId, group: Ipv4Addr, joins: bool) -> Result<(), ErrorKind> {
-        match (self.memberships.iter().position(|known| *known == (id, group)), joins) {
-            (None, true) if !group.is_multicast() => return Err(ErrorKind::InvalidInput),
-            (None, true) => self.memberships.push((id, group)),
-            (Some(place), false) => _ = self.memberships.remove(place),
-            (Some(_), true) => return Err(ErrorKind::AddrInUse),
-            (None, false) => return Err(ErrorKind::AddrNotAvailable),
-        }
-        Ok(())
     }
 
     #[cfg(feature = "io")]
@@ -467,7 +380,7 @@ impl Network {
     pub fn peer_address(&self, id: SocketId) -> Option<SocketAddrV4> {
         match &self.sockets[&id].role {
             Role::Stream(connection) if connection.state == State::Open => Some(connection.remote),
-            Role::Datagrams { peer, .. } => *peer,
+            Role::Datagrams(udp) => udp.peer,
             _ => None,
         }
     }
@@ -477,7 +390,7 @@ impl Network {
     pub fn unread(&self, id: SocketId) -> usize {
         match &self.sockets[&id].role {
             Role::Stream(connection) => connection.unread(),
-            Role::Datagrams { queue, .. } => queue.front().map_or(0, |(_, bytes)| bytes.len()),
+            Role::Datagrams(udp) => udp.queue.front().map_or(0, |packet| packet.bytes.len()),
             _ => 0,
         }
     }
@@ -486,7 +399,7 @@ impl Network {
     pub fn take_error(&mut self, id: SocketId) -> Option<ErrorKind> {
         match &mut self.socket(id).role {
             Role::Stream(connection) => connection.error.take(),
-            Role::Datagrams { error, .. } => error.take(),
+            Role::Datagrams(udp) => udp.error.take(),
             _ => None,
         }
     }
@@ -500,14 +413,16 @@ impl Network {
             Role::Unconnected => Readiness { can_write: true, has_hung_up: true, ..idle },
             Role::Listener { ready, .. } => Readiness { can_read: !ready.is_empty(), ..idle },
             Role::Stream(connection) => connection.readiness(),
-            Role::Datagrams { queue, error, .. } => {
-                Readiness { can_read: !queue.is_empty(), can_write: true, has_error: error.is_some(), ..idle }
-            }
+            Role::Datagrams(udp) => udp.readiness(socket.wakeups),
         }
     }
 }
 
 impl Socket {
+    fn new(address: SocketAddrV4, options: SocketOptions, role: Role) -> Self {
+        Self { address, bound_to: address, is_ipv4_only: false, place: 0, options, role, listener: None, wakeups: 0 }
+    }
+
     fn connection(&mut self) -> Option<&mut Connection> {
         match &mut self.role {
             Role::Stream(connection) => Some(connection),
@@ -516,12 +431,6 @@ impl Socket {
     }
 
     fn is_udp(&self) -> bool {
-        matches!(self.role, Role::Datagrams { .. })
-    }
-
-    /// True if it is bound to `address`, or to that port of all addresses of its family.
-    fn takes(&self, address: SocketAddrV4) -> bool {
-        let has_all = self.address.ip().is_unspecified() && self.has_family_of(*address.ip());
-        self.address == address || has_all && self.address.port() == address.port()
+        matches!(self.role, Role::Datagrams(_))
     }
 }

@@ -21,7 +21,7 @@ pub struct Packet {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Datagram {
     Plain,
-    /// From a connected socket. Linux tells no other socket that a port is closed.
+    /// A connected socket has its two addresses. Linux tells no other socket that a port is closed.
     ToPeer,
     /// The ICMP message "port unreachable".
     Refusal,
@@ -52,7 +52,35 @@ pub(super) enum Kind {
     Fin,
     /// Asks for an acknowledgement: a keepalive, or a probe of a closed window.
     Probe,
-    Reset,
+    Reset(ResetCause),
+}
+
+/// Why a machine sends a reset. Real TCP does not carry that, but timelines show it.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum ResetCause {
+    NoListener,
+    UnknownConnection,
+    UnreadBytes,
+    ZeroLinger,
+    BytesAfterClose,
+    BytesAfterShutdown,
+    ListenerClosed,
+    KeepaliveTimeout,
+}
+
+impl fmt::Display for ResetCause {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::NoListener => "nothing listens on the port",
+            Self::UnknownConnection => "the machine no longer has this connection",
+            Self::UnreadBytes => "the socket was closed with unread bytes",
+            Self::ZeroLinger => "the socket was closed with SO_LINGER 0",
+            Self::BytesAfterClose => "bytes arrived after the socket was closed",
+            Self::BytesAfterShutdown => "bytes arrived after the socket was shut down in both directions",
+            Self::ListenerClosed => "the listener was closed before it accepted the connection",
+            Self::KeepaliveTimeout => "keepalive probes got no reply",
+        })
+    }
 }
 
 /// So many bytes of a packet are shown in timelines.
@@ -70,15 +98,27 @@ impl Packet {
             Some(Kind::Data) if !self.bytes.is_empty() => 1,
             Some(Kind::Data | Kind::Probe) => 2,
             Some(Kind::Fin) => 3,
-            Some(Kind::Reset) => 4,
+            Some(Kind::Reset(_)) => 4,
             None if self.datagram == Datagram::Refusal => 4,
             None => 5,
         }
     }
 
+    /// True for a datagram that is for all machines.
+    #[must_use]
+    pub fn is_broadcast(&self) -> bool {
+        self.header.is_none() && super::is_broadcast(*self.to.ip())
+    }
+
     /// The answer to a segment of a connection that does not exist. A reset gets no answer.
     pub(super) fn reset(&self) -> Option<Self> {
-        let header = Header { kind: Kind::Reset, ..self.header.filter(|header| header.kind != Kind::Reset)? };
+        let header = self.header?;
+        let cause = match header.kind {
+            Kind::Reset(_) => return None,
+            Kind::Syn => ResetCause::NoListener,
+            _ => ResetCause::UnknownConnection,
+        };
+        let header = Header { kind: Kind::Reset(cause), position: header.acknowledged, ..header };
         Some(Self { from: self.to, to: self.from, header: Some(header), datagram: Datagram::Plain, bytes: Vec::new() })
     }
 }
@@ -91,6 +131,12 @@ impl fmt::Debug for Packet {
             _ => Self::KINDS[usize::from(self.kind())],
         };
         write!(f, "{name} {}>{}", self.from.port(), self.to.port())?;
+        if let Some(Header { kind: Kind::Reset(cause), .. }) = self.header {
+            return write!(f, " ({cause})");
+        }
+        if self.datagram == Datagram::Refusal {
+            return write!(f, " ({})", ResetCause::NoListener);
+        }
         if self.bytes.is_empty() {
             return Ok(());
         }

@@ -5,15 +5,13 @@ use std::collections::{BTreeMap, VecDeque};
 use std::io::ErrorKind;
 use std::net::SocketAddrV4;
 
-use super::packet::{Datagram, Header, Kind, Packet};
+use super::packet::{Datagram, Header, Kind, Packet, ResetCause};
 use super::{Readiness, SocketOptions};
 use crate::base::Choice;
 
 const MS: u64 = 1_000_000;
 const SECOND: u64 = 1_000 * MS;
 
-/// The size of the send buffer, and of the receive buffer.
-pub(super) const BUFFER_BYTES: usize = 256 << 10;
 /// As with segmentation offload.
 const SEGMENT_BYTES: u64 = 64 << 10;
 /// So many of a million segments are split, so that programs meet parts of messages.
@@ -46,6 +44,13 @@ pub(super) struct Connection {
     pub(super) is_local: bool,
     /// True once the program has closed its socket.
     pub(super) is_orphan: bool,
+    /// True once the connection is over, if this end has ended its stream first.
+    pub(super) is_in_time_wait: bool,
+    has_ended_first: bool,
+    /// That of a reset which has overtaken bytes, and so was not obeyed.
+    early_reset: Option<ResetCause>,
+    send_buffer_bytes: usize,
+    receive_buffer_bytes: usize,
     wakeups: u64,
 
     /// The bytes from position `acknowledged` on.
@@ -67,7 +72,7 @@ pub(super) struct Connection {
     /// Segments behind a gap, by position, and whether each ends the stream.
     early: BTreeMap<u64, (Vec<u8>, bool)>,
     announced_window_end: u64,
-    pub(super) has_peer_ended: bool,
+    has_peer_ended: bool,
     has_stopped_reading: bool,
 
     ack_at_ns: Option<u64>,
@@ -86,7 +91,14 @@ pub(super) struct Connection {
 
 impl Connection {
     /// A connection in `state`, which sends its part of the handshake at the next [`transmit`](Self::transmit).
-    pub(super) fn new(ends: [SocketAddrV4; 2], id: [u64; 2], state: State, is_local: bool, now_ns: u64) -> Self {
+    pub(super) fn new(
+        ends: [SocketAddrV4; 2],
+        id: [u64; 2],
+        state: State,
+        options: &SocketOptions,
+        is_local: bool,
+        now_ns: u64,
+    ) -> Self {
         Self {
             local: ends[0],
             remote: ends[1],
@@ -95,11 +107,16 @@ impl Connection {
             error: None,
             is_local,
             is_orphan: false,
+            is_in_time_wait: false,
+            has_ended_first: false,
+            early_reset: None,
+            send_buffer_bytes: options.send_buffer_bytes,
+            receive_buffer_bytes: options.receive_buffer_bytes,
             wakeups: 0,
             outgoing: VecDeque::new(),
             acknowledged: 0,
             sent: 0,
-            peer_window_end: BUFFER_BYTES as u64,
+            peer_window_end: 0,
             end: None,
             recovers_to: 0,
             duplicate_acks: 0,
@@ -108,7 +125,7 @@ impl Connection {
             incoming: VecDeque::new(),
             received: 0,
             early: BTreeMap::new(),
-            announced_window_end: BUFFER_BYTES as u64,
+            announced_window_end: 0,
             has_peer_ended: false,
             has_stopped_reading: false,
             ack_at_ns: None,
@@ -125,8 +142,12 @@ impl Connection {
 
     // ---- What the program does ----
 
-    pub(super) fn room(&self) -> usize {
-        BUFFER_BYTES - self.outgoing.len()
+    pub(super) fn resize_buffers(&mut self, options: &SocketOptions) {
+        (self.send_buffer_bytes, self.receive_buffer_bytes) = (options.send_buffer_bytes, options.receive_buffer_bytes);
+    }
+
+    fn room(&self) -> usize {
+        self.send_buffer_bytes.saturating_sub(self.outgoing.len())
     }
 
     pub(super) fn unread(&self) -> usize {
@@ -155,7 +176,7 @@ impl Connection {
         let bytes = copy(&self.incoming, 0, most.min(self.incoming.len()));
         if !is_peek {
             self.incoming.drain(..bytes.len());
-            if self.window_end() >= self.announced_window_end + BUFFER_BYTES as u64 / 2 {
+            if self.window_end() >= self.announced_window_end + self.receive_buffer_bytes as u64 / 2 {
                 self.ack_at_ns = Some(0);
             }
         }
@@ -163,18 +184,26 @@ impl Connection {
     }
 
     pub(super) fn shut_down(&mut self, reading: bool, writing: bool) {
+        if self.state == State::SynSent {
+            return self.close(Some(ErrorKind::ConnectionReset));
+        }
         self.has_stopped_reading |= reading;
-        if writing {
-            self.end.get_or_insert(self.acknowledged + self.outgoing.len() as u64);
+        if writing && self.end.is_none() {
+            self.end = Some(self.acknowledged + self.outgoing.len() as u64);
+            self.has_ended_first = !self.has_peer_ended;
         }
         self.wakeups += 1;
     }
 
     /// Ends the connection at once. Returns the reset for the peer.
-    pub(super) fn abort(&mut self, error: ErrorKind) -> Option<Packet> {
+    pub(super) fn abort(&mut self, cause: ResetCause) -> Option<Packet> {
         let is_known = matches!(self.state, State::Open | State::SynReceived);
-        self.close(Some(error));
-        is_known.then(|| self.segment(Kind::Reset, 0, Vec::new()))
+        self.close(Some(if cause == ResetCause::KeepaliveTimeout {
+            ErrorKind::TimedOut
+        } else {
+            ErrorKind::ConnectionReset
+        }));
+        is_known.then(|| self.segment(Kind::Reset(cause), self.sent, Vec::new()))
     }
 
     fn close(&mut self, error: Option<ErrorKind>) {
@@ -185,7 +214,7 @@ impl Connection {
 
     /// As in Linux, a socket is writable while a third of its buffer is free.
     fn has_room(&self) -> bool {
-        self.room() >= BUFFER_BYTES / 3
+        self.room() >= self.send_buffer_bytes / 3
     }
 
     pub(super) fn readiness(&self) -> Readiness {
@@ -213,9 +242,8 @@ impl Connection {
     pub(super) fn receive(&mut self, header: Header, bytes: Vec<u8>, now_ns: u64) -> Option<Packet> {
         (self.heard_at_ns, self.probes) = (now_ns, 0);
         match (header.kind, self.state) {
-            (Kind::Reset, State::SynSent) => self.close(Some(ErrorKind::ConnectionRefused)),
-            (Kind::Reset, _) if !self.has_peer_ended => self.close(Some(ErrorKind::ConnectionReset)),
-            (Kind::Reset, _) => self.close(self.end.is_none().then_some(ErrorKind::BrokenPipe)),
+            (Kind::Reset(_), State::SynSent) => self.close(Some(ErrorKind::ConnectionRefused)),
+            (Kind::Reset(cause), _) => self.take_reset(header.position, cause),
             (Kind::Syn, State::SynReceived) => self.must_repeat = true,
             (Kind::Syn, _) => {}
             (kind, state) => {
@@ -225,8 +253,13 @@ impl Connection {
                     self.wakeups += 1;
                 }
                 self.take_ack(header, kind == Kind::Data && bytes.is_empty(), now_ns);
-                if self.is_orphan && !bytes.is_empty() && header.position + bytes.len() as u64 > self.received {
-                    return self.abort(ErrorKind::ConnectionReset);
+                let has_new_bytes = !bytes.is_empty() && header.position + bytes.len() as u64 > self.received;
+                if has_new_bytes && self.has_stopped_reading && self.end.is_some() {
+                    return self.abort(if self.is_orphan {
+                        ResetCause::BytesAfterClose
+                    } else {
+                        ResetCause::BytesAfterShutdown
+                    });
                 }
                 match kind {
                     Kind::SynAck | Kind::Probe => self.ack_at_ns = Some(0),
@@ -235,11 +268,37 @@ impl Connection {
                 }
                 if self.has_peer_ended && self.end.is_some_and(|end| self.acknowledged > end) {
                     self.close(None);
+                    self.is_in_time_wait = self.has_ended_first;
                     return self.ack_at_ns.take().map(|_| self.segment(Kind::Data, self.sent, Vec::new()));
                 }
             }
         }
         None
+    }
+
+    /// A reset counts only at the next position of the stream (RFC 5961), so it does not drop the bytes that it overtakes. The
+    /// peer answers their acknowledgement with another one.
+    fn take_reset(&mut self, position: u64, cause: ResetCause) {
+        if position > self.received {
+            (self.early_reset, self.ack_at_ns) =
+                (self.early_reset.or(Some(cause)), Some(0).filter(|_| self.state == State::Open));
+        }
+        if position != self.received && !(self.has_peer_ended && position + 1 == self.received) {
+            return;
+        }
+        let cause = self.early_reset.unwrap_or(cause);
+        let error = match (self.has_peer_ended, self.end) {
+            (true, None) => ErrorKind::BrokenPipe,
+            // The last acknowledgement was lost. Linux would repeat it from TIME_WAIT.
+            (true, Some(_)) if cause == ResetCause::UnknownConnection => return self.close(None),
+            _ => ErrorKind::ConnectionReset,
+        };
+        #[cfg(feature = "logs")]
+        if !self.is_orphan {
+            let [remote, local] = [self.remote, self.local].map(super::ipv6::shown);
+            log::info!(target: "tcp", "{remote} has reset its connection with {local}: {cause}");
+        }
+        self.close(Some(error));
     }
 
     fn take_ack(&mut self, header: Header, is_bare: bool, now_ns: u64) {
@@ -364,7 +423,7 @@ impl Connection {
                 0 => self.probes >= options.keepalive_probes,
                 timeout_ns => self.probes > 0 && now_ns >= self.heard_at_ns + timeout_ns,
             };
-            if is_dead { out.extend(self.abort(ErrorKind::TimedOut)) } else { self.probe(now_ns, out) }
+            if is_dead { out.extend(self.abort(ResetCause::KeepaliveTimeout)) } else { self.probe(now_ns, out) }
         }
     }
 
@@ -378,7 +437,8 @@ impl Connection {
         self.end.map_or(self.acknowledged + self.outgoing.len() as u64, |end| end + 1)
     }
 
-    fn send_bytes(&mut self, must_repeat: bool, now_ns: u64, choice: &mut Choice, out: &mut Vec<Packet>) {
+    /// Adds the segments that the peer has room for to `out`.
+    pub(super) fn send_bytes(&mut self, must_repeat: bool, now_ns: u64, choice: &mut Choice, out: &mut Vec<Packet>) {
         if must_repeat && self.acknowledged < self.sent {
             self.timed = None;
             out.push(self.part(self.acknowledged, self.sent.min(self.acknowledged + SEGMENT_BYTES)));
@@ -418,7 +478,10 @@ impl Connection {
     }
 
     fn window_end(&self) -> u64 {
-        self.received + BUFFER_BYTES.saturating_sub(self.incoming.len()) as u64
+        // As in Linux, a little room is not announced. Room that was announced stays, even if the buffer shrinks.
+        let room = self.receive_buffer_bytes.saturating_sub(self.incoming.len());
+        let room = if room < self.receive_buffer_bytes / 16 { 0 } else { room };
+        self.announced_window_end.max(self.received + room as u64)
     }
 }
 

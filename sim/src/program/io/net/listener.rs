@@ -41,12 +41,12 @@ impl TcpListener {
 
     fn bind_to(address: SocketAddr, place: Place) -> io::Result<Self> {
         let socket = Socket::open(Network::open_tcp, address, place)?;
-        let address = socket.convert_local(address)?;
         socket.call(|sockets, id, _| {
             sockets.network.options(id).reuses_address = true;
-            sockets.network.bind(id, address)?;
-            sockets.network.listen(id, BACKLOG)
+            Ok(())
         })?;
+        socket.bind(address)?;
+        socket.call(|sockets, id, _| sockets.network.listen(id, BACKLOG))?;
         Ok(Self(socket))
     }
 

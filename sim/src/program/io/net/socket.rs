@@ -46,9 +46,9 @@ impl Socket {
         Ok(Self { process: running.io().process, id, place, ttl: USUAL_TTL.into() })
     }
 
-    /// An address to bind to, as the model takes it.
-    pub(super) fn convert_local(&self, address: SocketAddr) -> io::Result<SocketAddrV4> {
-        self.convert(address, ErrorKind::AddrNotAvailable)
+    pub(super) fn bind(&self, address: SocketAddr) -> io::Result<()> {
+        self.convert(address, ErrorKind::AddrNotAvailable)?;
+        self.call(|sockets, id, _| sockets.network.bind_for_program(id, address))
     }
 
     /// An address to connect or send to, as the model takes it.

@@ -1,10 +1,11 @@
 //! Connections.
 
 use std::future::poll_fn;
-use std::io::{self, ErrorKind, IoSlice, IoSliceMut, Read};
+use std::io::{self, ErrorKind, IoSlice, IoSliceMut, Read, Write};
 use std::net::SocketAddr;
 use std::panic::Location;
 use std::pin::Pin;
+use std::sync::Once;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
@@ -19,6 +20,9 @@ use crate::os::{Network, SocketId};
 use crate::program::busy::Turn;
 use crate::program::io::Place;
 use crate::program::io::sockets::{Direction, Sockets};
+
+const LINGER_WARNING: &str =
+    "the socket option SO_LINGER is simulated only with a time of 0: dropping a `TcpStream` does not block its thread";
 
 /// A simulated `tokio::net::TcpStream`. Dropping it closes the connection.
 ///
@@ -110,10 +114,17 @@ impl TcpStream {
         self.socket.call(|sockets, id, _| Ok(sockets.network.options(id).resets_at_close.then_some(Duration::ZERO)))
     }
 
-    /// Sets the option `SO_LINGER`. Any other time than zero is the same as `None`.
+    /// Sets the option `SO_LINGER`. Linux counts whole seconds. A time of a second or more is the same as `None` here, and
+    /// gets a warning.
     pub fn set_linger(&self, dur: Option<Duration>) -> io::Result<()> {
+        static WARNED: Once = Once::new();
+        let seconds = dur.map(|dur| dur.as_secs());
+        if seconds > Some(0) {
+            // Unlike `eprintln`, this is shown while a test still runs.
+            WARNED.call_once(|| _ = writeln!(io::stderr(), "warning: {LINGER_WARNING}"));
+        }
         self.socket.call(|sockets, id, _| {
-            sockets.network.options(id).resets_at_close = dur == Some(Duration::ZERO);
+            sockets.network.options(id).resets_at_close = seconds == Some(0);
             Ok(())
         })
     }

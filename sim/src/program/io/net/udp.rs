@@ -2,9 +2,8 @@
 
 use std::future::poll_fn;
 use std::io::{self, ErrorKind};
-use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4};
+use std::net::{Ipv4Addr, SocketAddr};
 use std::panic::Location;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll};
 
 use bytes::BufMut;
@@ -12,7 +11,7 @@ use tokio::io::{Interest, ReadBuf, Ready};
 
 use super::address::{ToSocketAddrs, no_address};
 use super::socket::{Call, Socket};
-use crate::os::{Network, is_broadcast};
+use crate::os::Network;
 use crate::program::io::Place;
 use crate::program::io::sockets::{Direction, Sockets};
 
@@ -25,7 +24,6 @@ use crate::program::io::sockets::{Direction, Sockets};
 #[derive(Debug)]
 pub struct UdpSocket {
     socket: Socket,
-    may_broadcast: AtomicBool,
 }
 
 /// A datagram and its sender.
@@ -41,23 +39,16 @@ impl UdpSocket {
 
     fn bind_to(address: SocketAddr, place: Place) -> io::Result<Self> {
         let socket = Socket::open(Network::open_udp, address, place)?;
-        let address = socket.convert_local(address)?;
-        socket.call(|sockets, id, _| sockets.network.bind(id, address))?;
-        Ok(Self { socket, may_broadcast: false.into() })
+        socket.bind(address)?;
+        Ok(Self { socket })
     }
 
     /// Sets the peer for [`send`](Self::send). Datagrams of other senders are dropped from now on.
     pub async fn connect<A: ToSocketAddrs>(&self, addr: A) -> io::Result<()> {
         first_success(addr.resolve()?, &mut |to| {
-            let to = self.destination(to)?;
+            let to = self.socket.convert_remote(to)?;
             self.socket.call(|sockets, id, now_ns| sockets.network.connect(id, to, now_ns))
         })
-    }
-
-    /// `to` as the model takes it, if the socket may send there.
-    fn destination(&self, to: SocketAddr) -> io::Result<SocketAddrV4> {
-        let to = self.socket.convert_remote(to)?;
-        if is_broadcast(*to.ip()) && !self.broadcast()? { Err(ErrorKind::PermissionDenied.into()) } else { Ok(to) }
     }
 
     // ---- Sending ----
@@ -94,7 +85,7 @@ impl UdpSocket {
     }
 
     fn sending<'a>(&self, bytes: &'a [u8], to: Option<SocketAddr>) -> io::Result<impl Call<usize> + use<'a>> {
-        let to = to.map(|to| self.destination(to)).transpose()?;
+        let to = to.map(|to| self.socket.convert_remote(to)).transpose()?;
         Ok(move |sockets: &mut Sockets, id, _| sockets.network.send(id, bytes, to))
     }
 
@@ -220,13 +211,15 @@ impl UdpSocket {
 
     /// The option `SO_BROADCAST`.
     pub fn broadcast(&self) -> io::Result<bool> {
-        Ok(self.may_broadcast.load(Ordering::Relaxed))
+        self.socket.call(|sockets, id, _| Ok(sockets.network.options(id).may_broadcast))
     }
 
     /// Allows datagrams to 255.255.255.255 and 10.0.0.255, which reach all nodes.
     pub fn set_broadcast(&self, on: bool) -> io::Result<()> {
-        self.may_broadcast.store(on, Ordering::Relaxed);
-        Ok(())
+        self.socket.call(|sockets, id, _| {
+            sockets.network.options(id).may_broadcast = on;
+            Ok(())
+        })
     }
 
     /// Lets this node receive the datagrams for `multiaddr`. It has one interface, so `interface` is ignored.
