@@ -85,6 +85,13 @@ impl CProgram {
         World::recording(plan, seed).expect("the plan is valid")
     }
 
+    /// All rows of the timeline of a run without faults.
+    pub(crate) fn timeline(&self, arguments: &str) -> String {
+        let mut world = self.world(arguments, "", 0);
+        finish(&mut world);
+        timeline(1, world.records(), &Slice::default(), Length::Full)
+    }
+
     pub(crate) fn simulate_once(&self, arguments: &str, planned: &str, seed: u64) -> Run {
         let mut world = self.world(arguments, planned, seed);
         finish(&mut world);

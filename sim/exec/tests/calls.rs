@@ -143,6 +143,73 @@ fn refused_calls_fail_with_their_errors() {
 }
 
 #[test]
+fn a_timeline_names_the_cause_of_a_reset_and_the_options_without_effect() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    let text = CProgram::compile("simulated/effects.c").timeline("socket");
+    let lines_with =
+        |mark: &str| -> Vec<&str> { text.lines().filter_map(|row| Some(row.split_once(mark)?.1)).collect() };
+    assert_eq!(
+        lines_with("127.0.0.1:80 has reset its connection with 127.0.0.1:81: "),
+        ["the socket was closed with unread bytes"]
+    );
+    assert_eq!(
+        lines_with("WARN machine: the socket option "),
+        [
+            "SO_RCVLOWAT is not simulated: it has no effect",
+            "SO_LINGER is not simulated: with a time above 0, close does not wait",
+            "TCP_INFO is not simulated: the call fails with ENOPROTOOPT",
+            "999 of level 6 is not simulated: it has no effect",
+        ]
+    );
+}
+
+/// What `effects.c` prints in eight seeds, with a fault of this class after one second.
+fn under_fault(argument: &str, class: &str, length: &str) -> Vec<String> {
+    let (program, planned) =
+        (CProgram::compile("simulated/effects.c"), format!("{{ class = '{class}', at = '1s', for = '{length}' }}"));
+    let outputs: BTreeSet<String> =
+        (0..8).map(|seed| program.simulate_once(argument, &planned, seed).lines.join("; ")).collect();
+    outputs.into_iter().collect()
+}
+
+#[test]
+fn an_asynchronous_write_is_durable_only_after_a_sync() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    assert_eq!(under_fault("plain", "crash", "1s"), ["kept", "lost"]);
+    assert_eq!(under_fault("flag", "crash", "1s"), ["kept"]);
+    assert_eq!(under_fault("sync", "crash", "1s"), ["kept"]);
+}
+
+#[test]
+fn the_error_of_a_disk_is_in_the_event_of_a_request() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    assert_eq!(under_fault("append", "io_error", "1s"), ["ok; EIO; ok"]);
+    assert_eq!(under_fault("append", "disk_full", "1s"), ["ok; ENOSPC; ok"]);
+}
+
+#[test]
+fn a_direct_write_that_must_not_wait_cannot_make_a_file_longer() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    assert_eq!(CProgram::compile("simulated/effects.c").simulate("nowait", "", 0).output(), ["ok", "EAGAIN"]);
+}
+
+#[test]
+fn a_timer_for_a_time_of_the_wall_clock_follows_its_jump() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    assert_eq!(under_fault("timers", "clock_forward", "55s"), ["EPERM; ECANCELED at 1 s; ok at 3 s; ok at 4 s"]);
+}
+
+#[test]
 fn every_call_in_the_table_is_made_by_a_program() {
     let calls_in = |text: &str| -> BTreeSet<Sysno> {
         text.split(|one: char| !one.is_ascii_alphanumeric() && one != '_')

@@ -279,16 +279,25 @@ fn a_reset_does_not_drop_the_bytes_that_it_overtakes() {
         let [client, server] = link.connect();
         link.send(0, client, b"unread");
         link.wait(SECOND);
+        link.send(0, client, b"under way");
         link.send(1, server, &[7; 100_000]);
         link.machines[1].close(server);
-        link.wait(2 * SECOND);
+        link.wait(SECOND);
         let reads = [(); 2].map(|()| link.receive(0, client).map(|bytes| bytes.len()));
-        // A second reset answers the acknowledgement of a first part, and may overtake the rest.
-        assert!(
-            matches!(reads, [Ok(1..), Err(ErrorKind::ConnectionReset)] | [Err(ErrorKind::ConnectionReset), Ok(0)]),
-            "seed {seed}: {reads:?}"
-        );
+        assert_eq!(reads, [Ok(100_000), Err(ErrorKind::ConnectionReset)], "seed {seed}");
     }
+}
+
+#[test]
+fn a_reset_does_not_wait_long_for_lost_bytes() {
+    let (mut link, [client, server]) = connected();
+    link.loss_ppm = ALL_PPM;
+    link.send(1, server, b"lost");
+    link.wait(MS);
+    link.loss_ppm = 0;
+    link.machines[1].options(server).resets_at_close = true;
+    link.machines[1].close(server);
+    assert_eq!(link.failure(client), Some((ErrorKind::ConnectionReset, 0)));
 }
 
 #[test]

@@ -340,6 +340,25 @@ fn a_reply_arrives_before_the_reset_of_a_close() {
 }
 
 #[test]
+fn a_reply_arrives_while_the_client_still_sends() {
+    let serve = async || -> io::Result<()> {
+        let mut stream = TcpListener::bind("0.0.0.0:80").await?.accept().await?.0;
+        stream.read_u8().await?;
+        stream.write_all(b"too long").await
+    };
+    let script = async |_| {
+        let (mut stream, mut reply) = (connect("db:80").await, [0; 8]);
+        while stream.write_all(&[0; 5_000]).await.is_ok() {
+            sleep(Duration::from_micros(100)).await;
+        }
+        stream.read_exact(&mut reply).await?;
+        assert_eq!(&reply, b"too long");
+        Ok(())
+    };
+    sim::Test::new().host("db", serve).client("app", script).check(100);
+}
+
+#[test]
 fn a_long_write_may_be_short() {
     let counts = transcripts(|| async {
         let listener = TcpListener::bind("127.0.0.1:80").await.unwrap();

@@ -1,8 +1,10 @@
 //! Packets that arrive and leave, and the timers of connections.
 
-use super::packet::{Header, Kind, Packet};
+use std::net::SocketAddrV4;
+
+use super::packet::{Header, Kind, Packet, ResetCause};
 use super::tcp::{Connection, State};
-use super::{Network, Role, Socket, SocketId};
+use super::{Network, Role, SECOND, Socket, SocketId};
 
 impl Network {
     /// Takes a packet from the network. One for another address is dropped.
@@ -26,7 +28,27 @@ impl Network {
                 self.unsent.push(connection.segment(Kind::Probe, 0, Vec::new()));
             }
             None if header.kind == Kind::Syn => self.deliver_syn(&packet, header.connection[0], now_ns),
-            _ => self.unsent.extend(packet.reset()),
+            _ if matches!(header.kind, Kind::Reset(_)) => {}
+            _ => self.unsent.extend(self.recent_reset(packet.to, header).cloned().or_else(|| packet.reset())),
+        }
+    }
+
+    /// The reset that has just ended the connection of `header` at `local`. It is also the answer to the segments that were
+    /// under way, since a reset at their position could overtake the last bytes of the connection.
+    fn recent_reset(&self, local: SocketAddrV4, header: Header) -> Option<&Packet> {
+        let mut resets = self.recent_resets.iter().map(|(_, reset)| reset);
+        resets.find(|reset| reset.from == local && reset.header.is_some_and(|own| own.connection == header.connection))
+    }
+
+    fn remember_resets(&mut self, now_ns: u64) {
+        while self.recent_resets.pop_front_if(|(until_ns, _)| *until_ns <= now_ns).is_some() {}
+        for packet in &self.unsent {
+            if let Some(header @ Header { kind: Kind::Reset(cause), position: 1.., .. }) = packet.header
+                && cause != ResetCause::UnknownConnection
+                && self.recent_reset(packet.from, header).is_none()
+            {
+                self.recent_resets.push_back((now_ns + SECOND, packet.clone()));
+            }
         }
     }
 
@@ -71,6 +93,7 @@ impl Network {
 
     /// Carries packets between the sockets of this machine, until none is left.
     pub fn deliver_locally(&mut self, now_ns: u64) {
+        self.now_ns = now_ns;
         loop {
             self.transmit(true, now_ns);
             let own = self.address;
@@ -87,9 +110,9 @@ impl Network {
 
     /// Handles the timers that are due, and returns the packets for other machines.
     pub fn take_packets(&mut self, now_ns: u64) -> Vec<Packet> {
-        self.now_ns = now_ns;
         self.deliver_locally(now_ns);
         self.transmit(false, now_ns);
+        self.remember_resets(now_ns);
         std::mem::take(&mut self.unsent)
     }
 

@@ -132,6 +132,8 @@ pub struct Network {
     choice: Choice,
     /// When TIME_WAIT ends.
     time_waits: BTreeMap<Claim, u64>,
+    /// The resets that have ended connections with other machines, each with the time until which it is repeated.
+    recent_resets: VecDeque<(u64, Packet)>,
     last_place: u64,
     /// The key of the hash for `SO_REUSEPORT`, once that was needed.
     hash_key: Option<u64>,
@@ -151,6 +153,7 @@ impl Network {
             unsent: Vec::new(),
             choice,
             time_waits: BTreeMap::new(),
+            recent_resets: VecDeque::new(),
             last_place: 0,
             hash_key: None,
             memberships: Vec::new(),

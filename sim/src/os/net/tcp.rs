@@ -33,6 +33,15 @@ pub(super) enum State {
     Closed,
 }
 
+/// A reset that has overtaken bytes. Even a network without faults changes the order of packets here, which a real one hardly
+/// does. So the reset waits for these bytes, unless they seem lost.
+#[derive(Clone, Copy, Debug)]
+struct EarlyReset {
+    position: u64,
+    cause: ResetCause,
+    due_ns: u64,
+}
+
 #[derive(Clone, Debug)]
 pub(super) struct Connection {
     pub(super) local: SocketAddrV4,
@@ -47,8 +56,7 @@ pub(super) struct Connection {
     /// True once the connection is over, if this end has ended its stream first.
     pub(super) is_in_time_wait: bool,
     has_ended_first: bool,
-    /// That of a reset which has overtaken bytes, and so was not obeyed.
-    early_reset: Option<ResetCause>,
+    early_reset: Option<EarlyReset>,
     send_buffer_bytes: usize,
     receive_buffer_bytes: usize,
     wakeups: u64,
@@ -243,7 +251,7 @@ impl Connection {
         (self.heard_at_ns, self.probes) = (now_ns, 0);
         match (header.kind, self.state) {
             (Kind::Reset(_), State::SynSent) => self.close(Some(ErrorKind::ConnectionRefused)),
-            (Kind::Reset(cause), _) => self.take_reset(header.position, cause),
+            (Kind::Reset(cause), _) => self.take_reset(header.position, cause, now_ns),
             (Kind::Syn, State::SynReceived) => self.must_repeat = true,
             (Kind::Syn, _) => {}
             (kind, state) => {
@@ -276,17 +284,20 @@ impl Connection {
         None
     }
 
-    /// A reset counts only at the next position of the stream (RFC 5961), so it does not drop the bytes that it overtakes. The
-    /// peer answers their acknowledgement with another one.
-    fn take_reset(&mut self, position: u64, cause: ResetCause) {
+    /// A reset counts at the next position of the stream, or at that of its end. An older one is ignored (RFC 5961).
+    fn take_reset(&mut self, position: u64, cause: ResetCause, now_ns: u64) {
         if position > self.received {
-            (self.early_reset, self.ack_at_ns) =
-                (self.early_reset.or(Some(cause)), Some(0).filter(|_| self.state == State::Open));
+            self.early_reset.get_or_insert(EarlyReset { position, cause, due_ns: now_ns + SHORTEST_TIMEOUT_NS });
+        } else if position == self.received || self.has_peer_ended && position + 1 == self.received {
+            self.obey_reset(cause);
         }
-        if position != self.received && !(self.has_peer_ended && position + 1 == self.received) {
-            return;
-        }
-        let cause = self.early_reset.unwrap_or(cause);
+    }
+
+    fn reset_at_ns(&self) -> Option<u64> {
+        self.early_reset.map(|reset| if reset.position <= self.received { 0 } else { reset.due_ns })
+    }
+
+    fn obey_reset(&mut self, cause: ResetCause) {
         let error = match (self.has_peer_ended, self.end) {
             (true, None) => ErrorKind::BrokenPipe,
             // The last acknowledgement was lost. Linux would repeat it from TIME_WAIT.
@@ -352,7 +363,13 @@ impl Connection {
 
     /// When [`transmit`](Self::transmit) must be called next.
     pub(super) fn deadline_ns(&self, options: &SocketOptions) -> Option<u64> {
-        let times = [self.ack_at_ns, self.repeat_at_ns, self.gives_up_at_ns(options), self.keepalive_at_ns(options)];
+        let times = [
+            self.ack_at_ns,
+            self.repeat_at_ns,
+            self.gives_up_at_ns(options),
+            self.keepalive_at_ns(options),
+            self.reset_at_ns(),
+        ];
         times.into_iter().flatten().min().filter(|_| self.state != State::Closed)
     }
 
@@ -402,6 +419,9 @@ impl Connection {
 
     fn handle_timers(&mut self, options: &SocketOptions, now_ns: u64, out: &mut Vec<Packet>) {
         let is_due = |at_ns: Option<u64>| at_ns.is_some_and(|at_ns| at_ns <= now_ns);
+        if let Some(reset) = self.early_reset.filter(|_| is_due(self.reset_at_ns())) {
+            return self.obey_reset(reset.cause);
+        }
         if is_due(self.gives_up_at_ns(options)) {
             return self.close(Some(ErrorKind::TimedOut));
         }
