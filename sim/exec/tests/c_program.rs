@@ -19,6 +19,7 @@ pub(crate) struct CProgram {
     pub(crate) keys: &'static str,
     /// Its runs last at least so long, unless it ends.
     pub(crate) least_ns: u64,
+    pub(crate) nodes: u8,
 }
 
 /// How a simulated run has ended.
@@ -47,7 +48,8 @@ impl CProgram {
         let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(test);
         let _ = fs::remove_dir_all(&folder);
         fs::create_dir_all(folder.join("real")).expect("the folder can be made");
-        let program = Self { folder: folder.canonicalize().expect("the folder exists"), keys: "", least_ns: 0 };
+        let program =
+            Self { folder: folder.canonicalize().expect("the folder exists"), keys: "", least_ns: 0, nodes: 1 };
         let mut cc = Command::new("cc");
         cc.args(["-pthread", "-o"]).arg(program.path()).arg(Path::new(SOURCES).join(source));
         let output = cc.output().expect("cc is installed");
@@ -73,9 +75,9 @@ impl CProgram {
     /// no clients, whose requests would wake the machine.
     pub(crate) fn world(&self, arguments: &str, planned: &str, seed: u64) -> World<Server> {
         let text = format!(
-            "{}\nnodes = 1\ncommand = './program {arguments}'\ntimeout = '1s'\n\
+            "{}\nnodes = {}\ncommand = './program {arguments}'\ntimeout = '1s'\n\
              workload = {{ protocol = 'redis', port = 1 }}\nfaults = {{ classes = [], planned = [{planned}] }}\n",
-            self.keys
+            self.keys, self.nodes
         );
         let file = self.folder.join("cluster.toml");
         fs::write(&file, text).expect("the file can be written");

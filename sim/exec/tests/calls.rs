@@ -165,6 +165,17 @@ fn a_timeline_names_the_cause_of_a_reset_and_the_options_without_effect() {
     );
 }
 
+#[test]
+fn a_broadcast_reaches_all_machines() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    let mut senders =
+        CProgram { nodes: 2, ..CProgram::compile("simulated/effects.c") }.simulate("broadcast", "", 0).lines;
+    senders.sort();
+    assert_eq!(senders, ["10.0.0.1", "10.0.0.1", "10.0.0.2", "10.0.0.2"]);
+}
+
 /// What `effects.c` prints in eight seeds, with a fault of this class after one second.
 fn under_fault(argument: &str, class: &str, length: &str) -> Vec<String> {
     let (program, planned) =

@@ -6,7 +6,7 @@ use crate::c_program::{CProgram, SOURCES};
 /// So many sequences share a simulated machine.
 const BATCH: usize = 12;
 
-/// Each sequence begins with its seed.
+/// Each sequence begins with its seed. The seeds of a file have no gaps.
 fn sequences(text: &str) -> Vec<&str> {
     text.split("sequence ").skip(1).map(str::trim_end).collect()
 }
@@ -32,9 +32,9 @@ fn a_real_server_gets_the_results_that_linux_gave() {
     let program = CProgram { least_ns: 3_600_000_000_000, ..CProgram::compile("socket_sequences/draw.c") };
     let (recorded, mut differences) = (sequences(&text), Vec::new());
     assert!(recorded.len() >= BATCH);
-    for (batch, real) in recorded.chunks(BATCH).enumerate() {
-        let arguments = format!("{} {}", batch * BATCH, real.len());
-        let output = program.simulate_once(&arguments, "", batch as u64).output().join("\n");
+    for real in recorded.chunks(BATCH) {
+        let first: u64 = real[0].split(' ').next().unwrap().parse().unwrap();
+        let output = program.simulate_once(&format!("{first} {}", real.len()), "", first).output().join("\n");
         let simulated = sequences(&output);
         assert_eq!(simulated.len(), real.len());
         differences.extend(real.iter().zip(simulated).filter_map(|(real, simulated)| difference(real, simulated)));

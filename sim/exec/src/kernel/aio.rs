@@ -10,6 +10,7 @@ use syscalls::Sysno;
 
 use super::calls::{Answer, Call, Error, OK, Outcome, unsupported};
 use super::descriptors::{FileId, Object};
+use super::paths::Place;
 use super::rights::NOBODY;
 use super::scheduler::{NEVER, On, Wait};
 use super::time::deadline_after;
@@ -139,6 +140,7 @@ impl Kernel {
             return Ok(Outcome::Waits(On::Change.until(NEVER)));
         }
         let bytes = self.aio.contexts.remove(&id).map_or(0, |context| (context.slots + 1) * EVENT_BYTES);
+        self.has_changed = true;
         self.call_for_real(call, Sysno::munmap, [id.1, bytes, 0, 0, 0, 0]).and(OK)
     }
 
@@ -224,7 +226,7 @@ impl Kernel {
         let &Command { opcode, descriptor, rw_flags, buffer, count, offset } = command;
         let (is_read, open) = (matches!(opcode, READ | READ_VECTOR), &self.files[&file]);
         let (list_at, buffers) = if matches!(opcode, READ | WRITE) { (at + BUFFER_AT, 1) } else { (buffer, count) };
-        let is_directory = self.status(&super::paths::Place::Open(file), true)?.mode & libc::S_IFMT == libc::S_IFDIR;
+        let is_directory = self.status(&Place::Open(file), true)?.mode & libc::S_IFMT == libc::S_IFDIR;
         if rw_flags & !RW_FLAGS != 0 {
             return Err(Errno::EOPNOTSUPP.into());
         } else if !(if is_read { open.may_read() } else { open.may_write() }) {

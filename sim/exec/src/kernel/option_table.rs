@@ -54,11 +54,10 @@ table! {
         Full(0) => TCP_FASTOPEN | TCP_NODELAY | TCP_USER_TIMEOUT,
         Full(1) => TCP_QUICKACK,
         Full(536) => TCP_MAXSEG,
-        Stored(0) => TCP_CORK | TCP_DEFER_ACCEPT | TCP_FASTOPEN_CONNECT | TCP_INQ | TCP_NOTSENT_LOWAT
+        Stored(0) => TCP_CONGESTION | TCP_CORK | TCP_DEFER_ACCEPT | TCP_FASTOPEN_CONNECT | TCP_INQ | TCP_NOTSENT_LOWAT
             | TCP_THIN_LINEAR_TIMEOUTS | TCP_WINDOW_CLAMP,
         Stored(6) => TCP_SYNCNT,
         Stored(60) => TCP_LINGER2,
-        Stored(0) => TCP_CONGESTION,
         Refused => TCP_INFO | TCP_MD5SIG | TCP_ULP,
         Fails(Errno::EPERM) => TCP_REPAIR,
     }

@@ -71,16 +71,15 @@ impl Kernel {
             None if key.0 == libc::IPPROTO_UDP => return self.refuse_option(key),
             _ => {}
         }
-        let is_socket = if let Object::Socket { id, .. } = self.file(file).object {
-            self.apply_option(id, key, &value).map(|()| true)?
-        } else {
-            false
+        let (is_tcp, is_unix) = match self.file(file).object {
+            Object::Socket { id, is_udp, .. } => self.apply_option(id, key, &value).map(|()| (!is_udp, false))?,
+            ref other => (false, !matches!(other, Object::Netlink(_))),
         };
         match (key, support) {
-            ((SOL_SOCKET, libc::SO_LINGER), _) if is_socket && int_in(&value, 0)? != 0 && int_in(&value, 1)? != 0 => {
+            ((SOL_SOCKET, libc::SO_LINGER), _) if is_tcp && int_in(&value, 0)? != 0 && int_in(&value, 1)? != 0 => {
                 self.warn_of_option(key, "with a time above 0, close does not wait");
             }
-            ((SOL_SOCKET, libc::SO_SNDBUF), _) if !is_socket => {
+            ((SOL_SOCKET, libc::SO_SNDBUF), _) if is_unix => {
                 self.warn_of_option(key, "it has no effect on a Unix socket")
             }
             (_, Some(Support::Full(_))) => {}

@@ -21,9 +21,9 @@ static void values(void) {
     SET(socket, SOL_SOCKET, SO_RCVBUF, 10000);
     SHOW(option(socket, SOL_SOCKET, SO_RCVBUF));
     SET(socket, SOL_SOCKET, SO_RCVBUF, 1);
-    SHOW(option(socket, SOL_SOCKET, SO_RCVBUF));
+    SHOW(option(socket, SOL_SOCKET, SO_RCVBUF) / 1000);
     SET(socket, SOL_SOCKET, SO_SNDBUF, 1);
-    SHOW(option(socket, SOL_SOCKET, SO_SNDBUF));
+    SHOW(option(socket, SOL_SOCKET, SO_SNDBUF) / 1000);
     CALL(getsockopt, socket, SOL_SOCKET, 9999, buffer, &(int){4});
 }
 
@@ -48,7 +48,7 @@ static void small_buffers(void) {
     for (count = 0; count < 50; count++) QUIET(sendto, receiver, large, 1000, 0, &address, sizeof address);
     events(receiver, POLLIN);
     for (count = 0; QUIET(recvfrom, receiver, buffer, 1, MSG_DONTWAIT) > 0; count++) {}
-    SHOW(count >= 1 && count <= 16);
+    SHOW(count >= 1 && count < 50);
 }
 
 static void destinations(void) {

@@ -1,4 +1,5 @@
-// What calls do that cannot be compared with the real kernel: they meet a fault, or show only in a timeline.
+// What calls do that cannot be compared with the real kernel: they meet a fault or another machine, or show
+// only in a timeline.
 #include "../calls/calls.h"
 #include <linux/aio_abi.h>
 #include <netinet/tcp.h>
@@ -22,6 +23,18 @@ static void sockets(void) {
     QUIET(setsockopt, client, SOL_SOCKET, SO_LINGER, (&(struct linger){1, 5}), 8);
     QUIET(getsockopt, client, IPPROTO_TCP, TCP_INFO, buffer, &(int){99});
     QUIET(setsockopt, client, IPPROTO_TCP, 999, &(int){1}, 4);
+}
+
+// Each machine prints the senders that it hears.
+static void broadcast(void) {
+    int socket = QUIET(socket, AF_INET, SOCK_DGRAM, 0);
+    struct sockaddr_in own = {AF_INET, htons(80)}, all = {AF_INET, htons(80), {INADDR_BROADCAST}}, from;
+    QUIET(bind, socket, &own, sizeof own);
+    nap(500);
+    CHECK(QUIET(sendto, socket, "a", 1, 0, &all, sizeof all) == -1 && errno == EACCES);
+    QUIET(setsockopt, socket, SOL_SOCKET, SO_BROADCAST, &(int){1}, 4);
+    QUIET(sendto, socket, "a", 1, 0, &all, sizeof all);
+    while (QUIET(recvfrom, socket, buffer, 1, 0, &from, &(int){sizeof from})) say("%s", inet_ntoa(from.sin_addr));
 }
 
 // Makes a request, and waits for its event.
@@ -80,6 +93,7 @@ static void timers(void) {
 
 int main(int count, char **arguments) {
     if (IS("socket")) sockets();
+    else if (IS("broadcast")) broadcast();
     else if (IS("append")) append();
     else if (IS("nowait")) write_without_waiting();
     else if (IS("timers")) timers();

@@ -166,8 +166,9 @@ static int draw_own_ip(void) {
 
 static void show_events(Socket *socket) {
     int all = events(socket->file, 0);
-    note(socket, "poll", text("[%s%s%s%s%s ]", all & POLLIN ? " in" : "", all & POLLOUT ? " out" : "",
-                              all & POLLRDHUP ? " rdhup" : "", all & POLLHUP ? " hup" : "", all & POLLERR ? " err" : ""));
+    const char *names = text("[%s%s%s%s%s ]", all & POLLIN ? " in" : "", all & POLLOUT ? " out" : "",
+                             all & POLLRDHUP ? " rdhup" : "", all & POLLHUP ? " hup" : "", all & POLLERR ? " err" : "");
+    note(socket, "poll", names);
 }
 
 static const char *take_error(Socket *socket) {
@@ -261,7 +262,8 @@ static Socket *accept_from(Socket *listener) {
 
 static void accept_one(Socket *listener) {
     Socket *socket = accept_from(listener);
-    note(listener, "accept", socket ? text("%d from %d", (int)(socket - sockets), (int)(socket->peer - sockets)) : outcome(-1));
+    if (!socket) return note(listener, "accept", outcome(-1));
+    note(listener, "accept", text("%d from %d", (int)(socket - sockets), (int)(socket->peer - sockets)));
 }
 
 static void listen_with(Socket *socket, int backlog) {
@@ -269,21 +271,28 @@ static void listen_with(Socket *socket, int backlog) {
     note(socket, text("listen %d", backlog), result);
 }
 
+static void write_some(Socket *socket, int count) { note(socket, text("write %d", count), amount(put(socket, count))); }
+static void read_some(Socket *socket, int most) { note(socket, text("read %d", most), amount(take(socket, most, 0))); }
+
+static void set_zero_linger(Socket *socket) {
+    note(socket, "linger 0", outcome(setsockopt(socket->file, SOL_SOCKET, SO_LINGER, &(struct linger){1, 0}, 8)));
+}
+
 static void use_stream(Socket *socket) {
     int is_tokio = kind == TOKIO_STREAMS, count = 1 + below(9), gets_much = socket->peer && socket->peer->is_full;
     switch (below(24)) {
-    case 0 ... 5: return socket->is_full ? fill(socket) : note(socket, text("write %d", count), amount(put(socket, count)));
-    case 6 ... 9: return note(socket, text("read %d", count), amount(take(socket, count, 0)));
+    case 0 ... 5: return socket->is_full ? fill(socket) : write_some(socket, count);
+    case 6 ... 9: return read_some(socket, count);
     case 10: return note(socket, text("peek %d", count), amount(take(socket, count, MSG_PEEK)));
     case 11: return below(2) ? fill(socket) : note(socket, "peer", peer_of(socket));
     // After `SHUT_RD`, Linux announces no free room, and the peer finds it only with a probe.
     case 12 ... 13: return gets_much && socket->has_stopped_reading ? show_events(socket) : drain(socket);
     case 14 ... 15: return shut_down(socket, is_tokio ? SHUT_WR : ONE_OF(SHUT_RD, SHUT_WR, SHUT_WR, SHUT_RDWR));
-    case 16: return note(socket, "linger 0", outcome(setsockopt(socket->file, SOL_SOCKET, SO_LINGER, &(struct linger){1, 0}, 8)));
+    case 16: return set_zero_linger(socket);
     case 17 ... 18: return close_socket(socket);
     case 19: return note(socket, "error", take_error(socket));
     case 20: return is_tokio ? note(socket, "peer", peer_of(socket)) : show_unread(socket);
-    default: return is_tokio ? note(socket, text("read %d", count), amount(take(socket, count, 0))) : show_events(socket);
+    default: return is_tokio ? read_some(socket, count) : show_events(socket);
     }
 }
 
@@ -391,15 +400,15 @@ static void send_datagram(Socket *socket, Address *to) {
     static char bytes[1 << 16];
     int count = below(12) ? below(9) : ONE_OF(65507, 65508, 65527, 65528);
     bytes[0] = step;
-    const char *result = amount(sendto(socket->file, bytes, count, MSG_NOSIGNAL, to ? &to->any : NULL, to ? sizeof *to : 0));
+    const char *result = amount(sendto(socket->file, bytes, count, 0, to ? &to->any : NULL, to ? sizeof *to : 0));
     note(socket, text("send %d of step %d%s", count, step, to ? text(" to %s", show(*to)) : ""), result);
     for (Socket *other = sockets; other < sockets + opened; other++) {
         // Large datagrams would fill a buffer.
         if (other->role != UDP || (kind != SHARED_DATAGRAMS && count < 9)) continue;
         for (const char *got; strcmp(got = receive(other, 9, 0), "EAGAIN");) {
-            int is_error = *got == 'E', is_hashed = kind == SHARED_DATAGRAMS;
-            if (is_hashed && !is_error) say("%s with the peer %s receives %s", show(own_address(other)), peer_of(other), got);
-            if (!is_hashed) note(other, "receive 9", got);
+            const char *own = show(own_address(other));
+            if (kind != SHARED_DATAGRAMS) note(other, "receive 9", got);
+            else if (*got != 'E') say("%s with the peer %s receives %s", own, peer_of(other), got);
         }
     }
 }
@@ -428,7 +437,9 @@ static void step_of_datagrams(void) {
     case 18: return below(2) ? note(socket, "peer", peer_of(socket)) : note(socket, "name", show(own_address(socket)));
     case 19: return close_socket(socket);
     // A socket of Linux for IPv6 goes on filtering by the address of its old peer. The model forgets that.
-    case 20: return socket->is_ipv6 ? show_events(socket) : note(socket, "disconnect", outcome(connect(socket->file, &(struct sockaddr){AF_UNSPEC}, 16)));
+    case 20:
+        if (socket->is_ipv6) return show_events(socket);
+        return note(socket, "disconnect", outcome(connect(socket->file, &(struct sockaddr){AF_UNSPEC}, 16)));
     case 21: return below(2) ? show_unread(socket) : shut_down(socket, ONE_OF(SHUT_RD, SHUT_WR, SHUT_RDWR));
     default: return show_events(socket);
     }

@@ -79,6 +79,8 @@ impl Network {
 
     pub(super) fn connect_udp(&mut self, id: SocketId, to: SocketAddrV4) -> Result<(), ErrorKind> {
         let [from, to] = self.route_datagram(id, to)?;
+        // TCP draws the number of its connection here. Stored tapes rely on UDP drawing one too.
+        self.choice.below(u64::MAX);
         self.set_address(id, from);
         let (place, udp) = (self.next_place(), self.socket(id).udp());
         if udp.peer.replace(to) != Some(to) {
