@@ -1,7 +1,8 @@
 //! Linux's native asynchronous I/O: see io_setup(2) and io_submit(2).
 //!
-//! A request is made as the plain call for it would be, during `io_submit`. Only its sync, or the wait of a poll, goes on after
-//! that call. The events are in a ring in the memory of the process, where libraries also take them without a call.
+//! A request is made as the plain call for it would be, during `io_submit`. Only its sync, or the wait of a poll, goes
+//! on after that call. The events are in a ring in the memory of the process, where libraries also take them without a
+//! call.
 
 use std::collections::BTreeMap;
 

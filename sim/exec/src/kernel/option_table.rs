@@ -1,5 +1,5 @@
 //! The socket options of socket(7), tcp(7), udp(7), ip(7) and ipv6(7), and what the simulator does with each.
-//! `docs/sockets.md` has the same lists.
+//! `docs/sockets.md` has a summary.
 
 use libc::{IPPROTO_IP, IPPROTO_IPV6, IPPROTO_TCP, IPPROTO_UDP, SOL_SOCKET};
 use nix::errno::Errno;
@@ -39,7 +39,8 @@ table! {
         Full(0) => SO_BSDCOMPAT | SO_BUSY_POLL | SO_DEBUG | SO_DONTROUTE | SO_INCOMING_CPU | SO_INCOMING_NAPI_ID
             | SO_LOCK_FILTER | SO_NO_CHECK | SO_OOBINLINE | SO_PRIORITY | SO_SELECT_ERR_QUEUE,
         Stored(0) => SO_ATTACH_BPF | SO_ATTACH_FILTER | SO_ATTACH_REUSEPORT_CBPF | SO_ATTACH_REUSEPORT_EBPF
-            | SO_BINDTODEVICE | SO_PASSCRED | SO_PASSSEC | SO_RXQ_OVFL | SO_TIMESTAMP | SO_TIMESTAMPING | SO_TIMESTAMPNS,
+            | SO_BINDTODEVICE | SO_PASSCRED | SO_PASSSEC | SO_RXQ_OVFL | SO_TIMESTAMP | SO_TIMESTAMPING
+            | SO_TIMESTAMPNS,
         Stored(1) => SO_RCVLOWAT,
         Stored(-1) => SO_MAX_PACING_RATE | SO_PEEK_OFF,
         Refused => SO_PEERSEC | SO_ZEROCOPY,

@@ -29,7 +29,8 @@ fn ints(numbers: &[i32]) -> Vec<u8> {
     numbers.iter().flat_map(|number| number.to_le_bytes()).collect()
 }
 
-/// The value that `getsockopt` returns afterwards. Linux doubles the size of a buffer, to make room for its own records.
+/// The value that `getsockopt` returns afterwards. Linux doubles the size of a buffer, to make room for its own
+/// records.
 fn adjusted(key: Key, value: Vec<u8>) -> Result<Vec<u8>, Errno> {
     let least = match key {
         (SOL_SOCKET, libc::SO_SNDBUF) => 4_608,

@@ -33,8 +33,8 @@ impl Network {
         }
     }
 
-    /// The reset that has just ended the connection of `header` at `local`. It is also the answer to the segments that were
-    /// under way, since a reset at their position could overtake the last bytes of the connection.
+    /// The reset that has just ended the connection of `header` at `local`. It is also the answer to the segments that
+    /// were under way, since a reset at their position could overtake the last bytes of the connection.
     fn recent_reset(&self, local: SocketAddrV4, header: Header) -> Option<&Packet> {
         let mut resets = self.recent_resets.iter().map(|(_, reset)| reset);
         resets.find(|reset| reset.from == local && reset.header.is_some_and(|own| own.connection == header.connection))

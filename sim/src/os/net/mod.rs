@@ -327,7 +327,8 @@ impl Network {
     }
 
     /// Closes a socket. Bytes that were written are still delivered. But if some that arrived were never read, or with
-    /// [`resets_at_close`](SocketOptions::resets_at_close), only those leave that the peer has room for, and a reset follows.
+    /// [`resets_at_close`](SocketOptions::resets_at_close), only those leave that the peer has room for, and a reset
+    /// follows.
     pub fn close(&mut self, id: SocketId) {
         let socket = self.sockets.get_mut(&id).expect("the socket is not closed");
         let resets = socket.options.resets_at_close;

@@ -55,15 +55,17 @@ impl Socket {
         }
     }
 
-    /// Unlike on Linux, a connection on one of the free ports holds nothing. A server would be blamed if a client had happened
-    /// to get its port.
+    /// Unlike on Linux, a connection on one of the free ports holds nothing. A server would be blamed if a client had
+    /// happened to get its port.
     fn has_fixed_port(&self) -> bool {
         u64::from(self.address.port()) < FREE_PORTS.0
     }
 
     fn claim(&self) -> Option<Claim> {
-        let is_free = matches!(&self.role, Role::Stream(connection) if connection.state == State::Closed || !self.has_fixed_port());
-        (!is_free).then(|| self.claim_of(self.address))
+        match &self.role {
+            Role::Stream(connection) if connection.state == State::Closed || !self.has_fixed_port() => None,
+            _ => Some(self.claim_of(self.address)),
+        }
     }
 
     /// True if it is bound to `address`, or to that port of all addresses of its family.
@@ -72,8 +74,8 @@ impl Socket {
         self.address == address || has_all && self.address.port() == address.port()
     }
 
-    /// Of the sockets that take a packet, Linux prefers the one that has connected last, then one with that very address, and
-    /// then one for IPv4.
+    /// Of the sockets that take a packet, Linux prefers the one that has connected last, then one with that very
+    /// address, and then one for IPv4.
     fn preference(&self) -> (Option<u64>, bool, bool) {
         let connected = if let Role::Datagrams(udp) = &self.role { udp.peer.map(|_| udp.peer_place) } else { None };
         (connected, !self.address.ip().is_unspecified(), !self.options.is_ipv6)
@@ -174,8 +176,8 @@ impl Network {
         if from.ip().is_loopback() && !self.is_own(*to.ip()) { Err(ErrorKind::InvalidInput) } else { Ok([from, to]) }
     }
 
-    /// The socket that gets a SYN or a datagram, among those that `is_willing`. With `SO_REUSEPORT`, a hash of the sender
-    /// chooses among equal ones.
+    /// The socket that gets a SYN or a datagram, among those that `is_willing`. With `SO_REUSEPORT`, a hash of the
+    /// sender chooses among equal ones.
     pub(super) fn receiver(&mut self, packet: &Packet, is_willing: impl Fn(&Socket) -> bool) -> Option<SocketId> {
         let takers = || self.sockets.iter().filter(|(_, socket)| socket.takes(packet.to) && is_willing(socket));
         let (&id, best) = takers().max_by_key(|(_, socket)| (socket.preference(), socket.rank()))?;

@@ -33,8 +33,8 @@ pub(super) enum State {
     Closed,
 }
 
-/// A reset that has overtaken bytes. Even a network without faults changes the order of packets here, which a real one hardly
-/// does. So the reset waits for these bytes, unless they seem lost.
+/// A reset that has overtaken bytes. Even a network without faults changes the order of packets here, which a real one
+/// hardly does. So the reset waits for these bytes, unless they seem lost.
 #[derive(Clone, Copy, Debug)]
 struct EarlyReset {
     position: u64,

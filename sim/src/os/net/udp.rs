@@ -58,6 +58,10 @@ impl Socket {
         udp
     }
 
+    fn udp_peer(&self) -> Option<SocketAddrV4> {
+        if let Role::Datagrams(udp) = &self.role { udp.peer } else { None }
+    }
+
     fn take_datagram(&mut self, packet: Packet) {
         let (room, udp) = (self.options.receive_buffer_bytes, self.udp());
         if packet.datagram == Datagram::Refusal {
@@ -114,7 +118,7 @@ impl Network {
         }
         let udp = self.socket(id).udp();
         udp.error.take().or(udp.has_stopped_writing.then_some(ErrorKind::BrokenPipe)).map_or(Ok(()), Err)?;
-        let has_these_ends = |socket: &Socket| matches!(&socket.role, Role::Datagrams(udp) if (socket.address, udp.peer) == (from, Some(to)));
+        let has_these_ends = |socket: &Socket| socket.address == from && socket.udp_peer() == Some(to);
         let is_to_peer = peer == Some(to) || self.sockets.values().any(has_these_ends);
         let datagram = if is_to_peer { Datagram::ToPeer } else { Datagram::Plain };
         let packet = Packet { from, to, header: None, datagram, bytes: bytes.to_vec() };
@@ -126,7 +130,8 @@ impl Network {
     }
 
     pub(super) fn deliver_datagram(&mut self, packet: Packet) {
-        let hears_sender = |socket: &Socket| matches!(&socket.role, Role::Datagrams(udp) if udp.peer.is_none_or(|peer| peer == packet.from));
+        let hears_sender =
+            |socket: &Socket| socket.is_udp() && socket.udp_peer().is_none_or(|peer| peer == packet.from);
         if is_shared(*packet.to.ip()) {
             let all = self.sockets.values_mut().filter(|socket| socket.takes(packet.to) && hears_sender(socket));
             all.for_each(|socket| socket.take_datagram(packet.clone()));
@@ -145,7 +150,8 @@ impl Network {
         udp.queue.front().map(|packet| packet.to)
     }
 
-    /// Lets a UDP socket join or leave a multicast group. As on Linux, all sockets of the machine then get its datagrams.
+    /// Lets a UDP socket join or leave a multicast group. As on Linux, all sockets of the machine then get its
+    /// datagrams.
     #[cfg(feature = "io")]
     pub(crate) fn set_membership(&mut self, id: SocketId, group: Ipv4Addr, joins: bool) -> Result<(), ErrorKind> {
         match (self.memberships.iter().position(|known| *known == (id, group)), joins) {

@@ -114,8 +114,8 @@ impl TcpStream {
         self.socket.call(|sockets, id, _| Ok(sockets.network.options(id).resets_at_close.then_some(Duration::ZERO)))
     }
 
-    /// Sets the option `SO_LINGER`. Linux counts whole seconds. A time of a second or more is the same as `None` here, and
-    /// gets a warning.
+    /// Sets the option `SO_LINGER`. Linux counts whole seconds. A time of a second or more is the same as `None` here,
+    /// and gets a warning.
     pub fn set_linger(&self, dur: Option<Duration>) -> io::Result<()> {
         static WARNED: Once = Once::new();
         let seconds = dur.map(|dur| dur.as_secs());
