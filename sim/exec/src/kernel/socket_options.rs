@@ -81,7 +81,7 @@ impl Kernel {
                 self.warn_of_option(key, "with a time above 0, close does not wait");
             }
             ((SOL_SOCKET, libc::SO_SNDBUF), _) if is_unix => {
-                self.warn_of_option(key, "it has no effect on a Unix socket")
+                self.warn_of_option(key, "it has no effect on a Unix socket");
             }
             (_, Some(Support::Full(_))) => {}
             (_, Some(Support::Stored(usual))) if value.is_empty() || value == usual.to_le_bytes() => {}
