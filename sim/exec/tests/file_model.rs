@@ -73,10 +73,76 @@ fn a_second_sync_does_not_make_up_for_a_failed_one() {
 }
 
 #[test]
-fn ext4_can_leave_a_tail_of_zeros() {
+fn after_a_commit_ext4_tears_an_append_inside_a_block() {
     let mut disk = with_file(FileSystem::ext4(), "a");
     write(&mut disk, "/f", 1, "bc");
-    assert_eq!(survivors(&disk), ["f=a", "f=a00", "f=a0c", "f=ab0", "f=abc"]);
+    sync(&mut disk, "/");
+    assert_eq!(survivors(&disk), ["f=a00", "f=a0c", "f=ab0", "f=abc"]);
+}
+
+#[test]
+fn ext4_shows_new_blocks_whole_and_in_their_order() {
+    let mut disk = with_file(FileSystem::ext4(), "");
+    write(&mut disk, "/f", 0, "aaaaaaaabb");
+    sync(&mut disk, "/");
+    assert_eq!(survivors(&disk), ["f=", "f=00000000", "f=0000000000", "f=aaaaaaaa", "f=aaaaaaaa00", "f=aaaaaaaabb"]);
+}
+
+#[test]
+fn under_ext4_a_page_may_have_any_version_since_its_last_sync() {
+    let mut disk = with_file(FileSystem::ext4(), "a");
+    ["b", "c"].into_iter().for_each(|text| write(&mut disk, "/f", 0, text));
+    assert_eq!(survivors(&disk), ["f=a", "f=b", "f=c"]);
+}
+
+/// With a cost that is quadratic in the unsynced writes, this takes minutes.
+#[test]
+fn ext4_survives_a_power_failure_after_many_unsynced_writes() {
+    let mut disk = with_file(FileSystem::ext4(), "");
+    let file = disk.find("/f", true).unwrap();
+    (0..20_000).for_each(|page| _ = disk.write(file, page * 4_096, b"a"));
+    for seed in 0..6 {
+        let mut disk = disk.clone();
+        disk.fail_power(&mut Choices::new(seed).plan());
+        let pages = disk.parts(file);
+        assert!((0..).zip(pages).all(|(page, (at, bytes))| at == page * 4_096 && bytes[0] == b'a'), "seed {seed}");
+    }
+}
+
+/// The recording of Linux has no syncs that overlap each other, or later changes.
+#[test]
+fn under_ext4_a_sync_that_succeeds_saves_its_part_whatever_happens_meanwhile() {
+    for seed in 0..300 {
+        let (mut disk, mut choice) = (with_file(FileSystem::ext4(), "a"), Choices::new(seed).plan());
+        let file = disk.find("/f", true).unwrap();
+        // For each of four pages, the last letter in its first sector, and the oldest that may survive.
+        let (mut written, mut saved, mut syncs) = ([b'a', 0, 0, 0], [b'a', 0, 0, 0], Vec::new());
+        for letter in b'b'..=b'z' {
+            let page = choice.below(4) as usize;
+            let at = page as u64 * 4_096;
+            match choice.below(9) {
+                0..=2 => written[page] = disk.write(file, at, &[letter; SECTOR]).map(|_| letter).unwrap(),
+                3 => written[page] = disk.write_direct(file, at, &[letter; SECTOR]).map(|_| letter).unwrap(),
+                4 => syncs.push((disk.begin_data_sync(file), written, 0..4)),
+                5 if syncs.is_empty() => {
+                    syncs.push((disk.begin_sync_of_part(file, at..at + 1), written, page..page + 1));
+                }
+                6 => disk.end_sync(disk.begin_sync(disk.find("/", true).ok())),
+                _ if !syncs.is_empty() => {
+                    let (sync, covered, pages) = syncs.remove(page % syncs.len());
+                    disk.end_sync(sync);
+                    pages.for_each(|page| saved[page] = saved[page].max(covered[page]));
+                }
+                _ => {}
+            }
+            let mut failed = disk.clone();
+            failed.fail_power(&mut choice);
+            for (page, oldest) in saved.into_iter().enumerate() {
+                let left = failed.read(file, page as u64 * 4_096, 1).unwrap().pop().unwrap_or(0);
+                assert!((oldest..=written[page]).contains(&left), "seed {seed}, page {page}");
+            }
+        }
+    }
 }
 
 #[test]
@@ -102,6 +168,41 @@ fn under_ext4_a_data_sync_of_an_overwrite_does_not_save_a_rename() {
     write(&mut disk, "/f", 1, "d");
     disk.end_sync(disk.begin_data_sync(log));
     assert_eq!(survivors(&disk), ["f=cd h=b"]);
+}
+
+#[test]
+fn under_ext4_an_overwrite_needs_a_commit_only_if_the_clock_has_ticked() {
+    for (now_ns, after_sync, after_direct) in
+        [(0, &["f=b", "f=b g="][..], &["f=a", "f=b"][..]), (4_000_000, &["f=b g="], &["f=b"])]
+    {
+        let mut disk = with_file(FileSystem::ext4(), "a");
+        disk.set_time(now_ns);
+        let mut direct = disk.clone();
+        write(&mut disk, "/g", 0, "");
+        write(&mut disk, "/f", 0, "b");
+        sync(&mut disk, "/f");
+        assert_eq!(survivors(&disk), after_sync);
+        direct.write_direct(direct.find("/f", true).unwrap(), 0, &[b'b'; SECTOR]).unwrap();
+        sync(&mut direct, "/");
+        assert_eq!(survivors(&direct), after_direct);
+    }
+}
+
+#[test]
+fn ext4_leaves_no_zeros_in_a_log_while_nothing_else_commits() {
+    let mut disk = with_file(FileSystem::ext4(), "a");
+    write(&mut disk, "/f", 1, "bc");
+    assert_eq!(survivors(&disk), ["f=a", "f=abc"]);
+}
+
+#[test]
+fn under_ext4_a_data_sync_of_pages_from_before_the_last_commit_may_commit_or_not() {
+    let mut disk = with_file(FileSystem::ext4(), "a");
+    write(&mut disk, "/g", 0, "b");
+    sync(&mut disk, "/");
+    write(&mut disk, "/f", 1, "c");
+    disk.end_sync(disk.begin_data_sync(disk.find("/g", true).unwrap()));
+    assert_eq!(survivors(&disk), ["f=a g=b", "f=a0 g=b", "f=ac g=b"]);
 }
 
 #[test]
@@ -258,7 +359,9 @@ fn random_operations_never_panic_and_a_sync_of_everything_loses_nothing() {
                 (5, _) => _ = disk.remove(&path, byte % 2 == 0),
                 (6 | 7, _) => _ = disk.rename(&path, &other),
                 (8, Ok(inode)) => _ = disk.link(inode, &other),
+                (9, Ok(inode)) if byte % 2 == 0 => _ = disk.write_direct(inode, at, &[byte; 5_000]),
                 (9 | 10, Ok(inode)) => _ = disk.write(inode, at, &vec![byte; usize::from(byte) * 20]),
+                (11, Ok(inode)) if byte % 4 == 0 => _ = disk.allocate(inode, at..at + 3_000),
                 (11, Ok(inode)) => _ = disk.set_length(inode, at),
                 (12, Ok(inode)) => syncs.push(disk.begin_sync(Some(inode))),
                 (13, _) if !syncs.is_empty() => disk.end_sync(syncs.remove(at as usize % syncs.len())),

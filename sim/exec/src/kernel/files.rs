@@ -268,11 +268,11 @@ impl Kernel {
             self.disk.punch_hole(inode, part.clone())?;
             self.clear_mapping(inode, &part)?;
         }
-        if reserves {
-            self.disk.reserve(inode, part.clone())?;
-        }
-        if !keeps_length && part.end > self.disk.metadata(inode).length {
-            self.set_length(inode, part.end)?;
+        if !keeps_length {
+            self.disk.allocate(inode, part)?;
+            self.resize_mapping(inode, self.disk.metadata(inode).length)?;
+        } else if reserves {
+            self.disk.reserve(inode, part)?;
         }
         OK
     }

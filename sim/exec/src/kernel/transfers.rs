@@ -336,7 +336,10 @@ impl Kernel {
             Object::Datagrams { .. } => self.send_datagram(call, (transfer.file, transfer.peer), bytes, files),
             &mut Object::Disk(inode) => {
                 let at = if appends { self.disk.metadata(inode).length } else { transfer.position.unwrap_or(position) };
-                let count = self.disk.write(inode, at, bytes)?;
+                let count = match transfer.file_flags & libc::O_DIRECT {
+                    0 => self.disk.write(inode, at, bytes),
+                    _ => self.disk.write_direct(inode, at, bytes),
+                }?;
                 self.write_through(inode, at, &bytes[..count])?;
                 if count < bytes.len() {
                     self.note_bad_disk(call.process);

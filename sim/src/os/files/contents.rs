@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::ops::Range;
 use std::sync::Arc;
 
 pub(super) const PAGE: u64 = 4_096;
@@ -14,6 +15,11 @@ type Page = [u8; PAGE as usize];
 type Group = [Option<Arc<Page>>; GROUP as usize];
 
 static ZEROS: Page = [0; PAGE as usize];
+
+/// The numbers of the pages that a group has.
+fn used_in((first, group): (&u64, &Arc<Group>)) -> impl Iterator<Item = u64> {
+    (first * GROUP..).zip(group.iter()).filter_map(|(number, page)| page.as_ref().map(|_| number))
+}
 
 /// All bytes from `length` on are zero.
 #[derive(Clone, Default)]
@@ -48,10 +54,7 @@ impl Contents {
 
     /// The numbers of the pages that may hold anything but zeros.
     pub(super) fn used_pages(&self) -> impl Iterator<Item = u64> {
-        let groups = self.groups.iter();
-        groups.flat_map(|(first, group)| {
-            (first * GROUP..).zip(group.iter()).filter_map(|(number, page)| page.as_ref().map(|_| number))
-        })
+        self.groups.iter().flat_map(used_in)
     }
 
     /// Reads fewer than `most` bytes where the file ends.
@@ -96,6 +99,25 @@ impl Contents {
             }
         }
         (self.length, self.version) = (length, self.version + 1);
+    }
+
+    /// Fills a `part` with zeros. The length stays.
+    pub(super) fn clear(&mut self, part: &Range<u64>) {
+        let end = part.end.min(self.length);
+        if part.start >= end {
+            return;
+        }
+        let groups = self.groups.range(part.start / PAGE / GROUP..=end / PAGE / GROUP);
+        let pages: Vec<u64> = groups.flat_map(used_in).collect();
+        for page in pages {
+            let (from, to) = (part.start.max(page * PAGE), end.min((page + 1) * PAGE));
+            match self.groups.get_mut(&(page / GROUP)) {
+                Some(group) if from + PAGE == to => Arc::make_mut(group)[(page % GROUP) as usize] = None,
+                _ if from < to => self.write(from, &ZEROS[..(to - from) as usize]),
+                _ => {}
+            }
+        }
+        self.version += 1;
     }
 
     /// What a sync makes of `durable`.

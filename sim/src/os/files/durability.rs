@@ -5,7 +5,9 @@ use std::fmt;
 use std::ops::Range;
 
 use super::contents::{Contents, PAGE, SECTOR};
-use super::{Body, Edit, FileSystem, Model, NameChange, ROOT, Resize};
+use super::ext4::Reached;
+use super::pages::{ALL_PAGES, Pages, pages_from, pages_of};
+use super::{Body, Edit, FileKind, FileSystem, Inode, Model, NameChange, ROOT, Resize};
 use crate::base::Choice;
 
 /// A sync that has begun. It covers what was written before then.
@@ -15,9 +17,20 @@ pub struct PendingSync {
     change: u64,
     /// `None` for a sync of everything.
     inode: Option<u64>,
-    files: Vec<(u64, Contents)>,
+    files: Vec<(u64, Covered)>,
     /// False if it makes no change of names durable.
     commits: bool,
+}
+
+/// What a sync makes durable of one file.
+#[derive(Clone)]
+enum Covered {
+    /// The file gets these contents. Not under ext4.
+    Contents(Contents),
+    /// The same under ext4, with the pages that have data.
+    File(Contents, Pages),
+    /// Under ext4, these pages.
+    Pages(Range<u64>),
 }
 
 impl fmt::Debug for PendingSync {
@@ -32,25 +45,34 @@ impl FileSystem {
     pub fn begin_sync(&self, inode: Option<u64>) -> PendingSync {
         let inodes = self.inodes.range(inode.unwrap_or(0)..=inode.unwrap_or(u64::MAX));
         let files = inodes.filter_map(|(number, inode)| match &inode.body {
-            Body::File { cached, durable, .. } => Some((*number, cached.written_over(durable))),
+            Body::File { cached, .. } if self.model == Model::Ext4 => match inode.journalled.mapped_by_sync() {
+                Some(mapped) => Some((*number, Covered::File(cached.clone(), mapped))),
+                None => Some((*number, Covered::Pages(ALL_PAGES))),
+            },
+            Body::File { cached, durable, .. } => Some((*number, Covered::Contents(cached.written_over(durable)))),
             _ => None,
         });
-        let commits = inode.is_none_or(|inode| self.needs_commit(inode, false));
+        let commits = inode.is_none_or(|inode| self.needs_commit(inode, None));
         PendingSync { change: self.changes, inode, files: files.collect(), commits }
     }
 
     /// Begins to sync the data of a file, as `fdatasync` does. Only under [ext4](Self::ext4) is that less than a whole sync.
     #[must_use]
     pub fn begin_data_sync(&self, inode: u64) -> PendingSync {
-        PendingSync { commits: self.needs_commit(inode, true), ..self.begin_sync(Some(inode)) }
+        PendingSync { commits: self.needs_commit(inode, Some(ALL_PAGES)), ..self.begin_sync(Some(inode)) }
     }
 
-    /// Begins to sync a `part` of a file, as `msync` and `O_DSYNC` do. No other sync of it may be under way. If its length has
-    /// changed, the whole file is synced.
+    /// Begins to sync a `part` of a file, as `msync` and `O_DSYNC` do. No other sync of it may be under way.
+    /// If its length has changed, the whole file is synced, except under [ext4](Self::ext4).
     #[must_use]
     pub fn begin_sync_of_part(&self, inode: u64, part: Range<u64>) -> PendingSync {
+        if self.model == Model::Ext4 && self.metadata(inode).kind == FileKind::File {
+            let (commits, pages) = (self.needs_commit(inode, Some(pages_of(&part))), Covered::Pages(pages_of(&part)));
+            return PendingSync { change: self.changes, inode: Some(inode), files: vec![(inode, pages)], commits };
+        }
         let mut sync = self.begin_data_sync(inode);
-        if let (Body::File { durable, resizes, .. }, [(_, contents)]) = (&self.inodes[&inode].body, &mut sync.files[..])
+        if let (Body::File { durable, resizes, .. }, [(_, Covered::Contents(contents))]) =
+            (&self.inodes[&inode].body, &mut sync.files[..])
             && resizes.is_empty()
             && durable.length() == contents.length()
         {
@@ -65,14 +87,27 @@ impl FileSystem {
 
     /// Completes a sync. Syncs may complete in any order.
     pub fn end_sync(&mut self, sync: PendingSync) {
-        for (number, contents) in sync.files {
-            if let Some(inode) = self.inodes.get_mut(&number)
-                && let Body::File { durable, resizes, .. } = &mut inode.body
-                && contents.version >= durable.version
-            {
+        // The sync of a directory flushes the disk only with a commit.
+        if sync.commits || !sync.files.is_empty() {
+            self.flushed = self.flushed.max(sync.change);
+        }
+        for (number, covered) in sync.files {
+            let Some(Inode { body: Body::File { durable, resizes, .. }, journalled, .. }) =
+                self.inodes.get_mut(&number)
+            else {
+                continue;
+            };
+            let newer = match covered {
+                Covered::Contents(contents) => (contents.version >= durable.version).then_some(contents),
+                Covered::File(contents, mapped) => journalled.end_sync(mapped, sync.change).then_some(contents),
+                Covered::Pages(pages) => {
+                    journalled.end_sync_of_part(pages, sync.change);
+                    None
+                }
+            };
+            if let Some(contents) = newer {
                 *durable = contents;
                 resizes.retain(|(change, ..)| *change > sync.change);
-                inode.journalled.note_sync(sync.change);
             }
         }
         if sync.commits {
@@ -83,6 +118,7 @@ impl FileSystem {
 
     /// Makes the changes of names up to `last` durable, perhaps `only` in one directory.
     pub(super) fn commit(&mut self, last: u64, only: Option<u64>) {
+        self.commits.extend((self.model == Model::Ext4 && last > self.committed).then_some(last));
         self.committed = self.committed.max(last);
         let is_covered = |change: &mut NameChange| {
             change.number <= last && only.is_none_or(|only| change.edits.iter().any(|edit| edit.directory == only))
@@ -96,15 +132,31 @@ impl FileSystem {
 
     /// Ends a sync that has failed. Under [POSIX](Self::posix) and [ext4](Self::ext4), later syncs skip its pages, as they do on Linux.
     pub fn fail_sync(&mut self, sync: PendingSync) {
-        for (number, contents) in sync.files.into_iter().filter(|_| self.model != Model::Journalling) {
-            if let Some(Body::File { cached, durable, .. }) = self.inodes.get_mut(&number).map(|inode| &mut inode.body)
-            {
-                let pages = durable.changed_sectors(&contents).into_iter().map(|at| at / PAGE);
-                let is_unchanged =
-                    |page: &u64| cached.read(page * PAGE, PAGE as usize) == contents.read(page * PAGE, PAGE as usize);
-                let pages: Vec<u64> = pages.filter(is_unchanged).collect();
-                cached.unwritten.extend(pages);
+        for (number, covered) in sync.files {
+            let pages = match covered {
+                Covered::Contents(contents) => {
+                    self.drop_pages(number, &contents);
+                    continue;
+                }
+                Covered::File(..) => ALL_PAGES,
+                Covered::Pages(pages) => pages,
+            };
+            if let Some((file, change)) = self.next_journalled(number) {
+                file.note_failure(change, pages, sync.change);
             }
+        }
+    }
+
+    /// Under POSIX, no sync writes the pages of a file that still have the `contents` of a failed sync.
+    fn drop_pages(&mut self, inode: u64, contents: &Contents) {
+        if self.model == Model::Posix
+            && let Some(Body::File { cached, durable, .. }) = self.inodes.get_mut(&inode).map(|inode| &mut inode.body)
+        {
+            let pages = durable.changed_sectors(contents).into_iter().map(|at| at / PAGE);
+            let is_unchanged =
+                |page: &u64| cached.read(page * PAGE, PAGE as usize) == contents.read(page * PAGE, PAGE as usize);
+            let pages: Vec<u64> = pages.filter(is_unchanged).collect();
+            cached.unwritten.extend(pages);
         }
     }
 
@@ -178,7 +230,7 @@ impl FileSystem {
         let kept = if choice.chance_ppm(500_000) {
             0
         } else if model == Model::Ext4 {
-            last = choice.within((last, self.changes));
+            last = if choice.chance_ppm(250_000) { self.changes } else { choice.within((last, self.changes)) };
             journal.partition_point(|change| change.number <= last)
         } else {
             choice.within((0, journal.len() as u64)) as usize
@@ -190,6 +242,10 @@ impl FileSystem {
                 undone(self.describe(change));
             }
         }
+        let commits = std::mem::take(&mut self.commits);
+        // A commit after the last sync that has no names is that of a sync under way, which writes its data first.
+        let was_written_back = last > self.committed.max(self.flushed) && kept == 0;
+        let reached = Reached { commits: &commits, committed: last, was_written_back, flushed: self.flushed };
         let mut before = std::mem::take(&mut self.inodes);
         let (mut damaged, mut open) = (Vec::new(), vec![(ROOT, String::new())]);
         self.inodes.extend(before.remove_entry(&ROOT));
@@ -198,13 +254,12 @@ impl FileSystem {
             inode.holders = 0;
             match &mut inode.body {
                 Body::File { cached, durable, resizes } => {
-                    let written = cached.written_over(durable);
                     *durable = match model {
-                        Model::Ext4 => inode.journalled.survivor((durable, &written), resizes, last, choice),
-                        _ => survivor(durable, &written, resizes, model == Model::Posix, choice),
+                        Model::Ext4 => inode.journalled.survivor(durable, reached, choice),
+                        _ => survivor(durable, &cached.written_over(durable), resizes, model == Model::Posix, choice),
                     };
                     if durable.length() != cached.length() {
-                        inode.room.remove(&(durable.length().div_ceil(PAGE)..u64::MAX));
+                        inode.room.remove(&pages_from(durable.length()));
                     }
                     for page in durable.used_pages() {
                         inode.room.add(page..page + 1);
@@ -269,24 +324,13 @@ fn survivor(
             old_length.max(resizes.iter().rev().fold(drawn, before_resize))
         }
     };
-    write_some_sectors(&mut left, cached, (length, !is_posix), choice);
-    left
-}
-
-/// Lets any of the sectors in which `cached` differs reach `left`, and gives that its `length`. With `keeps_appended`, all
-/// appended sectors do.
-pub(super) fn write_some_sectors(
-    left: &mut Contents,
-    cached: &Contents,
-    (length, keeps_appended): (u64, bool),
-    choice: &mut Choice,
-) {
-    let (old_length, kept_ppm) = (left.length(), *choice.pick(&[200_000, 500_000, 900_000, 1_000_000]));
+    let kept_ppm = *choice.pick(&[200_000, 500_000, 900_000, 1_000_000]);
     for at in left.changed_sectors(cached) {
         let is_appended = (at + SECTOR).min(length) > old_length;
-        if is_appended && keeps_appended || choice.chance_ppm(kept_ppm) {
+        if is_appended && !is_posix || choice.chance_ppm(kept_ppm) {
             left.write(at, &cached.read(at, SECTOR as usize));
         }
     }
     left.set_length(length);
+    left
 }

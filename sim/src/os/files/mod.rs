@@ -15,8 +15,8 @@ pub use self::durability::PendingSync;
 
 pub use self::contents::Contents;
 use self::contents::PAGE;
-use self::ext4::Journalled;
-use self::pages::{Pages, pages_of};
+use self::ext4::{Journalled, TICK_NS};
+use self::pages::{Pages, pages_from, pages_inside, pages_of};
 
 const ROOT: u64 = 1;
 /// No file may be longer than this.
@@ -136,10 +136,14 @@ pub struct FileSystem {
     inodes: BTreeMap<u64, Inode>,
     /// The changes of names that are not durable, the oldest first.
     journal: Vec<NameChange>,
-    /// Numbers the changes of names, the resizes and the inodes. Under ext4, also the writes.
+    /// Numbers the changes of names, the resizes and the inodes. Under ext4, also all other changes.
     changes: u64,
     /// The last change that a commit of the journal has covered.
     committed: u64,
+    /// Under ext4, the same for each commit since the last power failure.
+    commits: Vec<u64>,
+    /// The last change before a sync that has succeeded, and so has flushed the cache of the disk.
+    flushed: u64,
     model: Model,
     /// The most pages that all files may have together. `None` unless the disk is full.
     capacity: Option<u64>,
@@ -160,8 +164,9 @@ impl FileSystem {
         let body = Body::Directory { entries: BTreeMap::new(), durable: BTreeMap::new() };
         let root = Inode { links: 1, ..Inode::new(body, ROOT, 0o755, 0) };
         let inodes = BTreeMap::from([(ROOT, root)]);
-        let (changes, committed) = (ROOT, ROOT);
-        Self { inodes, journal: Vec::new(), changes, committed, model: Model::Journalling, capacity: None, now_ns: 0 }
+        let (changes, committed, flushed, model) = (ROOT, ROOT, ROOT, Model::Journalling);
+        let (journal, commits) = Default::default();
+        Self { inodes, journal, changes, committed, commits, flushed, model, capacity: None, now_ns: 0 }
     }
 
     /// An empty file system that keeps only the promises of POSIX. A name is durable only after a sync of its directory,
@@ -207,9 +212,12 @@ impl FileSystem {
         self.inode(inode).holders += 1;
     }
 
-    /// Undoes one [`hold`](Self::hold).
+    /// Undoes one [`hold`](Self::hold), as the close of a file does.
     pub fn release(&mut self, inode: u64) {
         self.inode(inode).holders -= 1;
+        if let Some((file, change)) = self.next_journalled(inode) {
+            file.note_close(change);
+        }
     }
 
     /// What is known about an inode.
@@ -228,11 +236,17 @@ impl FileSystem {
     /// Sets the permissions of an inode.
     pub fn set_mode(&mut self, inode: u64, mode: u32) {
         self.inode(inode).mode = mode & 0o7777;
+        if let Some((inode, change)) = self.next_journalled(inode) {
+            inode.note_attributes(change);
+        }
     }
 
     /// Sets the time of the last change of an inode.
     pub fn set_modified(&mut self, inode: u64, at_ns: u64) {
         self.inode(inode).modified_ns = at_ns;
+        if let Some((inode, change)) = self.next_journalled(inode) {
+            inode.note_attributes(change);
+        }
     }
 
     /// At most `most` bytes of a file, from position `at` on.
@@ -252,6 +266,16 @@ impl FileSystem {
 
     /// Writes at position `at`, and returns how many bytes there was room for.
     pub fn write(&mut self, inode: u64, at: u64, bytes: &[u8]) -> Result<usize, ErrorKind> {
+        self.write_with(inode, at, bytes, false)
+    }
+
+    /// Writes as `O_DIRECT` does, past the page cache. Only under [ext4](Self::ext4) does that differ from a
+    /// [`write`](Self::write): the bytes are then in the cache of the disk.
+    pub fn write_direct(&mut self, inode: u64, at: u64, bytes: &[u8]) -> Result<usize, ErrorKind> {
+        self.write_with(inode, at, bytes, true)
+    }
+
+    fn write_with(&mut self, inode: u64, at: u64, bytes: &[u8], is_direct: bool) -> Result<usize, ErrorKind> {
         if at.saturating_add(bytes.len() as u64) > LONGEST_FILE {
             return Err(ErrorKind::FileTooLarge);
         }
@@ -260,9 +284,17 @@ impl FileSystem {
         if count == 0 && !bytes.is_empty() {
             return Err(ErrorKind::StorageFull);
         }
+        let has_ticked = self.now_ns / TICK_NS != self.metadata(inode).modified_ns / TICK_NS;
         self.change_file(inode, |cached, _| cached.write(at, &bytes[..count]))?;
         self.inode(inode).room.add(pages_of(&part));
-        self.note_write(inode, &part, old_length);
+        if count > 0
+            && let Some((file, change)) = self.next_journalled(inode)
+        {
+            file.note_write(change, (at, &bytes[..count]), old_length, is_direct);
+            if has_ticked || part.end > old_length {
+                file.note_attributes(change);
+            }
+        }
         Ok(count)
     }
 
@@ -275,6 +307,17 @@ impl FileSystem {
 
     /// Gives room to a `part` of a file, so that it can be written while the disk is full. The length stays.
     pub fn reserve(&mut self, inode: u64, part: Range<u64>) -> Result<(), ErrorKind> {
+        self.reserve_with(inode, part, 0)
+    }
+
+    /// The same, but a shorter file grows to the end of the `part`.
+    pub fn allocate(&mut self, inode: u64, part: Range<u64>) -> Result<(), ErrorKind> {
+        let end = part.end;
+        self.reserve_with(inode, part, end)?;
+        if end > self.metadata(inode).length { self.set_length(inode, end) } else { Ok(()) }
+    }
+
+    fn reserve_with(&mut self, inode: u64, part: Range<u64>, least_length: u64) -> Result<(), ErrorKind> {
         if part.end > LONGEST_FILE {
             return Err(ErrorKind::FileTooLarge);
         }
@@ -282,19 +325,30 @@ impl FileSystem {
             return Err(ErrorKind::StorageFull);
         }
         self.inode(inode).room.add(pages_of(&part));
+        if let Some((file, change)) = self.next_journalled(inode) {
+            file.note_allocation(change, least_length);
+        }
         Ok(())
     }
 
     /// Fills a `part` of a file with zeros, and frees the room of its whole pages. The length stays.
     pub fn punch_hole(&mut self, inode: u64, part: Range<u64>) -> Result<(), ErrorKind> {
-        for (at, bytes) in self.parts(inode) {
-            let (from, to) = (at.max(part.start), part.end.min(at + bytes.len() as u64));
-            if from < to {
-                self.write(inode, from, &vec![0; (to - from) as usize])?;
+        let length = self.metadata(inode).length;
+        if self.model == Model::Ext4 && part.start < part.end.min(length) {
+            self.change_file(inode, |cached, _| cached.clear(&part))?;
+            let end = if part.end > length { length.next_multiple_of(PAGE) } else { part.end };
+            if let Some((file, change)) = self.next_journalled(inode) {
+                file.note_hole(change, part.start..end);
+            }
+        } else {
+            for (at, bytes) in self.parts(inode) {
+                let (from, to) = (at.max(part.start), part.end.min(at + bytes.len() as u64));
+                if from < to {
+                    self.write(inode, from, &vec![0; (to - from) as usize])?;
+                }
             }
         }
-        let first = part.start.div_ceil(PAGE);
-        self.inode(inode).room.remove(&(first..first.max(part.end / PAGE)));
+        self.inode(inode).room.remove(&pages_inside(&part));
         Ok(())
     }
 
@@ -310,9 +364,11 @@ impl FileSystem {
             cached.set_length(length);
         })?;
         if length <= old_length {
-            self.inode(inode).room.remove(&(length.div_ceil(PAGE)..u64::MAX));
+            self.inode(inode).room.remove(&pages_from(length));
         }
-        self.note_resize(inode, length);
+        if let Some((file, change)) = self.journalled(inode) {
+            file.note_resize(change, (old_length, length), change == inode + 1);
+        }
         Ok(())
     }
 

@@ -165,7 +165,7 @@ impl FileSystem {
     fn apply(&mut self, edits: Vec<Edit>) {
         self.changes += 1;
         for Edit { directory, name, inode } in &edits {
-            self.set_modified(*directory, self.now_ns);
+            self.inode(*directory).modified_ns = self.now_ns;
             let Body::Directory { entries, .. } = &mut self.inode(*directory).body else { continue };
             let replaced = match inode {
                 Some(inode) => entries.insert(name.clone(), *inode),
@@ -174,10 +174,16 @@ impl FileSystem {
             if let Some(number) = *inode {
                 let inode = self.inode(number);
                 (inode.links, inode.parent) = (inode.links + 1, *directory);
-                self.note_name(number, replaced.is_some());
+                if let Some((named, change)) = self.journalled(number) {
+                    // An inode has the number of the change that has made it.
+                    named.note_name(change, change == number, replaced.is_some());
+                }
             }
             if let Some(replaced) = replaced {
                 self.inode(replaced).links -= 1;
+                if let Some((replaced, change)) = self.journalled(replaced) {
+                    replaced.note_attributes(change);
+                }
             }
         }
         self.journal.push(NameChange { number: self.changes, edits });

@@ -4,6 +4,19 @@ use std::ops::Range;
 
 use super::contents::PAGE;
 
+pub(super) const ALL_PAGES: Range<u64> = 0..u64::MAX;
+
+/// The numbers of the pages that a file of this `length` does not reach.
+pub(super) fn pages_from(length: u64) -> Range<u64> {
+    length.div_ceil(PAGE)..u64::MAX
+}
+
+/// The numbers of the pages that lie wholly inside these bytes.
+pub(super) fn pages_inside(bytes: &Range<u64>) -> Range<u64> {
+    let first = bytes.start.div_ceil(PAGE);
+    first..first.max(bytes.end / PAGE)
+}
+
 /// The numbers of the pages that hold some of these bytes.
 pub(super) fn pages_of(bytes: &Range<u64>) -> Range<u64> {
     if bytes.is_empty() { 0..0 } else { bytes.start / PAGE..bytes.end.div_ceil(PAGE) }
@@ -16,6 +29,10 @@ pub(super) struct Pages(Vec<Range<u64>>);
 impl Pages {
     pub(super) fn count(&self) -> u64 {
         self.0.iter().map(|range| range.end - range.start).sum()
+    }
+
+    pub(super) fn contains(&self, page: u64) -> bool {
+        self.0.get(self.0.partition_point(|range| range.end <= page)).is_some_and(|range| range.start <= page)
     }
 
     /// The places of the ranges that overlap or touch `pages`.
@@ -75,6 +92,7 @@ mod tests {
                 false => pages.remove(&range),
             }
             part.fill(adds);
+            assert_eq!(pages.contains(start), flags[start as usize]);
             assert_eq!(pages.count(), flags.iter().filter(|is_in| **is_in).count() as u64);
         }
     }
