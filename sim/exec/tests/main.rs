@@ -9,6 +9,7 @@ mod dense_runs;
 mod deployments;
 mod determinism;
 mod examples;
+mod ext4;
 mod file_model;
 mod isolation;
 mod machine_faults;
