@@ -286,14 +286,11 @@ impl Clients {
 
     /// Like [`check`](Self::check), for a run that stops before its time. Unfinished final reads then count as ordinary
     /// ones, since further rounds might have found what they lack.
-    #[cfg_attr(not(test), expect(dead_code, reason = "no run stops early yet"))]
-    pub(crate) fn check_so_far(&mut self) -> Report {
+    pub(crate) fn check_so_far(&self) -> Report {
         let is_unfinished = self.reads_at_end();
-        if is_unfinished {
-            self.final_reads = None;
-            self.history.ops.iter_mut().for_each(|op| op.is_final = false);
-        }
-        let mut report = self.history.check(self.rules);
+        let mut history = self.history.clone();
+        history.ops.iter_mut().for_each(|op| op.is_final &= !is_unfinished);
+        let mut report = history.check(self.rules);
         report.doubt_if(is_unfinished, "the final reads have not ended, so losses were not checked");
         report
     }

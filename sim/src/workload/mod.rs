@@ -71,6 +71,7 @@ pub(crate) use self::files::{Options, Pairs, check_file, read_text};
 pub(crate) use self::final_reads::Progress;
 pub(crate) use self::guarantees::{CHECKER, Kind, Rules};
 pub(crate) use self::history::{History, Moment, Op};
+pub(crate) use self::report::Report;
 
 /// What clients do, and what the system promises them. Without a call of [`promises`](Self::promises), that is its first [`Guarantee`].
 ///

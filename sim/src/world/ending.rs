@@ -20,7 +20,7 @@ impl<O: Observer> Simulator<O> {
         self.check_nodes(adapter);
         if self.failure.is_none() {
             self.check_linearizability();
-            let doubt = self.check_workload();
+            let doubt = self.check_workload_so_far();
             self.is_undecided |= doubt.is_err();
         }
     }
@@ -32,7 +32,7 @@ impl<O: Observer> Simulator<O> {
         if self.failure.is_some() && !self.has_violation() {
             self.check_linearizability();
             // The run has failed, so it does not matter whether its history has a verdict.
-            let _ = self.check_workload();
+            let _ = self.check_workload_so_far();
         }
     }
 

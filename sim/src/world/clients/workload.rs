@@ -2,7 +2,7 @@
 
 use crate::base::{Failure, FailureKind, NodeId, UNDECIDED, Violation};
 use crate::subject::{AnyAdapter, Command, Handle, RequestId, Response};
-use crate::workload::{CHECKER, Clients, History, Moment, Progress, Reply};
+use crate::workload::{CHECKER, Clients, History, Moment, Progress, Reply, Report};
 use crate::world::{Checked, Observer, ResponseKind, Simulator};
 
 /// A failure describes so many cases of an anomaly. `check` shows all losses.
@@ -96,9 +96,18 @@ impl<O: Observer> Simulator<O> {
 
     /// Fails the run if its history has an anomaly. An error says why a history without any is not known to be valid.
     pub(crate) fn check_workload(&mut self) -> Checked {
+        self.check_workload_with(Clients::check)
+    }
+
+    /// The same for a run that ends before its time, and so may not have finished its final reads.
+    pub(crate) fn check_workload_so_far(&mut self) -> Checked {
+        self.check_workload_with(|clients| clients.check_so_far())
+    }
+
+    fn check_workload_with(&mut self, check: fn(&mut Clients) -> Report) -> Checked {
         let is_checked = !self.has_violation() && !self.observer.ignores(CHECKER.name);
         let Some(clients) = self.workload.as_deref_mut().filter(|_| is_checked) else { return Ok(()) };
-        let report = clients.check();
+        let report = check(clients);
         let Some(finding) = report.findings.first() else {
             self.is_undecided = report.is_excused;
             let is_doubtful = report.doubt.is_some() && !report.is_excused;

@@ -206,7 +206,11 @@ impl<O: Observer> Simulator<O> {
         if rounds.late.len() < MOST_FAILURES {
             return Some(0);
         }
-        self.fail_with_errors(adapter, &rounds.late);
+        // The final reads have had their time. If they lack something, that says more.
+        let _doubt = self.check_workload();
+        if self.failure.is_none() {
+            self.fail_with_errors(adapter, &rounds.late);
+        }
         None
     }
 

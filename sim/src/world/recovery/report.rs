@@ -125,6 +125,8 @@ impl<O: Observer> Simulator<O> {
 
     /// Fails the run. Adds which of the `silent` nodes can never go on by themselves, and the tasks of all nodes.
     fn fail_with_tasks(&mut self, adapter: &dyn AnyAdapter, mut detail: String, silent: HostSet) {
+        // The final reads have had their time. If they lack something, that says more.
+        let _doubt = self.check_workload();
         let nodes = self.recovery.as_ref().map(|recovery| recovery.nodes).unwrap_or_default();
         let is_idle = |node: &NodeId| self.hosts[*node].writes.is_empty() && self.alarms.at_ns[node.index()] == NEVER;
         let idle = self.cluster.members(silent).filter(is_idle).fold(HostSet::default(), HostSet::with);
