@@ -52,12 +52,69 @@ fn each_layer_imports_only_lower_ones() {
                 open.extend(entries(&path).into_iter().map(|path| (path, depth + 1)));
                 continue;
             }
+            if path.ends_with("tests.rs") {
+                continue;
+            }
             let code = fs::read_to_string(&path).expect("a source file");
             let found = forbidden_paths(&code, depth - usize::from(path.ends_with("mod.rs")), &layers[..=place]);
             wrong.extend(found.iter().map(|line| format!("{}: {line}", path.display())));
         }
     }
     assert!(wrong.is_empty(), "these lines must name their own layer or a lower one:\n{}", wrong.join("\n"));
+}
+
+/// The engine: the simulator, the checkers, and the passes of the shrinker.
+const ENGINE: [&str; 3] = ["world", "checkers", "shrink"];
+/// The files among those that have public functions, and so convert what users pass and get.
+const EDGE: [&str; 6] = [
+    "world/failing.rs",
+    "checkers/promised.rs",
+    "checkers/about.rs",
+    "shrink/mod.rs",
+    "shrink/folder.rs",
+    "shrink/explain/mod.rs",
+];
+/// What released versions have promised, and `compat/` converts.
+const PROMISED: [&str; 10] =
+    ["Plan", "AnyPlan", "Fault", "TimedFault", "Trigger", "Heal", "Outside", "Tape", "MachineEvent", "Violation"];
+
+/// The lines of `code` that name a promised type or a layer that has them, or read the text of a failure.
+/// Variants such as `What::Fault` do not count.
+fn promised_in(code: &str) -> Vec<&str> {
+    let names_one = |line: &&str| {
+        let code = line.split("//").next().unwrap_or_default().split('"').step_by(2).collect::<String>();
+        let mut paths = code.split(|one: char| !(one.is_alphanumeric() || matches!(one, '_' | ':')));
+        let is_variant = code.trim_start().starts_with("Fault(");
+        code.contains(".detail") && !code.contains(".details")
+            || code.contains("crate::plan")
+            || code.contains("crate::compat")
+            || !is_variant && paths.any(|path| PROMISED.contains(&path.split("::").next().unwrap_or_default()))
+    };
+    code.lines().take_while(|line| *line != "mod tests {").filter(names_one).collect()
+}
+
+#[test]
+fn the_engine_names_no_promised_type() {
+    let (mut open, mut wrong) = (ENGINE.map(|layer| sources().join(layer)).to_vec(), Vec::new());
+    while let Some(path) = open.pop() {
+        if path.is_dir() {
+            open.extend(entries(&path));
+        } else if !EDGE.iter().any(|edge| path.ends_with(edge)) {
+            let code = fs::read_to_string(&path).expect("a source file");
+            wrong.extend(promised_in(&code).iter().map(|line| format!("{}: {line}", path.display())));
+        }
+    }
+    assert!(wrong.is_empty(), "use the types of `schedule/` in these lines:\n{}", wrong.join("\n"));
+}
+
+#[test]
+fn a_promised_type_is_found_in_any_spelling() {
+    for line in
+        ["use crate::plan::Clients;", "fn run(plan: &AnyPlan) {", "let crash = Fault::Crash { nodes };", "Vec<Heal>"]
+    {
+        assert_eq!(promised_in(line), [line]);
+    }
+    assert_eq!(promised_in("What::Fault { number } => PlanError, // A Plan.\n    Fault(Injection),"), [""; 0]);
 }
 
 #[test]

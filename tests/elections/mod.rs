@@ -29,13 +29,18 @@ fn elections_hold_under_any_plan() {
 #[test]
 fn the_plans_use_every_feature_that_their_faults_allow() {
     let (mut runner, mut totals) = (TestRunner::deterministic(), Totals::default());
-    for seed in 0..1_000 {
+    let counted = RaftCore::FEATURES.iter().enumerate().filter(|(_, name)| !RaftCore::MARKS.contains(name));
+    let mut unused: Vec<_> = counted.collect();
+    // The rarest needs a leader that is deposed while it loads a snapshot, and sends the same one when it leads again.
+    for seed in 0..5_000 {
         let plan = any_plan().new_tree(&mut runner).expect("a plan").current();
         totals.add(&run_plan::<RaftCore>(&plan, seed).expect("a plan").totals);
+        unused.retain(|(place, _)| totals.features.of(*place) == 0);
+        if unused.len() == 1 {
+            break;
+        }
     }
-    let counted = RaftCore::FEATURES.iter().enumerate().filter(|(_, name)| !RaftCore::MARKS.contains(name));
-    let unused: Vec<_> = counted.filter(|(place, _)| totals.features.of(*place) == 0).map(|(_, name)| *name).collect();
-    assert_eq!(unused, ["lost_logs"]);
+    assert_eq!(unused.into_iter().map(|(_, name)| *name).collect::<Vec<_>>(), ["lost_logs"]);
 }
 
 /// Runs the property on a mutant with `bug`, with all checkers on. Asserts that `checker` reports the shrunk case, and

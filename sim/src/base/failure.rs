@@ -17,8 +17,8 @@ pub(crate) const GROWTH: &str = "growth";
 
 /// The checker for runs that would never end. It cannot be switched off.
 pub(crate) const RUNAWAY: &str = "runaway";
-/// What it says of a program that dials again and again.
-pub(crate) const NO_BACKOFF: &str = "it connects again and again without a pause";
+/// What a program reports in place of a checker if it dials again and again.
+pub(crate) const NO_BACKOFF: &str = "runaway: no backoff";
 
 /// A checker's name and the property it holds a run to.
 #[derive(Clone, Copy, Debug)]
@@ -36,23 +36,6 @@ pub struct Violation {
     pub checker: &'static str,
     /// What is wrong, with the numbers.
     pub detail: String,
-}
-
-impl Violation {
-    /// Boxed, so that the result of a checker that finds nothing fits into a register.
-    #[cold]
-    pub(crate) fn new(checker: &'static str, detail: String) -> Box<Self> {
-        Box::new(Self { checker, detail })
-    }
-
-    /// Like `new`, but formats the text in a function of its own. Move everything that `detail` prints into the
-    /// closure: borrowed values would have to lie in memory even where nothing is found, which costs time in every
-    /// event.
-    #[cold]
-    #[inline(never)]
-    pub(crate) fn found(checker: &'static str, detail: impl FnOnce() -> String) -> Box<Self> {
-        Self::new(checker, detail())
-    }
 }
 
 /// The kinds of failures.

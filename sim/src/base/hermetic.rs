@@ -56,11 +56,11 @@ pub(crate) fn show_time(now_ns: u64) {
     }
 }
 
-/// Called before the tasks of `node` run. `SystemTime` is then behind by as much as scripts have set it back.
+/// Called before the tasks of a node run. `SystemTime` is then behind by as much as scripts have set it back.
 #[inline(always)]
-pub(crate) fn show_wall_lag(node: super::NodeId) {
+pub(crate) fn show_wall_lag(lag_ns: impl FnOnce() -> u64) {
     if IS_HERMETIC {
-        let lag_ns = super::Points::of_node(node).wall_lag_ns;
+        let lag_ns = lag_ns();
         Machine::with_current(|machine| machine.set_wall_lag(lag_ns));
     }
 }

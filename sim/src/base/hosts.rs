@@ -74,6 +74,11 @@ impl HostSet {
         self.0.count_ones() as usize
     }
 
+    /// The node with the lowest number.
+    pub(crate) fn first(self) -> Option<NodeId> {
+        self.iter().next()
+    }
+
     /// The nodes of the set, in order.
     #[inline]
     pub(crate) fn iter(mut self) -> impl Iterator<Item = NodeId> {
@@ -192,7 +197,7 @@ impl Names {
     }
 
     /// Like [`enter`](Self::enter), for good. Returns the names that were in use.
-    pub(super) fn replace_used(self) -> Self {
+    pub(crate) fn replace_used(self) -> Self {
         IN_USE.try_with(|used| used.replace(self)).unwrap_or_default()
     }
 

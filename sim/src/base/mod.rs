@@ -2,8 +2,6 @@
 
 pub(crate) mod blocks;
 pub(crate) mod caller;
-#[cfg(all(feature = "io", feature = "tokio", tokio_unstable))]
-pub(crate) mod carried;
 pub mod choices;
 pub(crate) mod clock;
 pub mod environment;
@@ -18,15 +16,13 @@ pub(crate) mod json_path;
 pub(crate) mod logs;
 pub(crate) mod membership;
 pub(crate) mod node;
-mod orders;
 pub(crate) mod panics;
 pub(crate) mod parallel;
-pub(crate) mod points;
-mod process_faults;
 #[cfg(test)]
 pub(crate) mod property;
 pub(crate) mod pulse;
 pub mod queue;
+mod request;
 pub(crate) mod sorting;
 pub mod text_file;
 mod watchdog;
@@ -47,13 +43,11 @@ pub(crate) use self::interest::Interest;
 pub(crate) use self::json_path::path_of;
 pub(crate) use self::membership::Membership;
 pub(crate) use self::node::{MAX_NODES, NodeId, NodeSet, PerNode};
-pub(crate) use self::orders::{HostChange, LinkChange, Order};
 pub(crate) use self::panics::{catch_panic, ignore_panic};
 pub(crate) use self::parallel::Threads;
-pub(crate) use self::points::{Named, Points, is_small};
-pub(crate) use self::process_faults::{ProcessFaults, Signal, TaskHold};
 pub(crate) use self::pulse::{Doing, Pulse, Scope};
 pub(crate) use self::queue::Queue;
+pub use self::request::RequestId;
 pub(crate) use self::sorting::sort_by_key;
 pub(crate) use self::text_file::without_mark;
 pub(crate) use self::wrapping::{WIDTH, wrapped};

@@ -5,7 +5,7 @@ use std::fmt;
 use std::net::IpAddr;
 use std::panic::AssertUnwindSafe;
 use std::rc::Rc;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use litemap::LiteMap;
@@ -13,13 +13,14 @@ use litemap::LiteMap;
 use super::check::check;
 use super::tapes::check_tape;
 use crate::base::{HostSet, MAX_HOSTS, Names, NodeId};
-use crate::plan::{FaultClass, HostRole, LONGEST_NS, Nemesis};
+use crate::plan::{HostRole, Nemesis};
 use crate::program::hosts::{Code, Either};
 use crate::program::map::{AnyError, MapAnswer, MapCommand};
 use crate::program::script::{Error, Faults};
 use crate::program::{Node, Process};
 use crate::run::{CampaignReport, Scenario};
-use crate::subject::{Effort, Layout, Options, SubjectInfo, System, find_hosts};
+use crate::schedule::{FaultClass, LONGEST_NS};
+use crate::subject::{Layout, Options, Platform, SubjectInfo, System, find_hosts};
 use crate::workload::{Call, Reply, Rules, Workload};
 
 /// The name of the host that runs the workload.
@@ -351,7 +352,7 @@ impl Test {
             None => self.clone(),
         };
         let system = test.system(name);
-        let SubjectInfo { has_scripts, has_clients, has_eventually, client_hosts, .. } = *system.0.subject;
+        let SubjectInfo { has_scripts, has_clients, has_eventually, client_hosts, .. } = system.0.subject;
         assert!(
             has_scripts || has_clients || has_eventually,
             "the test checks nothing: call `client`, `workload`, `calls` or `eventually`"
@@ -405,26 +406,15 @@ fn in_ns(time: Duration) -> u64 {
     u64::try_from(time.as_nanos()).unwrap_or(u64::MAX).min(LONGEST_NS)
 }
 
-/// The constants of a test that has these parts. There are few kinds of tests, so they are kept for good.
-fn subject(test: &Test, has_scripts: bool, has_condition: bool) -> &'static SubjectInfo {
-    static KNOWN: Mutex<Vec<&'static SubjectInfo>> = Mutex::new(Vec::new());
+/// The constants of a test that has these parts.
+fn subject(test: &Test, has_scripts: bool, has_condition: bool) -> SubjectInfo {
     let (has_workload, options) = (test.workload.is_some(), test.options);
     let mut info = SubjectInfo::of::<Process<System>>().clone();
     info.workload = test.rules;
     (info.has_scripts, info.has_clients, info.has_eventually) = (has_scripts, has_workload, has_condition);
     (info.client_hosts, info.options) = (has_workload.into(), Options { uses_tokio: true, ..options });
-    if has_scripts {
-        // A script relies on time, and on messages that only its own faults lose.
-        info.effort = Effort { has_other_orders: false, shrinks_steps: false, ..Effort::USUAL };
-    }
-    let key =
-        |info: &SubjectInfo| (info.has_scripts, info.has_clients, info.has_eventually, info.options, info.workload);
-    let mut known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
-    known.iter().copied().find(|other| key(other) == key(&info)).unwrap_or_else(|| {
-        let kept = &*Box::leak(Box::new(info));
-        known.push(kept);
-        kept
-    })
+    info.platform = if has_scripts { &Platform::SCRIPTED_SERVICES } else { &Platform::SERVICES };
+    info
 }
 
 impl Default for Test {

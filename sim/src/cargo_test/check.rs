@@ -6,9 +6,9 @@ use std::time::{Duration, Instant};
 
 use crate::base::{Environment, Failure, FailureKind, IS_HERMETIC, wrapped};
 use crate::cargo_test;
-use crate::plan::{Engine, Pct, PlanError};
 use crate::report::active_checkers::ActiveCheckers;
 use crate::run::{AnyScenario, Campaign, CampaignReport, Scenario, check_faults, never_met_by, unsupported_faults};
+use crate::schedule::{Engine, Pct, PlanError};
 use crate::shrink::folder::{Original, PAGE, page_of_seed, summary_of, timeline_of, warnings_of, write_run};
 use crate::subject::{AnySettings, Subject};
 
@@ -91,7 +91,7 @@ fn run(scenario: &AnyScenario, seeds: u64) -> Result<CampaignReport, String> {
         }
         let _ = writeln!(io::stderr(), "\nWarning: {name}: {problem}.");
     }
-    if scenario.engine() == Engine::Time && scenario.subject().effort.has_other_orders {
+    if scenario.engine() == Engine::Time && scenario.subject().platform.has_other_orders {
         let by_priority = scenario.clone().under(Engine::Pct(Pct::USUAL));
         if let Some((seed, failure)) = first_failure(&by_priority, first_half(seeds)).map_err(in_plan)? {
             return Err(failure_text(&by_priority, seed, &failure, &environment));

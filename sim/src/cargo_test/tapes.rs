@@ -4,8 +4,8 @@ use std::io::{self, Write};
 
 use crate::base::wrapped;
 use crate::cargo_test;
-use crate::plan::PlanError;
 use crate::report::nearby::Doubts;
+use crate::schedule::PlanError;
 use crate::shrink::folder::{timeline_of, warnings_of};
 use crate::subject::{Subject, SubjectInfo};
 use crate::tape::{self, AnyTape};
@@ -29,14 +29,14 @@ pub fn check_tape<S: Subject>(json: &str) {
 }
 
 #[track_caller]
-fn check_any_tape(subject: &'static SubjectInfo, json: &str) {
+fn check_any_tape(subject: &SubjectInfo, json: &str) {
     let _called = cargo_test::plays_tape();
     if let Err(problem) = play(subject, json) {
         panic!("{problem}");
     }
 }
 
-fn play(subject: &'static SubjectInfo, json: &str) -> Result<(), String> {
+fn play(subject: &SubjectInfo, json: &str) -> Result<(), String> {
     let tape = AnyTape::from_json(subject, json).map_err(|problem| problem.to_string())?;
     tape::warnings(subject, json).iter().for_each(|warning| warn(warning));
     let head = format!("\nthe tape of {} in the scenario {} fails\n\n", subject.name, tape.scenario);

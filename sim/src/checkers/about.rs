@@ -4,7 +4,6 @@ use crate::base::{About, Failure, GROWTH};
 use crate::subject::SubjectInfo;
 use crate::workload;
 use crate::world::healed::{CHANGES_END, LEFTOVERS, MEMBERS_SERVE, SPLIT_VOTES};
-use crate::world::is_failure_to_recover;
 
 /// The checkers of `sim`, and then those of `subject` itself.
 pub(crate) fn all_of(subject: &SubjectInfo) -> impl Iterator<Item = &'static About> + use<> {
@@ -16,7 +15,7 @@ pub(crate) fn all_of(subject: &SubjectInfo) -> impl Iterator<Item = &'static Abo
 pub(crate) fn rule_of(subject: &SubjectInfo, failure: &Failure) -> Option<&'static str> {
     let property = all_of(subject).find(|about| about.name == failure.checker)?.property;
     // The rules for any protocol come first in that of `liveness`.
-    if is_failure_to_recover(failure) { property.split("; a Raft").next() } else { Some(property) }
+    if failure.is_failure_to_recover() { property.split("; a Raft").next() } else { Some(property) }
 }
 
 /// The properties that the simulator itself checks.

@@ -5,7 +5,8 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use super::About;
-use crate::base::{NodeId, Violation};
+use crate::base::NodeId;
+use crate::findings::Finding;
 use crate::subject::{LogEntry, RequestId, Response};
 use crate::world::facts::Change;
 use crate::world::{Answered, Checked, Cluster, Observer, Question};
@@ -75,16 +76,13 @@ impl Acknowledged {
     ///
     /// # Errors
     /// Where a write is not committed after all commands that were acknowledged before it was asked for.
-    pub fn done_somewhere(&mut self, id: RequestId, committed: &[LogEntry]) -> Result<Option<u64>, Box<Violation>> {
+    pub(super) fn check_done_somewhere(&mut self, id: RequestId, committed: &[LogEntry]) -> Checked<Option<u64>> {
         let Some(OpenRequest { digest, after, .. }) = self.remove_open(id).filter(|open| open.is_write) else {
             return Ok(None);
         };
         let since = committed.get(after as usize..).unwrap_or_default();
         let Some(place) = since.iter().position(|entry| entry.digest == digest) else {
-            let (client, number) = id.shown();
-            let detail =
-                format!("client {client} was told that its command {number} took effect, and it is not committed");
-            return Err(Violation::new(NAME, detail));
+            return Err(Finding::DoneButNotCommitted { id }.boxed());
         };
         let index = after + place as u64 + 1;
         self.last_acknowledged = self.last_acknowledged.max(index);
@@ -116,7 +114,7 @@ impl Acknowledged {
     ///
     /// # Errors
     /// Where the command is committed although all attempts were refused.
-    pub fn refused(&mut self, id: RequestId, committed: &[LogEntry]) -> Result<Option<u64>, Box<Violation>> {
+    pub(super) fn check_refused(&mut self, id: RequestId, committed: &[LogEntry]) -> Checked<Option<u64>> {
         if self.has_other_attempts(id) {
             return Ok(None);
         }
@@ -142,25 +140,19 @@ impl Acknowledged {
     ///
     /// # Errors
     /// Where `node` may still commit the command.
-    pub fn buried(
+    pub(super) fn check_buried(
         id: RequestId,
         digest: u64,
         node: NodeId,
         log: &[LogEntry],
         committed: &[LogEntry],
-    ) -> Result<(), Box<Violation>> {
+    ) -> Checked {
         let Some((first, uncommitted)) = log.split_at_checked(committed.len()) else { return Ok(()) };
         // By Log Matching, the node has all committed entries if it has the last one.
         if first.last() != committed.last() || uncommitted.iter().all(|entry| entry.digest != digest) {
             return Ok(());
         }
-        let (client, number) = id.shown();
-        Err(Violation::new(
-            NAME,
-            format!(
-                "client {client} was told that its command {number} has no effect, and {node} has it behind all that is committed, and may yet commit it"
-            ),
-        ))
+        Err(Finding::RefusedButMayCommit { id, node }.boxed())
     }
 
     /// Called when `entry` is committed. Checks that no client was told that its command would never take effect.
@@ -168,7 +160,7 @@ impl Acknowledged {
     /// # Errors
     /// Where a client was told so.
     #[inline]
-    pub fn committed(&self, entry: LogEntry) -> Result<(), Box<Violation>> {
+    pub(super) fn check_committed(&self, entry: LogEntry) -> Checked {
         // Digests often grow with the number of the request. Then most entries need no search.
         if self.refused.last_key_value().is_none_or(|(highest, _)| *highest < entry.digest) {
             return Ok(());
@@ -184,20 +176,14 @@ impl Acknowledged {
     ///
     /// # Errors
     /// Where the command is not there, or comes before a command that was acknowledged before this one was asked for.
-    pub fn done(&mut self, id: RequestId, index: u64, committed: &[LogEntry]) -> Result<(), Box<Violation>> {
+    pub(super) fn check_done(&mut self, id: RequestId, index: u64, committed: &[LogEntry]) -> Checked {
         let Some(OpenRequest { digest, after, .. }) = self.remove_open(id) else { return Ok(()) };
-        let (client, number) = id.shown();
         let entry = index.checked_sub(1).and_then(|place| committed.get(place as usize));
         if entry.is_none_or(|entry| entry.digest != digest) {
             return Err(misplaced(id, digest, index, committed));
         }
         if index <= after {
-            return Err(Violation::found(NAME, move || {
-                format!(
-                    "client {client}'s command {number} took effect at {index}, before {after}, which was \
-                     acknowledged before it was asked for"
-                )
-            }));
+            return Err(Finding::DoneTooEarly { id, index, after }.boxed());
         }
         self.last_acknowledged = self.last_acknowledged.max(index);
         Ok(())
@@ -207,23 +193,19 @@ impl Acknowledged {
 /// The violation for a command that was acknowledged at `index`, and is not there. If the index is off by one, a second
 /// line names the likely mistake of the subject. Only the first line is part of the signature.
 #[cold]
-fn misplaced(id: RequestId, digest: u64, index: u64, committed: &[LogEntry]) -> Box<Violation> {
-    let (client, number) = id.shown();
-    let mut detail =
-        format!("client {client} was told that its command {number} is committed at {index}, where it is not");
+fn misplaced(id: RequestId, digest: u64, index: u64, committed: &[LogEntry]) -> Box<Finding> {
+    let mut hint = String::new();
     let nearby = (1..).zip(committed).find(|(at, entry)| index.abs_diff(*at) == 1 && entry.digest == digest);
     if let Some((at, _)) = nearby {
         let suspect = if at > index { "the index in Response::Done" } else { "Subject::decided or log_entry" };
-        detail += &format!("\nIt is at {at}. Check that {suspect} counts from 1, not from 0.");
+        hint = format!("\nIt is at {at}. Check that {suspect} counts from 1, not from 0.");
     }
-    Violation::new(NAME, detail)
+    Finding::DoneElsewhere { id, index, hint }.boxed()
 }
 
 /// The violation for a command that was refused and is committed.
-fn contradicted(id: RequestId) -> Box<Violation> {
-    let (client, number) = id.shown();
-    let detail = format!("client {client} was told that its command {number} has no effect, and it is committed");
-    Violation::new(NAME, detail)
+fn contradicted(id: RequestId) -> Box<Finding> {
+    Finding::RefusedButCommitted { id }.boxed()
 }
 
 pub(crate) use Acknowledged as Checker;
@@ -241,7 +223,7 @@ impl Observer for Acknowledged {
 
     #[inline]
     fn committed(&mut self, _: &Cluster, _: &Change, _: u64, entry: LogEntry) -> Checked {
-        Self::committed(self, entry)
+        Self::check_committed(self, entry)
     }
 
     #[inline]
@@ -250,16 +232,16 @@ impl Observer for Acknowledged {
         match answered.response {
             // Where the subject shows no log, nothing is known of what is committed.
             Response::Done { .. } if !cluster.view.shows_log => Ok(()),
-            Response::Done { index: Some(index), .. } => self.done(id, *index, committed),
-            Response::Done { index: None, .. } => self.done_somewhere(id, committed).map(|_| ()),
+            Response::Done { index: Some(index), .. } => self.check_done(id, *index, committed),
+            Response::Done { index: None, .. } => self.check_done_somewhere(id, committed).map(|_| ()),
             Response::NotLeader { .. } | Response::NoEffect => {
-                let Some(digest) = self.refused(id, committed)? else { return Ok(()) };
-                for node in NodeId::all(cluster.plan.nodes) {
+                let Some(digest) = self.check_refused(id, committed)? else { return Ok(()) };
+                for node in NodeId::all(cluster.schedule.nodes) {
                     let log = &cluster.view.nodes[node].log;
                     let is_up = node == answered.node || cluster.running.contains(node);
                     // Most logs hold nothing beyond what is committed.
                     if log.len() > committed.len() && is_up {
-                        Self::buried(id, digest, node, log, committed)?;
+                        Self::check_buried(id, digest, node, log, committed)?;
                     }
                 }
                 Ok(())

@@ -2,7 +2,9 @@
 //! [promises it](crate::Subject::APPLIES_ONLY_DURABLE), a node applies only entries that are on its own disk.
 
 use super::About;
-use crate::base::{NodeId, Violation};
+pub use super::promised::applied::*;
+use crate::base::NodeId;
+use crate::findings::Finding;
 use crate::subject::{AppliedDigest, LogEntry};
 use crate::world::facts::Change;
 use crate::world::{Checked, Cluster, Observer};
@@ -18,13 +20,11 @@ pub(super) const ABOUT: &[About] =
 /// # Errors
 /// Where the node has applied an entry that is not on its disk.
 #[inline]
-pub fn durable(node: NodeId, index: u64, last_durable: u64) -> Result<(), Box<Violation>> {
+pub(super) fn check_durable(node: NodeId, index: u64, last_durable: u64) -> Checked {
     if index <= last_durable {
         return Ok(());
     }
-    Err(Violation::found(NAME, move || {
-        format!("{node} has applied up to {index}, and its disk ends at {last_durable}")
-    }))
+    Err(Finding::AppliedBeyondDisk { node, index, last: last_durable }.boxed())
 }
 
 /// Remembers the digest that a state machine must have after each committed entry.
@@ -48,18 +48,14 @@ impl Applied {
     /// # Errors
     /// Where it was given anything else.
     #[inline]
-    pub fn given(&self, node: NodeId, index: u64, digest: AppliedDigest) -> Result<(), Box<Violation>> {
+    pub(super) fn check_given(&self, node: NodeId, index: u64, digest: AppliedDigest) -> Checked {
         let expected = index
             .checked_sub(1)
             .map_or(Some(AppliedDigest::default()), |place| self.after.get(place as usize).copied());
         if expected == Some(digest) {
             return Ok(());
         }
-        Err(Violation::found(NAME, move || {
-            format!(
-                "{node} has applied up to {index}, and its state machine was not given the committed log up to there"
-            )
-        }))
+        Err(Finding::AppliedOtherLog { node, index }.boxed())
     }
 }
 
@@ -80,13 +76,13 @@ impl Observer for Applied {
     fn stepped(&mut self, cluster: &Cluster, change: &Change) -> Checked {
         let Change { node, now, .. } = change;
         if let Some(digest) = now.applied.filter(|_| change.applies) {
-            self.given(*node, now.applied_index, digest)?;
+            self.check_given(*node, now.applied_index, digest)?;
         }
         if !cluster.subject.applies_only_durable || now.applied_index <= cluster.view.nodes[*node].durable_index {
             return Ok(());
         }
         // The node may have started from a snapshot that is only in the page cache.
         let found = cluster.view.nodes[*node].found_snapshot;
-        durable(*node, now.applied_index, found.max(change.adapter.disk(*node).state().last_index))
+        check_durable(*node, now.applied_index, found.max(change.adapter.disk(*node).state().last_index))
     }
 }

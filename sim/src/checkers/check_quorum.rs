@@ -8,8 +8,9 @@
 use std::hash::{Hash, Hasher};
 
 use super::About;
-use crate::base::{MAX_NODES, Membership, NodeId, NodeSet, Violation};
-use crate::plan::Fault;
+use crate::base::{MAX_NODES, Membership, NodeId, NodeSet};
+use crate::findings::Finding;
+use crate::schedule::Effect;
 use crate::subject::Role;
 use crate::world::{Checked, Cluster, Envelope, Observer, Start};
 
@@ -57,14 +58,14 @@ impl Contacts {
     ///
     /// # Errors
     /// Where the node has led since before that time, and has not heard from a quorum since.
-    pub fn goes_on(
+    pub(super) fn check_goes_on(
         &mut self,
         node: NodeId,
         term: u64,
         (configuration, membership): (u64, Membership),
         silent_since_ns: u64,
         now_ns: u64,
-    ) -> Result<(), Box<Violation>> {
+    ) -> Checked {
         let (Some(leadership), Some(heard_ns)) =
             (self.leaderships.get_mut(node.index()), self.heard_ns.get(node.index()))
         else {
@@ -83,13 +84,10 @@ impl Contacts {
             return Ok(());
         }
         let heard = present.without(node);
-        let heard = if heard.is_empty() { "nobody".to_owned() } else { format!("only {heard:?}") };
-        Err(Violation::new(
-            NAME,
-            format!(
-                "{node} goes on leading term {term}, and has for longer than it may heard from {heard}, no quorum of {membership}"
-            ),
-        ))
+        Err(match heard.is_empty() {
+            true => Finding::LeadsAlone { node, term, membership }.boxed(),
+            false => Finding::LeadsWithoutQuorum { node, term, heard: heard.into(), membership }.boxed(),
+        })
     }
 }
 
@@ -110,10 +108,10 @@ impl Hash for Checker {
 impl Observer for Checker {
     fn started(&mut self, cluster: &Cluster, _: &Start) -> Checked {
         if !std::mem::replace(&mut self.is_prepared, true) && cluster.keeps_time {
-            let plan = &cluster.plan;
+            let schedule = &cluster.schedule;
             let has_check_quorum = |node| cluster.rules[node].check_quorum_ns.is_some();
-            let upgrades = plan.faults.iter().any(|timed| matches!(timed.fault.kind(), Fault::Upgrade { .. }));
-            let may_give_up = upgrades || NodeId::all(plan.nodes).any(has_check_quorum);
+            let upgrades = schedule.has(|effect| *effect == Effect::Upgrade);
+            let may_give_up = upgrades || NodeId::all(schedule.nodes).any(has_check_quorum);
             self.contacts = may_give_up.then(Box::default);
         }
         Ok(())
@@ -136,6 +134,6 @@ impl Observer for Checker {
         let Some(silent_since_ns) = cluster.local_ns(node).checked_sub(check_quorum_ns) else { return Ok(()) };
         let silent_since_ns = cluster.clocks[node].world_ns(silent_since_ns);
         let membership = (cluster.view.nodes[node].configuration, cluster.membership_of(node));
-        contacts.goes_on(node, seen.term_and_vote.term, membership, silent_since_ns, cluster.now_ns)
+        contacts.check_goes_on(node, seen.term_and_vote.term, membership, silent_since_ns, cluster.now_ns)
     }
 }

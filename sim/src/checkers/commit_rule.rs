@@ -5,7 +5,9 @@
 //! [`Subject::LEARNS_COMMITS_WHILE_LEADING`](crate::Subject::LEARNS_COMMITS_WHILE_LEADING).
 
 use super::About;
-use crate::base::{NodeId, Violation};
+pub use super::promised::commit_rule::*;
+use crate::base::NodeId;
+use crate::findings::Finding;
 use crate::subject::Role;
 use crate::world::facts::Change;
 use crate::world::{Checked, Cluster, Observer};
@@ -21,13 +23,11 @@ pub(super) const ABOUT: &[About] =
 /// # Errors
 /// Where the entry is of another term than `term`.
 #[inline]
-pub fn leader_committed(node: NodeId, term: u64, index: u64, entry_term: u64) -> Result<(), Box<Violation>> {
+pub(super) fn check_leader_committed(node: NodeId, term: u64, index: u64, entry_term: u64) -> Checked {
     if entry_term == term {
         return Ok(());
     }
-    Err(Violation::found(NAME, move || {
-        format!("{node} leads term {term} and commits entry {index} of term {entry_term} by counting replicas")
-    }))
+    Err(Finding::CommitsEarlierTerm { node, term, index, entry_term }.boxed())
 }
 
 /// The checker. It remembers nothing.
@@ -47,7 +47,7 @@ impl Observer for Checker {
             {
                 Ok(())
             }
-            Some(entry) => leader_committed(change.node, change.term(), index, entry.term),
+            Some(entry) => check_leader_committed(change.node, change.term(), index, entry.term),
             None => Ok(()),
         }
     }

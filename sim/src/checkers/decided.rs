@@ -11,7 +11,8 @@
 use std::collections::BTreeSet;
 
 use super::About;
-use crate::base::{NodeId, Violation};
+use crate::base::NodeId;
+use crate::findings::Finding;
 use crate::subject::{AnyNode, LogEntry};
 use crate::world::{Checked, Cluster, Observer, Question, Start};
 
@@ -62,12 +63,12 @@ impl Decided {
     /// # Errors
     /// Where the node shows less than before, where a node has decided something else at one of the positions, or where
     /// no client has asked for one of the commands.
-    pub fn shows(
+    pub(super) fn check_shows(
         &mut self,
         node: NodeId,
         from: u64,
         digests: impl Iterator<Item = u64>,
-    ) -> Result<&[(u64, NodeId)], Box<Violation>> {
+    ) -> Checked<&[(u64, NodeId)]> {
         let known = self.sequence.len();
         let mut end = from - 1;
         for digest in digests {
@@ -79,15 +80,13 @@ impl Decided {
                     self.sequence.push((digest, node));
                 }
                 None => {
-                    let detail = format!("{node} has decided {digest} at {end}, which no client has asked for");
-                    return Err(Violation::new(NAME, detail));
+                    return Err(Finding::DecidesUnasked { node, digest, index: end }.boxed());
                 }
             }
         }
         let shown = shown_by(&mut self.shown, node);
         if end < *shown {
-            let detail = format!("{node} has decided up to {end}, and in the same life it had up to {shown}");
-            return Err(Violation::new(NAME, detail));
+            return Err(Finding::DecidesLess { node, now: end, before: *shown }.boxed());
         }
         *shown = end;
         Ok(&self.sequence[known..])
@@ -95,9 +94,8 @@ impl Decided {
 }
 
 /// The violation for a `node` that has decided `digest` at `index`, where the node `by` had decided `decided`.
-fn disagrees(node: NodeId, index: u64, digest: u64, (decided, by): (u64, NodeId)) -> Box<Violation> {
-    let detail = format!("{node} has decided {digest} at {index}, where {by} had decided {decided}");
-    Violation::new(NAME, detail)
+fn disagrees(node: NodeId, index: u64, digest: u64, (decided, by): (u64, NodeId)) -> Box<Finding> {
+    Finding::DecidesOtherwise { node, digest, index, other: by, decided }.boxed()
 }
 
 pub(crate) use Decided as Checker;
@@ -106,7 +104,7 @@ impl Decided {
     /// Checks again everything that `node` has decided, from the first position on. Called when the node crashes, and
     /// at the end of the run.
     fn audit(&mut self, cluster: &Cluster, node: NodeId, subject: &dyn AnyNode) -> Checked {
-        if cluster.subject.shows_decided { self.shows(node, 1, subject.decided(1)).map(|_| ()) } else { Ok(()) }
+        if cluster.subject.shows_decided { self.check_shows(node, 1, subject.decided(1)).map(|_| ()) } else { Ok(()) }
     }
 }
 
@@ -127,7 +125,7 @@ impl Observer for Decided {
     fn decides(&mut self, _: &Cluster, node: NodeId, subject: &dyn AnyNode) -> Checked {
         // The last position that the node has shown is checked again. So it is noticed at once if the node has lost it.
         let from = self.shown(node).max(1);
-        self.shows(node, from, subject.decided(from)).map(|_| ())
+        self.check_shows(node, from, subject.decided(from)).map(|_| ())
     }
 
     #[inline]

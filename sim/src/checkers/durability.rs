@@ -12,7 +12,8 @@
 
 use super::About;
 use super::state_machine_safety::StateMachineSafety;
-use crate::base::{Membership, NodeId, NodeSet, PerNode, Violation};
+use crate::base::{Membership, NodeId, NodeSet, PerNode};
+use crate::findings::Finding;
 use crate::subject::{AnyDisk, Disk, DiskChange, Role};
 use crate::world::facts::Change;
 use crate::world::{Checked, Cluster, Observer, Start};
@@ -46,13 +47,13 @@ impl Durability {
     ///
     /// # Errors
     /// Where too few disks are left that have the last committed entry.
-    pub fn disk_changed(
+    pub(super) fn check_disk_changed(
         &mut self,
         node: NodeId,
         first: u64,
         disk: &impl Disk,
         committed: &StateMachineSafety,
-    ) -> Result<(), Box<Violation>> {
+    ) -> Checked {
         self.check_changed(node, first, disk, committed)
     }
 
@@ -82,13 +83,13 @@ impl Durability {
     ///
     /// # Errors
     /// Where too few disks are left that have the last committed entry.
-    pub fn disk_gone(
+    pub(super) fn check_disk_gone(
         &mut self,
         node: NodeId,
         disk: &impl Disk,
         in_force: &[Membership],
         committed: &StateMachineSafety,
-    ) -> Result<(), Box<Violation>> {
+    ) -> Checked {
         self.check_gone(node, disk, in_force, committed)
     }
 
@@ -127,21 +128,21 @@ impl Durability {
     ///
     /// # Errors
     /// Where the disks that have this entry are no quorum.
-    pub fn committed(
+    pub(super) fn check_committed(
         &mut self,
         index: u64,
         under: &[Membership],
         disks: &[impl Disk],
         committed: &StateMachineSafety,
-    ) -> Result<(), Box<Violation>> {
+    ) -> Checked {
         for (node, disk) in (0..).map(NodeId).zip(disks) {
             self.update_held(node, disk, committed);
         }
-        self.check_committed(index, under)
+        self.check_held(index, under)
     }
 
-    /// Like [`committed`](Self::committed), once `held` is up to date.
-    fn check_committed(&mut self, index: u64, under: &[Membership]) -> Checked {
+    /// Like [`check_committed`](Self::check_committed), once `held` is up to date.
+    fn check_held(&mut self, index: u64, under: &[Membership]) -> Checked {
         let holders = self.holders(index);
         let under = under.iter().find(|under| under.is_quorum(holders)).or(under.first()).copied().unwrap_or_default();
         if index > self.last {
@@ -172,26 +173,29 @@ impl Durability {
     /// # Errors
     /// Where `holders` are no quorum.
     #[inline]
-    fn check(&self, index: u64, under: Membership, holders: NodeSet) -> Result<(), Box<Violation>> {
+    fn check(&self, index: u64, under: Membership, holders: NodeSet) -> Checked {
         if under.is_quorum(holders) {
             return Ok(());
         }
-        Err(Violation::found(NAME, move || {
-            let share = |voters: NodeSet| format!("{} of {}", holders.intersection(voters).len(), voters.len());
-            let mut counts = share(under.voters);
-            if under.is_joint() {
-                counts = format!("{counts} and {}", share(under.outgoing));
-            }
-            format!("entry {index} is committed and on the disks of only {counts} voters of {under}")
-        }))
+        Err(not_durable(index, under, holders))
     }
 }
 
 pub(crate) use Durability as Checker;
 
+#[cold]
+fn not_durable(index: u64, membership: Membership, holding: NodeSet) -> Box<Finding> {
+    let share = |voters: NodeSet| (holding.intersection(voters).len() as u64, voters.len() as u64);
+    let ((holders, voters), (old_holders, old_voters)) = (share(membership.voters), share(membership.outgoing));
+    match membership.is_joint() {
+        true => Finding::NotDurableInJoint { index, holders, voters, old_holders, old_voters, membership }.boxed(),
+        false => Finding::NotDurable { index, holders, voters, membership }.boxed(),
+    }
+}
+
 impl Observer for Durability {
     fn started(&mut self, cluster: &Cluster, _: &Start) -> Checked {
-        self.nodes = cluster.plan.nodes;
+        self.nodes = cluster.schedule.nodes;
         Ok(())
     }
 
@@ -204,7 +208,7 @@ impl Observer for Durability {
     }
 
     fn disk_lost(&mut self, cluster: &Cluster, node: NodeId, disk: &dyn AnyDisk) -> Checked {
-        let in_force = cluster.view.current_memberships(NodeSet::all(cluster.plan.nodes));
+        let in_force = cluster.view.current_memberships(NodeSet::all(cluster.schedule.nodes));
         self.check_gone(node, disk, &in_force, &cluster.view.committed)
     }
 
@@ -218,6 +222,6 @@ impl Observer for Durability {
         let latest = now.membership.unwrap_or(cluster.view.everyone);
         let under = [latest, before.membership.unwrap_or(latest)];
         change.adapter.update_held(cluster.view.committed.log(), &mut self.held);
-        self.check_committed(now.commit_index, &under)
+        self.check_held(now.commit_index, &under)
     }
 }

@@ -6,7 +6,9 @@
 use litemap::LiteMap;
 
 use super::About;
-use crate::base::{Membership, NodeId, NodeSet, Violation};
+pub use super::promised::election_quorum::*;
+use crate::base::{Membership, NodeId, NodeSet};
+use crate::findings::Finding;
 use crate::subject::{AnyAdapter, Claim, Promise};
 use crate::world::facts::Change;
 use crate::world::{Checked, Cluster, Observer};
@@ -23,14 +25,11 @@ pub(super) const ABOUT: &[About] = &[About {
 ///
 /// # Errors
 /// Where `voters` are no quorum.
-pub fn elected(node: NodeId, term: u64, membership: Membership, voters: NodeSet) -> Result<(), Box<Violation>> {
+pub(super) fn check_elected(node: NodeId, term: u64, membership: Membership, voters: NodeSet) -> Checked {
     if membership.is_quorum(voters) {
         return Ok(());
     }
-    Err(Violation::new(
-        NAME,
-        format!("{node} leads term {term} and only {voters:?} have sent it their votes, no quorum of {membership}"),
-    ))
+    Err(Finding::TooFewVotes { node, term, voters: voters.into(), membership }.boxed())
 }
 
 /// Remembers all votes that were sent.
@@ -59,7 +58,7 @@ impl Observer for Checker {
             self.sent.get(&(term, *voter)) == Some(&node)
                 || *voter == node && change.now.term_and_vote.voted_for == Some(node)
         };
-        let voters = NodeId::all(cluster.plan.nodes).filter(has_voted).fold(NodeSet::default(), NodeSet::with);
-        elected(node, term, cluster.view.won_by(change), voters)
+        let voters = NodeId::all(cluster.schedule.nodes).filter(has_voted).fold(NodeSet::default(), NodeSet::with);
+        check_elected(node, term, cluster.view.won_by(change), voters)
     }
 }

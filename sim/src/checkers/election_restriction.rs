@@ -6,7 +6,9 @@
 //! before a leader is elected that lacks committed entries.
 
 use super::About;
-use crate::base::{NodeId, Violation};
+pub use super::promised::election_restriction::*;
+use crate::base::NodeId;
+use crate::findings::Finding;
 use crate::subject::{AnyAdapter, Candidacy, Claim};
 use crate::world::{Checked, Cluster, Observer, VoteRequest};
 
@@ -22,47 +24,36 @@ pub(super) const ABOUT: &[About] = &[About {
 ///
 /// # Errors
 /// Where the candidate's log is older.
-pub fn votes(
-    voter: NodeId,
-    candidate: NodeId,
-    candidacy: Candidacy,
-    own_last: (u64, u64),
-) -> Result<(), Box<Violation>> {
-    judge(voter, candidate, candidacy, own_last, "gives it its vote")
+pub(super) fn check_votes(voter: NodeId, candidate: NodeId, candidacy: Candidacy, own_last: (u64, u64)) -> Checked {
+    judge(voter, candidate, candidacy, own_last, || Finding::GivesVote {})
 }
 
-/// Like [`votes`], but `voter` only says that it would vote for `candidate`.
+/// Like [`check_votes`], but `voter` only says that it would vote for `candidate`.
 ///
 /// # Errors
 /// Where the candidate's log is older.
-pub fn would_vote(
+pub(super) fn check_would_vote(
     voter: NodeId,
     candidate: NodeId,
     candidacy: Candidacy,
     own_last: (u64, u64),
-) -> Result<(), Box<Violation>> {
-    judge(voter, candidate, candidacy, own_last, "says that it would vote for it")
+) -> Checked {
+    judge(voter, candidate, candidacy, own_last, || Finding::SaysItWouldVote {})
 }
 
-/// The rule behind [`votes`] and [`would_vote`]. `what` says in the violation what the voter does.
+/// The rule behind [`check_votes`] and [`check_would_vote`]. `answer` says what the voter does.
 fn judge(
     voter: NodeId,
     candidate: NodeId,
     Candidacy { term, last }: Candidacy,
     own_last: (u64, u64),
-    what: &str,
-) -> Result<(), Box<Violation>> {
+    answer: fn() -> Finding,
+) -> Checked {
     if last >= own_last {
         return Ok(());
     }
-    Err(Violation::new(
-        NAME,
-        format!(
-            "the log of {candidate}, which campaigns in term {term}, ends at {} of term {}, and {voter}, whose own ends at {} of \
-             term {}, {what}",
-            last.1, last.0, own_last.1, own_last.0
-        ),
-    ))
+    let ((last_term, last), (own_term, own)) = (last, own_last);
+    Err(Finding::OlderLog { candidate, term, last, last_term, voter, own, own_term, answer: answer().boxed() }.boxed())
 }
 
 /// The checker. The view has the vote request that the voter is handling.
@@ -74,7 +65,7 @@ impl Observer for Checker {
         let Claim::WouldVote { term, candidate } = claim else { return Ok(()) };
         match cluster.view.vote_request.as_ref() {
             Some(request) if (request.voter, request.candidate, request.candidacy.term) == (node, candidate, term) => {
-                would_vote(node, candidate, request.candidacy, request.own_last)
+                check_would_vote(node, candidate, request.candidacy, request.own_last)
             }
             _ => Ok(()),
         }
@@ -87,6 +78,6 @@ impl Observer for Checker {
         if !request.is_granted(now) || request.before == now {
             return Ok(());
         }
-        votes(request.voter, request.candidate, request.candidacy, request.own_last)
+        check_votes(request.voter, request.candidate, request.candidacy, request.own_last)
     }
 }

@@ -15,7 +15,8 @@ use std::hash::{Hash, Hasher};
 use litemap::LiteMap;
 
 use super::About;
-use crate::base::{Membership, NodeId, NodeSet, Violation, unordered};
+use crate::base::{Membership, NodeId, NodeSet, unordered};
+use crate::findings::Finding;
 use crate::subject::{AnyAdapter, Claim, Promise, Role, TermAndVote};
 use crate::world::facts::Change;
 use crate::world::{Appended, Checked, Cluster, Observer, Start};
@@ -66,12 +67,12 @@ impl ElectionSafety {
     ///
     /// # Errors
     /// Where another node leads this term, or has led it at any time.
-    pub fn sole_leader(&mut self, node: NodeId, term: u64) -> Result<(), Box<Violation>> {
+    pub(super) fn check_sole_leader(&mut self, node: NodeId, term: u64) -> Checked {
         let first = *self.leaders.entry(term).or_insert(node);
         if first == node {
             return Ok(());
         }
-        Err(Violation::found(NAME, move || format!("two leaders in term {term}: {first} and {node}")))
+        Err(Finding::TwoLeaders { term, first, second: node }.boxed())
     }
 
     /// Called when `node` leads `term` and is the only voter. Checks that no other node has led the term. The node's
@@ -79,8 +80,8 @@ impl ElectionSafety {
     ///
     /// # Errors
     /// Where another node leads this term, or has led it at any time.
-    pub fn lone_leader(&mut self, node: NodeId, term: u64) -> Result<(), Box<Violation>> {
-        self.sole_leader(node, term)?;
+    pub(super) fn check_lone_leader(&mut self, node: NodeId, term: u64) -> Checked {
+        self.check_sole_leader(node, term)?;
         let mut candidates = self.votes.get(&term).into_iter().flatten();
         if !candidates.any(|(known, voters)| *known == node && voters.contains(node)) {
             self.unproven.push((term, node));
@@ -105,14 +106,10 @@ impl ElectionSafety {
     /// Where another node leads the term as the only voter, and its vote is not durable. After a crash, that node could
     /// lead the same term again.
     #[inline]
-    pub fn entry_received(&self, node: NodeId, term: u64) -> Result<(), Box<Violation>> {
+    pub(super) fn check_entry_received(&self, node: NodeId, term: u64) -> Checked {
         match self.unproven.iter().find(|(known, leader)| *known == term && *leader != node) {
             None => Ok(()),
-            Some((_, leader)) => Err(Violation::found(NAME, move || {
-                format!(
-                    "{node} has an entry of term {term}, and {leader}'s own vote, by which it leads, is not durable"
-                )
-            })),
+            Some((_, leader)) => Err(Finding::EntryOfUnprovenLeader { node, term, leader: *leader }.boxed()),
         }
     }
 
@@ -121,12 +118,10 @@ impl ElectionSafety {
     /// # Errors
     /// Where it leads as the only voter, and its vote is not durable. After a crash, it could lead the same term again.
     #[inline]
-    pub fn entry_committed(&self, term: u64) -> Result<(), Box<Violation>> {
+    pub(super) fn check_entry_committed(&self, term: u64) -> Checked {
         match self.unproven.iter().find(|(known, _)| *known == term) {
             None => Ok(()),
-            Some((_, leader)) => Err(Violation::found(NAME, move || {
-                format!("{leader} commits in term {term}, and its own vote, by which it leads, is not durable")
-            })),
+            Some((_, leader)) => Err(Finding::CommitOfUnprovenLeader { leader: *leader, term }.boxed()),
         }
     }
 
@@ -136,17 +131,12 @@ impl ElectionSafety {
     /// # Errors
     /// Where another node leads this term, or has led it at any time, or where the durable votes for `node` are no
     /// quorum.
-    pub fn leader(&mut self, node: NodeId, term: u64, membership: Membership) -> Result<(), Box<Violation>> {
-        self.sole_leader(node, term)?;
+    pub(super) fn check_leader(&mut self, node: NodeId, term: u64, membership: Membership) -> Checked {
+        self.check_sole_leader(node, term)?;
         let voters = self.votes.get(&term).and_then(|candidates| candidates.iter().find(|(known, _)| *known == node));
         let voters = voters.map(|(_, voters)| *voters).unwrap_or_default();
         if !membership.is_quorum(voters) {
-            return Err(Violation::found(NAME, move || {
-                format!(
-                    "{node} leads term {term} with the durable votes of {voters:?} only, which is no majority of \
-                     {membership}"
-                )
-            }));
+            return Err(Finding::TooFewDurableVotes { node, term, voters: voters.into(), membership }.boxed());
         }
         Ok(())
     }
@@ -191,22 +181,22 @@ impl Observer for ElectionSafety {
         }
         let (node, term, membership) = (change.node, change.term(), cluster.view.won_by(change));
         if change.adapter.disk(node).state().term_and_vote.is_none() {
-            return self.sole_leader(node, term);
+            return self.check_sole_leader(node, term);
         }
         let is_alone = membership.is_quorum(NodeSet::default().with(node));
         if is_alone && !cluster.subject.leads_only_by_durable_votes {
-            self.lone_leader(node, term)
+            self.check_lone_leader(node, term)
         } else {
-            self.leader(node, term, membership)
+            self.check_leader(node, term, membership)
         }
     }
 
     fn appended(&mut self, _: &Cluster, change: &Change, appended: &Appended) -> Checked {
-        self.entry_received(change.node, appended.entry.term)
+        self.check_entry_received(change.node, appended.entry.term)
     }
 
     #[inline]
     fn commit_moved(&mut self, _: &Cluster, change: &Change) -> Checked {
-        if change.now.role == Role::Leader { self.entry_committed(change.term()) } else { Ok(()) }
+        if change.now.role == Role::Leader { self.check_entry_committed(change.term()) } else { Ok(()) }
     }
 }

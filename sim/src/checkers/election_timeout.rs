@@ -12,8 +12,8 @@
 use std::hash::{Hash, Hasher};
 
 use super::About;
-use crate::base::in_ms;
-use crate::base::{NodeId, PerNode, Violation};
+use crate::base::{NodeId, PerNode};
+use crate::findings::Finding;
 use crate::subject::{AnyAdapter, Claim, Role, TermAndVote};
 use crate::world::facts::Change;
 use crate::world::{Checked, Cluster, Observer, Start, VoteRequest};
@@ -132,13 +132,13 @@ impl ElectionTimeouts {
     ///
     /// # Errors
     /// Where it campaigns before the shortest election timeout is over, and no leader has asked it to.
-    pub fn turns(
+    pub(super) fn check_turns(
         &mut self,
         node: NodeId,
         (role, term): (Role, u64),
         is_asked_to: bool,
         now_ns: u64,
-    ) -> Result<(), Box<Violation>> {
+    ) -> Checked {
         let timer = &mut self.timers[node];
         let before = (timer.role, timer.term);
         (timer.role, timer.term) = (role, term);
@@ -194,7 +194,7 @@ impl ElectionTimeouts {
         timer.may_wait(now_ns);
     }
 
-    /// True if `node` may certainly sleep until `deadline_ns`. Otherwise [`sleeps`](Self::sleeps) must decide, once all
+    /// True if `node` may certainly sleep until `deadline_ns`. Otherwise [`check_sleeps`](Self::check_sleeps) must decide, once all
     /// events up to now have been reported.
     #[inline]
     pub(crate) fn may_sleep(&self, node: NodeId, deadline_ns: u64) -> bool {
@@ -207,7 +207,7 @@ impl ElectionTimeouts {
     /// # Errors
     /// Where it must campaign before that.
     #[inline]
-    pub fn sleeps(&self, node: NodeId, deadline_ns: Option<u64>, now_ns: u64) -> Result<(), Box<Violation>> {
+    pub(super) fn check_sleeps(&self, node: NodeId, deadline_ns: Option<u64>, now_ns: u64) -> Checked {
         let timer = &self.timers[node];
         if deadline_ns.unwrap_or(u64::MAX) <= timer.latest_ns {
             return Ok(());
@@ -218,35 +218,28 @@ impl ElectionTimeouts {
 
 /// The violation for a node that campaigns before the shortest election timeout is over.
 #[cold]
-fn too_soon(node: NodeId, term: u64, timer: &Timer, now_ns: u64) -> Box<Violation> {
+fn too_soon(node: NodeId, term: u64, timer: &Timer, now_ns: u64) -> Box<Finding> {
     let (since, since_ns) = timer.must_wait;
-    let what = match since {
-        Since::Started => "it started",
-        Since::Heard => "it heard from who leads",
-        Since::Voted => "it gave another its vote",
-        Since::Campaigned => "it campaigned last",
+    let since = match since {
+        Since::Started => Finding::SinceStart {},
+        Since::Heard => Finding::SinceHeard {},
+        Since::Voted => Finding::SinceVote {},
+        Since::Campaigned => Finding::SinceCampaign {},
     };
-    let waited = in_ms(now_ns.saturating_sub(since_ns));
-    let shortest = in_ms(timer.range_ns.map_or(0, |(shortest_ns, _)| shortest_ns));
-    let detail = format!(
-        "{node} campaigns in term {term} {waited} after {what}, sooner than after the shortest election timeout, {shortest}"
-    );
-    Violation::new(NAME, detail)
+    let waited_ns = now_ns.saturating_sub(since_ns);
+    let shortest_ns = timer.range_ns.map_or(0, |(shortest_ns, _)| shortest_ns);
+    Finding::CampaignsTooSoon { node, term, waited_ns, since: since.boxed(), shortest_ns }.boxed()
 }
 
 /// The violation for a node that sleeps although the longest election timeout will be over before it wakes.
 #[cold]
-fn too_late(node: NodeId, deadline_ns: Option<u64>, timer: &Timer, now_ns: u64) -> Box<Violation> {
-    let sleeps = match deadline_ns {
-        Some(deadline_ns) => format!("for {}", in_ms(deadline_ns.saturating_sub(now_ns))),
-        None => "for ever".to_owned(),
-    };
-    let waited = in_ms(now_ns.saturating_sub(timer.may_wait_ns));
-    let longest = in_ms(timer.range_ns.map_or(0, |(_, longest_ns)| longest_ns));
-    let detail = format!(
-        "{node} sleeps {sleeps}, has waited for {waited} already, and would have to campaign after the longest election timeout, {longest}"
-    );
-    Violation::new(NAME, detail)
+fn too_late(node: NodeId, deadline_ns: Option<u64>, timer: &Timer, now_ns: u64) -> Box<Finding> {
+    let waited_ns = now_ns.saturating_sub(timer.may_wait_ns);
+    let longest_ns = timer.range_ns.map_or(0, |(_, longest_ns)| longest_ns);
+    match deadline_ns.map(|deadline_ns| deadline_ns.saturating_sub(now_ns)) {
+        Some(sleeps_ns) => Finding::SleepsTooLong { node, sleeps_ns, waited_ns, longest_ns }.boxed(),
+        None => Finding::SleepsForEver { node, waited_ns, longest_ns }.boxed(),
+    }
 }
 
 /// The checker. It judges nothing in runs in which clocks are set or stopped.
@@ -289,7 +282,7 @@ impl Checker {
             Role::Candidate if self.timeouts.timers[node].term == term => self.is_asked_to_campaign(node, term + 1),
             Role::Candidate | Role::Leader => self.is_asked_to_campaign(node, term),
         };
-        self.timeouts.turns(node, (role, term), is_asked_to, cluster.local_ns(node))
+        self.timeouts.check_turns(node, (role, term), is_asked_to, cluster.local_ns(node))
     }
 
     /// Checks that `node`, which asks to be woken at `deadline_ns`, does not campaign too late.
@@ -307,7 +300,7 @@ impl Checker {
         if !cluster.membership_of(node).is_voter(node) || cluster.view.nodes[node].lost_log_in.is_some() {
             return Ok(());
         }
-        self.timeouts.sleeps(node, deadline_ns, now_ns)
+        self.timeouts.check_sleeps(node, deadline_ns, now_ns)
     }
 }
 

@@ -7,7 +7,9 @@
 //! that one has everything.
 
 use super::About;
-use crate::base::{Membership, NodeId, Violation};
+pub use super::promised::handovers::*;
+use crate::base::{Membership, NodeId};
+use crate::findings::Finding;
 use crate::subject::{AnyAdapter, Claim};
 use crate::world::{Checked, Cluster, Observer};
 
@@ -22,11 +24,11 @@ pub(super) const ABOUT: &[About] = &[About {
 ///
 /// # Errors
 /// Where `to` has no vote in this configuration.
-pub fn to_voter(leader: NodeId, to: NodeId, membership: Membership) -> Result<(), Box<Violation>> {
+pub(super) fn check_to_voter(leader: NodeId, to: NodeId, membership: Membership) -> Checked {
     if membership.is_voter(to) {
         return Ok(());
     }
-    Err(Violation::new(NAME, format!("{leader} asks {to} to take its place, which has no vote in {membership}")))
+    Err(Finding::HandoverToNonVoter { leader, to, membership }.boxed())
 }
 
 /// Checks that `leader` asks only a node that has its whole log to campaign. It asks `to`, which has acknowledged all
@@ -34,16 +36,11 @@ pub fn to_voter(leader: NodeId, to: NodeId, membership: Membership) -> Result<()
 ///
 /// # Errors
 /// Where `to` has not acknowledged the whole log.
-pub fn asked(leader: NodeId, to: NodeId, last_index: u64, acknowledged: u64) -> Result<(), Box<Violation>> {
+pub(super) fn check_asked(leader: NodeId, to: NodeId, last_index: u64, acknowledged: u64) -> Checked {
     if acknowledged >= last_index {
         return Ok(());
     }
-    Err(Violation::found(NAME, move || {
-        format!(
-            "{leader}, whose log ends at {last_index}, asks {to} to take its place, which has acknowledged no more than \
-             {acknowledged}"
-        )
-    }))
+    Err(Finding::EarlyHandover { leader, last: last_index, to, acknowledged }.boxed())
 }
 
 /// The checker. It remembers nothing.
@@ -58,7 +55,7 @@ impl Observer for Checker {
         if !membership.is_voter(node) {
             return Ok(());
         }
-        to_voter(node, to, membership)?;
-        asked(node, to, cluster.seen(node).last_index, cluster.view.nodes[to].acknowledged.in_term(term))
+        check_to_voter(node, to, membership)?;
+        check_asked(node, to, cluster.seen(node).last_index, cluster.view.nodes[to].acknowledged.in_term(term))
     }
 }

@@ -7,7 +7,8 @@
 use std::hash::{Hash, Hasher};
 
 use super::About;
-use crate::base::{NodeId, NodeSet, PerNode, Violation};
+use crate::base::{NodeId, NodeSet, PerNode};
+use crate::findings::Finding;
 use crate::subject::Role;
 use crate::world::facts::Change;
 use crate::world::{Checked, Cluster, Observer, Start};
@@ -66,12 +67,7 @@ impl Leader {
             return Ok(());
         }
         let silent_ns = self.deadline_ns - sent_ns;
-        Err(Violation::found(NAME, move || {
-            format!(
-                "{node}: it leads, and will send {member} nothing for {silent_ns} ns, but its heartbeat interval is \
-                 {interval_ns} ns"
-            )
-        }))
+        Err(Finding::LateHeartbeat { node, member, silent_ns, interval_ns }.boxed())
     }
 }
 

@@ -1,7 +1,7 @@
 //! The subject's [own condition](crate::Subject::invariant) on all of its nodes and disks.
 
 use super::About;
-use crate::base::Violation;
+use crate::findings::Finding;
 use crate::subject::Invariant;
 use crate::world::{Checked, Observer};
 
@@ -16,6 +16,6 @@ pub(crate) struct Checker;
 
 impl Observer for Checker {
     fn invariant_due(&mut self, invariant: Invariant<'_>) -> Checked {
-        invariant().map_err(|detail| Violation::new(NAME, detail))
+        invariant().map_err(|problem| Finding::BrokenInvariant { problem }.boxed())
     }
 }

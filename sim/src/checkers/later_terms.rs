@@ -1,7 +1,8 @@
 //! A server that hears of a later term adopts it (§5.1; Figure 2, rules for all servers). Otherwise a deposed leader goes on.
 
 use super::About;
-use crate::base::{NodeId, Violation};
+use crate::base::NodeId;
+use crate::findings::Finding;
 use crate::world::{Checked, Cluster, Observer};
 
 /// A checker for [`Subject::CHECKERS`](crate::Subject::CHECKERS) of a Raft. It needs [`Outputs::hears_term`](crate::Outputs::hears_term).
@@ -20,9 +21,6 @@ impl Observer for Checker {
         if own >= heard || !cluster.subject.asks_for(LATER_TERMS) {
             return Ok(());
         }
-        Err(Violation::new(
-            LATER_TERMS.name,
-            format!("{node} has received a message of term {heard}, and stays in term {own}"),
-        ))
+        Err(Finding::IgnoresLaterTerm { node, later: heard, own }.boxed())
     }
 }

@@ -1,7 +1,9 @@
 //! Leader Append-Only (Figure 3): a leader never overwrites or deletes entries in its log; it only appends.
 
 use super::About;
-use crate::base::{NodeId, Violation};
+pub use super::promised::leader_append_only::*;
+use crate::base::NodeId;
+use crate::findings::Finding;
 use crate::world::facts::Change;
 use crate::world::{Checked, Cluster, LogChange, Observer};
 
@@ -14,13 +16,11 @@ pub(super) const ABOUT: &[About] = &[About { name: NAME, property: "a leader onl
 ///
 /// # Errors
 /// Where an entry has changed that was there before.
-pub fn log_changed(node: NodeId, term: u64, last_before: u64, changed_from: u64) -> Result<(), Box<Violation>> {
+pub(super) fn check_log_changed(node: NodeId, term: u64, last_before: u64, changed_from: u64) -> Checked {
     if changed_from > last_before {
         return Ok(());
     }
-    Err(Violation::found(NAME, move || {
-        format!("{node} leads term {term} and changes its log from {changed_from} on, which ended at {last_before}")
-    }))
+    Err(Finding::LeaderChangesLog { node, term, from: changed_from, last: last_before }.boxed())
 }
 
 /// The checker. It remembers nothing.
@@ -33,6 +33,6 @@ impl Observer for Checker {
         if !change.stays_leader() {
             return Ok(());
         }
-        log_changed(change.node, change.term(), change.before.last_index, log.from)
+        check_log_changed(change.node, change.term(), change.before.last_index, log.from)
     }
 }

@@ -7,7 +7,8 @@ use std::collections::BTreeMap;
 
 use super::About;
 use super::log_matching::LogMatching;
-use crate::base::{NodeId, Violation};
+use crate::base::NodeId;
+use crate::findings::Finding;
 use crate::subject::LogEntry;
 use crate::world::facts::Change;
 use crate::world::{Checked, Cluster, Observer};
@@ -34,13 +35,13 @@ impl LeaderCompleteness {
     ///
     /// # Errors
     /// Where the log lacks an entry that was committed in an earlier term.
-    pub fn elected(
+    pub(super) fn check_elected(
         &mut self,
         node: NodeId,
         term: u64,
         log: &[LogEntry],
         committed: &[LogEntry],
-    ) -> Result<(), Box<Violation>> {
+    ) -> Checked {
         let end = (log.len() as u64, log.last().map_or(0, |entry| entry.term));
         self.leaders.insert(term, (node, end));
         self.latest_leader = self.latest_leader.max(term);
@@ -49,10 +50,7 @@ impl LeaderCompleteness {
         if log.get(place) == committed.get(place) {
             return Ok(());
         }
-        Err(Violation::new(
-            NAME,
-            format!("{node} leads term {term} without entry {index}, which was committed in term {earlier}"),
-        ))
+        Err(Finding::ElectedWithoutEntry { node, term, index, earlier }.boxed())
     }
 
     /// Called when a node in `term` commits `entry` at `index`. Checks that the leaders of later terms have it. `logs`
@@ -61,13 +59,7 @@ impl LeaderCompleteness {
     /// # Errors
     /// Where a leader of a later term lacks the entry. That leader was elected before anyone knew that the entry is
     /// committed.
-    pub fn committed(
-        &mut self,
-        term: u64,
-        index: u64,
-        entry: LogEntry,
-        logs: &LogMatching,
-    ) -> Result<(), Box<Violation>> {
+    pub(super) fn check_committed(&mut self, term: u64, index: u64, entry: LogEntry, logs: &LogMatching) -> Checked {
         // The usual case: the entry is committed in the latest term, and no later term has a leader.
         if let Some(mut latest) = self.committed.last_entry()
             && *latest.key() == term
@@ -84,10 +76,7 @@ impl LeaderCompleteness {
         }
         for (&later, &(node, end)) in self.leaders.range(term + 1..) {
             if !logs.holds(end, (index, entry.term)) {
-                return Err(Violation::new(
-                    NAME,
-                    format!("entry {index} was committed in term {term}, and {node} leads term {later} without it"),
-                ));
+                return Err(Finding::CommittedWithoutLeader { index, term, node, later }.boxed());
             }
         }
         Ok(())
@@ -103,11 +92,11 @@ impl Observer for LeaderCompleteness {
             return Ok(());
         }
         let log = &cluster.view.nodes[change.node].log;
-        self.elected(change.node, change.term(), log, cluster.view.committed.log())
+        self.check_elected(change.node, change.term(), log, cluster.view.committed.log())
     }
 
     #[inline]
     fn committed(&mut self, cluster: &Cluster, change: &Change, index: u64, entry: LogEntry) -> Checked {
-        Self::committed(self, change.term(), index, entry, &cluster.view.links)
+        Self::check_committed(self, change.term(), index, entry, &cluster.view.links)
     }
 }

@@ -9,7 +9,8 @@
 use std::hash::{Hash, Hasher};
 
 use super::About;
-use crate::base::{Membership, NodeId, PerNode, Violation};
+use crate::base::{Membership, NodeId, PerNode};
+use crate::findings::Finding;
 use crate::subject::{AnyAdapter, AnyNode, Claim, Observation, Role};
 use crate::world::facts::Change;
 use crate::world::{Appended, Checked, Cluster, Observer};
@@ -38,9 +39,9 @@ impl Hash for Checker {
 
 /// Fails if the subject has asked for this checker.
 #[cold]
-fn neglects(cluster: &Cluster, node: NodeId, what: &str) -> Checked {
+fn neglects(cluster: &Cluster, finding: Finding) -> Checked {
     match cluster.subject.asks_for(LEADER_DUTIES) {
-        true => Err(Violation::new(LEADER_DUTIES.name, format!("{node}: {what}"))),
+        true => Err(finding.boxed()),
         false => Ok(()),
     }
 }
@@ -60,8 +61,7 @@ fn check_promotions(cluster: &Cluster, change: &Change, next: Membership) -> Che
         let needed = first_of_term.max(if was_there { 0 } else { needed });
         let has = view.nodes[learner].acknowledged.in_term(term);
         if has < needed && view.makes_promises {
-            let what = format!("it promotes {learner}, which has acknowledged only {has} entries and needs {needed}");
-            return neglects(cluster, node, &what);
+            return neglects(cluster, Finding::EarlyPromotion { node, learner, has, needed });
         }
     }
     Ok(())
@@ -81,7 +81,7 @@ impl Observer for Checker {
         if self.handed_over_in[node] != term || subject.lease_vouchers(cluster.local_ns(node)).is_empty() {
             return Ok(());
         }
-        neglects(cluster, node, &format!("it holds a lease in term {term}, in which it has asked a server to campaign"))
+        neglects(cluster, Finding::LeaseAfterHandover { node, term })
     }
 
     #[inline]
@@ -105,7 +105,7 @@ impl Observer for Checker {
             && !cluster.subject.redirects_joint_changes
             && cluster.view.configurations.joint_at(node).is_some_and(|index| index <= now.commit_index)
         {
-            return neglects(cluster, node, "it leads, and does not leave a joint configuration that is committed");
+            return neglects(cluster, Finding::StaysJoint { node });
         }
         Ok(())
     }

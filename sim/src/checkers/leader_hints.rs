@@ -2,7 +2,9 @@
 //! client would otherwise come back to it again and again.
 
 use super::About;
-use crate::base::{NodeId, Violation};
+pub use super::promised::leader_hints::*;
+use crate::base::NodeId;
+use crate::findings::Finding;
 use crate::subject::{Response, Role};
 use crate::world::{Answered, Checked, Cluster, Observer};
 
@@ -16,11 +18,11 @@ pub(super) const ABOUT: &[About] =
 ///
 /// # Errors
 /// Where the node names itself and does not lead.
-pub fn named(node: NodeId, role: Role, leader: NodeId) -> Result<(), Box<Violation>> {
+pub(super) fn check_named(node: NodeId, role: Role, leader: NodeId) -> Checked {
     if leader != node || role == Role::Leader {
         return Ok(());
     }
-    Err(Violation::new(NAME, format!("{node} does not lead, and tells a client that it does")))
+    Err(Finding::FalseHint { node }.boxed())
 }
 
 /// The checker. It remembers nothing.
@@ -32,7 +34,7 @@ impl Observer for Checker {
     fn answered(&mut self, cluster: &Cluster, answered: &Answered<'_>) -> Checked {
         match answered.response {
             Response::NotLeader { leader: Some(leader) } if cluster.view.shows_roles => {
-                named(answered.node, cluster.seen(answered.node).role, *leader)
+                check_named(answered.node, cluster.seen(answered.node).role, *leader)
             }
             _ => Ok(()),
         }

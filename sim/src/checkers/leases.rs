@@ -6,7 +6,9 @@
 //! because the checker sees all servers and clocks.
 
 use super::About;
-use crate::base::{NodeId, NodeSet, Violation};
+pub use super::promised::leases::*;
+use crate::base::{NodeId, NodeSet};
+use crate::findings::Finding;
 use crate::subject::{AnyAdapter, Claim, Promise, Role};
 use crate::world::{Answered, Checked, Cluster, Observer};
 
@@ -22,20 +24,11 @@ pub(super) const ABOUT: &[About] = &[About {
 ///
 /// # Errors
 /// Where the voter is one of them.
-pub fn voted(
-    voter: NodeId,
-    candidate: NodeId,
-    term: u64,
-    leader: NodeId,
-    vouchers: NodeSet,
-) -> Result<(), Box<Violation>> {
+pub(super) fn check_voted(voter: NodeId, candidate: NodeId, term: u64, leader: NodeId, vouchers: NodeSet) -> Checked {
     if !vouchers.contains(voter) {
         return Ok(());
     }
-    Err(Violation::new(
-        NAME,
-        format!("{voter} gives {candidate} its vote in term {term}, and {leader} still holds a lease on its word"),
-    ))
+    Err(Finding::VotesDuringLease { voter, candidate, term, leader }.boxed())
 }
 
 /// Checks that the lease by which `leader` has answered a read ends before `voter` stops ignoring candidates.
@@ -43,11 +36,11 @@ pub fn voted(
 ///
 /// # Errors
 /// Where the voter is one of them: the lease lasts too long.
-pub fn outlasts(leader: NodeId, voter: NodeId, vouchers: NodeSet) -> Result<(), Box<Violation>> {
+pub(super) fn check_outlasts(leader: NodeId, voter: NodeId, vouchers: NodeSet) -> Checked {
     if !vouchers.contains(voter) {
         return Ok(());
     }
-    Err(Violation::new(NAME, format!("{leader}'s lease lasts longer than the silence of {voter} that it rests on")))
+    Err(Finding::LeaseTooLong { leader, voter }.boxed())
 }
 
 /// The checker. It remembers nothing.
@@ -57,14 +50,14 @@ pub(crate) struct Checker;
 impl Observer for Checker {
     fn claimed(&mut self, cluster: &Cluster, node: NodeId, claim: Claim, adapter: &dyn AnyAdapter) -> Checked {
         let Claim::Promises(Promise::Vote { term, candidate }) = claim else { return Ok(()) };
-        for leader in NodeId::all(cluster.plan.nodes) {
+        for leader in NodeId::all(cluster.schedule.nodes) {
             // A vote in the leader's own term, or in an earlier one, takes nothing from the leader.
             if term <= cluster.seen(leader).term_and_vote.term {
                 continue;
             }
             // The voter itself is being stepped, and so does not count as running.
             let Some(subject) = cluster.node(adapter, leader) else { continue };
-            voted(node, candidate, term, leader, subject.lease_vouchers(cluster.local_ns(leader)))?;
+            check_voted(node, candidate, term, leader, subject.lease_vouchers(cluster.local_ns(leader)))?;
         }
         Ok(())
     }
@@ -82,7 +75,7 @@ impl Observer for Checker {
             let Some(stickiness_ns) = cluster.stickiness_ns(voter) else { continue };
             let Some(until_ns) = cluster.view.leader_contacts.lasts_until(voter, stickiness_ns) else { continue };
             let over_ns = cluster.clocks[voter].world_ns(until_ns).max(cluster.now_ns);
-            outlasts(leader, voter, vouchers_at(over_ns))?;
+            check_outlasts(leader, voter, vouchers_at(over_ns))?;
         }
         Ok(())
     }

@@ -7,7 +7,7 @@
 use std::hash::{Hash, Hasher};
 
 use super::About;
-use crate::base::Violation;
+use crate::findings::Finding;
 use crate::subject::Response;
 use crate::trace::history::NAME;
 use crate::trace::{History, Judgement, ModelHistory, Stamp};
@@ -66,7 +66,7 @@ impl Observer for Checker {
         }
     }
 
-    fn judge_run(&mut self, cluster: &Cluster) -> Option<(Box<Violation>, Stamp)> {
+    fn judge_run(&mut self, cluster: &Cluster) -> Option<(Box<Finding>, Stamp)> {
         self.keys_left_open = 0;
         for judgement in [self.history.judge(), self.of_model.judge(cluster.subject.check_model)] {
             match judgement {

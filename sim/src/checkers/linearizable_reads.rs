@@ -6,7 +6,8 @@
 //! [history](crate::History) judges the values.
 
 use super::About;
-use crate::base::{NodeId, Violation};
+use crate::base::NodeId;
+use crate::findings::Finding;
 use crate::subject::{RequestId, Response, Role};
 use crate::world::{Answered, Arrival, Checked, Cluster, Observer};
 
@@ -55,24 +56,14 @@ impl LinearizableReads {
     /// # Errors
     /// If the node has not applied every entry that was committed when the read arrived. Also if it leads a term, and a
     /// later term already had a leader when the read arrived.
-    pub fn served(&self, node: NodeId, id: RequestId, applied: u64, leads: Option<u64>) -> Result<(), Box<Violation>> {
+    pub(super) fn check_served(&self, node: NodeId, id: RequestId, applied: u64, leads: Option<u64>) -> Checked {
         let Ok(place) = self.place_of(id) else { return Ok(()) };
         let (_, open) = self.open[place];
         if applied < open.committed {
-            let what = format!(
-                "{node} answers a read with {applied} entries applied, and {} were committed when it came",
-                open.committed
-            );
-            return Err(Violation::new(NAME, what));
+            return Err(Finding::ReadBeforeApplied { node, applied, committed: open.committed }.boxed());
         }
         match leads {
-            Some(term) if term < open.led => {
-                let what = format!(
-                    "{node} answers a read as leader of term {term}, and term {} had one when it came",
-                    open.led
-                );
-                Err(Violation::new(NAME, what))
-            }
+            Some(term) if term < open.led => Err(Finding::ReadByDeposedLeader { node, term, led: open.led }.boxed()),
             _ => Ok(()),
         }
     }
@@ -103,7 +94,7 @@ impl Observer for LinearizableReads {
         {
             let seen = cluster.seen(node);
             let leads = (seen.role == Role::Leader).then_some(seen.term_and_vote.term);
-            self.served(node, id, seen.applied_index, leads)?;
+            self.check_served(node, id, seen.applied_index, leads)?;
         }
         if is_read {
             self.ended(id);

@@ -5,7 +5,9 @@
 //! of the entry before it. So one look-up is enough for each entry that a node appends.
 
 use super::About;
-use crate::base::{NodeId, Violation};
+pub use super::promised::log_matching::*;
+use crate::base::NodeId;
+use crate::findings::Finding;
 use crate::subject::{AnyNode, LogEntry};
 use crate::world::facts::Change;
 use crate::world::view::Link;
@@ -25,13 +27,13 @@ impl LogMatching {
     ///
     /// # Errors
     /// Where a log has had another entry of the same term at this index, or the same entry after one of another term.
-    pub fn appended(
+    pub(super) fn check_appended(
         &mut self,
         node: NodeId,
         index: u64,
         entry: LogEntry,
         previous_term: u64,
-    ) -> Result<bool, Box<Violation>> {
+    ) -> Checked<bool> {
         let link = Link { entry, previous_term };
         match self.find(index, entry.term) {
             None => {
@@ -49,22 +51,16 @@ impl LogMatching {
 /// # Errors
 /// Where the two differ.
 #[inline]
-fn agrees(node: NodeId, index: u64, link: Link, known: Link) -> Result<(), Box<Violation>> {
+fn agrees(node: NodeId, index: u64, link: Link, known: Link) -> Checked {
     let Link { entry, previous_term } = link;
     if known == link {
         return Ok(());
     }
-    Err(Violation::found(NAME, move || {
-        if known.entry == entry {
-            format!(
-                "{node} has the entry of term {} at {index} after one of term {previous_term}, another log \
-                         after one of term {}",
-                entry.term, known.previous_term
-            )
-        } else {
-            format!("{node} has an entry of term {} at {index} that differs from another log's", entry.term)
-        }
-    }))
+    let (term, previous) = (entry.term, previous_term);
+    Err(match known.entry == entry {
+        true => Finding::OtherPredecessor { node, term, index, previous, known: known.previous_term }.boxed(),
+        false => Finding::OtherEntry { node, term, index }.boxed(),
+    })
 }
 
 /// Checks that `node` has not changed its entry at `index` without reporting it. `entry` is the entry that it reported
@@ -73,11 +69,11 @@ fn agrees(node: NodeId, index: u64, link: Link, known: Link) -> Result<(), Box<V
 /// # Errors
 /// Where the two differ.
 #[inline]
-pub fn unchanged(node: NodeId, index: u64, entry: LogEntry, shown: Option<LogEntry>) -> Result<(), Box<Violation>> {
+pub(super) fn check_unchanged(node: NodeId, index: u64, entry: LogEntry, shown: Option<LogEntry>) -> Checked {
     if shown == Some(entry) {
         return Ok(());
     }
-    Err(Violation::found(NAME, move || format!("{node}'s entry {index} has changed without a word")))
+    Err(Finding::ChangedEntry { node, index }.boxed())
 }
 
 /// Returns `shown`, the entry that `node` shows at `index` of its log. The log ends at `last`.
@@ -85,10 +81,8 @@ pub fn unchanged(node: NodeId, index: u64, entry: LogEntry, shown: Option<LogEnt
 /// # Errors
 /// Where the node shows no entry there.
 #[inline]
-pub fn present(node: NodeId, index: u64, last: u64, shown: Option<LogEntry>) -> Result<LogEntry, Box<Violation>> {
-    shown.ok_or_else(|| {
-        Violation::found(NAME, move || format!("{node} has a log that ends at {last} and no entry at {index}"))
-    })
+pub(super) fn check_present(node: NodeId, index: u64, last: u64, shown: Option<LogEntry>) -> Checked<LogEntry> {
+    shown.ok_or_else(|| Finding::MissingEntry { node, last, index }.boxed())
 }
 
 /// The checker. The view of the cluster remembers every entry that a log has had.
@@ -112,12 +106,12 @@ impl Observer for Checker {
         if recorded >= change.now.last_index {
             return Ok(());
         }
-        present(change.node, recorded + 1, change.now.last_index, None).map(|_| ())
+        check_present(change.node, recorded + 1, change.now.last_index, None).map(|_| ())
     }
 
     fn ended(&mut self, cluster: &Cluster, node: NodeId, subject: &dyn AnyNode) -> Checked {
         let view = &cluster.view.nodes[node];
         let Some(index) = subject.differs_from(&view.log, view.seen.snapshot_index) else { return Ok(()) };
-        unchanged(node, index, view.log[index as usize - 1], subject.log_entry(index))
+        check_unchanged(node, index, view.log[index as usize - 1], subject.log_entry(index))
     }
 }

@@ -41,7 +41,7 @@ impl Observer for Checker {
             self.counts[Mark::InstalledWhileJoint] += 1;
         }
         let committed = cluster.view.committed.last_index();
-        if NodeId::all(cluster.plan.nodes).any(|node| cluster.view.configurations.open(node, committed).is_some()) {
+        if NodeId::all(cluster.schedule.nodes).any(|node| cluster.view.configurations.open(node, committed).is_some()) {
             self.counts[Mark::InstalledDuringChange] += 1;
         }
         Ok(())

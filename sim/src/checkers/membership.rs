@@ -8,7 +8,9 @@
 use std::hash::{Hash, Hasher};
 
 use super::About;
-use crate::base::{Membership, NodeId, PerNode, Violation};
+pub use super::promised::membership::*;
+use crate::base::{Membership, NodeId, PerNode};
+use crate::findings::Finding;
 use crate::subject::{AnyNode, LogEntry, Observation, Role};
 use crate::world::facts::Change;
 pub use crate::world::view::Configurations as Memberships;
@@ -28,23 +30,17 @@ impl Memberships {
     ///
     /// # Errors
     /// Where this configuration must not follow the last one in the node's log.
-    pub fn created(
-        &mut self,
-        node: NodeId,
-        (index, term): (u64, u64),
-        membership: Membership,
-    ) -> Result<(), Box<Violation>> {
+    pub(super) fn check_created(&mut self, node: NodeId, (index, term): (u64, u64), membership: Membership) -> Checked {
         self.may_create(node, index, membership)?;
         self.record(node, (index, term), membership);
         Ok(())
     }
 
-    /// Like [`created`](Self::created), but records nothing.
-    fn may_create(&self, node: NodeId, index: u64, membership: Membership) -> Result<(), Box<Violation>> {
+    /// Like [`check_created`](Self::check_created), but records nothing.
+    fn may_create(&self, node: NodeId, index: u64, membership: Membership) -> Checked {
         match self.in_force(node) {
             Some(before) if !may_follow(before, membership) => {
-                let detail = format!("{node} appends at {index} the configuration {membership} after {before}");
-                Err(Violation::new(NAME, detail))
+                Err(Finding::AppendsUnsafeChange { node, index, membership, before }.boxed())
             }
             _ => Ok(()),
         }
@@ -57,19 +53,16 @@ impl Memberships {
     /// # Errors
     /// Where an earlier change of voters is not committed, or where the leader has not committed an entry of its own
     /// term yet.
-    pub fn proposed(
+    pub(super) fn check_proposed(
         &self,
         node: NodeId,
         (index, term): (u64, u64),
         membership: Membership,
         (committed, committed_term): (u64, u64),
-    ) -> Result<(), Box<Violation>> {
+    ) -> Checked {
         let Some(before) = self.in_force(node).filter(|before| is_change(*before, membership)) else { return Ok(()) };
         if let Some(pending) = self.pending_change(node, committed) {
-            let detail = format!(
-                "{node} appends the configuration {membership} at {index}, and that at {pending} is not committed"
-            );
-            return Err(Violation::new(NAME, detail));
+            return Err(Finding::SecondOpenChange { node, membership, index, pending }.boxed());
         }
         // If two leaders each changed one voter of the same configuration, the new configurations could have majorities
         // without a common server. A leader that has committed an entry of its own term knows that no other change is
@@ -77,10 +70,7 @@ impl Memberships {
         // majority of the old voters.
         let is_simple = !before.is_joint() && !membership.is_joint();
         if is_simple && committed_term != term {
-            let detail = format!(
-                "{node} appends the configuration {membership} at {index} before it has committed in term {term}"
-            );
-            return Err(Violation::new(NAME, detail));
+            return Err(Finding::ChangeBeforeCommit { node, membership, index, term }.boxed());
         }
         Ok(())
     }
@@ -105,13 +95,10 @@ impl Memberships {
     /// Where the last configuration in its log is committed and gives it no vote. It must have stepped down then
     /// (dissertation §4.2.2).
     #[inline]
-    pub fn leads(&self, node: NodeId, committed: u64) -> Result<(), Box<Violation>> {
+    pub(super) fn check_leads(&self, node: NodeId, committed: u64) -> Checked {
         match self.logged(node).last() {
             Some((index, latest)) if *index <= committed && !latest.is_voter(node) => {
-                let detail = format!(
-                    "{node} leads on though the configuration {latest}, at {index}, is committed and has no vote for it"
-                );
-                Err(Violation::new(NAME, detail))
+                Err(Finding::RemovedLeaderLeads { node, membership: *latest, index: *index }.boxed())
             }
             _ => Ok(()),
         }
@@ -122,12 +109,12 @@ impl Memberships {
     ///
     /// # Errors
     /// Where the entry held another configuration in the other log.
-    pub fn copied(
+    pub(super) fn check_copied(
         &mut self,
         node: NodeId,
         (index, term): (u64, u64),
         told: impl FnOnce() -> Option<Membership>,
-    ) -> Result<(), Box<Violation>> {
+    ) -> Checked {
         let Some(membership) = self.known_at(index, term) else { return Ok(()) };
         is_same(node, index, membership, told())?;
         self.record(node, (index, term), membership);
@@ -140,12 +127,12 @@ impl Memberships {
     ///
     /// # Errors
     /// Where a configuration has changed.
-    pub fn audit(
+    pub(super) fn check_audit(
         &self,
         node: NodeId,
         snapshot_index: u64,
         told: impl Fn(u64) -> Option<Membership>,
-    ) -> Result<(), Box<Violation>> {
+    ) -> Checked {
         let logged = self.logged(node).iter();
         logged
             .filter(|(index, _)| *index > snapshot_index)
@@ -156,22 +143,19 @@ impl Memberships {
     ///
     /// # Errors
     /// Where it holds a configuration that must not follow the last committed one.
-    pub fn committed(&mut self, index: u64, term: u64) -> Result<(), Box<Violation>> {
+    pub(super) fn check_committed(&mut self, index: u64, term: u64) -> Checked {
         self.may_commit(index, term)?;
         self.record_committed(index, term);
         Ok(())
     }
 
-    /// Like [`committed`](Self::committed), but records nothing.
+    /// Like [`check_committed`](Self::check_committed), but records nothing.
     #[inline]
-    fn may_commit(&self, index: u64, term: u64) -> Result<(), Box<Violation>> {
+    fn may_commit(&self, index: u64, term: u64) -> Checked {
         let Some(membership) = self.known_at(index, term) else { return Ok(()) };
         match self.last_committed() {
             Some((before_index, before)) if !may_follow(before, membership) => {
-                let detail = format!(
-                    "the configuration {membership} is committed at {index}, after {before}, which is at {before_index}"
-                );
-                Err(Violation::new(NAME, detail))
+                Err(Finding::CommitsUnsafeChange { membership, index, before, before_index }.boxed())
             }
             _ => Ok(()),
         }
@@ -181,16 +165,13 @@ impl Memberships {
     ///
     /// # Errors
     /// Where the last configuration in its log is another one.
-    pub fn shown(&mut self, node: NodeId, shown: Membership) -> Result<(), Box<Violation>> {
+    pub(super) fn check_shown(&mut self, node: NodeId, shown: Membership) -> Checked {
         self.uses(node, shown)
     }
 
-    fn uses(&self, node: NodeId, shown: Membership) -> Result<(), Box<Violation>> {
+    fn uses(&self, node: NodeId, shown: Membership) -> Checked {
         match self.in_force(node) {
-            Some(last) if last != shown => Err(Violation::new(
-                NAME,
-                format!("{node} goes by the configuration {shown}, and the last of its log is {last}"),
-            )),
+            Some(last) if last != shown => Err(Finding::UsesOtherConfiguration { node, used: shown, last }.boxed()),
             _ => Ok(()),
         }
     }
@@ -201,12 +182,12 @@ impl Memberships {
 ///
 /// # Errors
 /// Where the node is a learner, or is no voter although `only_members` is true.
-pub fn stands(node: NodeId, membership: Membership, only_members: bool) -> Result<(), Box<Violation>> {
+pub(super) fn check_stands(node: NodeId, membership: Membership, only_members: bool) -> Checked {
     if membership.is_learner(node) {
-        return Err(Violation::new(NAME, format!("{node} stands for election and is a learner of {membership}")));
+        return Err(Finding::LearnerCampaigns { node, membership }.boxed());
     }
     if only_members && !membership.is_voter(node) {
-        return Err(Violation::new(NAME, format!("{node} stands for election and is no voter of {membership}")));
+        return Err(Finding::NonVoterCampaigns { node, membership }.boxed());
     }
     Ok(())
 }
@@ -220,12 +201,14 @@ fn is_campaigning(node: &Observation) -> bool {
 ///
 /// # Errors
 /// Where the two differ.
-fn is_same(node: NodeId, index: u64, known: Membership, told: Option<Membership>) -> Result<(), Box<Violation>> {
+fn is_same(node: NodeId, index: u64, known: Membership, told: Option<Membership>) -> Checked {
     if told == Some(known) {
         return Ok(());
     }
-    let told = told.map_or_else(|| "none".to_owned(), |told| told.to_string());
-    Err(Violation::new(NAME, format!("{node}'s entry {index} holds the configuration {known}, and now {told}")))
+    Err(match told {
+        Some(now) => Finding::ConfigurationChanged { node, index, known, now }.boxed(),
+        None => Finding::ConfigurationVanished { node, index, known }.boxed(),
+    })
 }
 
 /// True if the two configurations have different quorums. Learners make no difference.
@@ -293,7 +276,7 @@ impl Observer for Checker {
             && let Some(membership) = now.membership
             && !cluster.view.configurations.may_be_needed(node, now.commit_index)
         {
-            return stands(node, membership, cluster.subject.only_members_campaign);
+            return check_stands(node, membership, cluster.subject.only_members_campaign);
         }
         Ok(())
     }
@@ -312,7 +295,7 @@ impl Observer for Checker {
         if change.now.role == Role::Leader && change.term() == entry.term {
             let place = (index, entry.term);
             let committed = committed_position(change.now, &cluster.view.nodes[change.node].log, place);
-            configurations.proposed(change.node, place, membership, committed)?;
+            configurations.check_proposed(change.node, place, membership, committed)?;
         }
         if cluster.subject.redirects_joint_changes
             && configurations.in_force(change.node).is_some_and(|before| keeps_one_half(before, membership))
@@ -330,7 +313,7 @@ impl Observer for Checker {
         let begins = change.before.role != change.now.role || change.is_new_term();
         let stands = change.is_elected && !change.resumes || begins && is_campaigning(change.now);
         if stands && !configurations.may_be_needed(node, change.now.commit_index) {
-            self::stands(node, membership, cluster.subject.only_members_campaign)?;
+            check_stands(node, membership, cluster.subject.only_members_campaign)?;
         }
         // Where no log holds a configuration, the subject keeps its configuration elsewhere.
         let is_unchecked = stands || change.reconfigures;
@@ -361,12 +344,12 @@ impl Observer for Checker {
         {
             return Ok(());
         }
-        cluster.view.configurations.leads(change.node, change.now.commit_index)
+        cluster.view.configurations.check_leads(change.node, change.now.commit_index)
     }
 
     fn ended(&mut self, cluster: &Cluster, node: NodeId, subject: &dyn AnyNode) -> Checked {
         let snapshot_index = cluster.seen(node).snapshot_index;
-        cluster.view.configurations.audit(node, snapshot_index, |index| subject.log_membership(index))
+        cluster.view.configurations.check_audit(node, snapshot_index, |index| subject.log_membership(index))
     }
 }
 

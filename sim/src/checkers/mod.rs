@@ -1,9 +1,9 @@
 //! The properties that must hold, one in each file.
 //!
 //! The simulator tells each checker the facts of a run (`Observer` in `facts.rs`). A checker compares them with what it
-//! remembers and with the view of the cluster, and returns a [`Violation`] if they break its property. The public
-//! functions of each module are the same rules. Each is called when its fact happens. Tests call them with facts that
-//! are written by hand.
+//! remembers and with the view of the cluster, and returns a finding if they break its property. The functions
+//! `check_*` of each module are those rules. `promised.rs` makes them public, so that tests can call them with facts
+//! that are written by hand.
 //!
 //! To add a checker, write a file with a type `Checker` that implements `Observer` and a list `ABOUT` of the properties
 //! that it holds a run to, and name it in `checkers!` below.
@@ -37,6 +37,7 @@ pub mod monotonic;
 pub mod one_vote;
 pub mod pre_vote;
 pub mod progress_order;
+mod promised;
 pub mod promises;
 pub mod read_confirmation;
 mod restarts;
@@ -54,8 +55,9 @@ pub use later_terms::LATER_TERMS;
 pub use leader_duties::LEADER_DUTIES;
 pub use stranded_requests::STRANDED_REQUESTS;
 
-use crate::base::{Fingerprint, NodeId, RUNAWAY, Violation};
-use crate::plan::PlanError;
+use crate::base::{Fingerprint, NodeId, RUNAWAY};
+use crate::findings::Finding;
+use crate::schedule::PlanError;
 use crate::subject::{
     AnyAdapter, AnyDisk, AnyNode, Claim, DiskChange, Invariant, LogEntry, Observation, RequestId, SubjectInfo,
     TermAndVote,
@@ -111,7 +113,7 @@ macro_rules! checkers {
         impl Observer for Checkers {
             with_facts!(tell_all [$($checker)*]);
 
-            fn judge_run(&mut self, cluster: &Cluster) -> Option<(Box<Violation>, Stamp)> {
+            fn judge_run(&mut self, cluster: &Cluster) -> Option<(Box<Finding>, Stamp)> {
                 $(if let Some((violation, at)) = Observer::judge_run(&mut self.$checker, cluster)
                     && let Err(violation) = self.judge(violation)
                 {
@@ -218,15 +220,10 @@ impl Checkers {
         Self { off: off.to_vec(), ..Self::default() }
     }
 
-    /// The checkers that are switched off.
-    pub(crate) fn off(&self) -> &[&'static str] {
-        &self.off
-    }
-
     /// Passes a violation on, unless its checker is switched off.
     #[cold]
-    fn judge(&self, violation: Box<Violation>) -> Checked {
-        if self.off.contains(&violation.checker) { Ok(()) } else { Err(violation) }
+    fn judge(&self, violation: Box<Finding>) -> Checked {
+        if self.off.contains(&violation.checker()) { Ok(()) } else { Err(violation) }
     }
 
     /// What clients asked for and were told.

@@ -2,7 +2,9 @@
 //! fall while the server runs.
 
 use super::About;
-use crate::base::{NodeId, Violation};
+pub use super::promised::monotonic::*;
+use crate::base::NodeId;
+use crate::findings::Finding;
 use crate::subject::TermAndVote;
 use crate::world::facts::Change;
 use crate::world::{Checked, Cluster, Observer, Start};
@@ -17,22 +19,22 @@ pub(super) const ABOUT: &[About] = &[
 ///
 /// # Errors
 /// Where the term has fallen.
-pub fn term(node: NodeId, before: u64, now: u64) -> Result<(), Box<Violation>> {
+pub(super) fn check_term(node: NodeId, before: u64, now: u64) -> Checked {
     if now >= before {
         return Ok(());
     }
-    Err(Violation::found("monotonic_term", move || format!("{node}'s term falls from {before} to {now}")))
+    Err(Finding::TermFalls { node, before, now }.boxed())
 }
 
 /// Checks that the term on the disk of `node` never falls. It has changed from `before` to `now`.
 ///
 /// # Errors
 /// Where the term has fallen.
-pub fn term_on_disk(node: NodeId, before: u64, now: u64) -> Result<(), Box<Violation>> {
+pub(super) fn check_term_on_disk(node: NodeId, before: u64, now: u64) -> Checked {
     if now >= before {
         return Ok(());
     }
-    Err(Violation::found("monotonic_term", move || format!("the term on {node}'s disk falls from {before} to {now}")))
+    Err(Finding::DurableTermFalls { node, before, now }.boxed())
 }
 
 /// Checks that `node` restarts in the term on its disk, or a later one. It restarts in the term `found`, and its disk
@@ -40,11 +42,11 @@ pub fn term_on_disk(node: NodeId, before: u64, now: u64) -> Result<(), Box<Viola
 ///
 /// # Errors
 /// Where the term on the disk is higher.
-pub fn term_after_restart(node: NodeId, durable: u64, found: u64) -> Result<(), Box<Violation>> {
+pub(super) fn check_term_after_restart(node: NodeId, durable: u64, found: u64) -> Checked {
     if found >= durable {
         return Ok(());
     }
-    Err(Violation::found("monotonic_term", move || format!("{node} restarts in term {found}, its disk says {durable}")))
+    Err(Finding::RestartsInEarlierTerm { node, found, durable }.boxed())
 }
 
 /// Checks that the commit index of `node` never falls while it runs. It has changed from `before` to `now`.
@@ -52,11 +54,11 @@ pub fn term_after_restart(node: NodeId, durable: u64, found: u64) -> Result<(), 
 /// # Errors
 /// Where the commit index has fallen.
 #[inline]
-pub fn commit(node: NodeId, before: u64, now: u64) -> Result<(), Box<Violation>> {
+pub(super) fn check_commit(node: NodeId, before: u64, now: u64) -> Checked {
     if now >= before {
         return Ok(());
     }
-    Err(Violation::found("monotonic_commit", move || format!("{node}'s commit index falls from {before} to {now}")))
+    Err(Finding::CommitFalls { node, before, now }.boxed())
 }
 
 /// Checks that the index up to which `node` has applied entries never falls while it runs. It has changed from `before`
@@ -65,11 +67,11 @@ pub fn commit(node: NodeId, before: u64, now: u64) -> Result<(), Box<Violation>>
 /// # Errors
 /// Where the index has fallen.
 #[inline]
-pub fn applied(node: NodeId, before: u64, now: u64) -> Result<(), Box<Violation>> {
+pub(super) fn check_applied(node: NodeId, before: u64, now: u64) -> Checked {
     if now >= before {
         return Ok(());
     }
-    Err(Violation::found("monotonic_applied", move || format!("what {node} has applied falls from {before} to {now}")))
+    Err(Finding::AppliedFalls { node, before, now }.boxed())
 }
 
 /// The checker. It remembers nothing.
@@ -79,26 +81,28 @@ pub(crate) struct Checker;
 impl Observer for Checker {
     fn started(&mut self, _: &Cluster, start: &Start) -> Checked {
         match (start.disk.state().term_and_vote, &start.found) {
-            (Some(durable), Some(found)) => term_after_restart(start.node, durable.term, found.term_and_vote.term),
+            (Some(durable), Some(found)) => {
+                check_term_after_restart(start.node, durable.term, found.term_and_vote.term)
+            }
             _ => Ok(()),
         }
     }
 
     fn role_changed(&mut self, _: &Cluster, change: &Change) -> Checked {
-        term(change.node, change.before.term_and_vote.term, change.term())
+        check_term(change.node, change.before.term_and_vote.term, change.term())
     }
 
     #[inline]
     fn commit_moved(&mut self, _: &Cluster, change: &Change) -> Checked {
-        commit(change.node, change.before.commit_index, change.now.commit_index)
+        check_commit(change.node, change.before.commit_index, change.now.commit_index)
     }
 
     #[inline]
     fn stepped(&mut self, _: &Cluster, change: &Change) -> Checked {
-        applied(change.node, change.before.applied_index, change.now.applied_index)
+        check_applied(change.node, change.before.applied_index, change.now.applied_index)
     }
 
     fn vote_written(&mut self, cluster: &Cluster, node: NodeId, durable: TermAndVote) -> Checked {
-        term_on_disk(node, cluster.view.nodes[node].durable.term, durable.term)
+        check_term_on_disk(node, cluster.view.nodes[node].durable.term, durable.term)
     }
 }

@@ -3,7 +3,8 @@
 use litemap::LiteMap;
 
 use super::About;
-use crate::base::{NodeId, Violation};
+use crate::base::NodeId;
+use crate::findings::Finding;
 use crate::subject::{AnyAdapter, Claim, Promise, TermAndVote};
 use crate::world::facts::Change;
 use crate::world::{Checked, Cluster, Observer, Start};
@@ -25,12 +26,12 @@ impl OneVote {
     ///
     /// # Errors
     /// Where the voter has sent its vote in this term to another candidate, even if it has crashed since.
-    pub fn given(&mut self, voter: NodeId, term: u64, candidate: NodeId) -> Result<(), Box<Violation>> {
+    pub(super) fn check_given(&mut self, voter: NodeId, term: u64, candidate: NodeId) -> Checked {
         let first = *self.given.entry((term, voter)).or_insert(candidate);
         if first == candidate {
             return Ok(());
         }
-        Err(Violation::new(NAME, format!("{voter} votes for {candidate} in term {term}, after voting for {first}")))
+        Err(Finding::SecondVote { voter, candidate, term, first }.boxed())
     }
 
     /// Checks that `node` keeps its vote until the term ends. Its term and vote have changed from `before` to `now`,
@@ -38,19 +39,16 @@ impl OneVote {
     ///
     /// # Errors
     /// Where the node changes or forgets its vote within a term.
-    pub fn remembered(&self, node: NodeId, before: TermAndVote, now: TermAndVote) -> Result<(), Box<Violation>> {
+    pub(super) fn check_remembered(&self, node: NodeId, before: TermAndVote, now: TermAndVote) -> Checked {
         let Some(first) = before.voted_for else { return Ok(()) };
         if now.term != before.term || now.voted_for == before.voted_for {
             return Ok(());
         }
         let term = now.term;
-        Err(Violation::new(
-            NAME,
-            match now.voted_for {
-                Some(second) => format!("{node} moves its vote in term {term} from {first} to {second}"),
-                None => format!("{node} forgets that it voted for {first} in term {term}"),
-            },
-        ))
+        Err(match now.voted_for {
+            Some(second) => Finding::MovedVote { node, term, first, second }.boxed(),
+            None => Finding::ForgottenVote { node, first, term }.boxed(),
+        })
     }
 
     /// Checks that `node` restarts with the vote on its disk. It restarts with the term and vote `found`, and its disk
@@ -58,16 +56,15 @@ impl OneVote {
     ///
     /// # Errors
     /// Where the node does not continue with the vote on its disk.
-    pub fn restarted(&self, node: NodeId, durable: TermAndVote, found: TermAndVote) -> Result<(), Box<Violation>> {
+    pub(super) fn check_restarted(&self, node: NodeId, durable: TermAndVote, found: TermAndVote) -> Checked {
         if durable.term == found.term
             && durable.voted_for.is_none()
             && let Some(candidate) = found.voted_for
         {
             let term = found.term;
-            let detail = format!("{node} restarts with a vote for {candidate} in term {term}, its disk knows of none");
-            return Err(Violation::new(NAME, detail));
+            return Err(Finding::InventedVote { node, candidate, term }.boxed());
         }
-        self.remembered(node, durable, found)
+        self.check_remembered(node, durable, found)
     }
 }
 
@@ -78,24 +75,24 @@ impl Observer for OneVote {
         let (Some(durable), Some(found)) = (start.disk.state().term_and_vote, &start.found) else { return Ok(()) };
         if start.disk.has_cached_writes() {
             // The node may have found a vote in the page cache that is not durable. It must only keep one that is.
-            self.remembered(start.node, durable, found.term_and_vote)
+            self.check_remembered(start.node, durable, found.term_and_vote)
         } else {
-            self.restarted(start.node, durable, found.term_and_vote)
+            self.check_restarted(start.node, durable, found.term_and_vote)
         }
     }
 
     fn claimed(&mut self, _: &Cluster, node: NodeId, claim: Claim, _: &dyn AnyAdapter) -> Checked {
         match claim {
-            Claim::Promises(Promise::Vote { term, candidate }) => self.given(node, term, candidate),
+            Claim::Promises(Promise::Vote { term, candidate }) => self.check_given(node, term, candidate),
             _ => Ok(()),
         }
     }
 
     fn role_changed(&mut self, _: &Cluster, change: &Change) -> Checked {
-        self.remembered(change.node, change.before.term_and_vote, change.now.term_and_vote)
+        self.check_remembered(change.node, change.before.term_and_vote, change.now.term_and_vote)
     }
 
     fn vote_written(&mut self, cluster: &Cluster, node: NodeId, durable: TermAndVote) -> Checked {
-        self.remembered(node, cluster.view.nodes[node].durable, durable)
+        self.check_remembered(node, cluster.view.nodes[node].durable, durable)
     }
 }

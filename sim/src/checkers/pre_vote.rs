@@ -6,7 +6,8 @@
 //! candidate's own count.
 
 use super::About;
-use crate::base::{MAX_NODES, Membership, NodeId, NodeSet, Violation};
+use crate::base::{MAX_NODES, Membership, NodeId, NodeSet};
+use crate::findings::Finding;
 use crate::subject::{AnyAdapter, Claim, Role};
 use crate::world::facts::Change;
 use crate::world::{Checked, Cluster, Observer, Start};
@@ -83,7 +84,7 @@ impl PreVotes {
     /// # Errors
     /// Where the node uses PreVote, no leader has asked it to campaign, and no quorum has said that it would vote for
     /// it in `term`.
-    pub fn campaigns(&self, node: NodeId, term: u64, membership: Membership) -> Result<(), Box<Violation>> {
+    pub(super) fn check_campaigns(&self, node: NodeId, term: u64, membership: Membership) -> Checked {
         let Some(support) = self.candidates.get(node.index()) else { return Ok(()) };
         if !support.has_pre_vote || self.is_asked_to(node, term) {
             return Ok(());
@@ -93,13 +94,10 @@ impl PreVotes {
         if membership.is_quorum(voters.with(node)) {
             return Ok(());
         }
-        let voters = if voters.is_empty() { "nobody has".to_owned() } else { format!("only {voters:?} have") };
-        Err(Violation::new(
-            NAME,
-            format!(
-                "{node} campaigns in term {term}, and {voters} said that they would vote for it then, no quorum of {membership} with it"
-            ),
-        ))
+        Err(match voters.is_empty() {
+            true => Finding::NoPreVotes { node, term, membership }.boxed(),
+            false => Finding::TooFewPreVotes { node, term, voters: voters.into(), membership }.boxed(),
+        })
     }
 }
 
@@ -130,6 +128,6 @@ impl Observer for PreVotes {
         if !begins {
             return Ok(());
         }
-        self.campaigns(change.node, change.term(), cluster.membership_of(change.node))
+        self.check_campaigns(change.node, change.term(), cluster.membership_of(change.node))
     }
 }

@@ -5,7 +5,8 @@
 use std::hash::{Hash, Hasher};
 
 use super::About;
-use crate::base::{MAX_NODES, Membership, NodeId, NodeSet, PerNode, Violation};
+use crate::base::{MAX_NODES, Membership, NodeId, NodeSet, PerNode};
+use crate::findings::Finding;
 use crate::subject::{AnyNode, Observation};
 use crate::world::facts::Change;
 pub use crate::world::view::Acknowledgements;
@@ -25,14 +26,12 @@ impl Acknowledgements {
     /// # Errors
     /// Where the follower has acknowledged less in this term.
     #[inline]
-    pub fn back(&self, leader: NodeId, term: u64, follower: NodeId, match_index: u64) -> Result<(), Box<Violation>> {
+    pub(super) fn check_back(&self, leader: NodeId, term: u64, follower: NodeId, match_index: u64) -> Checked {
         let said = self.in_term(term);
         if match_index <= said {
             return Ok(());
         }
-        Err(Violation::found(NAME, move || {
-            format!("{leader} holds {follower} to match up to {match_index} in term {term}, which has said {said}")
-        }))
+        Err(Finding::InventedMatch { leader, follower, matched: match_index, term, said }.boxed())
     }
 }
 
@@ -66,28 +65,24 @@ impl ProgressOrder {
     /// # Errors
     /// Where the match index has fallen, or where the next entry is one that matches already.
     #[inline]
-    pub fn observed(
+    pub(super) fn check_observed(
         &mut self,
         leader: NodeId,
         term: u64,
         follower: NodeId,
         match_index: u64,
         next_index: u64,
-    ) -> Result<(), Box<Violation>> {
+    ) -> Checked {
         if self.term != term {
             *self = Self { term, ..Self::default() };
         }
         let (known, _) = self.followers[follower];
         if match_index < known {
-            return Err(Violation::found(NAME, move || {
-                format!("{leader} takes {follower}'s match index back from {known} to {match_index} in term {term}")
-            }));
+            return Err(Finding::MatchFalls { leader, follower, before: known, now: match_index, term }.boxed());
         }
         self.followers[follower] = (match_index, next_index);
         if match_index >= next_index {
-            return Err(Violation::found(NAME, move || {
-                format!("{leader} would send {follower} entry {next_index}, which matches up to {match_index}")
-            }));
+            return Err(Finding::NextBelowMatch { leader, follower, next: next_index, matched: match_index }.boxed());
         }
         Ok(())
     }
@@ -131,9 +126,9 @@ impl Observer for Checker {
                 continue;
             }
             let (known, _) = order.followers[follower];
-            order.observed(node, term, follower, match_index, next_index)?;
+            order.check_observed(node, term, follower, match_index, next_index)?;
             if cluster.view.makes_promises && match_index != known {
-                cluster.view.nodes[follower].acknowledged.back(node, term, follower, match_index)?;
+                cluster.view.nodes[follower].acknowledged.check_back(node, term, follower, match_index)?;
             }
         }
         if self.followers[node] != followers {

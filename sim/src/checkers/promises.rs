@@ -2,7 +2,9 @@
 //! durable (Figure 2: "updated on stable storage before responding to RPCs").
 
 use super::About;
-use crate::base::{NodeId, Violation};
+pub use super::promised::promises::*;
+use crate::base::NodeId;
+use crate::findings::Finding;
 use crate::subject::{AnyAdapter, AnyDisk, AnyNode, Claim, Disk, DiskState, LogEntry, Promise, TermAndVote};
 use crate::world::{Checked, Cluster, Observer};
 
@@ -19,13 +21,13 @@ pub(super) const ABOUT: &[About] = &[About {
 ///
 /// # Errors
 /// Where the disk does not hold what the node has promised.
-pub fn made(
+pub(super) fn check_made(
     node: NodeId,
     promise: Promise,
     entry: Option<LogEntry>,
     term_now: u64,
     disk: &impl Disk,
-) -> Result<(), Box<Violation>> {
+) -> Checked {
     check(node, promise, entry, term_now, disk)
 }
 
@@ -38,9 +40,7 @@ fn check(node: NodeId, promise: Promise, entry: Option<LogEntry>, term_now: u64,
             if durable == (TermAndVote { term, voted_for: Some(candidate) }) || durable.term > term {
                 return Ok(());
             }
-            Err(Violation::found(NAME, move || {
-                format!("{node} gives {candidate} its vote in term {term}, and its disk does not know")
-            }))
+            Err(Finding::VoteNotDurable { node, candidate, term }.boxed())
         }
         Promise::Log { term, index } => {
             // By Log Matching, the entry at `index` stands for all entries before it. So does a snapshot.
@@ -56,13 +56,7 @@ fn check(node: NodeId, promise: Promise, entry: Option<LogEntry>, term_now: u64,
             if durable.term >= term && is_held || durable.term > term && is_superseded {
                 return Ok(());
             }
-            Err(Violation::found(NAME, move || {
-                format!(
-                    "{node} acknowledges entry {index} in term {term}, which its disk does not hold: it is in term {} \
-                     and ends at {last_index}",
-                    durable.term
-                )
-            }))
+            Err(Finding::AcknowledgedNotDurable { node, index, term, durable: durable.term, last: last_index }.boxed())
         }
     }
 }

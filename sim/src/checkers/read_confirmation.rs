@@ -9,7 +9,8 @@
 use std::hash::{Hash, Hasher};
 
 use super::About;
-use crate::base::{MAX_NODES, Membership, NodeId, NodeSet, Violation};
+use crate::base::{MAX_NODES, Membership, NodeId, NodeSet};
+use crate::findings::Finding;
 use crate::subject::{Observation, RequestId, Response, Role};
 use crate::world::{Answered, Arrival, Checked, Cluster, Envelope, Observer};
 
@@ -89,13 +90,7 @@ impl Confirmations {
     /// # Errors
     /// If the read arrived at this leader in this term, and no quorum has answered a message that the leader has sent
     /// since.
-    pub fn answered(
-        &self,
-        id: RequestId,
-        leader: NodeId,
-        term: u64,
-        membership: Membership,
-    ) -> Result<(), Box<Violation>> {
+    pub(super) fn check_answered(&self, id: RequestId, leader: NodeId, term: u64, membership: Membership) -> Checked {
         let is_this = |read: &&OpenRead| (read.id, read.leader, read.term) == (id, leader, term);
         let Some(read) = self.reads.iter().find(is_this).filter(|read| read.membership == membership) else {
             return Ok(());
@@ -109,13 +104,7 @@ impl Confirmations {
         if membership.is_quorum(confirmed) {
             return Ok(());
         }
-        Err(Violation::new(
-            NAME,
-            format!(
-                "{leader} answers a read as leader of term {term} by {membership}, and since the read came it can have made sure of \
-                 no more than {{{confirmed}}}"
-            ),
-        ))
+        Err(Finding::UnconfirmedRead { leader, term, membership, confirmed: confirmed.into() }.boxed())
     }
 
     /// Called when read `id` is answered. It is then forgotten.
@@ -175,7 +164,7 @@ impl Observer for Checker {
         if let Response::Done { index: None, .. } = response
             && let Some(term) = led_term(cluster.seen(node))
         {
-            confirmations.answered(id, node, term, cluster.membership_of(node))?;
+            confirmations.check_answered(id, node, term, cluster.membership_of(node))?;
         }
         confirmations.ended(id);
         Ok(())

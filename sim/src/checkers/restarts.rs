@@ -6,11 +6,10 @@
 //! still know the term.
 
 use super::About;
-use super::durability::NAME;
 use crate::base::logs::OutsideNodes;
-use crate::base::{Aside, ignore_panic};
-use crate::base::{Choices, NodeId, NodeSet, PerNode, Violation};
-use crate::plan::Fault;
+use crate::base::{Aside, Choices, NodeId, NodeSet, PerNode, ignore_panic};
+use crate::findings::Finding;
+use crate::schedule::Effect;
 use crate::subject::AnyNode;
 use crate::subject::{AnyAdapter, Claim, Promise, Role};
 use crate::world::facts::Change;
@@ -42,7 +41,7 @@ impl Observer for Checker {
             return Ok(());
         }
         let (mut holders, mut has_any_log) = (NodeSet::default(), false);
-        for node in NodeId::all(cluster.plan.nodes) {
+        for node in NodeId::all(cluster.schedule.nodes) {
             if self.held[node] < now.commit_index
                 && let Some(copy) = Copy::of(cluster, change.adapter, node)
             {
@@ -62,9 +61,7 @@ impl Observer for Checker {
             return Ok(());
         }
         let (index, known, voters) = (now.commit_index, holders.intersection(latest.voters).len(), latest.voters.len());
-        Err(Violation::found(NAME, move || {
-            format!("entry {index} is committed, and after a crash only {known} of {voters} voters would still have it")
-        }))
+        Err(Finding::LostInCrash { index, holders: known as u64, voters: voters as u64 }.boxed())
     }
 
     fn claimed(&mut self, cluster: &Cluster, node: NodeId, claim: Claim, adapter: &dyn AnyAdapter) -> Checked {
@@ -74,9 +71,7 @@ impl Observer for Checker {
         let Some(Copy { term: known, .. }) = copy.filter(|copy| copy.last_index > 0 && copy.term < term) else {
             return Ok(());
         };
-        Err(Violation::found(super::promises::NAME, move || {
-            format!("{node} gives {candidate} its vote in term {term}, and after a crash it would be in term {known}")
-        }))
+        Err(Finding::VoteLostInCrash { node, candidate, term, known }.boxed())
     }
 }
 
@@ -84,18 +79,12 @@ impl Observer for Checker {
 fn applies(cluster: &Cluster, adapter: &dyn AnyAdapter) -> bool {
     !cluster.is_searched
         && !cluster.shows_disks(adapter)
-        && (cluster.plan.disk.loses || cluster.plan.faults.iter().any(|timed| loses_memory(&timed.fault)))
+        && (cluster.schedule.disk.loses || cluster.schedule.has(loses_memory))
 }
 
-/// True if a node that this fault strikes starts again from its disk.
-fn loses_memory(fault: &Fault) -> bool {
-    matches!(
-        fault.kind(),
-        Fault::Crash { .. }
-            | Fault::CrashInCompoundWrite { .. }
-            | Fault::CrashTogether { .. }
-            | Fault::ProcessCrash { .. }
-    )
+/// True if a node starts again from its disk after this effect.
+fn loses_memory(effect: &Effect) -> bool {
+    matches!(effect, Effect::Crash | Effect::CrashTogether { .. } | Effect::Kill)
 }
 
 /// What a node would know if it had crashed just now.

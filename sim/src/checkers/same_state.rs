@@ -8,7 +8,8 @@
 use litemap::LiteMap;
 
 use super::About;
-use crate::base::{NodeId, Violation};
+use crate::base::NodeId;
+use crate::findings::Finding;
 use crate::subject::AnyNode;
 use crate::world::{Checked, Cluster, Observer};
 
@@ -32,13 +33,15 @@ impl SameState {
     ///
     /// # Errors
     /// Where another node had another state after the same entries, or the node itself had one before a crash.
-    pub fn shown(&mut self, node: NodeId, index: u64, digest: u64) -> Result<(), Box<Violation>> {
+    pub(super) fn check_shown(&mut self, node: NodeId, index: u64, digest: u64) -> Checked {
         let (first, by) = *self.after.entry(index).or_insert((digest, node));
         if first == digest {
             return Ok(());
         }
-        let who = if by == node { "the one it had before".to_owned() } else { format!("that of {by}") };
-        Err(Violation::found(NAME, move || format!("after entry {index} the state of {node} is not {who}")))
+        Err(match by == node {
+            true => Finding::StateChanged { index, node }.boxed(),
+            false => Finding::StatesDiffer { index, node, other: by }.boxed(),
+        })
     }
 }
 
@@ -47,7 +50,7 @@ pub(crate) use SameState as Checker;
 impl Observer for SameState {
     fn applied(&mut self, _: &Cluster, node: NodeId, index: u64, subject: &dyn AnyNode) -> Checked {
         match subject.state_digest() {
-            Some(digest) => self.shown(node, index, digest),
+            Some(digest) => self.check_shown(node, index, digest),
             None => Ok(()),
         }
     }

@@ -6,7 +6,9 @@
 //! itself remembers. A vote for a candidate that the leader has asked to campaign is allowed.
 
 use super::About;
-use crate::base::{NodeId, Violation};
+pub use super::promised::silence::*;
+use crate::base::NodeId;
+use crate::findings::Finding;
 use crate::subject::{AnyAdapter, Claim, Promise};
 pub use crate::world::view::LeaderContacts as Silences;
 use crate::world::{Checked, Cluster, Observer, VoteRequest};
@@ -36,7 +38,7 @@ impl Silences {
     /// # Errors
     /// Where this time is not over. The voter may vote for itself: when it may campaign depends on its election timeout
     /// alone.
-    pub fn listens(
+    pub(super) fn check_listens(
         &self,
         voter: NodeId,
         candidate: NodeId,
@@ -44,11 +46,11 @@ impl Silences {
         how: Listens,
         local_ns: u64,
         stickiness_ns: u64,
-    ) -> Result<(), Box<Violation>> {
+    ) -> Checked {
         let is_own = candidate == voter;
         match self.broken_by(voter, term, local_ns, stickiness_ns).filter(|_| !is_own) {
             None => Ok(()),
-            Some(led) => Err(breach(voter, candidate, term, how, led)),
+            Some(led) => Err(check_breach(voter, candidate, term, how, led)),
         }
     }
 }
@@ -56,15 +58,13 @@ impl Silences {
 /// The violation for a `voter` that does not ignore `candidate` in `term`, although it has just heard from the leader
 /// of term `led`.
 #[cold]
-pub fn breach(voter: NodeId, candidate: NodeId, term: u64, how: Listens, led: u64) -> Box<Violation> {
-    let what = match how {
-        Listens::Votes => format!("gives {candidate} its vote in term {term}"),
-        Listens::WouldVote => format!("tells {candidate} that it would vote for it in term {term}"),
-        Listens::TakesUpTerm => format!("takes up term {term} at {candidate}'s word"),
+pub(super) fn check_breach(voter: NodeId, candidate: NodeId, term: u64, how: Listens, led: u64) -> Box<Finding> {
+    let answer = match how {
+        Listens::Votes => Finding::VotesInSilence { candidate, term },
+        Listens::WouldVote => Finding::WouldVoteInSilence { candidate, term },
+        Listens::TakesUpTerm => Finding::TakesTermInSilence { term, candidate },
     };
-    let detail =
-        format!("{voter} {what}, and has heard from the leader of term {led} within the shortest election timeout");
-    Violation::new(NAME, detail)
+    Finding::ListensTooSoon { voter, answer: answer.boxed(), led }.boxed()
 }
 
 /// The checker. It remembers nothing: the view of the cluster knows when each node last heard from a leader.
@@ -80,14 +80,14 @@ impl Observer for Checker {
         };
         let Some(stickiness_ns) = cluster.stickiness_ns(node).filter(|_| cluster.keeps_time) else { return Ok(()) };
         let contacts = &cluster.view.leader_contacts;
-        contacts.listens(node, candidate, term, how, cluster.local_ns(node), stickiness_ns)
+        contacts.check_listens(node, candidate, term, how, cluster.local_ns(node), stickiness_ns)
     }
 
     fn vote_request_handled(&mut self, cluster: &Cluster, request: &VoteRequest) -> Checked {
         let &VoteRequest { voter, candidate, candidacy, must_stick_to, .. } = request;
         match must_stick_to {
             Some(led) if cluster.seen(voter).term_and_vote.term == candidacy.term => {
-                Err(breach(voter, candidate, candidacy.term, Listens::TakesUpTerm, led))
+                Err(check_breach(voter, candidate, candidacy.term, Listens::TakesUpTerm, led))
             }
             _ => Ok(()),
         }

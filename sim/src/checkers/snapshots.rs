@@ -3,7 +3,9 @@
 //! [`applied`](super::applied) checks the contents of a snapshot, when a state machine continues from them.
 
 use super::About;
-use crate::base::{NodeId, PerNode, Violation};
+pub use super::promised::snapshots::*;
+use crate::base::{NodeId, PerNode};
+use crate::findings::Finding;
 use crate::subject::{DiskChange, LogEntry};
 use crate::world::facts::Change;
 use crate::world::{Checked, Cluster, Observer, SnapshotChange, Start};
@@ -21,11 +23,11 @@ pub(super) const ABOUT: &[About] = &[About {
 ///
 /// # Errors
 /// Where the new snapshot has fewer entries.
-pub fn replaced(node: NodeId, before: u64, now: u64) -> Result<(), Box<Violation>> {
+pub(super) fn check_replaced(node: NodeId, before: u64, now: u64) -> Checked {
     if now >= before {
         return Ok(());
     }
-    Err(Violation::found(NAME, move || format!("{node} goes back from its snapshot of {before} to one of {now}")))
+    Err(Finding::SnapshotFalls { node, before, now }.boxed())
 }
 
 /// Checks that a snapshot which `node` got from a leader, or found on its disk, has only committed entries. It has the
@@ -35,20 +37,14 @@ pub fn replaced(node: NodeId, before: u64, now: u64) -> Result<(), Box<Violation
 /// # Errors
 /// Where the snapshot has entries that are not committed, or where its last entry has another term in the committed
 /// log.
-pub fn installed(
-    node: NodeId,
-    index: u64,
-    last_term: Option<u64>,
-    committed: &[LogEntry],
-) -> Result<(), Box<Violation>> {
+pub(super) fn check_installed(node: NodeId, index: u64, last_term: Option<u64>, committed: &[LogEntry]) -> Checked {
     let Some(last) = index.checked_sub(1).and_then(|place| committed.get(place as usize)) else {
-        let detail = format!("{node} has a snapshot of {index} entries, and only {} are committed", committed.len());
-        return Err(Violation::new(NAME, detail));
+        return Err(Finding::SnapshotBeyondCommit { node, index, committed: committed.len() as u64 }.boxed());
     };
     match last_term {
-        Some(term) if term != last.term => Err(Violation::found(NAME, move || {
-            format!("{node} takes the last entry of its snapshot, {index}, for one of term {term}, not {}", last.term)
-        })),
+        Some(term) if term != last.term => {
+            Err(Finding::SnapshotOfOtherTerm { node, index, term, right: last.term }.boxed())
+        }
         _ => Ok(()),
     }
 }
@@ -58,14 +54,12 @@ pub fn installed(
 ///
 /// # Errors
 /// Where the entries after the snapshot are gone (Figure 13, step 6).
-pub fn followed(node: NodeId, index: u64, last_before: u64, last: u64) -> Result<(), Box<Violation>> {
+pub(super) fn check_followed(node: NodeId, index: u64, last_before: u64, last: u64) -> Checked {
     // In the same step, a leader may have replaced the entries after the snapshot by others.
     if last_before <= index || last > index {
         return Ok(());
     }
-    Err(Violation::found(NAME, move || {
-        format!("{node} drops its entries up to {last_before} for a snapshot of {index} that matches its log")
-    }))
+    Err(Finding::SnapshotDropsLog { node, last: last_before, index }.boxed())
 }
 
 /// Checks that a snapshot replaces only applied entries. The log of `node` begins after a snapshot of the first `index`
@@ -74,13 +68,11 @@ pub fn followed(node: NodeId, index: u64, last_before: u64, last: u64) -> Result
 /// # Errors
 /// Where the snapshot has replaced entries that the state machine has not applied.
 #[inline]
-pub fn applied(node: NodeId, index: u64, applied: u64) -> Result<(), Box<Violation>> {
+pub(super) fn check_applied(node: NodeId, index: u64, applied: u64) -> Checked {
     if index <= applied {
         return Ok(());
     }
-    Err(Violation::found(NAME, move || {
-        format!("{node} has compacted its log up to {index} and applied only {applied}")
-    }))
+    Err(Finding::CompactsUnapplied { node, index, applied }.boxed())
 }
 
 /// Checks that a new snapshot on the disk of `node` loses nothing. The old one had the first `before` entries, and the
@@ -89,16 +81,12 @@ pub fn applied(node: NodeId, index: u64, applied: u64) -> Result<(), Box<Violati
 ///
 /// # Errors
 /// Where the snapshot has fewer entries than before, or where acknowledged entries are gone.
-pub fn on_disk(node: NodeId, before: u64, now: u64, last: u64, acknowledged: u64) -> Result<(), Box<Violation>> {
+pub(super) fn check_on_disk(node: NodeId, before: u64, now: u64, last: u64, acknowledged: u64) -> Checked {
     if now < before {
-        return Err(Violation::found(NAME, move || {
-            format!("the snapshot on {node}'s disk falls from {before} to {now}")
-        }));
+        return Err(Finding::DurableSnapshotFalls { node, before, now }.boxed());
     }
     if last.max(now) < acknowledged {
-        return Err(Violation::found(NAME, move || {
-            format!("{node}'s disk has a snapshot of {now} and ends at {last}, after it acknowledged {acknowledged}")
-        }));
+        return Err(Finding::SnapshotLosesAcknowledged { node, index: now, last, acknowledged }.boxed());
     }
     Ok(())
 }
@@ -108,13 +96,11 @@ pub fn on_disk(node: NodeId, before: u64, now: u64, last: u64, acknowledged: u64
 ///
 /// # Errors
 /// Where the snapshot on the disk has more entries.
-pub fn restarted(node: NodeId, durable: u64, found: u64) -> Result<(), Box<Violation>> {
+pub(super) fn check_restarted(node: NodeId, durable: u64, found: u64) -> Checked {
     if found >= durable {
         return Ok(());
     }
-    Err(Violation::found(NAME, move || {
-        format!("{node} restarts from a snapshot of {found} entries, its disk has one of {durable}")
-    }))
+    Err(Finding::RestartsFromOlderSnapshot { node, found, durable }.boxed())
 }
 
 /// Remembers which nodes are installing a snapshot.
@@ -128,20 +114,20 @@ impl Observer for Checker {
     fn started(&mut self, _: &Cluster, start: &Start) -> Checked {
         self.is_installing[start.node] = false;
         let Some(found) = &start.found else { return Ok(()) };
-        restarted(start.node, start.disk.state().snapshot_index, found.snapshot_index)
+        check_restarted(start.node, start.disk.state().snapshot_index, found.snapshot_index)
     }
 
     fn snapshot_changed(&mut self, cluster: &Cluster, change: &Change, snapshot: &SnapshotChange) -> Checked {
         let Change { node, before, now, .. } = change;
         let index = now.snapshot_index;
-        replaced(*node, before.snapshot_index, index)?;
+        check_replaced(*node, before.snapshot_index, index)?;
         let log = if snapshot.is_own { &cluster.view.nodes[*node].log } else { cluster.view.committed.log() };
-        installed(*node, index, snapshot.last_term, log)?;
+        check_installed(*node, index, snapshot.last_term, log)?;
         if snapshot.is_installed {
             self.is_installing[*node] = true;
             return Ok(());
         }
-        followed(*node, index, before.last_index, now.last_index)
+        check_followed(*node, index, before.last_index, now.last_index)
     }
 
     #[inline]
@@ -157,7 +143,7 @@ impl Observer for Checker {
         *is_installing = *is_installing
             && now.applied_index < now.snapshot_index
             && (now.applied_index == before.applied_index || is_writing());
-        if *is_installing { Ok(()) } else { applied(*node, now.snapshot_index, now.applied_index) }
+        if *is_installing { Ok(()) } else { check_applied(*node, now.snapshot_index, now.applied_index) }
     }
 
     #[inline]
@@ -170,7 +156,7 @@ impl Observer for Checker {
         let term = disk.term_and_vote.unwrap_or_default().term;
         let is_excused = view.lost_log_in == Some(term);
         let acknowledged = if is_excused { 0 } else { view.acknowledged.in_term(term) };
-        on_disk(node, view.durable_snapshot, snapshot, disk.last_index, acknowledged)
+        check_on_disk(node, view.durable_snapshot, snapshot, disk.last_index, acknowledged)
     }
 }
 
@@ -180,7 +166,7 @@ mod tests {
 
     #[test]
     fn the_rule_covers_a_node_that_goes_back_to_an_older_snapshot() {
-        assert_eq!(replaced(NodeId(0), 10, 5).expect_err("a violation").checker, ABOUT[0].name);
+        assert_eq!(check_replaced(NodeId(0), 10, 5).expect_err("a violation").checker(), ABOUT[0].name);
         assert!(ABOUT[0].property.contains("never replaces a newer snapshot"));
     }
 }

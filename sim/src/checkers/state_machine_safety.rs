@@ -5,7 +5,8 @@
 //! from then on.
 
 use super::About;
-use crate::base::{NodeId, Violation};
+use crate::base::NodeId;
+use crate::findings::Finding;
 use crate::subject::LogEntry;
 use crate::world::facts::Change;
 pub use crate::world::view::CommittedLog as StateMachineSafety;
@@ -22,7 +23,7 @@ impl StateMachineSafety {
     ///
     /// # Errors
     /// Where a node has committed another entry there.
-    pub fn committed(&mut self, node: NodeId, index: u64, entry: LogEntry) -> Result<bool, Box<Violation>> {
+    pub(super) fn check_committed(&mut self, node: NodeId, index: u64, entry: LogEntry) -> Checked<bool> {
         match self.at(index) {
             Some(known) => agrees(node, index, entry, known).map(|()| false),
             None => {
@@ -39,13 +40,11 @@ impl StateMachineSafety {
     /// # Errors
     /// Where the node has removed some of these entries.
     #[inline]
-    pub fn kept(node: NodeId, committed: u64, last: u64) -> Result<(), Box<Violation>> {
+    pub(super) fn check_kept(node: NodeId, committed: u64, last: u64) -> Checked {
         if committed <= last {
             return Ok(());
         }
-        Err(Violation::found(NAME, move || {
-            format!("{node} drops entries that it held for committed, from {} on", last + 1)
-        }))
+        Err(Finding::DropsCommitted { node, from: last + 1 }.boxed())
     }
 
     /// Checks the order of three indexes that `node` shows: of the last entry that it has applied, of the last one that
@@ -54,13 +53,11 @@ impl StateMachineSafety {
     /// # Errors
     /// Where `applied <= committed <= last` does not hold.
     #[inline]
-    pub fn indexes(node: NodeId, applied: u64, committed: u64, last: u64) -> Result<(), Box<Violation>> {
+    pub(super) fn check_indexes(node: NodeId, applied: u64, committed: u64, last: u64) -> Checked {
         if applied <= committed && committed <= last {
             return Ok(());
         }
-        Err(Violation::found(NAME, move || {
-            format!("{node} has applied {applied}, committed {committed}, and a log that ends at {last}")
-        }))
+        Err(Finding::IndexesOutOfOrder { node, applied, committed, last }.boxed())
     }
 }
 
@@ -68,16 +65,11 @@ impl StateMachineSafety {
 ///
 /// # Errors
 /// Where the two differ.
-fn agrees(node: NodeId, index: u64, entry: LogEntry, known: LogEntry) -> Result<(), Box<Violation>> {
+fn agrees(node: NodeId, index: u64, entry: LogEntry, known: LogEntry) -> Checked {
     if entry == known {
         return Ok(());
     }
-    Err(Violation::found(NAME, move || {
-        format!(
-            "{node} holds entry {index} of term {} for committed, where another of term {} was",
-            entry.term, known.term
-        )
-    }))
+    Err(Finding::CommitsOtherEntry { node, index, term: entry.term, known: known.term }.boxed())
 }
 
 /// The checker. The view has the committed log.
@@ -98,7 +90,7 @@ impl Observer for Checker {
     #[inline]
     fn log_recorded(&mut self, _: &Cluster, change: &Change) -> Checked {
         let Change { node, before, now, .. } = change;
-        StateMachineSafety::kept(*node, before.commit_index, now.last_index)
+        StateMachineSafety::check_kept(*node, before.commit_index, now.last_index)
     }
 
     #[inline]
@@ -109,6 +101,6 @@ impl Observer for Checker {
     #[inline]
     fn stepped(&mut self, _: &Cluster, change: &Change) -> Checked {
         let Change { node, now, .. } = change;
-        StateMachineSafety::indexes(*node, now.applied_index, now.commit_index, now.last_index)
+        StateMachineSafety::check_indexes(*node, now.applied_index, now.commit_index, now.last_index)
     }
 }

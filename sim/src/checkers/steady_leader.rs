@@ -7,8 +7,9 @@
 use std::hash::{Hash, Hasher};
 
 use super::About;
-use crate::base::{MAX_NODES, Membership, NodeId, NodeSet, PerNode, Violation};
-use crate::plan::{Engine, Fault, Heal, Outside, TimedFault};
+use crate::base::{MAX_NODES, Membership, NodeId, NodeSet, PerNode};
+use crate::findings::Finding;
+use crate::schedule::{Action, Effect, Engine, OutsideState, RecoveryPhase, Step};
 use crate::subject::{AnyAdapter, AnyNode, Claim, Observation, Role};
 use crate::world::facts::Change;
 use crate::world::{Checked, Cluster, Observer, Start};
@@ -50,13 +51,7 @@ impl Answers {
     ///
     /// # Errors
     /// Where a quorum has answered it since then.
-    pub fn steps_down(
-        &self,
-        leader: NodeId,
-        term: u64,
-        membership: Membership,
-        since_ns: u64,
-    ) -> Result<(), Box<Violation>> {
+    pub(super) fn check_steps_down(&self, leader: NodeId, term: u64, membership: Membership, since_ns: u64) -> Checked {
         let Some(answered) = self.answered.get(leader.index()) else { return Ok(()) };
         let is_present = |node: &NodeId| {
             *node == leader || matches!(answered[node.index()], (of, at_ns) if of == term && at_ns >= since_ns)
@@ -66,12 +61,7 @@ impl Answers {
             return Ok(());
         }
         let heard = present.without(leader);
-        Err(Violation::new(
-            NAME,
-            format!(
-                "{leader} stops leading term {term}, although {heard:?} have answered it within an election timeout"
-            ),
-        ))
+        Err(Finding::StepsDownNeedlessly { leader, term, heard: heard.into() }.boxed())
     }
 }
 
@@ -82,7 +72,7 @@ impl Answers {
 /// Always.
 #[cold]
 fn would_vote(leader: NodeId, candidate: NodeId) -> Checked {
-    Err(Violation::new(NAME, format!("{leader} leads, and tells {candidate} that it would vote for it")))
+    Err(Finding::LeaderWouldVote { leader, candidate }.boxed())
 }
 
 /// The checker.
@@ -104,26 +94,24 @@ impl Hash for Checker {
     fn hash<H: Hasher>(&self, _: &mut H) {}
 }
 
-/// The nodes whose disk or clock this fault may affect.
-fn weakened_by(timed: &TimedFault) -> NodeSet {
-    match timed.fault.kind() {
-        Fault::SlowDisk { nodes, .. }
-        | Fault::StallDisk { nodes, .. }
-        | Fault::FailWrites { nodes, .. }
-        | Fault::StepClock { nodes, .. }
-        | Fault::FreezeClock { nodes, .. } => match timed.trigger {
-            None => timed.fault.hosts(nodes).narrow(),
-            // A fault that waits for something strikes the node to which that happens.
-            Some(_) => NodeSet::all(MAX_NODES as u8),
-        },
-        _ => NodeSet::default(),
-    }
+/// The nodes whose disk or clock this step may affect.
+fn weakened_by(step: &Step) -> NodeSet {
+    let weakens = |effect: &Effect| {
+        effect.breaks_clocks()
+            || matches!(effect, Effect::SlowDisk { .. } | Effect::StallDisk | Effect::FailWrites { .. })
+    };
+    let faults = step.faults().iter().filter(|fault| weakens(&fault.effect));
+    faults.fold(NodeSet::default(), |all, fault| match step.action {
+        // Its trigger may choose any node.
+        Action::OnMoment(..) => NodeSet::all(MAX_NODES as u8),
+        Action::Now(_) | Action::OnCall(..) => all.union(fault.hosts.narrow()),
+    })
 }
 
 impl Observer for Checker {
     fn started(&mut self, cluster: &Cluster, _: &Start) -> Checked {
         if !std::mem::replace(&mut self.is_prepared, true) && cluster.keeps_time {
-            let weakened = cluster.plan.faults.iter().map(weakened_by);
+            let weakened = cluster.schedule.steps.iter().map(weakened_by);
             self.excused = weakened.fold(NodeSet::default(), NodeSet::union);
             self.answers = Some(Box::default());
         }
@@ -166,16 +154,16 @@ impl Observer for Checker {
         };
         let Some(check_quorum_ns) = cluster.rules[node].check_quorum_ns else { return Ok(()) };
         // In the healed phase, the disk of a leader outside the healed set may hang.
-        let hangs = |heal: &Heal| heal.outside.contains(&Outside::HungDisk);
-        if cluster.now_ns >= cluster.plan.duration_ns && cluster.plan.heal.as_ref().is_some_and(hangs) {
+        let hangs = |heal: &RecoveryPhase| heal.outside.contains(&OutsideState::HungDisk);
+        if cluster.now_ns >= cluster.schedule.duration_ns && cluster.schedule.recovery.as_ref().is_some_and(hangs) {
             return Ok(());
         }
         // A leader whose writes take so long may take its disk for a stalled one. Under random priorities, a write can take any time.
-        if cluster.plan.disk.write_ns.1 >= check_quorum_ns / 2 || cluster.plan.engine != Engine::Time {
+        if cluster.schedule.disk.write_ns.1 >= check_quorum_ns / 2 || cluster.schedule.engine != Engine::Time {
             return Ok(());
         }
         let Some(since_ns) = cluster.local_ns(node).checked_sub(check_quorum_ns / 2) else { return Ok(()) };
         let term = before.term_and_vote.term;
-        answers.steps_down(node, term, cluster.membership_of(node), cluster.clocks[node].world_ns(since_ns))
+        answers.check_steps_down(node, term, cluster.membership_of(node), cluster.clocks[node].world_ns(since_ns))
     }
 }

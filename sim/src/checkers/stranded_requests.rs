@@ -6,7 +6,8 @@
 use std::hash::{Hash, Hasher};
 
 use super::About;
-use crate::base::{NodeId, Violation};
+use crate::base::NodeId;
+use crate::findings::Finding;
 use crate::subject::{RequestId, Role};
 use crate::world::{Answered, Arrival, Checked, Cluster, Observer, Start};
 
@@ -74,16 +75,12 @@ impl Observer for Checker {
         {
             return Ok(());
         }
-        let what = match open.iter().find(|(id, _)| self.forwarded.contains(&(node, *id))) {
-            Some((_, is_read)) => {
-                let request = if *is_read { "read" } else { "command" };
-                format!("it has no timer left, but a {request} that it has forwarded has no outcome")
-            }
+        let finding = match open.iter().find(|(id, _)| self.forwarded.contains(&(node, *id))) {
+            Some((_, true)) => Finding::StrandedRead { node },
+            Some((_, false)) => Finding::StrandedCommand { node },
             None if cluster.membership_of(node).members().contains(node) => return Ok(()),
-            None => {
-                format!("it is no member and has no timer left, but {} of its proposals have no outcome", open.len())
-            }
+            None => Finding::StrandedProposals { node, count: open.len() as u64 },
         };
-        Err(Violation::new(STRANDED_REQUESTS.name, format!("{node}: {what}")))
+        Err(finding.boxed())
     }
 }

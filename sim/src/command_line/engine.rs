@@ -3,9 +3,8 @@
 use clap::{Args as ClapArgs, ValueEnum};
 
 use super::numbers::grouped;
-use crate::plan::limits::MOST_EVENTS_BY_PRIORITY;
-use crate::plan::{Engine, Pct};
 use crate::run::CampaignReport;
+use crate::schedule::{Engine, MOST_EVENTS_BY_PRIORITY, Pct};
 
 /// The engines that can run a single seed. The third, exhaustive search, is the command `explore`.
 #[derive(ValueEnum, Clone, Copy, PartialEq, Eq, Debug, Default)]

@@ -15,8 +15,8 @@ use super::session::Session;
 use super::tape_file::TapeFile;
 use crate::base::{Failure, FailureKind, wrapped};
 use crate::checkers;
-use crate::plan::{Decision, Decisions, Otherwise, PlanError};
 use crate::run::{AnyWorld, RunReport};
+use crate::schedule::{Decision, Decisions, Otherwise, PlanError};
 use crate::shrink::explain::{Explanation, Necessity, Share, TurningPoint, Turns, explain_watched};
 use crate::shrink::{Shrinking, Sizes, shrink_tape_to};
 use crate::subject::SubjectInfo;
@@ -38,12 +38,7 @@ pub(super) fn of_seed(session: &Session, args: &ExplainArgs, found: Found, seed:
     show(session, args, &run, &report, || scenario.record(seed))
 }
 
-pub(super) fn of_tape(
-    session: &Session,
-    subject: &'static SubjectInfo,
-    args: &ExplainArgs,
-    file: &TapeFile<'_>,
-) -> Outcome {
+pub(super) fn of_tape(session: &Session, subject: &SubjectInfo, args: &ExplainArgs, file: &TapeFile<'_>) -> Outcome {
     let tape = file.tape(subject)?.without(&args.target.off(subject)?);
     let report = tape.run().map_err(|problem| problem.to_string())?;
     let run = Run { tape, replay: session.replay_tape(&args.seed_or_tape) };

@@ -11,8 +11,8 @@ use super::protocol::{AnyProtocol, Outcome};
 use crate::base::wrapped;
 use crate::checkers;
 use crate::coverage::engine;
-use crate::plan::FaultClass;
 use crate::run::AnyScenario;
+use crate::schedule::FaultClass;
 use crate::trace::Mark;
 
 #[derive(Serialize)]

@@ -272,7 +272,8 @@ impl Program {
                 SeedOrTape::Tape(file) => {
                     let one = self.find_for(&file, arguments)?;
                     // The tape of real servers contains their cluster file.
-                    let scenarios = if one.subject.is_machine { Vec::new() } else { one.scenarios_with(files)? };
+                    let scenarios =
+                        if one.subject.platform.is_users_code { one.scenarios_with(files)? } else { Vec::new() };
                     shrink::of_tape(&session(one), one.subject, args, &file, &scenarios)
                 }
             },
@@ -323,7 +324,7 @@ impl Program {
             files,
             named_subject: (!is_first && !is_chosen_by_file).then(|| protocol.name()),
             default_scenario: protocol.scenarios().first().map_or(protocol.name(), |scenario| scenario.name),
-            default_count: protocol.subject.effort.seeds.unwrap_or(self.default_count),
+            default_count: protocol.subject.platform.seeds.unwrap_or(self.default_count),
             scenarios: scenarios.map(|scenario| scenario.name).collect(),
         }
     }
@@ -343,7 +344,7 @@ impl Program {
         let mut count = format!("{}, ", self.default_count);
         // Only real servers have a count of their own. Their option has the name of their subject.
         for protocol in &self.protocols {
-            if let Some(seeds) = protocol.subject.effort.seeds {
+            if let Some(seeds) = protocol.subject.platform.seeds {
                 count += &format!("{seeds} with --{}, ", protocol.name());
             }
         }

@@ -189,7 +189,7 @@ impl AnyProtocol {
 
     pub(super) fn explore(&self, session: &Session, args: &ExploreArgs) -> Outcome {
         let (name, (info, searched)) = (self.name(), self.searched);
-        if self.subject.is_machine {
+        if self.subject.platform.has_kernel {
             return Err("--subject: `explore` does not apply to real servers; use `fuzz`".to_owned());
         }
         match (&self.explored_settings, &args.scenario) {

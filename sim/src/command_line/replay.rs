@@ -17,11 +17,11 @@ use super::protocol::{Found, Outcome};
 use super::session::Session;
 use super::tape_file::TapeFile;
 use crate::base::{Failure, text_file, wrapped};
-use crate::plan::PlanError;
 use crate::report::nearby::Doubts;
 use crate::report::page::{Title, data_of, run_page};
 use crate::report::story::Story;
 use crate::run::{AnyWorld, RunReport};
+use crate::schedule::PlanError;
 use crate::shrink::folder::{export_disks, timeline_of, title_of};
 use crate::subject::SubjectInfo;
 use crate::trace::{Divergence, Length, MOST_ON_A_PAGE, Named, Record, Slice, mermaid, perfetto, shiviz, timeline};
@@ -48,12 +48,7 @@ pub(super) fn of_seed(session: &Session, args: &ReplayArgs, found: Found, seed: 
     show(session, args, &run, &report, || scenario.record(seed))
 }
 
-pub(super) fn of_tape(
-    session: &Session,
-    subject: &'static SubjectInfo,
-    args: &ReplayArgs,
-    file: &TapeFile<'_>,
-) -> Outcome {
+pub(super) fn of_tape(session: &Session, subject: &SubjectInfo, args: &ReplayArgs, file: &TapeFile<'_>) -> Outcome {
     let tape = file.tape(subject)?.without(&args.target.off(subject)?);
     let path = file.path.to_string_lossy();
     if args.until.is_some() || args.disks.is_some() {
@@ -104,7 +99,7 @@ fn show_part(
     let mut world = world.map_err(|problem| problem.to_string())?.recorded_with_log_lines();
     let at_disks = |folder: &Path, problem: &dyn std::fmt::Display| format!("--disks: {}: {problem}", folder.display());
     match &args.disks {
-        Some(_) if world.plan().settings.deployment.is_none() => {
+        Some(_) if world.schedule().settings.deployment.is_none() => {
             return Err("--disks: only real servers have files; see --cluster".to_owned());
         }
         Some(folder) if fs::read_dir(folder).is_ok_and(|mut entries| entries.next().is_some()) => {
@@ -206,7 +201,7 @@ fn text(
     report: &RunReport,
 ) -> Result<String, String> {
     let slice = report.failure.as_ref().map_or(Slice::default(), |failure| Slice::of(world.records(), failure));
-    let (nodes, records, _names) = (world.plan().nodes, world.records(), world.plan().settings.names().enter());
+    let (nodes, records, _names) = (world.schedule().nodes, world.records(), world.schedule().settings.names().enter());
     let length = match args.trace {
         _ if args.slice => Length::Slice,
         TraceFormat::Full => Length::Full,
@@ -263,7 +258,7 @@ fn run_in_page(file: &Path) -> Result<Value, String> {
 
 /// The text before the timeline: the cluster and its plan.
 fn head(session: &Session, run: &Run<'_>, world: &AnyWorld, report: &RunReport) -> String {
-    let (plan, Run { scenario, about, .. }) = (world.plan(), run);
+    let (plan, Run { scenario, about, .. }) = (world.schedule(), run);
     let heal = match (world.checks_progress(), world.heals_as_raft()) {
         (true, true) => ", then a phase in which one quorum works normally",
         (true, false) => ", then a phase in which all nodes work normally",
@@ -278,7 +273,7 @@ fn head(session: &Session, run: &Run<'_>, world: &AnyWorld, report: &RunReport) 
         counted(plan.nodes.into(), "node"),
         plan.duration_ns / 1_000_000,
         counted(plan.fault_count(), "planned fault"),
-        plan.for_printing().surroundings_in_words()
+        plan.surroundings_in_words()
     )
 }
 
@@ -330,7 +325,7 @@ fn verdict(
     }
     // Real servers have thousands of operations.
     if failure.checker == "linearizability"
-        && !world.subject().is_machine
+        && world.subject().platform.is_users_code
         && let Some(words) = world.history().explanation()
     {
         let _ = write!(

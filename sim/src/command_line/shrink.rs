@@ -50,7 +50,7 @@ pub(super) fn of_seed(session: &Session, args: &ShrinkArgs, found: Found, seed: 
 /// `scenarios` are all scenarios of the protocol.
 pub(super) fn of_tape(
     session: &Session,
-    subject: &'static SubjectInfo,
+    subject: &SubjectInfo,
     args: &ShrinkArgs,
     file: &TapeFile<'_>,
     scenarios: &[AnyScenario],

@@ -53,7 +53,7 @@ impl<'a> TapeFile<'a> {
     ///
     /// # Errors
     /// If the text is not a valid tape. The message is one line, with the file and the field.
-    pub(super) fn tape(&self, subject: &'static SubjectInfo) -> Result<AnyTape, String> {
+    pub(super) fn tape(&self, subject: &SubjectInfo) -> Result<AnyTape, String> {
         let path = self.path.display();
         let tape = AnyTape::from_json(subject, &self.text).map_err(|problem| format!("{path}: {problem}"))?;
         warnings(subject, &self.text).iter().for_each(|warning| warn(&format!("{path}: {warning}")));

@@ -1,9 +1,7 @@
-//! The parts of a plan that can be removed one by one. Shrinking, `explain` and the strategies for proptest all remove them here.
+//! The parts of a plan that can be removed one by one. `explain` tries a run without each.
 
-use super::faults::TimedFault;
-use super::operation::TimedOperation;
-use super::{DiskPlan, Network, Plan};
-use crate::base::{NodeId, NodeSet};
+use super::{Plan, TimedFault};
+use crate::schedule::{Background, TimedOperation, Wording};
 
 /// A part of a plan that can be removed.
 #[derive(Clone, PartialEq, Debug)]
@@ -33,21 +31,20 @@ pub enum Part {
 }
 
 impl Part {
-    /// The faults that last for the whole run, in the order in which shrinking removes them.
-    pub(crate) const LASTING: [Self; 8] = [
-        Self::UnevenLatency,
-        Self::Loss,
-        Self::Duplication,
-        Self::Reordering,
-        Self::StaleReplay,
-        Self::ClockDrift,
-        Self::TornWrites,
-        Self::LostWrites,
-    ];
-
-    /// True for what happens to single messages.
-    pub(crate) fn is_of_network(&self) -> bool {
-        matches!(self, Self::Loss | Self::Duplication | Self::Reordering | Self::StaleReplay)
+    /// `None` unless it lasts for the whole run.
+    fn background(&self) -> Option<Background> {
+        Some(match self {
+            Self::Loss => Background::Loss,
+            Self::Duplication => Background::Duplication,
+            Self::Reordering => Background::Reordering,
+            Self::StaleReplay => Background::StaleReplay,
+            Self::UnevenLatency => Background::UnevenLatency,
+            Self::DiskLatency => Background::DiskLatency,
+            Self::LostWrites => Background::LostWrites,
+            Self::TornWrites => Background::TornWrites,
+            Self::ClockDrift => Background::ClockDrift,
+            Self::Fault(_) | Self::Operation(_) => return None,
+        })
     }
 
     pub(crate) fn all_of<Settings: Clone>(plan: &Plan<Settings>) -> Vec<Self> {
@@ -71,48 +68,16 @@ impl Part {
     /// `plan` without this part.
     pub(crate) fn removed_from<Settings: Clone>(&self, plan: &Plan<Settings>) -> Plan<Settings> {
         let mut plan = plan.clone();
-        self.remove_from(&mut plan);
+        if let Some(background) = self.background() {
+            background.remove_from(&mut plan.network, &mut plan.disk, &mut plan.links, &mut plan.clock_drift_ppm);
+        } else if let Some(place) =
+            plan.faults.iter().position(|other| matches!(self, Self::Fault(own) if own == other))
+        {
+            plan.faults.remove(place);
+        } else if let Some(place) = plan.operations.iter().position(|other| *self == Self::Operation(*other)) {
+            plan.operations.remove(place);
+        }
         plan
-    }
-
-    pub(crate) fn remove_from_network(&self, network: &mut Network) {
-        match self {
-            Self::Loss => network.loss_ppm = 0,
-            Self::Duplication => network.duplication_ppm = 0,
-            Self::Reordering => (network.reordering_ppm, network.reordering_ns) = (0, 0),
-            Self::StaleReplay => (network.stale_ppm, network.stale_ns) = (0, 0),
-            _ => {}
-        }
-    }
-
-    pub(crate) fn remove_from_disk(&self, disk: &mut DiskPlan) {
-        match self {
-            Self::DiskLatency => disk.write_ns = (0, 0),
-            Self::LostWrites => (disk.loses, disk.tears) = (false, false),
-            Self::TornWrites => disk.tears = false,
-            _ => {}
-        }
-    }
-
-    pub(crate) fn remove_from<Settings>(&self, plan: &mut Plan<Settings>) {
-        match self {
-            Self::Loss | Self::Duplication | Self::Reordering | Self::StaleReplay => {
-                self.remove_from_network(&mut plan.network);
-            }
-            Self::DiskLatency | Self::LostWrites | Self::TornWrites => self.remove_from_disk(&mut plan.disk),
-            Self::UnevenLatency => plan.links.clear(),
-            Self::ClockDrift => plan.clock_drift_ppm.iter_mut().for_each(|drift| *drift = 0),
-            Self::Fault(fault) => {
-                if let Some(place) = plan.faults.iter().position(|other| other == fault) {
-                    plan.faults.remove(place);
-                }
-            }
-            Self::Operation(operation) => {
-                if let Some(place) = plan.operations.iter().position(|other| other == operation) {
-                    plan.operations.remove(place);
-                }
-            }
-        }
     }
 
     /// The time in milliseconds at which the part takes effect. `None` for one that lasts for the whole run.
@@ -129,6 +94,10 @@ impl Part {
     /// [`MESSAGE_KINDS`](crate::Subject::MESSAGE_KINDS).
     #[must_use]
     pub fn words<Settings>(&self, plan: &Plan<Settings>, kinds: &[&str]) -> String {
+        self.in_words(plan, Wording::of_kinds(kinds))
+    }
+
+    pub(crate) fn in_words<Settings>(&self, plan: &Plan<Settings>, wording: Wording<'_>) -> String {
         let ppm = |what: &str, ppm: u32| format!("{what} {}.{:02} % of all messages", ppm / 10_000, ppm / 100 % 100);
         match self {
             Self::Loss => ppm("the network loses", plan.network.loss_ppm),
@@ -143,45 +112,10 @@ impl Part {
             Self::LostWrites => "crashes lose writes that are not complete".to_owned(),
             Self::TornWrites => "crashes leave parts of writes that are not complete".to_owned(),
             Self::ClockDrift => format!("clocks drift by {:?} ppm", plan.clock_drift_ppm),
-            Self::Fault(TimedFault { at_ns, fault, trigger }) => {
-                let at_ms = at_ns / 1_000_000;
-                match trigger {
-                    None => format!("at {at_ms} ms  {}", fault.in_words(kinds)),
-                    Some(trigger) => {
-                        format!(
-                            "from {at_ms} ms on, {}:  {}",
-                            trigger.in_words(kinds),
-                            fault.in_words_for(trigger.aim, kinds)
-                        )
-                    }
-                }
-            }
+            Self::Fault(timed) => timed.in_words(plan.nodes, wording),
             Self::Operation(TimedOperation { at_ns, operation }) => {
                 format!("at {} ms  an operator asks to {operation}", at_ns / 1_000_000)
             }
         }
-    }
-}
-
-impl<Settings> Plan<Settings> {
-    /// Removes `gone` from a cluster of at least two, with everything that strikes only this node. The nodes after it get the next
-    /// lower numbers.
-    pub(crate) fn remove_node(&mut self, gone: NodeId) {
-        let (before, mut pair) = (usize::from(self.nodes), 0..);
-        self.links.retain(|_| pair.next().is_none_or(|pair| ![pair / before, pair % before].contains(&gone.index())));
-        self.nodes -= 1;
-        self.clock_drift_ppm.remove(gone.index());
-        self.members = self.members.renumbered_without(gone);
-        if self.members.is_empty() || self.nodes >= crate::base::MAX_NODES as u8 {
-            self.members = NodeSet::all(self.nodes);
-        }
-        self.faults.retain_mut(|timed| {
-            timed.fault.renumber_without(gone);
-            !timed.fault.strikes_nobody() && timed.fault.validate(self.nodes).is_ok()
-        });
-        self.operations.retain_mut(|timed| {
-            timed.operation.renumber_without(gone);
-            timed.operation.validate(self.nodes).is_ok()
-        });
     }
 }

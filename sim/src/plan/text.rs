@@ -3,12 +3,11 @@
 use std::fmt::{self, Debug};
 
 use super::Plan;
-use super::describe::clocks_in_words;
-use super::order::{Engine, Pct};
 use super::parts::Part;
 use crate::base::wrapped;
+use crate::schedule::{Engine, Pct, Schedule, clocks_in_words};
 
-impl Plan<&dyn Debug> {
+impl<Settings: Debug> Schedule<Settings> {
     /// The settings, network, disks, clocks and clients, as rows of a table.
     pub(crate) fn surroundings_in_words(&self) -> String {
         [
@@ -20,14 +19,16 @@ impl Plan<&dyn Debug> {
         ]
         .concat()
     }
+}
 
+impl Plan<&dyn Debug> {
     /// The surroundings, and a row for each fault and operation.
     fn in_words(&self) -> String {
         let mut text = format!("a cluster of {} for {} ms\n", self.nodes, self.duration_ns / 1_000_000);
         if self.members.len() != usize::from(self.nodes) {
             text += &row("members", &self.members.to_string());
         }
-        text += &self.surroundings_in_words();
+        text += &self.clone().lower(0).surroundings_in_words();
         let links = (!self.links.is_empty()).then_some(("links", Part::UnevenLatency));
         let faults = self.faults.iter().map(|fault| ("fault", Part::Fault(fault.clone())));
         let operations = self.operations.iter().map(|operation| ("operation", Part::Operation(*operation)));
@@ -49,7 +50,7 @@ impl<Settings: Debug> Debug for Plan<Settings> {
 }
 
 impl<Settings: Debug> Plan<Settings> {
-    pub(crate) fn for_printing(&self) -> Plan<&dyn Debug> {
+    fn for_printing(&self) -> Plan<&dyn Debug> {
         self.with_settings(&self.settings)
     }
 }

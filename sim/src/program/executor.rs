@@ -24,7 +24,8 @@ use super::promise::Promise;
 use super::tokio;
 use super::waits::{self, Waits};
 use crate::base::clock::HORIZON_NS;
-use crate::base::{Choice, NodeId, Points};
+use crate::base::{Choice, NodeId};
+use crate::context::{RemarkKind, RunContext};
 use crate::subject::Options;
 
 /// The order of ready tasks changes once in this period, about 134 ms. The period is long, so that a step keeps its order when
@@ -496,7 +497,7 @@ impl Executor {
         match (result, exit.may_panic.take()) {
             (Err(payload), false) => panic::resume_unwind(payload),
             (Err(_), true) => {
-                Points::remark(&|| format!("{node} panics after a disk error"));
+                RunContext::remark(RemarkKind::Other, &|| format!("{node} panics after a disk error"));
                 exit.has_happened.set(true);
             }
             (Ok(()), _) if exit.is_due.get() || self.tasks() == 0 => {
@@ -515,9 +516,9 @@ impl Executor {
         drop(timers);
         let _entered = self.enter(Phase::Runs);
         busy::begin_step(budget);
-        waits::begin_step(Points::is_recorded());
+        waits::begin_step(RunContext::is_recorded());
         crate::base::hermetic::show_time(self.now_ns());
-        crate::base::hermetic::show_wall_lag(self.0.node);
+        crate::base::hermetic::show_wall_lag(|| RunContext::process(self.0.node).wall_lag_ns);
         let mut polls = 0;
         let mut poll_tasks = || {
             let before = polls;

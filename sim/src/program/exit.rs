@@ -9,7 +9,7 @@ use super::promise::Promise;
 const SIGNALS: [i32; 2] = [SIGTERM, SIGINT];
 pub(super) const SIGINT: i32 = 2;
 pub(super) const SIGTERM: i32 = 15;
-/// No real signal has this number. It stands for [`Signal::GoOn`](crate::base::Signal::GoOn).
+/// No real signal has this number. It stands for [`Signal::GoOn`](crate::context::Signal::GoOn).
 pub(super) const GO_ON: i32 = 0;
 
 /// The state of one process.

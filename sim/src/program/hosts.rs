@@ -9,7 +9,8 @@ use super::io::fs::Drive;
 use super::map::{self, MapAnswer, MapCommand};
 use super::script::{Error, Faults, hosts_are_idle, may_go_on};
 use super::{Condition, Node, Program, View};
-use crate::base::{Choice, Order, Points};
+use crate::base::Choice;
+use crate::context::{Order, RunContext};
 use crate::linearizability::{Access, Outcome};
 use crate::subject::{Options, System};
 use crate::workload::{Call, Reply, Workload};
@@ -93,12 +94,12 @@ impl Program for System {
         let system = node.settings().clone();
         let all: &Vec<Code> = system.0.code.0.downcast_ref().expect("a test has made the system");
         match &all[node.id().index()] {
-            _ if Points::of_node(node.id()).is_stopped => Ok(()),
+            _ if RunContext::process(node.id()).is_stopped => Ok(()),
             Code::Host(host, number) => host.start(*number).await.map_err(|error| error.text),
             Code::Client(script) => {
                 hosts_are_idle().await;
                 script.start(Faults(system.clone())).await.map_err(|error| error.report())?;
-                Points::order(Order::Ends(node.id()));
+                RunContext::order(Order::Ends(node.id()));
                 Ok(())
             }
             Code::Condition(condition, timeout) => watch(&node, &**condition, *timeout).await,

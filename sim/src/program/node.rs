@@ -18,8 +18,8 @@ use super::state::{NodeState, WriteResult};
 use super::view::Decided;
 use super::waits::DISK;
 use super::{IoAsk, IoSetup, Program};
-use crate::base::{NodeId, NodeSet, RUNAWAY};
-use crate::plan::WriteError;
+use crate::base::{NO_BACKOFF, NodeId, NodeSet};
+use crate::schedule::WriteError;
 use crate::subject::{Disk, LogEntry, RequestId, Response, Setup};
 
 /// One running node, as its [program](Program) sees it. A clone is the same node, so that each task can have one.
@@ -499,7 +499,7 @@ impl<P: Program> Ask<P> {
                 Self::Send(to, Packet { kind, says: Says::Segment(segment) })
             }
             IoAsk::Write(write) => Self::Write(*write.downcast().expect("only a program with a drive has files")),
-            IoAsk::Storm(detail) => Self::Violate(RUNAWAY, detail),
+            IoAsk::Storm(detail) => Self::Violate(NO_BACKOFF, detail),
             IoAsk::Block => Self::Block,
         }
     }

@@ -1,10 +1,10 @@
 //! Where tasks, sockets and open files were made, for reports that name them.
 
 use std::panic::Location;
-use std::sync::{Mutex, PoisonError};
 
 use crate::base::panics::on_any_machine;
 use crate::base::sorting::sort_by_key;
+use crate::compat::static_name;
 
 /// The call that spawned a task. `None` for the first task of a node, which runs [`Program::run`](super::Program::run).
 pub(super) type Origin = Option<&'static Location<'static>>;
@@ -49,18 +49,11 @@ impl Census {
     /// Adds the numbers to `sizes`, with one entry for each line of source code.
     pub(super) fn add_to(&self, sizes: &mut Vec<(&'static str, u64)>) {
         for (things, at, count) in &self.0 {
-            let name = interned(format!("{things} at {}:{}", on_any_machine(at.file()), at.line()));
+            let name = static_name(&format!("{things} at {}:{}", on_any_machine(at.file()), at.line()));
             match sizes.iter_mut().find(|(known, _)| *known == name) {
                 Some((_, sum)) => *sum += *count as u64,
                 None => sizes.push((name, *count as u64)),
             }
         }
     }
-}
-
-/// The names of sizes must be static. Each is leaked once in a process.
-fn interned(name: String) -> &'static str {
-    static NAMES: Mutex<Vec<&'static str>> = Mutex::new(Vec::new());
-    let mut names = NAMES.lock().unwrap_or_else(PoisonError::into_inner);
-    names.iter().copied().find(|known| *known == name).unwrap_or_else(|| *names.push_mut(name.leak()))
 }

@@ -6,7 +6,7 @@ use super::node::{Ask, Node};
 use super::{Packet, Process, Program, Says, View};
 use crate::base::{About, Choice, Membership, NodeId, NodeSet};
 use crate::linearizability::{Access, Op, Outcome, Verdict};
-use crate::plan::WriteError;
+use crate::schedule::WriteError;
 use crate::subject::{
     Claim, Disk, EXITS, Input, LeadershipMessage, LogEntry, Observation, Options, Outputs, Setup, Silence, Subject,
     conditions_of,

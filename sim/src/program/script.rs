@@ -9,14 +9,18 @@ use super::exit::GO_ON;
 use super::signal::unix::{SignalKind, signal};
 use crate::base::hermetic::IS_HERMETIC;
 use crate::base::panics::on_any_machine;
-use crate::base::{HostChange, HostSet, LinkChange, Order, Points};
-use crate::plan::LONGEST_NS;
+use crate::base::{HostSet, in_ms};
+use crate::context::{Order, RunContext};
+use crate::schedule::{Effect, Injection, LONGEST_NS, WriteError};
 
 pub use crate::subject::system::System;
 
 /// Reports show so many characters of the `Debug` text of an error.
 const LONGEST_DEBUG: usize = 300;
 const DAY_NS: u64 = 86_400_000_000_000;
+
+const IO_ERRORS: Effect = Effect::FailWrites { error: WriteError::Io, down_ns: 0 };
+const NO_ROOM: Effect = Effect::FillDisk { room_bytes: 0 };
 
 /// The faults that a client of a [`Test`](crate::Test) can cause. Each takes effect when the client next waits, and lasts until a script ends it.
 /// So it can outlast the script: a host that is not restarted is still down for the workload and for `eventually`.
@@ -39,37 +43,43 @@ impl Faults {
     /// A host that is in both counts as one of the smaller set. So `partition("store-1", "store")` cuts that store off from the others.
     #[track_caller]
     pub fn partition(&self, one: &str, other: &str) {
-        self.change_links(one, other, true, LinkChange::Cut);
+        let (one, other) = self.sides(one, other);
+        inject(&[(one, Effect::Partition { peers: Some(other) })], format!("partition between {one:?} and {other:?}"));
     }
 
     /// Like [`partition`](Self::partition), in one direction.
     #[track_caller]
     pub fn partition_one_way(&self, from: &str, to: &str) {
-        self.change_links(from, to, false, LinkChange::Cut);
+        let (from, to) = self.sides(from, to);
+        inject(&[(from, Effect::OneWayPartition { to })], format!("partition from {from:?} to {to:?}"));
     }
 
     /// Ends the partitions between `one` and `other`, in both directions.
     #[track_caller]
     pub fn repair(&self, one: &str, other: &str) {
-        self.change_links(one, other, true, LinkChange::Repair);
+        let (one, other) = self.sides(one, other);
+        let says = format!("the partition between {one:?} and {other:?} ends");
+        undo(&[(one, Effect::Partition { peers: Some(other) })], says);
     }
 
     /// Messages between `one` and `other` wait until they are [released](Self::release). Each link holds up to 65,535.
     #[track_caller]
     pub fn hold(&self, one: &str, other: &str) {
-        self.change_links(one, other, true, LinkChange::Hold);
+        let (one, other) = self.sides(one, other);
+        inject(&[clog(one, other), clog(other, one)], format!("messages between {one:?} and {other:?} are held"));
     }
 
     /// The messages that were [held](Self::hold) arrive now, and later ones pass.
     #[track_caller]
     pub fn release(&self, one: &str, other: &str) {
-        self.change_links(one, other, true, LinkChange::Release);
+        let (one, other) = self.sides(one, other);
+        undo(&[clog(one, other), clog(other, one)], format!("messages between {one:?} and {other:?} are released"));
     }
 
     /// Ends all partitions and holds that scripts have made.
     pub fn heal(&self) {
         let all = HostSet::all(self.0.0.names.all().len() as u8);
-        Points::order(Order::Links { from: all, to: all, is_both: false, change: LinkChange::Heal });
+        undo(&[(all, Effect::OneWayPartition { to: all }), clog(all, all)], "all partitions and holds end".to_owned());
     }
 
     // ---- Processes ----
@@ -77,40 +87,46 @@ impl Faults {
     /// The power fails. Files lose what is not durable, and peers hear nothing until the [restart](Self::restart).
     #[track_caller]
     pub fn crash(&self, hosts: &str) {
-        self.change_servers(hosts, HostChange::Crash);
+        let hosts = self.servers(hosts);
+        inject(&[(hosts, Effect::Crash)], format!("crash of {hosts:?}"));
     }
 
     /// Sends SIGKILL. Files keep what was written. The connections of the process are closed, and new ones are refused.
     #[track_caller]
     pub fn kill(&self, hosts: &str) {
-        self.change_servers(hosts, HostChange::Kill);
+        let hosts = self.servers(hosts);
+        inject(&[(hosts, Effect::Kill)], format!("SIGKILL for {hosts:?}"));
     }
 
     /// Sends SIGTERM, or SIGINT to a process that [handles](crate::signal) only that, and waits until it has exited. A process
     /// that handles neither is [killed](Self::kill).
     #[track_caller]
     pub fn stop(&self, hosts: &str) -> impl Future<Output = ()> + use<> {
-        self.change_servers(hosts, HostChange::Stop);
+        let hosts = self.servers(hosts);
+        inject(&[(hosts, Effect::Terminate)], format!("SIGTERM for {hosts:?}"));
         hosts_are_idle()
     }
 
     /// Starts the programs again, and waits until the hosts are idle. A process that still runs is [killed](Self::kill) first.
     #[track_caller]
     pub fn restart(&self, hosts: &str) -> impl Future<Output = ()> + use<> {
-        self.change_servers(hosts, HostChange::Restart);
+        let hosts = self.servers(hosts);
+        undo(&[(hosts, Effect::Kill)], format!("restart of {hosts:?}"));
         hosts_are_idle()
     }
 
     /// Suspends the hosts, as a virtual machine is. Their clocks go on, and messages wait for them.
     #[track_caller]
     pub fn pause(&self, hosts: &str) {
-        self.change_servers(hosts, HostChange::Pause);
+        let hosts = self.servers(hosts);
+        inject(&[(hosts, Effect::Pause)], format!("pause of {hosts:?}"));
     }
 
     /// Ends a [pause](Self::pause).
     #[track_caller]
     pub fn resume(&self, hosts: &str) {
-        self.change_servers(hosts, HostChange::Resume);
+        let hosts = self.servers(hosts);
+        undo(&[(hosts, Effect::Pause)], format!("end of the pause of {hosts:?}"));
     }
 
     // ---- Disks and clocks ----
@@ -118,25 +134,28 @@ impl Faults {
     /// Syncs fail with an I/O error. A process that exits or panics because of that stays down until its [restart](Self::restart).
     #[track_caller]
     pub fn fail_disk(&self, hosts: &str) {
-        self.change_servers(hosts, HostChange::FailDisk);
+        let hosts = self.servers(hosts);
+        inject(&[(hosts, IO_ERRORS)], format!("I/O errors on the disks of {hosts:?}"));
     }
 
     /// Like [`fail_disk`](Self::fail_disk), but what fails are the writes that make a file longer.
     #[track_caller]
     pub fn fill_disk(&self, hosts: &str) {
-        self.change_servers(hosts, HostChange::FillDisk);
+        let hosts = self.servers(hosts);
+        inject(&[(hosts, NO_ROOM)], format!("no room on the disks of {hosts:?}"));
     }
 
     /// The disks work again.
     #[track_caller]
     pub fn repair_disk(&self, hosts: &str) {
-        self.change_servers(hosts, HostChange::RepairDisk);
+        let hosts = self.servers(hosts);
+        undo(&[(hosts, IO_ERRORS), (hosts, NO_ROOM)], format!("repair of the disks of {hosts:?}"));
     }
 
     /// Sets the clocks forward, so that timers fire early. This may include clients.
     #[track_caller]
     pub fn move_clock_forward(&self, hosts: &str, by: Duration) {
-        Points::order(Order::Hosts(self.find(hosts), HostChange::MoveClock { by_ns: in_ns(by) }));
+        move_clocks(self.find(hosts), in_ns(by));
     }
 
     /// Sets `SystemTime` back. As on Linux, `Instant` and timers go on as before. This needs the feature `hermetic`.
@@ -145,29 +164,31 @@ impl Faults {
         if !IS_HERMETIC {
             panic!("`SystemTime` is simulated only with the feature `hermetic` of `sim`");
         }
-        Points::order(Order::Hosts(self.find(hosts), HostChange::MoveClock { by_ns: -in_ns(by) }));
+        move_clocks(self.find(hosts), -in_ns(by));
     }
 
+    /// The hosts at the two ends of some links.
     #[track_caller]
-    fn change_links(&self, one: &str, other: &str, is_both: bool, change: LinkChange) {
+    fn sides(&self, one: &str, other: &str) -> (HostSet, HostSet) {
         let (from, to) = match (self.find(one), self.find(other)) {
             (from, to) if from == to => (from, to),
             (from, to) if from.len() <= to.len() => (from, to.difference(from)),
             (from, to) => (from.difference(to), to),
         };
         assert!(from.union(to).len() > 1, "there is no link between {one:?} and {other:?}: that is one host");
-        Points::order(Order::Links { from, to, is_both, change });
+        (from, to)
     }
 
+    /// The hosts of a fault that must not hit a client.
     #[track_caller]
-    fn change_servers(&self, names: &str, change: HostChange) {
+    fn servers(&self, names: &str) -> HostSet {
         let (hosts, layout) = (self.find(names), &self.0.0);
         let clients = hosts.intersection(layout.clients.union(layout.conditions));
         assert!(
             clients.is_empty(),
             "this fault cannot strike {clients:?}: it is only for what `host` or `hosts` has added"
         );
-        Points::order(Order::Hosts(hosts, change));
+        hosts
     }
 
     #[track_caller]
@@ -178,6 +199,28 @@ impl Faults {
             Err(problem) => panic!("{problem}"),
         }
     }
+}
+
+fn inject(faults: &[(HostSet, Effect)], says: String) {
+    RunContext::order(Order::Inject { faults: lasting(faults), says });
+}
+
+fn undo(faults: &[(HostSet, Effect)], says: String) {
+    RunContext::order(Order::Undo { faults: lasting(faults), says });
+}
+
+fn lasting(faults: &[(HostSet, Effect)]) -> Vec<Injection> {
+    faults.iter().map(|(hosts, effect)| Injection::lasting(*hosts, *effect)).collect()
+}
+
+fn clog(from: HostSet, to: HostSet) -> (HostSet, Effect) {
+    (from, Effect::Clog { to, room: u16::MAX, is_swizzled: false })
+}
+
+fn move_clocks(hosts: HostSet, by_ns: i64) {
+    let direction = if by_ns < 0 { "back" } else { "forward" };
+    let says = format!("clocks of {hosts:?} set {direction} by {}", in_ms(by_ns.unsigned_abs()));
+    inject(&[(hosts, Effect::StepClock { by_ns })], says);
 }
 
 #[track_caller]
@@ -197,7 +240,7 @@ pub(super) fn may_go_on() -> impl Future<Output = ()> {
 }
 
 pub(super) fn hosts_are_idle() -> impl Future<Output = ()> {
-    Points::order(Order::Waits(Executor::current().node()));
+    RunContext::order(Order::Waits(Executor::current().node()));
     may_go_on()
 }
 

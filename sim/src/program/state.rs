@@ -16,8 +16,9 @@ use super::inbox::Inbox;
 use super::io::Io;
 use super::local::Local;
 use super::promise::Promise;
-use crate::base::{Choice, NodeId, Points, Signal, one_line};
-use crate::plan::{Operation, WriteError};
+use crate::base::{Choice, NodeId, one_line};
+use crate::context::{RemarkKind, RunContext, Signal};
+use crate::schedule::{Operation, WriteError};
 use crate::subject::{Layout, Options, RequestId};
 
 /// The largest number of writes that may complete at one instant. Correct programs stay far below it.
@@ -171,7 +172,7 @@ impl NodeState {
             return result.err();
         }
         exit.is_due.set(true);
-        Points::remark(&|| {
+        RunContext::remark(RemarkKind::Other, &|| {
             result
                 .as_ref()
                 .map_or_else(|error| format!("{node} exits: {}", one_line(error)), |()| format!("{node} exits"))
@@ -182,13 +183,13 @@ impl NodeState {
     /// Called before a step for a deadline, which is how a signal arrives.
     pub(super) fn take_signal(&self) -> bool {
         let (exit, node) = (self.executor.exit(), self.executor.node());
-        match Points::take_signal(node) {
+        match RunContext::take_signal(node) {
             None => return false,
             Some(Signal::Terminate) => exit.signal(),
             Some(Signal::Kill) => exit.has_happened.set(true),
             Some(Signal::GoOn) => exit.notify(GO_ON),
         }
-        if exit.has_happened.get() && Points::of_node(node).is_stopped {
+        if exit.has_happened.get() && RunContext::process(node).is_stopped {
             self.executor.io().inspect(|io| io.close_sockets());
         }
         true
@@ -212,7 +213,7 @@ impl NodeState {
     /// What they wait for goes to the notes of the run, because a failure must be the same whether or not its run is recorded.
     pub(super) fn waiting_tasks(&self) -> Vec<String> {
         let (node, waits) = (self.executor.node(), self.executor.waits().describe());
-        Points::add_waits(&mut waits.into_iter().map(|line| format!("{node}, {line}")));
+        RunContext::with(|context| context.waits.extend(waits.iter().map(|line| format!("{node}, {line}"))));
         let mut tasks = self.executor.waiting_tasks();
         if let (Some(last), Some(error)) = (tasks.last_mut(), &*self.last_error.borrow()) {
             *last = format!("{last}. Its last command that failed has the error: {error}");

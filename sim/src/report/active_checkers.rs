@@ -10,9 +10,9 @@ use litemap::LiteMap;
 use super::adapter_hints::{hints_at, hints_in};
 use crate::base::{Choices, GROWTH, NodeId, PerNode, WIDTH, wrapped};
 use crate::checkers::{CHANGES_END, LATER_TERMS, LEADER_DUTIES, MEMBERS_SERVE, SPLIT_VOTES, STRANDED_REQUESTS, all_of};
-use crate::plan::{Engine, PlanError};
 use crate::run::growth::{counts_memory, is_long};
 use crate::run::{AnyScenario, AnyWorld, NOT_AVAILABLE};
+use crate::schedule::{Engine, PlanError};
 use crate::subject::{AnyAdapter, RequestId, SubjectInfo, check_invariant_is_asked, has_own_invariant};
 use crate::world::healed::LEFTOVERS;
 
@@ -212,12 +212,12 @@ impl ActiveCheckers {
         let (subject, mut shown) = (scenario.subject(), Vec::new());
         let (mut hints, mut unrepeatable, mut silent) = (Vec::new(), None, None);
         let (mut asked, mut answered, mut has_fault_points) = (0, 0, false);
-        let (sample, compared) = subject.effort.sample;
+        let (sample, compared) = subject.platform.sample;
         for (place, seed) in seeds.by_ref().take(sample).enumerate() {
             if place < compared && unrepeatable.is_none() {
                 unrepeatable = second_run::warning(scenario, seed)?;
             }
-            let mut world = AnyWorld::new(scenario.plan(seed), seed)?;
+            let mut world = AnyWorld::new(scenario.plan(seed).schedule(&[])?, seed)?;
             world.with_nodes(|world, adapter| {
                 world.finish(adapter);
                 look_at(world, adapter, seed, &mut shown);
@@ -234,7 +234,7 @@ impl ActiveCheckers {
                 (asked, answered) = (asked + 1, answered + usize::from(op.reply().is_some()));
             }
             if let Some(failure) = world.failure().filter(|_| hints.is_empty()) {
-                hints = hints_at(AnyWorld::new(scenario.plan(seed), seed)?, failure);
+                hints = hints_at(AnyWorld::new(scenario.plan(seed).schedule(&[])?, seed)?, failure);
             }
             if NEEDS.iter().all(|(part, _)| shown.contains(part)) {
                 break;
@@ -242,7 +242,7 @@ impl ActiveCheckers {
         }
         // Long runs are too rare for the sample.
         let mut others = seeds.take(scenario.source.long_one_in.saturating_mul(20) as usize);
-        if scenario.source.has_long_runs() && others.any(|seed| is_long(&scenario.plan(seed))) {
+        if scenario.source.has_long_runs() && others.any(|seed| is_long(&scenario.plan(seed).lower(0))) {
             shown.push(Part::LongRuns);
         }
         let unanswered = (asked >= FEW_REQUESTS && answered == 0).then(|| {
@@ -276,13 +276,13 @@ impl ActiveCheckers {
         // The workload of real servers is in their settings.
         let settings = scenario.plan(0).settings;
         let (mut active, is_test) = (Vec::new(), settings.layout().is_some());
-        for checker in all_of(settings.subject).map(|about| about.name).filter(|name| !off.contains(name)) {
+        for checker in all_of(&settings.subject).map(|about| about.name).filter(|name| !off.contains(name)) {
             match missing(checker).map(|(part, _)| part) {
                 None => active.push(checker),
                 Some(Part::Decided | Part::Invariant) if has_log => {}
                 Some(Part::Access) if settings.subject.workload.is_some() => {}
                 // A real server cannot show more, and neither can a `Test`.
-                Some(part) if (subject.is_machine || is_test) && *part != Part::Heal => {}
+                Some(part) if (!subject.platform.is_users_code || is_test) && *part != Part::Heal => {}
                 Some(part) if part.is_of_raft() && !may_be_raft || part.needs_clients() && !subject.has_clients => {}
                 Some(Part::LongRuns) if scenario.source.has_long_runs() => {
                     idle.entry(Part::MoreSeeds).or_default().push(checker);
@@ -369,7 +369,7 @@ fn why_progress_is_unchecked(scenario: &AnyScenario, is_raft: bool, off: &[&str]
         ),
         false
             if !is_raft
-                && (0..scenario.subject().effort.sample.0 as u64).any(|seed| scenario.plan(seed).heal.is_some()) =>
+                && (0..scenario.subject().platform.sample.0 as u64).any(|seed| scenario.plan(seed).heal.is_some()) =>
         {
             format!("For this protocol, `Plan::heal` is not enough. {switch_on}")
         }
@@ -399,7 +399,7 @@ fn advice(subject: &SubjectInfo, idle: LiteMap<Part, Vec<&'static str>>) -> Vec<
 /// Adds what the nodes of a run have shown.
 fn look_at(world: &AnyWorld, adapter: &mut dyn AnyAdapter, seed: u64, shown: &mut Vec<Part>) {
     let cluster = world.cluster();
-    let (subject, plan, view) = (cluster.subject, &cluster.plan, &cluster.view);
+    let (subject, plan, view) = (&cluster.subject, &cluster.schedule, &cluster.view);
     let mut add = |part, is_shown: bool| {
         if is_shown && !shown.contains(&part) {
             shown.push(part);
@@ -453,7 +453,7 @@ fn check_constants(world: &AnyWorld, adapter: &dyn AnyAdapter, shown: &[Part]) -
     let (cluster, subject) = (world.cluster(), world.subject());
     check_invariant_is_asked(subject, || adapter.invariant(cluster.running))?;
     let has_decided = |node| cluster.node(adapter, node).is_some_and(|node| node.decided(1).next().is_some());
-    if !subject.shows_decided && !shown.contains(&Part::State) && NodeId::all(cluster.plan.nodes).any(has_decided) {
+    if !subject.shows_decided && !shown.contains(&Part::State) && NodeId::all(cluster.schedule.nodes).any(has_decided) {
         let problem =
             format!("{} shows what it has decided, and is never asked: set SHOWS_DECIDED to true", subject.name);
         return Err(PlanError { field: "decided", problem });

@@ -4,7 +4,6 @@
 use litemap::LiteMap;
 
 use crate::base::{Choices, Failure, NodeId, catch_panic};
-use crate::checkers::all_of;
 use crate::run::AnyWorld;
 use crate::subject::{AnyAdapter, AnyNode, Command, LogEntry, RequestId, SubjectInfo};
 
@@ -48,11 +47,10 @@ fn renamed(subject: &SubjectInfo, hint: String) -> String {
 /// does not count as such a failure.
 pub(crate) fn hints_at(world: AnyWorld, failure: &Failure) -> Vec<String> {
     // Users of real servers write no subject, and a further run takes long.
-    if world.subject().is_machine {
+    if !world.subject().platform.is_users_code {
         return Vec::new();
     }
-    let checkers: Vec<&'static str> = all_of(world.subject()).map(|about| about.name).collect();
-    world.without(&checkers).with_nodes(|world, adapter| {
+    world.unchecked().with_nodes(|world, adapter| {
         let _ = catch_panic(|| while world.events() < failure.event && world.step(adapter) {});
         if world.failure().is_some() {
             return Vec::new();
@@ -182,6 +180,6 @@ fn visible_nodes<'a>(
     adapter: &'a dyn AnyAdapter,
 ) -> impl Iterator<Item = (NodeId, &'a dyn AnyNode)> {
     let nodes =
-        NodeId::all(world.plan().nodes).filter_map(move |node| Some((node, world.cluster().node(adapter, node)?)));
+        NodeId::all(world.schedule().nodes).filter_map(move |node| Some((node, world.cluster().node(adapter, node)?)));
     nodes.filter(|(_, subject)| subject.shows_state())
 }

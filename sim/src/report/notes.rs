@@ -1,8 +1,8 @@
 //! What follows the timeline of a failing run: things that the run has done, and that may explain its failure.
 
 use crate::base::{quoted, wrapped};
-use crate::plan::Fault;
 use crate::run::AnyWorld;
+use crate::schedule::Effect;
 
 const HELD: &str = "This run holds tasks up at an `.await` while others go on, as a runtime with several workers can. HELD marks each \
     hold, except in a step that panics. If your tasks share one thread in production, as those of `spawn_local` do, set `const \
@@ -16,10 +16,10 @@ const MOST_WAITS: usize = 30;
 /// Each note is a paragraph, with an empty line before it.
 pub(crate) fn notes_on(world: &AnyWorld) -> String {
     let mut text = String::new();
-    let holds_tasks = world.plan().faults.iter().any(|timed| matches!(timed.fault.kind(), Fault::HoldTasks { .. }));
+    let holds_tasks = world.schedule().has(|effect| matches!(effect, Effect::HoldTasks { .. }));
     if holds_tasks && !world.subject().options.is_on_one_thread {
         let option = "call `.options(sim::Options::new().on_one_thread())`";
-        let is_test = world.plan().settings.layout().is_some();
+        let is_test = world.schedule().settings.layout().is_some();
         text +=
             &format!("\n{}\n", wrapped(&if is_test { HELD.replace(SET_OPTION, option) } else { HELD.to_owned() }, 0));
     }

@@ -5,8 +5,8 @@
 //! it is made for a few seeds, and its result is a warning.
 
 use crate::base::IS_HERMETIC;
-use crate::plan::PlanError;
 use crate::run::{AnyScenario, AnyWorld};
+use crate::schedule::PlanError;
 use crate::trace::Divergence;
 
 /// The number of events that are compared.
@@ -18,7 +18,7 @@ const EVENTS: u64 = 2_000;
 /// If the plan of the scenario makes no sense.
 pub(crate) fn warning(scenario: &AnyScenario, seed: u64) -> Result<Option<String>, PlanError> {
     let record = || -> Result<AnyWorld, PlanError> {
-        let mut world = AnyWorld::new(scenario.plan(seed), seed)?.recorded();
+        let mut world = AnyWorld::new(scenario.plan(seed).schedule(&[])?, seed)?.recorded();
         // The campaign reports a panic.
         world.with_nodes(|world, adapter| world.advance(adapter, EVENTS));
         Ok(world)

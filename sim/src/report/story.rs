@@ -13,9 +13,8 @@ use crate::base::logs::Line;
 use crate::base::{Failure, Fingerprint, MAX_HOSTS, NodeId, one_line, sort_by_key, wrapped};
 use crate::run::AnyWorld;
 use crate::subject::ShownClient;
-use crate::trace::{Change, Record, What, history};
+use crate::trace::{Record, What, history};
 use crate::workload::{CHECKER, Op};
-use crate::world::faults::calls::CALL;
 
 /// How many of each a story has at most.
 const MOST_REQUESTS: usize = 5;
@@ -60,10 +59,11 @@ impl Row {
 }
 
 impl Story {
-    /// `None` unless the nodes are machines. The run must be recorded.
+    /// `None` unless the platform has stories. The run must be recorded.
     pub(crate) fn of(world: &AnyWorld, failure: &Failure) -> Option<Self> {
-        let (records, _names) = (world.records(), world.plan().settings.names().enter());
-        let last = records.get(failure.event as usize).or(records.last()).filter(|_| world.subject().is_machine)?;
+        let (records, _names) = (world.records(), world.schedule().settings.names().enter());
+        let last =
+            records.get(failure.event as usize).or(records.last()).filter(|_| world.subject().platform.has_story)?;
         // What a workload has lost was written before the fault that lost it.
         let records = if failure.checker == CHECKER.name { records } else { &records[..=last.event as usize] };
         let requests = requests(world, failure);
@@ -73,7 +73,7 @@ impl Story {
             _ => last.event,
         };
         let faults = faults(records, centre);
-        let mut rows = leaders(records, &faults, world.plan().nodes - world.subject().client_hosts);
+        let mut rows = leaders(records, &faults, world.schedule().nodes - world.subject().client_hosts);
         rows.extend(faults);
         let from =
             rows.iter().map(|row| row.event).min().or(requests.iter().map(|call| call.called).min()).unwrap_or(0);
@@ -151,10 +151,7 @@ fn faults(records: &[Record], event: u64) -> Vec<Row> {
         let end = later.iter().find(is_end);
         is_any_open |= end.is_none();
         let end = end.filter(|end| end.at_ns > record.at_ns);
-        let what = [", down for ", ", and it is down", " held for ", " for "]
-            .iter()
-            .find_map(|time| says.split_once(time))
-            .map_or(&**says, |(what, _)| what);
+        let what = record.details.fault.as_ref().map_or(says, |fault| &fault.title);
         rows.push(Row { text: format!("FAULT {says}"), ..row });
         rows.extend(end.map(|end| Row::at(end, Kind::Fault, format!("ENDS {what}"))));
     }
@@ -165,10 +162,7 @@ fn faults(records: &[Record], event: u64) -> Vec<Row> {
 }
 
 fn awaited_call(record: &Record) -> Option<Row> {
-    record.changes.iter().find_map(|change| match change {
-        Change::Remark { says } => Some(Row::at(record, Kind::Machine, says.strip_prefix(CALL)?.to_owned())),
-        _ => None,
-    })
+    Some(Row::at(record, Kind::Machine, record.details.awaited_call.clone()?))
 }
 
 /// Which of the first `servers` nodes sends most before each of the rows about `faults`, whenever that has changed.
@@ -204,7 +198,7 @@ fn lines(records: &[Record]) -> impl Iterator<Item = (&Record, &Line)> {
 
 /// The last starts of the user's operations before `event`.
 fn operations(records: &[Record], event: u64) -> Vec<Row> {
-    let starts = lines(records).filter(|(record, line)| record.event <= event && line.text.starts_with("operation: "));
+    let starts = lines(records).filter(|(record, line)| record.event <= event && &*line.target == "operation");
     let starts = starts.map(|(record, line)| Row::at(record, Kind::Request, words_of(line)));
     nearest(starts.collect(), event, MOST_OPERATIONS)
 }
@@ -241,7 +235,7 @@ fn new_lines(records: &[Record], from: u64) -> Vec<Row> {
     let first_request = || records.iter().find(|record| matches!(record.what, What::Request(_)));
     let Some(first) = records.iter().find(|record| is_fault(record)).or_else(first_request) else { return Vec::new() };
     let (mut known, mut rows) = (LiteMap::<_, ()>::new(), Vec::new());
-    for (record, line) in lines(records).filter(|(_, line)| line.text.starts_with("std")) {
+    for (record, line) in lines(records).filter(|(_, line)| matches!(&*line.target, "stdout" | "stderr")) {
         let words =
             line.text.split(|one: char| !one.is_alphanumeric()).filter(|word| word.chars().all(char::is_alphabetic));
         let kind = Fingerprint::of(words.collect::<String>());
@@ -304,7 +298,7 @@ impl Call {
             return Vec::new();
         };
         // A client machine says which server it asks.
-        let asked = arrival.details.lines.kept.iter().find_map(|line| line.text.strip_prefix("client: asks "));
+        let asked = arrival.details.asked_server.as_deref();
         let (client, server) =
             (ShownClient(request.client), asked.map_or_else(|| request.to.to_string(), str::to_owned));
         let received =
@@ -330,9 +324,8 @@ impl Call {
 
 /// What a client program has noted in `records` about the request that has arrived in `arrival`.
 fn note_on<'a>(arrival: &Record, records: &'a [Record]) -> Option<&'a str> {
-    let (client, number) = arrival.request()?.shown();
-    let start = format!("client: note of c{client} #{number}: ");
-    lines(records).find_map(|(_, line)| line.text.strip_prefix(&start))
+    let id = arrival.request()?;
+    records.iter().flat_map(|record| &record.details.notes).find(|(about, _)| *about == id).map(|(_, note)| &**note)
 }
 
 #[cfg(test)]

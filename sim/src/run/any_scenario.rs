@@ -5,13 +5,13 @@ use std::sync::Arc;
 use super::any_world::AnyWorld;
 use crate::base::{Choice, Choices, HostSet, NodeSet, WITHOUT};
 use crate::checkers::to_switch_off;
-use crate::plan::faults::single_nodes;
+use crate::compat::single_nodes;
 use crate::plan::{
-    Decisions, Engine, FaultClass, HostRole, Moment, Nemesis, Pace, Plan, PlanError, TimedFault, add_compound_crashes,
-    add_fault_points, add_held_tasks, add_holds, add_sync_crashes, fit_latencies, hasten, lengthen, make_race_run,
-    services, spread,
+    HostRole, Nemesis, Pace, Plan, TimedFault, add_compound_crashes, add_fault_points, add_held_tasks, add_holds,
+    add_sync_crashes, fit_latencies, hasten, lengthen, make_race_run, services, spread,
 };
-use crate::subject::{AnyAdapter, AnyPlan, AnySettings, SubjectInfo};
+use crate::schedule::{Decisions, Engine, FaultClass, Moment, PlanError};
+use crate::subject::{AnyAdapter, AnyPlan, AnySchedule, AnySettings, SubjectInfo};
 use crate::tape::{AnyTape, CLEAN, Tape};
 
 /// A [`Scenario`](crate::Scenario) without the type of its subject. That type documents most fields and functions.
@@ -28,7 +28,7 @@ pub(crate) struct AnyScenario {
 /// The part of a scenario that makes its runs.
 #[derive(Clone)]
 pub(crate) struct RunSource {
-    subject: &'static SubjectInfo,
+    subject: Arc<SubjectInfo>,
     pub(crate) engine: Engine,
     off: Result<Vec<&'static str>, PlanError>,
     draw: Arc<DrawPlan>,
@@ -59,7 +59,7 @@ type UseWorld<'a> = &'a mut dyn FnMut(&mut AnyWorld, &mut dyn AnyAdapter) -> boo
 
 impl AnyScenario {
     pub(crate) fn new(
-        subject: &'static SubjectInfo,
+        subject: &SubjectInfo,
         (name, about): (&'static str, &'static str),
         faults: &[FaultClass],
         draw: Arc<DrawPlan>,
@@ -71,7 +71,7 @@ impl AnyScenario {
             features: subject.features.iter().copied().filter(|name| !subject.marks.contains(name)).collect(),
             marks: Vec::new(),
             source: RunSource {
-                subject,
+                subject: Arc::new(subject.clone()),
                 engine: Engine::Time,
                 off: Ok(Vec::new()),
                 draw,
@@ -81,7 +81,7 @@ impl AnyScenario {
                 has_fault_points: None,
                 long_one_in: 0,
                 faults: faults.to_vec(),
-                needs_all_features: subject.is_machine,
+                needs_all_features: subject.platform.needs_all_features,
                 with_copies: None,
             },
         }
@@ -93,7 +93,7 @@ impl AnyScenario {
         settings: AnySettings,
         election_timeout_ns: (u64, u64),
     ) -> Self {
-        let subject = settings.subject;
+        let subject = Arc::clone(&settings.subject);
         let problem =
             nemesis.validate(election_timeout_ns).and_then(|()| nemesis.add_client_hosts(subject.client_hosts)).err();
         let most_clients = u16::try_from(nemesis.clients.1).ok();
@@ -107,7 +107,7 @@ impl AnyScenario {
         let trusts_clocks = settings.trusts_clocks();
         nemesis.faults.retain(|class| class.least_nodes() <= most_nodes && !(trusts_clocks && class.breaks_clocks()));
         let mut scenario = Self::new(
-            subject,
+            &Arc::clone(&subject),
             (name, ""),
             &nemesis.faults.clone(),
             Arc::new(move |choice| {
@@ -182,8 +182,8 @@ impl AnyScenario {
         self.label() + if self.source.engine == Engine::Time { "" } else { "-pct" }
     }
 
-    pub(crate) fn subject(&self) -> &'static SubjectInfo {
-        self.source.subject
+    pub(crate) fn subject(&self) -> &SubjectInfo {
+        &self.source.subject
     }
 
     pub(crate) fn engine(&self) -> Engine {
@@ -193,13 +193,18 @@ impl AnyScenario {
     pub(crate) fn plan(&self, seed: u64) -> AnyPlan {
         self.source.plan(seed)
     }
+
+    pub(crate) fn schedule(&self, seed: u64) -> Result<AnySchedule, PlanError> {
+        let off = self.off()?;
+        self.plan(seed).schedule(off)
+    }
 }
 
 impl RunSource {
     pub(crate) fn has_long_runs(&self) -> bool {
         self.long_one_in > 0
             && self.engine == Engine::Time
-            && self.subject.effort.has_further_runs
+            && self.subject.platform.has_further_runs
             && !self.subject.has_scripts
     }
 
@@ -211,7 +216,7 @@ impl RunSource {
         if is_long {
             plan = self.long_plan(plan, &mut choice);
         }
-        if self.has_fault_points == Some(true) && self.engine == Engine::Time && self.subject.is_service() {
+        if self.has_fault_points == Some(true) && self.engine == Engine::Time && self.subject.platform.is_service {
             let timeout_ns = self.timeout_ns.map_or(plan.duration_ns / 10, |(_, longest_ns)| longest_ns);
             let client_groups = plan.client_groups(self.subject.client_hosts);
             let has_vanishing_peer = self.subject.uses_tcp
@@ -234,7 +239,7 @@ impl RunSource {
             None => &[],
         };
         spread(&mut plan, roles, self.subject.client_hosts, &mut choice);
-        plan.remove_needless_clients();
+        plan.clients = plan.subject().possible_clients(plan.clients);
         plan
     }
 

@@ -6,9 +6,9 @@ use std::sync::Arc;
 
 use crate::base::hermetic::on_new_thread;
 use crate::base::{Scope, catch_panic};
-use crate::checkers::Checkers;
-use crate::plan::{Decisions, PlanError};
-use crate::subject::{AnyAdapter, AnyPlan, SubjectInfo};
+use crate::checkers::{Checkers, all_of};
+use crate::schedule::{Decisions, PlanError};
+use crate::subject::{AnyAdapter, AnySchedule, SubjectInfo};
 use crate::trace::{History, Totals};
 
 use crate::workload;
@@ -41,9 +41,9 @@ impl DerefMut for AnyWorld {
 
 impl fmt::Debug for AnyWorld {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (plan, failure) = (self.plan(), self.failure());
+        let (schedule, failure) = (self.schedule(), self.failure());
         let mut run = f.debug_struct("Run");
-        run.field("plan", plan)
+        run.field("plan", schedule)
             .field("now_ns", &self.now_ns())
             .field("events", &self.events())
             .field("failure", &failure);
@@ -52,31 +52,31 @@ impl fmt::Debug for AnyWorld {
 }
 
 impl AnyWorld {
-    /// The run of `seed` with `plan`, at time 0. Its nodes start with the first [`step`](Self::step).
-    pub(crate) fn new(plan: AnyPlan, seed: u64) -> Result<Self, PlanError> {
-        Simulator::new(plan, seed, Checkers::default()).map(Self)
+    /// The run of `seed` with `schedule`, at time 0. Its nodes start with the first [`step`](Self::step).
+    pub(crate) fn new(schedule: AnySchedule, seed: u64) -> Result<Self, PlanError> {
+        let checkers = Checkers::without(&schedule.checkers_off);
+        Simulator::new(schedule, seed, checkers).map(Self)
     }
 
-    /// The run of `seed` with `plan`, except that `decisions` decide what they name.
-    pub(crate) fn taped(plan: AnyPlan, seed: u64, decisions: Arc<Decisions>) -> Result<Self, PlanError> {
-        Self::by_timetable(plan, seed, decisions, None)
+    /// The run of `seed` with `schedule`, except that `decisions` decide what they name.
+    pub(crate) fn taped(schedule: AnySchedule, seed: u64, decisions: Arc<Decisions>) -> Result<Self, PlanError> {
+        Self::by_timetable(schedule, seed, decisions, None)
     }
 
     /// Like [`taped`](Self::taped). A `timetable` replaces what `decisions` say about messages and writes.
     pub(crate) fn by_timetable(
-        plan: AnyPlan,
+        schedule: AnySchedule,
         seed: u64,
         decisions: Arc<Decisions>,
         timetable: Option<Timetable>,
     ) -> Result<Self, PlanError> {
-        Simulator::taped(plan, seed, decisions, timetable, Checkers::default()).map(Self)
+        let checkers = Checkers::without(&schedule.checkers_off);
+        Simulator::taped(schedule, seed, decisions, timetable, checkers).map(Self)
     }
 
-    /// The same run, in which these checkers are switched off. For a run that has not begun.
-    pub(crate) fn without(mut self, checkers: &[&'static str]) -> Self {
-        if !checkers.is_empty() {
-            self.0.observer = Checkers::without(checkers);
-        }
+    /// The same run, in which no checker looks. For a run that has not begun.
+    pub(crate) fn unchecked(mut self) -> Self {
+        self.0.observer = Checkers::without(&all_of(self.subject()).map(|about| about.name).collect::<Vec<_>>());
         self
     }
 
@@ -91,7 +91,7 @@ impl AnyWorld {
     }
 
     fn lend_nodes(&mut self, action: &mut (dyn FnMut(&mut Self, &mut dyn AnyAdapter) + Send)) {
-        let (settings, nodes) = (self.plan().settings.clone(), self.plan().nodes);
+        let (settings, nodes) = (self.schedule().settings.clone(), self.schedule().nodes);
         on_new_thread(self.first_seed(), &mut || {
             let _scope = self.enter();
             settings.with_adapter(nodes, |adapter| {
@@ -181,8 +181,8 @@ impl AnyWorld {
         self.0.workload_history()
     }
 
-    pub(crate) fn plan(&self) -> &AnyPlan {
-        &self.0.cluster().plan
+    pub(crate) fn schedule(&self) -> &AnySchedule {
+        &self.0.cluster().schedule
     }
 
     pub(crate) fn totals(&self) -> Totals {
@@ -198,8 +198,8 @@ impl AnyWorld {
         self.0.cluster().now_ns
     }
 
-    pub(crate) fn subject(&self) -> &'static SubjectInfo {
-        self.cluster().subject
+    pub(crate) fn subject(&self) -> &SubjectInfo {
+        &self.cluster().subject
     }
 
     /// The same run, which keeps a record of every event. For a run that has not begun.

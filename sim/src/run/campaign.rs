@@ -5,7 +5,7 @@ use std::ops::Range;
 use super::RunReport;
 use super::scenario::Scenario;
 use crate::base::{Failure, Threads};
-use crate::plan::PlanError;
+use crate::schedule::PlanError;
 use crate::subject::Subject;
 
 pub use crate::run::goals::{RUNS_THAT_MEET_ALL, RUNS_THAT_REACH_ALL, never_met};

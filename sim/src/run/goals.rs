@@ -2,12 +2,11 @@
 //! finds no bugs with it, and looks as if all were well. So a campaign that is long enough must have met everything
 //! that its scenario names.
 
-use std::sync::{Mutex, PoisonError};
-
 use super::any_scenario::AnyScenario;
 use super::campaign::CampaignReport;
-use crate::plan::{Fault, FaultClass, FaultCounts, Plan, Shape, WriteError};
-use crate::subject::{AnyPlan, Subject};
+use crate::compat::static_name;
+use crate::schedule::{Action, Effect, FaultClass, FaultCounts, Schedule, WriteError, class_of};
+use crate::subject::{AnySchedule, Subject};
 use crate::trace::{Mark, Totals};
 
 use super::scenario::Scenario;
@@ -25,10 +24,10 @@ pub const RUNS_THAT_REACH_ALL: u64 = 20_000;
 ///
 /// Faults of writes are left out if no node ever writes, and faults of messages if no node ever sends one.
 pub fn never_met<S: Subject>(scenario: &Scenario<S>, report: &CampaignReport) -> Vec<&'static str> {
-    never_met_by(&scenario.erased(), report)
+    never_met_by(&scenario.erased(), report).into_iter().map(static_name).collect()
 }
 
-pub(crate) fn never_met_by(scenario: &AnyScenario, report: &CampaignReport) -> Vec<&'static str> {
+pub(crate) fn never_met_by<'a>(scenario: &AnyScenario, report: &'a CampaignReport) -> Vec<&'a str> {
     let totals = &report.totals;
     let is_long = report.runs >= RUNS_THAT_MEET_ALL;
     let is_missing = |class: &&FaultClass| is_long && totals.faults[**class] == 0 && !is_pointless(**class, totals);
@@ -51,18 +50,8 @@ pub(crate) fn never_met_by(scenario: &AnyScenario, report: &CampaignReport) -> V
         .0
         .iter()
         .filter(|(_, count)| *count == 0 && report.runs > 1)
-        .map(|(name, _)| for_good(name));
+        .map(|(name, _)| name.as_str());
     faults.chain(features).chain(marks.iter().copied().filter(|name| reached(name) == 0)).chain(named).collect()
-}
-
-/// A copy of `name` that lasts as long as the process. There is only one of each name.
-fn for_good(name: &str) -> &'static str {
-    static KNOWN: Mutex<Vec<&'static str>> = Mutex::new(Vec::new());
-    let mut known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
-    known
-        .binary_search(&name)
-        .map(|place| known[place])
-        .unwrap_or_else(|place| *known.insert_mut(place, name.to_owned().leak()))
 }
 
 /// True if faults of this class could strike nothing in any of the runs, because the protocol has no disk or no messages.
@@ -140,8 +129,8 @@ pub(crate) fn check_faults(scenario: &AnyScenario) -> Result<(), String> {
         if missing.is_empty() {
             break;
         }
-        let plan = scenario.plan(seed);
-        missing.retain(|class| !contains(&plan, *class));
+        let schedule = scenario.plan(seed).lower(0);
+        missing.retain(|class| !contains(&schedule, *class));
     }
     if missing.is_empty() {
         return Ok(());
@@ -152,65 +141,62 @@ pub(crate) fn check_faults(scenario: &AnyScenario) -> Result<(), String> {
     Err(format!("scenario {}: it names the faults {names}, but none of its plans contains them{why}", scenario.name))
 }
 
-/// True if faults of this class may happen in a run of `plan`.
-fn contains(plan: &AnyPlan, class: FaultClass) -> bool {
-    let Plan { network, disk, .. } = plan;
-    let has = |is_meant: fn(&Fault) -> bool| plan.faults.iter().any(|timed| is_meant(&timed.fault.kind()));
-    let has_cut =
-        |wanted| plan.faults.iter().any(|t| matches!(t.fault.kind(), Fault::Cut { shape, .. } if shape == wanted));
+/// True if faults of this class may happen in a run of `schedule`.
+fn contains(schedule: &AnySchedule, class: FaultClass) -> bool {
+    let Schedule { network, disk, .. } = schedule;
+    let has = |is_meant| schedule.has(is_meant);
     let writes_take_time = disk.write_ns.1 > 0;
     match class {
         FaultClass::Loss => network.loss_ppm > 0,
         FaultClass::Duplication => network.duplication_ppm > 0,
         FaultClass::Reordering => network.reordering_ppm > 0,
         FaultClass::StaleReplay => network.stale_ppm > 0,
-        FaultClass::UnevenLatency => !plan.links.is_empty(),
-        FaultClass::Clog => has(|fault| matches!(fault, Fault::Clog { is_swizzled: false, .. })),
-        FaultClass::SwizzleClog => has(|fault| matches!(fault, Fault::Clog { is_swizzled: true, .. })),
-        FaultClass::Partition => has(|fault| matches!(fault, Fault::Partition { .. })),
-        FaultClass::OneWayPartition => has(|fault| matches!(fault, Fault::OneWayPartition { .. })),
-        FaultClass::Isolation => has_cut(Shape::Isolated),
-        FaultClass::Bridge => has_cut(Shape::Bridge),
-        FaultClass::Ring => has_cut(Shape::Ring),
-        FaultClass::LinkCut => has_cut(Shape::Link),
-        FaultClass::ScatteredCuts => has_cut(Shape::Scattered),
-        FaultClass::ClientPartition => has(|fault| matches!(fault, Fault::ClientPartition { .. })),
+        FaultClass::UnevenLatency => !schedule.links.is_empty(),
+        FaultClass::Clog => has(|effect| matches!(effect, Effect::Clog { is_swizzled: false, .. })),
+        FaultClass::SwizzleClog => has(|effect| matches!(effect, Effect::Clog { is_swizzled: true, .. })),
+        FaultClass::Partition => has(|effect| matches!(effect, Effect::Partition { .. })),
+        FaultClass::OneWayPartition => has(|effect| matches!(effect, Effect::OneWayPartition { .. })),
+        FaultClass::Isolation
+        | FaultClass::Bridge
+        | FaultClass::Ring
+        | FaultClass::LinkCut
+        | FaultClass::ScatteredCuts => {
+            schedule.faults().any(|fault| matches!(fault.effect, Effect::Cut { shape, .. } if class_of(shape) == class))
+        }
+        FaultClass::ClientPartition => has(|effect| matches!(effect, Effect::ClientPartition)),
         FaultClass::Crash => has(crashes),
         FaultClass::CrashInWrite => has(crashes) && writes_take_time,
         FaultClass::LostWrite => disk.loses,
         FaultClass::TornWrite => disk.tears,
         FaultClass::ReorderedWrites => disk.overtakes,
-        FaultClass::ShuffledRestart => has(|fault| match fault {
-            Fault::Crash { nodes, .. } => nodes.len() > 1,
-            _ => matches!(fault, Fault::CrashTogether { .. }),
+        FaultClass::ShuffledRestart => schedule.faults().any(|fault| match fault.effect {
+            Effect::Crash => fault.hosts.len() > 1,
+            effect => matches!(effect, Effect::CrashTogether { .. }),
         }),
-        FaultClass::RollingUpgrade => has(|fault| matches!(fault, Fault::Upgrade { .. })),
-        FaultClass::Wipe => has(|fault| matches!(fault, Fault::Wipe { .. })),
-        FaultClass::Pause => has(|fault| matches!(fault, Fault::Pause { .. })),
-        FaultClass::ClockDrift => plan.clock_drift_ppm.iter().any(|drift| *drift != 0),
-        FaultClass::ClockForward => has(|fault| matches!(fault, Fault::StepClock { by_ns, .. } if *by_ns > 0)),
-        FaultClass::ClockBackward => has(|fault| matches!(fault, Fault::StepClock { by_ns, .. } if *by_ns < 0)),
-        FaultClass::ClockFreeze => has(|fault| matches!(fault, Fault::FreezeClock { .. })),
-        FaultClass::SlowDisk => has(|fault| matches!(fault, Fault::SlowDisk { .. })),
-        FaultClass::DiskStall => has(|fault| matches!(fault, Fault::StallDisk { .. })),
-        FaultClass::IoError => has(|fault| matches!(fault, Fault::FailWrites { error: WriteError::Io, .. })),
+        FaultClass::RollingUpgrade => has(|effect| matches!(effect, Effect::Upgrade)),
+        FaultClass::Wipe => has(|effect| matches!(effect, Effect::Wipe { .. })),
+        FaultClass::Pause => has(|effect| matches!(effect, Effect::Pause)),
+        FaultClass::ClockDrift => schedule.clock_drift_ppm.iter().any(|drift| *drift != 0),
+        FaultClass::ClockForward => has(|effect| matches!(effect, Effect::StepClock { by_ns } if *by_ns > 0)),
+        FaultClass::ClockBackward => has(|effect| matches!(effect, Effect::StepClock { by_ns } if *by_ns < 0)),
+        FaultClass::ClockFreeze => has(|effect| matches!(effect, Effect::FreezeClock)),
+        FaultClass::SlowDisk => has(|effect| matches!(effect, Effect::SlowDisk { .. })),
+        FaultClass::DiskStall => has(|effect| matches!(effect, Effect::StallDisk)),
+        FaultClass::IoError => has(|effect| matches!(effect, Effect::FailWrites { error: WriteError::Io, .. })),
         FaultClass::DiskFull => {
-            has(|fault| matches!(fault, Fault::FailWrites { error: WriteError::Full, .. } | Fault::FillDisk { .. }))
+            has(|effect| matches!(effect, Effect::FailWrites { error: WriteError::Full, .. } | Effect::FillDisk { .. }))
         }
-        FaultClass::LyingSync => has(|fault| matches!(fault, Fault::LyingSync { .. })),
-        FaultClass::BitRot => has(|fault| matches!(fault, Fault::BitRot { .. })),
-        FaultClass::LostLog => has(|fault| matches!(fault, Fault::LoseLog { .. })),
-        FaultClass::ProcessCrash => has(|fault| matches!(fault, Fault::ProcessCrash { .. })),
-        FaultClass::Ambush => plan.faults.iter().any(|timed| timed.trigger.is_some()),
+        FaultClass::LyingSync => has(|effect| matches!(effect, Effect::LyingSync)),
+        FaultClass::BitRot => has(|effect| matches!(effect, Effect::BitRot)),
+        FaultClass::LostLog => has(|effect| matches!(effect, Effect::LoseLog)),
+        FaultClass::ProcessCrash => has(|effect| matches!(effect, Effect::Kill)),
+        FaultClass::Ambush => schedule.steps.iter().any(|step| matches!(step.action, Action::OnMoment(..))),
     }
 }
 
-fn crashes(fault: &Fault) -> bool {
-    use Fault::{Crash, CrashTogether, FailWrites, LoseLog, ProcessCrash, Upgrade};
-    matches!(
-        fault,
-        Crash { .. } | CrashTogether { .. } | FailWrites { .. } | LoseLog { .. } | ProcessCrash { .. } | Upgrade { .. }
-    )
+fn crashes(effect: &Effect) -> bool {
+    use Effect::{Crash, CrashTogether, FailWrites, Kill, LoseLog, Upgrade};
+    matches!(effect, Crash | CrashTogether { .. } | FailWrites { .. } | LoseLog | Kill | Upgrade)
 }
 
 #[cfg(test)]

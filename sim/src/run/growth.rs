@@ -10,9 +10,10 @@
 use sim_system::count_freed;
 
 use super::AnyWorld;
-use crate::base::{FailureKind, GROWTH, NodeId, Violation, catch_panic};
-use crate::plan::{Fault, PROLONGED, prolong};
-use crate::subject::{AnyAdapter, AnyNode, AnyPlan};
+use crate::base::{GROWTH, NodeId, catch_panic};
+use crate::findings::Finding;
+use crate::schedule::{Effect, PROLONGED};
+use crate::subject::{AnyAdapter, AnyNode, AnySchedule};
 
 /// The run is measured after so many 128ths of its events, and at its end. Each stage ends before half of the next one.
 const PARTS: u64 = 128;
@@ -74,20 +75,20 @@ pub(crate) fn counts_memory() -> bool {
 }
 
 /// True for the plan of a long run.
-pub(crate) fn is_long(plan: &AnyPlan) -> bool {
-    plan.faults.iter().any(|timed| matches!(timed.fault, Fault::MeasureGrowth {}))
+pub(crate) fn is_long(schedule: &AnySchedule) -> bool {
+    schedule.has(|effect| *effect == Effect::MeasureGrowth)
 }
 
 impl AnyWorld {
     /// Fails a long run that has just ended, if some size has not levelled off. Does nothing at other times. The nodes of
     /// `adapter` are dropped; without it, the whole run is made again.
     pub(super) fn settle_growth(&mut self, adapter: Option<&mut dyn AnyAdapter>) {
-        let plan = self.plan();
+        let schedule = self.schedule();
         if self.failure().is_some()
-            || self.now_ns() < plan.duration_ns
-            || !is_long(plan)
-            || self.observer.off().contains(&GROWTH)
-            || !plan.settings.is_bounded()
+            || self.now_ns() < schedule.duration_ns
+            || !is_long(schedule)
+            || schedule.checkers_off.contains(&GROWTH)
+            || !schedule.settings.is_bounded()
         {
             return;
         }
@@ -112,26 +113,25 @@ impl AnyWorld {
         }
         let Some(first) = suspects.iter().find(|suspect| suspect.describe().is_some()) else { return };
         let Size { node, place, .. } = first.size;
-        let mut detail = format!(
-            "the {place} of {node} does not level off\nthe most in the first eighth of the run, then the least after a quarter, \
-             in the last quarter, and after three times its length:"
+        let mut detail = String::from(
+            "\nthe most in the first eighth of the run, then the least after a quarter, \
+             in the last quarter, and after three times its length:",
         );
         for line in suspects.iter().filter_map(Suspect::describe) {
             detail += &format!("\n{line}");
         }
         detail +=
             "\nif it has a bound that a few thousand requests do not reach, test with fewer keys or a lower bound";
-        self.fail(FailureKind::Safety, &Violation::new(GROWTH, detail));
+        self.fail(Finding::Grows { place: place.to_owned(), node, sizes: detail });
     }
 
     /// The sizes in a new run of the same plan and seed, after so many `events`. These may be more than this run has.
     fn sizes_after(&self, events: u64) -> Vec<(Size, u64)> {
-        let mut plan = self.plan().clone();
+        let mut schedule = self.schedule().clone();
         if events > self.events() {
-            prolong(&mut plan);
+            schedule.prolong();
         }
-        let Ok(mut world) = Self::new(plan, self.first_seed()) else { return Vec::new() };
-        world = world.without(self.observer.off());
+        let Ok(mut world) = Self::new(schedule, self.first_seed()) else { return Vec::new() };
         world.with_nodes(|world, adapter| {
             let run = || while world.events() < events && world.run_until(adapter, events) {};
             if catch_panic(run).is_ok() { world.take_sizes(adapter) } else { Vec::new() }
@@ -140,7 +140,7 @@ impl AnyWorld {
 
     /// Measures all running nodes and all disks, and drops them. The sizes that the subject names come first.
     fn take_sizes(&mut self, adapter: &mut dyn AnyAdapter) -> Vec<(Size, u64)> {
-        let (mut sizes, nodes) = (Vec::new(), self.plan().nodes);
+        let (mut sizes, nodes) = (Vec::new(), self.schedule().nodes);
         for node in NodeId::all(nodes) {
             let in_memory = adapter.node(node).map(AnyNode::sizes).unwrap_or_default();
             for (place, named) in [("memory", in_memory), ("disk", adapter.disk(node).named_sizes())] {

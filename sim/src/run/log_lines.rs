@@ -18,7 +18,7 @@ impl AnyWorld {
     /// then are their arguments evaluated.
     pub(crate) fn finished_for_timeline(self) -> Self {
         let mut logged = self.clone().recorded_with_log_lines().finished();
-        if !logged.trace_mut().has_logged() || !self.subject().effort.distrusts_log_lines {
+        if !logged.trace_mut().has_logged() || !self.subject().platform.distrusts_log_lines {
             return logged;
         }
         let mut plain = self.recorded().finished();

@@ -30,11 +30,11 @@ use crate::base::IS_HERMETIC;
 use crate::base::logs::SingleRun;
 use crate::checkers;
 use crate::plan::Plan;
-use crate::plan::decisions::Decisions;
-use crate::plan::error::PlanError;
+use crate::schedule::PlanError;
+use crate::schedule::decisions::Decisions;
 use crate::subject::Subject;
-use crate::subject::adapter::AnyPlan;
 use crate::subject::adapter::SubjectInfo;
+use crate::subject::adapter::{AnyPlan, AnySchedule};
 use crate::tape::{AnyTape, Tape, TapeError};
 use crate::trace::Divergence;
 use crate::world::tape::timetable::Timetable;
@@ -63,7 +63,7 @@ impl RunReport {
     pub(crate) fn of(world: &AnyWorld, seed: u64) -> Self {
         Self {
             seed,
-            nodes: world.plan().nodes,
+            nodes: world.schedule().nodes,
             trace_hash: world.trace_hash(),
             totals: world.totals(),
             failure: world.failure().cloned(),
@@ -83,7 +83,7 @@ pub fn finish<S: Subject>(world: &mut World<S>) {
 /// Where the plan makes no sense.
 pub fn run_plan<S: Subject>(plan: &Plan<S::Settings>, seed: u64) -> Result<RunReport, PlanError> {
     let _single = SingleRun::begin();
-    run_plan_without(AnyPlan::of::<S>(plan), seed, &[])
+    run_schedule(AnyPlan::of::<S>(plan).schedule(&[])?, seed)
 }
 
 /// Like [`run_plan`], with only the checkers that every subject has. For comparisons of speed.
@@ -93,38 +93,35 @@ pub fn run_plan<S: Subject>(plan: &Plan<S::Settings>, seed: u64) -> Result<RunRe
 #[doc(hidden)]
 pub fn run_plan_with_general_checkers<S: Subject>(plan: &Plan<S::Settings>, seed: u64) -> Result<RunReport, PlanError> {
     let _single = SingleRun::begin();
-    run_plan_without(AnyPlan::of::<S>(plan), seed, &own_checkers(SubjectInfo::of::<S>()))
+    run_schedule(AnyPlan::of::<S>(plan).schedule(&own_checkers(SubjectInfo::of::<S>()))?, seed)
 }
 
 fn own_checkers(subject: &SubjectInfo) -> Vec<&'static str> {
     checkers::all_of(subject).skip(checkers::ALL.len()).map(|about| about.name).collect()
 }
 
-/// Runs `plan` with `seed`, with the checkers in `off` switched off.
-fn run_plan_without(plan: AnyPlan, seed: u64, off: &[&'static str]) -> Result<RunReport, PlanError> {
-    let world = AnyWorld::new(plan, seed)?.without(off).finished();
+fn run_schedule(schedule: AnySchedule, seed: u64) -> Result<RunReport, PlanError> {
+    let world = AnyWorld::new(schedule, seed)?.finished();
     world.within_limits().map(|()| RunReport::of(&world, seed))
 }
 
-/// Runs `plan` with `seed`, except for what `decisions` says, with the checkers in `off` switched off.
+/// Runs `schedule` with `seed`, except for what `decisions` says.
 pub(crate) fn run_taped(
-    plan: &AnyPlan,
+    schedule: &AnySchedule,
     seed: u64,
     decisions: &Arc<Decisions>,
-    off: &[&'static str],
 ) -> Result<(AnyWorld, RunReport), PlanError> {
-    run_by_timetable(plan, seed, decisions, None, off)
+    run_by_timetable(schedule, seed, decisions, None)
 }
 
 /// Like [`run_taped`]. A `timetable` replaces what `decisions` say about messages and writes.
 pub(crate) fn run_by_timetable(
-    plan: &AnyPlan,
+    schedule: &AnySchedule,
     seed: u64,
     decisions: &Arc<Decisions>,
     timetable: Option<Timetable>,
-    off: &[&'static str],
 ) -> Result<(AnyWorld, RunReport), PlanError> {
-    let world = AnyWorld::by_timetable(plan.clone(), seed, Arc::clone(decisions), timetable)?.without(off).finished();
+    let world = AnyWorld::by_timetable(schedule.clone(), seed, Arc::clone(decisions), timetable)?.finished();
     world.within_limits()?;
     let report = RunReport::of(&world, seed);
     Ok((world, report))
@@ -154,7 +151,7 @@ pub fn replay_tape<S: Subject>(json: &str) -> Result<RunReport, TapeError> {
 /// # Errors
 /// Where the plan of the tape makes no sense.
 pub fn record_tape<S: Subject>(tape: &Tape<S::Settings>) -> Result<(World<S>, RunReport), PlanError> {
-    Ok(finish_with_report(AnyTape::of::<S>(tape).world()?.recorded_with_log_lines(), tape.seed))
+    Ok(finish_with_report(AnyTape::of::<S>(tape).world()?.recorded_with_log_lines(), tape.plan.clone(), tape.seed))
 }
 
 /// Runs `seed` with the plan that `scenario` makes from it. A run that fails is repeated, and must then do the same
@@ -175,17 +172,17 @@ pub fn run_seed<S: Subject>(scenario: &Scenario<S>, seed: u64) -> Result<RunRepo
 /// # Errors
 /// Where the plan of the scenario makes no sense.
 pub fn record_seed<S: Subject>(scenario: &Scenario<S>, seed: u64) -> Result<(World<S>, RunReport), PlanError> {
-    Ok(finish_with_report(scenario.erased().world(seed)?.recorded_with_log_lines(), seed))
+    Ok(finish_with_report(scenario.erased().world(seed)?.recorded_with_log_lines(), scenario.plan(seed), seed))
 }
 
 /// Makes a whole run, and keeps its nodes.
-fn finish_with_report<S: Subject>(any: AnyWorld, seed: u64) -> (World<S>, RunReport) {
+fn finish_with_report<S: Subject>(any: AnyWorld, plan: Plan<S::Settings>, seed: u64) -> (World<S>, RunReport) {
     // Nodes that the caller gets must run on its thread, where thread-local variables may make the run another one.
     let on_new_thread = IS_HERMETIC.then(|| any.clone().finished());
-    let mut world = World::of(any);
+    let mut world = World::of_plan(any, plan.clone());
     finish(&mut world);
     if let Some(right) = on_new_thread.filter(|right| right.records() != world.records()) {
-        world = World::of(right);
+        world = World::of_plan(right, plan);
     }
     let report = RunReport::of(&world.any, seed);
     (world, report)
@@ -197,13 +194,12 @@ const SAMPLE: u64 = 64;
 impl AnyScenario {
     /// The run of `seed`, before its first event.
     pub(crate) fn world(&self, seed: u64) -> Result<AnyWorld, PlanError> {
-        let off = self.off()?;
-        Ok(AnyWorld::new(self.plan(seed), seed)?.without(off))
+        AnyWorld::new(self.schedule(seed)?, seed)
     }
 
     /// See [`run_seed`].
     pub(crate) fn run(&self, seed: u64) -> Result<RunReport, PlanError> {
-        self.check_repeatable(run_plan_without(self.plan(seed), seed, self.off()?)?)
+        self.check_repeatable(run_schedule(self.schedule(seed)?, seed)?)
     }
 
     /// See [`record_seed`].
@@ -222,13 +218,13 @@ impl AnyScenario {
 impl AnyTape {
     /// The run of the tape, before its first event.
     pub(crate) fn world(&self) -> Result<AnyWorld, PlanError> {
-        Ok(AnyWorld::taped(self.plan.clone(), self.seed, Arc::new(self.decisions.clone()))?.without(&self.off()?))
+        AnyWorld::taped(self.schedule()?, self.seed, Arc::new(self.decisions.clone()))
     }
 
     /// See [`run_tape`].
     pub(crate) fn run(&self) -> Result<RunReport, PlanError> {
         let decisions = Arc::new(self.decisions.clone());
-        let (world, report) = run_taped(&self.plan, self.seed, &decisions, &self.off()?)?;
+        let (world, report) = run_taped(&self.schedule()?, self.seed, &decisions)?;
         if report.failure.is_none() && world.ignores_tape() {
             let problem = "nothing that the tape decides happens in its run, as if it were for another protocol";
             return Err(PlanError { field: "decisions", problem: problem.to_owned() });
@@ -237,7 +233,7 @@ impl AnyTape {
     }
 
     /// See [`replay_tape`].
-    pub(crate) fn replay(subject: &'static SubjectInfo, json: &str) -> Result<RunReport, TapeError> {
+    pub(crate) fn replay(subject: &SubjectInfo, json: &str) -> Result<RunReport, TapeError> {
         Self::from_json(subject, json)?.run().map_err(|problem| TapeError::of_plan(&problem))
     }
 

@@ -2,7 +2,7 @@
 
 use super::{AnyWorld, RunReport};
 use crate::base::{Caller, Failure, FailureKind, GROWTH, IS_HERMETIC, Interest, LIMIT};
-use crate::plan::PlanError;
+use crate::schedule::PlanError;
 use crate::trace::Divergence;
 use crate::trace::divergence::USUAL_CAUSES;
 
@@ -41,7 +41,7 @@ pub(super) fn repeated(first: RunReport, is_sampled: bool, world: NewWorld<'_>) 
     }
     let (mut failure, divergence) = divergence(world)?;
     // The simulator promises to control everything that a real process can see.
-    if again.subject().is_machine {
+    if again.subject().platform.promises_determinism {
         let detail =
             failure.detail.replace(USUAL_CAUSES, "a process has read something that the simulator does not control");
         failure = Failure::new(failure.kind, LIMIT, detail, failure.event, failure.virtual_ms * 1_000_000);

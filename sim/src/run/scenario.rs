@@ -10,7 +10,8 @@ use serde::Serialize;
 use super::any_scenario::{AnyScenario, RunSource};
 use super::world::World;
 use crate::base::Choice;
-use crate::plan::{Engine, FaultClass, Moment, Nemesis, Plan};
+use crate::plan::{Nemesis, Plan};
+use crate::schedule::{Engine, FaultClass, Moment};
 use crate::subject::{AnyPlan, AnySettings, Subject, SubjectInfo};
 
 /// A named kind of run. From each seed it makes one [`Plan`].

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use super::any_world::AnyWorld;
 use crate::base::logs::SingleRun;
 use crate::base::{Failure, NodeId};
-use crate::plan::{Decisions, Plan, PlanError};
+use crate::plan::Plan;
+use crate::schedule::{Decisions, PlanError};
 use crate::subject::{Adapter, AnyPlan, Subject};
 use crate::trace::{History, Record, Totals};
 
@@ -29,14 +30,19 @@ impl<S: Subject> Drop for World<S> {
     }
 }
 
-// The constructors are public, so they go on taking their plans by value.
-#[allow(clippy::needless_pass_by_value)]
 impl<S: Subject> World<S> {
     /// Gives nodes to a run that has not begun.
-    pub(crate) fn of(mut any: AnyWorld) -> Self {
+    pub(crate) fn of(any: AnyWorld) -> Self {
+        let plan = any.schedule().clone().into_plan().typed();
+        Self::of_plan(any, plan)
+    }
+
+    /// The same, for a run that was made from `plan`.
+    pub(crate) fn of_plan(mut any: AnyWorld, mut plan: Plan<S::Settings>) -> Self {
         let _scope = any.enter();
-        let plan = any.plan();
-        Self { adapter: Adapter::new(&plan.settings, plan.nodes), plan: plan.typed(), any: Box::new(any) }
+        let schedule = any.schedule();
+        (plan.clients, plan.members) = (schedule.clients, schedule.members);
+        Self { adapter: Adapter::new(&schedule.settings, schedule.nodes), plan, any: Box::new(any) }
     }
 
     /// The run of `seed` with `plan`, at time 0. Its nodes start with the first [`step`](Self::step).
@@ -45,7 +51,7 @@ impl<S: Subject> World<S> {
     /// Where the plan makes no sense.
     pub fn new(plan: Plan<S::Settings>, seed: u64) -> Result<Self, PlanError> {
         let _single = SingleRun::begin();
-        AnyWorld::new(AnyPlan::of::<S>(&plan), seed).map(Self::of)
+        Ok(Self::of_plan(AnyWorld::new(AnyPlan::of::<S>(&plan).schedule(&[])?, seed)?, plan))
     }
 
     /// Like [`new`](Self::new), but the run keeps a record of every event.
@@ -53,7 +59,8 @@ impl<S: Subject> World<S> {
     /// # Errors
     /// Where the plan makes no sense.
     pub fn recording(plan: Plan<S::Settings>, seed: u64) -> Result<Self, PlanError> {
-        Ok(Self::of(AnyWorld::new(AnyPlan::of::<S>(&plan), seed)?.recorded_with_log_lines()))
+        let any = AnyWorld::new(AnyPlan::of::<S>(&plan).schedule(&[])?, seed)?;
+        Ok(Self::of_plan(any.recorded_with_log_lines(), plan))
     }
 
     /// The run of `seed` with `plan`, except that `decisions` decide what they name.
@@ -62,7 +69,7 @@ impl<S: Subject> World<S> {
     /// Where the plan makes no sense.
     pub fn taped(plan: Plan<S::Settings>, seed: u64, decisions: Arc<Decisions>) -> Result<Self, PlanError> {
         let _single = SingleRun::begin();
-        AnyWorld::taped(AnyPlan::of::<S>(&plan), seed, decisions).map(Self::of)
+        Ok(Self::of_plan(AnyWorld::taped(AnyPlan::of::<S>(&plan).schedule(&[])?, seed, decisions)?, plan))
     }
 
     /// Executes events until the plan's end or the first failure.

@@ -3,7 +3,6 @@
 use std::fs;
 use std::io;
 use std::path::Path;
-use std::sync::Arc;
 
 use serde::Serialize;
 
@@ -11,16 +10,15 @@ use super::Shrunk;
 use crate::base::{Failure, NodeId, one_line, wrapped};
 use crate::plan::Plan;
 use crate::plan::parts::Part;
-use crate::plan::{Otherwise, PlanError};
 use crate::report::adapter_hints::hints_at;
 use crate::report::notes::notes_on;
 use crate::report::page::{SMALL_PAGE_BYTES, Title, excerpt_page, run_page};
 use crate::report::story::Story;
 use crate::run::{AnyScenario, AnyWorld, RunReport};
+use crate::schedule::{Otherwise, PlanError};
 use crate::subject::{AnyAdapter, AnySettings, Subject, SubjectInfo};
 use crate::tape::{AnyTape, Tape};
 use crate::trace::{Length, Named, Slice, legend, timeline};
-use crate::world::is_failure_to_recover;
 
 /// The files in the folder of a failing run, each with a description.
 pub const FILES: &[(&str, &str)] = &[
@@ -159,7 +157,7 @@ pub(crate) fn write_run(
         let path = folder.join(name);
         fs::write(&path, page).map_err(|error| at(&path, &error))?;
     }
-    if world.subject().is_machine { write_disks(&folder.join(DISKS), &shrunk.tape) } else { Ok(()) }
+    if world.subject().platform.has_kernel { write_disks(&folder.join(DISKS), &shrunk.tape) } else { Ok(()) }
 }
 
 /// Writes the files that each machine has at the end of the run of `tape`.
@@ -179,7 +177,7 @@ fn write_disks(folder: &Path, tape: &AnyTape) -> Result<(), String> {
 pub(crate) fn export_disks(world: &mut AnyWorld, adapter: &mut dyn AnyAdapter, folder: &Path) -> io::Result<()> {
     // Writes through memory mappings reach a disk when its processes end.
     world.drop_nodes(adapter);
-    let mut servers = NodeId::all(world.plan().nodes - world.subject().client_hosts);
+    let mut servers = NodeId::all(world.schedule().nodes - world.subject().client_hosts);
     servers.try_for_each(|node| adapter.export_disk(node, &folder.join(node.to_string())))
 }
 
@@ -199,8 +197,8 @@ fn pages_of(world: &AnyWorld, failure: &Failure, title: Title<'_>) -> (String, O
 #[must_use]
 pub fn shrink_summary<Settings>(shrunk: &Shrunk<Settings>) -> String {
     let (before, after) = shrunk.steps;
-    if is_failure_to_recover(&shrunk.failure) {
-        return recovery_summary(&shrunk.tape.plan.with_settings(()), shrunk.tries, false);
+    if shrunk.failure.is_failure_to_recover() {
+        return recovery_summary(shrunk.tape.plan.with_settings(()), shrunk.tries, true);
     }
     let end = match (shrunk.tape.decisions.otherwise, shrunk.is_done) {
         (Otherwise::Seed | Otherwise::Benign, _) => {
@@ -218,20 +216,24 @@ pub fn shrink_summary<Settings>(shrunk: &Shrunk<Settings>) -> String {
 
 /// Like [`shrink_summary`], for a run whose subject is known.
 pub(crate) fn summary_of(shrunk: &Shrunk<AnySettings>) -> String {
-    match shrunk.tape.subject().effort.shrinks_steps {
+    match shrunk.tape.subject().platform.shrinks_steps {
         true => shrink_summary(shrunk),
-        false => recovery_summary(&shrunk.tape.plan.with_settings(()), shrunk.tries, shrunk.tape.subject().is_machine),
+        // The plan of machines may begin when they are ready, so its times are not those of the report.
+        false => recovery_summary(
+            shrunk.tape.plan.with_settings(()),
+            shrunk.tries,
+            shrunk.tape.plan.settings.deployment.is_none(),
+        ),
     }
 }
 
 /// What is left of the plan of a run whose single steps are not shrunk.
-fn recovery_summary(plan: &Plan<()>, tries: u64, is_machine: bool) -> String {
-    let faults = plan.fault_count();
+fn recovery_summary(plan: Plan<()>, tries: u64, shows_time: bool) -> String {
     let is_lasting = |part: &&Part| part.starts_ms().is_none() && **part != Part::DiskLatency;
     let lasting: String =
-        Part::all_of(plan).iter().filter(is_lasting).map(|part| format!("; {}", part.words(plan, &[]))).collect();
-    // The plan of machines may begin when they are ready, so its times are not those of the report.
-    let time = if is_machine { String::new() } else { format!(" within {} ms", plan.duration_ns / 1_000_000) };
+        Part::all_of(&plan).iter().filter(is_lasting).map(|part| format!("; {}", part.words(&plan, &[]))).collect();
+    let time = if shows_time { format!(" within {} ms", plan.duration_ns / 1_000_000) } else { String::new() };
+    let faults = plan.lower(0).fault_count();
     let start = match tries {
         0 => "no time to shrink it:".to_owned(),
         1 => "shrunk in 1 try to".to_owned(),
@@ -252,9 +254,9 @@ fn report_text(
     let Original { seed, is_changed, replay, .. } = original;
     let run = format!("{}seed {seed:#x}", if *is_changed { "changed from " } else { "" });
     let detail = shrunk.failure.indented_detail(2);
-    let nodes = match (shrunk.tape.subject().is_machine, plan.nodes - shrunk.tape.subject().client_hosts) {
-        (true, 1) => "1 server".to_owned(),
-        (true, servers) => format!("{servers} servers"),
+    let nodes = match (shrunk.tape.subject().platform.server, plan.nodes - shrunk.tape.subject().client_hosts) {
+        (Some(server), 1) => format!("1 {server}"),
+        (Some(server), servers) => format!("{servers} {server}s"),
         _ => format!("{} nodes", plan.nodes),
     };
     let shrunk_again = replay_tape.map_or(String::new(), |command| format!("shrunk     {command}\n"));
@@ -273,8 +275,7 @@ fn report_text(
 /// One paragraph for each mistake of the subject that may have misled the checkers in the run of `tape`, which ends in
 /// `failure`.
 pub(crate) fn warnings_of(tape: &AnyTape, failure: &Failure) -> String {
-    let world = AnyWorld::taped(tape.plan.clone(), tape.seed, Arc::new(tape.decisions.clone()));
-    let hints = world.map_or_else(|_| Vec::new(), |world| hints_at(world, failure));
+    let hints = tape.world().map_or_else(|_| Vec::new(), |world| hints_at(world, failure));
     hints.iter().map(|hint| wrapped(&format!("Warning: {hint}."), 0) + "\n\n").collect()
 }
 
@@ -305,7 +306,7 @@ pub(crate) fn timeline_of(world: &AnyWorld, failure: &Failure) -> String {
 fn timeline_in(world: &AnyWorld, failure: &Failure, length: Length) -> String {
     let records = world.records();
     legend(records).to_owned()
-        + &timeline(world.plan().nodes, records, &Slice::of(records, failure), length)
+        + &timeline(world.schedule().nodes, records, &Slice::of(records, failure), length)
         + &notes_on(world)
 }
 

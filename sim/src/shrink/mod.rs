@@ -27,10 +27,11 @@ use std::sync::Arc;
 pub(crate) use self::tries::Sizes;
 
 use self::tries::{FailingRun, Tries};
-use crate::base::{Choices, Failure, FailureKind, GROWTH};
-use crate::plan::{Decisions, Engine, Otherwise, PlanError};
+use crate::base::{Choices, Failure, FailureKind};
+use crate::findings::{Code, Finding};
 use crate::run;
 use crate::run::{AnyScenario, Scenario};
+use crate::schedule::{Decisions, Engine, Otherwise, PlanError};
 use crate::subject::{AnySettings, Subject};
 use crate::tape::{AnyTape, CLEAN, Tape};
 
@@ -162,8 +163,8 @@ fn shrink_any(
     let (failure, steps_before) = (original.failure.clone(), original.before_heal());
     let has_others = tape.decisions.otherwise != Otherwise::Nothing
         && failure.kind != FailureKind::Divergence
-        && failure.checker != GROWTH
-        && tape.subject().effort.has_further_runs;
+        && original.code != Some(Code::Grows)
+        && tape.subject().platform.has_further_runs;
     let mut work = Work { events_left: how.most_events, runs: 0 };
     // Each try on a long run is slow, so an earlier failure is shrunk first.
     let is_over_tcp = original.is_unsafe_over_tcp();
@@ -179,8 +180,8 @@ fn shrink_any(
         |best: &Shrunk<AnySettings>, work: &Work| best.steps.1 > short && work.events_left > 0 && (how.may_go_on)();
     let mut best = match sooner {
         Some(best) if !goes_on(&best, &work) => best,
-        Some(best) => shorter(shrink_one(tape, original, sizes, how, &mut work)?, best),
-        None => shrink_one(tape, original, sizes, how, &mut work)?,
+        Some(best) => shorter(shrink_one(tape, original, sizes, how, &mut work), best),
+        None => shrink_one(tape, original, sizes, how, &mut work),
     };
     if has_others && goes_on(&best, &work) {
         for start in starts::find(&failure, &mut work, how, &others)? {
@@ -210,9 +211,16 @@ struct Work {
 
 /// Runs `tape` and records it. Returns `None` if the run does not fail.
 fn record(tape: &AnyTape) -> Result<Option<FailingRun>, PlanError> {
-    let (plan, decisions) = (tape.plan.clone(), tape.decisions.clone());
-    let (mut world, report) = run::run_taped(&plan, tape.seed, &Arc::new(decisions.clone()), &tape.off()?)?;
-    Ok(report.failure.map(|failure| FailingRun { plan, decisions, recording: world.take_recording(), failure }))
+    let (schedule, decisions) = (tape.schedule()?, tape.decisions.clone());
+    let (mut world, report) = run::run_taped(&schedule, tape.seed, &Arc::new(decisions.clone()))?;
+    let code = world.finding().map(Finding::code);
+    Ok(report.failure.map(|failure| FailingRun {
+        code,
+        schedule,
+        decisions,
+        recording: world.take_recording(),
+        failure,
+    }))
 }
 
 /// Shrinks the run of `tape`. Returns `None` unless it fails like `failure`.
@@ -224,7 +232,7 @@ fn shrink_other(
     work: &mut Work,
 ) -> Result<Option<Shrunk<AnySettings>>, PlanError> {
     let failing = record(tape)?.filter(|failing| failing.failure.signature == failure.signature);
-    failing.map(|failing| shrink_one(tape, failing, sizes, how, work)).transpose()
+    Ok(failing.map(|failing| shrink_one(tape, failing, sizes, how, work)))
 }
 
 /// Shrinks `failing`, which is the run of `tape`.
@@ -234,15 +242,15 @@ fn shrink_one(
     sizes: Sizes,
     how: &Shrinking<'_>,
     work: &mut Work,
-) -> Result<Shrunk<AnySettings>, PlanError> {
+) -> Shrunk<AnySettings> {
     // A run that is not the same each time cannot be shrunk.
     let can_shrink = failing.failure.kind != FailureKind::Divergence;
     let how = Shrinking { most_events: work.events_left, ..*how };
-    let mut tries = Tries::new(tape.seed, &tape.off()?, &failing, sizes, how);
+    let mut tries = Tries::new(tape.seed, &failing, sizes, how);
     let before = failing.before_heal();
     let failing = if can_shrink { passes::shrink(&mut tries, failing) } else { failing };
     *work = Work { events_left: tries.events_left(), runs: work.runs + tries.made() };
-    Ok(Shrunk {
+    Shrunk {
         steps: (before, failing.before_heal()),
         tries: tries.made(),
         is_done: !tries.are_over() && failing.decisions.otherwise == Otherwise::Nothing,
@@ -250,11 +258,11 @@ fn shrink_one(
             scenario: tape.scenario.clone(),
             seed: tries.seed(),
             expects: failing.failure.signature.clone(),
-            plan: failing.plan,
+            plan: failing.schedule.into_plan(),
             decisions: failing.decisions,
         },
         failure: failing.failure,
-    })
+    }
 }
 
 /// Makes a tape of the same run that names everything that happens while the faults last. Only the random numbers of
@@ -268,18 +276,18 @@ pub fn spell_out<S: Subject>(tape: &Tape<S::Settings>) -> Result<Tape<S::Setting
 
 fn spell_out_any(tape: &AnyTape) -> Result<AnyTape, PlanError> {
     let decisions = Arc::new(tape.decisions.clone());
-    let (mut world, report) = run::run_taped(&tape.plan, tape.seed, &decisions, &tape.off()?)?;
-    let mut plan = tape.plan.clone();
+    let mut schedule = tape.schedule()?;
+    let (mut world, report) = run::run_taped(&schedule, tape.seed, &decisions)?;
     // Under random priorities, a run ends after a number of events instead of a time, and has no healed phase.
-    if plan.engine != Engine::Time {
-        (plan.duration_ns, plan.heal) = (world.now_ns() + 1, None);
+    if schedule.engine != Engine::Time {
+        (schedule.duration_ns, schedule.recovery) = (world.now_ns() + 1, None);
     }
-    let (plan, recording) = world.take_recording().keep(&plan, |_| true);
-    let (plan, recording) = recording.in_order(&plan);
+    let (schedule, recording) = world.take_recording().keep(&schedule, |_| true);
+    let (schedule, recording) = recording.in_order(&schedule);
     Ok(Tape {
         expects: report.failure.map_or(CLEAN.to_owned(), |failure| failure.signature),
-        decisions: recording.decisions(&plan),
-        plan,
+        decisions: recording.decisions(&schedule),
+        plan: schedule.into_plan(),
         ..tape.clone()
     })
 }

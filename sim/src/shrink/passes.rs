@@ -4,12 +4,11 @@ use super::starts::{self, SHORT};
 use super::steps::{self, Effects};
 use super::tries::{Candidate, FailingRun, Tries};
 use super::{plans, rounds, streams, times};
-use crate::base::{FailureKind, GROWTH, NO_BACKOFF};
-use crate::checkers::durability;
-use crate::plan::parts::Part;
-use crate::plan::{Decision, Fault, Jitter, Plan};
-use crate::subject::AnyPlan;
-use crate::world::{Recording, Undelivered, is_failure_to_recover};
+use crate::base::FailureKind;
+use crate::findings::Code;
+use crate::schedule::{Background, Decision, Effect, Jitter, Schedule};
+use crate::subject::AnySchedule;
+use crate::world::{Recording, Undelivered};
 
 /// A run of more steps is hard to read. It is worth a second attempt.
 pub(super) const READABLE: usize = 30;
@@ -22,27 +21,29 @@ const SECOND_ORDER: &[Effects] =
 
 /// Returns the shortest run that was found.
 pub(super) fn shrink(tries: &mut Tries<'_>, failing: FailingRun) -> FailingRun {
-    if failing.failure.checker == GROWTH {
+    if failing.code == Some(Code::Grows) {
         // Growth needs a long run. It may not need the crashes.
-        let mut plan = failing.plan.clone();
-        plan.faults.retain(|timed| matches!(timed.fault, Fault::MeasureGrowth {}));
-        return tries.first(vec![Candidate::new(plan, failing.decisions.clone())]).unwrap_or(failing);
+        let mut schedule = failing.schedule.clone();
+        schedule.steps.retain_mut(|step| step.retain_faults(&mut |fault| fault.effect == Effect::MeasureGrowth));
+        return tries.first(vec![Candidate::new(schedule, failing.decisions.clone())]).unwrap_or(failing);
     }
     // A storm of dials needs all of its steps.
-    let failing = match is_failure_to_recover(&failing.failure) || failing.failure.detail.contains(NO_BACKOFF) {
-        _ if !failing.plan.subject().effort.shrinks_steps => {
+    let failing = match failing.code.is_some_and(|code| code.is_failure_to_recover() || code == Code::NoBackoff) {
+        _ if !failing.schedule.subject().platform.shrinks_steps => {
             let failing = rounds::shrink(tries, failing);
             plans::shrink(tries, failing)
         }
         true => plans::shrink(tries, failing),
         false => shrink_steps(tries, failing),
     };
-    let failing = plans::narrow_groups(tries, failing);
+    let failing = plans::narrow_hosts(tries, failing);
     plans::narrow_fault_points(tries, failing)
 }
 
 fn shrink_steps(tries: &mut Tries<'_>, failing: FailingRun) -> FailingRun {
     let failing = end_at_failure(tries, failing);
+    // Other knobs give other steps. So they can go most easily while the seed still fills in what is missing.
+    let failing = plans::remove_small_knobs(tries, failing);
     let failing = if failing.is_unsafe_over_tcp() { streams::shrink(tries, failing) } else { failing };
     let failing = starts::end_faults_earlier(tries, failing);
     let Some(taped) = replay_recording_alone(tries, &failing) else {
@@ -97,7 +98,7 @@ fn default_write_times(tries: &mut Tries<'_>, mut failing: FailingRun) -> Failin
             let part = from..(from + size).min(writes.len());
             let mut decisions = failing.decisions.clone();
             decisions.values.retain(|decision, _| !writes[part.clone()].contains(decision));
-            let simpler = tries.first(vec![Candidate::new(failing.plan.clone(), decisions)]);
+            let simpler = tries.first(vec![Candidate::new(failing.schedule.clone(), decisions)]);
             match simpler.filter(|simpler| simpler.before_heal() <= failing.before_heal()) {
                 Some(simpler) => {
                     failing = simpler;
@@ -116,28 +117,28 @@ fn end_at_failure(tries: &mut Tries<'_>, failing: FailingRun) -> FailingRun {
     if failing.recording.until_healed.is_some() || failing.failure.kind == FailureKind::Liveness {
         return failing;
     }
-    let plan = Plan { duration_ns: failing.ends_ns(), heal: None, ..failing.plan.clone() };
-    tries.first(vec![Candidate::new(plan, failing.decisions.clone())]).unwrap_or(failing)
+    let schedule = Schedule { duration_ns: failing.ends_ns(), recovery: None, ..failing.schedule.clone() };
+    tries.first(vec![Candidate::new(schedule, failing.decisions.clone())]).unwrap_or(failing)
 }
 
 /// Replays the recording alone, without the seed. Returns `None` if that run does not fail in the same way.
 fn replay_recording_alone(tries: &mut Tries<'_>, failing: &FailingRun) -> Option<FailingRun> {
     let mut candidates = Vec::new();
-    let whole = |plan: &AnyPlan, jitter: Jitter| {
-        let (plan, recording) = failing.recording.keep(plan, |_| true);
-        Candidate::of(&plan, &Recording { jitter, ..recording })
+    let whole = |schedule: &AnySchedule, jitter: Jitter| {
+        let (schedule, recording) = failing.recording.keep(schedule, |_| true);
+        Candidate::of(&schedule, &Recording { jitter, ..recording })
     };
     if failing.failure.kind != FailureKind::Liveness {
-        let plan = Plan { duration_ns: failing.ends_ns(), heal: None, ..failing.plan.clone() };
-        candidates.extend([Jitter::Least, failing.decisions.jitter].map(|jitter| whole(&plan, jitter)));
+        let schedule = Schedule { duration_ns: failing.ends_ns(), recovery: None, ..failing.schedule.clone() };
+        candidates.extend([Jitter::Least, failing.decisions.jitter].map(|jitter| whole(&schedule, jitter)));
     }
-    candidates.push(whole(&failing.plan, failing.decisions.jitter));
+    candidates.push(whole(&failing.schedule, failing.decisions.jitter));
     // If disks do not show their logs, durability is checked only in plans with crashes or lost writes. The recording
     // lacks the crashes that were planned for after the failure, so lost writes must keep the check on.
-    if failing.failure.checker == durability::NAME && !failing.plan.disk.loses {
-        let mut plan = Plan { duration_ns: failing.ends_ns(), heal: None, ..failing.plan.clone() };
-        plan.disk.loses = true;
-        candidates.extend([Jitter::Least, failing.decisions.jitter].map(|jitter| whole(&plan, jitter)));
+    if failing.code == Some(Code::LostInCrash) && !failing.schedule.disk.loses {
+        let mut schedule = Schedule { duration_ns: failing.ends_ns(), recovery: None, ..failing.schedule.clone() };
+        schedule.disk.loses = true;
+        candidates.extend([Jitter::Least, failing.decisions.jitter].map(|jitter| whole(&schedule, jitter)));
     }
     tries.first(candidates)
 }
@@ -145,23 +146,24 @@ fn replay_recording_alone(tries: &mut Tries<'_>, failing: &FailingRun) -> Option
 /// Removes from the plan what the failure does not need.
 fn simplify_plan(tries: &mut Tries<'_>, mut failing: FailingRun) -> FailingRun {
     // The recording says what happens to each message, so the faults of the network go all at once.
-    let lasting = Part::LASTING;
-    let mut simplest: Vec<&[Part]> =
+    let lasting = Background::FAULTS;
+    let mut simplest: Vec<&[Background]> =
         lasting.chunk_by(|one, next| one.is_of_network() && next.is_of_network()).collect();
-    simplest.push(&[Part::DiskLatency]);
-    let changes = simplest.len() + failing.plan.settings.simpler().len();
+    simplest.push(&[Background::DiskLatency]);
+    let changes = simplest.len() + failing.schedule.settings.simpler().len();
     for change in 0..changes {
-        let mut plan = failing.plan.clone();
+        let mut schedule = failing.schedule.clone();
         match simplest.get(change) {
-            Some(parts) => parts.iter().for_each(|part| part.remove_from(&mut plan)),
-            None => match plan.settings.simpler().into_iter().nth(change - simplest.len()) {
-                Some(settings) => plan.settings = settings,
+            Some(parts) => parts.iter().for_each(|part| schedule.remove(*part)),
+            None => match schedule.settings.simpler().into_iter().nth(change - simplest.len()) {
+                Some(settings) => schedule.settings = settings,
                 None => break,
             },
         }
-        let simpler = Candidate::of(&plan, &failing.recording_before_heal());
+        let simpler = Candidate::of(&schedule, &failing.recording_before_heal());
         failing = tries.first(vec![simpler]).unwrap_or(failing);
     }
+    let failing = plans::remove_small_knobs(tries, failing);
     make_writes_immediate(tries, failing)
 }
 
@@ -172,8 +174,8 @@ fn make_writes_immediate(tries: &mut Tries<'_>, failing: FailingRun) -> FailingR
     if decisions.values.len() == failing.decisions.values.len() {
         return failing;
     }
-    let mut plan = failing.plan.clone();
-    plan.disk.write_ns = (0, 0);
-    let simpler = tries.first(vec![Candidate::new(plan, decisions)]);
+    let mut schedule = failing.schedule.clone();
+    schedule.disk.write_ns = (0, 0);
+    let simpler = tries.first(vec![Candidate::new(schedule, decisions)]);
     simpler.filter(|simpler| simpler.before_heal() <= failing.before_heal()).unwrap_or(failing)
 }

@@ -3,7 +3,7 @@
 use super::tries::{Candidate, EVENTS_FOR_A_START, FailingRun, Tries};
 use super::{Shrinking, Work};
 use crate::base::{Failure, FailureKind, sort_by_key};
-use crate::plan::{Plan, PlanError};
+use crate::schedule::{PlanError, Schedule};
 use crate::tape::AnyTape;
 
 /// A run of at most this many steps is short enough. Nothing shorter is looked for.
@@ -84,10 +84,11 @@ fn fails_like(failure: &Failure, tape: &AnyTape, most_events: u64, work: &mut Wo
 pub(super) fn end_faults_earlier(tries: &mut Tries<'_>, failing: FailingRun) -> FailingRun {
     let is_slow = failing.failure.kind == FailureKind::Liveness;
     let Some(heal) = tries.heal().cloned().filter(|_| is_slow) else { return failing };
-    let ends_ns = failing.ends_ns().min(failing.plan.duration_ns);
+    let ends_ns = failing.ends_ns().min(failing.schedule.duration_ns);
     let candidates = [64, 32, 16, 12, 8, 6, 4, 3, 2].into_iter().map(|part| {
-        let plan = Plan { duration_ns: (ends_ns / part).max(1), heal: Some(heal.clone()), ..failing.plan.clone() };
-        Candidate::new(plan, failing.decisions.clone())
+        let schedule =
+            Schedule { duration_ns: (ends_ns / part).max(1), recovery: Some(heal.clone()), ..failing.schedule.clone() };
+        Candidate::new(schedule, failing.decisions.clone())
     });
     tries.first(candidates.collect()).unwrap_or(failing)
 }

@@ -3,7 +3,7 @@
 use super::starts::SHORT;
 use super::tries::{Candidate, FailingRun, Tries};
 use crate::base::NodeId;
-use crate::subject::AnyPlan;
+use crate::subject::AnySchedule;
 use crate::world::tape::recording::Step;
 use crate::world::{Cause, Recording, Undelivered};
 
@@ -19,11 +19,11 @@ pub(super) enum Effects {
 /// First tries to remove whole groups of steps, such as all steps of one node or one client. Then tries smaller and
 /// smaller parts, until every remaining step is needed. Parts of each size are tried in each of the ways in `order`.
 pub(super) fn remove_steps(tries: &mut Tries<'_>, mut failing: FailingRun, order: &[Effects]) -> FailingRun {
-    for group in groups(&failing.recording_before_heal(), failing.plan.nodes) {
+    for group in groups(&failing.recording_before_heal(), failing.schedule.nodes) {
         let recording = failing.recording_before_heal();
         if recording.steps.iter().any(&group) {
             let is_gone = |number: usize| group(&recording.steps[number]);
-            let candidate = candidate_without(&failing.plan, &recording, Effects::Removed, is_gone);
+            let candidate = candidate_without(&failing.schedule, &recording, Effects::Removed, is_gone);
             failing = tries.first(vec![candidate]).filter(|shorter| is_shorter(shorter, &failing)).unwrap_or(failing);
         }
     }
@@ -55,8 +55,9 @@ fn remove_parts(tries: &mut Tries<'_>, mut failing: FailingRun, size: usize, eff
             return (failing, has_less);
         }
         let parts: Vec<&[usize]> = counting[from..].chunks(size).take(tries.jobs()).collect();
-        let part =
-            |part: &&[usize]| candidate_without(&failing.plan, &recording, effects, |number| part.contains(&number));
+        let part = |part: &&[usize]| {
+            candidate_without(&failing.schedule, &recording, effects, |number| part.contains(&number))
+        };
         match tries.first_numbered(parts.iter().map(part).collect()) {
             Some((number, shorter)) if is_shorter(&shorter, &failing) => {
                 // The parts after the removed one have moved up to its place.
@@ -72,10 +73,10 @@ fn remove_parts(tries: &mut Tries<'_>, mut failing: FailingRun, size: usize, eff
 /// Tries to remove each node of the cluster, or as many at once as the next smaller cluster lacks. The nodes after a
 /// removed one get the next lower number.
 pub(super) fn remove_nodes(tries: &mut Tries<'_>, mut failing: FailingRun) -> FailingRun {
-    let mut last = failing.plan.nodes;
+    let mut last = failing.schedule.nodes;
     while last > 0 {
         last -= 1;
-        let nodes = failing.plan.nodes;
+        let nodes = failing.schedule.nodes;
         let Some(size) = tries.smaller_size(nodes) else { break };
         // The node `last`, and those before it.
         let gone = (last + 1).saturating_sub(nodes - size)..=last;
@@ -83,7 +84,7 @@ pub(super) fn remove_nodes(tries: &mut Tries<'_>, mut failing: FailingRun) -> Fa
             && let Some(candidate) = without_nodes(&failing, gone)
         {
             failing = tries.first(vec![candidate]).unwrap_or(failing);
-            last = last.min(failing.plan.nodes);
+            last = last.min(failing.schedule.nodes);
         }
     }
     failing
@@ -91,25 +92,25 @@ pub(super) fn remove_nodes(tries: &mut Tries<'_>, mut failing: FailingRun) -> Fa
 
 /// The run without these nodes. `None` if nothing would be left.
 fn without_nodes(failing: &FailingRun, gone: std::ops::RangeInclusive<u8>) -> Option<Candidate> {
-    let (mut plan, mut recording) = (failing.plan.clone(), failing.recording_before_heal());
+    let (mut schedule, mut recording) = (failing.schedule.clone(), failing.recording_before_heal());
     for node in gone.rev() {
-        (plan, recording) = recording.without_node(&plan, NodeId(node))?;
+        (schedule, recording) = recording.without_node(&schedule, NodeId(node))?;
     }
-    Some(Candidate::of(&plan, &recording))
+    Some(Candidate::of(&schedule, &recording))
 }
 
 /// Removes faults and operations from the plan, where the run can only be repeated with its seed.
 pub(super) fn remove_faults(tries: &mut Tries<'_>, mut failing: FailingRun) -> FailingRun {
-    let mut size = (failing.plan.faults.len() + failing.plan.operations.len()).max(1);
+    let mut size = (failing.schedule.entry_count() + failing.schedule.operations.len()).max(1);
     while size > 0 && !tries.are_over() {
         let mut from = 0;
-        while from < failing.plan.faults.len() + failing.plan.operations.len() {
-            let mut plan = failing.plan.clone();
+        while from < failing.schedule.entry_count() + failing.schedule.operations.len() {
+            let mut schedule = failing.schedule.clone();
             let mut number = 0..;
             let mut is_kept = || number.next().is_none_or(|number| !(from..from + size).contains(&number));
-            plan.faults.retain(|_| is_kept());
-            plan.operations.retain(|_| is_kept());
-            match tries.first(vec![Candidate::new(plan, failing.decisions.clone())]) {
+            schedule.retain_entries(&mut is_kept);
+            schedule.operations.retain(|_| is_kept());
+            match tries.first(vec![Candidate::new(schedule, failing.decisions.clone())]) {
                 Some(smaller) => failing = smaller,
                 None => from += size,
             }
@@ -120,17 +121,19 @@ pub(super) fn remove_faults(tries: &mut Tries<'_>, mut failing: FailingRun) -> F
 }
 
 fn candidate_without(
-    plan: &AnyPlan,
+    schedule: &AnySchedule,
     recording: &Recording,
     effects: Effects,
     is_gone: impl Fn(usize) -> bool,
 ) -> Candidate {
     match effects {
         Effects::Removed => {
-            let (plan, recording) = recording.keep(plan, |number| !is_gone(number));
-            Candidate::of(&plan, &recording)
+            let (schedule, recording) = recording.keep(schedule, |number| !is_gone(number));
+            Candidate::of(&schedule, &recording)
         }
-        Effects::Kept(undelivered) => Candidate::by_timetable(plan, recording, undelivered, |number| !is_gone(number)),
+        Effects::Kept(undelivered) => {
+            Candidate::by_timetable(schedule, recording, undelivered, |number| !is_gone(number))
+        }
     }
 }
 

@@ -5,8 +5,8 @@
 //! happen: see [`Timetable::lenient`](crate::world::Timetable::lenient).
 
 use super::tries::{Candidate, FailingRun, Tries};
-use crate::plan::{Clients, Plan};
-use crate::subject::AnyPlan;
+use crate::schedule::{Clients, Schedule};
+use crate::subject::AnySchedule;
 use crate::world::{Cause, Recording};
 
 /// Returns a run with as few requests and faults as possible. It has no healed phase, unless it is `failing`.
@@ -16,12 +16,12 @@ pub(super) fn shrink(tries: &mut Tries<'_>, mut failing: FailingRun) -> FailingR
         // The end goes first: each later try is then shorter.
         let (mut end, mut has_less) = (inputs(&failing.recording).len(), false);
         while end > 0 && !tries.are_over() {
-            let (plan, recording) = without_healed_phase(&failing);
+            let (schedule, recording) = without_healed_phase(&failing);
             let inputs = inputs(&recording);
             let start = end.min(inputs.len()).saturating_sub(size);
             let gone = &inputs[start..end.min(inputs.len())];
             let is_kept = |number| inputs.binary_search(&number).is_ok() && gone.binary_search(&number).is_err();
-            let shorter = tries.first(vec![Candidate::lenient(&plan, &recording, is_kept)]);
+            let shorter = tries.first(vec![Candidate::lenient(&schedule, &recording, is_kept)]);
             if let Some(shorter) = shorter.filter(|shorter| self::inputs(&shorter.recording).len() < inputs.len()) {
                 (failing, has_less) = (shorter, true);
             }
@@ -41,9 +41,9 @@ fn inputs(recording: &Recording) -> Vec<usize> {
 }
 
 /// The same run in a plan that ends with its last step. Faults end when the healed phase began, and probes are ordinary requests.
-fn without_healed_phase(failing: &FailingRun) -> (AnyPlan, Recording) {
+fn without_healed_phase(failing: &FailingRun) -> (AnySchedule, Recording) {
     let (mut recording, mut count) = (Recording { until_healed: None, ..failing.recording.clone() }, 0);
-    let heals_ns = if failing.recording.until_healed.is_some() { failing.plan.duration_ns } else { u64::MAX };
+    let heals_ns = if failing.recording.until_healed.is_some() { failing.schedule.duration_ns } else { u64::MAX };
     for step in &mut recording.steps {
         match &mut step.cause {
             Cause::Fault(fault) => fault.set_lasts_ns(fault.lasts_ns().min(heals_ns.saturating_sub(step.at_ns))),
@@ -51,14 +51,17 @@ fn without_healed_phase(failing: &FailingRun) -> (AnyPlan, Recording) {
             _ => {}
         }
     }
-    let clients = match failing.plan.clients {
+    let clients = match failing.schedule.clients {
         Clients::Closed { think_ns, timeout_ns, .. } => Clients::Closed { count, think_ns, timeout_ns },
         Clients::Stream { every_ns, timeout_ns } => {
             Clients::Closed { count, think_ns: (every_ns, every_ns), timeout_ns }
         }
         open @ Clients::Open { .. } => open,
     };
-    let duration_ns =
-        if failing.plan.heal.is_some() { failing.ends_ns() } else { failing.plan.duration_ns.max(failing.ends_ns()) };
-    (Plan { duration_ns, heal: None, clients, ..failing.plan.clone() }, recording)
+    let duration_ns = if failing.schedule.recovery.is_some() {
+        failing.ends_ns()
+    } else {
+        failing.schedule.duration_ns.max(failing.ends_ns())
+    };
+    (Schedule { duration_ns, recovery: None, clients, ..failing.schedule.clone() }, recording)
 }

@@ -6,9 +6,10 @@ use std::time::Duration;
 
 use super::Shrinking;
 use crate::base::{Caller, Failure, FailureKind, Interest};
-use crate::plan::{Decisions, Heal};
+use crate::findings::{Code, Finding};
 use crate::run::{AnyScenario, run_by_timetable};
-use crate::subject::AnyPlan;
+use crate::schedule::{Decisions, RecoveryPhase};
+use crate::subject::AnySchedule;
 use crate::world::{Recording, Timetable, Undelivered};
 
 /// Starting a run takes about as much time as this many events.
@@ -20,10 +21,12 @@ const PATIENCE: Duration = Duration::from_millis(250);
 /// A run that fails in the way that is looked for, and the recording of it.
 #[derive(Clone, Debug)]
 pub(super) struct FailingRun {
-    pub(super) plan: AnyPlan,
+    pub(super) schedule: AnySchedule,
     pub(super) decisions: Decisions,
     pub(super) recording: Recording,
     pub(super) failure: Failure,
+    /// `None` if the set-up has failed.
+    pub(super) code: Option<Code>,
 }
 
 impl FailingRun {
@@ -35,21 +38,21 @@ impl FailingRun {
     /// The recording up to the end of the faults.
     pub(super) fn recording_before_heal(&self) -> Recording {
         match self.recording.until_healed {
-            Some(_) if self.plan.heal.is_some() => self.recording.keep(&self.plan, |_| true).1,
+            Some(_) if self.schedule.recovery.is_some() => self.recording.keep(&self.schedule, |_| true).1,
             _ => self.recording.clone(),
         }
     }
 
     /// True for any other failure than one of liveness, in a program that uses TCP.
     pub(super) fn is_unsafe_over_tcp(&self) -> bool {
-        self.plan.subject().uses_tcp && self.failure.kind != FailureKind::Liveness
+        self.schedule.subject().uses_tcp && self.failure.kind != FailureKind::Liveness
     }
 
     /// The number of steps up to the end of the faults.
     ///
     /// TCP sends lost segments again. So a run without any delivery could still fail, in a long healed phase. There all steps count.
     pub(super) fn before_heal(&self) -> usize {
-        let ends_count = self.plan.heal.is_some() && !self.is_unsafe_over_tcp();
+        let ends_count = self.schedule.recovery.is_some() && !self.is_unsafe_over_tcp();
         let until = self.recording.until_healed.filter(|_| ends_count).unwrap_or(self.recording.steps.len());
         self.recording.steps[..until].iter().filter(|step| step.counts()).count()
     }
@@ -58,7 +61,7 @@ impl FailingRun {
 /// A run that may still fail in the same way.
 #[derive(Clone, Debug)]
 pub(super) struct Candidate {
-    plan: AnyPlan,
+    schedule: AnySchedule,
     decisions: Decisions,
     /// Replaces what `decisions` say about messages and writes.
     timetable: Option<Timetable>,
@@ -67,8 +70,9 @@ pub(super) struct Candidate {
 }
 
 impl Candidate {
-    pub(super) fn new(plan: AnyPlan, decisions: Decisions) -> Self {
-        Self { plan, decisions, timetable: None, seed: None }
+    pub(super) fn new(mut schedule: AnySchedule, decisions: Decisions) -> Self {
+        schedule.order_bursts();
+        Self { schedule, decisions, timetable: None, seed: None }
     }
 
     /// The same with another seed.
@@ -76,30 +80,30 @@ impl Candidate {
         Self { seed: Some(seed), ..self }
     }
 
-    pub(super) fn of(plan: &AnyPlan, recording: &Recording) -> Self {
-        let (plan, recording) = recording.in_order(plan);
-        let decisions = recording.decisions(&plan);
-        Self::new(plan, decisions)
+    pub(super) fn of(schedule: &AnySchedule, recording: &Recording) -> Self {
+        let (schedule, recording) = recording.in_order(schedule);
+        let decisions = recording.decisions(&schedule);
+        Self::new(schedule, decisions)
     }
 
     /// The steps of `recording` for which `is_kept` is true. A delivery stays even if its cause does not.
     pub(super) fn by_timetable(
-        plan: &AnyPlan,
+        schedule: &AnySchedule,
         recording: &Recording,
         undelivered: Undelivered,
         is_kept: impl Fn(usize) -> bool,
     ) -> Self {
-        let (plan, recording) = recording.in_order(plan);
+        let (schedule, recording) = recording.in_order(schedule);
         let timetable = Some(Timetable::of(&recording, undelivered, &is_kept));
-        let (plan, recording) = recording.keep(&plan, is_kept);
-        Self { decisions: recording.decisions(&plan), plan, timetable, seed: None }
+        let (schedule, recording) = recording.keep(&schedule, is_kept);
+        Self { decisions: recording.decisions(&schedule), schedule, timetable, seed: None }
     }
 
     /// The steps of `recording` for which `is_kept` is true, and all deliveries and deadlines that follow from them.
-    pub(super) fn lenient(plan: &AnyPlan, recording: &Recording, is_kept: impl Fn(usize) -> bool) -> Self {
+    pub(super) fn lenient(schedule: &AnySchedule, recording: &Recording, is_kept: impl Fn(usize) -> bool) -> Self {
         let timetable = Some(Timetable::lenient(recording));
-        let (plan, recording) = recording.keep(plan, is_kept);
-        Self { decisions: recording.decisions(&plan), plan, timetable, seed: None }
+        let (schedule, recording) = recording.keep(schedule, is_kept);
+        Self { decisions: recording.decisions(&schedule), schedule, timetable, seed: None }
     }
 }
 
@@ -125,12 +129,10 @@ impl Sizes {
 /// Runs candidates for one failure, and counts the work.
 pub(super) struct Tries<'a> {
     seed: u64,
-    /// The checkers that are switched off.
-    off: Vec<&'static str>,
     kind: FailureKind,
     signature: String,
     /// The healed phase of the run that is to be shrunk.
-    heal: Option<Heal>,
+    heal: Option<RecoveryPhase>,
     sizes: Sizes,
     how: Shrinking<'a>,
     made: u64,
@@ -139,11 +141,11 @@ pub(super) struct Tries<'a> {
 }
 
 impl<'a> Tries<'a> {
-    pub(super) fn new(seed: u64, off: &[&'static str], failing: &FailingRun, sizes: Sizes, how: Shrinking<'a>) -> Self {
+    pub(super) fn new(seed: u64, failing: &FailingRun, sizes: Sizes, how: Shrinking<'a>) -> Self {
         let Failure { kind, signature, .. } = failing.failure.clone();
         let (made, events_left) = (0, how.most_events);
-        let heal = failing.plan.heal.clone();
-        Self { seed, off: off.to_vec(), kind, signature, heal, sizes, how, made, events_left, is_over: false }
+        let heal = failing.schedule.recovery.clone();
+        Self { seed, kind, signature, heal, sizes, how, made, events_left, is_over: false }
     }
 
     /// That of the last run that has failed.
@@ -165,7 +167,7 @@ impl<'a> Tries<'a> {
         self.events_left
     }
 
-    pub(super) fn heal(&self) -> Option<&Heal> {
+    pub(super) fn heal(&self) -> Option<&RecoveryPhase> {
         self.heal.as_ref()
     }
 
@@ -209,9 +211,9 @@ impl<'a> Tries<'a> {
 
     /// Returns nothing if the time runs out while real servers run.
     fn run(&mut self, batch: Vec<(usize, Candidate)>) -> Vec<Attempt> {
-        let (seed, off, kind, signature) = (self.seed, &self.off[..], self.kind, self.signature.as_str());
-        let run = |(number, candidate)| attempt(number, candidate, seed, off, kind, signature);
-        let is_slow = batch.iter().any(|(_, candidate)| candidate.plan.subject().is_machine);
+        let (seed, kind, signature) = (self.seed, self.kind, self.signature.as_str());
+        let run = |(number, candidate)| attempt(number, candidate, seed, kind, signature);
+        let is_slow = batch.iter().any(|(_, candidate)| candidate.schedule.subject().platform.is_slow);
         if batch.len() == 1 && !is_slow {
             return batch.into_iter().map(run).collect();
         }
@@ -251,33 +253,26 @@ struct Attempt {
     failing: Option<FailingRun>,
 }
 
-fn attempt(
-    number: usize,
-    candidate: Candidate,
-    seed: u64,
-    off: &[&'static str],
-    kind: FailureKind,
-    signature: &str,
-) -> Attempt {
-    let (seed, Candidate { plan, decisions, timetable, .. }) = (candidate.seed.unwrap_or(seed), candidate);
+fn attempt(number: usize, candidate: Candidate, seed: u64, kind: FailureKind, signature: &str) -> Attempt {
+    let (seed, Candidate { schedule, decisions, timetable, .. }) = (candidate.seed.unwrap_or(seed), candidate);
     let has_timetable = timetable.is_some();
     let decisions = Arc::new(decisions);
     // A plan that makes no sense is not a shorter run.
-    let Ok((mut world, report)) = run_by_timetable(&plan, seed, &decisions, timetable, off) else {
+    let Ok((mut world, report)) = run_by_timetable(&schedule, seed, &decisions, timetable) else {
         return Attempt { number, seed, events: 0, failing: None };
     };
     let events = report.totals.events + EVENTS_FOR_A_START;
     let is_same = |failure: &Failure| failure.kind == kind && failure.signature == signature;
     let failing = report.failure.filter(is_same).map(|failure| {
-        let recording = world.take_recording();
+        let (recording, code) = (world.take_recording(), world.finding().map(Finding::code));
         drop(world);
-        FailingRun { plan, decisions: Arc::unwrap_or_clone(decisions), recording, failure }
+        FailingRun { schedule, decisions: Arc::unwrap_or_clone(decisions), recording, failure, code }
     });
     match failing {
         // A tape has no timetable. The run counts only if the tape of its recording fails too.
         Some(failing) if has_timetable => {
-            let taped = Candidate::of(&failing.plan, &failing.recording_before_heal());
-            let second = attempt(number, taped, seed, off, kind, signature);
+            let taped = Candidate::of(&failing.schedule, &failing.recording_before_heal());
+            let second = attempt(number, taped, seed, kind, signature);
             Attempt { events: events + second.events, ..second }
         }
         failing => Attempt { number, seed, events, failing },

@@ -3,7 +3,7 @@
 use std::cell::Cell;
 
 use super::SubjectInfo;
-use crate::plan::PlanError;
+use crate::schedule::PlanError;
 
 thread_local! {
     /// Whether the default of [`Subject::invariant`](super::Subject::invariant) was called.

@@ -3,8 +3,9 @@
 use std::fmt;
 
 use super::Subject;
+pub use crate::base::RequestId;
 use crate::base::{Choice, NodeId, NodeSet};
-use crate::plan::Operation;
+use crate::schedule::Operation;
 
 /// What a node gets at its start, apart from the contents of its disk.
 #[derive(Debug)]
@@ -89,28 +90,6 @@ impl<S: Subject> Clone for Input<S> {
             Self::Written => Self::Written,
             Self::DeadlineReached => Self::DeadlineReached,
         }
-    }
-}
-
-/// The id of a client's request. It stays the same when the client repeats the request.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
-pub struct RequestId {
-    /// The number of the client, from 0.
-    pub client: u16,
-    /// The number of the request among those of this client, from 0.
-    pub number: u32,
-}
-
-impl RequestId {
-    /// The numbers of the client and of its request as people see them: counted from 1, like nodes.
-    pub(crate) fn shown(self) -> (u64, u64) {
-        (u64::from(self.client) + 1, u64::from(self.number) + 1)
-    }
-
-    /// The name of the request in timelines and tapes: `c1 #4` for the fourth request of the first client.
-    pub(crate) fn name(self) -> String {
-        let (client, number) = self.shown();
-        format!("c{client} #{number}")
     }
 }
 

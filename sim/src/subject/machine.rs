@@ -5,8 +5,12 @@ use std::path::Path;
 use std::time::Duration;
 
 use super::Subject;
-use crate::base::{Failure, Points};
-use crate::plan::Fault;
+use crate::base::RequestId;
+use crate::base::{Failure, NodeId};
+use crate::compat::Fault;
+use crate::context::RemarkKind;
+use crate::context::RunContext;
+use crate::schedule::{CallTrigger, Injection};
 use crate::workload::Workload;
 
 /// The value of [`Subject::MACHINE`].
@@ -89,6 +93,8 @@ pub struct Deployment {
     pub workload: Option<Workload>,
     /// True if machines are to be told [`MachineEvent::Recovered`].
     pub has_checks: bool,
+    /// The processes that a kill or a pause can hit [one by one](Fault::on_role): the name of each, and its machines.
+    pub roles: Vec<(String, Vec<NodeId>)>,
 }
 
 /// What a [`Machine`] is told.
@@ -103,9 +109,52 @@ pub enum MachineEvent {
     Healed,
     /// The cluster has done all that it must after the faults. [`Subject::EVENTUALLY`] must become true once more.
     Recovered,
+    /// Like [`Begins`](Self::Begins), for the process with this index among the [roles](Deployment::roles). A machine
+    /// without that process applies the fault to all of its own.
+    BeginsOnRole(Fault, u8),
+    /// The end of such a fault.
+    EndsOnRole(Fault, u8),
+}
+
+/// A [`MachineEvent`] in the types of the simulator.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum ToMachine {
+    Inject(Injection),
+    Undo(Injection),
+    CountCalls(CallTrigger),
+    Healed,
+    Recovered,
+}
+
+impl ToMachine {
+    pub(super) fn event(self) -> MachineEvent {
+        match self {
+            Self::Inject(fault @ Injection { role: Some(role), .. }) => {
+                MachineEvent::BeginsOnRole(Fault::of_first_nodes(fault), role)
+            }
+            Self::Undo(fault @ Injection { role: Some(role), .. }) => {
+                MachineEvent::EndsOnRole(Fault::of_first_nodes(fault), role)
+            }
+            Self::Inject(fault) => MachineEvent::Begins(Fault::of_first_nodes(fault)),
+            Self::Undo(fault) => MachineEvent::Ends(Fault::of_first_nodes(fault)),
+            Self::CountCalls(trigger) => MachineEvent::Begins(Fault::of_wait(trigger)),
+            Self::Healed => MachineEvent::Healed,
+            Self::Recovered => MachineEvent::Recovered,
+        }
+    }
 }
 
 /// Like [`sometimes`](crate::sometimes), with a name that need not be among the features.
 pub fn sometimes_named(condition: bool, name: &str) {
-    Points::note_named(name, condition.into());
+    RunContext::with(|context| context.assertions.named.add(name, condition.into()));
+}
+
+/// Tells reports which server a client machine asks for the request that has just arrived.
+pub fn note_asked_server(name: &dyn Fn() -> String) {
+    RunContext::remark(RemarkKind::AskedServer, name);
+}
+
+/// Gives reports what a client has noted about the request `id`.
+pub fn note_on_request(id: RequestId, note: &str) {
+    RunContext::remark(RemarkKind::OnRequest(id), &|| note.to_owned());
 }

@@ -5,7 +5,6 @@ mod claim;
 mod condition;
 mod default_invariant;
 mod disk;
-mod effort;
 pub(crate) mod explorable;
 mod input;
 mod machine;
@@ -13,6 +12,7 @@ mod names;
 mod observation;
 mod options;
 mod output;
+mod platform;
 pub(crate) mod replayed;
 pub(crate) mod synchronous;
 pub(crate) mod system;
@@ -20,9 +20,9 @@ mod within;
 
 // What the files of this layer and of higher ones import.
 pub(crate) use self::adapter::{
-    Adapter, AnyAdapter, AnyDisk, AnyInput, AnyNode, AnyPlan, AnySettings, Command, ConditionKind, DiskChange,
-    DiskState, Driver, ElectionRules, Handle, Invariant, Leadership, Searched, SearchedAdapter, SearchedSubject, Shown,
-    SubjectInfo,
+    Adapter, AnyAdapter, AnyDisk, AnyInput, AnyNode, AnyPlan, AnySchedule, AnySettings, Command, ConditionKind,
+    DiskChange, DiskState, Driver, ElectionRules, Handle, Invariant, Leadership, Searched, SearchedAdapter,
+    SearchedSubject, Shown, SubjectInfo,
 };
 pub(crate) use self::explorable::Explorable;
 
@@ -33,7 +33,7 @@ use serde::de::DeserializeOwned;
 
 use crate::base::{About, Choice, Fingerprint};
 use crate::linearizability::{Access, Op, Outcome, Verdict};
-use crate::plan::faults::WriteError;
+use crate::schedule::WriteError;
 use crate::workload::Workload;
 
 pub use crate::old_paths::in_subject::*;
@@ -42,16 +42,17 @@ pub use condition::{ClusterState, Condition, NoClients};
 pub(crate) use condition::{assert_draws_nothing, conditions_of, has_values};
 pub(crate) use default_invariant::{check_invariant_is_asked, has_own_invariant, was_called as note_default_invariant};
 pub use disk::Disk;
-pub(crate) use effort::Effort;
 pub(crate) use input::ShownClient;
 pub use input::{Input, RequestId, Setup};
 #[doc(hidden)]
-pub use machine::{Deployment, Machine, MachineEvent, sometimes_named};
+pub(crate) use machine::ToMachine;
+pub use machine::{Deployment, Machine, MachineEvent, note_asked_server, note_on_request, sometimes_named};
 pub(crate) use names::{kind_of, name_of};
 pub use observation::{AppliedDigest, LogEntry, Observation, Role, TermAndVote};
 pub use options::Options;
 pub(crate) use output::EXITS;
 pub use output::{Outputs, Response};
+pub(crate) use platform::Platform;
 pub(crate) use system::Layout;
 #[cfg(all(feature = "io", feature = "tokio"))]
 pub(crate) use system::{System, find_hosts};

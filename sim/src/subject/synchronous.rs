@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 use super::{Disk, Input, Observation, Outputs, RequestId, Response, Setup, Subject, delegate_to_inner};
 use crate::base::NodeId;
-use crate::plan::WriteError;
+use crate::schedule::WriteError;
 
 /// Runs a subject whose steps wait for their writes. Whatever `S` asks for after a [write](Outputs::write) happens only
 /// when that write is durable.

@@ -22,7 +22,7 @@ pub struct System(pub(crate) Arc<Layout>);
 pub(crate) struct Layout {
     pub(crate) scenario: &'static str,
     /// Takes the place of the constants of the program, since they depend on what the system has.
-    pub(crate) subject: &'static SubjectInfo,
+    pub(crate) subject: SubjectInfo,
     pub(crate) names: Names,
     pub(crate) roles: Vec<HostRole>,
     /// The hosts that run a script, which must end.

@@ -17,12 +17,16 @@ pub(crate) use self::unknown_keys::{distance, nearest};
 use crate::base::{Choices, NodeId, WITHOUT, one_line, parse_seed, path_of, without_mark};
 use crate::checkers::to_switch_off;
 pub use crate::old_paths::in_tape::*;
-pub use crate::plan::decisions::{Decision, Decisions, Jitter, Message, Otherwise, Request};
-use crate::plan::{LONGEST_NS, Plan, PlanError};
-use crate::subject::{AnyPlan, AnySettings, Setup, Subject, SubjectInfo};
+use crate::plan::Plan;
+pub use crate::schedule::decisions::{Decision, Decisions, Jitter, Message, Otherwise, Request};
+use crate::schedule::{LONGEST_NS, PlanError};
+use crate::subject::{AnyPlan, AnySchedule, AnySettings, Setup, Subject, SubjectInfo};
 
-/// The version of tapes that this crate reads and writes.
+/// The version of a tape that needs nothing of a later one. Every release reads it.
 pub const VERSION: u32 = 1;
+
+/// The version of a tape with a [`Fault::Step`](crate::faults::Fault::Step) or with small knobs of its own.
+const NEWEST_VERSION: u32 = 2;
 
 /// Grows when a release corrects the models of sockets, files or system calls, so that a tape may give another run.
 const OS_MODEL: u32 = 1;
@@ -150,8 +154,8 @@ pub fn label(json: &str) -> Result<Label, TapeError> {
         return Err(TapeError(format!("it has {} bytes; the limit is {} MiB", json.len(), MOST_BYTES >> 20)));
     }
     let Head { version, subject } = parse(json)?;
-    if version != VERSION {
-        return Err(TapeError(format!("version: it is {version}, and this is for {VERSION}")));
+    if !(VERSION..=NEWEST_VERSION).contains(&version) {
+        return Err(TapeError(format!("version: it is {version}, and this is for {VERSION} and {NEWEST_VERSION}")));
     }
     Ok(Label { subject })
 }
@@ -208,7 +212,7 @@ impl AnyTape {
         self.with_plan(self.plan.typed())
     }
 
-    pub(crate) fn subject(&self) -> &'static SubjectInfo {
+    pub(crate) fn subject(&self) -> &SubjectInfo {
         self.plan.subject()
     }
 
@@ -217,8 +221,13 @@ impl AnyTape {
         to_switch_off(self.subject(), &self.scenario.split(WITHOUT).skip(1).collect::<Vec<_>>())
     }
 
+    /// The schedule of its run, with the checkers that are switched off.
+    pub(crate) fn schedule(&self) -> Result<AnySchedule, PlanError> {
+        self.plan.clone().schedule(&self.off()?)
+    }
+
     /// See [`Tape::read`].
-    pub(crate) fn from_json(subject: &'static SubjectInfo, json: &str) -> Result<Self, TapeError> {
+    pub(crate) fn from_json(subject: &SubjectInfo, json: &str) -> Result<Self, TapeError> {
         let wrong = |text| Err(TapeError(text));
         let label = label(json)?;
         if label.subject != subject.name {
@@ -288,7 +297,11 @@ impl AnyTape {
         let (subject, decisions) = (self.subject(), self.decisions.values.iter());
         let (scenario, off) = self.scenario.split_once(WITHOUT).unwrap_or((&self.scenario, ""));
         Ok(Written {
-            version: VERSION,
+            version: if self.plan.faults.iter().any(|timed| timed.fault.needs_format_2()) {
+                NEWEST_VERSION
+            } else {
+                VERSION
+            },
             os_model: os_model_of(subject),
             subject: subject.name.to_owned(),
             scenario: scenario.to_owned(),
@@ -306,12 +319,12 @@ impl AnyTape {
 }
 
 fn os_model_of(subject: &SubjectInfo) -> Option<u32> {
-    (subject.uses_tcp || subject.has_files || subject.is_machine).then_some(OS_MODEL)
+    (subject.uses_tcp || subject.has_files || subject.platform.has_kernel).then_some(OS_MODEL)
 }
 
 /// Why the tape `json` may give another run than when it was made: it has other models, or settings that the subject
 /// ignores. Those may be left from an earlier version of the settings, so the tape can be played.
-pub(crate) fn warnings(subject: &'static SubjectInfo, json: &str) -> Vec<String> {
+pub(crate) fn warnings(subject: &SubjectInfo, json: &str) -> Vec<String> {
     let Ok(written) = parse::<Written<RawSettings<'_>>>(json) else { return Vec::new() };
     let model = os_model_of(subject).filter(|model| written.os_model != Some(*model)).map(|model| {
         format!(
@@ -352,11 +365,7 @@ impl<'a> Deserialize<'a> for RawSettings<'a> {
 }
 
 /// Reads `settings`, which is a part of `json`. Settings that can be `null` may be missing.
-fn read_settings(
-    subject: &'static SubjectInfo,
-    json: &str,
-    settings: Option<&RawValue>,
-) -> Result<AnySettings, TapeError> {
+fn read_settings(subject: &SubjectInfo, json: &str, settings: Option<&RawValue>) -> Result<AnySettings, TapeError> {
     let Some(settings) = settings.map(RawValue::get) else {
         return subject.read_settings("null").map_err(|_| TapeError("plan: missing field `settings`".to_owned()));
     };

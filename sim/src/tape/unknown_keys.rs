@@ -45,11 +45,7 @@ pub(super) fn with_nearest(message: String) -> String {
 }
 
 /// The keys of `settings` that the subject ignores. `error` is why they cannot be read, if they cannot.
-pub(super) fn in_settings(
-    subject: &'static SubjectInfo,
-    settings: &str,
-    error: Option<&serde_json::Error>,
-) -> Vec<UnknownKey> {
+pub(super) fn in_settings(subject: &SubjectInfo, settings: &str, error: Option<&serde_json::Error>) -> Vec<UnknownKey> {
     let Ok(given) = serde_json::from_str::<Value>(settings) else { return Vec::new() };
     let mut search = Search { subject, given: &given, examined: 0, found: Vec::new() };
     if let Some(error) = error {
@@ -99,7 +95,7 @@ fn visit(settings: &Value, each: &mut dyn FnMut(&Place, &Object)) {
 }
 
 struct Search<'a> {
-    subject: &'static SubjectInfo,
+    subject: &'a SubjectInfo,
     given: &'a Value,
     examined: usize,
     found: Vec<UnknownKey>,

@@ -6,7 +6,9 @@ use std::fmt::Write;
 
 use serde::Serialize;
 
-use crate::base::{Blocks, Violation};
+use crate::base::Blocks;
+use crate::findings;
+use crate::findings::{Checked, Finding};
 use crate::linearizability::{Access, KeyValue, Model, Op, Outcome, Stuck, Value, Verb, Verdict, check};
 use crate::subject::RequestId;
 
@@ -69,7 +71,7 @@ pub(crate) enum Judgement {
     /// For this many keys, the check was too costly.
     LeftOpen(u64),
     /// The violation, and the moment when it became visible.
-    Violated(Box<Violation>, Stamp),
+    Violated(Box<Finding>, Stamp),
 }
 
 impl History {
@@ -127,17 +129,16 @@ impl History {
     ///
     /// # Errors
     /// If the same request was answered with another outcome before.
-    pub(crate) fn done(&mut self, id: RequestId, now: Stamp, outcome: Option<Outcome>) -> Result<(), Box<Violation>> {
+    pub(crate) fn done(&mut self, id: RequestId, now: Stamp, outcome: Option<Outcome>) -> Checked {
         let (Some(op), Some(outcome)) = (self.op(id), outcome) else { return Ok(()) };
         match op.returned {
             None => {
                 if !op.access.verb.can_end_with(outcome) {
                     let (verb, outcome) = (verb_words(&op.access), format!("{outcome:?}"));
                     let outcome = outcome.split_once('(').map_or(&*outcome, |(name, _)| name);
-                    let detail = format!(
-                        "{verb} cannot be answered with {outcome}: Subject::access and outcome contradict each other"
+                    return Err(
+                        Finding::ImpossibleOutcome { verb: verb.to_owned(), outcome: outcome.to_owned() }.boxed()
                     );
-                    return Err(Violation::new("linearizability", detail));
                 }
                 op.returned = Some((now, outcome));
                 let (has_come, access) = (op.called.is_some(), op.access);
@@ -147,14 +148,8 @@ impl History {
             }
             Some((_, before)) if before == outcome => {}
             Some((_, before)) => {
-                let (client, number) = id.shown();
-                let detail = format!(
-                    "client {client}'s request {number}, {}, was asked for again and answered with {}, after {}",
-                    verb_words(&op.access),
-                    outcome_words(&outcome, &Names::default()),
-                    outcome_words(&before, &Names::default())
-                );
-                return Err(Violation::new("exactly_once", detail));
+                let [now, before] = [outcome, before].map(|outcome| outcome_words(&outcome, &Names::default()));
+                return Err(Finding::OtherOutcome { id, verb: verb_words(&op.access).to_owned(), now, before }.boxed());
             }
         }
         Ok(())
@@ -211,14 +206,11 @@ impl History {
         };
         let op = &self.ops[places[stuck.unplaced]];
         let shown_at = op.returned.map_or(Stamp { event: 0, at_ns: 0 }, |(at, _)| at);
-        let mut detail = format!(
-            "key {}: client {}'s request {} got an answer that fits no order of what clients saw\n",
-            stuck.key,
-            u32::from(op.client) + 1,
-            u64::from(op.number) + 1
-        );
-        detail += &self.order_words(&stuck, &places, SHOWN);
-        Judgement::Violated(Violation::new(NAME, detail), shown_at)
+        let id = RequestId { client: op.client, number: op.number };
+        let order = format!("\n{}", self.order_words(&stuck, &places, SHOWN));
+        let shown = stuck.linearized[stuck.linearized.len().saturating_sub(SHOWN)..].iter().chain([&stuck.unplaced]);
+        let calls = shown.map(|place| self.call_of(&self.ops[places[*place]])).collect();
+        Judgement::Violated(Finding::NoOrder { key: stuck.key, id, order, calls }.boxed(), shown_at)
     }
 
     /// If the history is not linearizable: the operations that fit, in order, and then the one that does not. Each has
@@ -268,6 +260,18 @@ impl History {
         }
         let _ = write!(words, "✗ {}", op_words(&self.ops[places[stuck.unplaced]], &names));
         words
+    }
+
+    /// The events of `op`, and the request that wrote what it has found.
+    fn call_of(&self, op: &ClientOp) -> findings::Call {
+        let wrote_answer = |other: &&ClientOp| match (other.access.verb, op.returned) {
+            (Verb::Put(value) | Verb::CompareAndSet { new: value, .. } | Verb::Append(value), Some((_, outcome))) => {
+                outcome == Outcome::Found(Some(value))
+            }
+            _ => false,
+        };
+        let writer = self.ops.iter().find(wrote_answer).map(|op| RequestId { client: op.client, number: op.number });
+        findings::Call { events: [op.called, op.returned.map(|(at, _)| at)].map(|at| Some(at?.event)), writer }
     }
 
     /// Finds a name for each value: the request that wrote it.
@@ -504,9 +508,9 @@ mod tests {
         let mut history = written();
         history.done(TWO, at(9), Some(Outcome::Found(None))).expect("it is the first answer");
         let Judgement::Violated(violation, shown_at) = history.judge() else { panic!("passed") };
-        assert_eq!((violation.checker, shown_at), (NAME, at(9)));
-        assert!(violation.detail.starts_with("key 7: client 3's request 4 got"), "{}", violation.detail);
-        assert!(violation.detail.contains("client 2 #1 [1, 2] put <2-1> ─▶ done"), "{}", violation.detail);
+        assert_eq!((violation.checker(), shown_at), (NAME, at(9)));
+        assert!(violation.text().starts_with("key 7: client 3's request 4 got"), "{}", violation.text());
+        assert!(violation.text().contains("client 2 #1 [1, 2] put <2-1> ─▶ done"), "{}", violation.text());
         assert!(history.explanation().is_some_and(|words| words.contains("✗ client 3 #4 [3, 9] get ─▶ nothing")));
     }
 
@@ -548,7 +552,7 @@ mod tests {
         history.asked_again(ONE);
         assert!(history.done(ONE, at(4), Some(Outcome::Done)).is_ok());
         let violation = history.done(ONE, at(5), Some(Outcome::Mismatch)).expect_err("another answer");
-        assert_eq!(violation.checker, "exactly_once");
-        assert!(violation.detail.contains("client 2's request 1, a put"), "{}", violation.detail);
+        assert_eq!(violation.checker(), "exactly_once");
+        assert!(violation.text().contains("client 2's request 1, a put"), "{}", violation.text());
     }
 }

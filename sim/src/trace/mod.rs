@@ -11,6 +11,7 @@ mod export;
 pub mod history;
 mod log_lines;
 pub(crate) mod marks;
+mod mentions;
 mod mermaid;
 pub(crate) mod model_history;
 mod named;
@@ -37,16 +38,19 @@ pub(crate) use named::Named;
 #[cfg(feature = "command-line")]
 pub(crate) use perfetto::perfetto;
 pub use record::{Change, Message, Record, Request, Sent, StateChange, What};
-pub(crate) use record::{Details, LogDetails, STALLED_WRITE};
+pub(crate) use record::{Details, LogDetails, STALLED_WRITE, ShownFault};
 pub use shiviz::{SHIVIZ_PARSER, shiviz};
 pub use slice::Slice;
 pub(crate) use timeline::legend;
 pub use timeline::{Length, MOST_ON_A_PAGE, timeline};
 
 use causes::Causes;
+use record::Found;
 
 use crate::base::logs::{self, Route};
 use crate::base::{Names, NodeId};
+use crate::context::{Remark, RemarkKind};
+use crate::findings::Finding;
 
 /// The names of the hosts in a recorded run.
 pub(crate) fn names_in(records: &[Record]) -> Names {
@@ -129,18 +133,34 @@ impl Trace {
         }
     }
 
-    /// Adds the names of the hosts to the record of the start.
-    pub(crate) fn note_names(&mut self, names: Names) {
+    /// Adds a remark from inside a node to the record of the current event.
+    pub(crate) fn note_remark(&mut self, Remark { kind, says }: Remark) {
+        self.note_details(|details| details.has_inner_fault |= kind == RemarkKind::Fault);
+        match kind {
+            RemarkKind::Fault | RemarkKind::Other => self.remark(|| says),
+            RemarkKind::AskedServer => self.note_details(|details| _ = details.asked_server.get_or_insert(says)),
+            RemarkKind::OnRequest(id) => self.note_details(|details| details.notes.push((id, says))),
+        }
+    }
+
+    /// Keeps the finding of the failure with this `signature`, for its [slice](Slice).
+    pub(crate) fn note_finding(&mut self, signature: &str, finding: &Finding) {
+        if let Some(start) = self.recorder.as_mut().and_then(|recorder| recorder.records.first_mut()) {
+            start.details.finding = Found(Some(Box::new((signature.to_owned(), finding.clone()))));
+        }
+    }
+
+    /// Changes the details in the record of the current event.
+    #[inline]
+    pub(crate) fn note_details(&mut self, change: impl FnOnce(&mut Details)) {
         if let Some(recorder) = &mut self.recorder {
-            recorder.add(|record| record.details.names = names);
+            recorder.add(|record| change(&mut record.details));
         }
     }
 
     /// Adds the log of a node to the record of the current event.
     pub(crate) fn note_log(&mut self, log: LogDetails) {
-        if let Some(recorder) = &mut self.recorder {
-            recorder.add(|record| record.details.logs.push(log));
-        }
+        self.note_details(|details| details.logs.push(log));
     }
 
     /// Adds the start of a write to the record of the current event.

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use super::history::{Judgement, NAME, SHOWN, Stamp};
-use crate::base::Violation;
+use super::history::{Judgement, SHOWN, Stamp};
+use crate::findings::Call;
+use crate::findings::{Checked, Finding};
 use crate::linearizability::{Op, Verdict};
 use crate::subject::RequestId;
 
@@ -46,12 +47,7 @@ impl ModelHistory {
     }
 
     /// Records an answer. Fails if the same request had another answer before.
-    pub(crate) fn done(
-        &mut self,
-        id: RequestId,
-        now: Stamp,
-        output: impl FnOnce() -> Option<String>,
-    ) -> Result<(), Box<Violation>> {
+    pub(crate) fn done(&mut self, id: RequestId, now: Stamp, output: impl FnOnce() -> Option<String>) -> Checked {
         let Some((request, Some(output))) = self.0.get_mut(&id).map(|request| (request, output())) else {
             return Ok(());
         };
@@ -59,10 +55,7 @@ impl ModelHistory {
         if *first == output {
             return Ok(());
         }
-        let (client, number) = id.shown();
-        let detail =
-            format!("client {client}'s request {number} was asked for again and answered with {output}, after {first}");
-        Err(Violation::new("exactly_once", detail))
+        Err(Finding::OtherOutput { id, now: output, before: first.clone() }.boxed())
     }
 
     /// Gives `check` the requests that may have had an effect.
@@ -85,13 +78,18 @@ impl ModelHistory {
                 op.returned.as_ref().map_or(("?".to_owned(), "?"), |(at, output)| (at.to_string(), output));
             format!("\n{mark} client {client} #{number} [{}, {to}] {} ─▶ {output}", op.called, op.input)
         };
-        let (client, number) = ids[stuck.unplaced].shown();
-        let mut detail =
-            format!("client {client}'s request {number} got an answer that fits no order in the subject's model");
-        detail.extend(stuck.linearized.iter().rev().take(SHOWN).rev().map(|index| line(' ', *index)));
-        detail += &line('✗', stuck.unplaced);
+        let before = &stuck.linearized[stuck.linearized.len().saturating_sub(SHOWN)..];
+        let order = before.iter().map(|index| line(' ', *index)).collect::<String>() + &line('✗', stuck.unplaced);
+        let call = |op: &Op<String, String>| Call {
+            events: [Some(op.called), op.returned.as_ref().map(|(at, _)| *at)],
+            writer: None,
+        };
+        let calls = before.iter().chain([&stuck.unplaced]).map(|index| call(&history[*index])).collect();
         let returned = self.0[&ids[stuck.unplaced]].returned.as_ref();
-        Judgement::Violated(Violation::new(NAME, detail), returned.map_or(Stamp { event: 0, at_ns: 0 }, |(at, _)| *at))
+        Judgement::Violated(
+            Finding::NoOrderInModel { id: ids[stuck.unplaced], order, calls }.boxed(),
+            returned.map_or(Stamp { event: 0, at_ns: 0 }, |(at, _)| *at),
+        )
     }
 }
 
@@ -134,9 +132,9 @@ mod tests {
             panic!("passed")
         };
         assert!(
-            shown_at == at(5) && violation.detail.ends_with("✗ client 2 #1 [1, 5] next ─▶ 1"),
+            shown_at == at(5) && violation.text().ends_with("✗ client 2 #1 [1, 5] next ─▶ 1"),
             "{}",
-            violation.detail
+            violation.text()
         );
     }
 }

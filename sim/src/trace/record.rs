@@ -6,6 +6,8 @@ use serde::{Serialize, Serializer};
 
 use crate::base::logs::Lines;
 use crate::base::{Names, NodeId};
+use crate::findings::Finding;
+use crate::schedule::Injection;
 use crate::subject::{LogEntry, Observation, RequestId, Role, ShownClient};
 
 /// The record of one event. In JSON Lines, one line.
@@ -51,7 +53,7 @@ impl Record {
     }
 }
 
-/// What a page shows of the cluster after an event, beside the changes in its record.
+/// What reports know of an event, beside the public fields of its record.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(crate) struct Details {
     /// The logs that have changed.
@@ -66,6 +68,38 @@ pub(crate) struct Details {
     pub(crate) lines: Lines,
     /// Only the record of the start has them.
     pub(crate) names: Names,
+    /// The signature of the run's failure, and its finding. Only the record of the start has them.
+    pub(crate) finding: Found,
+    /// The server that a client machine asks in this event.
+    pub(crate) asked_server: Option<String>,
+    /// What client programs have noted about requests.
+    pub(crate) notes: Vec<(RequestId, String)>,
+    /// The fault of the schedule that the event injects.
+    pub(crate) fault: Option<Box<ShownFault>>,
+    /// True if the event is the order of a script.
+    pub(crate) is_by_script: bool,
+    /// True if a fault has taken effect inside a node, as a fault point does that returns true.
+    pub(crate) has_inner_fault: bool,
+    /// The node and its system call, if faults have waited for that call.
+    pub(crate) awaited_call: Option<String>,
+}
+
+/// Any two values are equal, so that two runs differ in the event where they part, and not in their start.
+#[derive(Clone, Eq, Debug, Default)]
+pub(crate) struct Found(pub(crate) Option<Box<(String, Finding)>>);
+
+impl PartialEq for Found {
+    fn eq(&self, _: &Self) -> bool {
+        true
+    }
+}
+
+/// A fault with the hosts that it has hit.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) struct ShownFault {
+    pub(crate) fault: Injection,
+    /// Its description without times.
+    pub(crate) title: String,
 }
 
 /// The log of a node after an event.

@@ -14,8 +14,9 @@ use std::collections::BTreeSet;
 
 use super::timeline::has_roles;
 use super::{Change, Message, Record, StateChange, What};
-use crate::base::{Failure, FailureKind, HostSet, MAX_HOSTS, NodeId};
-use crate::subject::{RequestId, Role};
+use crate::base::{Failure, FailureKind, HostSet, MAX_HOSTS, NodeId, sort_by_key};
+use crate::findings::{Call, Code, Concerns, Finding};
+use crate::subject::Role;
 
 /// A slice takes the whole past of nodes without roles only if it then has at most this many events.
 const LONGEST_PAST: usize = 30;
@@ -26,52 +27,41 @@ pub struct Slice {
     events: BTreeSet<u64>,
 }
 
-/// The nodes, terms and indexes that the text of a violation names.
-#[derive(Clone, PartialEq, Eq, Debug, Default)]
-struct Named {
-    nodes: HostSet,
-    terms: BTreeSet<u64>,
-    indexes: BTreeSet<u64>,
-    /// True if the violation is about a node that has heard from a leader.
-    is_about_hearing: bool,
-}
-
 impl Slice {
     /// The slice for `failure`. `records` are those of the failed run.
     #[must_use]
     pub fn of(records: &[Record], failure: &Failure) -> Self {
         let Some(last) = records.get(failure.event as usize).or(records.last()) else { return Self::default() };
-        let mut named = Named::find_in(&failure.detail);
-        let nodes = || NodeId::all(MAX_HOSTS as u8);
+        let finding = finding_of(records, failure);
+        let (mut named, names) = (Concerns::default(), super::names_in(records));
+        finding.add_concerns(&mut named, &|text, named| super::mentions::add(text, &names, named));
         let is_standstill = failure.kind == FailureKind::Liveness;
-        if (is_standstill || failure.checker == "invariant" && failure.detail.starts_with("at the end"))
+        if (is_standstill || finding.code() == Code::BrokenAtEnd)
             && !has_roles(records)
             && let Some(events) = super::stall::events(records)
         {
             return Self { events };
         }
-        if is_standstill {
-            // No single event is to blame. So all nodes matter, with the events that brought them into their state.
-            named.nodes = HostSet::all(MAX_HOSTS as u8);
-        }
+        // In a standstill, no single event is to blame. So all nodes matter, with the events that brought them into
+        // their state.
+        let nodes = if is_standstill { HostSet::all(MAX_HOSTS as u8) } else { named.hosts.iter().copied().collect() };
         if named.terms.is_empty() {
-            let terms = last.node.into_iter().chain(nodes().filter(|node| named.nodes.contains(*node)));
+            let terms = last.node.into_iter().chain(nodes.iter());
             named.terms.extend(terms.filter_map(|node| term_at(records, node, last.event)));
         }
-        let mut search = Search { records, named, is_standstill, found: BTreeSet::new(), open: Vec::new() };
-        search.add(last.event);
-        let named_nodes = search.named.nodes;
-        for node in nodes().filter(|node| named_nodes.contains(*node)) {
-            search.add_history(node, last.event + 1);
+        for numbers in [&mut named.terms, &mut named.indexes] {
+            sort_by_key(numbers, Clone::clone);
+            numbers.dedup();
         }
-        for index in search.named.indexes.clone() {
+        let mut search = Search { records, named: &named, is_standstill, found: BTreeSet::new(), open: Vec::new() };
+        search.add(last.event);
+        nodes.iter().for_each(|node| search.add_history(node, last.event + 1));
+        for &index in &named.indexes {
             // The checker compared the failing node with the first commit of that index, so that event matters too.
             let is_first = |record: &&Record| record.changes.iter().any(|change| commits(change, index));
             search.add_found(records.iter().find(is_first));
         }
-        if failure.checker == crate::trace::history::NAME {
-            failure.detail.lines().skip(1).for_each(|line| search.add_operation(line, last.event));
-        }
+        named.calls.iter().for_each(|call| search.add_call(call, last.event));
         if search.named.is_about_hearing {
             search.add_messages_of_leaders(last);
         }
@@ -82,11 +72,11 @@ impl Slice {
         if !has_roles(records) {
             search.add_whole_past();
         }
-        if is_standstill {
-            search.add_last_messages(&failure.detail);
+        if let Some(stuck) = named.hosts.first().filter(|_| is_standstill) {
+            search.add_last_messages(*stuck);
         }
         search.add_partitions();
-        if !super::names_in(records).all().is_empty() {
+        if !names.all().is_empty() {
             search.found.extend(super::stall::faults_and_end(records, last));
         }
         Self { events: search.found }
@@ -118,7 +108,7 @@ impl Slice {
 
 struct Search<'a> {
     records: &'a [Record],
-    named: Named,
+    named: &'a Concerns,
     /// True for a run in which nothing happens any more. Many messages are then sent without any effect, and events
     /// without an effect are not followed.
     is_standstill: bool,
@@ -268,7 +258,7 @@ impl<'a> Search<'a> {
     /// term.
     fn add_messages_of_leaders(&mut self, last: &Record) {
         let before = &self.records[..last.event as usize];
-        for term in self.named.terms.clone() {
+        for &term in &self.named.terms {
             let leads = |record: &Record, node| {
                 record
                     .state_change(node)
@@ -287,15 +277,11 @@ impl<'a> Search<'a> {
         }
     }
 
-    /// Adds the arrival and the answer of the operation in `line`, and those of the request that wrote its value. Leaves out
-    /// events after `until`. In `client 3 #4 [7, 9] get ─▶ <2-1>`, these are the events 7 and 9, and request 1 of client 2.
-    fn add_operation(&mut self, line: &str, until: u64) {
-        let span = line.split_once('[').and_then(|(_, rest)| rest.split_once(']')).map_or("", |(span, _)| span);
-        let own = span.split(", ").filter_map(|event| event.parse().ok());
-        let is_of_writer = |record: &&Record| {
-            let request = record.request().map(RequestId::shown);
-            request.is_some_and(|(client, number)| line.ends_with(&format!("<{client}-{number}>")))
-        };
+    /// Adds the arrival and the answer of `call`, and those of the request that wrote its value. Leaves out events after
+    /// `until`.
+    fn add_call(&mut self, call: &Call, until: u64) {
+        let own = call.events.into_iter().flatten();
+        let is_of_writer = |record: &&Record| call.writer.is_some() && record.request() == call.writer;
         let of_writer = self.records.iter().filter(is_of_writer).filter_map(|record| match record.what {
             What::Request(_) => Some(record.event),
             What::Answer { .. } => record.cause,
@@ -304,15 +290,12 @@ impl<'a> Search<'a> {
         own.chain(of_writer).filter(|event| *event <= until).for_each(|event| self.add(event));
     }
 
-    /// Adds the last message of each kind that the stuck node has sent or got after the faults, without their causes. That node
-    /// is the first that `detail` names.
-    fn add_last_messages(&mut self, detail: &str) {
-        let mut named = detail.split(|c: char| !c.is_ascii_alphanumeric()).map(|word| Named::find_in(word).nodes);
-        let Some(stuck) = named.find(|nodes| !nodes.is_empty()) else { return };
+    /// Adds the last message of each kind that the `stuck` node has sent or got after the faults, without their causes.
+    fn add_last_messages(&mut self, stuck: NodeId) {
         let mut kinds = Vec::new();
         for record in self.records.iter().rev().take_while(|record| record.what != What::Heals) {
             if let What::Delivery(Message { from, to, message, .. }) = record.what
-                && (stuck.contains(from) || stuck.contains(to))
+                && [from, to].contains(&stuck)
                 && !kinds.contains(&(from, to, message))
             {
                 kinds.push((from, to, message));
@@ -369,30 +352,12 @@ fn reaches(
         && before.flatten().next().unwrap_or(0) < index
 }
 
-impl Named {
-    /// Finds the nodes, terms and indexes in `text`, which is written as the checkers write it.
-    fn find_in(text: &str) -> Self {
-        let mut named = Self { is_about_hearing: text.contains("heard"), ..Self::default() };
-        let words: Vec<&str> =
-            text.split(|c: char| !c.is_ascii_alphanumeric()).filter(|word| !word.is_empty()).collect();
-        for (place, word) in words.iter().enumerate() {
-            let number = |prefix| word.strip_prefix(prefix).and_then(|digits| digits.parse::<u64>().ok());
-            if let Some(node @ 1..) = number("n").filter(|node| *node <= MAX_HOSTS as u64) {
-                named.nodes = named.nodes.with(NodeId(node as u8 - 1));
-            } else if let Some(term) = number("t") {
-                named.terms.insert(term);
-            } else if let Some(number) = number("") {
-                match place.checked_sub(1).map(|before| words[before]) {
-                    Some("term" | "terms") => named.terms.insert(number),
-                    Some("entry" | "entries" | "index" | "to" | "at" | "from" | "match") => {
-                        named.indexes.insert(number)
-                    }
-                    _ if words[place + 1..].starts_with(&["were", "committed"]) => named.indexes.insert(number),
-                    _ => continue,
-                };
-            }
-        }
-        named
+/// The finding behind `failure`. If the run has none with that signature, as after a failure of its set-up, all that is
+/// known is the text.
+fn finding_of(records: &[Record], failure: &Failure) -> Finding {
+    match records.first().and_then(|start| start.details.finding.0.as_deref()) {
+        Some((signature, finding)) if *signature == failure.signature => finding.clone(),
+        _ => Finding::BrokenInvariant { problem: failure.detail.clone() },
     }
 }
 
@@ -428,18 +393,5 @@ mod tests {
     #[test]
     fn a_long_past_is_left_out() {
         assert_eq!(slice_of_deliveries([(0, 0); 200]), [200]);
-    }
-
-    #[test]
-    fn nodes_terms_and_indexes_are_found_in_the_words_of_a_violation() {
-        let named = Named::find_in("n3 holds entry 3 of term 1 for committed, where another of term 4 was");
-        assert_eq!(named.nodes, HostSet::only(NodeId(2)));
-        assert_eq!(named.terms, BTreeSet::from([1, 4]));
-        assert_eq!(named.indexes, BTreeSet::from([3]));
-        assert!(!named.is_about_hearing);
-        let named = Named::find_in("n2 answers a read with 2 entries applied, and 4 were committed when it came");
-        assert_eq!(named.indexes, BTreeSet::from([4]));
-        let named = Named::find_in("n1 answers request 5 of client 2 twice; n65 and n0 are nobody");
-        assert_eq!(named, Named { nodes: HostSet::all(1), ..Named::default() });
     }
 }

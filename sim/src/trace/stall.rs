@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{Change, Record, What};
+use super::{Record, What};
 use crate::base::{MAX_HOSTS, NodeId};
 
 /// So many changes of each node's status are shown, the last ones.
@@ -28,9 +28,8 @@ pub(super) fn events(records: &[Record]) -> Option<BTreeSet<u64>> {
 }
 
 fn last_faults(records: &[Record]) -> impl Iterator<Item = u64> {
-    let fires = |change: &Change| matches!(change, Change::Remark { says } if says.starts_with("BUGGIFY") || says.starts_with("HELD"));
-    let is_fault = move |record: &&Record| {
-        matches!(record.what, What::Fault { .. } | What::FaultEnds { .. }) || record.changes.iter().any(fires)
+    let is_fault = |record: &&Record| {
+        matches!(record.what, What::Fault { .. } | What::FaultEnds { .. }) || record.details.has_inner_fault
     };
     records.iter().rev().filter(is_fault).take(FAULTS).map(|record| record.event)
 }
@@ -40,8 +39,7 @@ pub(super) fn faults_and_end(records: &[Record], last: &Record) -> Vec<u64> {
     let is_message = |record: &&Record| matches!(record.what, What::Delivery(_)) && record.node == last.node;
     let messages = records.iter().rev().filter(is_message).take(MESSAGES);
     let messages = messages.flat_map(|record| [record.event, record.cause.unwrap_or(0)]);
-    let is_scripted =
-        |record: &&Record| matches!(&record.what, What::Fault { says, .. } if says.starts_with("by script"));
+    let is_scripted = |record: &&Record| record.details.is_by_script;
     let scripted = records.iter().rev().filter(is_scripted).take(FAULTS).map(|record| record.event);
     last_faults(records).chain(scripted).chain(messages).filter(|event| *event > 0).collect()
 }

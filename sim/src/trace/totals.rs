@@ -1,8 +1,8 @@
 //! Counts of what happened, in one run or in many.
 
 use super::marks::{Mark, MarkCounts};
-use crate::base::{Named, Points};
-use crate::plan::{FaultClass, FaultCounts};
+use crate::context::{Assertions, Named};
+use crate::schedule::{FaultClass, FaultCounts};
 
 /// Counts of what happened in one run, or in all runs of a campaign.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -129,7 +129,7 @@ impl FeatureCounts {
     }
 
     /// These counts, and how often each assertion was met.
-    pub(crate) fn with_assertions(&self, Points { met, named, .. }: &Points) -> Self {
+    pub(crate) fn with_assertions(&self, Assertions { met, named, .. }: &Assertions) -> Self {
         let asserted = (0..met.len()).filter(|feature| met[*feature].is_some()).collect();
         let mut all =
             Self { counts: met.iter().map(|count| count.unwrap_or(0)).collect(), asserted, named: named.clone() };

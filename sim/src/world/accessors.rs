@@ -1,7 +1,6 @@
 //! What others can read of a run, while it goes on and after its end.
 
-use crate::base::Failure;
-use crate::plan::{Clients, Decision, Engine, Plan};
+use crate::schedule::{Clients, Decision, Engine, Schedule};
 use crate::trace::{Mark, MarkCounts, Record, Totals};
 use crate::world::{Cluster, Observer, Simulator};
 
@@ -20,10 +19,6 @@ impl<O: Observer> Simulator<O> {
         self.taped.as_ref().map_or_else(Vec::new, |taped| taped.unused())
     }
 
-    pub(crate) fn failure(&self) -> Option<&Failure> {
-        self.failure.as_ref()
-    }
-
     pub(crate) fn trace_hash(&self) -> u64 {
         self.trace.hash()
     }
@@ -34,18 +29,14 @@ impl<O: Observer> Simulator<O> {
 
     /// True if the plan asks this subject for progress after the faults. Its nodes must have started.
     pub(crate) fn checks_progress(&self) -> bool {
-        let Plan { heal, network, disk, clients, engine, .. } = &self.cluster.plan;
+        let Schedule { clients, engine, .. } = &self.cluster.schedule;
         let has_goal = self.cluster.subject.has_conditions() || !matches!(clients, Clients::Closed { count: 0, .. });
-        *engine == Engine::Time
-            && match self.heals_as_raft() {
-                true => heal.as_ref().is_some_and(|heal| heal.of_raft(network, disk).is_some()),
-                false => self.recovers_all_nodes() && has_goal,
-            }
+        *engine == Engine::Time && self.has_recovery() && (self.heals_as_raft() || has_goal)
     }
 
     /// True if a node has reached a [fault point](crate::buggify).
     pub(crate) fn has_fault_points(&self) -> bool {
-        self.points.has_fault_points
+        self.context.fault_points.is_used
     }
 
     /// True if a node has said which term it [hears](crate::Outputs::hears_term).
@@ -71,7 +62,7 @@ impl<O: Observer> Simulator<O> {
             recoveries: (self.has_recovered() || has_converged).into(),
             faults: self.counts,
             most_chains: self.by_priority.as_ref().map_or(0, |order| order.chains()),
-            features: self.features.with_assertions(&self.points),
+            features: self.features.with_assertions(&self.context.assertions),
             marks,
             operations: self.workload_history().map_or(0, |history| history.ops.len() as u64),
             keys_left_open: self.is_undecided.into(),

@@ -3,10 +3,10 @@
 use super::network::connections::Connections;
 use super::recovery::Responders;
 use super::script::Script;
-use crate::base::Points;
 use crate::base::{Choices, Clock, HostSet, MAX_NODES, NodeId, PerHost, PerNode, Queue, Turn};
-use crate::plan::{Clients, Engine, Fault, FaultClass, FaultCounts, LONGEST_NS, PlanError};
-use crate::subject::AnyPlan;
+use crate::context::RunContext;
+use crate::schedule::{Clients, Effect, Engine, FaultClass, FaultCounts, LONGEST_NS, PlanError};
+use crate::subject::AnySchedule;
 use crate::trace::{FeatureCounts, Trace};
 use crate::workload;
 use crate::world::{
@@ -15,28 +15,30 @@ use crate::world::{
 };
 
 impl<O: Observer> Simulator<O> {
-    /// The run of `seed` with `plan`, at time 0. Its nodes start with the first [`step`](Self::step).
+    /// The run of `seed` with `schedule`, at time 0. Its nodes start with the first [`step`](Self::step).
     ///
     /// # Errors
     /// Where the plan makes no sense.
-    pub(crate) fn new(plan: AnyPlan, seed: u64, observer: O) -> Result<Self, PlanError> {
-        Self::with_choices(plan, Choices::new(seed), None, observer)
+    pub(crate) fn new(schedule: AnySchedule, seed: u64, observer: O) -> Result<Self, PlanError> {
+        Self::with_choices(schedule, Choices::new(seed), None, observer)
     }
 
     /// Like [`new`](Self::new), but with these random numbers, and with a tape if `taped` is given.
     pub(super) fn with_choices(
-        mut plan: AnyPlan,
+        mut schedule: AnySchedule,
         choices: Choices,
         taped: Option<Box<TapedRun>>,
         observer: O,
     ) -> Result<Self, PlanError> {
-        plan.validate()?;
-        check_against_subject(&plan)?;
-        plan.remove_needless_clients();
-        let nodes = plan.nodes;
-        plan.members = plan.members.intersection(plan.subject().servers(nodes));
-        let ready_within = plan.settings.deployment.as_ref().and_then(|deployment| deployment.ready_within);
-        let workload = plan.subject().workload.map(|rules| Box::new(workload::Clients::new(rules)));
+        schedule.validate()?;
+        check_against_subject(&schedule)?;
+        schedule.clients = schedule.subject().possible_clients(schedule.clients);
+        let nodes = schedule.nodes;
+        schedule.members = schedule.members.intersection(schedule.subject().servers(nodes));
+        let ready_within = schedule.settings.deployment.as_ref().and_then(|deployment| deployment.ready_within);
+        let workload = schedule.subject().workload.map(|rules| Box::new(workload::Clients::new(rules)));
+        let mut entries = Vec::with_capacity(schedule.entry_count());
+        schedule.for_entries(&mut |_, entry| entries.push(entry));
         let mut simulator = Self {
             choices,
             queue: Queue::new(),
@@ -45,22 +47,22 @@ impl<O: Observer> Simulator<O> {
             machines: super::Machines::new(choices.seed(), nodes),
             paused: HostSet::NONE,
 
-            links: Links::of(&plan, choices),
-            connections: plan.network.keeps_order.then(|| Connections::new(nodes)),
+            links: Links::of(&schedule, choices),
+            connections: schedule.network.keeps_order.then(|| Connections::new(nodes)),
             held_messages: Vec::new(),
             holds: Vec::new(),
-            clients: Client::all(choices, plan.clients),
+            clients: Client::all(choices, schedule.clients),
             unfinished: Unfinished::default(),
-            faults: plan.faults.iter().map(|timed| timed.fault).collect(),
+            entries,
             causes_of_exits: Vec::new(),
             ambushes: Ambushes::default(),
             awaited_call: None,
-            has_bursts: plan.faults.iter().any(|timed| matches!(timed.fault, Fault::Burst { .. })),
             damage_budget: DamageBudget::default(),
-            write_ns: plan.disk.write_ns,
+            write_ns: schedule.disk.write_ns,
             slowed_by_ns: 0,
             origin_ns: ready_within.is_none().then_some(0),
-            ends_ns: ready_within.map_or(plan.duration_ns, |time| time.as_nanos().clamp(1, LONGEST_NS.into()) as u64),
+            ends_ns: ready_within
+                .map_or(schedule.duration_ns, |time| time.as_nanos().clamp(1, LONGEST_NS.into()) as u64),
             is_healed: false,
             healed_phase: None,
             member_changes: super::MemberChanges::default(),
@@ -70,8 +72,8 @@ impl<O: Observer> Simulator<O> {
             earlier_requests: None,
             workload,
             is_undecided: false,
-            script: plan.settings.layout().map(|layout| Script::new(layout, plan.faults.len())),
-            points: Points::new(plan.subject().features, small_knobs(&plan)),
+            script: schedule.settings.layout().map(|layout| Script::new(layout, schedule.entry_count())),
+            context: RunContext::new(schedule.subject().features, schedule.small_knobs),
             growth: Growth::new(),
             trace: Trace::new(),
             counts: FaultCounts::default(),
@@ -81,13 +83,13 @@ impl<O: Observer> Simulator<O> {
             pause_after: 0,
             is_started: false,
             failure: None,
-            by_priority: ByPriority::new(plan.engine, nodes, choices),
+            by_priority: ByPriority::new(schedule.engine, nodes, choices),
             turn: None,
-            cluster: new_cluster(plan, if taped.is_some() { EARLY_NS } else { 0 }),
+            cluster: new_cluster(schedule, if taped.is_some() { EARLY_NS } else { 0 }),
             taped,
             observer,
         };
-        let drifting = simulator.cluster.plan.clock_drift_ppm.iter().filter(|drift| **drift != 0).count();
+        let drifting = simulator.cluster.schedule.clock_drift_ppm.iter().filter(|drift| **drift != 0).count();
         simulator.counts[FaultClass::ClockDrift] = drifting as u64;
         match simulator.origin_ns {
             Some(origin_ns) => simulator.schedule_plan(origin_ns),
@@ -98,21 +100,23 @@ impl<O: Observer> Simulator<O> {
 
     /// Schedules the faults and operations of the plan, and the first request of each client. Their times count from `origin_ns`.
     pub(super) fn schedule_plan(&mut self, origin_ns: u64) {
-        for (fault, timed) in self.cluster.plan.faults.iter().enumerate() {
-            self.queue.push(timed.at_ns.saturating_add(origin_ns), Event::FaultStarts { fault });
-        }
-        for (operation, timed) in self.cluster.plan.operations.iter().enumerate() {
+        let mut fault = 0;
+        self.cluster.schedule.for_entries(&mut |at_ns, _| {
+            self.queue.push(at_ns.saturating_add(origin_ns), Event::FaultStarts { fault });
+            fault += 1;
+        });
+        for (operation, timed) in self.cluster.schedule.operations.iter().enumerate() {
             self.queue.push(timed.at_ns.saturating_add(origin_ns), Event::OperatorAsks { operation });
         }
         let has_tape = self.has_taped_requests();
         for (client, state) in (0..).zip(&mut self.clients) {
-            let first_ns = match self.cluster.plan.clients {
+            let first_ns = match self.cluster.schedule.clients {
                 // Drawn even if a tape says when the client asks: the numbers after it must stay the same.
                 Clients::Closed { think_ns, .. } => state.choice.within(think_ns),
                 Clients::Stream { every_ns, .. } | Clients::Open { every_ns } => every_ns,
             };
-            let first_ns =
-                if self.has_bursts { state.pause_ns(&self.cluster.plan.faults, 0, first_ns) } else { first_ns };
+            let bursts = &self.cluster.schedule.bursts;
+            let first_ns = if bursts.is_empty() { first_ns } else { state.pause_ns(bursts, 0, first_ns) };
             if !has_tape {
                 self.queue.push(origin_ns + first_ns, Event::ClientWakes { client });
             }
@@ -125,7 +129,7 @@ impl<O: Observer> Simulator<O> {
     /// Keeps a record of every event from here on. For a run that has not begun.
     pub(crate) fn record(&mut self) {
         self.trace = Trace::recording();
-        self.points.record();
+        self.context.record();
     }
 
     /// The hash and the records, and what belongs to the log lines of nodes.
@@ -150,75 +154,71 @@ impl<O: Observer> Simulator<O> {
         let choices = self.choices;
         self.links.reroll(choices);
         self.clients.iter_mut().for_each(|client| client.reroll(choices));
-        for (node, host) in NodeId::all(self.cluster.plan.nodes).zip(&mut self.hosts.0) {
+        for (node, host) in NodeId::all(self.cluster.schedule.nodes).zip(&mut self.hosts.0) {
             host.reroll(choices, node);
         }
     }
 }
 
 /// Refuses a plan in which something may happen that the subject does not allow.
-fn check_against_subject(plan: &AnyPlan) -> Result<(), PlanError> {
-    if plan.settings.trusts_clocks() && breaks_clocks(plan) {
+fn check_against_subject(schedule: &AnySchedule) -> Result<(), PlanError> {
+    if schedule.settings.trusts_clocks() && schedule.has(Effect::breaks_clocks) {
         let problem = "clocks that are set or stopped, under settings that trust clocks".to_owned();
         return Err(PlanError { field: "faults", problem });
     }
-    if !plan.subject().effort.has_other_orders && plan.engine != Engine::Time {
-        let who = if plan.subject().has_scripts { "scripts" } else { "real servers" };
+    if !schedule.subject().platform.has_other_orders && schedule.engine != Engine::Time {
+        let who = if schedule.subject().has_scripts { "scripts" } else { "real servers" };
         return Err(PlanError { field: "engine", problem: format!("{who} run only in the order of time") });
     }
-    if usize::from(plan.nodes) > MAX_NODES && plan.settings.promises_timing(plan.nodes) {
+    if usize::from(schedule.nodes) > MAX_NODES && schedule.settings.promises_timing(schedule.nodes) {
         let problem =
-            format!("{} nodes, but the checkers for the timers of a Raft take at most {MAX_NODES}", plan.nodes);
+            format!("{} nodes, but the checkers for the timers of a Raft take at most {MAX_NODES}", schedule.nodes);
         return Err(PlanError { field: "nodes", problem });
     }
-    if let Some(hosts) = plan.settings.layout().map(|layout| layout.names.all().len())
-        && hosts != usize::from(plan.nodes)
+    if let Some(hosts) = schedule.settings.layout().map(|layout| layout.names.all().len())
+        && hosts != usize::from(schedule.nodes)
     {
         return Err(PlanError {
             field: "nodes",
-            problem: format!("{} nodes, but the test has {hosts} hosts", plan.nodes),
+            problem: format!("{} nodes, but the test has {hosts} hosts", schedule.nodes),
         });
     }
-    if plan.nodes <= plan.subject().client_hosts {
+    if schedule.nodes <= schedule.subject().client_hosts {
         let problem = format!(
             "{} nodes leave no server, since the last {} are client hosts",
-            plan.nodes,
-            plan.subject().client_hosts
+            schedule.nodes,
+            schedule.subject().client_hosts
         );
         return Err(PlanError { field: "nodes", problem });
     }
-    if plan.disk.overtakes && !plan.subject().writes_may_overtake {
-        let problem = format!("writes that overtake each other, which {} does not allow", plan.subject().name);
+    let roles = schedule.settings.roles();
+    if let Some(role) = schedule.faults().filter_map(|fault| fault.role).find(|role| usize::from(*role) >= roles.len())
+    {
+        let known: Vec<String> = roles.iter().enumerate().map(|(role, (name, _))| format!("{role} ({name})")).collect();
+        let known = if known.is_empty() { "has no roles".to_owned() } else { format!("has {}", known.join(", ")) };
+        return Err(PlanError { field: "faults", problem: format!("there is no role {role}; the cluster {known}") });
+    }
+    if schedule.disk.overtakes && !schedule.subject().writes_may_overtake {
+        let problem = format!("writes that overtake each other, which {} does not allow", schedule.subject().name);
         return Err(PlanError { field: "disk.overtakes", problem });
     }
     Ok(())
 }
 
-/// The groups of [knobs](crate::knob) that are small in a run of `plan`.
-fn small_knobs(plan: &AnyPlan) -> u64 {
-    let at_start = plan.faults.iter().filter(|timed| timed.at_ns == 0 && timed.trigger.is_none());
-    at_start.fold(0, |all, timed| if let Fault::Buggify { groups, .. } = timed.fault { all | groups } else { all })
-}
-
-/// True if a fault of the plan sets or stops a clock.
-fn breaks_clocks(plan: &AnyPlan) -> bool {
-    plan.faults.iter().any(|timed| timed.fault.breaks_clocks())
-}
-
 /// The cluster at the start of a run: no node is started. `early_ns` is how much earlier than
 /// its deadline a node may be woken.
-fn new_cluster(plan: AnyPlan, early_ns: u64) -> Cluster {
-    let drift_ppm = |node: NodeId| plan.clock_drift_ppm.get(node.index()).copied().unwrap_or_default();
+fn new_cluster(schedule: AnySchedule, early_ns: u64) -> Cluster {
+    let drift_ppm = |node: NodeId| schedule.clock_drift_ppm.get(node.index()).copied().unwrap_or_default();
     Cluster {
         now_ns: 0,
-        subject: plan.subject(),
+        subject: schedule.subject().clone(),
         running: HostSet::NONE,
-        clocks: PerHost::from_fn(plan.nodes, |node| Clock::new(drift_ppm(node))),
+        clocks: PerHost::from_fn(schedule.nodes, |node| Clock::new(drift_ppm(node))),
         rules: PerNode::default(),
-        view: View::new(plan.nodes),
-        keeps_time: !breaks_clocks(&plan),
+        view: View::new(schedule.nodes),
+        keeps_time: !schedule.has(Effect::breaks_clocks),
         is_searched: false,
         early_ns,
-        plan,
+        schedule,
     }
 }

@@ -1,6 +1,6 @@
 //! The checks that are made once, when a run ends: at its time, with a failure, or because its user stops it.
 
-use crate::base::{Failure, FailureKind, NodeId, Violation};
+use crate::base::NodeId;
 use crate::subject::AnyAdapter;
 use crate::trace::history::Stamp;
 use crate::world::{Observer, Simulator};
@@ -38,16 +38,16 @@ impl<O: Observer> Simulator<O> {
 
     /// True if the run has violated a safety property.
     pub(crate) fn has_violation(&self) -> bool {
-        self.failure.as_ref().is_some_and(|failure| failure.kind == FailureKind::Safety)
+        self.failure.as_ref().is_some_and(|failed| failed.is_violation())
     }
 
     fn check_nodes(&mut self, adapter: &dyn AnyAdapter) {
-        for node in NodeId::all(self.cluster.plan.nodes) {
+        for node in NodeId::all(self.cluster.schedule.nodes) {
             let Some(subject) = self.cluster.node(adapter, node).filter(|subject| subject.shows_state()) else {
                 continue;
             };
             if let Err(violation) = self.observer.ended(&self.cluster, node, subject) {
-                return self.fail(FailureKind::Safety, &violation);
+                return self.fail(*violation);
             }
         }
     }
@@ -55,8 +55,7 @@ impl<O: Observer> Simulator<O> {
     fn check_linearizability(&mut self) {
         self.enter_last_check();
         if let Some((violation, Stamp { event, at_ns })) = self.observer.judge_run(&self.cluster) {
-            let Violation { checker, detail } = *violation;
-            self.failure = Some(Failure::new(FailureKind::Safety, checker, self.with_remark(&detail), event, at_ns));
+            self.fail_at(*violation, event, at_ns);
         }
     }
 }

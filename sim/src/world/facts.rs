@@ -1,7 +1,9 @@
 //! The facts that the simulator reports while a run goes on, and the trait [`Observer`] that receives them.
 
 use super::view::Link;
-use crate::base::{Membership, NodeId, Violation};
+use crate::base::{Membership, NodeId};
+pub(crate) use crate::findings::Checked;
+use crate::findings::Finding;
 use crate::linearizability::Access;
 use crate::subject::{
     AnyAdapter, AnyDisk, AnyNode, Claim, DiskChange, Handle, Invariant, LogEntry, Observation, RequestId, Response,
@@ -9,9 +11,6 @@ use crate::subject::{
 };
 use crate::trace::Stamp;
 use crate::world::{Cluster, VoteRequest};
-
-/// The result of a check: an error if a property is violated.
-pub(crate) type Checked = Result<(), Box<Violation>>;
 
 /// Passes the list of all facts to the macro `$then`. The list makes both the trait [`Observer`] and its implementation for
 /// all checkers together.
@@ -133,7 +132,7 @@ macro_rules! observer {
 
             /// The run is over. Returns what is wrong with it as a whole, and the moment that shows it.
             #[inline(always)]
-            fn judge_run(&mut self, _: &Cluster) -> Option<(Box<Violation>, Stamp)> {
+            fn judge_run(&mut self, _: &Cluster) -> Option<(Box<Finding>, Stamp)> {
                 None
             }
 

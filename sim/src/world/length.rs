@@ -1,12 +1,9 @@
 //! Ends runs that would have more events than time and memory allow. Virtual time says little about that: a day has a
 //! thousand events with one protocol, and a billion with another.
 
-use crate::base::{Failure, FailureKind, Violation};
-use crate::plan::PlanError;
+use crate::findings::Finding;
+use crate::schedule::PlanError;
 use crate::world::{Observer, Simulator};
-
-/// Stands in the place of a checker's name in the failure of such a run.
-const NAME: &str = "too_long";
 
 /// The largest number of events in a run.
 const MOST_EVENTS: u64 = 100_000_000;
@@ -27,7 +24,7 @@ impl<O: Observer> Simulator<O> {
         let (most, kind) = if self.taped.is_some() { (MOST_TAPED, "a tape") } else { (MOST_EVENTS, "a run") };
         let ends_ns = if self.is_healed() && events < STUCK_AFTER { now_ns } else { self.ends_ns };
         let expected = u128::from(events) * u128::from(ends_ns) / u128::from(now_ns.max(1));
-        let detail = if expected > most.into() {
+        let why = if expected > most.into() {
             let (end, field) = match self.is_healed() {
                 true => ("has not recovered, and the deadline for that is", "heal.catch_up_ns"),
                 false => ("ends", "duration_ns"),
@@ -43,7 +40,7 @@ impl<O: Observer> Simulator<O> {
         } else {
             return;
         };
-        self.fail(FailureKind::Liveness, &Violation::new(NAME, detail));
+        self.fail(Finding::TooLong { why });
     }
 
     /// Called after the run. A run that was ended for its length says nothing about the protocol.
@@ -51,10 +48,8 @@ impl<O: Observer> Simulator<O> {
     /// # Errors
     /// If the run was ended for its length.
     pub(crate) fn within_limits(&self) -> Result<(), PlanError> {
-        match &self.failure {
-            Some(Failure { checker, detail, .. }) if checker == NAME => {
-                Err(PlanError { field: "length", problem: detail.clone() })
-            }
+        match self.finding() {
+            Some(Finding::TooLong { why }) => Err(PlanError { field: "length", problem: why.clone() }),
             _ => Ok(()),
         }
     }

@@ -1,20 +1,22 @@
 //! The start of a cluster of machines: its set-up, and the wait until it is [ready](crate::subject::Deployment::ready_within).
 
-use crate::base::{Caller, Failure, FailureKind, NodeId, Scope, Violation};
+use crate::base::{Caller, NodeId, Scope};
+use crate::findings::Finding;
 use crate::subject::{AnyAdapter, AnyInput, ConditionKind};
 use crate::trace::{Source, What};
+use crate::world::Failed;
 use crate::world::{Links, Observer, Simulator};
 
 impl<O: Observer> Simulator<O> {
     /// Called before the nodes start. Returns false if the set-up has failed, and with it the run.
     #[cold]
     pub(super) fn prepare_machines(&mut self) -> bool {
-        let (settings, caller) = (&self.cluster.plan.settings, Caller::current());
+        let (settings, caller) = (&self.cluster.schedule.settings, Caller::current());
         // A set-up makes runs of its own, and a thread can make only one at a time.
         let _outside = Scope::outside();
         let prepared = std::thread::scope(|threads| threads.spawn(|| (caller.enter(), settings.prepare()).1).join());
         let failure = prepared.unwrap_or_else(|panic| std::panic::resume_unwind(panic)).err();
-        self.failure = failure.map(|failure| Failure { event: 0, virtual_ms: 0, ..failure });
+        self.failure = failure.map(Failed::in_set_up);
         self.failure.is_none()
     }
 
@@ -25,9 +27,9 @@ impl<O: Observer> Simulator<O> {
         if self.failure.is_some() || adapter.condition(ConditionKind::Eventually, all, now_ns).is_err() {
             return;
         }
-        let plan = &self.cluster.plan;
-        (self.origin_ns, self.ends_ns) = (Some(now_ns), now_ns + plan.duration_ns);
-        self.links = Links::of(plan, self.choices);
+        let schedule = &self.cluster.schedule;
+        (self.origin_ns, self.ends_ns) = (Some(now_ns), now_ns + schedule.duration_ns);
+        self.links = Links::of(schedule, self.choices);
         self.schedule_plan(now_ns);
         self.trace.events += 1;
         self.trace.fold(now_ns);
@@ -42,14 +44,6 @@ impl<O: Observer> Simulator<O> {
     pub(super) fn fail_to_start(&mut self, adapter: &dyn AnyAdapter) {
         let (now_ns, all) = (self.cluster.now_ns, self.cluster.all());
         let problem = adapter.condition(ConditionKind::Eventually, all, now_ns).err().unwrap_or_default();
-        let detail = format!("the cluster is not ready after {} ms: {problem}", now_ns / 1_000_000);
-        self.fail(FailureKind::Liveness, &Violation::new("liveness", detail));
-    }
-
-    /// The text of a failure, with the [remark](crate::subject::Deployment::remark) of the run.
-    pub(super) fn with_remark(&self, detail: &str) -> String {
-        let (first, rest) = detail.split_at(detail.find('\n').unwrap_or(detail.len()));
-        [first, self.cluster.plan.settings.deployment.as_ref().map_or("", |deployment| deployment.remark), rest]
-            .concat()
+        self.fail(Finding::NotReady { after_ms: now_ns / 1_000_000, problem });
     }
 }

@@ -5,7 +5,8 @@ use std::cmp::Reverse;
 use litemap::LiteMap;
 
 use super::length::CHECKED_EVERY;
-use crate::base::{FailureKind, MAX_NODES, NodeId, RUNAWAY, Violation, sort_by_key};
+use crate::base::{MAX_NODES, NodeId, sort_by_key};
+use crate::findings::Finding;
 use crate::subject::AnyAdapter;
 use crate::world::{Observer, Simulator};
 
@@ -65,18 +66,18 @@ impl<O: Observer> Simulator<O> {
     pub(super) fn check_growth(&mut self, adapter: &dyn AnyAdapter) {
         let ms = self.cluster.now_ns / 1_000_000;
         // The events of a large plan, of many clients and of many links are not the protocol's fault.
-        let plan = &self.cluster.plan;
-        let planned = (plan.faults.len() + plan.operations.len()).saturating_sub(USUAL_PLANNED);
+        let schedule = &self.cluster.schedule;
+        let planned = (self.entries.len() + schedule.operations.len()).saturating_sub(USUAL_PLANNED);
         // Nor are those of the requests in bursts, each of which leaves its timeout in the queue.
-        let requests = self.clients.iter().filter(|_| self.has_bursts).map(|client| client.requests() as usize);
+        let requests =
+            self.clients.iter().filter(|_| !schedule.bursts.is_empty()).map(|client| client.requests() as usize);
         let planned = planned + ENTRIES_OF_A_REQUEST * requests.sum::<usize>();
-        let scale = (1 + self.clients.len() / USUAL_CLIENTS) * usize::from(plan.nodes).div_ceil(MAX_NODES).pow(2);
+        let scale = (1 + self.clients.len() / USUAL_CLIENTS) * usize::from(schedule.nodes).div_ceil(MAX_NODES).pow(2);
         let most_events = (MOST_EVENTS_AT_ONCE + MOST_EVENTS_PER_MS * ms) * scale as u64 + 4 * planned as u64;
         let waiting = self.queue.len().saturating_sub(self.growth.stale_to_come);
         if self.trace.events > most_events || waiting > MOST_WAITING * scale + planned {
-            let mut detail = format!("{} events in {ms} ms, with {waiting} more to come", self.trace.events);
-            detail += &self.messages_under_way(adapter);
-            self.fail(FailureKind::Liveness, &Violation::new(RUNAWAY, detail));
+            let messages = self.messages_under_way(adapter);
+            self.fail(Finding::TooManyEvents { events: self.trace.events, ms, waiting: waiting as u64, messages });
         }
         if self.trace.events > self.growth.next_length_check {
             self.growth.next_length_check += CHECKED_EVERY;
@@ -86,8 +87,7 @@ impl<O: Observer> Simulator<O> {
         self.growth.event_limit = most_events.min(self.growth.next_length_check);
     }
 
-    /// How many messages of each kind are under way, the most frequent first, on a line of its own. It stands behind the
-    /// first line, so that the signature of the failure has none of it.
+    /// How many messages of each kind are under way, the most frequent first, on a line of its own.
     fn messages_under_way(&self, adapter: &dyn AnyAdapter) -> String {
         let mut counts = LiteMap::<u8, u64>::new();
         adapter.for_each_message(&mut |kind| *counts.entry(kind).or_insert(0_u64) += 1);
@@ -104,8 +104,6 @@ impl<O: Observer> Simulator<O> {
     #[cold]
     pub(super) fn fail_with_stuck_timer(&mut self, node: NodeId) {
         let ms = self.cluster.now_ns / 1_000_000;
-        let detail =
-            format!("{node} is woken {MOST_ALARMS_AT_ONCE} times at {ms} ms, by a deadline that it leaves as it is");
-        self.fail(FailureKind::Liveness, &Violation::new(RUNAWAY, detail));
+        self.fail(Finding::StuckTimer { node, times: MOST_ALARMS_AT_ONCE, ms });
     }
 }

@@ -1,17 +1,17 @@
-//! Carries out what the scripts of a `sim::Test` order, and decides when their part of the run is over.
+//! Takes the orders of the scripts of a `sim::Test`, and decides when their part of the run is over.
 //!
 //! The phase of the faults lasts until all scripts have ended. Only a script ends the faults of a script.
 //! A host whose process is stopped or killed runs on without its program, so that it refuses connections as Linux does.
 
 use std::sync::Arc;
 
-use crate::base::{
-    FailureKind, HostChange, HostSet, LinkChange, NodeId, Order, Points, ProcessFaults, Signal, Violation, in_ms,
-};
-use crate::plan::{FaultClass, WriteError};
+use crate::base::{HostSet, NodeId};
+use crate::context::{Order, ProcessFaults, RunContext, Signal};
+use crate::findings::Finding;
+use crate::schedule::{Effect, Injection, WriteError};
 use crate::subject::{AnyAdapter, AnyInput, AnyNode, Layout};
 use crate::trace::{Source, What};
-use crate::world::{Checked, FOR_GOOD, Observer, Simulator};
+use crate::world::{Checked, FOR_GOOD, Observer, Owner, Simulator};
 
 /// A host is not idle if it has a timer within this time. That is how long a thread may take to start.
 const SOON_NS: u64 = 1_000_000;
@@ -62,28 +62,33 @@ impl Script {
 
     /// Called before `node` starts again.
     pub(super) fn note_start(&mut self, node: NodeId) {
-        self.empty = if Points::of_node(node).is_stopped { self.empty.with(node) } else { self.empty.without(node) };
+        self.empty =
+            if RunContext::process(node).is_stopped { self.empty.with(node) } else { self.empty.without(node) };
     }
 
     /// Called when the process of `node` exits. After an error of a disk that a script has broken, it waits for the script.
     pub(super) fn note_exit(&self, node: NodeId) -> bool {
-        Points::change(node, |faults| faults.is_stopped |= self.failing_disks.union(self.full_disks).contains(node));
-        Points::of_node(node).is_stopped
+        RunContext::change_process(node, |faults| {
+            faults.is_stopped |= self.failing_disks.union(self.full_disks).contains(node)
+        });
+        RunContext::process(node).is_stopped
     }
 
-    fn note_change(&mut self, node: NodeId, change: HostChange) {
-        let Self { crashed, paused, failing_disks, full_disks, .. } = self;
-        match change {
-            HostChange::Crash => (*crashed, *paused) = (crashed.with(node), paused.without(node)),
-            HostChange::Restart => (*crashed, *paused) = (crashed.without(node), paused.without(node)),
-            HostChange::Kill | HostChange::Stop | HostChange::Resume => *paused = paused.without(node),
-            HostChange::Pause => *paused = paused.with(node),
-            HostChange::FailDisk => *failing_disks = failing_disks.with(node),
-            HostChange::FillDisk => *full_disks = full_disks.with(node),
-            HostChange::RepairDisk => {
-                (*failing_disks, *full_disks) = (failing_disks.without(node), full_disks.without(node));
-            }
-            HostChange::MoveClock { .. } => {}
+    /// Notes that a script injects `fault`, or undoes it.
+    fn note_order(&mut self, fault: &Injection, is_injected: bool) {
+        let change =
+            |hosts: HostSet| if is_injected { hosts.union(fault.hosts) } else { hosts.difference(fault.hosts) };
+        match fault.effect {
+            Effect::Crash => self.crashed = change(self.crashed),
+            Effect::Kill if !is_injected => self.crashed = change(self.crashed),
+            Effect::Pause => self.paused = change(self.paused),
+            Effect::FailWrites { .. } => self.failing_disks = change(self.failing_disks),
+            Effect::FillDisk { .. } => self.full_disks = change(self.full_disks),
+            _ => {}
+        }
+        // The next process of the host is not paused.
+        if matches!(fault.effect, Effect::Crash | Effect::Kill | Effect::Terminate) {
+            self.paused = self.paused.difference(fault.hosts);
         }
     }
 }
@@ -100,7 +105,7 @@ impl<O: Observer> Simulator<O> {
     #[inline(never)]
     pub(super) fn follow_scripts(&mut self, adapter: &mut dyn AnyAdapter) {
         while self.failure.is_none() && !self.is_healed {
-            match Points::take_order() {
+            match RunContext::take_order() {
                 Some(order) => self.take_order(adapter, order),
                 None if self.may_clients_go_on(adapter) => self.let_clients_go_on(adapter),
                 None => return self.ends_ns = self.next_look_ns(),
@@ -111,7 +116,7 @@ impl<O: Observer> Simulator<O> {
     /// When [`continue_scripts`](Self::continue_scripts) is called, unless an event comes earlier.
     fn next_look_ns(&self) -> u64 {
         let (Some(script), now_ns) = (&self.script, self.cluster.now_ns) else { return self.ends_ns };
-        let duration_ns = self.cluster.plan.duration_ns;
+        let duration_ns = self.cluster.schedule.duration_ns;
         if script.running.is_empty() {
             return if script.layout.ends_with_scripts() { now_ns + 1 } else { duration_ns.max(now_ns + 1) };
         }
@@ -121,31 +126,30 @@ impl<O: Observer> Simulator<O> {
     }
 
     fn limit_of_scripts_ns(&self, script: &Script) -> u64 {
-        script.layout.within_ns + if script.layout.has_drawn_faults { self.cluster.plan.duration_ns } else { 0 }
+        script.layout.within_ns + if script.layout.has_drawn_faults { self.cluster.schedule.duration_ns } else { 0 }
     }
 
     /// Called at the end of the phase of the faults. Returns true if a script has not ended, so that the phase goes on.
     pub(super) fn continue_scripts(&mut self, adapter: &mut dyn AnyAdapter) -> bool {
         let Some(script) = self.script.as_deref().filter(|script| !script.running.is_empty()) else { return false };
         if self.cluster.now_ns >= self.limit_of_scripts_ns(script) {
-            let mut detail = format!(
-                "the script of {:?} does not end\nIt has had {} ms{}. If it needs longer, call `Test::within`.",
-                script.running,
+            let mut more = format!(
+                "\nIt has had {} ms{}. If it needs longer, call `Test::within`.",
                 script.layout.within_ns / 1_000_000,
                 if script.layout.has_drawn_faults { " after the faults of the seed" } else { "" }
             );
             let stopping: HostSet = script.stopping.iter().map(|(node, _)| *node).collect();
             if !stopping.is_empty() {
-                detail += &format!("\nThe process of {stopping:?} has not exited after its signal.");
+                more += &format!("\nThe process of {stopping:?} has not exited after its signal.");
             }
             // This notes what each task waits for, with those of the scripts first.
             for node in script.running.iter().chain(self.cluster.all().difference(script.running).iter()) {
                 self.cluster.node(adapter, node).map(AnyNode::waiting_tasks);
             }
-            self.fail(FailureKind::Liveness, &Violation::new("liveness", detail));
+            self.fail(Finding::EndlessScript { clients: script.running, more });
             return true;
         }
-        if self.cluster.now_ns >= self.cluster.plan.duration_ns {
+        if self.cluster.now_ns >= self.cluster.schedule.duration_ns {
             // The other faults of the plan end by themselves.
             self.links.calm(self.cluster.all());
             self.ambushes.clear();
@@ -166,7 +170,7 @@ impl<O: Observer> Simulator<O> {
             self.hosts[node].failing = Some((FOR_GOOD, WriteError::Io));
         }
         if script.full_disks.contains(node) {
-            Points::change(node, |faults| faults.room_bytes = Some(0));
+            RunContext::change_process(node, |faults| faults.room_bytes = Some(0));
         }
         if script.paused.contains(node) {
             self.pause(node, FOR_GOOD);
@@ -223,32 +227,33 @@ impl<O: Observer> Simulator<O> {
 
     fn take_order(&mut self, adapter: &mut dyn AnyAdapter, order: Order) {
         let Some(script) = self.script.as_deref_mut() else { return };
-        let number = script.next_number;
         match order {
             Order::Waits(node) => script.waiting = (script.waiting.0.with(node), self.cluster.now_ns + LONGEST_WAIT_NS),
             Order::Ends(node) => {
                 script.running = script.running.without(node);
                 self.trace.remark(|| format!("the script of {node} ends"));
             }
-            Order::Links { from, to, is_both, change } => {
-                script.next_number += 1;
-                let says = || links_in_words(from, to, is_both, change);
-                self.begin_own_event(None, || What::Fault { number, says: says() });
-                self.counts[FaultClass::Partition] += u64::from(change == LinkChange::Cut);
-                self.links.change(from, to, change);
-                if is_both {
-                    self.links.change(to, from, change);
-                }
-                self.release_held_messages();
-                self.end_event(Ok(()));
-            }
-            Order::Hosts(hosts, change) => {
-                script.next_number += 1;
-                self.begin_own_event(None, || What::Fault { number, says: hosts_in_words(hosts, change) });
-                let result = hosts.iter().try_for_each(|node| self.change_host(adapter, node, change));
-                self.end_event(result);
-            }
+            Order::Inject { faults, says } => self.carry_out(adapter, &faults, true, &says),
+            Order::Undo { faults, says } => self.carry_out(adapter, &faults, false, &says),
         }
+    }
+
+    /// Injects `faults`, or undoes them, in an event of their own.
+    fn carry_out(&mut self, adapter: &mut dyn AnyAdapter, faults: &[Injection], is_injected: bool, says: &str) {
+        let Some(script) = self.script.as_deref_mut() else { return };
+        faults.iter().for_each(|fault| script.note_order(fault, is_injected));
+        let number = script.next_number;
+        script.next_number += 1;
+        self.begin_own_event(None, || What::Fault { number, says: format!("by script: {says}") });
+        self.trace.note_details(|details| details.is_by_script = true);
+        let result = faults.iter().try_for_each(|fault| match is_injected {
+            true => self.inject(adapter, Owner::Script, fault).map(|_| ()),
+            false => self.undo(adapter, Owner::Script, fault),
+        });
+        if faults.iter().any(|fault| fault.effect.closes_links()) {
+            self.release_held_messages();
+        }
+        self.end_event(result);
     }
 
     fn begin_own_event(&mut self, node: Option<NodeId>, what: impl FnOnce() -> What) {
@@ -258,52 +263,24 @@ impl<O: Observer> Simulator<O> {
         self.note_large_change();
     }
 
-    /// An order counts even if a fault of the plan has struck `node` already.
-    fn change_host(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, change: HostChange) -> Checked {
-        let (Some(script), host) = (self.script.as_deref_mut(), &mut self.hosts[node]) else { return Ok(()) };
-        script.note_change(node, change);
-        match change {
-            HostChange::Crash if host.downed_by.is_some() => {
-                host.downed_by = Some(FOR_GOOD);
-                self.lose_cache(adapter, node);
-            }
-            HostChange::Crash => return self.crash(adapter, node, FOR_GOOD),
-            HostChange::Kill => return self.kill_program(adapter, node),
-            HostChange::Stop if host.downed_by.is_some() || script.is_empty(node) => {
-                return self.kill_program(adapter, node);
-            }
-            HostChange::Stop => {
-                script.stopping.push((node, host.incarnation));
-                Points::change(node, |faults| faults.is_stopped = true);
-                self.resume_at_once(adapter, node);
-                return self.signal(adapter, node, Signal::Terminate);
-            }
-            HostChange::Restart => {
-                self.kill_program(adapter, node)?;
-                Points::change(node, |faults| faults.is_hurried = true);
-                return self.start_program(adapter, node);
-            }
-            HostChange::Pause if host.paused_by.is_some() => host.paused_by = Some(FOR_GOOD),
-            HostChange::Pause => self.pause(node, FOR_GOOD),
-            HostChange::Resume => self.resume_at_once(adapter, node),
-            HostChange::FailDisk | HostChange::FillDisk => self.keep_faults_of_scripts(node),
-            HostChange::RepairDisk => {
-                host.failing = None;
-                Points::change(node, |faults| faults.room_bytes = None);
-            }
-            HostChange::MoveClock { by_ns: by_ns @ ..0 } => {
-                Points::change(node, |faults| {
-                    faults.wall_lag_ns = faults.wall_lag_ns.saturating_add(by_ns.unsigned_abs());
-                });
-            }
-            HostChange::MoveClock { by_ns } => self.set_clocks(adapter, HostSet::only(node), by_ns),
-        }
-        Ok(())
+    // ---- Hosts that run without their program ----
+
+    /// Sends SIGTERM. The host runs on after its process has exited.
+    pub(super) fn stop_program(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Checked {
+        let host = &self.hosts[node];
+        let has_process = |script: &&mut Script| host.downed_by.is_none() && !script.is_empty(node);
+        let Some(script) = self.script.as_deref_mut().filter(has_process) else {
+            return self.kill_program(adapter, node);
+        };
+        script.stopping.push((node, host.incarnation));
+        RunContext::change_process(node, |faults| faults.is_stopped = true);
+        self.resume_at_once(adapter, node);
+        self.signal(adapter, node, Signal::Terminate)
     }
 
     /// Ends the process of `node` at once. Its machine closes its sockets, and runs on.
-    fn kill_program(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Checked {
-        Points::change(node, |faults| faults.is_stopped = true);
+    pub(super) fn kill_program(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Checked {
+        RunContext::change_process(node, |faults| faults.is_stopped = true);
         let incarnation = self.hosts[node].incarnation;
         if self.hosts[node].downed_by.is_some() || self.script.as_ref().is_some_and(|script| script.is_empty(node)) {
             return Ok(());
@@ -318,56 +295,27 @@ impl<O: Observer> Simulator<O> {
         Ok(())
     }
 
-    /// `node` is down, or runs without its program.
-    fn start_program(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Checked {
-        Points::change(node, |faults| faults.is_stopped = false);
+    /// Starts the program of `node`, whatever has stopped it. A process that still runs is killed first.
+    pub(super) fn restart_program(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Checked {
+        self.kill_program(adapter, node)?;
+        RunContext::change_process(node, |faults| (faults.is_hurried, faults.is_stopped) = (true, false));
         self.kill(adapter, node, FOR_GOOD)?;
         self.hosts[node].downed_by = Some(FOR_GOOD);
         self.restart(adapter, node, FOR_GOOD)
     }
 
-    fn resume_at_once(&mut self, adapter: &dyn AnyAdapter, node: NodeId) {
+    pub(super) fn resume_at_once(&mut self, adapter: &dyn AnyAdapter, node: NodeId) {
         if let Some(fault) = self.hosts[node].paused_by {
             self.resume(adapter, node, fault);
         }
     }
 
     fn signal(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, signal: Signal) -> Checked {
-        Points::change(node, |faults| faults.signal = Some(signal));
+        RunContext::change_process(node, |faults| faults.signal = Some(signal));
         self.step_node(adapter, node, AnyInput::DeadlineReached)
     }
 
     fn change_processes(&self, nodes: HostSet, change: &dyn Fn(&mut ProcessFaults)) {
-        nodes.iter().for_each(|node| Points::change(node, change));
+        nodes.iter().for_each(|node| RunContext::change_process(node, change));
     }
-}
-
-fn links_in_words(from: HostSet, to: HostSet, is_both: bool, change: LinkChange) -> String {
-    let links = if is_both { format!("between {from:?} and {to:?}") } else { format!("from {from:?} to {to:?}") };
-    match change {
-        LinkChange::Cut => format!("by script: partition {links}"),
-        LinkChange::Repair => format!("by script: the partition {links} ends"),
-        LinkChange::Hold => format!("by script: messages {links} are held"),
-        LinkChange::Release => format!("by script: messages {links} are released"),
-        LinkChange::Heal => "by script: all partitions and holds end".to_owned(),
-    }
-}
-
-fn hosts_in_words(hosts: HostSet, change: HostChange) -> String {
-    let what = match change {
-        HostChange::Crash => "crash of",
-        HostChange::Kill => "SIGKILL for",
-        HostChange::Stop => "SIGTERM for",
-        HostChange::Restart => "restart of",
-        HostChange::Pause => "pause of",
-        HostChange::Resume => "end of the pause of",
-        HostChange::FailDisk => "I/O errors on the disks of",
-        HostChange::FillDisk => "no room on the disks of",
-        HostChange::RepairDisk => "repair of the disks of",
-        HostChange::MoveClock { by_ns } => {
-            let direction = if by_ns < 0 { "back" } else { "forward" };
-            return format!("by script: clocks of {hosts:?} set {direction} by {}", in_ms(by_ns.unsigned_abs()));
-        }
-    };
-    format!("by script: {what} {hosts:?}")
 }

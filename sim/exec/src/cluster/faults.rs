@@ -22,7 +22,6 @@ const FEW_CLASSES: usize = 4;
 const SHORTEST_SYNC_NS: (u64, u64) = (1, 500_000);
 /// The latencies of the network and the disks in the set-up.
 const SET_UP_LATENCY_NS: (u64, u64) = (100_000, 500_000);
-/// The digits of a fault's length below this choose the process that it strikes: see [`Description::struck_role`].
 const US: u64 = 1_000;
 
 /// What Maelstrom's nodes are written for. They keep nothing on disk, and get no message twice.
@@ -144,9 +143,14 @@ impl Planned {
         Ok(())
     }
 
+    /// The place of its role among those of the cluster.
+    fn role(&self, cluster: &Description) -> Option<usize> {
+        cluster.role.iter().position(|role| self.role.as_ref() == Some(&role.name))
+    }
+
     /// The fault in one run. `drawn` is a random number, which chooses the node if none is named.
     fn fault(&self, cluster: &Description, drawn: u64) -> Option<Fault> {
-        let place = cluster.role.iter().position(|role| self.role.as_ref() == Some(&role.name));
+        let place = self.role(cluster);
         let nodes: Vec<NodeId> = match &self.nodes {
             Some(ids) => ids.iter().map(|id| NodeId(id - 1)).collect(),
             None => {
@@ -155,6 +159,7 @@ impl Planned {
                 vec![candidates[drawn as usize % candidates.len()]]
             }
         };
+        // The further nanoseconds mean nothing. Without them, stored seeds would give other runs.
         let ns = place.map_or(self.lasts.0, |place| self.lasts.0.next_multiple_of(US) + place as u64 + 1);
         if usize::from(cluster.machines()) > MAX_NODES {
             return Some(planned_fault(self.class, NodeSet::all(1), ns)?.on_groups(&[&nodes]));
@@ -271,13 +276,17 @@ impl Description {
         self.roles().iter().any(|role| role.upgrade.is_some())
     }
 
-    /// The only role that a kill or a pause strikes. `None` if it strikes all processes of its machines.
-    ///
-    /// A `Fault` names only machines, so the nanoseconds of its length say that. They stay when shrinking removes other faults.
-    pub(crate) fn struck_role(&self, fault: Fault) -> Option<&str> {
-        let (Fault::ProcessCrash { down_ns: ns, .. } | Fault::Pause { for_ns: ns, .. }) = fault else { return None };
-        let place = ((ns % US) as usize % (self.role.len() + 1)).checked_sub(1)?;
-        Some(&self.role[place].name)
+    /// Says which process each kill and pause hits. `faults` are the drawn ones, and then the planned ones.
+    fn choose_roles(&self, faults: &mut [TimedFault]) {
+        let (drawn, planned) = faults.split_at_mut(faults.len() - self.faults.planned.len());
+        for TimedFault { fault, .. } in drawn {
+            // The length is a random number, so no further one is needed. One choice is all processes.
+            let choice = fault.lasts_ns() % US % (self.role.len() as u64 + 1);
+            *fault = fault.on_role((choice as u8).checked_sub(1));
+        }
+        for (TimedFault { fault, .. }, planned) in planned.iter_mut().zip(&self.faults.planned) {
+            *fault = fault.on_role(planned.role(self).map(|place| place as u8));
+        }
     }
 }
 
@@ -347,6 +356,9 @@ impl Cluster {
             .filter(|timed| self.0.nodes == 1 || matches!(timed.fault, Fault::ProcessCrash { .. }))
         {
             timed.trigger.take_if(|_| choice.chance_ppm(500_000));
+        }
+        if !self.0.role.is_empty() {
+            self.0.choose_roles(&mut plan.faults);
         }
         let outside = vec![Outside::Recovered];
         plan.heal = Some(Heal { election_timeout_ns: timeouts_ns, catch_up_ns: 0, outside, then: None });

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use sim::subject::Deployment;
 use sim::{Choice, NodeId};
 
+use super::Role;
 use super::{Cluster, Description, Workload};
 
 /// One in so many seeds is a first start.
@@ -102,6 +103,8 @@ impl Cluster {
         if !cluster.names.is_empty() || cluster.client_machines() > 0 {
             deployment.names = (0..cluster.machines()).map(|node| cluster.name(NodeId(node))).collect();
         }
+        let machines_of = |role: &Role| (0..cluster.nodes).map(NodeId).filter(|node| role.has(*node)).collect();
+        deployment.roles = cluster.role.iter().map(|role| (role.name.clone(), machines_of(role))).collect();
         deployment.client_hosts = cluster.client_machines();
         (deployment.workload, deployment.has_checks) = (cluster.workload.calls(), !cluster.check.is_empty());
         deployment.ready_within =

@@ -100,6 +100,7 @@ impl Clients {
             Some(id) => {
                 let server = self.choose_server(machine, id);
                 log::info!(target: "client", "asks {}", cluster.name(server));
+                sim::subject::note_asked_server(&|| cluster.name(server));
                 server
             }
             None => machine.node,
@@ -171,6 +172,7 @@ impl Clients {
             };
             if let Some(note) = &request.note {
                 log::info!(target: "client", "note of c{} #{}: {note}", u32::from(id.client) + 1, id.number + 1);
+                sim::subject::note_on_request(id, note);
             }
             // The final reads go to each server in turn. A reader of a log waits until its server has delivered something.
             let is_waiting =

@@ -1,6 +1,7 @@
 //! A machine that is up: its kernel, its processes, and the requests that have reached it.
 
 use std::net::Ipv4Addr;
+use std::ops::Range;
 
 use sim::faults::{Fault, WriteError};
 use sim::subject::MachineEvent;
@@ -179,13 +180,19 @@ impl Host {
                 self.kernel.sites.holds = Some(Holds::new(one_in, longest_ns));
             }
             MachineEvent::Ends(Fault::HoldThreads { .. }) => self.kernel.sites.holds = None,
+            MachineEvent::BeginsOnRole(fault, role) => {
+                let services = self.services_with(role);
+                self.services[services]
+                    .iter_mut()
+                    .try_for_each(|service| service.begin_fault(fault, &mut self.kernel))?;
+            }
+            MachineEvent::EndsOnRole(fault, role) => {
+                let services = self.services_with(role);
+                self.services[services].iter_mut().for_each(|service| service.faults.retain(|other| *other != fault));
+            }
             MachineEvent::Begins(fault) => {
                 self.drive.0.borrow_mut().is_upgraded |= matches!(fault, Fault::Upgrade { .. });
-                let only = self.place.cluster.0.struck_role(fault);
-                let only = only.filter(|name| self.services.iter().any(|service| service.role.name == *name));
-                let mut struck =
-                    self.services.iter_mut().filter(|service| only.is_none_or(|name| service.role.name == name));
-                struck.try_for_each(|service| service.begin_fault(fault, &mut self.kernel))?;
+                self.services.iter_mut().try_for_each(|service| service.begin_fault(fault, &mut self.kernel))?;
                 if let Fault::ReorderingPause { .. } = fault {
                     self.kernel.begin_backlog();
                 } else if let Fault::BitRot { .. } = fault {
@@ -215,6 +222,13 @@ impl Host {
         }
         self.kernel.disk.set_full(self.has_failing_writes(WriteError::Full));
         Ok(())
+    }
+
+    /// The places of the services that a fault for this `role` hits: all of them, unless one has the role.
+    fn services_with(&self, role: u8) -> Range<usize> {
+        let name = self.place.cluster.0.role.get(usize::from(role)).map(|role| &role.name);
+        let place = self.services.iter().position(|service| Some(&service.role.name) == name);
+        place.map_or(0..self.services.len(), |place| place..place + 1)
     }
 
     fn end_faults(&mut self, has_ended: &dyn Fn(&Fault) -> bool) {

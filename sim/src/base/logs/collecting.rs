@@ -29,14 +29,14 @@ pub(super) fn collects(level: usize, module: Option<&str>) -> Option<NodeId> {
     Some(node)
 }
 
-pub(super) fn add(node: NodeId, level: usize, text: Text) {
+pub(super) fn add(node: NodeId, level: usize, target: &str, text: Text) {
     COLLECTED.with_borrow_mut(|lines| {
         let lines = lines.get_or_insert_default();
         if lines.kept.len() == MOST_LINES {
             lines.kept.pop_front();
             lines.dropped += 1;
         }
-        lines.kept.push_back(Line { node, level, text: text.finish() });
+        lines.kept.push_back(Line { node, level, target: target.into(), text: text.finish() });
     });
 }
 

@@ -44,6 +44,8 @@ pub(crate) struct Line {
     pub(crate) node: NodeId,
     /// From 0 for an error to 4 for a trace.
     pub(crate) level: usize,
+    /// The target of the line. Machines name the source of a line by it, such as `stdout` or `operation`.
+    pub(crate) target: Box<str>,
     /// The spans, the target, the message and the fields. It has no control characters other than `\n`.
     pub(crate) text: String,
 }
@@ -92,17 +94,17 @@ pub(crate) fn take() -> Option<Lines> {
     COLLECTED.take()
 }
 
-/// The part of [`Carried`](super::carried::Carried) for log lines.
+/// The part of [`Carried`](crate::context::carried::Carried) for log lines.
 #[cfg(all(feature = "io", feature = "tokio", tokio_unstable))]
-pub(super) struct CarriedLines(Option<NodeId>, Option<Lines>);
+pub(crate) struct CarriedLines(Option<NodeId>, Option<Lines>);
 
 #[cfg(all(feature = "io", feature = "tokio", tokio_unstable))]
 impl CarriedLines {
-    pub(super) fn take() -> Self {
+    pub(crate) fn take() -> Self {
         Self(NODE.take(), COLLECTED.take())
     }
 
-    pub(super) fn put(self) {
+    pub(crate) fn put(self) {
         NODE.set(self.0);
         COLLECTED.set(self.1);
     }

@@ -63,17 +63,17 @@ pub(crate) fn ignore_panic(destructors: &mut dyn FnMut()) {
     MODE.set(before);
 }
 
-/// The part of [`Carried`](super::carried::Carried) for panics.
+/// The part of [`Carried`](crate::context::carried::Carried) for panics.
 #[cfg(all(feature = "io", feature = "tokio", tokio_unstable))]
-pub(super) struct CarriedPanics(Mode, Vec<Panic>);
+pub(crate) struct CarriedPanics(Mode, Vec<Panic>);
 
 #[cfg(all(feature = "io", feature = "tokio", tokio_unstable))]
 impl CarriedPanics {
-    pub(super) fn take() -> Self {
+    pub(crate) fn take() -> Self {
         Self(MODE.get(), PANICS.take())
     }
 
-    pub(super) fn put(self) {
+    pub(crate) fn put(self) {
         MODE.set(self.0);
         PANICS.set(self.1);
     }

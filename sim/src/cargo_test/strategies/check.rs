@@ -12,7 +12,8 @@ use crate::base::caller::{Called, Caller, Host};
 use crate::base::environment::TAPE;
 use crate::base::{Environment, Failure, text_file, wrapped};
 use crate::cargo_test;
-use crate::plan::{Decisions, Plan};
+use crate::plan::Plan;
+use crate::schedule::Decisions;
 use crate::shrink::folder::{FILES, shrink_summary, warnings_of, write_any_folder};
 use crate::shrink::{Shrinking, Sizes, shrink_tape_to};
 use crate::subject::{AnyPlan, Subject, SubjectInfo};
@@ -165,7 +166,7 @@ thread_local! {
 
 /// Runs the tape in `file`. Proptest asks for many cases, and for simpler ones after a failure. All of them get the
 /// result of the first.
-fn replay(subject: &'static SubjectInfo, file: &Path, test: &Test) -> Result<(), String> {
+fn replay(subject: &SubjectInfo, file: &Path, test: &Test) -> Result<(), String> {
     let type_name = (subject.type_name)();
     let known = REPLAYED.with_borrow(|replayed| replayed.clone().filter(|(name, _)| *name == type_name));
     if let Some((_, result)) = known {
@@ -176,7 +177,7 @@ fn replay(subject: &'static SubjectInfo, file: &Path, test: &Test) -> Result<(),
     result
 }
 
-fn replay_once(subject: &'static SubjectInfo, file: &Path, test: &Test) -> Result<(), String> {
+fn replay_once(subject: &SubjectInfo, file: &Path, test: &Test) -> Result<(), String> {
     let json = text_file::read_at_most(file, MOST_BYTES).map_err(|error| error.to_string())?;
     let tape = AnyTape::from_json(subject, &json).map_err(|error| error.to_string())?;
     let shrunk = shrink_tape_to(tape, Sizes::default(), &Shrinking::usual()).map_err(|error| error.to_string())?;

@@ -113,7 +113,8 @@ use proptest::strategy::Strategy;
 pub use self::check::check_plan;
 use self::shrinking::Drawn;
 use crate::base::{Choice, MAX_NODES};
-use crate::plan::{Clients, DiskPlan, FaultClass, Heal, Nemesis, Network, Plan, TimedFault, TimedOperation};
+use crate::plan::{Heal, Nemesis, Plan, TimedFault};
+use crate::schedule::{Clients, DiskPlan, FaultClass, Network, TimedOperation};
 
 /// Faults that every protocol for unreliable networks and machines survives. It need not trust clocks for that, or have
 /// members that change.

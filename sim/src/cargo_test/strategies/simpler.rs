@@ -1,9 +1,9 @@
 //! What counts as simpler: fewer, shorter and earlier faults, fewer nodes, a network and disks that do nothing bad.
 
 use super::shrinking::{Groups, Simplification};
-use crate::base::{HostSet, MAX_NODES, NodeId, NodeSet};
-use crate::plan::parts::Part;
-use crate::plan::{Clients, DiskPlan, Fault, Heal, Network, Operation, Plan, TimedFault, TimedOperation};
+use crate::base::{HostSet, NodeId, NodeSet};
+use crate::plan::{Fault, Heal, Plan, TimedFault};
+use crate::schedule::{Background, Clients, DiskPlan, Network, Operation, TimedOperation};
 
 const MS: u64 = 1_000_000;
 
@@ -39,13 +39,13 @@ pub(super) fn nodes(sizes: &[u8], nodes: u8) -> Groups<u8> {
 }
 
 pub(super) fn network(_: &Network) -> Groups<Network> {
-    let without = |part: Part| -> Simplification<Network> { Box::new(move |it| part.remove_from_network(it)) };
+    let without = |part: Background| -> Simplification<Network> { Box::new(move |it| part.remove_from_network(it)) };
     vec![vec![
         Box::new(|network| *network = without_faults(*network)),
-        without(Part::Loss),
-        without(Part::StaleReplay),
-        without(Part::Reordering),
-        without(Part::Duplication),
+        without(Background::Loss),
+        without(Background::StaleReplay),
+        without(Background::Reordering),
+        without(Background::Duplication),
         Box::new(|network| network.first_ppm = 0),
         Box::new(|network| network.latency_ns.1 = network.latency_ns.0),
     ]]
@@ -57,13 +57,13 @@ fn without_faults(network: Network) -> Network {
 }
 
 pub(super) fn disk(_: &DiskPlan) -> Groups<DiskPlan> {
-    let without = |part: Part| -> Simplification<DiskPlan> { Box::new(move |it| part.remove_from_disk(it)) };
+    let without = |part: Background| -> Simplification<DiskPlan> { Box::new(move |it| part.remove_from_disk(it)) };
     vec![vec![
         Box::new(|disk| *disk = DiskPlan::default()),
         Box::new(|disk| disk.overtakes = false),
-        without(Part::TornWrites),
-        without(Part::LostWrites),
-        without(Part::DiskLatency),
+        without(Background::TornWrites),
+        without(Background::LostWrites),
+        without(Background::DiskLatency),
         Box::new(|disk| disk.write_ns.1 = disk.write_ns.0),
     ]]
 }
@@ -117,14 +117,16 @@ pub(super) fn operations(operations: &Vec<TimedOperation>) -> Groups<Vec<TimedOp
 
 pub(super) fn fault(timed: &TimedFault) -> Groups<TimedFault> {
     let mut fewer_nodes: Vec<Simplification<TimedFault>> = Vec::new();
-    let named = if let Fault::OnGroups(outer) = timed.fault { outer.hosts() } else { HostSet::all(MAX_NODES as u8) };
+    let named = timed.fault.injection().map_or(HostSet::NONE, |fault| fault.named());
     for gone in named.iter().collect::<Vec<_>>().into_iter().rev() {
         fewer_nodes.push(Box::new(move |timed| {
-            let before = timed.fault;
-            timed.fault.leave_out(HostSet::only(gone));
-            if timed.fault.strikes_nobody() {
-                timed.fault = before;
-            }
+            timed.change_injection(&|fault| {
+                let before = *fault;
+                fault.leave_out(HostSet::only(gone));
+                if fault.hits_nobody() {
+                    *fault = before;
+                }
+            });
         }));
     }
     let mut trigger: Vec<Simplification<TimedFault>> = vec![Box::new(|timed| timed.trigger = None)];
@@ -137,8 +139,7 @@ pub(super) fn fault(timed: &TimedFault) -> Groups<TimedFault> {
     let mut length: Vec<Simplification<TimedFault>> = Vec::new();
     for part in SHARES {
         length.push(Box::new(move |timed| {
-            let lasts_ns = timed.fault.lasts_ns();
-            timed.fault.set_lasts_ns(part.of(lasts_ns));
+            timed.change_injection(&|fault| fault.set_lasts_ns(part.of(fault.lasts_ns())))
         }));
     }
     vec![trigger, fewer_nodes, smaller(|timed: &mut TimedFault| Some(&mut timed.at_ns)), length, smaller(other_time)]

@@ -17,8 +17,8 @@ use super::files::{at, replace};
 use super::shard_number::Shard;
 use super::tally::{Details, Keep, Tally};
 use crate::base::{Fingerprint, text_file};
-use crate::plan::Engine;
 use crate::run::{AnyScenario, CampaignReport};
+use crate::schedule::Engine;
 
 pub(super) const PROGRESS: &str = "progress.json";
 const RUNS: &str = "runs.jsonl";

@@ -57,7 +57,8 @@ pub(super) fn run(session: &Session, args: &FuzzArgs, found: Found) -> Outcome {
 
 fn sample_of(args: &FuzzArgs, found: &Found) -> Sample {
     // The page in `--out` always lists the checkers, and the whole sample of a real server is one seed.
-    let may_wait = args.report.out.is_none() && args.time.is_none() && found.scenario.subject().effort.has_further_runs;
+    let may_wait =
+        args.report.out.is_none() && args.time.is_none() && found.scenario.subject().platform.has_further_runs;
     if args.fail_fast && may_wait { Sample::FirstSeed } else { Sample::Whole(args.time) }
 }
 

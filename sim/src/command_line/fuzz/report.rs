@@ -23,7 +23,7 @@ use crate::command_line::protocol::{Found, Outcome};
 use crate::command_line::session::Session;
 use crate::report::active_checkers::ActiveCheckers;
 use crate::report::adapter_hints::hints_at;
-use crate::run::{AnyScenario, AnyWorld, check_faults, never_met_by};
+use crate::run::{AnyScenario, check_faults, never_met_by};
 
 /// The file with the tape of a changed run before it is shrunk.
 pub(super) const ORIGINAL_TAPE: &str = "original.json";
@@ -112,7 +112,7 @@ impl<'a> Reporter<'a> {
         match self.known_and_others(tally).1.first() {
             // One run is too little for some warnings, so a whole sample must confirm them.
             Some(Group { seed, failure, .. }) if self.checkers.warnings().next().is_none() => {
-                let world = AnyWorld::new(scenario.plan(*seed), *seed).map_err(|problem| problem.to_string())?;
+                let world = scenario.world(*seed).map_err(|problem| problem.to_string())?;
                 self.checkers.hints = hints_at(world, failure);
             }
             _ => self.checkers = find_checkers(scenario, self.seeds.clone(), None)?,

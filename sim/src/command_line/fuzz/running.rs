@@ -13,7 +13,7 @@ use crate::command_line::numbers::{counted, grouped, per_second};
 use crate::command_line::progress::Progress;
 use crate::coverage::guided::{AnyGuide, AnyRun};
 use crate::coverage::states;
-use crate::plan::PlanError;
+use crate::schedule::PlanError;
 
 /// Writes the corpus of the campaign so far to a folder.
 pub(super) type WriteCorpus<'a> = &'a dyn Fn(&Tally, &Path) -> Result<(), String>;
@@ -64,7 +64,7 @@ impl Fuzzer<'_> {
         };
         let threads = Threads::new(self.args.report.jobs());
         let may_stop_early = tally.keep != Keep::Failures || self.args.time.is_some();
-        let is_slow = scenario.subject().is_machine;
+        let is_slow = scenario.subject().platform.is_slow;
         let threads = match may_stop_early {
             _ if is_slow => threads.one_by_one(self.args.time.map(|time| (self.started, time))),
             true => threads.in_small_parts(),

@@ -126,7 +126,7 @@ pub(super) fn counts(scenario: &AnyScenario, totals: &Totals) -> [(&'static str,
 }
 
 /// How often each rare state was reached: those that any Raft has, and those of this subject.
-pub(super) fn marks(subject: &'static SubjectInfo, totals: &Totals) -> impl Iterator<Item = (&'static str, u64)> {
+pub(super) fn marks(subject: &SubjectInfo, totals: &Totals) -> impl Iterator<Item = (&'static str, u64)> {
     let of_any_raft = Mark::ALL.iter().map(|mark| (mark.name(), totals.marks[*mark]));
     let own = subject.features.iter().copied().enumerate().filter(|(_, name)| subject.marks.contains(name));
     of_any_raft.chain(own.map(|(feature, name)| (name, totals.features.of(feature))))

@@ -361,7 +361,7 @@ pub(super) fn signatures(folder: &Path) -> Result<Vec<String>, String> {
 
 /// How the tape in the folder of an earlier failure, or a run near it, fails now. A failure without a readable tape
 /// counts as fixed.
-fn failure_of_tape(subject: &'static SubjectInfo, folder: &Path) -> Option<Failure> {
+fn failure_of_tape(subject: &SubjectInfo, folder: &Path) -> Option<Failure> {
     let tape = AnyTape::from_json(subject, &text_file::read(&folder.join("tape.json")).ok()?).ok()?;
     match Doubts::of(&tape).ok()? {
         Some(doubts) => doubts.nearby.map(|nearby| nearby.failure),

@@ -21,7 +21,8 @@ use std::marker::PhantomData;
 use super::search::search;
 use crate::base::{Failure, NodeSet};
 use crate::coverage::states::State;
-use crate::plan::{Clients, DiskPlan, Engine, Network, Plan, PlanError};
+use crate::plan::Plan;
+use crate::schedule::{Clients, DiskPlan, Engine, Network, PlanError};
 use crate::subject::{AnyPlan, Explorable, Searched, SearchedSubject};
 use crate::trace::Record;
 use crate::world::Bounds;
@@ -108,6 +109,6 @@ pub(crate) fn explore_watched(
         return Err(PlanError { field: "clock_drift_ppm", problem });
     }
     let clients = Clients::Open { every_ns: plan.duration_ns.max(1) };
-    let plan = Plan { faults: Vec::new(), clients, heal: None, ..plan.clone() };
-    search(subject, &plan, bounds, jobs, lists_abstract_states, watch)
+    let schedule = Plan { faults: Vec::new(), clients, heal: None, ..plan.clone() }.schedule(&[])?;
+    search(subject, &schedule, bounds, jobs, lists_abstract_states, watch)
 }

@@ -1,7 +1,8 @@
 //! Changes the future of a plan.
 
-use crate::base::{Choice, MAX_NODES, NodeId, NodeSet, sort_by_key};
-use crate::plan::{Fault, Plan, TimedFault, TimedOperation};
+use crate::base::{Choice, NodeId, sort_by_key};
+use crate::plan::{Fault, Plan, TimedFault};
+use crate::schedule::TimedOperation;
 use crate::subject::AnyPlan;
 
 /// The share of changed runs that have a healed phase. It takes many events, and reaches few new states.
@@ -39,8 +40,7 @@ fn add_at_once(plan: &mut AnyPlan, origin: &AnyPlan, (start_ns, length_ns): (u64
         let at_ns = start_ns + choice.below(round_trip_ns.min(length_ns));
         let number = choice.below((origin.faults.len() + origin.operations.len()) as u64) as usize;
         if let Some(timed) = origin.faults.get(number) {
-            let fault = on_other_nodes(timed.fault, plan.nodes, choice);
-            plan.faults.push(TimedFault { at_ns, trigger: timed.trigger, fault });
+            plan.faults.push(on_other_nodes(TimedFault { at_ns, ..timed.clone() }, plan.nodes, choice));
         } else if let Some(timed) = origin.operations.get(number - origin.faults.len()) {
             plan.operations.push(TimedOperation { at_ns, operation: timed.operation });
         }
@@ -68,15 +68,12 @@ fn move_here(plan: &mut AnyPlan, origin: &AnyPlan, (start_ns, length_ns): (u64, 
 }
 
 /// The same fault, with the numbers of the nodes rotated.
-fn on_other_nodes(mut fault: Fault, nodes: u8, choice: &mut Choice) -> Fault {
-    // In a larger cluster, the nodes of a fault are groups, which stay.
-    let nodes = nodes.min(MAX_NODES as u8);
+fn on_other_nodes(mut timed: TimedFault, nodes: u8, choice: &mut Choice) -> TimedFault {
     let by = choice.below(nodes.into()) as u8;
-    let rotated = |node: NodeId, by| if node.0 < nodes { NodeId((node.0 + by) % nodes) } else { node };
-    let set = |set: NodeSet| {
-        let named = NodeId::all(nodes).filter(|node| set.contains(*node));
-        named.map(|node| rotated(node, by)).fold(NodeSet::default(), NodeSet::with)
-    };
-    fault.map_nodes(set, |node| rotated(node, by), |node| rotated(node, nodes - by));
-    fault
+    // These may have hosts that must be spared.
+    if !matches!(timed.fault, Fault::OnGroups(_) | Fault::Step(_)) {
+        timed
+            .change_injection(&|fault| fault.renumber(&|node| (node.0 < nodes).then(|| NodeId((node.0 + by) % nodes))));
+    }
+    timed
 }

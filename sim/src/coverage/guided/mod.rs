@@ -45,8 +45,8 @@ use std::sync::{Arc, OnceLock};
 pub use self::corpus::MOST_TAPES;
 pub(crate) use self::rounds::{AnyGuide, AnyRun};
 use super::states::{Coverage, State, Visit};
-use crate::plan::PlanError;
 use crate::run::{RunReport, Scenario};
+use crate::schedule::PlanError;
 use crate::subject::{AnyPlan, Subject};
 use crate::tape::{AnyTape, Tape};
 

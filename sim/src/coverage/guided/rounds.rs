@@ -7,8 +7,8 @@ use super::corpus::Corpus;
 use super::{GuidedRun, changes};
 use crate::base::{Choices, Fingerprint, Threads};
 use crate::coverage::states::{self, Coverage, Visit};
-use crate::plan::{Decisions, Engine, PlanError};
 use crate::run::{AnyScenario, AnyWorld, RunReport};
+use crate::schedule::{Decisions, Engine, PlanError};
 use crate::subject::{AnyAdapter, AnyPlan, AnySettings};
 use crate::tape::{AnyTape, CLEAN, Tape};
 
@@ -109,14 +109,14 @@ impl AnyGuide {
     }
 
     fn start(&self, seed: u64, plan: AnyPlan) -> Result<AnyWorld, PlanError> {
-        Ok(AnyWorld::new(plan, seed)?.without(self.scenario.off()?))
+        AnyWorld::new(plan.schedule(self.scenario.off()?)?, seed)
     }
 
     /// Makes a changed run from its start. Its states count after so many `events`.
     fn run_from(&self, events: u64, seed: u64, plan: AnyPlan, origin: &Arc<AnyPlan>) -> Result<AnyRun, PlanError> {
-        self.start(seed, plan)?.with_nodes(|world, adapter| {
+        self.start(seed, plan.clone())?.with_nodes(|world, adapter| {
             world.advance(adapter, events);
-            self.finish(world, adapter, seed, origin)
+            self.finish(world, adapter, (seed, plan), origin)
         })
     }
 
@@ -136,8 +136,8 @@ impl AnyGuide {
         with_copies(original, &mut repeat, &mut |world, adapter| {
             let (plan, is_first, beginning) = (&plans[runs.len()], runs.is_empty(), world.totals());
             runs.push(plan.validate().and_then(|()| {
-                world.branch(plan.clone());
-                let mut run = self.finish(world, adapter, seed, &parent.origin)?;
+                world.branch(plan.clone().schedule(self.scenario.off()?)?);
+                let mut run = self.finish(world, adapter, (seed, plan.clone()), &parent.origin)?;
                 // The common beginning ran only once.
                 if !is_first {
                     run.report.totals.subtract(beginning, world.subject().features);
@@ -154,10 +154,10 @@ impl AnyGuide {
         &self,
         world: &mut AnyWorld,
         adapter: &mut dyn AnyAdapter,
-        seed: u64,
+        (seed, plan): (u64, AnyPlan),
         origin: &Arc<AnyPlan>,
     ) -> Result<AnyRun, PlanError> {
-        let mut tape = self.scenario.tape(seed, world.plan().clone());
+        let mut tape = self.scenario.tape(seed, plan);
         let (mut report, visits) = states::finish(world, adapter, seed);
         if report.failure.is_some() {
             // Only what the tape repeats is a failure. Some checkers read the plan at the start of a run, so those of a

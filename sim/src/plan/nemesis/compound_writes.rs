@@ -2,7 +2,8 @@
 //! during the syncs of files.
 
 use crate::base::{Choice, NodeSet};
-use crate::plan::{Aim, Fault, Moment, Plan, TimedFault, Trigger};
+use crate::plan::{Fault, Plan, TimedFault, Trigger};
+use crate::schedule::{Aim, Moment};
 
 /// The smallest and the largest number of such crashes in a run.
 const CRASHES: (u64, u64) = (2, 6);

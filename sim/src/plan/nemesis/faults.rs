@@ -1,9 +1,10 @@
 //! Draws the faults that strike at a certain time, or when something certain happens.
 
+use super::cuts::{link, split};
 use super::{Nemesis, Pace};
 use crate::base::{Choice, MAX_NODES, NodeId, NodeSet};
-use crate::plan::limits::MOST_PLANNED;
-use crate::plan::{Aim, Fault, FaultClass, Moment, Shape, TimedFault, Trigger, WriteError, link, split};
+use crate::plan::{Fault, TimedFault, Trigger};
+use crate::schedule::{Aim, FaultClass, MOST_PLANNED, Moment, Shape, WriteError};
 
 /// What is needed to draw a fault.
 pub(super) struct Draw {
@@ -250,10 +251,11 @@ impl Draw {
         let count = *choice.pick(&[0, 0, 0, 0, 1, 1, 1, 2]);
         let one = |choice: &mut Choice, nth| {
             let after_ns = choice.within((0, 2 * self.tempo_ns));
-            let mut fault = fault;
-            fault.set_lasts_ns(choice.within((self.tempo_ns / 2, 6 * self.tempo_ns)));
+            let lasts_ns = choice.within((self.tempo_ns / 2, 6 * self.tempo_ns));
             let trigger = Trigger { moment: Moment::LeaderElected, nth, after_ns, aim: Aim::Leader };
-            TimedFault { at_ns, trigger: Some(trigger), fault }
+            let mut timed = TimedFault { at_ns, trigger: Some(trigger), fault };
+            timed.change_injection(&|fault| fault.set_lasts_ns(lasts_ns));
+            timed
         };
         (1..=count).map(|nth| one(choice, nth)).collect()
     }

@@ -1,7 +1,8 @@
 //! Draws when tasks on tokio are [held up](Fault::HoldTasks).
 
 use crate::base::{Choice, NodeId, NodeSet};
-use crate::plan::{Fault, LONGEST_NS, Plan, TimedFault};
+use crate::plan::{Fault, Plan, TimedFault};
+use crate::schedule::LONGEST_NS;
 
 /// In how many of a million plans tasks are held up.
 const HELD_PPM: u32 = 800_000;

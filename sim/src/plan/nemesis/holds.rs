@@ -2,7 +2,8 @@
 
 use super::Pace;
 use crate::base::{Choice, NodeId, NodeSet};
-use crate::plan::{Aim, Fault, MOST_KINDS, Moment, Plan, TimedFault, Trigger};
+use crate::plan::{Fault, Plan, TimedFault, Trigger};
+use crate::schedule::{Aim, MOST_KINDS, Moment};
 
 /// Adds holds for some of `meetings` to a plan whose network reorders messages. Each is a message type, and the moment
 /// after which such a message arrives. `may_cut` allows one-way partitions with a trigger.

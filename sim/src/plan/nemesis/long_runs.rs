@@ -1,14 +1,14 @@
 //! Turns a plan into that of a long run, in which memory and disks must level off.
 
+use super::cuts::split;
 use crate::base::{Choice, NodeId, NodeSet};
-use crate::plan::{Aim, Clients, Fault, FaultClass, LONGEST_NS, Moment, Plan, Shape, TimedFault, Trigger, split};
+use crate::plan::{Fault, Plan, TimedFault, Trigger};
+use crate::schedule::{Aim, Clients, FaultClass, LONGEST_NS, Moment, PROLONGED, Shape};
 
 /// The length of the run, and the average time between two faults, in timeouts.
 const LENGTH: u64 = 800;
 const BETWEEN_FAULTS: u64 = 5;
 const CLIENTS: u16 = 2;
-/// How many times as long a run is that confirms growth.
-pub(crate) const PROLONGED: u64 = 4;
 
 /// Gives `plan` a steady load and a calm network. It keeps its cluster, settings, disks and clocks. As far as `classes` allow, half of
 /// the plans keep crashing nodes. The others restart each node at most once, since a restart also ends the growth of memory. A third
@@ -49,20 +49,6 @@ pub(crate) fn lengthen<Settings>(
         }
     }
     plan.faults.push(TimedFault::at(0, Fault::MeasureGrowth {}));
-}
-
-/// Makes a long run [`PROLONGED`] times as long, by repeating the faults of its second half.
-pub(crate) fn prolong<Settings>(plan: &mut Plan<Settings>) {
-    let half_ns = plan.duration_ns / 2;
-    for number in 0..plan.faults.len() {
-        for round in 1..2 * PROLONGED - 1 {
-            let timed = &plan.faults[number];
-            if timed.at_ns >= half_ns {
-                plan.faults.push(TimedFault { at_ns: timed.at_ns.saturating_add(round * half_ns), ..timed.clone() });
-            }
-        }
-    }
-    plan.duration_ns = plan.duration_ns.saturating_mul(PROLONGED);
 }
 
 /// The times of faults, each with the node that it strikes. Half of the time that is always the same one, so that rare leaks add up.

@@ -4,6 +4,7 @@
 //! have only one class of faults, and others have combinations that would be lost in a run with all classes on.
 
 mod compound_writes;
+mod cuts;
 mod fault_points;
 mod faults;
 mod held_tasks;
@@ -22,7 +23,7 @@ pub(crate) use fault_points::add_fault_points;
 use faults::{Draw, draw_faults, is_frequent};
 pub(crate) use held_tasks::add_held_tasks;
 pub(crate) use holds::add_holds;
-pub(crate) use long_runs::{PROLONGED, lengthen, prolong};
+pub(crate) use long_runs::lengthen;
 use operations::{draw_members, draw_operations};
 pub(crate) use pace::Pace;
 pub(crate) use race_runs::make_race_run;
@@ -30,14 +31,9 @@ pub(crate) use roles::{HostRole, hasten, spread};
 pub(crate) use surroundings::fit_latencies;
 use surroundings::{draw_disk, draw_drift, draw_links, draw_network};
 
-use super::error::{LONGEST_NS, PlanError};
-use super::faults::FaultClass;
-use super::heal::{Heal, Outside};
-use super::limits::MOST_CLIENTS;
-use super::operation::OperationClass;
-use super::order::Engine;
-use super::{Clients, DiskPlan, Network, Plan};
+use super::{Heal, Outside, Plan};
 use crate::base::{Choice, MAX_HOSTS, MAX_NODES, NodeId, NodeSet};
+use crate::schedule::{Clients, Engine, FaultClass, LONGEST_NS, MOST_CLIENTS, OperationClass, PlanError, is_timely};
 
 const US: u64 = 1_000;
 const MS: u64 = 1_000_000;
@@ -329,13 +325,4 @@ impl Nemesis {
             timeout_ns: choice.within((tempo_ns / 2, 4 * tempo_ns)),
         }
     }
-}
-
-/// Checks the timing requirement of Raft (§5.6). A vote request and its answer may take at most as long as the
-/// difference between the longest and the shortest election timeout. A message may take at most half the shortest
-/// timeout. Plans for a scenario's own timeouts nearly always pass; with an operator's timeouts they may not.
-pub(super) fn is_timely(network: &Network, disk: &DiskPlan, election_timeout_ns: (u64, u64)) -> bool {
-    let (shortest_ns, longest_ns) = election_timeout_ns;
-    let vote_ns = network.latency_ns.1 + disk.write_ns.1;
-    2 * vote_ns <= longest_ns - shortest_ns && 2 * network.latency_ns.1 <= shortest_ns
 }

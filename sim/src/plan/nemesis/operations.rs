@@ -2,8 +2,7 @@
 
 use super::Pace;
 use crate::base::{Choice, NodeId, NodeSet};
-use crate::plan::limits::MOST_PLANNED;
-use crate::plan::{Operation, OperationClass, TimedOperation};
+use crate::schedule::{MOST_PLANNED, Operation, OperationClass, TimedOperation};
 
 /// Draws the initial members. Most clusters whose members change start without some of the nodes.
 pub(super) fn draw_members(choice: &mut Choice, asked: &[OperationClass], nodes: u8) -> NodeSet {

@@ -6,7 +6,8 @@
 
 use super::held_tasks::longest_hold_ns;
 use crate::base::{Choice, NodeSet};
-use crate::plan::{Clients, Fault, Plan, TimedFault};
+use crate::plan::{Fault, Plan, TimedFault};
+use crate::schedule::Clients;
 
 /// How many of a million plans become such runs.
 const RACE_RUN_PPM: u32 = 400_000;

@@ -1,7 +1,8 @@
 //! Ready-made nemeses. The scenarios of `raft-sim` draw their plans with the same weights.
 
 use super::Nemesis;
-use crate::plan::{FaultClass, Outside};
+use crate::plan::Outside;
+use crate::schedule::FaultClass;
 
 /// What goes wrong with single messages.
 const MESSAGES: [FaultClass; 5] = [

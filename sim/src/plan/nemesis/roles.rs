@@ -3,8 +3,9 @@
 
 use super::faults::shuffled;
 use crate::base::{Choice, HostSet, MAX_NODES, NodeId};
-use crate::plan::faults::{Groups, single_nodes};
-use crate::plan::{Fault, Plan};
+use crate::compat::{Groups, single_nodes};
+use crate::plan::Plan;
+use crate::schedule::{Effect, Injection};
 
 /// In a large cluster, the client hosts share at most so many groups.
 const CLIENT_GROUPS: u8 = 2;
@@ -55,9 +56,7 @@ pub(crate) fn spread<Settings>(plan: &mut Plan<Settings>, roles: &[HostRole], cl
             deal(of_servers, &draw_parts(servers, roles, of_servers.len(), choice));
             deal(of_clients, &clients.iter().map(HostSet::only).collect::<Vec<_>>());
         }
-        // Tasks and files take time on any host.
-        let does_harm = !matches!(timed.fault, Fault::HoldTasks { .. } | Fault::DelayFiles { .. });
-        let spared = if does_harm && timed.fault.struck().is_some() { spared } else { HostSet::NONE };
+        let spared = if timed.fault.injection().as_ref().is_some_and(harms_its_hosts) { spared } else { HostSet::NONE };
         if !is_large && spared.is_empty() {
             return true;
         }
@@ -65,7 +64,7 @@ pub(crate) fn spread<Settings>(plan: &mut Plan<Settings>, roles: &[HostRole], cl
         let mut turned = groups;
         for _ in 0..for_servers {
             let fault = timed.fault.spread(turned, spared);
-            if !fault.strikes_nobody() {
+            if !fault.injection().is_some_and(|fault| fault.hits_nobody()) {
                 timed.fault = fault;
                 return true;
             }
@@ -73,8 +72,13 @@ pub(crate) fn spread<Settings>(plan: &mut Plan<Settings>, roles: &[HostRole], cl
         }
         false
     });
-    let all = HostSet::all(plan.nodes);
-    plan.faults.iter_mut().for_each(|timed| timed.fault.leave_out(HostSet::all(u8::MAX).difference(all)));
+    plan.faults.iter_mut().for_each(|timed| timed.fault.limit_groups(HostSet::all(plan.nodes)));
+}
+
+/// False for what may hit spared hosts too: links fail, and tasks and files take time, on any host.
+fn harms_its_hosts(Injection { effect, .. }: &Injection) -> bool {
+    let takes_time = matches!(effect, Effect::HoldTasks { .. } | Effect::DelayFiles { .. });
+    effect.has_hosts() && !effect.closes_links() && !effect.loses_durable_data() && !takes_time
 }
 
 /// Divides `hosts` into parts, for so many `groups`.
@@ -134,9 +138,10 @@ mod tests {
     use super::*;
     use crate::base::Choices;
     use crate::plan::Nemesis;
+    use crate::schedule::{Action, Step};
 
     /// A proxy that is spared, three servers of which one may be struck, and 20 stores.
-    fn faults(seed: u64) -> ([HostSet; 3], Vec<Fault>) {
+    fn faults(seed: u64) -> ([HostSet; 3], Vec<Step>) {
         let sets = [(0, 1), (1, 4), (4, 24)].map(|(from, to)| HostSet::all(to).difference(HostSet::all(from)));
         let roles = [(0, 0), (1, 1), (2, 20)].map(|(place, most_struck): (usize, usize)| HostRole {
             name: String::new(),
@@ -147,16 +152,22 @@ mod tests {
         let mut plan = Nemesis::crashes().draw_for_groups(choice, 24, (100_000_000, 200_000_000), false);
         spread(&mut plan, &roles, 0, choice);
         assert_eq!(plan.validate(), Ok(()));
-        (sets, plan.faults.iter().map(|timed| timed.fault).collect())
+        (sets, plan.lower(0).steps)
     }
 
     #[test]
     fn spared_hosts_are_not_struck_even_if_a_trigger_aims_at_them() {
         for seed in 0..200 {
-            let ([proxy, servers, _], faults) = faults(seed);
-            let aimed = faults.iter().map(|fault| fault.aimed_at_hosts(HostSet::all(24), HostSet::all(24)));
-            let struck = faults.iter().copied().chain(aimed).filter_map(|fault| fault.struck());
-            let struck = struck.fold(HostSet::NONE, HostSet::union);
+            let ([proxy, servers, _], steps) = faults(seed);
+            let aimed = |step: &Step| {
+                let mut fault = step.faults()[0];
+                if let Action::OnMoment(trigger, _) = &step.action {
+                    fault.aim_at(HostSet::all(24), HostSet::all(24), trigger);
+                }
+                [step.faults()[0], fault]
+            };
+            let struck = steps.iter().flat_map(aimed).filter(harms_its_hosts);
+            let struck = struck.fold(HostSet::NONE, |all, fault| all.union(fault.hosts));
             assert!(struck.intersection(proxy).is_empty() && struck.intersection(servers).len() <= 1, "{struck:?}");
         }
     }
@@ -164,12 +175,12 @@ mod tests {
     #[test]
     fn faults_strike_each_host_alone_and_a_minority_and_a_role_and_cut_between_roles() {
         let ([_, servers, stores], all) = (faults(0).0, HostSet::all(24));
-        let faults: Vec<Fault> = (0..200).flat_map(|seed| faults(seed).1).collect();
-        let struck: Vec<HostSet> = faults.iter().filter_map(Fault::struck).collect();
+        let faults: Vec<Injection> = (0..200).flat_map(|seed| faults(seed).1).map(|step| step.faults()[0]).collect();
+        let struck: Vec<HostSet> = faults.iter().copied().filter(harms_its_hosts).map(|fault| fault.hosts).collect();
         assert!(servers.union(stores).iter().all(|host| struck.contains(&HostSet::only(host))));
         assert!(struck.contains(&stores) && struck.iter().any(|some| some.is_within(stores) && some.len() == 9));
         let mut cuts = Vec::new();
-        faults.iter().for_each(|fault| fault.for_closed_links(all, &mut |from, to| cuts.push((from, to))));
+        faults.iter().for_each(|fault| fault.for_closed_links(all, &mut |link| cuts.push((link.from, link.to))));
         assert!(cuts.contains(&(servers, stores)));
     }
 }

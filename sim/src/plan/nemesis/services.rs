@@ -2,7 +2,8 @@
 
 use super::held_tasks::small;
 use crate::base::{Choice, NodeId, NodeSet};
-use crate::plan::{Aim, Clients, Fault, FaultClass, LONGEST_NS, Moment, Plan, TimedFault, Trigger, WriteError};
+use crate::plan::{Fault, Plan, TimedFault, Trigger};
+use crate::schedule::{Aim, Clients, FaultClass, LONGEST_NS, Moment, WriteError};
 
 /// A plan with very long faults gets no more crashes than this.
 const MOST_VANISHINGS: u64 = 200;

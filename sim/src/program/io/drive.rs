@@ -16,10 +16,10 @@ use std::task::{Context, Poll, Waker};
 use super::fs::absolute;
 use crate::base::{Choice, Choices, sort_by_key};
 use crate::os::{FileSystem, PendingSync};
-use crate::plan::WriteError;
 use crate::program::local::Local;
 use crate::program::promise::Promise;
 use crate::program::state::WriteResult;
+use crate::schedule::WriteError;
 use crate::subject::Disk;
 
 /// The [`Disk`](crate::Program::Disk) of a program that uses [files](super::fs). It starts as an empty directory `/`.

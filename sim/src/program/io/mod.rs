@@ -21,9 +21,10 @@ use self::sockets::Sockets;
 use super::executor::Executor;
 use super::origin::Census;
 use super::{IoAsk, IoSetup, tokio};
-use crate::base::{Choices, NodeId, Points};
+use crate::base::{Choices, NodeId};
+use crate::context::RunContext;
 use crate::os::is_shared;
-use crate::plan::WriteError;
+use crate::schedule::WriteError;
 
 pub(super) use crate::os::Packet as Segment;
 
@@ -177,7 +178,7 @@ impl Running {
 
     /// The time that the next operation on files takes, if it takes any.
     fn next_delay(&self) -> Option<Duration> {
-        let (operations, each_ns) = Points::of_node(self.0.node()).file_delay?;
+        let (operations, each_ns) = RunContext::process(self.0.node()).file_delay?;
         let is_delayed = operations & self.io().files().next_operation() != 0 && !self.0.exit().may_panic.get();
         (is_delayed && !self.0.exit().has_happened.get()).then(|| Duration::from_nanos(each_ns))
     }

@@ -16,7 +16,8 @@ use std::task::{Context, Poll, Waker, ready};
 use sim_system::freeze_tokio;
 use tokio::task::{Id, coop};
 
-use crate::base::{NodeId, Points, TaskHold, in_ms};
+use crate::base::{NodeId, in_ms};
+use crate::context::{RemarkKind, RunContext, TaskHold};
 use crate::program::busy;
 use crate::program::origin::{self, Origin};
 
@@ -125,8 +126,8 @@ impl Holds {
 
     fn hold(&mut self, node: NodeId, unit: Unit, for_ns: u64, name: &dyn Fn() -> String) {
         self.held.push(Held { unit, since_ns: self.now_ns, until_ns: self.now_ns.saturating_add(for_ns.max(1)) });
-        Points::change(node, |faults| faults.hold.iter_mut().for_each(|hold| hold.times -= 1));
-        Points::remark(&|| format!("HELD for {}: {}", in_ms(for_ns), name()));
+        RunContext::change_process(node, |faults| faults.hold.iter_mut().for_each(|hold| hold.times -= 1));
+        RunContext::remark(RemarkKind::Fault, &|| format!("HELD for {}: {}", in_ms(for_ns), name()));
     }
 
     fn begin_poll(&mut self, unit: Unit, origin: Origin) -> Polled {
@@ -154,7 +155,7 @@ impl Holds {
 }
 
 fn next_hold(node: NodeId) -> Option<TaskHold> {
-    Points::of_node(node).hold.filter(|hold| hold.times > 0)
+    RunContext::process(node).hold.filter(|hold| hold.times > 0)
 }
 
 /// Takes the holds back, also after a panic.

@@ -18,8 +18,8 @@ use std::time::Duration;
 use sim_system::{Helper, Scheduler, Wait};
 
 use super::watcher::{self, Surroundings};
-use crate::base::carried::Carried;
 use crate::base::{IS_HERMETIC, Pulse};
+use crate::context::carried::Carried;
 use crate::program::local::Local;
 use crate::program::{Executor, waits};
 

@@ -8,11 +8,10 @@ mod variation;
 use self::variation::Variation;
 use crate::base::{Failure, one_line};
 use crate::checkers::all_of;
-use crate::plan::{Decision, PlanError};
 use crate::run::AnyWorld;
 use crate::run::growth::counts_memory;
+use crate::schedule::{Decision, PlanError};
 use crate::tape::{AnyTape, CLEAN, distance, nearest};
-use crate::world::is_failure_to_recover;
 
 /// The search ends early after so many events. It makes [`FEWEST_RUNS`] even so, unless they are very long or the
 /// subject is slow.
@@ -114,11 +113,11 @@ fn search(tape: &AnyTape, similar: &mut Option<String>) -> Option<Nearby> {
         return None;
     }
     let mut events = 0;
-    for number in 1..=tape.subject().effort.nearby_runs {
+    for number in 1..=tape.subject().platform.nearby_runs {
         if events > if number <= FEWEST_RUNS { MOST_EVENTS_OF_FEW } else { MOST_EVENTS } {
             break;
         }
-        let variation = Variation::draw(tape, number);
+        let variation = Variation::draw(tape, number).ok()?;
         // A time may have grown beyond what a plan allows.
         let Ok(world) = variation.world().map(AnyWorld::finished) else { continue };
         events += world.events() + tape.decisions.values.len() as u64;
@@ -130,7 +129,7 @@ fn search(tape: &AnyTape, similar: &mut Option<String>) -> Option<Nearby> {
             continue;
         }
         // A Raft must recover from any loss. Other protocols may rely on a message or a timer that was withheld.
-        let allows_loss = !is_failure_to_recover(failure) && (!world.is_healed() || world.heals_as_raft());
+        let allows_loss = !failure.is_failure_to_recover() && (!world.is_healed() || world.heals_as_raft());
         if allows_loss || variation.withholds_nothing() {
             return Some(Nearby { failure: failure.clone(), variation });
         }

@@ -3,13 +3,13 @@
 //! A variation adds no fault to the plan, and leaves the healed phase to the seed.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
-use crate::base::in_ms;
-use crate::base::{Choice, Choices, NodeId};
-use crate::plan::decisions::Message;
-use crate::plan::{Decision, Decisions, Fault, Jitter, Otherwise, PlanError};
+use crate::base::{Choice, Choices, NodeId, in_ms};
 use crate::run::AnyWorld;
-use crate::subject::AnyPlan;
+use crate::schedule::decisions::Message;
+use crate::schedule::{Decision, Decisions, Effect, Jitter, Otherwise, PlanError};
+use crate::subject::AnySchedule;
 use crate::tape::AnyTape;
 use crate::world::tape::leeway::Leeway;
 
@@ -20,7 +20,9 @@ const LONG_NS: u64 = 8_000 * MS;
 
 /// A run near a tape.
 pub(super) struct Variation {
-    tape: AnyTape,
+    schedule: AnySchedule,
+    seed: u64,
+    decisions: Decisions,
     leeway: Leeway,
     /// The seed of the original tape, from which its commands are drawn.
     commands_seed: u64,
@@ -38,14 +40,15 @@ enum Series {
 
 impl Variation {
     /// The variation with this number. It depends on nothing else but `tape`.
-    pub(super) fn draw(tape: &AnyTape, number: u64) -> Self {
+    pub(super) fn draw(tape: &AnyTape, number: u64) -> Result<Self, PlanError> {
         let choice = &mut Choices::new(number).plan();
         let leeway = Leeway { deadlines: false, kinds: 0, heals_ns: u64::MAX };
-        let mut run = Self { tape: tape.clone(), leeway, commands_seed: tape.seed, changes: Vec::new() };
+        let (schedule, seed, decisions) = (tape.schedule()?, tape.seed, tape.decisions.clone());
+        let mut run = Self { schedule, seed, decisions, leeway, commands_seed: seed, changes: Vec::new() };
         // The more a run is changed, the more it can make up for, and the likelier it loses the bug.
         let ppm = *choice.pick(&[150_000, 300_000, 500_000]);
         // Most pauses are short, because long ones cost many events.
-        let most_ns = if choice.chance_ppm(250_000) { tape.plan.duration_ns.max(LONG_NS) } else { SHORT_NS };
+        let most_ns = if choice.chance_ppm(250_000) { run.schedule.duration_ns.max(LONG_NS) } else { SHORT_NS };
         let pause_ns = draw_size(choice, most_ns / 256, most_ns);
         if choice.chance_ppm(ppm) {
             run.change_pace(choice);
@@ -53,7 +56,7 @@ impl Variation {
         for _ in 0..2 {
             if choice.chance_ppm(ppm) {
                 let mut instants = run.instants();
-                instants.push(run.tape.plan.duration_ns);
+                instants.push(run.schedule.duration_ns);
                 run.pause(*choice.pick(&instants), pause_ns);
             }
         }
@@ -79,22 +82,22 @@ impl Variation {
             run.reseed(number, choice);
         }
         run.loosen(choice);
-        if run.tape.plan.heal.is_some() {
-            run.leeway.heals_ns = run.tape.plan.duration_ns;
+        if run.schedule.recovery.is_some() {
+            run.leeway.heals_ns = run.schedule.duration_ns;
         }
-        run
+        Ok(run)
     }
 
     /// The run, before its first event.
     pub(super) fn world(&self) -> Result<AnyWorld, PlanError> {
-        let mut world = self.tape.world()?;
+        let mut world = AnyWorld::taped(self.schedule.clone(), self.seed, Arc::new(self.decisions.clone()))?;
         world.allow(self.leeway, self.commands_seed);
         Ok(world)
     }
 
     /// True if no message is lost, and no deadline ignored, only because the tape does not name it.
     pub(super) fn withholds_nothing(&self) -> bool {
-        self.tape.decisions.otherwise != Otherwise::Nothing || self.leeway.deadlines && self.leeway.kinds == u64::MAX
+        self.decisions.otherwise != Otherwise::Nothing || self.leeway.deadlines && self.leeway.kinds == u64::MAX
     }
 
     // ---- Times ----
@@ -104,10 +107,10 @@ impl Variation {
     fn change_pace(&mut self, choice: &mut Choice) {
         let (mut last_ns, mut slowest_ns) = (0, 0);
         self.instants().into_iter().for_each(|at_ns| last_ns = last_ns.max(at_ns));
-        for (decision, value) in &self.tape.decisions.values {
+        for (decision, value) in &self.decisions.values {
             slowest_ns = slowest_ns.max(if is_delay(*decision) { *value } else { 0 });
         }
-        let busy_ns = last_ns.saturating_add(slowest_ns).clamp(1, self.tape.plan.duration_ns);
+        let busy_ns = last_ns.saturating_add(slowest_ns).clamp(1, self.schedule.duration_ns);
         let most = 100 * (LONG_NS / busy_ns).clamp(2, 4_096);
         let percent = if choice.chance_ppm(150_000) { choice.within((25, 95)) } else { draw_size(choice, 110, most) };
         let paced = |ns: u64| ns.saturating_mul(percent) / 100;
@@ -123,63 +126,45 @@ impl Variation {
 
     fn lengthen(&mut self, by_ns: u64) {
         // A healed phase gives the protocol time anyway, and may depend on the moment at which it begins.
-        if self.tape.plan.heal.is_none() {
-            self.tape.plan.duration_ns = self.tape.plan.duration_ns.saturating_add(by_ns);
+        if self.schedule.recovery.is_none() {
+            self.schedule.duration_ns = self.schedule.duration_ns.saturating_add(by_ns);
             self.changes.push(format!("the run goes on for {} more", in_ms(by_ns)));
         }
     }
 
     /// The instants that the tape names before the end of the faults.
     fn instants(&self) -> Vec<u64> {
-        let (plan, mut instants) = (&self.tape.plan, Vec::new());
-        for (decision, value) in &self.tape.decisions.values {
+        let (schedule, mut instants) = (&self.schedule, Vec::new());
+        for (decision, value) in &self.decisions.values {
             if is_instant(*decision) {
                 instants.push(*value);
             }
         }
-        for timed in &plan.faults {
-            instants.extend([timed.at_ns, timed.at_ns.saturating_add(timed.fault.lasts_ns())]);
-        }
-        plan.operations.iter().for_each(|timed| instants.push(timed.at_ns));
-        instants.retain(|at_ns| *at_ns < plan.duration_ns);
+        instants.extend(schedule.spans_ns().into_iter().flat_map(<[u64; 2]>::from));
+        schedule.operations.iter().for_each(|timed| instants.push(timed.at_ns));
+        instants.retain(|at_ns| *at_ns < schedule.duration_ns);
         instants
     }
 
     /// Changes every instant by `instant`, and the time of every message and write by `delay`.
     fn retime(&mut self, instant: &dyn Fn(u64) -> u64, delay: &dyn Fn(u64) -> u64) {
-        for (decision, value) in &mut self.tape.decisions.values {
+        for (decision, value) in &mut self.decisions.values {
             if is_instant(*decision) {
                 *value = instant(*value);
             } else if is_delay(*decision) {
-                *value = delay(*value).min(longest_ns(&self.tape.plan, *decision, *value));
+                *value = delay(*value).min(longest_ns(&self.schedule, *decision, *value));
             }
         }
         // Such a tape is a run that its scenario could have drawn. A protocol need not survive longer faults than that.
-        let keeps_faults_short = self.tape.decisions.otherwise != Otherwise::Nothing;
-        let plan = &mut self.tape.plan;
-        for timed in &mut plan.faults {
-            let lasts_ns = timed.fault.lasts_ns();
-            let ends_ns = instant(timed.at_ns.saturating_add(lasts_ns));
-            timed.at_ns = instant(timed.at_ns);
-            let most_ns = if keeps_faults_short { lasts_ns } else { u64::MAX };
-            timed.fault.set_lasts_ns(ends_ns.saturating_sub(timed.at_ns).min(most_ns));
-        }
-        plan.operations.iter_mut().for_each(|timed| timed.at_ns = instant(timed.at_ns));
-        plan.duration_ns = instant(plan.duration_ns).max(1);
+        self.schedule.retime(instant, self.decisions.otherwise == Otherwise::Nothing);
     }
 
     // ---- Numbers ----
 
     /// Makes room for up to three more deadlines, writes or messages, which are on time, or takes one away.
     fn renumber(&mut self, series: Series, choice: &mut Choice) {
-        let named: Vec<Decision> = self
-            .tape
-            .decisions
-            .values
-            .keys()
-            .copied()
-            .filter(|decision| series_of(*decision) == Some(series))
-            .collect();
+        let named: Vec<Decision> =
+            self.decisions.values.keys().copied().filter(|decision| series_of(*decision) == Some(series)).collect();
         if named.is_empty() {
             return;
         }
@@ -187,8 +172,8 @@ impl Variation {
         let (from, by) =
             (if choice.chance_ppm(700_000) { 0 } else { number_of(example) }, *choice.pick(&[1, 1, 1, 2, 3, -1]));
         let (of_all_nodes, of_all_kinds) = (choice.chance_ppm(700_000), choice.chance_ppm(500_000));
-        let (plan, mut values) = (&self.tape.plan, BTreeMap::new());
-        for (&decision, &value) in &self.tape.decisions.values {
+        let (schedule, mut values) = (&self.schedule, BTreeMap::new());
+        for (&decision, &value) in &self.decisions.values {
             let ((node, kind), number) = (owner_of(decision), number_of(decision));
             let is_moved = series_of(decision) == Some(series)
                 && number >= from
@@ -203,15 +188,15 @@ impl Variation {
             }
             let on_time = match decision {
                 Decision::Timer { .. } => 0,
-                Decision::Disk { .. } => plan.disk.write_ns.0,
-                Decision::Latency(_) => plan.network.latency_ns.0,
+                Decision::Disk { .. } => schedule.disk.write_ns.0,
+                Decision::Latency(_) => schedule.network.latency_ns.0,
                 _ => continue,
             };
             for added in from..from.saturating_add_signed(by) {
                 values.insert(with_number(decision, added), on_time);
             }
         }
-        self.tape.decisions.values = values;
+        self.decisions.values = values;
         let what = match series {
             Series::Deadlines => "deadlines",
             Series::Writes => "writes",
@@ -222,11 +207,13 @@ impl Variation {
 
     /// Makes room for more calls of fault points.
     fn renumber_fault_points(&mut self, by: u64) {
-        for timed in &mut self.tape.plan.faults {
-            if let Fault::Buggify { calls, .. } = &mut timed.fault {
-                *calls <<= by;
-                self.changes
-                    .push(format!("calls of fault points from {} on are renumbered by +{by}", in_ms(timed.at_ns)));
+        for step in &mut self.schedule.steps {
+            let at = in_ms(step.at_ns);
+            for fault in step.faults_mut() {
+                if let Effect::FaultPoints { calls, .. } = &mut fault.effect {
+                    *calls <<= by;
+                    self.changes.push(format!("calls of fault points from {at} on are renumbered by +{by}"));
+                }
             }
         }
     }
@@ -234,9 +221,8 @@ impl Variation {
     /// Lets the next writes take as long as one that the tape names, and the next crashes leave as little.
     fn repeat_disk_decisions(&mut self) {
         // With these faults, the decision about a crash may be the length of a log.
-        let loses_log = |fault| matches!(fault, Fault::LyingSync { .. } | Fault::LoseLog { .. });
-        let may_repeat_crashes = !self.tape.plan.faults.iter().any(|timed| loses_log(timed.fault));
-        let values = &mut self.tape.decisions.values;
+        let may_repeat_crashes = !self.schedule.has(|effect| matches!(effect, Effect::LyingSync | Effect::LoseLog));
+        let values = &mut self.decisions.values;
         let before = values.len();
         for (decision, value) in values.clone() {
             if matches!(decision, Decision::Disk { .. })
@@ -256,38 +242,38 @@ impl Variation {
 
     /// Changes about two decisions. That changes the order of events, or what a client asks of which node.
     fn change_values(&mut self, choice: &mut Choice) {
-        let (count, kinds) = (self.tape.decisions.values.len() as u64, self.tape.subject().message_kinds);
-        let plan = &self.tape.plan;
-        for (&decision, value) in &mut self.tape.decisions.values {
+        let (count, kinds) = (self.decisions.values.len() as u64, self.schedule.subject().message_kinds);
+        let schedule = &self.schedule;
+        for (&decision, value) in &mut self.decisions.values {
             if choice.below(count) >= 2 {
                 continue;
             }
-            let by_ns = draw_size(choice, MS / 100, plan.duration_ns.max(MS));
+            let by_ns = draw_size(choice, MS / 100, schedule.duration_ns.max(MS));
             *value = match decision {
-                Decision::Target(_) => choice.within((1, plan.nodes.into())),
+                Decision::Target(_) => choice.within((1, schedule.nodes.into())),
                 Decision::Command(_) => 2 * choice.below(1_000),
                 _ if !is_instant(decision) && !is_delay(decision) => continue,
                 _ if choice.chance_ppm(500_000) => value.saturating_sub(by_ns),
                 _ => value
                     .saturating_add(by_ns)
-                    .min(plan.duration_ns.max(*value))
-                    .min(longest_ns(plan, decision, *value)),
+                    .min(schedule.duration_ns.max(*value))
+                    .min(longest_ns(schedule, decision, *value)),
             };
             self.changes.push(format!("\"{}\" is {value}", decision.in_words(kinds)));
         }
     }
 
     fn reseed(&mut self, number: u64, choice: &mut Choice) {
-        self.tape.seed = Choices::new(self.tape.seed).rerolled(number).seed();
+        self.seed = Choices::new(self.seed).rerolled(number).seed();
         if choice.chance_ppm(500_000) {
-            self.tape.decisions.jitter = Jitter::Seed;
+            self.decisions.jitter = Jitter::Seed;
         }
-        self.changes.push(format!("random numbers come from the seed {:#x}", self.tape.seed));
+        self.changes.push(format!("random numbers come from the seed {:#x}", self.seed));
     }
 
     /// Lets happen what the tape does not name, since the protocol may now need it to get as far as before.
     fn loosen(&mut self, choice: &mut Choice) {
-        let Decisions { otherwise, values, .. } = &mut self.tape.decisions;
+        let Decisions { otherwise, values, .. } = &mut self.decisions;
         if *otherwise != Otherwise::Nothing {
             return;
         }
@@ -299,7 +285,7 @@ impl Variation {
         let named = values.keys().filter(is_message).fold(0, |kinds, named| kinds | Leeway::bit(owner_of(*named).1));
         self.leeway.kinds = *choice.pick(&[0, !named, u64::MAX]);
         // A protocol that trusts its clocks may rely on deadlines that come on time.
-        let is_punctual = self.tape.plan.settings.trusts_clocks() || choice.chance_ppm(150_000);
+        let is_punctual = self.schedule.settings.trusts_clocks() || choice.chance_ppm(150_000);
         self.leeway.deadlines = is_punctual || choice.chance_ppm(500_000);
         if is_punctual {
             values.retain(|decision, _| !matches!(decision, Decision::Timer { .. }));
@@ -321,9 +307,10 @@ fn draw_size(choice: &mut Choice, least: u64, most: u64) -> u64 {
 }
 
 /// The largest value that a variation may give to `decision`, which has `value` in the tape.
-fn longest_ns(plan: &AnyPlan, decision: Decision, value: u64) -> u64 {
+fn longest_ns(schedule: &AnySchedule, decision: Decision, value: u64) -> u64 {
     // A protocol that trusts its clocks may rely on bounded delays. And no request is held back into a healed phase.
-    let is_bounded = plan.settings.trusts_clocks() || plan.heal.is_some() && matches!(decision, Decision::Request(_));
+    let is_bounded =
+        schedule.settings.trusts_clocks() || schedule.recovery.is_some() && matches!(decision, Decision::Request(_));
     if is_delay(decision) && is_bounded { value } else { u64::MAX }
 }
 

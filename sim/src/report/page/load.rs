@@ -2,7 +2,6 @@
 
 use serde::Serialize;
 
-use crate::plan::TimedFault;
 use crate::subject::Response;
 use crate::trace::{Record, What};
 
@@ -29,8 +28,7 @@ struct Bucket {
 }
 
 impl<'a> Load<'a> {
-    /// `planned` are the faults of the plan.
-    pub(super) fn of(records: &'a [Record], planned: &[TimedFault]) -> Self {
+    pub(super) fn of(records: &'a [Record]) -> Self {
         let bucket_ns = records.last().map_or(0, |last| last.at_ns) / BUCKETS + 1;
         let mut load = Self { bucket_ns, buckets: vec![Bucket::default(); BUCKETS as usize], faults: Vec::new() };
         // The requests that clients wait for, with their times.
@@ -50,10 +48,9 @@ impl<'a> Load<'a> {
                     open.swap_remove(place);
                     bucket.given_up += 1;
                 }
-                (What::Fault { number, says }, _) => {
-                    load.faults.extend(
-                        planned.get(*number).map(|timed| (record.at_ns, timed.fault.lasts_ns(), says.as_str())),
-                    );
+                (What::Fault { says, .. }, _) => {
+                    let shown = record.details.fault.iter();
+                    load.faults.extend(shown.map(|shown| (record.at_ns, shown.fault.lasts_ns(), says.as_str())));
                 }
                 _ => {}
             }

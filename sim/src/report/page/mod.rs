@@ -109,20 +109,20 @@ pub(crate) fn excerpt_page(world: &AnyWorld, failure: &Failure, title: Title<'_>
 /// `kept` says for each event whether the page has it. `None` keeps all.
 fn page_of(world: &AnyWorld, failure: Option<&Failure>, title: Title<'_>, kept: Option<&[bool]>) -> String {
     let (records, history) = (world.records(), world.history());
-    let names = world.plan().settings.names();
+    let names = world.schedule().settings.names();
     let _names = names.enter();
     let mut keys = BTreeMap::new();
     keys.extend(history.ops().iter().map(|op| ((op.client, op.number), op.access.key)));
     let slice = failure.map_or(Slice::default(), |failure| Slice::of(records, failure));
     let is_about_calls = failure.is_some_and(|failure| failure.checker == "linearizability");
-    let event_of = |record: &Record| Event::of(record, &keys, &world.plan().faults);
+    let event_of = |record: &Record| Event::of(record, &keys);
     let puzzle = if is_about_calls { history.puzzle() } else { None };
     let data = Data {
         title,
-        nodes: world.plan().nodes,
+        nodes: world.schedule().nodes,
         names: names.all(),
-        members: NodeId::all(world.plan().nodes)
-            .filter(|node| world.plan().members.contains(*node))
+        members: NodeId::all(world.schedule().nodes)
+            .filter(|node| world.schedule().members.contains(*node))
             .map(NodeId::index)
             .collect(),
         failure: failure.map(|failure| Violated {
@@ -137,11 +137,11 @@ fn page_of(world: &AnyWorld, failure: Option<&Failure>, title: Title<'_>, kept: 
         is_excerpt: kept.is_some(),
         events: match kept {
             None => Packed::of(records.iter().map(event_of)),
-            Some(kept) => Packed::of(excerpt::events(world.plan().nodes, records, kept, event_of).into_iter()),
+            Some(kept) => Packed::of(excerpt::events(world.schedule().nodes, records, kept, event_of).into_iter()),
         },
         puzzle: if kept.is_some() { puzzle.map(Puzzle::shortened) } else { puzzle },
         story: failure.and_then(|failure| Story::of(world, failure)),
-        load: world.subject().is_machine.then(|| Load::of(records, &world.plan().faults)),
+        load: world.subject().platform.has_story.then(|| Load::of(records)),
     };
     // Plain data can always be serialised.
     page_with(&serde_json::to_string(&data).unwrap_or_default())

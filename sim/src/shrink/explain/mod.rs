@@ -12,8 +12,9 @@ pub use crate::plan::parts::Part;
 pub use turning_point::{Share, TurningPoint, Turns};
 
 use crate::base::{Choices, Failure};
-use crate::plan::{Decision, Decisions, Otherwise, Plan, PlanError};
+use crate::plan::Plan;
 use crate::run::run_taped;
+use crate::schedule::{Decision, Decisions, Otherwise, PlanError};
 use crate::subject::{AnyPlan, Subject};
 use crate::tape::{AnyTape, Tape};
 
@@ -100,12 +101,12 @@ fn explain_without(
     let with_all = runs.share_of(&minimal)?;
     let mut necessities = Vec::new();
     for part in necessary {
-        let words = part.words(&minimal, plan.subject().message_kinds);
+        let words = part.in_words(&minimal, plan.settings.wording());
         let without = runs.share_of(&part.removed_from(&minimal))?;
         necessities.push(Necessity { part, words, without });
     }
     let needed = runs.try_without_each_decision(plan)?;
-    let turns = turning_point::find(plan, seed, &decisions, off, failure, &mut || runs.count())?;
+    let turns = turning_point::find(&plan.clone().schedule(off)?, seed, &decisions, failure, &mut || runs.count())?;
     Ok(Explanation { necessary: necessities, needless, with_all, decisions: needed, turns, reruns: runs.made })
 }
 
@@ -126,7 +127,7 @@ impl Runs<'_> {
 
     fn fails(&mut self, plan: &AnyPlan, seed: u64) -> Result<bool, PlanError> {
         self.count();
-        let (_, report) = run_taped(plan, seed, &self.decisions, self.off)?;
+        let (_, report) = run_taped(&plan.clone().schedule(self.off)?, seed, &self.decisions)?;
         let failure = report.failure;
         Ok(failure.is_some_and(|failure| failure.signature == self.signature))
     }

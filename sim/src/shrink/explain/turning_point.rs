@@ -12,9 +12,9 @@ use litemap::LiteMap;
 
 use super::REROLLS;
 use crate::base::{Failure, FailureKind};
-use crate::plan::{Decisions, PlanError};
 use crate::run::AnyWorld;
-use crate::subject::AnyPlan;
+use crate::schedule::{Decisions, PlanError};
+use crate::subject::AnySchedule;
 
 /// How many of several runs fail in the same way.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -62,10 +62,9 @@ pub struct Turns {
 }
 
 pub(super) fn find(
-    plan: &AnyPlan,
+    schedule: &AnySchedule,
     seed: u64,
     decisions: &Arc<Decisions>,
-    off: &[&'static str],
     failure: &Failure,
     count_run: &mut dyn FnMut(),
 ) -> Result<Turns, PlanError> {
@@ -77,7 +76,7 @@ pub(super) fn find(
         let mut share = Share { failing: 0, of: REROLLS };
         for salt in 1..=REROLLS {
             count_run();
-            share.failing += u64::from(future_fails(plan, seed, decisions, off, (event, salt), failure)?);
+            share.failing += u64::from(future_fails(schedule, seed, decisions, (event, salt), failure)?);
         }
         known.insert(event, share);
         Ok(share)
@@ -126,14 +125,13 @@ fn latest_failure_ns(failure: &Failure) -> u64 {
 }
 
 fn future_fails(
-    plan: &AnyPlan,
+    schedule: &AnySchedule,
     seed: u64,
     decisions: &Arc<Decisions>,
-    off: &[&'static str],
     (event, salt): (u64, u64),
     failure: &Failure,
 ) -> Result<bool, PlanError> {
-    let mut world = AnyWorld::taped(plan.clone(), seed, Arc::clone(decisions))?.without(off);
+    let mut world = AnyWorld::taped(schedule.clone(), seed, Arc::clone(decisions))?;
     world.prepare_reroll();
     world.with_nodes(|world, adapter| {
         // The events before the failing one did not panic in the original run, so they need no protection.

@@ -3,7 +3,7 @@
 use std::any::{Any, type_name};
 use std::fmt::{self, Debug};
 use std::panic::AssertUnwindSafe;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use serde::Serialize;
 
@@ -11,8 +11,8 @@ use super::{Adapter, AnyAdapter};
 use crate::base::logs::Route;
 use crate::base::{About, Failure, Names, NodeId, NodeSet};
 use crate::linearizability::{Op, Verdict};
-use crate::plan::Fault;
-use crate::subject::{Deployment, Disk, Effort, Layout, Options, Subject, has_values};
+use crate::schedule::{Clients, ProcessRole, Wording};
+use crate::subject::{Deployment, Disk, Layout, Options, Platform, Subject, has_values};
 use crate::workload::{Kind, Rules};
 
 /// The constants of a subject, and its functions that need no run. Most fields are named after an item of [`Subject`].
@@ -42,9 +42,7 @@ pub(crate) struct SubjectInfo {
     pub(crate) writes_may_overtake: bool,
     pub(crate) applies_only_durable: bool,
     pub(crate) leads_only_by_durable_votes: bool,
-    /// True if it has a [`Subject::MACHINE`]. What follows from its slow runs is in `effort`.
-    pub(crate) is_machine: bool,
-    pub(crate) effort: Effort,
+    pub(crate) platform: &'static Platform,
     /// True for a `sim::Test` with clients.
     pub(crate) has_scripts: bool,
     pub(crate) uses_tcp: bool,
@@ -64,7 +62,7 @@ pub(crate) struct SubjectInfo {
     pub(crate) type_name: fn() -> &'static str,
     pub(crate) name_in_hints: fn(&str) -> Option<String>,
     pub(crate) check_model: fn(&[Op<String, String>]) -> Verdict,
-    read_settings: fn(&'static Self, &str) -> serde_json::Result<AnySettings>,
+    read_settings: fn(&Self, &str) -> serde_json::Result<AnySettings>,
     trusts_clocks: fn(&AnySettings) -> bool,
     is_bounded: fn(&AnySettings) -> bool,
     promises_timing: fn(&AnySettings, NodeId) -> bool,
@@ -106,8 +104,11 @@ impl SubjectInfo {
                 writes_may_overtake: S::WRITES_MAY_OVERTAKE,
                 applies_only_durable: S::APPLIES_ONLY_DURABLE,
                 leads_only_by_durable_votes: S::LEADS_ONLY_BY_DURABLE_VOTES,
-                is_machine: S::MACHINE.is_some(),
-                effort: if S::MACHINE.is_some() { Effort::SLOW } else { Effort::USUAL },
+                platform: match S::MACHINE {
+                    Some(_) => &Platform::MACHINES,
+                    None if S::OPTIONS.uses_tokio || S::USES_TCP || S::Disk::HAS_FILES => &Platform::SERVICES,
+                    None => &Platform::STATE_MACHINES,
+                },
                 has_scripts: false,
                 uses_tcp: S::USES_TCP,
                 client_hosts: S::CLIENT_HOSTS,
@@ -134,7 +135,7 @@ impl SubjectInfo {
                 },
                 simpler_settings: |settings, each| {
                     for simpler in S::simpler_settings(settings.get()) {
-                        each(AnySettings::new(settings.subject, simpler));
+                        each(AnySettings::new(&settings.subject, simpler));
                     }
                 },
                 with_adapter: |settings, nodes, action| action(&mut Adapter::<S>::new(settings, nodes)),
@@ -150,23 +151,8 @@ impl SubjectInfo {
         }
     }
 
-    /// The same subject with the client hosts and the workload of `deployment`.
-    fn deployed(&'static self, deployment: &Deployment) -> &'static Self {
-        static KNOWN: Mutex<Vec<&'static SubjectInfo>> = Mutex::new(Vec::new());
-        let (client_hosts, workload) = (deployment.client_hosts, deployment.workload.map(|workload| workload.rules));
-        let is_same = |other: &&Self| {
-            ((other.type_name)(), other.client_hosts, other.workload) == ((self.type_name)(), client_hosts, workload)
-        };
-        if is_same(&self) {
-            return self;
-        }
-        let mut known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
-        let found = known.iter().copied().find(is_same);
-        found.unwrap_or_else(|| *known.push_mut(Box::leak(Box::new(Self { client_hosts, workload, ..self.clone() }))))
-    }
-
     /// Reads settings of this subject from JSON.
-    pub(crate) fn read_settings(&'static self, json: &str) -> serde_json::Result<AnySettings> {
+    pub(crate) fn read_settings(&self, json: &str) -> serde_json::Result<AnySettings> {
         (self.read_settings)(self, json)
     }
 
@@ -180,19 +166,9 @@ impl SubjectInfo {
         NodeId(if self.client_hosts == 0 { 0 } else { nodes - self.client_hosts })
     }
 
-    /// True for a program that uses tokio, sockets or files.
-    pub(crate) fn is_service(&self) -> bool {
-        !self.is_machine && (self.options.uses_tokio || self.uses_tcp || self.has_files)
-    }
-
-    /// What timelines call a crash. Users of real servers take that word for the end of a process.
-    pub(crate) fn crash_word(&self) -> &'static str {
-        if self.is_machine { "power failure" } else { "crash" }
-    }
-
-    /// What timelines say of `fault`.
-    pub(crate) fn words_for(&self, fault: Fault) -> String {
-        fault.in_words(self.message_kinds).replacen("crash of {", &format!("{} of {{", self.crash_word()), 1)
+    /// `clients`, or none if the subject has no commands for them.
+    pub(crate) fn possible_clients(&self, clients: Clients) -> Clients {
+        if self.has_clients { clients } else { Clients::Closed { count: 0, think_ns: (0, 0), timeout_ns: 0 } }
     }
 
     /// True if something is checked only after the faults.
@@ -223,7 +199,8 @@ impl SubjectInfo {
 
 /// The settings of some subject, together with that subject. So a plan with such settings is all that a run needs.
 pub(crate) struct AnySettings {
-    pub(crate) subject: &'static SubjectInfo,
+    /// For a `sim::Test` and for machines, the settings decide some of its fields.
+    pub(crate) subject: Arc<SubjectInfo>,
     // A `World` also has its settings with their own type, which decides whether it is unwind safe.
     value: AssertUnwindSafe<Arc<dyn Value>>,
     /// `None` unless the nodes are machines.
@@ -246,15 +223,17 @@ impl AnySettings {
     }
 
     /// Like [`of`](Self::of), for closures that must not name the subject, because it may have a lifetime.
-    pub(crate) fn new(subject: &'static SubjectInfo, settings: impl Any + Debug + Send + Sync + Serialize) -> Self {
+    pub(crate) fn new(subject: &SubjectInfo, settings: impl Any + Debug + Send + Sync + Serialize) -> Self {
         Self::of_value(subject, Arc::new(settings))
     }
 
-    fn of_value(subject: &'static SubjectInfo, value: Arc<dyn Value>) -> Self {
-        let subject = Layout::of(&*value).map_or(subject, |layout| layout.subject);
+    fn of_value(subject: &SubjectInfo, value: Arc<dyn Value>) -> Self {
+        let mut subject = Layout::of(&*value).map_or(subject, |layout| &layout.subject).clone();
         let deployment = (subject.deployment)(&*value).map(Arc::new);
-        let subject = deployment.as_ref().map_or(subject, |deployment| subject.deployed(deployment));
-        Self { subject, value: AssertUnwindSafe(value), deployment }
+        if let Some(Deployment { client_hosts, workload, .. }) = deployment.as_deref() {
+            (subject.client_hosts, subject.workload) = (*client_hosts, workload.map(|workload| workload.rules));
+        }
+        Self { subject: Arc::new(subject), value: AssertUnwindSafe(value), deployment }
     }
 
     /// Does what a cluster of [machines](crate::subject::Machine::with_deployment) needs before a run.
@@ -265,6 +244,15 @@ impl AnySettings {
     /// `None` unless the hosts have names and roles.
     pub(crate) fn layout(&self) -> Option<&Arc<Layout>> {
         Layout::of(self.as_any())
+    }
+
+    /// The processes of its machines that faults can hit one by one.
+    pub(crate) fn roles(&self) -> &[ProcessRole] {
+        self.deployment.as_ref().map_or(&[], |deployment| &deployment.roles)
+    }
+
+    pub(crate) fn wording(&self) -> Wording<'_> {
+        Wording { kinds: self.subject.message_kinds, crash: self.subject.platform.crash, roles: self.roles() }
     }
 
     pub(crate) fn names(&self) -> Names {
@@ -288,8 +276,8 @@ impl AnySettings {
 
     /// The same settings for a subject that wraps this one.
     #[cfg(feature = "command-line")]
-    pub(crate) fn for_wrapper(&self, subject: &'static SubjectInfo) -> Self {
-        Self { subject, ..self.clone() }
+    pub(crate) fn for_wrapper(&self, subject: &SubjectInfo) -> Self {
+        Self { subject: Arc::new(subject.clone()), ..self.clone() }
     }
 
     /// The settings as indented JSON.
@@ -331,7 +319,7 @@ impl AnySettings {
 impl Clone for AnySettings {
     fn clone(&self) -> Self {
         let (value, deployment) = (AssertUnwindSafe(Arc::clone(&self.value)), self.deployment.clone());
-        Self { subject: self.subject, value, deployment }
+        Self { subject: Arc::clone(&self.subject), value, deployment }
     }
 }
 

@@ -17,7 +17,7 @@ mod typed;
 mod views;
 
 pub(crate) use info::{AnySettings, SubjectInfo};
-pub(crate) use plan::AnyPlan;
+pub(crate) use plan::{AnyPlan, AnySchedule};
 pub(crate) use searched::{Searched, SearchedAdapter, SearchedSubject};
 pub(crate) use slots::Handle;
 pub(crate) use typed::Adapter;
@@ -26,10 +26,10 @@ pub(crate) use views::{AnyDisk, AnyNode, DiskChange, DiskState, Shown};
 use std::io;
 use std::path::Path;
 
-use super::{Claim, LeadershipMessage, LogEntry, MachineEvent, Observation, RequestId, Response, Setup, Silence};
+use super::{Claim, LeadershipMessage, LogEntry, Observation, RequestId, Response, Setup, Silence, ToMachine};
 use crate::base::{Choice, HostSet, NodeId, PerNode};
 use crate::linearizability::{Access, Outcome};
-use crate::plan::{Operation, WriteError};
+use crate::schedule::{Operation, WriteError};
 use crate::workload::{Call, Reply};
 
 /// The values of one run whose types only the subject knows. A function that takes a handle by value removes its value.
@@ -174,7 +174,7 @@ pub(crate) enum AnyInput {
     Overtaken {
         place: usize,
     },
-    Machine(Box<MachineEvent>),
+    Machine(Box<ToMachine>),
     /// Tells a machine that its cluster is ready.
     Ready,
 }

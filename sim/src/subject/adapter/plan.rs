@@ -3,19 +3,42 @@
 use serde_json::value::RawValue;
 
 use super::{AnySettings, SubjectInfo};
-use crate::plan::{Clients, Plan};
+use crate::compat::Plan;
+use crate::schedule::{PlanError, Schedule};
 use crate::subject::Subject;
 
 /// A plan for any subject. Its settings say for which.
 pub(crate) type AnyPlan = Plan<AnySettings>;
 
+/// The same for a schedule.
+pub(crate) type AnySchedule = Schedule<AnySettings>;
+
+impl AnySchedule {
+    pub(crate) fn subject(&self) -> &SubjectInfo {
+        &self.settings.subject
+    }
+
+    /// The plan with the same run. It does not say which checkers are off.
+    pub(crate) fn into_plan(self) -> AnyPlan {
+        let roles = self.settings.roles().len();
+        Plan::raise(self, roles)
+    }
+}
+
 impl AnyPlan {
+    /// The schedule of its run with these checkers switched off.
+    pub(crate) fn schedule(self, checkers_off: &[&'static str]) -> Result<AnySchedule, PlanError> {
+        self.check_faults()?;
+        let roles = self.settings.roles().len();
+        Ok(Schedule { checkers_off: checkers_off.to_vec(), ..self.lower(roles) })
+    }
+
     pub(crate) fn of<S: Subject>(plan: &Plan<S::Settings>) -> Self {
         plan.with_settings(AnySettings::of::<S>(plan.settings.clone()))
     }
 
-    pub(crate) fn subject(&self) -> &'static SubjectInfo {
-        self.settings.subject
+    pub(crate) fn subject(&self) -> &SubjectInfo {
+        &self.settings.subject
     }
 
     /// Switches on the check of liveness if the subject has conditions. `timeout_ns` is as for
@@ -23,13 +46,6 @@ impl AnyPlan {
     pub(crate) fn check_conditions(&mut self, timeout_ns: Option<(u64, u64)>) {
         if self.subject().has_conditions() {
             self.check_liveness(timeout_ns, None);
-        }
-    }
-
-    /// Removes the clients if the subject has no commands for them.
-    pub(crate) fn remove_needless_clients(&mut self) {
-        if !self.subject().has_clients {
-            self.clients = Clients::Closed { count: 0, think_ns: (0, 0), timeout_ns: 0 };
         }
     }
 

@@ -1,7 +1,7 @@
 //! The clients of a run.
 
 use crate::base::{Choice, Choices, Kind, NodeId};
-use crate::plan::{Clients, Fault, Network, TimedFault};
+use crate::schedule::{Burst, Clients, Network};
 use crate::subject::{AnyAdapter, Command, RequestId, Response};
 
 /// One client. It sends one request at a time, unless it is a [`Stream`](Clients::Stream).
@@ -69,8 +69,8 @@ impl Client {
     }
 
     /// Makes all clients of a plan.
-    pub(crate) fn all(choices: Choices, plan: Clients) -> Vec<Self> {
-        let count = match plan {
+    pub(crate) fn all(choices: Choices, schedule: Clients) -> Vec<Self> {
+        let count = match schedule {
             Clients::Closed { count, .. } => count,
             Clients::Stream { .. } | Clients::Open { .. } => 1,
         };
@@ -158,17 +158,16 @@ impl Client {
         1 << if is_paced { self.in_vain.min(MOST_PACED_DOUBLINGS) } else { (self.refusals / 2).min(MOST_DOUBLINGS) }
     }
 
-    /// The pause before the next request, at `now_ns` of the plan. It is `usual_ns`, unless a [burst](Fault::Burst) ends it earlier.
+    /// The pause before the next request, at `now_ns` of the plan. It is `usual_ns`, unless a burst ends it earlier.
     #[cold]
-    pub(crate) fn pause_ns(&mut self, faults: &[TimedFault], now_ns: u64, usual_ns: u64) -> u64 {
+    pub(crate) fn pause_ns(&mut self, bursts: &[Burst], now_ns: u64, usual_ns: u64) -> u64 {
         const PARTS: u64 = 1_000;
         let (part, backoff) = (self.choice.below(PARTS), self.backoff(false));
-        let in_burst = |timed: &TimedFault| {
-            let Fault::Burst { think_ns, for_ns } = timed.fault else { return None };
-            let pause_ns = timed.at_ns.saturating_sub(now_ns) + think_ns * part / PARTS * backoff;
-            (now_ns + pause_ns < timed.at_ns.saturating_add(for_ns)).then_some(pause_ns)
+        let in_burst = |burst: &Burst| {
+            let pause_ns = burst.at_ns.saturating_sub(now_ns) + burst.think_ns * part / PARTS * backoff;
+            (now_ns + pause_ns < burst.at_ns.saturating_add(burst.for_ns)).then_some(pause_ns)
         };
-        faults.iter().filter_map(in_burst).fold(usual_ns, u64::min)
+        bursts.iter().filter_map(in_burst).fold(usual_ns, u64::min)
     }
 
     /// Remembers the leader that the client was told of.

@@ -1,6 +1,7 @@
 //! Tells the clients of a [workload](crate::workload) what happens to their calls, and checks their history at the end.
 
-use crate::base::{Failure, FailureKind, NodeId, UNDECIDED, Violation};
+use crate::base::NodeId;
+use crate::findings::Finding;
 use crate::subject::{AnyAdapter, Command, Handle, RequestId, Response};
 use crate::workload::{CHECKER, Clients, History, Moment, Progress, Reply, Report};
 use crate::world::{Checked, Observer, ResponseKind, Simulator};
@@ -40,7 +41,7 @@ impl<O: Observer> Simulator<O> {
         adapter: &dyn AnyAdapter,
         (id, node): (RequestId, NodeId),
         response: &Response<Handle>,
-    ) -> Result<ResponseKind, Box<Violation>> {
+    ) -> Checked<ResponseKind> {
         let (reply, kind) = match response {
             Response::Done { answer, .. } => match adapter.reply(answer) {
                 Some(Reply::Failed) => (Reply::Failed, ResponseKind::NoEffect),
@@ -60,7 +61,7 @@ impl<O: Observer> Simulator<O> {
             Ok(Progress::None) => {}
             Ok(progress) => self.note_final_read(node, progress),
             Err(problem) if !self.observer.ignores(CHECKER.name) => {
-                return Err(Violation::new(CHECKER.name, problem));
+                return Err(Finding::Anomaly { report: problem }.boxed());
             }
             Err(_) => {}
         }
@@ -78,8 +79,8 @@ impl<O: Observer> Simulator<O> {
 
     /// Called when `node` crashes. The clients that run on it lose their sessions.
     pub(crate) fn end_sessions_on(&mut self, node: NodeId) {
-        let (subject, now) = (self.cluster.subject, self.moment());
-        let has_clients = subject.is_machine || subject.client_hosts > 0;
+        let (subject, now) = (&self.cluster.subject, self.moment());
+        let has_clients = subject.platform.has_clients_on_nodes || subject.client_hosts > 0;
         if let Some(clients) = self.workload.as_mut().filter(|_| has_clients) {
             clients.end_sessions(Some(node), now);
         }
@@ -90,7 +91,7 @@ impl<O: Observer> Simulator<O> {
         let now = self.moment();
         if let Some(clients) = &mut self.workload {
             clients.end_sessions(None, now);
-            clients.begin_final_reads(self.cluster.plan.nodes);
+            clients.begin_final_reads(self.cluster.schedule.nodes);
         }
     }
 
@@ -111,12 +112,11 @@ impl<O: Observer> Simulator<O> {
         let Some(finding) = report.findings.first() else {
             self.is_undecided = report.is_excused;
             let is_doubtful = report.doubt.is_some() && !report.is_excused;
-            return if is_doubtful { Err(Violation::new(UNDECIDED, report.text(0))) } else { Ok(()) };
+            return if is_doubtful { Err(Finding::Undecided { report: report.text(0) }.boxed()) } else { Ok(()) };
         };
         let op = &clients.history.ops[finding.op as usize];
         let at = op.end.as_ref().map_or(op.called, |(at, _)| *at);
-        let detail = self.with_remark(&report.text(MOST_CASES));
-        self.failure = Some(Failure::new(FailureKind::Safety, CHECKER.name, detail, at.order, at.ns.unwrap_or(0)));
+        self.fail_at(Finding::Anomaly { report: report.text(MOST_CASES) }, at.order, at.ns.unwrap_or(0));
         Ok(())
     }
 
@@ -124,7 +124,7 @@ impl<O: Observer> Simulator<O> {
     pub(crate) fn end_workload(&mut self) {
         match self.check_workload() {
             Err(doubt) if self.recovery.as_ref().is_some_and(|recovery| recovery.has_succeeded()) => {
-                self.fail(FailureKind::Liveness, &doubt);
+                self.fail(*doubt);
             }
             result => self.is_undecided |= result.is_err(),
         }

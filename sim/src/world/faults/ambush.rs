@@ -1,8 +1,8 @@
-//! Faults with a [`Trigger`]: they wait for a moment of the run, such as the start of a write, and strike when it
+//! Faults with a [`MomentTrigger`]: they wait for a moment of the run, such as the start of a write, and strike when it
 //! comes.
 
 use crate::base::{HostSet, NodeId};
-use crate::plan::{Aim, Moment, Trigger};
+use crate::schedule::{Aim, Entry, Moment, MomentTrigger};
 use crate::subject::{AnyAdapter, Handle, Role};
 use crate::trace::Source;
 use crate::world::{Event, Observer, Simulator};
@@ -24,9 +24,9 @@ pub(crate) struct Ambushes {
 /// A fault that waits for its moment.
 #[derive(Clone, Copy, Debug)]
 struct WaitingFault {
-    /// The number of the fault in the plan.
+    /// The number of its entry in the schedule.
     number: usize,
-    trigger: Trigger,
+    trigger: MomentTrigger,
     /// How often the moment must still come before the fault strikes.
     remaining: u32,
     /// Of all writes, only compound ones count.
@@ -35,8 +35,8 @@ struct WaitingFault {
 
 impl Ambushes {
     /// Lets the fault with this number wait for its trigger.
-    pub(crate) fn add(&mut self, number: usize, trigger: Trigger, needs_compound: bool) {
-        let needs_compound = needs_compound && trigger.moment == Moment::WriteStarts;
+    pub(crate) fn add(&mut self, number: usize, trigger: MomentTrigger) {
+        let needs_compound = trigger.needs_compound_write && trigger.moment == Moment::WriteStarts;
         self.waiting.push(WaitingFault { number, trigger, remaining: trigger.nth, needs_compound });
         self.update_awaited();
     }
@@ -115,30 +115,32 @@ impl<O: Observer> Simulator<O> {
         if self.ambushes.releasing & moment.bit() != 0 {
             self.release_from_holds(moment, node, peer);
         }
-        let all = HostSet::all(self.cluster.plan.nodes);
-        for WaitingFault { number, trigger: Trigger { after_ns, aim, .. }, .. } in self.ambushes.take_triggered(moment)
-        {
+        let all = HostSet::all(self.cluster.schedule.nodes);
+        for WaitingFault { number, trigger, .. } in self.ambushes.take_triggered(moment) {
             let only = |node| HostSet::default().with(node);
             let leader = self.latest_leader().unwrap_or(node);
-            let targets = match aim {
+            let targets = match trigger.aim {
                 Aim::Named => None,
                 Aim::There => Some(only(node)),
                 Aim::Peer => Some(only(peer)),
                 Aim::Leader => Some(only(leader)),
                 Aim::Followers => Some(all.without(leader)),
             };
-            if let Some(targets) = targets.filter(|targets| !targets.is_empty()) {
-                self.faults[number] = self.faults[number].aimed_at_hosts(targets, all);
+            if let Some(targets) = targets.filter(|targets| !targets.is_empty())
+                && let Entry::OnMoment(_, fault) = &mut self.entries[number]
+            {
+                fault.aim_at(targets, all, &trigger);
             }
             self.trace.leads_to(Source::Fault(number));
-            self.queue.push(self.cluster.now_ns.saturating_add(after_ns), Event::FaultStrikes { fault: number });
+            self.queue
+                .push(self.cluster.now_ns.saturating_add(trigger.after_ns), Event::FaultStrikes { fault: number });
         }
     }
 
     /// The node that leads the latest term, among the nodes that are not down. It may be paused, or be the node of the
     /// current step. [`current_leader`](Self::current_leader) returns neither.
     fn latest_leader(&self) -> Option<NodeId> {
-        NodeId::all(self.cluster.plan.nodes)
+        NodeId::all(self.cluster.schedule.nodes)
             .filter(|node| self.hosts[*node].downed_by.is_none())
             .filter(|node| self.cluster.seen(*node).role == Role::Leader)
             .max_by_key(|node| self.cluster.seen(*node).term_and_vote.term)

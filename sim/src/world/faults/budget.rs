@@ -5,6 +5,7 @@
 //! faults cannot know when this is so. Here it is known, because all disks are visible.
 
 use crate::base::{Membership, NodeSet};
+use crate::findings::Finding;
 
 /// The nodes that have lost what they had promised to keep.
 #[derive(Clone, Debug, Default)]
@@ -30,7 +31,7 @@ impl DamageBudget {
         self.gone = self.gone.union(nodes);
     }
 
-    /// Says in words whether a healed set that makes no progress could have done so. `holders` are the nodes that have
+    /// Says whether a healed set that makes no progress could have done so. `holders` are the nodes that have
     /// everything committed. `elects` is true if a node of the healed set could get enough votes in it.
     pub(crate) fn verdict(
         &self,
@@ -38,22 +39,16 @@ impl DamageBudget {
         memberships: &[Membership],
         holders: NodeSet,
         elects: bool,
-    ) -> String {
-        if let Some(membership) = memberships.iter().find(|membership| !membership.is_quorum(healed)) {
-            return format!("it had to: {healed:?} is no quorum of {membership:?}");
+    ) -> Finding {
+        let no_quorum = memberships.iter().find(|membership| !membership.is_quorum(healed));
+        let (has_commits, healed) = (!healed.intersection(holders).is_empty(), healed.into());
+        match no_quorum {
+            Some(membership) => Finding::ExcusedNoQuorum { healed, membership: *membership },
+            None if !has_commits => Finding::ExcusedLostCommits { healed },
+            None if !elects => Finding::ExcusedNoCandidate { healed },
+            None if self.gone.is_empty() => Finding::NoExcuse { healed },
+            None => Finding::NoExcuseDespiteLosses { healed, gone: self.gone.into() },
         }
-        if healed.intersection(holders).is_empty() {
-            return format!("it had to: nobody of {healed:?} has all that is committed");
-        }
-        if !elects {
-            return format!("it had to: whoever has a vote in {healed:?} is refused by those with later logs");
-        }
-        let gone = if self.gone.is_empty() {
-            String::new()
-        } else {
-            format!(" without {:?}, whose disks are gone", self.gone)
-        };
-        format!("nothing excuses it: {healed:?} is a quorum{gone}, and has all that is committed")
     }
 }
 
@@ -80,9 +75,9 @@ mod tests {
     fn a_healed_set_is_excused_where_it_is_no_quorum_or_has_lost_what_is_committed_or_would_elect_nobody() {
         let damage_budget = DamageBudget::default();
         let (three, healed) = (Membership::of_all(3), NodeSet(0b011));
-        assert!(damage_budget.verdict(healed, &[three], healed, true).starts_with("nothing excuses it"));
-        assert!(damage_budget.verdict(NodeSet(0b001), &[three], healed, true).starts_with("it had to"));
-        assert!(damage_budget.verdict(healed, &[three], NodeSet(0b100), true).starts_with("it had to"));
-        assert!(damage_budget.verdict(healed, &[three], healed, false).starts_with("it had to"));
+        assert!(damage_budget.verdict(healed, &[three], healed, true).text().starts_with("nothing excuses it"));
+        assert!(damage_budget.verdict(NodeSet(0b001), &[three], healed, true).text().starts_with("it had to"));
+        assert!(damage_budget.verdict(healed, &[three], NodeSet(0b100), true).text().starts_with("it had to"));
+        assert!(damage_budget.verdict(healed, &[three], healed, false).text().starts_with("it had to"));
     }
 }

@@ -1,29 +1,24 @@
 //! Clocks that are set, stopped and started again. Afterwards a node's deadline comes at another time.
 
-use crate::base::{HostSet, NodeId};
-use crate::plan::FaultClass;
+use crate::base::NodeId;
+use crate::schedule::FaultClass;
 use crate::subject::AnyAdapter;
 use crate::trace::Source;
 use crate::world::{Observer, Simulator};
 
 impl<O: Observer> Simulator<O> {
-    /// Sets the clocks of `nodes` forward by `by_ns`, or back if that is negative.
-    pub(crate) fn set_clocks(&mut self, adapter: &dyn AnyAdapter, nodes: HostSet, by_ns: i64) {
-        let class = if by_ns < 0 { FaultClass::ClockBackward } else { FaultClass::ClockForward };
-        for node in self.cluster.members(nodes) {
-            self.cluster.clocks[node].step(self.cluster.now_ns, by_ns);
-            self.reset_alarm(adapter, node);
-            self.counts[class] += 1;
-        }
+    /// Sets the clock of `node` forward by `by_ns`, or back if that is negative.
+    pub(crate) fn set_clock(&mut self, adapter: &dyn AnyAdapter, node: NodeId, by_ns: i64) {
+        self.cluster.clocks[node].step(self.cluster.now_ns, by_ns);
+        self.reset_alarm(adapter, node);
+        self.counts[if by_ns < 0 { FaultClass::ClockBackward } else { FaultClass::ClockForward }] += 1;
     }
 
-    /// Stops the clocks of `nodes`.
-    pub(crate) fn stop_clocks(&mut self, adapter: &dyn AnyAdapter, nodes: HostSet) {
-        for node in self.cluster.members(nodes) {
-            self.cluster.clocks[node].freeze(self.cluster.now_ns);
-            self.reset_alarm(adapter, node);
-            self.counts[FaultClass::ClockFreeze] += 1;
-        }
+    /// Stops the clock of `node`.
+    pub(crate) fn stop_clock(&mut self, adapter: &dyn AnyAdapter, node: NodeId) {
+        self.cluster.clocks[node].freeze(self.cluster.now_ns);
+        self.reset_alarm(adapter, node);
+        self.counts[FaultClass::ClockFreeze] += 1;
     }
 
     /// Starts the clock of `node` again, if it is stopped.

@@ -3,8 +3,8 @@
 //! A node whose disk is destroyed never returns. That happens only where the cluster survives it
 //! ([`can_lose`](Simulator::can_lose)).
 
-use crate::base::{Choice, HostSet, NodeId, NodeSet, Violation};
-use crate::plan::{FaultClass, Operation};
+use crate::base::{Choice, HostSet, NodeId, NodeSet};
+use crate::schedule::{FaultClass, Operation};
 use crate::subject::{AnyAdapter, DiskState};
 use crate::world::{Checked, Event, FOR_GOOD, Observer, Simulator};
 
@@ -31,7 +31,7 @@ impl<O: Observer> Simulator<O> {
 
     /// Destroys the disk of `node`, and takes the node down. Returns false if that cannot be now: the node is down, no
     /// other node could replace it, or the cluster would not survive it.
-    pub(crate) fn wipe(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Result<bool, Box<Violation>> {
+    pub(crate) fn wipe(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Checked<bool> {
         if self.hosts[node].downed_by.is_some() || self.find_spare_node().is_none() || !self.can_lose(adapter, node) {
             return Ok(false);
         }
@@ -43,7 +43,7 @@ impl<O: Observer> Simulator<O> {
 
     /// A running node that is not a member of any current configuration. It can replace another one.
     fn find_spare_node(&self) -> Option<NodeId> {
-        let all = NodeSet::all(self.cluster.plan.nodes);
+        let all = NodeSet::all(self.cluster.schedule.nodes);
         let memberships = self.cluster.view.current_memberships(all);
         self.cluster
             .members(all.difference(self.damage_budget.gone()))
@@ -108,12 +108,7 @@ impl<O: Observer> Simulator<O> {
 
     /// Crashes `node`, and damages a record on its disk. Returns false if the node is down, or if the cluster would not
     /// survive its loss.
-    pub(crate) fn rot(
-        &mut self,
-        adapter: &mut dyn AnyAdapter,
-        node: NodeId,
-        fault: usize,
-    ) -> Result<bool, Box<Violation>> {
+    pub(crate) fn rot(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, fault: usize) -> Checked<bool> {
         if self.hosts[node].downed_by.is_some() || !self.can_lose(adapter, node) {
             return Ok(false);
         }
@@ -181,14 +176,14 @@ impl<O: Observer> Simulator<O> {
 
     /// The nodes with a damaged record on their disks. They may never start again.
     pub(crate) fn rotten(&self) -> NodeSet {
-        let nodes = self.cluster.members(NodeSet::all(self.cluster.plan.nodes));
+        let nodes = self.cluster.members(NodeSet::all(self.cluster.schedule.nodes));
         nodes.filter(|node| self.hosts[*node].is_rotten).fold(NodeSet::default(), NodeSet::with)
     }
 
     /// True if the cluster survives that `node` never comes back: without it, the other nodes are a quorum of every
     /// configuration that counts, and a quorum of them has everything that is committed.
     fn can_lose(&self, adapter: &dyn AnyAdapter, node: NodeId) -> bool {
-        let all = NodeSet::all(self.cluster.plan.nodes);
+        let all = NodeSet::all(self.cluster.schedule.nodes);
         let damaged = self.rotten().with(node);
         // Another disk that lies may be lost as well.
         let lies = |other: NodeId| self.hosts[other].disk_before_lie.is_some();
@@ -212,7 +207,7 @@ impl<O: Observer> Simulator<O> {
     /// Called when the faults end. Nodes with a damaged record on their disks never start again. Disks that lie turn
     /// out to have written everything.
     pub(crate) fn settle_damage(&mut self, adapter: &mut dyn AnyAdapter) -> Checked {
-        for node in NodeId::all(self.cluster.plan.nodes) {
+        for node in NodeId::all(self.cluster.schedule.nodes) {
             if self.hosts[node].is_rotten {
                 self.lose_for_good(adapter, node)?;
             }

@@ -1,285 +1,221 @@
-//! Faults: when each starts, what it does, and how it ends.
+//! The interpreter of faults: what each effect does, and how it is undone. Schedules and scripts both use it.
 
-use crate::base::{NodeSet, Points, TaskHold, Violation};
-use crate::plan::{Fault, FaultClass, class_of};
-use crate::subject::{AnyAdapter, MachineEvent};
-use crate::trace::{Source, What};
+use crate::base::{HostSet, NodeId};
+use crate::context::{RunContext, TaskHold};
+use crate::schedule::{Effect, FaultClass, Injection, class_of};
+use crate::subject::{AnyAdapter, AnyInput, ToMachine};
 use crate::world::network::holds::Hold;
-use crate::world::{Checked, Event, Observer, Simulator};
+use crate::world::{Checked, FOR_GOOD, Observer, Simulator};
+
+/// Who has injected a fault. Only the same owner undoes it, except that a script also undoes those of the schedule.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Owner {
+    /// The entry of the schedule with this number.
+    Entry(usize),
+    Script,
+}
+
+impl Owner {
+    /// What a host remembers as the cause of its state.
+    fn number(self) -> usize {
+        if let Self::Entry(number) = self { number } else { FOR_GOOD }
+    }
+}
 
 impl<O: Observer> Simulator<O> {
-    /// The time of a fault in the plan has come. The fault strikes, or begins to wait for its trigger.
-    #[inline(never)]
-    pub(crate) fn fault_starts(&mut self, adapter: &mut dyn AnyAdapter, number: usize) -> Checked {
-        if self.is_healed() {
-            return Ok(());
-        }
-        if self.waits_for_call(number) {
-            return Ok(());
-        }
-        match self.faults[number] {
-            Fault::AtCall { .. } => return self.begin_wait_for_call(adapter, number),
-            // Clients read it from the plan.
-            Fault::Burst { .. } => return Ok(()),
-            _ => {}
-        }
-        let Some(trigger) = self.cluster.plan.faults[number].trigger else { return self.strike(adapter, number) };
-        let waits = || What::FaultWaits { number, says: trigger.in_words(self.cluster.subject.message_kinds) };
-        self.trace.note(self.cluster.now_ns, None, Source::Plan, waits);
-        self.ambushes.add(number, trigger, matches!(self.faults[number].kind(), Fault::CrashInCompoundWrite { .. }));
-        Ok(())
-    }
-
-    /// A fault strikes whose trigger has fired.
-    #[inline(never)]
-    pub(crate) fn fault_strikes(&mut self, adapter: &mut dyn AnyAdapter, number: usize) -> Checked {
-        if self.is_healed() {
-            return Ok(());
-        }
-        self.counts[FaultClass::Ambush] += 1;
-        self.strike(adapter, number)
-    }
-
-    /// Lets a fault take effect, and schedules its end.
-    fn strike(&mut self, adapter: &mut dyn AnyAdapter, number: usize) -> Checked {
-        let fault = self.faults[number];
-        let strikes = || What::Fault { number, says: self.cluster.subject.words_for(fault) };
-        // Timelines show each call of a fault point that returns true, and each task that is held. Often there is none.
-        if !matches!(fault.kind(), Fault::Buggify { .. } | Fault::HoldTasks { .. }) {
-            self.trace.note(self.cluster.now_ns, None, Source::Fault(number), strikes);
-        }
-        self.note_large_change();
-        self.trace.leads_to(Source::Fault(number));
-        // A tape has a crash for each of the nodes that crash together, and a latency for each message that was held.
-        if let Some(taped) = &mut self.taped
-            && !matches!(fault.kind(), Fault::CrashTogether { .. } | Fault::Hold { .. })
-        {
-            taped.fault(self.cluster.now_ns, number, fault);
-        }
-        if let Some(ends_in_ns) = self.take_effect(adapter, number, fault)? {
-            self.queue.push(self.cluster.now_ns.saturating_add(ends_in_ns), Event::FaultEnds { fault: number });
-        }
-        Ok(())
-    }
-
-    /// Does what the fault says. Returns after what time [`fault_ends`](Self::fault_ends) must undo it, in ns. `None`
-    /// where nothing is to undo, because the fault ends by itself or cannot strike now.
-    fn take_effect(
+    /// Does what `fault` says. Returns after what time in ns it is to be [undone](Self::undo). `None` if there is
+    /// nothing to undo, because it ends by itself or cannot take effect now.
+    pub(crate) fn inject(
         &mut self,
         adapter: &mut dyn AnyAdapter,
-        number: usize,
-        fault: Fault,
-    ) -> Result<Option<u64>, Box<Violation>> {
-        if let Some((nodes, class)) = self.machines_of(fault) {
-            self.counts[class] += nodes.intersection(self.cluster.running).len() as u64;
-            self.notify_machines(adapter, nodes, MachineEvent::Begins(fault.kind()))?;
-            return Ok((!fault.breaks_clocks()).then(|| fault.lasts_ns()));
+        owner: Owner,
+        fault: &Injection,
+    ) -> Checked<Option<u64>> {
+        let (hosts, for_ns, number) = (fault.hosts, fault.for_ns, owner.number());
+        let end = fault.effect.has_length().then(|| fault.lasts_ns());
+        if let Some(class) = (self.cluster.subject.platform.own_faults)(&fault.effect) {
+            self.counts[class] += hosts.intersection(self.cluster.running).len() as u64;
+            return self.notify_machines(adapter, hosts, ToMachine::Inject(*fault)).map(|()| end);
         }
-        let nodes = fault.struck().unwrap_or_default();
-        match fault.kind() {
-            Fault::Partition { for_ns, .. }
-            | Fault::OneWayPartition { for_ns, .. }
-            | Fault::Cut { for_ns, .. }
-            | Fault::ClientPartition { for_ns, .. }
-            | Fault::Clog { for_ns, .. } => {
-                self.cut_links(fault);
-                Ok(Some(for_ns))
-            }
-            Fault::Hold { kind, room, until, after_ns, for_ns } => {
+        match fault.effect {
+            Effect::Partition { .. } => self.close_links(owner, fault, Some(FaultClass::Partition)),
+            Effect::OneWayPartition { .. } => self.close_links(owner, fault, Some(FaultClass::OneWayPartition)),
+            Effect::Cut { shape, .. } => self.close_links(owner, fault, Some(class_of(shape))),
+            Effect::ClientPartition => self.close_links(owner, fault, Some(FaultClass::ClientPartition)),
+            // A clog is counted once for each message that it holds.
+            Effect::Clog { .. } => self.close_links(owner, fault, None),
+            Effect::Hold { kind, room, until, after_ns } => {
                 self.holds.push(Hold::new(number, kind, room, until, after_ns));
-                Ok(Some(for_ns))
             }
-            Fault::Crash { down_ns, .. } | Fault::CrashInCompoundWrite { down_ns, .. } => {
-                for node in self.cluster.members(nodes) {
-                    self.crash(adapter, node, number)?;
+            Effect::FaultPoints { groups, calls } => {
+                RunContext::with(|context| context.fault_points.enable(groups, calls))
+            }
+            Effect::Reseed { salt } => self.reseed(salt),
+            Effect::CrashTogether { apart_ns, order } => {
+                let down_ns = |node| apart_ns.saturating_mul(order.turn_of(node).into()).saturating_add(for_ns);
+                return self.crash_together(adapter, number, hosts, &down_ns).map(|()| None);
+            }
+            Effect::SlowDisk { extra_ns } => {
+                self.slow_disks(hosts, extra_ns, for_ns);
+                return Ok(None);
+            }
+            Effect::StallDisk => {
+                self.stall_disks(hosts, for_ns);
+                return Ok(None);
+            }
+            Effect::Wipe { ask_every_ns } => return Ok(self.wipe(adapter, only(hosts))?.then_some(ask_every_ns)),
+            Effect::BitRot => return Ok(self.rot(adapter, only(hosts), number)?.then_some(for_ns)),
+            Effect::LyingSync => return Ok(self.begin_lie(adapter, only(hosts)).then_some(for_ns)),
+            // Only machines have threads and system calls, and a run is measured after its end.
+            Effect::ReorderingPause { .. } | Effect::HoldThreads { .. } | Effect::MeasureGrowth => return Ok(None),
+            effect => {
+                if owner != Owner::Script && matches!(effect, Effect::FillDisk { .. } | Effect::Terminate) {
+                    self.causes_of_exits.push(number);
                 }
-                Ok(Some(down_ns))
-            }
-            Fault::ProcessCrash { down_ns, .. } => {
-                for node in self.cluster.members(nodes) {
-                    // A kill during a write is counted with what it leaves in the page cache.
-                    let is_idle = self.cluster.running.contains(node) && self.hosts[node].writes.is_empty();
-                    self.counts[FaultClass::ProcessCrash] += u64::from(is_idle && self.cluster.subject.is_service());
-                    self.kill(adapter, node, number)?;
+                // Whether a process can get a signal is decided before any of them has reacted.
+                let is_signal = owner != Owner::Script && effect == Effect::Terminate;
+                let reached =
+                    if is_signal { hosts.intersection(self.cluster.running).difference(self.paused) } else { hosts };
+                for node in self.cluster.members(reached) {
+                    self.inject_on(adapter, owner, &effect, node)?;
                 }
-                Ok(Some(down_ns))
             }
-            Fault::CrashTogether { down_ns, apart_ns, order, .. } => {
-                let down_ns = |place: u8| apart_ns.saturating_mul(place.into()).saturating_add(down_ns);
-                let group_of =
-                    |node| (0..).zip(order).find(|(group, _)| fault.hosts(NodeSet(1 << group)).contains(node));
-                let down_ns = |node| down_ns(group_of(node).map_or(0, |(_, place)| place));
-                self.crash_together(adapter, number, nodes, &down_ns).map(|()| None)
+        }
+        Ok(end)
+    }
+
+    /// The effects that are the same for each host.
+    fn inject_on(&mut self, adapter: &mut dyn AnyAdapter, owner: Owner, effect: &Effect, node: NodeId) -> Checked {
+        let (number, by_script) = (owner.number(), owner == Owner::Script);
+        if by_script {
+            self.take_over(adapter, effect, node);
+        }
+        match *effect {
+            Effect::Crash => return self.crash(adapter, node, number),
+            // After a script has ended a process, its machine must refuse connections.
+            Effect::Kill if by_script => return self.kill_program(adapter, node),
+            Effect::Terminate if by_script => return self.stop_program(adapter, node),
+            Effect::Kill => {
+                // A kill during a write is counted with what it leaves in the page cache.
+                let is_idle = self.cluster.running.contains(node) && self.hosts[node].writes.is_empty();
+                self.counts[FaultClass::ProcessCrash] += u64::from(is_idle && self.cluster.subject.platform.is_service);
+                return self.kill(adapter, node, number);
             }
-            Fault::Upgrade { down_ns, .. } => {
-                for node in self.cluster.members(nodes) {
-                    self.upgrade(adapter, node, number)?;
-                }
-                Ok(Some(down_ns))
+            Effect::Terminate => return self.terminate(adapter, node, number),
+            Effect::Upgrade => return self.upgrade(adapter, node, number),
+            Effect::LoseLog => return self.lose_log(adapter, node, number),
+            Effect::Pause => self.pause(node, number),
+            Effect::HoldTasks { polls, after, each_ns, times } => {
+                RunContext::change_process(node, |faults| {
+                    faults.hold = Some(TaskHold { polls, after, each_ns, times })
+                });
             }
-            Fault::Pause { for_ns, .. } => {
-                for node in self.cluster.members(nodes) {
-                    self.pause(node, number);
-                }
-                Ok(Some(for_ns))
+            Effect::DelayFiles { operations, each_ns } => {
+                RunContext::change_process(node, |faults| faults.file_delay = Some((operations, each_ns)));
             }
-            Fault::StepClock { by_ns, .. } => {
-                self.set_clocks(adapter, nodes, by_ns);
-                Ok(None)
+            Effect::FailWrites { error, .. } => _ = self.hosts[node].failing.get_or_insert((number, error)),
+            Effect::FillDisk { room_bytes } => {
+                RunContext::change_process(node, |faults| _ = faults.room_bytes.get_or_insert(room_bytes.into()));
+                self.counts[FaultClass::DiskFull] += u64::from(self.cluster.subject.has_files && !by_script);
             }
-            Fault::FreezeClock { for_ns, .. } => {
-                self.stop_clocks(adapter, nodes);
-                Ok(Some(for_ns))
+            // As on Linux, a script sets only the wall clock back.
+            Effect::StepClock { by_ns: by_ns @ ..0 } if by_script => {
+                RunContext::change_process(node, |faults| {
+                    faults.wall_lag_ns = faults.wall_lag_ns.saturating_add(by_ns.unsigned_abs())
+                });
             }
-            Fault::SlowDisk { extra_ns, for_ns, .. } => {
-                self.slow_disks(nodes, extra_ns, for_ns);
-                Ok(None)
+            Effect::StepClock { by_ns } => self.set_clock(adapter, node, by_ns),
+            Effect::FreezeClock => self.stop_clock(adapter, node),
+            _ => unreachable!("`inject` has no arm for {effect:?}"),
+        }
+        Ok(())
+    }
+
+    /// The order of a script counts even if a fault of the schedule has had the same effect on `node` already.
+    fn take_over(&mut self, adapter: &mut dyn AnyAdapter, effect: &Effect, node: NodeId) {
+        let host = &mut self.hosts[node];
+        match effect {
+            Effect::Crash if host.downed_by.is_some() => {
+                host.downed_by = Some(FOR_GOOD);
+                self.lose_cache(adapter, node);
             }
-            Fault::StallDisk { for_ns, .. } => {
-                self.stall_disks(nodes, for_ns);
-                Ok(None)
-            }
-            Fault::FailWrites { error, for_ns, down_ns, .. } => {
-                for node in self.cluster.members(nodes) {
-                    self.hosts[node].failing.get_or_insert((number, error));
-                }
-                Ok(Some(for_ns.saturating_add(down_ns)))
-            }
-            Fault::LoseLog { node, down_ns } => self.lose_log(adapter, node, number).map(|()| Some(down_ns)),
-            Fault::Wipe { node, ask_every_ns } => Ok(self.wipe(adapter, node)?.then_some(ask_every_ns)),
-            Fault::BitRot { node, down_ns } => Ok(self.rot(adapter, node, number)?.then_some(down_ns)),
-            Fault::Buggify { groups, calls } => {
-                Points::enable(groups, calls);
-                Ok(None)
-            }
-            Fault::HoldTasks { polls, after, each_ns, times, .. } => {
-                for node in self.cluster.members(nodes) {
-                    Points::change(node, |faults| faults.hold = Some(TaskHold { polls, after, each_ns, times }));
-                }
-                Ok(None)
-            }
-            Fault::DelayFiles { operations, each_ns, .. } => {
-                for node in self.cluster.members(nodes) {
-                    Points::change(node, |faults| faults.file_delay = Some((operations, each_ns)));
-                }
-                Ok(None)
-            }
-            Fault::FillDisk { room_bytes, for_ns, .. } => {
-                self.fill_disks(number, nodes, room_bytes);
-                Ok(Some(for_ns))
-            }
-            Fault::Terminate { down_ns, .. } => self.terminate(adapter, number, nodes).map(|()| Some(down_ns)),
-            Fault::MeasureGrowth {}
-            | Fault::OnGroups(_)
-            | Fault::Burst { .. }
-            | Fault::AtCall { .. }
-            | Fault::ReorderingPause { .. }
-            | Fault::HoldThreads { .. } => Ok(None),
-            Fault::Redraw { salt } => {
-                self.redraw(salt);
-                Ok(None)
-            }
-            Fault::LyingSync { node, for_ns } => Ok(self.begin_lie(adapter, node).then_some(for_ns)),
+            Effect::Pause => host.paused_by = host.paused_by.and(Some(FOR_GOOD)),
+            Effect::FailWrites { .. } | Effect::FillDisk { .. } => self.keep_faults_of_scripts(node),
+            _ => {}
         }
     }
 
-    /// Closes the links that the fault names.
-    fn cut_links(&mut self, fault: Fault) {
-        let class = match fault.kind() {
-            Fault::Partition { .. } => Some(FaultClass::Partition),
-            Fault::OneWayPartition { .. } => Some(FaultClass::OneWayPartition),
-            Fault::Cut { shape, .. } => Some(class_of(shape)),
-            Fault::ClientPartition { .. } => Some(FaultClass::ClientPartition),
-            // A clog is counted once for each message that it holds.
-            _ => None,
-        };
+    fn close_links(&mut self, owner: Owner, fault: &Injection, class: Option<FaultClass>) {
         if let Some(class) = class {
             self.counts[class] += 1;
         }
-        self.links.cut(fault);
+        if owner == Owner::Script { self.links.change_by_script(fault, true) } else { self.links.cut(*fault) }
     }
 
-    /// Undoes what a fault has done. After a [`Wipe`](Fault::Wipe), the operator asks for a replacement instead.
-    #[inline(never)]
-    pub(crate) fn fault_ends(&mut self, adapter: &mut dyn AnyAdapter, number: usize) -> Checked {
-        // From here on, nodes outside the healed set stay broken until the run ends.
-        if self.is_healed() {
-            return Ok(());
+    /// Undoes what `fault` has done. After a [wipe](Effect::Wipe), the operator asks for a replacement instead.
+    pub(crate) fn undo(&mut self, adapter: &mut dyn AnyAdapter, owner: Owner, fault: &Injection) -> Checked {
+        let (hosts, number) = (fault.hosts, owner.number());
+        if (self.cluster.subject.platform.own_faults)(&fault.effect).is_some() {
+            return self.notify_machines(adapter, hosts, ToMachine::Undo(*fault));
         }
-        if let Fault::AtCall { .. } = self.faults[number] {
-            if self.awaited_call == Some(number) {
-                self.end_wait_for_call(None);
-            }
-            return Ok(());
-        }
-        let fault = self.faults[number];
-        self.note_large_change();
-        let ends = || What::FaultEnds { number, says: self.cluster.subject.words_for(fault) };
-        self.trace.note(self.cluster.now_ns, None, Source::Fault(number), ends);
-        if let Some(taped) = &mut self.taped
-            && !matches!(fault.kind(), Fault::Wipe { .. })
-        {
-            taped.fault_ends(self.cluster.now_ns, number, None);
-        }
-        if let Some((nodes, _)) = self.machines_of(fault) {
-            return self.notify_machines(adapter, nodes, MachineEvent::Ends(fault.kind()));
-        }
-        let nodes = fault.struck().unwrap_or_default();
-        match fault.kind() {
-            Fault::Partition { .. }
-            | Fault::OneWayPartition { .. }
-            | Fault::Cut { .. }
-            | Fault::ClientPartition { .. } => self.links.heal(fault),
-            Fault::Clog { .. } => {
+        match fault.effect {
+            effect if effect.closes_links() && owner == Owner::Script => self.links.change_by_script(fault, false),
+            Effect::Clog { .. } => {
                 self.links.heal(fault);
                 self.release_held_messages();
             }
-            Fault::Hold { .. } => self.end_holds(adapter, |fault| fault == number),
-            Fault::Crash { .. }
-            | Fault::CrashInCompoundWrite { .. }
-            | Fault::ProcessCrash { .. }
-            | Fault::Upgrade { .. } => {
-                for node in self.cluster.members(nodes) {
-                    self.restart(adapter, node, number)?;
+            effect if effect.closes_links() || effect == Effect::ClientPartition => self.links.heal(fault),
+            Effect::Hold { .. } => self.end_holds(adapter, |hold| hold == number),
+            effect => {
+                self.causes_of_exits.retain(|cause| *cause != number);
+                for node in self.cluster.members(hosts) {
+                    self.undo_on(adapter, owner, &effect, node)?;
                 }
             }
-            Fault::Pause { .. } => {
-                for node in self.cluster.members(nodes) {
-                    self.resume(adapter, node, number);
-                }
-            }
-            Fault::FreezeClock { .. } => {
-                for node in self.cluster.members(nodes) {
-                    self.restart_clock(adapter, node);
-                }
-            }
-            Fault::FailWrites { .. } => {
-                for node in self.cluster.members(nodes) {
-                    self.hosts[node].failing.take_if(|(fault, _)| *fault == number);
-                    self.restart(adapter, node, number)?;
-                }
-            }
-            Fault::FillDisk { .. } | Fault::Terminate { .. } => {
-                self.end_cause_of_exits(adapter, number, nodes)?;
-            }
-            Fault::LoseLog { node, .. } | Fault::BitRot { node, .. } => self.restart(adapter, node, number)?,
-            Fault::LyingSync { node, .. } => self.end_lie(adapter, node)?,
-            Fault::Wipe { node, ask_every_ns } => self.replace(adapter, node, number, ask_every_ns)?,
-            Fault::SlowDisk { .. }
-            | Fault::StallDisk { .. }
-            | Fault::StepClock { .. }
-            | Fault::Redraw { .. }
-            | Fault::Buggify { .. }
-            | Fault::HoldTasks { .. }
-            | Fault::DelayFiles { .. }
-            | Fault::MeasureGrowth {}
-            | Fault::OnGroups(_)
-            | Fault::Burst { .. }
-            | Fault::AtCall { .. }
-            | Fault::ReorderingPause { .. }
-            | Fault::HoldThreads { .. }
-            | Fault::CrashTogether { .. } => {}
         }
         Ok(())
     }
+
+    fn undo_on(&mut self, adapter: &mut dyn AnyAdapter, owner: Owner, effect: &Effect, node: NodeId) -> Checked {
+        let (number, by_script) = (owner.number(), owner == Owner::Script);
+        match *effect {
+            Effect::Kill if by_script => return self.restart_program(adapter, node),
+            Effect::Pause if by_script => self.resume_at_once(adapter, node),
+            Effect::FailWrites { .. } if by_script => self.hosts[node].failing = None,
+            Effect::FillDisk { .. } if by_script => RunContext::change_process(node, |faults| faults.room_bytes = None),
+            Effect::Crash | Effect::Kill | Effect::Upgrade | Effect::LoseLog | Effect::BitRot => {
+                return self.restart(adapter, node, number);
+            }
+            Effect::Pause => self.resume(adapter, node, number),
+            Effect::FreezeClock => self.restart_clock(adapter, node),
+            Effect::FailWrites { .. } => {
+                self.hosts[node].failing.take_if(|(cause, _)| *cause == number);
+                return self.restart(adapter, node, number);
+            }
+            Effect::FillDisk { .. } | Effect::Terminate => return self.end_cause_of_exits(adapter, node, number),
+            Effect::LyingSync => return self.end_lie(adapter, node),
+            Effect::Wipe { ask_every_ns } => return self.replace(adapter, node, number, ask_every_ns),
+            _ => {}
+        }
+        Ok(())
+    }
+
+    /// Tells those of `nodes` that are up of `event`.
+    #[cold]
+    pub(crate) fn notify_machines(
+        &mut self,
+        adapter: &mut dyn AnyAdapter,
+        nodes: HostSet,
+        event: ToMachine,
+    ) -> Checked {
+        for node in self.cluster.members(nodes) {
+            self.step_node(adapter, node, AnyInput::Machine(Box::new(event)))?;
+        }
+        Ok(())
+    }
+}
+
+/// The host of an effect that [has one](Effect::loses_durable_data).
+fn only(hosts: HostSet) -> NodeId {
+    hosts.first().expect("the schedule is valid")
 }

@@ -6,6 +6,6 @@ pub(crate) mod calls;
 pub(crate) mod clocks;
 pub(crate) mod damage;
 pub(crate) mod injection;
-pub(crate) mod machines;
 pub(crate) mod outages;
 pub(crate) mod processes;
+pub(crate) mod steps;

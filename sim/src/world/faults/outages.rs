@@ -1,12 +1,12 @@
 //! Nodes that crash, restart, and are paused.
 
 use crate::base::{HostSet, NodeId};
-use crate::plan::{FaultClass, Moment};
+use crate::schedule::{FaultClass, Moment};
 use crate::subject::AnyAdapter;
 use crate::trace::{Change, Source, What};
 use crate::world::{Checked, Event, NEVER, Observer, Simulator};
 
-/// `fault` is the number of a fault in the plan, or [`FOR_GOOD`](crate::world::nodes::host::FOR_GOOD). A node that it
+/// `fault` is the number of an entry of the schedule, or [`FOR_GOOD`](crate::world::nodes::host::FOR_GOOD). A node that it
 /// takes down or pauses comes back when the same fault ends.
 impl<O: Observer> Simulator<O> {
     // ---- Crashes ----
@@ -122,8 +122,10 @@ impl<O: Observer> Simulator<O> {
         if self.is_healed() {
             return Ok(());
         }
-        let ends =
-            || What::FaultEnds { number: fault, says: format!("{} of {{{node}}}", self.cluster.subject.crash_word()) };
+        let ends = || What::FaultEnds {
+            number: fault,
+            says: format!("{} of {{{node}}}", self.cluster.subject.platform.crash),
+        };
         self.trace.note(self.cluster.now_ns, Some(node), Source::Fault(fault), ends);
         if let Some(taped) = &mut self.taped {
             taped.fault_ends(self.cluster.now_ns, fault, Some(node));

@@ -1,7 +1,7 @@
 //! How long a healed set may take to settle.
 
 use crate::base::NodeSet;
-use crate::plan::Heal;
+use crate::schedule::RecoveryPhase;
 use crate::world::{Observer, Simulator};
 
 /// The healed set must settle within this many longest election timeouts, plus the time for what is under way when the
@@ -23,15 +23,15 @@ const ROUND_TRIPS_PER_ENTRY: u64 = 2;
 impl<O: Observer> Simulator<O> {
     /// The time in ns from the end of the faults in which a healed set must settle. `nodes` are the healed set and the
     /// learners that must keep up with it.
-    pub(super) fn settles_within_ns(&self, heal: &Heal, nodes: NodeSet) -> u64 {
-        let plan = &self.cluster.plan;
-        let (latency_ns, write_ns) = (plan.network.latency_ns.1, plan.disk.write_ns.1);
+    pub(super) fn settles_within_ns(&self, heal: &RecoveryPhase, nodes: NodeSet) -> u64 {
+        let schedule = &self.cluster.schedule;
+        let (latency_ns, write_ns) = (schedule.network.latency_ns.1, schedule.disk.write_ns.1);
         // The timeouts of a node with a slow clock are longer. No clock in a plan loses more than half of the time.
-        let slowest_ppm = plan.clock_drift_ppm.iter().map(|drift_ppm| 1_000_000 + i64::from(*drift_ppm)).min();
+        let slowest_ppm = schedule.clock_drift_ppm.iter().map(|drift_ppm| 1_000_000 + i64::from(*drift_ppm)).min();
         let slowest_ppm = slowest_ppm.unwrap_or(1_000_000).clamp(500_000, 1_000_000) as u64;
         let longest_ns = heal.election_timeout_ns.1 * 1_000 / (slowest_ppm / 1_000);
-        let tail_ns = plan.links.iter().map(|link| link.tail_ns.max(link.latency_ns.1)).max().unwrap_or(0);
-        let under_way_ns = latency_ns.max(tail_ns) + plan.network.reordering_ns + write_ns + self.slowed_by_ns;
+        let tail_ns = schedule.links.iter().map(|link| link.tail_ns.max(link.latency_ns.1)).max().unwrap_or(0);
+        let under_way_ns = latency_ns.max(tail_ns) + schedule.network.reordering_ns + write_ns + self.slowed_by_ns;
         let missing = self.missing_entries(nodes);
         let resent_ns = (2 * latency_ns + write_ns).saturating_mul(ROUND_TRIPS_PER_ENTRY * missing);
         // A node that does not accept a clock that goes back does nothing until the clock has caught up.

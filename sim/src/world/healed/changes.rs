@@ -1,7 +1,8 @@
 //! The checker [`CHANGES_END`]: the configuration of the settled healed set is the one that an operator has asked for last.
 
-use crate::base::{About, Membership, NodeId, PerNode, Violation};
-use crate::plan::Operation;
+use crate::base::{About, Membership, NodeId, PerNode};
+use crate::findings::Finding;
+use crate::schedule::Operation;
 use crate::world::{Observer, Simulator};
 
 /// A checker for [`Subject::CHECKERS`](crate::Subject::CHECKERS) of a Raft. It needs
@@ -81,7 +82,7 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// Says how the configuration of `leader` differs from the goal of the last accepted change.
-    pub(super) fn find_unfinished_change(&self, leader: NodeId) -> Option<Box<Violation>> {
+    pub(super) fn find_unfinished_change(&self, leader: NodeId) -> Option<Box<Finding>> {
         let committed = &self.cluster.view.committed;
         let is_committed = |begun: &&Begun| committed.at(begun.index).is_some_and(|entry| entry.term == begun.term);
         let last = self.member_changes.appended.iter().rfind(is_committed)?;
@@ -95,11 +96,7 @@ impl<O: Observer> Simulator<O> {
                 !goal.voters.difference(now.voters).difference(working).is_empty() || !goal.is_quorum(working);
             may_wait || (now.voters, now.learners) == (goal.voters, goal.learners)
         };
-        (!is_excused(&goal) && !self.member_changes.asked[last.asked..].iter().any(is_excused)).then(|| {
-            let detail = format!(
-                "{node} has accepted the change to {goal} at index {index}, but {leader} leads the settled core with {now}"
-            );
-            Violation::new(CHANGES_END.name, detail)
-        })
+        (!is_excused(&goal) && !self.member_changes.asked[last.asked..].iter().any(is_excused))
+            .then(|| Finding::UnfinishedChange { node, goal, index, leader, now }.boxed())
     }
 }

@@ -4,6 +4,7 @@ use super::HealedPhase;
 use super::phase::{Demand, FinalRequest};
 use super::serving::ATTEMPTS;
 use crate::base::NodeId;
+use crate::findings::Finding;
 use crate::subject::{AnyAdapter, Command, RequestId};
 use crate::world::{ClientRequest, Event, MOST_DRAWS, Observer, Simulator};
 
@@ -96,20 +97,17 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// Names a final request that a node has not answered, or that the leader has refused. `None` if there is none.
-    pub(super) fn find_unanswered(&self) -> Option<String> {
+    pub(super) fn find_unanswered(&self) -> Option<Finding> {
         self.healed_phase.as_ref()?.final_requests.iter().find_map(|request| {
-            let (FinalRequest { node, demand, is_done, .. }, (_, number)) = (request, request.id.shown());
-            if self.hosts[*node].requests.iter().any(|(id, _)| *id == request.id) {
-                return Some(format!(
-                    "{node} was given request {number} after the core had settled, and never answered it"
-                ));
+            let FinalRequest { node, id, demand, is_done, .. } = *request;
+            match demand {
+                _ if self.hosts[node].requests.iter().any(|(open, _)| *open == id) => {
+                    Some(Finding::UnansweredFinalRequest { node, id })
+                }
+                Demand::Write if !is_done => Some(Finding::RefusedFinalWrite { node, id }),
+                Demand::Read if !is_done => Some(Finding::RefusedFinalRead { node, id }),
+                _ => None,
             }
-            let refused = match demand {
-                Demand::Answer => return None,
-                Demand::Write => "write",
-                Demand::Read => "read",
-            };
-            (!is_done).then(|| format!("{node} leads the settled core, and refused request {number}, a {refused}"))
         })
     }
 
@@ -118,7 +116,7 @@ impl<O: Observer> Simulator<O> {
     ///
     /// This is about voters of the healed set, which keep up with a leader that commits, and so must know the outcome.
     /// It is also about connected nodes that know that they were removed: nobody will tell them.
-    pub(super) fn find_unended(&self) -> Option<String> {
+    pub(super) fn find_unended(&self) -> Option<Finding> {
         let HealedPhase { healed, bystanders, settled_under: Some((leader, _)), .. } = *self.healed_phase.as_ref()?
         else {
             return None;
@@ -130,15 +128,10 @@ impl<O: Observer> Simulator<O> {
         let removed = self.cluster.members(bystanders).filter(is_removed);
         self.voters_of(leader, healed).chain(removed).find_map(|node| {
             let host = &self.hosts[node];
-            let what = match host.requests.first() {
-                Some((id, _)) => {
-                    let (client, number) = id.shown();
-                    format!("neither answered request {number} of client {client} nor given it up")
-                }
-                None if host.operations > 0 => "not said what became of an operation that it was asked for".into(),
-                None => return None,
-            };
-            Some(format!("{node} has {what}, and the core has long settled"))
+            match host.requests.first() {
+                Some((id, _)) => Some(Finding::UnendedRequest { node, id: *id }),
+                None => (host.operations > 0).then_some(Finding::UnendedOperation { node }),
+            }
         })
     }
 }

@@ -6,7 +6,8 @@
 use super::HealedPhase;
 use super::load::Part;
 use crate::base::{Kind, NodeId};
-use crate::plan::Operation;
+use crate::findings::Finding;
+use crate::schedule::Operation;
 use crate::subject::AnyAdapter;
 use crate::world::{Client, Event, Observer, Simulator};
 
@@ -130,15 +131,18 @@ impl<O: Observer> Simulator<O> {
     }
 
     fn is_short_round(&self, began_ns: u64) -> bool {
-        let shortest_ns = self.cluster.plan.heal.as_ref().map_or(0, |heal| heal.election_timeout_ns.0);
+        let shortest_ns = self.cluster.schedule.recovery.as_ref().map_or(0, |heal| heal.election_timeout_ns.0);
         self.cluster.now_ns - began_ns <= shortest_ns / 2
     }
 
     /// Says that the newcomer is still a learner. `None` if there is no newcomer.
-    pub(super) fn find_waiting_newcomer(&self, leader: NodeId) -> Option<String> {
+    pub(super) fn find_waiting_newcomer(&self, leader: NodeId) -> Option<Finding> {
         let Newcomer { node, is_idle, .. } = self.newcomer()?;
-        let load = if is_idle { "nobody writes" } else { "clients write all the time" };
-        Some(format!("{node} was to get a vote, and {leader} leaves it a learner while {load}"))
+        Some(if is_idle {
+            Finding::NoPromotionWhenIdle { node, leader }
+        } else {
+            Finding::NoPromotionUnderLoad { node, leader }
+        })
     }
 
     /// Called when the time for the healed set is up. If the newcomer cannot follow so many writes, the busy client

@@ -1,7 +1,8 @@
 //! The checker `leftovers`: the [sizes](crate::Options::empty_when_idle) of work in progress come down to 0 in an idle cluster.
 
 use super::bound::STABLE_FOR;
-use crate::base::{About, FailureKind, NodeId, Violation};
+use crate::base::{About, NodeId};
+use crate::findings::Finding;
 use crate::subject::{AnyAdapter, AnyNode};
 use crate::world::{Observer, Simulator};
 
@@ -26,9 +27,7 @@ impl<O: Observer> Simulator<O> {
         for node in self.working_members(leader).filter(|_| !names.is_empty()) {
             let all = self.cluster.node(adapter, node).map(AnyNode::sizes).unwrap_or_default();
             if let Some(name) = names.iter().find(|name| all.iter().all(|(other, _)| other != *name)) {
-                let detail =
-                    format!("Options::empty_when_idle names {name:?}, but the sizes of {node} have no such name");
-                self.fail(FailureKind::Crash, &Violation::new("crash", detail));
+                self.fail(Finding::UnknownSize { name: (*name).to_owned(), node });
             }
             let left = all.into_iter().filter(|(name, size)| *size > 0 && names.contains(name));
             sizes.extend(left.map(|(name, size)| (node, name, size)));
@@ -44,8 +43,7 @@ impl<O: Observer> Simulator<O> {
             phase.leftovers = Some(Leftovers { sizes, looks });
             return true;
         }
-        let detail = format!("{node} still has {size} {name}, and the core has long been idle");
-        self.fail(FailureKind::Liveness, &Violation::new(LEFTOVERS.name, detail));
+        self.fail(Finding::Leftovers { node, size, name: name.to_owned() });
         false
     }
 }

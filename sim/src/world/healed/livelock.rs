@@ -45,7 +45,7 @@ impl<O: Observer> Simulator<O> {
     pub(crate) fn check_livelock(&mut self, scale: u64) {
         let Some(phase) = self.healed_phase.as_mut().filter(|phase| phase.settled_under.is_none()) else { return };
         let cluster = &self.cluster;
-        let indexes = cluster.members(NodeSet::all(cluster.plan.nodes)).map(|node| cluster.seen(node).commit_index);
+        let indexes = cluster.members(NodeSet::all(cluster.schedule.nodes)).map(|node| cluster.seen(node).commit_index);
         let committed = indexes.fold(0, u64::wrapping_add);
         let now = Sample { at_ns: cluster.now_ns, events: self.trace.events, committed };
         let before = phase.stalled_since.filter(|before| before.committed == committed).unwrap_or(now);

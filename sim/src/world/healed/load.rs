@@ -5,6 +5,7 @@
 
 use super::HealedPhase;
 use crate::base::{Kind, NodeId};
+use crate::findings::Finding;
 use crate::subject::AnyAdapter;
 use crate::world::{Checked, Client, Event, Observer, Simulator};
 
@@ -80,7 +81,7 @@ impl<O: Observer> Simulator<O> {
 
     /// The longest time from an append to its acknowledgement.
     fn round_trip_ns(&self) -> u64 {
-        2 * self.cluster.plan.network.latency_ns.1 + self.cluster.plan.disk.write_ns.1
+        2 * self.cluster.schedule.network.latency_ns.1 + self.cluster.schedule.disk.write_ns.1
     }
 
     /// Returns the number of the new client.
@@ -133,17 +134,17 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// Says why the load goes on. `None` if there is none, or if it may end.
-    pub(super) fn find_unmet_goal(&self) -> Option<String> {
+    pub(super) fn find_unmet_goal(&self) -> Option<Finding> {
         let HealedPhase { healed, transfer_to, load, .. } = self.healed_phase.as_ref()?;
         match (load.as_ref()?.goal, self.leader_of(*healed)) {
             (Goal::Transfer { until_ns }, _) => {
-                transfer_to.filter(|_| self.cluster.now_ns < until_ns).map(|to| format!("{to} does not lead yet"))
+                transfer_to.filter(|_| self.cluster.now_ns < until_ns).map(|to| Finding::OpenTransfer { to })
             }
             (Goal::Recovery { .. }, Err(problem)) => Some(problem),
             (Goal::Recovery { index }, Ok((leader, _))) => {
                 let node =
                     self.voters_of(leader, *healed).find(|node| self.cluster.seen(*node).commit_index < index)?;
-                Some(format!("{node} does not catch up to entry {index} while clients write all the time"))
+                Some(Finding::BehindUnderLoad { node, index })
             }
         }
     }

@@ -2,7 +2,7 @@
 
 use super::HealedPhase;
 use crate::base::{NodeId, NodeSet};
-use crate::plan::Outside;
+use crate::schedule::OutsideState;
 use crate::subject::AnyAdapter;
 use crate::world::{Checked, Observer, Simulator};
 
@@ -35,7 +35,7 @@ impl<O: Observer> Simulator<O> {
             self.links.calm(healed.union(others).union(hung).into());
         }
         for node in self.cluster.members(broken) {
-            self.break_for_good(adapter, node, Outside::CutOff)?;
+            self.break_for_good(adapter, node, OutsideState::CutOff)?;
         }
         Ok(())
     }

@@ -1,4 +1,4 @@
-//! The healed phase ([`Heal`]): one quorum of nodes, the healed set, works normally from here on, and all other nodes
+//! The healed phase ([`RecoveryPhase`]): one quorum of nodes, the healed set, works normally from here on, and all other nodes
 //! stay broken. The healed set must elect a leader and commit within a bound, and then stay as it is.
 //!
 //! | What | Files |
@@ -33,8 +33,9 @@ pub(crate) use phase::HealedPhase;
 pub use serving::MEMBERS_SERVE;
 pub use split_votes::SPLIT_VOTES;
 
-use crate::base::{Kind, NodeId, NodeSet, Points, Violation};
-use crate::plan::{Fault, FaultClass, Heal, Outside};
+use crate::base::{HostSet, Kind, NodeId, NodeSet};
+use crate::context::RunContext;
+use crate::schedule::{Effect, FaultClass, Injection, OutsideState, RecoveryPhase};
 use crate::subject::{AnyAdapter, Role};
 use crate::trace::{Source, What};
 use crate::world::{Checked, Client, FOR_GOOD, Observer, Simulator};
@@ -69,7 +70,7 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// Ends the faults, chooses the healed set, and lets it begin to recover.
-    pub(crate) fn begin_healed_phase(&mut self, adapter: &mut dyn AnyAdapter, heal: &Heal) -> Checked {
+    pub(crate) fn begin_healed_phase(&mut self, adapter: &mut dyn AnyAdapter, heal: &RecoveryPhase) -> Checked {
         self.trace.note(self.cluster.now_ns, None, Source::Plan, || What::Heals);
         self.end_faults(adapter)?;
         let healed = self.recover_healed_set(adapter, heal)?;
@@ -85,7 +86,7 @@ impl<O: Observer> Simulator<O> {
             healed,
             bystanders,
             hung,
-            may_have_bystanders: heal.outside.contains(&Outside::Connected),
+            may_have_bystanders: heal.outside.contains(&OutsideState::Connected),
             membership_changes: self.cluster.view.membership_changes(),
             election_timeout_ns: heal.election_timeout_ns.1,
             deadline_ns,
@@ -130,7 +131,7 @@ impl<O: Observer> Simulator<O> {
         self.release_held_messages();
         self.end_holds(adapter, |_| true);
         self.ambushes.clear();
-        Points::disable_all();
+        RunContext::end_faults();
         self.settle_damage(adapter)
     }
 
@@ -161,21 +162,16 @@ impl<O: Observer> Simulator<O> {
     // ---- Nodes outside the healed set ----
 
     /// Draws the state of each node outside the healed set, and puts the node into that state.
-    fn break_others(
-        &mut self,
-        adapter: &mut dyn AnyAdapter,
-        heal: &Heal,
-        healed: NodeSet,
-    ) -> Result<Others, Box<Violation>> {
+    fn break_others(&mut self, adapter: &mut dyn AnyAdapter, heal: &RecoveryPhase, healed: NodeSet) -> Checked<Others> {
         let mut others = Others::default();
-        for node in NodeId::all(self.cluster.plan.nodes).filter(|node| !healed.contains(*node)) {
+        for node in NodeId::all(self.cluster.schedule.nodes).filter(|node| !healed.contains(*node)) {
             let state = self.draw_state(adapter, heal, healed, node);
             self.lose_messages_from(node);
             self.break_for_good(adapter, node, state)?;
             others.words += &format!("; {node} {state:?}");
             match state {
-                Outside::Connected => others.bystanders = others.bystanders.with(node),
-                Outside::HungDisk => others.hung = others.hung.with(node),
+                OutsideState::Connected => others.bystanders = others.bystanders.with(node),
+                OutsideState::HungDisk => others.hung = others.hung.with(node),
                 _ => {}
             }
         }
@@ -183,48 +179,55 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// Draws one of the states that the plan allows, and in which `node` cannot keep the healed set from recovering.
-    fn draw_state(&self, adapter: &dyn AnyAdapter, heal: &Heal, healed: NodeSet, node: NodeId) -> Outside {
-        let memberships = self.memberships_that_give_votes(adapter, NodeSet::all(self.cluster.plan.nodes));
+    fn draw_state(
+        &self,
+        adapter: &dyn AnyAdapter,
+        heal: &RecoveryPhase,
+        healed: NodeSet,
+        node: NodeId,
+    ) -> OutsideState {
+        let memberships = self.memberships_that_give_votes(adapter, NodeSet::all(self.cluster.schedule.nodes));
         let has_vote = memberships.iter().any(|membership| membership.is_voter(node));
         let is_learner = memberships.iter().any(|membership| membership.is_learner(node));
         // The node uses a configuration in which the healed set is no quorum. Its messages could make the healed set
         // use it too.
         let own_memberships = self.memberships_used_by(adapter, NodeSet::default().with(node));
         let is_foreign = own_memberships.iter().any(|membership| !membership.is_quorum(healed));
-        let is_harmless = |state: &Outside| match state {
+        let is_harmless = |state: &OutsideState| match state {
             // The healed set must do without the votes of all other nodes, so a voter outside must not work normally.
             // It must also elect a leader of its own.
-            Outside::Connected => !has_vote && !is_foreign && !self.may_lead_without_vote(node),
+            OutsideState::Connected => !has_vote && !is_foreign && !self.may_lead_without_vote(node),
             // What a learner sends could still make the leader turn it into a voter. Then the healed set might be no
             // quorum any more.
-            Outside::Deaf => !is_learner && !is_foreign,
+            OutsideState::Deaf => !is_learner && !is_foreign,
             // As leader, it could still turn a learner into a voter, with the same effect.
-            Outside::HungDisk => !is_foreign && memberships.iter().all(|membership| membership.learners.is_empty()),
-            Outside::Down | Outside::Paused | Outside::CutOff | Outside::Mute => true,
-            Outside::Recovered => false,
+            OutsideState::HungDisk => {
+                !is_foreign && memberships.iter().all(|membership| membership.learners.is_empty())
+            }
+            OutsideState::Down | OutsideState::Paused | OutsideState::CutOff | OutsideState::Mute => true,
         };
-        let states: Vec<Outside> = heal.outside.iter().copied().filter(is_harmless).collect();
+        let states: Vec<OutsideState> = heal.outside.iter().copied().filter(is_harmless).collect();
         if self.damage_budget.gone().contains(node) {
-            return Outside::Down;
+            return OutsideState::Down;
         }
         let mut choice = self.choices.of_node(Kind::HealOutside, node);
         // Such a learner starts no elections, so it disturbs no protocol.
         if self.judges_learners()
-            && is_harmless(&Outside::Connected)
+            && is_harmless(&OutsideState::Connected)
             && !own_memberships.iter().any(|membership| membership.is_voter(node))
             && !self.learners_among(adapter, NodeSet::default().with(node), healed).is_empty()
             && choice.chance_ppm(WORKING_LEARNER_PPM)
         {
-            return Outside::Connected;
+            return OutsideState::Connected;
         }
         if states.is_empty() {
-            return Outside::Down;
+            return OutsideState::Down;
         }
         // A hung disk matters most on a leader, and must be tried there with and without load.
         let may_hang = self.cluster.subject.progresses_under_load
             && self.current_leader() == Some(node)
-            && states.contains(&Outside::HungDisk);
-        if may_hang && choice.chance_ppm(HUNG_LEADER_PPM) { Outside::HungDisk } else { *choice.pick(&states) }
+            && states.contains(&OutsideState::HungDisk);
+        if may_hang && choice.chance_ppm(HUNG_LEADER_PPM) { OutsideState::HungDisk } else { *choice.pick(&states) }
     }
 
     /// Whether `node` may lead for good although it has no vote: it leads already, or has had a vote and may not know that it is gone.
@@ -236,7 +239,7 @@ impl<O: Observer> Simulator<O> {
     }
 
     fn judges_learners(&self) -> bool {
-        let subject = self.cluster.subject;
+        let subject = &self.cluster.subject;
         subject.asks_for(MEMBERS_SERVE) || subject.asks_for(CHANGES_END) || !subject.options.empty_when_idle.is_empty()
     }
 
@@ -251,34 +254,33 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// Puts `node` into `state` until the run ends.
-    fn break_for_good(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, state: Outside) -> Checked {
-        let (one, all) = (NodeSet::default().with(node), NodeSet::all(self.cluster.plan.nodes));
-        let for_ns = u64::MAX;
-        let cut_off = Fault::Partition { side: one, for_ns };
+    fn break_for_good(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, state: OutsideState) -> Checked {
+        let (one, all) = (HostSet::only(node), self.cluster.all());
+        let cut_off = Injection::lasting(one, Effect::Partition { peers: None });
         let cut = match state {
             // The links are cut too, so that messages under way from this node are lost. One of them could still make
             // the leader turn the node into a voter.
-            Outside::Down => {
+            OutsideState::Down => {
                 self.links.cut(cut_off);
                 return self.crash(adapter, node, FOR_GOOD);
             }
-            Outside::Paused => {
+            OutsideState::Paused => {
                 self.links.cut(cut_off);
                 self.pause(node, FOR_GOOD);
                 return Ok(());
             }
-            Outside::Connected | Outside::Recovered => return self.recover(adapter, node),
-            Outside::HungDisk => {
+            OutsideState::Connected => return self.recover(adapter, node),
+            OutsideState::HungDisk => {
                 self.recover(adapter, node)?;
                 self.counts[FaultClass::DiskStall] += 1;
                 self.hosts[node].stalled_until_ns = u64::MAX;
                 return Ok(());
             }
-            Outside::CutOff => cut_off,
-            Outside::Mute => Fault::OneWayPartition { from: one, to: all, for_ns },
-            Outside::Deaf => Fault::OneWayPartition { from: all, to: one, for_ns },
+            OutsideState::CutOff => cut_off,
+            OutsideState::Mute => Injection::lasting(one, Effect::OneWayPartition { to: all }),
+            OutsideState::Deaf => Injection::lasting(all, Effect::OneWayPartition { to: one }),
         };
-        let class = if state == Outside::CutOff { FaultClass::Partition } else { FaultClass::OneWayPartition };
+        let class = if state == OutsideState::CutOff { FaultClass::Partition } else { FaultClass::OneWayPartition };
         self.counts[class] += 1;
         self.links.cut(cut);
         self.recover(adapter, node)

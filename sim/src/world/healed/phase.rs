@@ -7,7 +7,7 @@ use super::load::Load;
 use super::serving::Serving;
 use super::split_votes::Leaderless;
 use crate::base::{NodeId, NodeSet};
-use crate::plan::OperationClass;
+use crate::schedule::OperationClass;
 use crate::subject::RequestId;
 
 /// The healed set, how it is doing, and what it must still do. Times are nanoseconds.
@@ -16,9 +16,9 @@ pub(crate) struct HealedPhase {
     /// The nodes that work normally and must recover together.
     pub(crate) healed: NodeSet,
     /// Nodes without a vote that are not in the healed set and work normally too
-    /// ([`Outside::Connected`](crate::plan::heal::Outside::Connected)).
+    /// ([`Connected`](crate::schedule::OutsideState::Connected)).
     pub(crate) bystanders: NodeSet,
-    /// Voters outside the healed set that are connected and whose [disk hangs](crate::plan::heal::Outside::HungDisk).
+    /// Voters outside the healed set that are connected and whose [disk hangs](crate::schedule::OutsideState::HungDisk).
     /// One of them may lead at first.
     pub(crate) hung: NodeSet,
     /// True if the plan allows bystanders.

@@ -3,7 +3,7 @@
 
 use super::HealedPhase;
 use crate::base::{MAX_NODES, NodeId, NodeSet};
-use crate::plan::Network;
+use crate::schedule::Network;
 use crate::subject::{AnyAdapter, Command, RequestId, Response};
 use crate::trace::Source;
 use crate::world::{AnswerText, Event, MOST_DRAWS, Observer, Simulator};
@@ -16,7 +16,7 @@ const PROBE_PAUSE: u64 = 8;
 impl<O: Observer> Simulator<O> {
     /// The network between clients and nodes. Nothing goes wrong in it once the faults are over.
     pub(crate) fn client_network(&self) -> Network {
-        if self.is_healed() { self.cluster.plan.network.calm() } else { self.cluster.plan.network }
+        if self.is_healed() { self.cluster.schedule.network.calm() } else { self.cluster.schedule.network }
     }
 
     /// True if `client` is the probing client.

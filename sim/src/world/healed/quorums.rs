@@ -1,8 +1,9 @@
 //! Which nodes can make progress together, and the choice of the healed set: enough nodes to be a quorum of every
 //! configuration that one of them uses, and to elect one of them.
 
-use crate::base::{Kind, Membership, NodeId, NodeSet, Violation, sort_by_key};
-use crate::plan::Heal;
+use crate::base::{Kind, Membership, NodeId, NodeSet, sort_by_key};
+use crate::findings::Checked;
+use crate::schedule::RecoveryPhase;
 use crate::subject::AnyAdapter;
 use crate::world::{Observer, Simulator};
 
@@ -29,8 +30,8 @@ impl<O: Observer> Simulator<O> {
     pub(super) fn recover_healed_set(
         &mut self,
         adapter: &mut dyn AnyAdapter,
-        heal: &Heal,
-    ) -> Result<NodeSet, Box<Violation>> {
+        heal: &RecoveryPhase,
+    ) -> Checked<NodeSet> {
         let candidates = self.draw_candidates(adapter);
         let mut healed = NodeSet::default();
         // A node that restarts may use another configuration than before. So each one recovers before the next one is
@@ -56,7 +57,7 @@ impl<O: Observer> Simulator<O> {
     /// removed node may not know that it was removed. It would then campaign, and plain Raft has no protection against
     /// that.
     fn draw_candidates(&self, adapter: &dyn AnyAdapter) -> Vec<Candidate> {
-        let all = NodeSet::all(self.cluster.plan.nodes);
+        let all = NodeSet::all(self.cluster.schedule.nodes);
         let memberships = self.memberships_that_give_votes(adapter, all);
         let has_vote = |node: NodeId| memberships.iter().any(|membership| membership.is_voter(node));
         let is_stale = |node: &NodeId| {
@@ -145,7 +146,7 @@ impl<O: Observer> Simulator<O> {
     /// those by which any node will decide once it has applied its log.
     pub(crate) fn memberships_to_satisfy(&self, adapter: &dyn AnyAdapter, nodes: NodeSet) -> Vec<Membership> {
         let mut memberships = self.cluster.view.current_memberships(nodes);
-        memberships.extend(self.coming_memberships(adapter, NodeSet::all(self.cluster.plan.nodes)));
+        memberships.extend(self.coming_memberships(adapter, NodeSet::all(self.cluster.schedule.nodes)));
         memberships
     }
 

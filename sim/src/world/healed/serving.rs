@@ -2,7 +2,8 @@
 
 use super::HealedPhase;
 use super::load::MOST_UNCOMMITTED;
-use crate::base::{About, FailureKind, NodeId, NodeSet, Violation};
+use crate::base::{About, NodeId, NodeSet};
+use crate::findings::Finding;
 use crate::subject::{AnyAdapter, Command, Handle, RequestId, Response};
 use crate::world::{Client, Event, MOST_DRAWS, Observer, Simulator};
 
@@ -160,21 +161,23 @@ impl<O: Observer> Simulator<O> {
         }
         let what = if kind == Kind::Write { "writes" } else { "reads" };
         let role = if self.cluster.membership_of(node).is_learner(node) { "learner" } else { "voter" };
-        let detail = format!(
-            "the {role} {node} has neither carried out nor redirected any of {ATTEMPTS} {what} of client {}, and the core has settled",
-            client + 1
-        );
-        self.fail(FailureKind::Liveness, &Violation::new(MEMBERS_SERVE.name, detail));
+        let (requests, client) = (what.to_owned(), u64::from(client) + 1);
+        self.fail(Finding::MemberDoesNotServe {
+            role: role.to_owned(),
+            node,
+            attempts: ATTEMPTS as u64,
+            requests,
+            client,
+        });
         self.healed_phase.iter_mut().for_each(|phase| phase.serving = None);
     }
 
     /// Names a member that has not applied what was committed when the healed set settled.
-    pub(super) fn find_unapplied(&self, leader: NodeId) -> Option<Box<Violation>> {
+    pub(super) fn find_unapplied(&self, leader: NodeId) -> Option<Box<Finding>> {
         let applied = |node| self.cluster.seen(node).applied_index;
         let index = self.healed_phase.as_ref()?.write_index?;
         let is_checked = self.cluster.subject.asks_for(MEMBERS_SERVE) && applied(leader) > 0;
         let node = self.working_members(leader).find(|node| is_checked && applied(*node) < index)?;
-        let detail = format!("{node} has applied up to {}, and entry {index} has long been committed", applied(node));
-        Some(Violation::new(MEMBERS_SERVE.name, detail))
+        Some(Finding::NeverApplied { node, applied: applied(node), index }.boxed())
     }
 }

@@ -8,13 +8,12 @@ use super::HealedPhase;
 use super::bound::STABLE_FOR;
 use super::livelock::TIMEOUTS_WITHOUT_COMMIT;
 use super::load::MOST_UNCOMMITTED;
-use crate::base::{FailureKind, Kind, NodeId, NodeSet, Violation};
-use crate::plan::{Operation, OperationClass};
+use crate::base::{Kind, NodeId, NodeSet};
+use crate::findings::Finding;
+use crate::schedule::{Operation, OperationClass};
 use crate::subject::{AnyAdapter, Role};
 use crate::trace::{Source, What};
 use crate::world::{Checked, Observer, Simulator};
-
-const NAME: &str = "liveness";
 
 impl<O: Observer> Simulator<O> {
     // ---- After each event ----
@@ -30,7 +29,6 @@ impl<O: Observer> Simulator<O> {
         let Some(HealedPhase { healed, settled_under, write_index, load, newcomer, .. }) = self.healed_phase else {
             return Ok(());
         };
-        // `find_unsettled` would say the same, but it builds a text.
         let may_settle = write_index.is_some() && load.is_none() && newcomer.is_none();
         if settled_under.is_none() {
             self.count_leaderless_terms();
@@ -72,16 +70,17 @@ impl<O: Observer> Simulator<O> {
     fn leader_changed(&mut self, healed: NodeSet, before: (NodeId, u64)) {
         let problem = match self.leader_of(healed) {
             Err(problem) => problem,
-            Ok(now) if now != before => changed(before, now),
+            Ok((leader, term)) if (leader, term) != before => {
+                Finding::OtherLeader { leader, term, before: before.0, before_term: before.1 }
+            }
             Ok(_) => return,
         };
         let Some(phase) = &mut self.healed_phase else { return };
         if self.cluster.now_ns > phase.deadline_ns {
             let (leader, term) = before;
-            let detail = format!("the core settled under {leader} in term {term}, and did not stay so: {problem}");
-            return self.fail(FailureKind::Liveness, &Violation::new(NAME, detail));
+            return self.fail(Finding::Unsettled { leader, term, problem: problem.boxed() });
         }
-        self.trace.remark(|| format!("UNSETTLED {problem}"));
+        self.trace.remark(|| format!("UNSETTLED {}", problem.text()));
         phase.unsettle();
         self.ends_ns = phase.deadline_ns;
         self.schedule_probe();
@@ -107,21 +106,21 @@ impl<O: Observer> Simulator<O> {
             return true;
         }
         if let Some(problem) = problem {
-            let mut verdict = self.verdict_on_healed(adapter);
+            let (verdict, mut livelock) = (self.verdict_on_healed(adapter).boxed(), String::new());
             if self.healed_phase.as_ref().is_some_and(|phase| phase.livelock_ends_ns == Some(self.ends_ns)) {
-                verdict += &format!(
+                livelock = format!(
                     "\na livelock ended the time to recover early: the nodes were busy for \
                      {TIMEOUTS_WITHOUT_COMMIT} election timeouts, and committed nothing"
                 );
             }
-            self.fail(FailureKind::Liveness, &Violation::new(NAME, format!("{problem}; {verdict}")));
+            self.fail(Finding::NoProgress { problem: problem.boxed(), verdict, livelock });
             return false;
         }
         if let Some(HealedPhase { settled_under: Some((leader, _)), .. }) = self.healed_phase
             && self.has_working_quorum(leader)
         {
             for violation in [self.find_unapplied(leader), self.find_unfinished_change(leader)].into_iter().flatten() {
-                self.fail(FailureKind::Liveness, &violation);
+                self.fail(*violation);
             }
             if self.failure.is_none() && self.look_for_leftovers(adapter, leader) {
                 return self.allow_one_timeout();
@@ -208,19 +207,18 @@ impl<O: Observer> Simulator<O> {
     /// Nothing excuses a failure: the target is a voter of the healed set, has the whole log, and all nodes hear it.
     /// But a bystander that the leader does not know as a learner may have campaigned meanwhile. Then nothing is
     /// judged.
-    fn find_failed_transfer(&self) -> Option<String> {
+    fn find_failed_transfer(&self) -> Option<Finding> {
         let HealedPhase { transfer_to: Some(to), settled_under: Some((leader, _)), bystanders, .. } =
             *self.healed_phase.as_ref()?
         else {
             return None;
         };
         let is_disturbed = !bystanders.difference(self.cluster.membership_of(leader).learners).is_empty();
-        (!is_disturbed)
-            .then(|| format!("{to} was to be given the leadership of the settled core, and {leader} leads it"))
+        (!is_disturbed).then_some(Finding::FailedTransfer { to, leader })
     }
 
     /// Says whether a healed set that has failed could have succeeded.
-    fn verdict_on_healed(&self, adapter: &dyn AnyAdapter) -> String {
+    fn verdict_on_healed(&self, adapter: &dyn AnyAdapter) -> Finding {
         let healed = self.healed_phase.as_ref().map(|phase| phase.healed).unwrap_or_default();
         let memberships = self.cluster.view.current_memberships(healed);
         self.damage_budget.verdict(healed, &memberships, self.cluster.holders(adapter), self.can_elect(healed))
@@ -261,13 +259,13 @@ impl<O: Observer> Simulator<O> {
         self.ends_ns = deadline_ns;
         self.trace.events += 1;
         self.trace.fold(self.cluster.now_ns);
-        let number = self.cluster.plan.operations.len();
+        let number = self.cluster.schedule.operations.len();
         let asks = || What::Operation { number, says: format!("──▶ {leader}  {operation}"), is_dropped: false };
         self.trace.note(self.cluster.now_ns, Some(leader), Source::Plan, asks);
         if let Err(violation) =
             self.load_transfer(adapter, leader).and_then(|()| self.step_with_operation(adapter, leader, operation))
         {
-            self.fail(FailureKind::Safety, &violation);
+            self.fail(*violation);
         }
         match newcomer {
             Some(node) => self.begin_growing(adapter, node),
@@ -299,23 +297,23 @@ impl<O: Observer> Simulator<O> {
     // ---- The state of the healed set ----
 
     /// Says why the healed set has not settled. `None` if it has.
-    fn find_unsettled(&self) -> Option<String> {
+    fn find_unsettled(&self) -> Option<Finding> {
         let HealedPhase { healed, write_index, is_idle, .. } = self.healed_phase.as_ref()?;
         let leader = match self.leader_of(*healed) {
             Ok((leader, _)) => leader,
             Err(problem) => return Some(problem),
         };
         if *is_idle {
-            return Some(format!("{leader} leads, and no read was answered while nobody wrote"));
+            return Some(Finding::NoRead { leader });
         }
         if self.is_promotion_idle() {
             return self.find_waiting_newcomer(leader);
         }
         let Some(write_index) = *write_index else {
-            return Some(format!("{leader} leads, and no write that was asked for since the heal was answered"));
+            return Some(Finding::NoWrite { leader });
         };
         if self.cluster.membership_of(leader).is_joint() {
-            return Some(format!("{leader} leads, and a change of membership does not end"));
+            return Some(Finding::EndlessChange { leader });
         }
         if let Some(problem) = self.find_waiting_newcomer(leader).or_else(|| self.find_unmet_goal()) {
             return Some(problem);
@@ -323,13 +321,10 @@ impl<O: Observer> Simulator<O> {
         let committed = |node| self.cluster.seen(node).commit_index;
         let last = committed(leader);
         if last < write_index {
-            return Some(format!(
-                "{leader} leads and has committed up to {last}, and an answered write stands at {write_index}"
-            ));
+            return Some(Finding::WriteNotCommitted { leader, committed: last, write: write_index });
         }
         let behind = self.working_members(leader).find(|node| committed(*node) != last);
-        behind
-            .map(|node| format!("{node} has committed up to {}, and its leader {leader} up to {last}", committed(node)))
+        behind.map(|node| Finding::FollowerBehind { node, own: committed(node), leader, committed: last })
     }
 
     /// The nodes of the healed set that vote in the configuration of `leader`. They must keep up with it.
@@ -370,15 +365,15 @@ impl<O: Observer> Simulator<O> {
     ///
     /// # Errors
     /// Where no node of the healed set leads, or a voter of the healed set is in another term.
-    pub(super) fn leader_of(&self, healed: NodeSet) -> Result<(NodeId, u64), String> {
+    pub(super) fn leader_of(&self, healed: NodeSet) -> Result<(NodeId, u64), Finding> {
         let seen = |node| self.cluster.seen(node);
         let term = |node| seen(node).term_and_vote.term;
         let leader =
             self.cluster.members(healed).filter(|node| seen(*node).role == Role::Leader).max_by_key(|node| term(*node));
-        let Some(leader) = leader else { return Err("no node of the core leads".to_owned()) };
+        let Some(leader) = leader else { return Err(Finding::NoLeader {}) };
         match self.voters_of(leader, healed).find(|node| term(*node) != term(leader)) {
             None => Ok((leader, term(leader))),
-            Some(node) => Err(format!("{leader} leads term {}, and {node} is in term {}", term(leader), term(node))),
+            Some(node) => Err(Finding::OtherTerm { leader, term: term(leader), node, own: term(node) }),
         }
     }
 }
@@ -390,9 +385,4 @@ impl HealedPhase {
         (self.serving, self.leftovers) = (None, None);
         self.final_requests.clear();
     }
-}
-
-/// Says that the healed set has another leader or term than before.
-fn changed(before: (NodeId, u64), now: (NodeId, u64)) -> String {
-    format!("{} leads term {} after {} in term {}", now.0, now.1, before.0, before.1)
 }

@@ -1,7 +1,9 @@
 //! The checker [`SPLIT_VOTES`]: the healed set does not spend term after term on elections that nobody wins.
 
 use super::HealedPhase;
-use crate::base::{About, Choice, FailureKind, Violation, is_small};
+use crate::base::{About, Choice};
+use crate::context::is_small;
+use crate::findings::Finding;
 use crate::world::{Observer, Simulator};
 
 /// A checker for [`Subject::CHECKERS`](crate::Subject::CHECKERS) of a Raft.
@@ -57,9 +59,7 @@ impl<O: Observer> Simulator<O> {
         let longest = || cluster.members(healed).filter_map(|node| Some(cluster.rules[node].election_timeout_ns?.1));
         let most_terms = MOST_TERMS * longest().max().unwrap_or(1).div_ceil(longest().min().unwrap_or(1).max(1)).max(1);
         if leaderless.terms > most_terms {
-            let detail =
-                format!("the core {healed:?} has begun more than {most_terms} terms in a row without a leader");
-            self.fail(FailureKind::Liveness, &Violation::new(SPLIT_VOTES.name, detail));
+            self.fail(Finding::SplitVotes { healed: healed.into(), terms: most_terms });
         }
     }
 }

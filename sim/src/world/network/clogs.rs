@@ -2,7 +2,7 @@
 
 use super::messages::describe;
 use crate::base::NodeId;
-use crate::plan::FaultClass;
+use crate::schedule::FaultClass;
 use crate::subject::AnyAdapter;
 use crate::trace::What;
 use crate::world::{Event, Letter, Observer, Passage, Simulator};
@@ -42,7 +42,7 @@ impl<O: Observer> Simulator<O> {
     }
 
     pub(crate) fn note_held(&mut self, adapter: &dyn AnyAdapter, HeldMessage { from, to, kind, letter }: &HeldMessage) {
-        let held = || What::Held(describe(adapter, self.cluster.subject, (*from, *to, *kind), &letter.message));
+        let held = || What::Held(describe(adapter, &self.cluster.subject, (*from, *to, *kind), &letter.message));
         self.trace.note(self.cluster.now_ns, Some(*to), letter.source(), held);
     }
 

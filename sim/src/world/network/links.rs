@@ -1,9 +1,9 @@
 //! The links between nodes: the latency of each message, whether it is lost, and which nodes are cut off from each
 //! other.
 
-use crate::base::{Choice, Choices, HostSet, Kind, LinkChange, MAX_HOSTS, NodeId};
-use crate::plan::{Fault, FaultClass, FaultCounts, LinkLatency, Network};
-use crate::subject::AnyPlan;
+use crate::base::{Choice, Choices, HostSet, Kind, MAX_HOSTS, NodeId};
+use crate::schedule::{Direction, Effect, FaultClass, FaultCounts, Injection, LinkLatency, Network};
+use crate::subject::AnySchedule;
 
 /// The number of messages of each type on each link that count as the first ones.
 const FIRST: u64 = 8;
@@ -26,7 +26,7 @@ pub(crate) struct Links {
     clogged: [HostSet; MAX_HOSTS],
     /// The nodes that no client can reach.
     out_of_reach: HostSet,
-    cuts: Vec<Fault>,
+    cuts: Vec<Injection>,
     /// For each sender, the nodes that a script has cut off from it, and those to which a script holds its messages. May be empty.
     scripted: Vec<[HostSet; 2]>,
     /// Between these nodes, no message is lost, doubled or delayed.
@@ -92,8 +92,8 @@ fn strikes(stream: &mut Option<Choice>, ppm: u32, new: impl FnOnce() -> Choice) 
 
 impl Links {
     /// The links of a plan, before any fault.
-    pub(crate) fn of(plan: &AnyPlan, choices: Choices) -> Self {
-        Self::new(plan.network, &plan.links, choices, plan.nodes, plan.subject().message_kinds.len())
+    pub(crate) fn of(schedule: &AnySchedule, choices: Choices) -> Self {
+        Self::new(schedule.network, &schedule.links, choices, schedule.nodes, schedule.subject().message_kinds.len())
     }
 
     pub(crate) fn new(
@@ -224,10 +224,8 @@ impl Links {
         if !self.clogged[from.index()].contains(to) {
             return Passage::Cut;
         }
-        let of_link = |cut: &Fault| match cut.kind() {
-            Fault::Clog { from: senders, to: receivers, room, is_swizzled, .. }
-                if cut.hosts(senders).contains(from) && cut.hosts(receivers).contains(to) =>
-            {
+        let of_link = |cut: &Injection| match cut.effect {
+            Effect::Clog { to: receivers, room, is_swizzled } if cut.hosts.contains(from) && receivers.contains(to) => {
                 Some(Passage::Clogged { room, is_swizzled })
             }
             _ => None,
@@ -256,32 +254,29 @@ impl Links {
     }
 
     /// Begins a partition or a clog.
-    pub(crate) fn cut(&mut self, fault: Fault) {
+    pub(crate) fn cut(&mut self, fault: Injection) {
         self.cuts.push(fault);
         self.update_blocked_links();
     }
 
     /// Ends the partition or clog that [`cut`](Self::cut) began.
-    pub(crate) fn heal(&mut self, fault: Fault) {
-        if let Some(place) = self.cuts.iter().position(|cut| *cut == fault) {
+    pub(crate) fn heal(&mut self, fault: &Injection) {
+        if let Some(place) = self.cuts.iter().position(|cut| cut == fault) {
             self.cuts.remove(place);
         }
         self.update_blocked_links();
     }
 
-    /// Does what a script asks of the links from `senders` to `receivers`.
-    pub(crate) fn change(&mut self, senders: HostSet, receivers: HostSet, change: LinkChange) {
+    /// Closes or opens the links of a partition or a clog. A script may open some of those that it has closed together.
+    pub(crate) fn change_by_script(&mut self, fault: &Injection, closes: bool) {
         self.scripted.resize(self.nodes, [HostSet::NONE; 2]);
-        for from in senders.iter() {
-            let ([cut, held], to) = (&mut self.scripted[from.index()], receivers.without(from));
-            match change {
-                LinkChange::Cut => *cut = cut.union(to),
-                LinkChange::Repair => *cut = cut.difference(to),
-                LinkChange::Hold => *held = held.union(to),
-                LinkChange::Release => *held = held.difference(to),
-                LinkChange::Heal => (*cut, *held) = (cut.difference(to), held.difference(to)),
+        let is_held = matches!(fault.effect, Effect::Clog { .. });
+        fault.for_closed_links(HostSet::all(self.nodes as u8), &mut |Direction { from, to }| {
+            for from in from.iter() {
+                let closed = &mut self.scripted[from.index()][usize::from(is_held)];
+                *closed = if closes { closed.union(to.without(from)) } else { closed.difference(to) };
             }
-        }
+        });
         self.update_blocked_links();
     }
 
@@ -317,13 +312,15 @@ impl Links {
         }
         self.out_of_reach = HostSet::NONE;
         for cut in &self.cuts {
-            let closed = if matches!(cut.kind(), Fault::Clog { .. }) { &mut *clogged } else { &mut *deaf };
-            cut.for_closed_links(all, &mut |senders, receivers| {
+            let closed = if matches!(cut.effect, Effect::Clog { .. }) { &mut *clogged } else { &mut *deaf };
+            cut.for_closed_links(all, &mut |Direction { from: senders, to: receivers }| {
                 for from in senders.intersection(all).iter() {
                     closed[from.index()] = closed[from.index()].union(receivers);
                 }
             });
-            self.out_of_reach = self.out_of_reach.union(cut.struck().unwrap_or_default());
+            if cut.effect == Effect::ClientPartition {
+                self.out_of_reach = self.out_of_reach.union(cut.hosts);
+            }
         }
         for (deaf, clogged) in deaf.iter_mut().zip(clogged) {
             (*deaf, *clogged) = (deaf.union(*clogged), clogged.difference(*deaf));
@@ -349,18 +346,18 @@ mod tests {
     #[test]
     fn a_partition_cuts_both_ways_and_heals_whole() {
         let mut links = links();
-        let split = Fault::Partition { side: NodeSet(0b00011), for_ns: 1 };
+        let split = Injection::new(NodeSet(0b00011).into(), Effect::Partition { peers: None }, 1);
         links.cut(split);
         assert!(open(&links).iter().all(|&(from, to)| (from < 2) == (to < 2)));
         assert_eq!(open(&links).len(), 2 + 6);
-        links.heal(split);
+        links.heal(&split);
         assert_eq!(open(&links).len(), 20);
     }
 
     #[test]
     fn a_one_way_partition_leaves_the_way_back_open() {
         let mut links = links();
-        links.cut(Fault::OneWayPartition { from: NodeSet(0b00001), to: NodeSet(0b11110), for_ns: 1 });
+        links.cut(Injection::lasting(NodeSet(0b00001).into(), Effect::OneWayPartition { to: NodeSet(0b11110).into() }));
         assert!(open(&links).iter().all(|&(from, _)| from != 0));
         assert_eq!(open(&links).len(), 16);
     }
@@ -369,12 +366,12 @@ mod tests {
     fn overlapping_partitions_heal_one_by_one() {
         let mut links = links();
         let (first, second) = (
-            Fault::Partition { side: NodeSet(0b00001), for_ns: 1 },
-            Fault::Partition { side: NodeSet(0b00010), for_ns: 2 },
+            Injection::new(NodeSet(0b00001).into(), Effect::Partition { peers: None }, 1),
+            Injection::new(NodeSet(0b00010).into(), Effect::Partition { peers: None }, 2),
         );
         links.cut(first);
         links.cut(second);
-        links.heal(first);
+        links.heal(&first);
         assert_eq!(links.passage(NodeId(0), NodeId(2)), Passage::Open);
         assert_eq!(links.passage(NodeId(0), NodeId(1)), Passage::Cut);
     }
@@ -397,8 +394,8 @@ mod tests {
     fn a_clogged_link_holds_what_a_partition_drops() {
         let mut links = links();
         let (from, to) = (NodeSet(0b00001), NodeSet(0b00110));
-        links.cut(Fault::Clog { from, to, room: 3, is_swizzled: true, for_ns: 1 });
-        links.cut(Fault::OneWayPartition { from, to: NodeSet(0b00100), for_ns: 1 });
+        links.cut(Injection::lasting(from.into(), Effect::Clog { to: to.into(), room: 3, is_swizzled: true }));
+        links.cut(Injection::lasting(from.into(), Effect::OneWayPartition { to: NodeSet(0b00100).into() }));
         let passage = |to| links.passage(NodeId(0), NodeId(to));
         let held = Passage::Clogged { room: 3, is_swizzled: true };
         assert_eq!([passage(1), passage(2), passage(3)], [held, Passage::Cut, Passage::Open]);
@@ -408,10 +405,10 @@ mod tests {
     #[test]
     fn clients_are_cut_off_from_servers_that_hear_each_other() {
         let mut links = links();
-        let fault = Fault::ClientPartition { nodes: NodeSet(0b00011), for_ns: 1 };
+        let fault = Injection::lasting(HostSet::all(2), Effect::ClientPartition);
         links.cut(fault);
         assert_eq!((links.is_in_reach(NodeId(1)), links.is_in_reach(NodeId(2)), open(&links).len()), (false, true, 20));
-        links.heal(fault);
+        links.heal(&fault);
         assert!(links.is_in_reach(NodeId(1)));
     }
 

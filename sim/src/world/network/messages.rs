@@ -1,7 +1,7 @@
 //! Messages: how they are sent, delivered and lost.
 
 use crate::base::NodeId;
-use crate::plan::{FaultClass, Moment};
+use crate::schedule::{FaultClass, Moment};
 use crate::subject::{AnyAdapter, Handle, SubjectInfo};
 use crate::trace::{Message, Sent, What};
 use crate::world::{Arrivals, Checked, Envelope, Event, HeldMessage, Letter, Observer, Passage, Simulator};
@@ -23,14 +23,15 @@ impl<O: Observer> Simulator<O> {
             arrivals = Arrivals { first_ns: arrivals.first_ns, ..Arrivals::default() };
         }
         if let Some(taped) = &mut self.taped {
-            arrivals = taped.sent((from, to, kind), arrivals, self.cluster.plan.network.median_ns());
+            arrivals = taped.sent((from, to, kind), arrivals, self.cluster.schedule.network.median_ns());
         }
         // The hash takes in the order of sends too. So it shows if something other than the seed decides about this
         // order.
         let copies = u64::from(arrivals.first_ns.is_some()) + u64::from(arrivals.again_ns.is_some());
         self.trace.fold(10 << 32 | u64::from(to.0) << 16 | u64::from(kind) << 8 | copies);
         self.trace.note_sent(|| {
-            let Message { to, message, says, .. } = describe(adapter, self.cluster.subject, (from, to, kind), &message);
+            let Message { to, message, says, .. } =
+                describe(adapter, &self.cluster.subject, (from, to, kind), &message);
             Sent { to, message, says, copies: copies as u8 }
         });
         if arrivals.again_ns.is_some() || arrivals.stale_ns.is_some() {
@@ -182,7 +183,7 @@ impl<O: Observer> Simulator<O> {
 
     #[cold]
     fn note_delivery(&mut self, adapter: &dyn AnyAdapter, from: NodeId, to: NodeId, kind: u8, letter: &Letter) {
-        let delivery = || What::Delivery(describe(adapter, self.cluster.subject, (from, to, kind), &letter.message));
+        let delivery = || What::Delivery(describe(adapter, &self.cluster.subject, (from, to, kind), &letter.message));
         self.trace.note(self.cluster.now_ns, Some(to), letter.source(), delivery);
     }
 
@@ -194,7 +195,7 @@ impl<O: Observer> Simulator<O> {
         why: &'static str,
     ) {
         let drop =
-            || What::Drop { message: describe(adapter, self.cluster.subject, (from, to, kind), &letter.message), why };
+            || What::Drop { message: describe(adapter, &self.cluster.subject, (from, to, kind), &letter.message), why };
         self.trace.note(self.cluster.now_ns, Some(to), letter.source(), drop);
         adapter.drop_message(letter.message);
     }

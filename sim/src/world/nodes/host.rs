@@ -2,8 +2,9 @@
 
 use std::collections::VecDeque;
 
-use crate::base::{Choices, Kind, LazyChoice, NodeId, Violation};
-use crate::plan::WriteError;
+use crate::base::{Choices, Kind, LazyChoice, NodeId};
+use crate::findings::{Checked, Finding};
+use crate::schedule::WriteError;
 use crate::subject::{AnyAdapter, DiskState, Handle, RequestId};
 use crate::world::Event;
 
@@ -154,11 +155,9 @@ impl Host {
     ///
     /// # Errors
     /// Where the node did not get this request since it started, or has answered it already.
-    pub(crate) fn answered(&mut self, node: NodeId, id: RequestId) -> Result<bool, Box<Violation>> {
-        let (client, number) = id.shown();
+    pub(crate) fn answered(&mut self, node: NodeId, id: RequestId) -> Checked<bool> {
         let Some(place) = self.requests.iter().rposition(|(asked, _)| *asked == id) else {
-            let detail = format!("{node} answers request {number} of client {client} twice, or without being asked");
-            return Err(Violation::new("acknowledged", detail));
+            return Err(Finding::AnswersUnasked { node, id }.boxed());
         };
         let (_, is_read) = self.requests.swap_remove(place);
         Ok(is_read)
@@ -168,10 +167,9 @@ impl Host {
     ///
     /// # Errors
     /// Where the node ends more operations than it was asked for since it started.
-    pub(crate) fn operation_ended(&mut self, node: NodeId) -> Result<(), Box<Violation>> {
+    pub(crate) fn operation_ended(&mut self, node: NodeId) -> Checked {
         let Some(left) = self.operations.checked_sub(1) else {
-            let detail = format!("{node} says what became of an operation twice, or without being asked for it");
-            return Err(Violation::new("acknowledged", detail));
+            return Err(Finding::EndsUnaskedOperation { node }.boxed());
         };
         self.operations = left;
         Ok(())

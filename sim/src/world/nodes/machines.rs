@@ -8,7 +8,8 @@ use crate::base::logs::OutsideNodes;
 use crate::base::panics::print_backtrace;
 use crate::base::pulse::Progress;
 use crate::base::{Choice, catch_panic, ignore_panic};
-use crate::base::{Doing, Failure, FailureKind, IS_HERMETIC, MAX_HOSTS, NodeId, Pulse, Scope};
+use crate::base::{Doing, IS_HERMETIC, MAX_HOSTS, NodeId, Pulse, Scope};
+use crate::findings::Finding;
 use crate::subject::{AnyAdapter, AnySettings, Setup, SubjectInfo};
 use crate::world::{Observer, Simulator};
 
@@ -50,8 +51,9 @@ impl<O: Observer> Simulator<O> {
     pub(crate) fn enter(&mut self) -> Scope {
         let mut scope = Scope::of_run(self.cluster.subject.name, self.machines.seed, self.cluster.now_ns);
         self.machines.pulse = scope.pulse;
-        scope.names =
-            Some(self.cluster.plan.settings.names()).filter(|names| !names.all().is_empty()).map(|names| names.enter());
+        scope.names = Some(self.cluster.schedule.settings.names())
+            .filter(|names| !names.all().is_empty())
+            .map(|names| names.enter());
         self.show_progress();
         if IS_HERMETIC {
             take_paths(&mut |_| {});
@@ -76,7 +78,7 @@ impl<O: Observer> Simulator<O> {
 
     /// What the tasks of a stalled run wait for. Empty unless the run is recorded.
     pub(crate) fn waits(&self) -> &[String] {
-        &self.points.waits
+        &self.context.waits
     }
 
     /// Called before `node` starts: it gets a new machine.
@@ -88,7 +90,7 @@ impl<O: Observer> Simulator<O> {
             self.machines.of_nodes[node.index()] = Machine::new(seed, [Stream::Node as u64, start, salt], local_ns);
         }
         self.enter_node(node, local_ns);
-        confine(self.cluster.subject);
+        confine(&self.cluster.subject);
     }
 
     /// Called before a step of `node`, whose clock shows `local_ns`.
@@ -127,7 +129,7 @@ impl<O: Observer> Simulator<O> {
 
     /// Tells the watchdog how far a run of machines is.
     pub(crate) fn show_progress(&self) {
-        let Some(deployment) = &self.cluster.plan.settings.deployment else { return };
+        let Some(deployment) = &self.cluster.schedule.settings.deployment else { return };
         let phase = match (self.origin_ns, self.is_healed) {
             (None, _) => "the cluster is not ready yet",
             (_, false) => "the faults are under way",
@@ -162,8 +164,11 @@ impl<O: Observer> Simulator<O> {
             }
         });
         let Some(refused) = take_refused() else { return false };
-        let who = node.map_or("a function of the subject".to_owned(), |node| node.to_string());
-        self.crash_with(&format!("{who} {}", describe(refused)));
+        let what = describe(refused).to_string();
+        self.crash_with(match node {
+            Some(node) => Finding::UsesRealMachine { node, what },
+            None => Finding::SubjectUsesRealMachine { what },
+        });
         true
     }
 
@@ -174,14 +179,16 @@ impl<O: Observer> Simulator<O> {
         let node = self.machines.pulse.doing().node();
         if !self.fail_if_refused(node) {
             // In a `Test`, each host may run other code.
-            let host = node.filter(|_| self.script.is_some()).map(|node| format!("{node}: "));
-            self.crash_with(&(host.unwrap_or_default() + message));
+            let message = message.to_owned();
+            self.crash_with(match node.filter(|_| self.script.is_some()) {
+                Some(node) => Finding::HostPanics { node, message },
+                None => Finding::Panics { message },
+            });
         }
     }
 
-    fn crash_with(&mut self, detail: &str) {
-        let (event, now_ns) = (self.trace.events, self.cluster.now_ns);
-        self.failure = Some(Failure::new(FailureKind::Crash, "crash", self.with_remark(detail), event, now_ns));
+    fn crash_with(&mut self, finding: Finding) {
+        self.fail_at(finding, self.trace.events, self.cluster.now_ns);
     }
 
     /// Drops the node that has [crashed](AnyAdapter::crashed). A real crash runs no destructors, so what they do is no
@@ -201,7 +208,7 @@ impl<O: Observer> Simulator<O> {
         let (_scope, _) = (self.enter(), take_refused());
         // A failure may have interrupted a crash.
         ignore_panic(&mut || adapter.drop_crashed());
-        for node in NodeId::all(self.cluster.plan.nodes) {
+        for node in NodeId::all(self.cluster.schedule.nodes) {
             adapter.crash(node);
             self.drop_crashed(adapter, node);
         }
@@ -210,7 +217,7 @@ impl<O: Observer> Simulator<O> {
 
 /// Keeps the node that is starting from real files and processors. One that runs a real server needs them, and confines the server itself.
 fn confine(subject: &SubjectInfo) {
-    if IS_HERMETIC && !subject.is_machine {
+    if IS_HERMETIC && subject.platform.is_users_code {
         Machine::with_current(Machine::confine);
     }
 }
@@ -235,7 +242,7 @@ pub(crate) fn try_start(settings: &AnySettings, setup: Setup<'_, ()>, seed: u64)
         let (scope, node) = (Scope::of_run(settings.subject.name, seed, 0), setup.node);
         settings.with_adapter(1, |adapter| {
             scope.pulse.beat(Doing::step(node));
-            confine(settings.subject);
+            confine(&settings.subject);
             let _ = catch_panic(|| result = adapter.start(setup));
             if take_refused().is_some() {
                 result = Ok(());

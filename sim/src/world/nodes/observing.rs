@@ -1,6 +1,6 @@
 //! What nodes and disks show: reported to the observer, and recorded in the view.
 
-use crate::base::{NodeId, Violation};
+use crate::base::NodeId;
 use crate::subject::{AnyAdapter, AnyNode, DiskChange, DiskState, LogEntry, Observation, Role, Shown};
 use crate::world::facts::Change;
 use crate::world::view::Link;
@@ -68,7 +68,7 @@ impl<O: Observer> Simulator<O> {
         subject: &dyn AnyNode,
         shown: &Shown,
         is_new_alarm: bool,
-    ) -> Result<bool, Box<Violation>> {
+    ) -> Checked<bool> {
         let before = self.remember(node, is_new_alarm);
         let result = self.observe_subject(adapter, node, subject, shown);
         match result {
@@ -88,7 +88,7 @@ impl<O: Observer> Simulator<O> {
         node: NodeId,
         subject: &dyn AnyNode,
         shown: &Shown,
-    ) -> Result<bool, Box<Violation>> {
+    ) -> Checked<bool> {
         if !shown.is_visible {
             return Ok(false);
         }
@@ -188,7 +188,7 @@ impl<O: Observer> Simulator<O> {
 
     /// Removes from the recorded log what the node has replaced. Returns the index of the first entry that is not recorded.
     #[inline(never)]
-    fn observe_other_log(&mut self, change: &Change, subject: &dyn AnyNode) -> Result<u64, Box<Violation>> {
+    fn observe_other_log(&mut self, change: &Change, subject: &dyn AnyNode) -> Checked<u64> {
         let Change { node, before, now, .. } = change;
         let installed = match now.snapshot_index == before.snapshot_index {
             true => None,
@@ -248,7 +248,7 @@ impl<O: Observer> Simulator<O> {
     /// A snapshot has taken the place of more of the node's log. Returns the snapshot's last index if the snapshot has
     /// entries that the log did not have.
     #[cold]
-    fn observe_snapshot(&mut self, change: &Change, subject: &dyn AnyNode) -> Result<Option<u64>, Box<Violation>> {
+    fn observe_snapshot(&mut self, change: &Change, subject: &dyn AnyNode) -> Checked<Option<u64>> {
         let Change { node, before, now, .. } = change;
         let (index, view) = (now.snapshot_index, &self.cluster.view);
         let (log, committed) = (&view.nodes[*node].log, &view.committed);
@@ -273,7 +273,7 @@ impl<O: Observer> Simulator<O> {
 
     /// The node's commit index has moved. Returns whether the node is the first to commit some entry.
     #[inline(always)]
-    fn observe_commit(&mut self, change: &Change) -> Result<bool, Box<Violation>> {
+    fn observe_commit(&mut self, change: &Change) -> Checked<bool> {
         let Change { node, before, now, .. } = change;
         let (view, first) = (&self.cluster.view, before.commit_index as usize);
         let newly_committed = view.nodes[*node].log.get(first..now.commit_index as usize).unwrap_or_default();
@@ -298,12 +298,7 @@ impl<O: Observer> Simulator<O> {
 
     /// A node shows what it has decided, and nothing else. Returns whether that is more than before.
     #[cold]
-    fn observe_decided(
-        &mut self,
-        adapter: &dyn AnyAdapter,
-        node: NodeId,
-        subject: &dyn AnyNode,
-    ) -> Result<bool, Box<Violation>> {
+    fn observe_decided(&mut self, adapter: &dyn AnyAdapter, node: NodeId, subject: &dyn AnyNode) -> Checked<bool> {
         self.observer.decides(&self.cluster, node, subject)?;
         let before = *self.cluster.seen(node);
         let mut shown = before.commit_index.max(1) - 1;

@@ -1,7 +1,9 @@
 //! What a node asks for in a step, carried out while it asks.
 
 use crate::base::logs::OutsideNodes;
-use crate::base::{FailureKind, Interest, LIMIT, MAX_NODES, NodeId, RUNAWAY, Violation};
+use crate::base::{Interest, MAX_NODES, NO_BACKOFF, NodeId, RUNAWAY};
+use crate::findings::Finding;
+use crate::schedule::Entry;
 use crate::subject::{
     AnyAdapter, AnyNode, Claim, Driver, EXITS, Handle, Invariant, Observation, Promise, RequestId, Response, Shown,
 };
@@ -27,16 +29,16 @@ pub(crate) struct Unfinished {
 #[derive(Clone, Debug, Default)]
 struct Complaints {
     /// The first rule that the node has broken.
-    violation: Option<Box<Violation>>,
+    violation: Option<Box<Finding>>,
     /// Why the node refuses its input, or which of its own rules it has broken. The other checkers see the step first.
-    refused: Option<Box<Violation>>,
+    refused: Option<Box<Finding>>,
     /// Why the node stops.
-    stopped: Option<Box<Violation>>,
+    stopped: Option<Box<Finding>>,
 }
 
 impl<O: Observer> Driver for Simulator<O> {
     fn send(&mut self, adapter: &mut dyn AnyAdapter, from: NodeId, to: NodeId, kind: u8, message: Handle) {
-        if to.0 >= self.cluster.plan.nodes {
+        if to.0 >= self.cluster.schedule.nodes {
             return self.names_a_stranger(from, to);
         }
         if usize::from(kind) >= self.cluster.subject.message_kinds.len() {
@@ -54,7 +56,7 @@ impl<O: Observer> Driver for Simulator<O> {
     }
 
     fn exceed_limit(&mut self, from: NodeId, to: NodeId, excess: String) {
-        self.complain(Violation::new("limits", format!("{from} sends {to} {excess}")));
+        self.complain(Finding::ExceedsLimit { from, to, excess }.boxed());
     }
 
     fn write(&mut self, adapter: &dyn AnyAdapter, node: NodeId, write: Handle) {
@@ -89,7 +91,7 @@ impl<O: Observer> Driver for Simulator<O> {
 
     fn respond(&mut self, node: NodeId, id: RequestId, response: Response<Handle>) {
         if let Response::NotLeader { leader: Some(leader) } = response
-            && leader.0 >= self.cluster.plan.nodes
+            && leader.0 >= self.cluster.schedule.nodes
         {
             return self.names_a_stranger(node, leader);
         }
@@ -126,8 +128,8 @@ impl<O: Observer> Driver for Simulator<O> {
     }
 
     fn refuse(&mut self, node: NodeId, reason: String) {
-        let violation = Violation::new("honest_peers", format!("{node} refuses an input: {reason}"));
-        if !self.observer.ignores(violation.checker) {
+        let violation = Finding::RefusesInput { node, reason }.boxed();
+        if !self.observer.ignores(violation.checker()) {
             self.complaints().refused = Some(violation);
         }
     }
@@ -138,16 +140,21 @@ impl<O: Observer> Driver for Simulator<O> {
             return;
         }
         self.observer.stopped(&self.cluster, node);
-        self.complaints().stopped = Some(Violation::new("crash", format!("{node} stops: {reason}")));
+        self.complaints().stopped = Some(Finding::Stops { node, reason }.boxed());
     }
 
-    fn violate(&mut self, node: NodeId, checker: &'static str, detail: &str) {
-        if checker == RUNAWAY {
-            self.fail(FailureKind::Liveness, &Violation::new(checker, format!("{node}: {detail}")));
+    fn violate(&mut self, node: NodeId, checker: &'static str, problem: &str) {
+        let problem = problem.to_owned();
+        if checker == NO_BACKOFF {
+            self.fail(Finding::NoBackoff { node, more: problem });
+        } else if checker == RUNAWAY {
+            self.fail(Finding::OwnRunaway { node, problem });
         } else if !self.cluster.subject.has_checker(checker) {
-            self.stop(node, format!("it reports the checker `{checker}`, which is not in CHECKERS: {detail}"));
+            self.observer.stopped(&self.cluster, node);
+            self.complaints().stopped =
+                Some(Finding::UnknownChecker { node, checker: checker.to_owned(), problem }.boxed());
         } else if !self.observer.ignores(checker) {
-            self.complaints().refused.get_or_insert_with(|| Violation::new(checker, format!("{node}: {detail}")));
+            self.complaints().refused.get_or_insert_with(|| Finding::OwnRule { checker, node, problem }.boxed());
         }
     }
 
@@ -159,16 +166,17 @@ impl<O: Observer> Driver for Simulator<O> {
         self.trace.fold(digest);
         if let Some((kind, words)) = call {
             if let (Some(taped), Some(number)) = (&mut self.taped, self.awaited_call) {
-                taped.awaited_call_is_made(number, kind);
+                let is_wait = |entry: &&Entry| matches!(entry, Entry::Wait(..));
+                taped.awaited_call_is_made(self.entries[..number].iter().filter(is_wait).count(), kind);
             }
             self.end_wait_for_call(Some((node, words)));
         }
         self.show_progress();
         // A run with a remark may be the set-up, which later runs need.
-        let is_shared = || self.cluster.plan.settings.deployment.as_ref().is_some_and(|one| !one.remark.is_empty());
+        let is_shared = || self.cluster.schedule.settings.deployment.as_ref().is_some_and(|one| !one.remark.is_empty());
         let is_unwanted = Interest::is_lost_here() && !is_shared();
         if let Some(limit) = limit.or_else(|| is_unwanted.then(|| "nobody waits for this run".to_owned())) {
-            self.complaints().stopped = Some(Violation::new(LIMIT, format!("{node}: {limit}")));
+            self.complaints().stopped = Some(Finding::MeetsLimit { node, limit }.boxed());
         }
     }
 }
@@ -214,30 +222,27 @@ impl<O: Observer> Simulator<O> {
     /// A node shows the state of a Raft, in a cluster that is too large for that.
     #[cold]
     pub(super) fn fail_with_large_raft(&mut self) {
-        let detail = format!(
-            "a node shows the state of a Raft in a cluster of {}, but the checkers of Raft take at most {MAX_NODES} nodes",
-            self.cluster.plan.nodes
-        );
-        self.fail(FailureKind::Crash, &Violation::new("crash", detail));
+        self.fail(Finding::LargeRaft { nodes: self.cluster.schedule.nodes.into(), most: MAX_NODES as u64 });
     }
 
     /// `node` names a node that the cluster does not have, to send it a message or a client.
     #[cold]
     fn names_a_stranger(&mut self, node: NodeId, stranger: NodeId) {
-        let detail = format!("{node} names {stranger}, of a cluster of {}", self.cluster.plan.nodes);
-        self.complaints().stopped.get_or_insert_with(|| Violation::new("crash", detail));
+        let nodes = self.cluster.schedule.nodes.into();
+        self.complaints().stopped.get_or_insert_with(|| Finding::UnknownNode { node, stranger, nodes }.boxed());
     }
 
     #[cold]
     fn has_no_such_kind(&mut self, adapter: &dyn AnyAdapter, kind: u8, message: &Handle) {
         let (names, message) = (self.cluster.subject.message_kinds.len(), adapter.describe_message(message));
-        let detail = format!("Subject::message_kind returns {kind} for {message}, but MESSAGE_KINDS has {names} names");
-        self.complaints().stopped.get_or_insert_with(|| Violation::new("crash", detail));
+        self.complaints()
+            .stopped
+            .get_or_insert_with(|| Finding::UnknownKind { kind: kind.into(), message, names: names as u64 }.boxed());
     }
 
     #[cold]
-    fn complain(&mut self, violation: Box<Violation>) {
-        if !self.observer.ignores(violation.checker) {
+    fn complain(&mut self, violation: Box<Finding>) {
+        if !self.observer.ignores(violation.checker()) {
             self.complaints().violation.get_or_insert(violation);
         }
     }
@@ -265,8 +270,7 @@ impl<O: Observer> Simulator<O> {
             return Err(refused);
         }
         if let Some(stopped) = stopped {
-            // Like a run that does not repeat itself, one that meets a limit says nothing about the subject.
-            self.fail(if stopped.checker == LIMIT { FailureKind::Divergence } else { FailureKind::Crash }, &stopped);
+            self.fail(*stopped);
         }
         Ok(())
     }

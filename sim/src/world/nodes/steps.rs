@@ -1,8 +1,9 @@
 //! Nodes: how they start, and how they are stepped.
 
 use crate::base::logs::OutsideNodes;
-use crate::base::{Aside, FailureKind, HostSet, NodeId, Violation};
-use crate::plan::Operation;
+use crate::base::{Aside, HostSet, NodeId};
+use crate::findings::Finding;
+use crate::schedule::Operation;
 use crate::subject::{AnyAdapter, AnyInput, Driver, Shown};
 use crate::world::{Arrival, Checked, ClientRequest, Host, NEVER, Observer, Simulator};
 
@@ -171,7 +172,7 @@ impl<O: Observer> Simulator<O> {
                 self.lose_for_good(adapter, node)
             }
             Err(reason) => {
-                self.fail(FailureKind::Crash, &Violation::new("crash", format!("{node} cannot start: {reason}")));
+                self.fail(Finding::CannotStart { node, reason });
                 Ok(())
             }
         }

@@ -30,7 +30,7 @@ pub(crate) struct EarlierRequests {
     unserved: BTreeMap<RequestId, Target>,
     /// Since the last success: 1 for each request that is open, and 2 for each that was refused or given up.
     failures: BTreeMap<Target, u32>,
-    /// The keys that requests may have changed, in order. Only if all are [read](crate::subject::Effort::reads_all_keys).
+    /// The keys that requests may have changed, in order. Only if all are [read](crate::subject::Platform::reads_all_keys).
     written: Vec<u64>,
 }
 
@@ -100,11 +100,11 @@ impl<O: Observer> Simulator<O> {
         if self.is_healed || !self.recovers_all_nodes() {
             return;
         }
-        let effort = self.cluster.subject.effort;
-        if effort.has_long_recovery {
+        let platform = self.cluster.subject.platform;
+        if platform.has_long_recovery {
             self.earlier_requests.get_or_insert_default().note_arrival(adapter, id, command);
         }
-        if let Some(write) = command.access.filter(|access| effort.reads_all_keys && !access.is_read()) {
+        if let Some(write) = command.access.filter(|access| platform.reads_all_keys && !access.is_read()) {
             self.earlier_requests.get_or_insert_default().note_write(write.key);
         }
     }

@@ -11,7 +11,7 @@
 
 use super::service::{Goal, OpenProbe, Probes, ResponseKind};
 use crate::base::{HostSet, NodeId};
-use crate::plan::Clients;
+use crate::schedule::Clients;
 use crate::subject::{AnyAdapter, AnyNode, RequestId};
 use crate::world::{Client, Observer, Simulator};
 
@@ -148,8 +148,8 @@ impl<O: Observer> Simulator<O> {
     /// From now on, latencies and writes vary an eighth as much.
     fn speed_up(&mut self) {
         let narrow = |(least_ns, most_ns): (u64, u64)| (least_ns, least_ns + (most_ns - least_ns) / 8);
-        self.links.set_latency_ns(narrow(self.cluster.plan.network.latency_ns));
-        self.write_ns = narrow(self.cluster.plan.disk.write_ns);
+        self.links.set_latency_ns(narrow(self.cluster.schedule.network.latency_ns));
+        self.write_ns = narrow(self.cluster.schedule.disk.write_ns);
     }
 
     /// Returns how long to wait for responses.
@@ -158,7 +158,7 @@ impl<O: Observer> Simulator<O> {
         let mut round = Round { began_ns: self.cluster.now_ns, unasked: HostSet::default(), requests: Vec::new() };
         rounds.begun += 1;
         let requests: Vec<(u16, NodeId)> = if self.cluster.subject.client_hosts > 0 {
-            let clients = match self.cluster.plan.clients {
+            let clients = match self.cluster.schedule.clients {
                 Clients::Closed { count, .. } => count.min(MOST_AT_ONCE),
                 Clients::Stream { .. } | Clients::Open { .. } => MOST_AT_ONCE,
             };
@@ -192,7 +192,7 @@ impl<O: Observer> Simulator<O> {
         };
         (rounds.failures, rounds.successes) = (rounds.failures + 1, 0);
         rounds.goals.extend((!needs_all).then(|| request.kind.clone()));
-        let shortest_ns = self.cluster.plan.heal.as_ref().map_or(0, |heal| heal.election_timeout_ns.0);
+        let shortest_ns = self.cluster.schedule.recovery.as_ref().map_or(0, |heal| heal.election_timeout_ns.0);
         if self.cluster.now_ns - round.began_ns >= shortest_ns / 2 {
             self.speed_up();
         }

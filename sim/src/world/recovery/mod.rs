@@ -1,4 +1,4 @@
-//! The healed phase of any protocol ([`Outside::Recovered`]): all faults end, and all nodes work normally. First the
+//! The healed phase of any protocol: all faults end, and all nodes work normally. First the
 //! service must answer new requests (`service.rs`). Then the subject's condition must become true, and stay true, and busy
 //! nodes must come to rest (`rest.rs`). Last, requests must not keep failing (`errors.rs`). `report.rs` has the texts of the failures.
 //!
@@ -22,15 +22,15 @@ mod rest;
 mod service;
 
 pub(crate) use self::earlier::EarlierRequests;
-pub(crate) use self::report::is_failure_to_recover;
 pub(crate) use self::service::{Responders, ResponseKind};
 
 use self::errors::Rounds;
 use self::rest::Restless;
 use self::service::Probes;
 use crate::base::{HostSet, Kind, NodeId};
-use crate::plan::{Heal, Outside};
-use crate::subject::{AnyAdapter, AnyNode, ConditionKind, MachineEvent};
+use crate::findings::Finding;
+use crate::schedule::RecoveryPhase;
+use crate::subject::{AnyAdapter, AnyNode, ConditionKind, ToMachine};
 use crate::trace::{Source, What};
 use crate::world::{Checked, Observer, Simulator};
 
@@ -56,7 +56,7 @@ pub(crate) struct Recovery {
     /// `None` once the service has done all that it must.
     probes: Option<Probes>,
     /// Why the condition was false when it was last checked. `None` if it was true.
-    problem: Option<String>,
+    problem: Option<Finding>,
     lasts_whole_bound: bool,
     /// True until machines are told to run their own checks, if they have any.
     has_checks_left: bool,
@@ -82,23 +82,22 @@ impl Recovery {
 impl<O: Observer> Simulator<O> {
     /// True if the plan has this phase, and the subject cannot have that of a Raft.
     pub(crate) fn recovers_all_nodes(&self) -> bool {
-        let is_asked_for = |heal: &Heal| heal.outside.contains(&Outside::Recovered);
-        self.cluster.plan.heal.as_ref().is_some_and(is_asked_for) && !self.heals_as_raft()
+        self.cluster.schedule.recovery.as_ref().is_some_and(|phase| phase.is_for_any_protocol) && !self.heals_as_raft()
     }
 
     /// Ends all faults of the seed, and lets all nodes work normally that no script has stopped.
-    pub(crate) fn begin_recovery(&mut self, adapter: &mut dyn AnyAdapter, heal: &Heal) -> Checked {
+    pub(crate) fn begin_recovery(&mut self, adapter: &mut dyn AnyAdapter, heal: &RecoveryPhase) -> Checked {
         self.trace.note(self.cluster.now_ns, None, Source::Plan, || What::Heals);
         self.end_faults(adapter)?;
-        let nodes = HostSet::all(self.cluster.plan.nodes).difference(self.damage_budget.gone().into());
+        let nodes = HostSet::all(self.cluster.schedule.nodes).difference(self.damage_budget.gone().into());
         self.links.calm(nodes);
         let nodes = nodes.difference(self.halted_by_scripts());
         for node in self.cluster.members(nodes) {
             self.recover(adapter, node)?;
             self.keep_faults_of_scripts(node);
         }
-        if self.cluster.subject.is_machine {
-            self.notify_machines(adapter, nodes, MachineEvent::Healed)?;
+        if self.cluster.subject.platform.ends_own_faults {
+            self.notify_machines(adapter, nodes, ToMachine::Healed)?;
         }
         self.begin_conditions(adapter)?;
         self.is_healed = true;
@@ -115,26 +114,33 @@ impl<O: Observer> Simulator<O> {
     pub(crate) fn begin_conditions_of_raft(&mut self, adapter: &dyn AnyAdapter) -> bool {
         let Some(healed) = self.healed_phase.as_ref().map(|phase| phase.healed.into()) else { return false };
         let goes_on = self.cluster.subject.has_conditions() || !self.busy_nodes(adapter, healed).is_empty();
-        let Some(heal) = self.cluster.plan.heal.as_ref().filter(|_| goes_on).cloned() else { return false };
+        let Some(heal) = self.cluster.schedule.recovery.as_ref().filter(|_| goes_on).cloned() else { return false };
         let Some(phase) = self.healed_phase.take_if(|_| self.failure.is_none()) else { return false };
         let probes = if self.workload.is_some() { self.begin_probes(&heal) } else { None };
         self.watch_recovery(adapter, &heal, phase.healed.into(), probes);
         true
     }
 
-    fn watch_recovery(&mut self, adapter: &dyn AnyAdapter, heal: &Heal, nodes: HostSet, probes: Option<Probes>) {
-        let usual_ns = (TIMEOUTS_IN_BOUND * heal.election_timeout_ns.1).saturating_add(self.cluster.plan.duration_ns);
+    fn watch_recovery(
+        &mut self,
+        adapter: &dyn AnyAdapter,
+        heal: &RecoveryPhase,
+        nodes: HostSet,
+        probes: Option<Probes>,
+    ) {
+        let usual_ns =
+            (TIMEOUTS_IN_BOUND * heal.election_timeout_ns.1).saturating_add(self.cluster.schedule.duration_ns);
         let is_set = heal.catch_up_ns > 0 && !self.heals_as_raft();
         let bound_ns = if is_set { heal.catch_up_ns } else { usual_ns.saturating_add(heal.catch_up_ns) };
         let is_drawn = self.choices.of_node(Kind::HealIdle, NodeId(0)).chance_ppm(WHOLE_BOUND_PPM);
-        let subject = self.cluster.subject;
+        let subject = &self.cluster.subject;
         // Without `EVENTUALLY`, nothing tells when the cluster is ready for `AT_END`.
         let lasts_whole_bound =
-            if subject.has_eventually { is_drawn && subject.effort.has_long_recovery } else { subject.has_at_end };
-        let problem = Some("some node is always in the middle of a step".to_owned());
+            if subject.has_eventually { is_drawn && subject.platform.has_long_recovery } else { subject.has_at_end };
+        let problem = Some(Finding::AlwaysInStep {});
         self.recovery = Some(Box::new(Recovery {
             nodes,
-            probed: nodes.difference(HostSet::all(subject.first_asked(self.cluster.plan.nodes).0)),
+            probed: nodes.difference(HostSet::all(subject.first_asked(self.cluster.schedule.nodes).0)),
             bound_ns,
             deadline_ns: 0,
             probes,
@@ -142,7 +148,7 @@ impl<O: Observer> Simulator<O> {
             lasts_whole_bound,
             has_checks_left: self
                 .cluster
-                .plan
+                .schedule
                 .settings
                 .deployment
                 .as_ref()
@@ -154,11 +160,11 @@ impl<O: Observer> Simulator<O> {
         }));
         // What the faults have left under way does not count against the bound. Neither does the time that a clock needs
         // to catch up after it was set back.
-        let plan = &self.cluster.plan;
-        let tail_ns = plan.links.iter().map(|link| link.tail_ns.max(link.latency_ns.1)).max().unwrap_or(0);
+        let schedule = &self.cluster.schedule;
+        let tail_ns = schedule.links.iter().map(|link| link.tail_ns.max(link.latency_ns.1)).max().unwrap_or(0);
         let lag_ns = |node| self.cluster.clocks[node].lag_ns(self.cluster.now_ns);
         let lag_ns = self.cluster.members(nodes).map(lag_ns).max().unwrap_or(0);
-        self.restart_bound((tail_ns + plan.network.reordering_ns + self.slowed_by_ns).saturating_add(lag_ns));
+        self.restart_bound((tail_ns + schedule.network.reordering_ns + self.slowed_by_ns).saturating_add(lag_ns));
         if self.recovery.as_ref().is_some_and(|recovery| recovery.probes.is_none()) {
             // A cluster without events must not wait for the deadline.
             self.ends_ns = self.cluster.now_ns + 1;
@@ -182,13 +188,14 @@ impl<O: Observer> Simulator<O> {
             return;
         };
         let Some(result) = self.evaluate(adapter, *nodes) else { return };
-        let (now_ns, subject, round_trip_ns) = (self.cluster.now_ns, self.cluster.subject, self.request_trip_ns());
+        let (now_ns, subject, round_trip_ns) = (self.cluster.now_ns, &self.cluster.subject, self.request_trip_ns());
         let Some(recovery) = &mut self.recovery else { return };
         let was_true = std::mem::replace(&mut recovery.problem, result.err()).is_none();
         match &recovery.problem {
             None if !was_true => {
                 let from_ns = if recovery.lasts_whole_bound { recovery.deadline_ns.max(now_ns) } else { now_ns };
-                let stable_ns = if subject.has_eventually { recovery.bound_ns / subject.effort.stable_part } else { 0 };
+                let stable_ns =
+                    if subject.has_eventually { recovery.bound_ns / subject.platform.stable_part } else { 0 };
                 self.ends_ns = from_ns.saturating_add(stable_ns + round_trip_ns + 1);
                 if subject.has_eventually {
                     self.trace.remark(|| "CONDITION true".to_owned());
@@ -196,7 +203,7 @@ impl<O: Observer> Simulator<O> {
             }
             Some(_) if was_true && now_ns >= recovery.deadline_ns => self.fail_to_converge(adapter, true),
             Some(problem) if was_true => {
-                self.trace.remark(|| format!("CONDITION false: {problem}"));
+                self.trace.remark(|| format!("CONDITION false: {}", problem.text()));
                 self.ends_ns = recovery.deadline_ns;
             }
             _ => {}
@@ -204,14 +211,20 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// The result of the condition, and of the promise to end all requests. `None` if a node is in the middle of a step.
-    fn evaluate(&self, adapter: &dyn AnyAdapter, nodes: HostSet) -> Option<Result<(), String>> {
+    fn evaluate(&self, adapter: &dyn AnyAdapter, nodes: HostSet) -> Option<Result<(), Finding>> {
         if let Some(problem) = self.find_open_request(nodes) {
             return Some(Err(problem));
         }
         if !self.cluster.subject.has_eventually {
             return Some(Ok(()));
         }
-        let check = || adapter.condition(ConditionKind::Eventually, nodes, self.cluster.now_ns);
+        let check = || {
+            let result = adapter.condition(ConditionKind::Eventually, nodes, self.cluster.now_ns);
+            result.map_err(|mut problem| {
+                problem.truncate(problem.trim_end().len());
+                Finding::FalseCondition { problem }
+            })
+        };
         self.are_visible(adapter, nodes).then(check)
     }
 
@@ -221,7 +234,7 @@ impl<O: Observer> Simulator<O> {
 
     /// The longest time for a request, one write and the answer.
     fn request_trip_ns(&self) -> u64 {
-        2 * self.cluster.plan.network.latency_ns.1 + self.cluster.plan.disk.write_ns.1
+        2 * self.cluster.schedule.network.latency_ns.1 + self.cluster.schedule.disk.write_ns.1
     }
 
     /// Called when the time is up: the deadline, or the time for which the condition must stay true. Returns true if the
@@ -255,13 +268,13 @@ impl<O: Observer> Simulator<O> {
     fn begin_checks_of_machines(&mut self, adapter: &mut dyn AnyAdapter) -> bool {
         let Some(recovery) = self.recovery.as_mut().filter(|recovery| recovery.has_checks_left) else { return false };
         let (nodes, now_ns) = (recovery.nodes, self.cluster.now_ns);
-        (recovery.has_checks_left, recovery.problem) = (false, Some("the checks have not begun".to_owned()));
+        (recovery.has_checks_left, recovery.problem) = (false, Some(Finding::ChecksNotBegun {}));
         self.restart_bound(0);
         self.trace.events += 1;
         self.trace.fold(now_ns);
         self.trace.note(now_ns, Some(NodeId(0)), Source::Plan, || What::Timer);
         self.trace.remark(|| "RECOVERED: the checks begin".to_owned());
-        let result = self.notify_machines(adapter, nodes, MachineEvent::Recovered);
+        let result = self.notify_machines(adapter, nodes, ToMachine::Recovered);
         self.end_event(result);
         self.check_condition(adapter);
         true
@@ -280,7 +293,7 @@ impl<O: Observer> Simulator<O> {
         }
         if delays < MOST_DELAYS && !self.are_visible(adapter, nodes) {
             self.recovery.iter_mut().for_each(|recovery| recovery.delays += 1);
-            self.ends_ns = self.cluster.now_ns + self.cluster.plan.disk.write_ns.1 / 3 + 1;
+            self.ends_ns = self.cluster.now_ns + self.cluster.schedule.disk.write_ns.1 / 3 + 1;
             return true;
         }
         if let Err(problem) = adapter.condition(ConditionKind::AtEnd, nodes, self.cluster.now_ns) {

@@ -1,56 +1,45 @@
-//! The failures of a cluster that does not recover. Their first lines have no details of commands or tasks, so that shrinking
-//! can change those.
+//! The failures of a cluster that does not recover. Commands and tasks stand in further lines, so that shrinking can
+//! change them.
 
 use std::fmt::Write;
 
 use super::errors::FailedRound;
 use super::service::{Probes, ResponseKind};
-use crate::base::{Failure, FailureKind, HostSet, NodeId, Violation};
+use crate::base::{HostSet, NodeId};
+use crate::findings::Finding;
 use crate::subject::{AnyAdapter, AnyNode, ConditionKind, POLLS_TO_REST};
 use crate::world::{NEVER, Observer, Simulator};
-
-const STALLED: &str = "the service is stalled after the faults";
-const NOT_CONVERGED: &str = "the cluster does not recover from the faults";
-const FAILING: &str = "requests keep failing without any fault";
-const RESTLESS: &str = "after the faults, the tasks of";
-const AT_END: &str = "at the end of the run";
-
-/// True for the failures of this phase. They mean something only in a run that the scenario could have drawn.
-pub(crate) fn is_failure_to_recover(failure: &Failure) -> bool {
-    matches!(&failure.checker[..], "liveness" | "invariant")
-        && [STALLED, FAILING, NOT_CONVERGED, RESTLESS, AT_END].iter().any(|start| failure.detail.starts_with(start))
-}
 
 impl<O: Observer> Simulator<O> {
     /// No node carries out the probes.
     pub(super) fn fail_to_serve(&mut self, adapter: &dyn AnyAdapter, probes: &Probes) {
         let like = probes.goals.iter().find(|goal| !goal.example.is_empty());
         let like = like.map_or(String::new(), |goal| format!(" like {}", goal.example));
-        let mut detail = format!("{STALLED}: no node carries out a new request\n");
-        let _ = write!(detail, "All nodes were sent requests{like} for {}.", self.bound_in_words());
+        let mut detail = format!("\nAll nodes were sent requests{like} for {}.", self.bound_in_words());
         if !probes.silent().is_empty() {
             let _ = write!(detail, " There is no answer from {:?}.", probes.silent());
         }
-        if self.cluster.subject.is_machine {
+        if self.cluster.subject.platform.explains_stalls {
             // Its condition knows why requests fail: a wrong port, for example.
-            let nodes = HostSet::all(self.cluster.plan.nodes);
+            let nodes = HostSet::all(self.cluster.schedule.nodes);
             if let Err(problem) = adapter.condition(ConditionKind::Eventually, nodes, self.cluster.now_ns) {
                 let _ = write!(detail, "\n{problem}");
             }
         } else if probes.responded.is_empty() && self.cluster.subject.client_hosts == 0 {
             detail += " If the protocol has no clients, write `type Command = sim::NoClients`.";
         }
-        self.fail_with_tasks(adapter, detail, probes.silent());
+        let more = detail + &self.tasks_in_words(adapter, probes.silent());
+        self.fail_to_recover(Finding::NoService { more });
     }
 
     /// The `silent` nodes do not respond, although the service works.
     pub(super) fn fail_to_respond(&mut self, adapter: &dyn AnyAdapter, silent: HostSet) {
         let detail = format!(
-            "{STALLED}: there is no answer from {silent:?}, though other nodes carry out requests\n\
-             They were sent requests for {}. A node that cannot serve a request may refuse it, or give it up.",
+            "\nThey were sent requests for {}. A node that cannot serve a request may refuse it, or give it up.",
             self.bound_in_words()
         );
-        self.fail_with_tasks(adapter, detail, silent);
+        let more = detail + &self.tasks_in_words(adapter, silent);
+        self.fail_to_recover(Finding::SilentNodes { silent, more });
     }
 
     /// These `rounds` have failed after the bound.
@@ -58,19 +47,8 @@ impl<O: Observer> Simulator<O> {
         let [first, .., last] = rounds else { return };
         let span = last.number - first.number + 1;
         let is_refused = |round: &FailedRound| round.response == Some(ResponseKind::NoEffect);
-        let mut detail = match last.response {
-            _ if self.cluster.subject.client_hosts > 0 => FAILING.to_owned(),
-            None | Some(ResponseKind::GivenUp) => {
-                format!("{STALLED}: {} leaves some new requests without a response", last.request.node)
-            }
-            _ if span as usize == rounds.len() && rounds.iter().all(is_refused) => {
-                format!("{STALLED}: the nodes refuse one kind of command for good")
-            }
-            _ => FAILING.to_owned(),
-        };
         let (bound, failed) = (self.bound_in_words(), rounds.len());
-        let _ = write!(
-            detail,
+        let mut detail = format!(
             "\nAfter more than {bound} without faults, requests have failed in {failed} of the last {span} rounds:"
         );
         for FailedRound { request, response, error, .. } in rounds {
@@ -90,43 +68,53 @@ impl<O: Observer> Simulator<O> {
             Some(_) => "`.options(sim::Options::new().may_fail_requests())`",
             None => "`const OPTIONS: sim::Options = sim::Options::new().may_fail_requests();`",
         };
-        self.fail_with_tasks(adapter, detail, HostSet::default());
+        let more = detail + &self.tasks_in_words(adapter, HostSet::NONE);
+        self.fail_to_recover(match last.response {
+            _ if self.cluster.subject.client_hosts > 0 => Finding::KeepsFailing { more },
+            None | Some(ResponseKind::GivenUp) => Finding::DropsRequests { node: last.request.node, more },
+            _ if span as usize == rounds.len() && rounds.iter().all(is_refused) => Finding::RefusesOneKind { more },
+            _ => Finding::KeepsFailing { more },
+        });
     }
 
     /// The condition is false after the deadline. `was_true` tells whether it has just become false.
     pub(super) fn fail_to_converge(&mut self, adapter: &dyn AnyAdapter, was_true: bool) {
-        let problem = self.recovery.as_ref().and_then(|recovery| recovery.problem.as_deref()).unwrap_or_default();
+        let Some(problem) = self.recovery.as_ref().and_then(|recovery| recovery.problem.clone()) else { return };
         let (state, bound) = (if was_true { "again" } else { "still" }, self.bound_in_words());
-        let detail =
-            format!("{NOT_CONVERGED}: {}\nThat is {state} so after {bound} without faults.", problem.trim_end());
-        self.fail_with_tasks(adapter, detail, HostSet::default());
+        let tasks = self.tasks_in_words(adapter, HostSet::NONE);
+        let more = format!("\nThat is {state} so after {bound} without faults.{tasks}");
+        self.fail_to_recover(Finding::NotConverged { problem: problem.boxed(), more });
     }
 
     /// The `tasks` of `node` have kept it busy for `limit_ns`, and for [`POLLS_TO_REST`].
     pub(super) fn fail_to_rest(&mut self, node: NodeId, tasks: &[String], limit_ns: u64) {
-        let detail = format!(
-            "{RESTLESS} {node} never come to rest\n\
-             The node has been busy without a break for the limit of {} ms and {POLLS_TO_REST} polls. Look for a loop \
+        let more = format!(
+            "\nThe node has been busy without a break for the limit of {} ms and {POLLS_TO_REST} polls. Look for a loop \
              around `yield_now`, `sleep(0)` or a closed channel in: {}. A task that polls for ever, or for longer than that, \
              must sleep between its polls.",
             limit_ns / 1_000_000,
             tasks.join(", ")
         );
-        self.fail(FailureKind::Liveness, &Violation::new("liveness", detail));
+        self.fail(Finding::Restless { node, more });
     }
 
     pub(super) fn fail_at_end(&mut self, problem: &str) {
-        self.fail(FailureKind::Safety, &Violation::new("invariant", format!("{AT_END}: {problem}")));
+        self.fail(Finding::BrokenAtEnd { problem: problem.to_owned() });
     }
 
     fn bound_in_words(&self) -> String {
         format!("{} ms", self.recovery.as_ref().map_or(0, |recovery| recovery.bound_ns) / 1_000_000)
     }
 
-    /// Fails the run. Adds which of the `silent` nodes can never go on by themselves, and the tasks of all nodes.
-    fn fail_with_tasks(&mut self, adapter: &dyn AnyAdapter, mut detail: String, silent: HostSet) {
+    fn fail_to_recover(&mut self, finding: Finding) {
         // The final reads have had their time. If they lack something, that says more.
         let _doubt = self.check_workload();
+        self.fail(finding);
+    }
+
+    /// Further lines: which of the `silent` nodes can never go on by themselves, and the tasks of all nodes.
+    fn tasks_in_words(&self, adapter: &dyn AnyAdapter, silent: HostSet) -> String {
+        let mut detail = String::new();
         let nodes = self.recovery.as_ref().map(|recovery| recovery.nodes).unwrap_or_default();
         let is_idle = |node: &NodeId| self.hosts[*node].writes.is_empty() && self.alarms.at_ns[node.index()] == NEVER;
         let idle = self.cluster.members(silent).filter(is_idle).fold(HostSet::default(), HostSet::with);
@@ -144,14 +132,12 @@ impl<O: Observer> Simulator<O> {
                 None => lines.push((HostSet::default().with(node), tasks)),
             }
         }
-        if !lines.is_empty() && self.cluster.subject.is_machine {
-            detail += "\nThe last news from the machines:";
-        } else if !lines.is_empty() {
-            detail += "\nIf a node is stalled, one of these tasks may wait for ever:";
+        if !lines.is_empty() {
+            let _ = write!(detail, "\n{}:", self.cluster.subject.platform.stalled_heading);
         }
         for (nodes, tasks) in lines {
             let _ = write!(detail, "\n- on {nodes:?}: {}", tasks.join(", "));
         }
-        self.fail(FailureKind::Liveness, &Violation::new("liveness", detail));
+        detail
     }
 }

@@ -9,8 +9,9 @@
 use super::Recovery;
 use super::errors::Rounds;
 use crate::base::{HostSet, NodeId, PerHost};
+use crate::findings::Finding;
 use crate::linearizability::Verb;
-use crate::plan::{Clients, Heal};
+use crate::schedule::{Clients, RecoveryPhase};
 use crate::subject::{AnyAdapter, Command, Handle, RequestId, Response};
 use crate::workload::Progress;
 use crate::world::{Client, Event, MOST_DRAWS, Observer, Simulator};
@@ -216,14 +217,14 @@ impl Probes {
 
 impl<O: Observer> Simulator<O> {
     /// Adds the probing clients. `None` for a run without clients.
-    pub(super) fn begin_probes(&mut self, heal: &Heal) -> Option<Probes> {
+    pub(super) fn begin_probes(&mut self, heal: &RecoveryPhase) -> Option<Probes> {
         let first_client = Some(self.clients.len() as u16).filter(|count| *count > 0)?;
-        for node in NodeId::all(self.cluster.plan.nodes) {
+        for node in NodeId::all(self.cluster.schedule.nodes) {
             self.clients.push(Client::new(self.choices, first_client + u16::from(node.0)));
         }
         self.queue.push(self.cluster.now_ns, Event::ClientWakes { client: first_client });
         let timeout_ns = heal.election_timeout_ns.1;
-        let patience_ns = match self.cluster.plan.clients {
+        let patience_ns = match self.cluster.schedule.clients {
             Clients::Closed { timeout_ns: own_ns, .. } => own_ns.clamp(2 * timeout_ns, 8 * timeout_ns),
             Clients::Stream { .. } | Clients::Open { .. } => 2 * timeout_ns,
         };
@@ -239,8 +240,8 @@ impl<O: Observer> Simulator<O> {
             refused: Vec::new(),
             longest_response_ns: 0,
             has_served: false,
-            turn: (self.cluster.subject.first_asked(self.cluster.plan.nodes), 0),
-            patience: PerHost::from_fn(self.cluster.plan.nodes, |_| (patience_ns, 0)),
+            turn: (self.cluster.subject.first_asked(self.cluster.schedule.nodes), 0),
+            patience: PerHost::from_fn(self.cluster.schedule.nodes, |_| (patience_ns, 0)),
             timeout_ns,
             responded: HostSet::default(),
             present: None,
@@ -274,15 +275,15 @@ impl<O: Observer> Simulator<O> {
         if probes.responded.len() > 1 {
             recovery.silent = recovery.probed.difference(probes.responded);
         }
-        let subject = self.cluster.subject;
+        let subject = &self.cluster.subject;
         recovery.rounds =
-            (!subject.may_fail_requests() && subject.effort.has_long_recovery).then(|| Rounds::after(probes));
+            (!subject.may_fail_requests() && subject.platform.has_long_recovery).then(|| Rounds::after(probes));
     }
 
     /// Sends a probe to the node whose turn it is, unless its client still waits for a response.
     fn take_turn(&mut self, adapter: &mut dyn AnyAdapter, probes: &mut Probes, nodes: HostSet) {
-        let ((node, turns), first) = (probes.turn, self.cluster.subject.first_asked(self.cluster.plan.nodes).0);
-        let size = self.cluster.plan.nodes - first;
+        let ((node, turns), first) = (probes.turn, self.cluster.subject.first_asked(self.cluster.schedule.nodes).0);
+        let size = self.cluster.schedule.nodes - first;
         probes.turn.0 = NodeId(first + (node.0 - first + 1) % size);
         // Every third round has random commands. One of them may be what the goal waits for, as a pop waits for a push.
         let round = turns / u64::from(size);
@@ -501,14 +502,12 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// Names a request that one of `nodes` has not ended, if the subject [promises](crate::Subject::ENDS_REQUESTS) to end all.
-    pub(super) fn find_open_request(&self, nodes: HostSet) -> Option<String> {
+    pub(super) fn find_open_request(&self, nodes: HostSet) -> Option<Finding> {
         // The healed phase of a Raft has checked this.
         let must_end = self.cluster.subject.ends_requests && !self.heals_as_raft();
-        self.cluster.members(nodes).filter(|_| must_end).find_map(|node| {
-            let (client, number) = self.hosts[node].requests.first()?.0.shown();
-            Some(format!(
-                "{node} is stalled: it has neither answered request {number} of client {client} nor given it up"
-            ))
-        })
+        self.cluster
+            .members(nodes)
+            .filter(|_| must_end)
+            .find_map(|node| Some(Finding::OpenRequest { node, id: self.hosts[node].requests.first()?.0 }))
     }
 }

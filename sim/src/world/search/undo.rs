@@ -59,7 +59,7 @@ impl<O: SearchedObserver> Simulator<O> {
                     now_ns,
                     running,
                     view,
-                    plan: _,
+                    schedule: _,
                     subject: _,
                     clocks: _,
                     rules: _,
@@ -86,10 +86,9 @@ impl<O: SearchedObserver> Simulator<O> {
             links: _,
             held_messages: _,
             holds: _,
-            faults: _,
+            entries: _,
             ambushes: _,
             awaited_call: _,
-            has_bursts: _,
             damage_budget: _,
             slowed_by_ns: _,
             origin_ns: _,
@@ -100,7 +99,7 @@ impl<O: SearchedObserver> Simulator<O> {
             earlier_requests: _,
             is_undecided: _,
             script: _,
-            points: _,
+            context: _,
             pause_after: _,
             is_started: _,
             taped: _,
@@ -125,7 +124,7 @@ impl<O: SearchedObserver> Simulator<O> {
         if workload.is_some() {
             self.workload.clone_from(workload);
         }
-        for node in NodeId::all(self.cluster.plan.nodes).filter(|node| changes.nodes.contains(*node)) {
+        for node in NodeId::all(self.cluster.schedule.nodes).filter(|node| changes.nodes.contains(*node)) {
             copy_host(&mut self.hosts[node], &hosts[node]);
             copy_node_view(&mut self.cluster.view.nodes[node], &view.nodes[node]);
         }

@@ -17,7 +17,7 @@ use self::recorder::Recorder;
 use self::recording::Cause;
 use self::timetable::Timetable;
 use crate::base::{Choice, NodeId};
-use crate::plan::{Decision, Decisions, DiskPlan, Fault, Operation};
+use crate::schedule::{Decision, Decisions, DiskPlan, Injection, Operation};
 use crate::subject::RequestId;
 use crate::world::Arrivals;
 
@@ -215,7 +215,7 @@ impl TapedRun {
         self.recorder.begin(at_ns, node, Cause::Operation(operation));
     }
 
-    pub(super) fn fault(&mut self, at_ns: u64, number: usize, fault: Fault) {
+    pub(super) fn fault(&mut self, at_ns: u64, number: usize, fault: Injection) {
         self.recorder.fault(at_ns, number, fault);
     }
 
@@ -228,8 +228,8 @@ impl TapedRun {
         self.recorder.fault_ends(at_ns, number, node);
     }
 
-    pub(crate) fn awaited_call_is_made(&mut self, number: usize, kind: u32) {
-        self.recorder.awaited_call_is_made(number, kind);
+    pub(crate) fn awaited_call_is_made(&mut self, wait: usize, kind: u32) {
+        self.recorder.awaited_call_is_made(wait, kind);
     }
 
     /// The faults are over. From here on the seed decides, except for what is on its way already.

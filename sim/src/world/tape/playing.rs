@@ -7,9 +7,9 @@ use super::player::ROUNDING_NS;
 use super::recording::Recording;
 use super::timetable::Timetable;
 use crate::base::{Choices, NodeId};
-use crate::plan::decisions::Request;
-use crate::plan::{Clients, Decisions, Jitter, PlanError};
-use crate::subject::{AnyAdapter, AnyInput, AnyPlan, RequestId};
+use crate::schedule::decisions::Request;
+use crate::schedule::{Clients, Decisions, Jitter, PlanError};
+use crate::subject::{AnyAdapter, AnyInput, AnySchedule, RequestId};
 use crate::world::{Checked, Event, Observer, Simulator};
 
 /// The largest number of further deadlines that a node notices at one instant. A node has fewer kinds of deadlines than
@@ -21,12 +21,12 @@ const MOST_POSTPONED: usize = 8;
 const MOMENT_NS: u64 = 1_000;
 
 impl<O: Observer> Simulator<O> {
-    /// The run of `seed` with `plan`, except for what `decisions` and `timetable` say.
+    /// The run of `seed` with `schedule`, except for what `decisions` and `timetable` say.
     ///
     /// # Errors
     /// Where the plan makes no sense.
     pub(crate) fn taped(
-        plan: AnyPlan,
+        schedule: AnySchedule,
         seed: u64,
         decisions: Arc<Decisions>,
         timetable: Option<Timetable>,
@@ -36,7 +36,7 @@ impl<O: Observer> Simulator<O> {
         if decisions.jitter == Jitter::Least {
             choices = choices.with_small_jitter();
         }
-        Self::with_choices(plan, choices, Some(Box::new(TapedRun::new(decisions, timetable))), observer)
+        Self::with_choices(schedule, choices, Some(Box::new(TapedRun::new(decisions, timetable))), observer)
     }
 
     /// What the run did, if it was taped.
@@ -88,7 +88,7 @@ impl<O: Observer> Simulator<O> {
     /// Draws how long a client thinks, and ignores it, because the tape says when the client goes on. Without this, all
     /// later random numbers of the client would be others.
     pub(crate) fn draw_thought(&mut self, client: u16) {
-        if let Clients::Closed { think_ns, .. } = self.cluster.plan.clients {
+        if let Clients::Closed { think_ns, .. } = self.cluster.schedule.clients {
             let _ = self.clients[usize::from(client)].choice.within(think_ns);
         }
     }
@@ -151,7 +151,7 @@ impl<O: Observer> Simulator<O> {
     /// Called when the healed phase has begun. From then on, nodes notice their deadlines when they are due, whatever
     /// the tape says.
     pub(crate) fn reset_all_alarms(&mut self, adapter: &dyn AnyAdapter) {
-        for node in NodeId::all(self.cluster.plan.nodes) {
+        for node in NodeId::all(self.cluster.schedule.nodes) {
             if self.paused.contains(node) {
                 continue;
             }

@@ -6,9 +6,9 @@ use litemap::LiteMap;
 
 use super::player::request;
 use super::recording::{Cause, Recording, Step};
-use crate::base::{MAX_HOSTS, MAX_NODES, NodeId, NodeSet};
-use crate::plan::decisions::Request;
-use crate::plan::{Fault, Jitter};
+use crate::base::{HostSet, MAX_HOSTS, NodeId};
+use crate::schedule::decisions::Request;
+use crate::schedule::{Effect, Injection, Jitter};
 use crate::subject::RequestId;
 
 /// A recording that is being made.
@@ -56,8 +56,8 @@ impl Recorder {
         self.is_in_step = true;
     }
 
-    pub(super) fn awaited_call_is_made(&mut self, number: usize, kind: u32) {
-        self.recording.last_call = Some((number, kind));
+    pub(super) fn awaited_call_is_made(&mut self, wait: usize, kind: u32) {
+        self.recording.last_call = Some((wait, kind));
     }
 
     /// The number of the step that was recorded last.
@@ -183,18 +183,15 @@ impl Recorder {
 
     // ---- Faults ----
 
-    pub(super) fn fault(&mut self, at_ns: u64, number: usize, fault: Fault) {
-        self.begin(at_ns, NodeId(0), Cause::Fault(fault));
+    pub(super) fn fault(&mut self, at_ns: u64, number: usize, fault: Injection) {
+        self.begin(at_ns, NodeId(0), Cause::Fault(Box::new(fault)));
         self.struck.insert((number, None), self.last());
     }
 
     /// Called when `node` crashes together with others, and will restart at a time of its own. That is recorded as a
     /// crash of this node alone.
     pub(super) fn crashes_with_others(&mut self, at_ns: u64, number: usize, node: NodeId, down_ns: u64) {
-        let crash = match node.index() < MAX_NODES {
-            true => Fault::Crash { nodes: NodeSet::default().with(node), down_ns },
-            false => Fault::Crash { nodes: NodeSet::all(1), down_ns }.on_groups(&[&[node]]),
-        };
+        let crash = Injection::new(HostSet::only(node), Effect::Crash, down_ns);
         self.fault(at_ns, number, crash);
         self.struck.insert((number, Some(node)), self.last());
     }

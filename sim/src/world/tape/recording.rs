@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::base::NodeId;
-use crate::plan::{Fault, Jitter, Operation};
+use crate::schedule::{Injection, Jitter, Operation};
 use crate::subject::RequestId;
 
 /// Everything that happened to nodes in a run, and every fault, in order.
@@ -16,7 +16,7 @@ pub(crate) struct Recording {
     pub(crate) jitter: Jitter,
     /// The times of the plan count from here, and those of the steps from the start of the run.
     pub(crate) origin_ns: u64,
-    /// The number of the last [aim](crate::plan::Fault::AtCall) whose call has come, and the kind of that call.
+    /// Of the steps that wait for a call, the place of the last whose call has come. Also the kind of that call.
     pub(crate) last_call: Option<(usize, u32)>,
 }
 
@@ -56,7 +56,7 @@ pub(crate) enum Cause {
     /// An operator asked for something.
     Operation(Operation),
     /// A fault struck.
-    Fault(Fault),
+    Fault(Box<Injection>),
     /// The fault of that step ended, or a node that it took down started again.
     End { step: usize },
 }

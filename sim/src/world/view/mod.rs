@@ -27,14 +27,14 @@ pub(crate) use vote_request::VoteRequest;
 use super::facts::Change;
 use crate::base::{Choice, Clock, HostSet, MAX_NODES, Membership, NodeId, PerHost, PerNode};
 use crate::subject::{
-    AnyAdapter, AnyNode, AnyPlan, ElectionRules, LogEntry, Observation, Setup, SubjectInfo, TermAndVote,
+    AnyAdapter, AnyNode, AnySchedule, ElectionRules, LogEntry, Observation, Setup, SubjectInfo, TermAndVote,
 };
 
 /// The plan and the clocks of a run, and the [view](View) of what its nodes have shown.
 #[derive(Clone, Debug)]
 pub(crate) struct Cluster {
-    pub(crate) plan: AnyPlan,
-    pub(crate) subject: &'static SubjectInfo,
+    pub(crate) schedule: AnySchedule,
+    pub(crate) subject: SubjectInfo,
     /// The time of the event that is being executed, in nanoseconds since the start of the run.
     pub(crate) now_ns: u64,
     /// The nodes that are up, without the node that is being stepped.
@@ -71,13 +71,13 @@ impl Cluster {
 
     /// What `node` gets if it starts now. The adapter adds the settings.
     pub(crate) fn setup(&self, node: NodeId, jitter: Choice) -> Setup<'static, ()> {
-        let (nodes, members) = (self.plan.nodes, self.plan.members);
+        let (nodes, members) = (self.schedule.nodes, self.schedule.members);
         Setup { node, nodes, members, now_ns: self.local_ns(node), settings: &(), jitter }
     }
 
     /// True if some disk shows the state of a Raft.
     pub(crate) fn shows_disks(&self, adapter: &dyn AnyAdapter) -> bool {
-        NodeId::all(self.plan.nodes).any(|node| adapter.disk(node).state().term_and_vote.is_some())
+        NodeId::all(self.schedule.nodes).any(|node| adapter.disk(node).state().term_and_vote.is_some())
     }
 
     /// Those of `nodes` that the cluster has, in ascending order.
@@ -87,13 +87,13 @@ impl Cluster {
 
     #[inline]
     pub(crate) fn all(&self) -> HostSet {
-        HostSet::all(self.plan.nodes)
+        HostSet::all(self.schedule.nodes)
     }
 
     /// True if the cluster is too large for the checkers of Raft.
     #[inline]
     pub(crate) fn is_large(&self) -> bool {
-        usize::from(self.plan.nodes) > MAX_NODES
+        usize::from(self.schedule.nodes) > MAX_NODES
     }
 
     /// The configuration that `node` uses.

@@ -7,7 +7,6 @@ use std::task::{Context, Poll};
 
 use tokio::io::{Interest, Ready};
 
-use crate::base::NO_BACKOFF;
 use crate::base::panics::on_any_machine;
 use crate::os::{Network, SocketId};
 use crate::program::IoAsk;
@@ -122,7 +121,7 @@ impl Socket {
         if let Some((dials, for_ns)) = running.io().sockets().dials.note_dial(to, running.0.now_ns()) {
             let (file, line) = (on_any_machine(self.place.file()), self.place.line());
             (running.io().ask)(IoAsk::Storm(format!(
-                "{NO_BACKOFF}\nIt has dialled {dials} times in {} ms, last to {to} at {file}:{line}, and each time at once after the last \
+                "\nIt has dialled {dials} times in {} ms, last to {to} at {file}:{line}, and each time at once after the last \
                  connection had failed. Sleep between the attempts.",
                 for_ns / 1_000_000
             )));

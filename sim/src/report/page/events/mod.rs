@@ -7,9 +7,9 @@ use std::collections::BTreeMap;
 use litemap::LiteMap;
 use serde::Serialize;
 
+use crate::base::NodeId;
 use crate::base::logs::Lines;
-use crate::base::{MAX_HOSTS, NodeId};
-use crate::plan::{Fault, TimedFault};
+use crate::schedule::{Effect, Injection};
 use crate::subject::Role;
 use crate::trace::{Change, Message, Record, Request, What};
 
@@ -113,8 +113,8 @@ fn is_false(value: &bool) -> bool {
 }
 
 impl Event {
-    /// `keys` has the key of each request, by client and number. `faults` are those of the plan.
-    pub(super) fn of(record: &Record, keys: &BTreeMap<(u16, u32), u64>, faults: &[TimedFault]) -> Self {
+    /// `keys` has the key of each request, by client and number.
+    pub(super) fn of(record: &Record, keys: &BTreeMap<(u16, u32), u64>) -> Self {
         let mut event = Self {
             at: record.at_ns,
             words: record.happening(),
@@ -139,10 +139,8 @@ impl Event {
         };
         event.add_what(&record.what);
         event.key = event.request.and_then(|request| keys.get(&request).copied());
-        if let What::Fault { number, says } = &record.what
-            && let Some(planned) = faults.get(*number)
-        {
-            event.add_fault(planned.fault, says);
+        if let Some(shown) = &record.details.fault {
+            event.add_fault(&shown.fault);
         } else if matches!(record.what, What::Fault { .. }) {
             // An order of a script. The lanes show how long it has an effect.
             event.lasts = Some(1);
@@ -150,21 +148,13 @@ impl Event {
         event
     }
 
-    fn add_fault(&mut self, planned: Fault, says: &str) {
-        self.lasts = Some(planned.lasts_ns());
-        // A hold gets no bar. It lasts long, and would take the row of a fault that breaks something.
-        if matches!(planned, Fault::Hold { .. }) {
-            self.kind = "hold";
-        }
-        if matches!(planned.kind(), Fault::StallDisk { .. }) {
-            // A trigger may aim the fault at other nodes than the plan names. Only the record's text has those.
-            let mut is_row = false;
-            for word in says.split(['{', '}']).nth(1).unwrap_or_default().split(' ') {
-                let node = (0..MAX_HOSTS).find(|node| NodeId(*node as u8).to_string() == word);
-                let first = self.stalls.last().filter(|_| is_row).map(|last| last + 1);
-                self.stalls.extend(node.into_iter().flat_map(|node| first.unwrap_or(node)..=node));
-                is_row = word == "to";
-            }
+    fn add_fault(&mut self, fault: &Injection) {
+        self.lasts = Some(fault.lasts_ns());
+        match fault.effect {
+            // A hold gets no bar. It lasts long, and would take the row of a fault that breaks something.
+            Effect::Hold { .. } => self.kind = "hold",
+            Effect::StallDisk => self.stalls = fault.hosts.iter().map(NodeId::index).collect(),
+            _ => {}
         }
     }
 
@@ -280,9 +270,8 @@ mod tests {
 
     #[test]
     fn a_stall_names_the_nodes_that_it_struck() {
-        let stall = |nodes| Fault::StallDisk { nodes: NodeSet(nodes), for_ns: 5 };
         let mut event = Event::default();
-        event.add_fault(stall(0b001), &stall(0b110).in_words(&[]));
+        event.add_fault(&Injection::new(NodeSet(0b110).into(), Effect::StallDisk, 5));
         assert_eq!((event.stalls, event.lasts), (vec![1, 2], Some(5)));
     }
 }

@@ -6,15 +6,16 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use super::{Metadata, OpenOptions};
-use crate::base::{NodeId, Points};
+use crate::base::NodeId;
+use crate::context::RunContext;
 use crate::os::{FileKind, FileSystem};
-use crate::plan::WriteError;
 use crate::program::io::drive::note;
 use crate::program::io::fs::absolute;
 use crate::program::io::fs::options::Flags;
 use crate::program::io::{NEEDS_DRIVE, Place, Running};
 use crate::program::state::WriteResult;
 use crate::program::{IoAsk, tokio};
+use crate::schedule::WriteError;
 
 const FILES: &str = "files opened";
 
@@ -87,7 +88,7 @@ impl File {
     /// Makes the bytes and the length of a file durable, or the names in a directory. The [module](super) says who waits
     /// for that.
     pub fn sync_all(&self) -> io::Result<()> {
-        if tokio::is_on_thread() && Points::of_node(Running::owner(self.0.process)?.0.node()).file_delay.is_some() {
+        if tokio::is_on_thread() && RunContext::process(Running::owner(self.0.process)?.0.node()).file_delay.is_some() {
             let result = self.begin_sync(false)?;
             if let Some(result) = tokio::wait_for_file(&mut |context| result.poll(context)) {
                 return self.end_sync(result);
@@ -168,9 +169,9 @@ impl File {
 
 /// How many of `wanted` bytes can be written on `node`, if the first `overwritten` ones need no room.
 fn take_room(node: NodeId, overwritten: u64, wanted: usize) -> usize {
-    let Some(room) = Points::of_node(node).room_bytes else { return wanted };
+    let Some(room) = RunContext::process(node).room_bytes else { return wanted };
     let count = (wanted as u64).min(overwritten.saturating_add(room));
-    Points::change(node, |faults| faults.room_bytes = Some(room - count.saturating_sub(overwritten)));
+    RunContext::change_process(node, |faults| faults.room_bytes = Some(room - count.saturating_sub(overwritten)));
     count as usize
 }
 

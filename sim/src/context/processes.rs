@@ -1,5 +1,7 @@
-//! The faults that strike inside the process of a program. The simulator sets them, and `program/` carries them out. It finds them
-//! among the lent [`Points`](super::Points).
+//! The faults inside the process of a program. The simulator sets them, and `program/` carries them out.
+
+use super::RunContext;
+use crate::base::NodeId;
 
 /// What the faults ask of one node.
 #[derive(Clone, Copy, Debug, Default)]
@@ -40,4 +42,33 @@ pub(crate) struct TaskHold {
     pub(crate) each_ns: u64,
     /// The number of holds that are still to come.
     pub(crate) times: u32,
+}
+
+impl ProcessFaults {
+    /// Ends the faults of the seed. What a script has done lasts.
+    pub(super) fn end(&mut self) {
+        *self = Self { is_stopped: self.is_stopped, wall_lag_ns: self.wall_lag_ns, ..Self::default() };
+    }
+}
+
+impl RunContext {
+    /// The faults inside the process of `node`.
+    #[inline]
+    pub(crate) fn process(node: NodeId) -> ProcessFaults {
+        let faults = Self::with(|context| context.processes.get(node.index()).copied().unwrap_or_default());
+        if faults.is_hurried { ProcessFaults { hold: None, file_delay: None, ..faults } } else { faults }
+    }
+
+    /// Changes those faults.
+    pub(crate) fn change_process(node: NodeId, change: impl FnOnce(&mut ProcessFaults)) {
+        Self::with(|Self { processes, .. }| {
+            processes.resize(processes.len().max(node.index() + 1), ProcessFaults::default());
+            change(&mut processes[node.index()]);
+        });
+    }
+
+    /// Returns the signal that `node` was sent, once.
+    pub(crate) fn take_signal(node: NodeId) -> Option<Signal> {
+        Self::with(|context| context.processes.get_mut(node.index())?.signal.take())
+    }
 }

@@ -1,22 +1,10 @@
-//! Everything that can go wrong in a run: single [`Fault`]s, and the classes to which they belong.
-//!
-//! A plan names each [`TimedFault`]. A [`Nemesis`](crate::Nemesis) draws them from a list of [`FaultClass`]es. Some
-//! classes, such as the loss of messages, have no `Fault`: they are properties of the network, the disks or the clocks.
-
-mod actions;
-mod groups;
-mod nodes;
-mod validation;
+//! The classes of faults, by which scenarios choose faults and reports count them.
 
 use std::ops::{Index, IndexMut};
 
 use serde::{Deserialize, Serialize};
 
-pub(crate) use self::actions::MOST_KINDS;
-pub use self::actions::{Aim, Calls, Fault, Moment, Shape, TimedFault, Trigger, WriteError};
-pub use self::groups::GroupFault;
-pub(crate) use self::groups::{Groups, single_nodes};
-pub(crate) use self::nodes::{link, split};
+use super::Shape;
 
 /// The class of faults in which a pattern of cuts is counted.
 pub(crate) fn class_of(shape: Shape) -> FaultClass {

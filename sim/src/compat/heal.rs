@@ -2,9 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::nemesis::is_timely;
-use super::operation::OperationClass;
-use super::{DiskPlan, LONGEST_NS, Network, Plan};
+use super::Plan;
+use crate::schedule::{LONGEST_NS, OperationClass, OutsideState, RecoveryPhase};
 
 /// The phase after the faults. This describes it for a Raft. Any other protocol has the phase only if `outside` contains
 /// [`Outside::Recovered`].
@@ -66,13 +65,31 @@ pub enum Outside {
     Recovered,
 }
 
+/// Each state of a node, as a plan and as a schedule name it.
+const STATES: [(Outside, OutsideState); 7] = [
+    (Outside::Down, OutsideState::Down),
+    (Outside::Paused, OutsideState::Paused),
+    (Outside::CutOff, OutsideState::CutOff),
+    (Outside::Mute, OutsideState::Mute),
+    (Outside::Deaf, OutsideState::Deaf),
+    (Outside::Connected, OutsideState::Connected),
+    (Outside::HungDisk, OutsideState::HungDisk),
+];
+
 impl Heal {
-    /// The healed phase of a Raft with this `network` and `disk`. `None` if the phase was only added for protocols of any
-    /// kind, and a Raft cannot keep a leader with these timeouts.
-    pub(crate) fn of_raft(&self, network: &Network, disk: &DiskPlan) -> Option<Self> {
-        let outside = self.outside.iter().copied().filter(|state| *state != Outside::Recovered).collect();
-        let is_possible = self.outside != [Outside::Recovered] || is_timely(network, disk, self.election_timeout_ns);
-        is_possible.then(|| Self { outside, ..self.clone() })
+    pub(super) fn lower(self) -> RecoveryPhase {
+        let Self { election_timeout_ns, catch_up_ns, outside, then } = self;
+        let is_for_any_protocol = outside.contains(&Outside::Recovered);
+        let lowered = |state: &Outside| STATES.iter().find(|(old, _)| old == state).map(|(_, new)| *new);
+        let outside = outside.iter().filter_map(lowered).collect();
+        RecoveryPhase { election_timeout_ns, catch_up_ns, outside, then, is_for_any_protocol }
+    }
+
+    pub(super) fn raise(phase: RecoveryPhase) -> Self {
+        let RecoveryPhase { election_timeout_ns, catch_up_ns, outside, then, is_for_any_protocol } = phase;
+        let raised = |state: &OutsideState| STATES.iter().find(|(_, new)| new == state).map(|(old, _)| *old);
+        let outside = outside.iter().filter_map(raised).chain(is_for_any_protocol.then_some(Outside::Recovered));
+        Self { election_timeout_ns, catch_up_ns, outside: outside.collect(), then }
     }
 }
 

@@ -1,9 +1,10 @@
-//! Faults as plain data: what goes wrong, when, and on which nodes.
+//! Faults as plans list them. `lowering.rs` says what each means in a schedule.
 
 use serde::{Deserialize, Serialize};
 
-use super::GroupFault;
+use super::{GroupFault, StepFault};
 use crate::base::{MAX_NODES, NodeId, NodeSet};
+use crate::schedule::{Aim, Calls, Moment, Shape, WriteError};
 
 /// A fault, and when it strikes.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
@@ -40,61 +41,6 @@ pub struct Trigger {
     pub after_ns: u64,
     /// Which nodes the fault strikes.
     pub aim: Aim,
-}
-
-/// A moment that a fault can wait for.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case", deny_unknown_fields)]
-pub enum Moment {
-    /// A node starts a write.
-    WriteStarts,
-    /// A node becomes leader.
-    LeaderElected,
-    /// A leader commits more entries.
-    LeaderCommits,
-    /// A node starts again after a crash.
-    Restarted,
-    /// A candidate asks a node for its vote, or whether it would vote, although that node has just heard from a leader
-    /// and must ignore candidates ([`Subject::silence`](crate::Subject::silence)).
-    Disturbed,
-    /// A node sends a message of this type, an index into [`MESSAGE_KINDS`](crate::Subject::MESSAGE_KINDS).
-    Sent {
-        /// The message type.
-        kind: u8,
-    },
-}
-
-/// The number of message types that a [`Moment::Sent`] can name.
-pub(crate) const MOST_KINDS: u8 = 24;
-
-impl Moment {
-    /// A bit for each moment. A run looks only for moments whose bit is set, because a fault waits for them.
-    pub(crate) fn bit(self) -> u32 {
-        match self {
-            Self::WriteStarts => 1,
-            Self::LeaderElected => 1 << 1,
-            Self::LeaderCommits => 1 << 2,
-            Self::Restarted => 1 << 3,
-            Self::Disturbed => 1 << 4,
-            Self::Sent { kind } => 1 << (8 + kind % MOST_KINDS),
-        }
-    }
-}
-
-/// Which nodes a fault with a trigger strikes.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum Aim {
-    /// The nodes that the fault names.
-    Named,
-    /// The node that causes the moment: it writes, sends, leads or restarts.
-    There,
-    /// The node that the message goes to. At moments without a message, the same as [`There`](Self::There).
-    Peer,
-    /// The leader. Where no node leads, the same as [`There`](Self::There).
-    Leader,
-    /// All nodes except the leader. Where no node leads, all except the node that causes the moment.
-    Followers,
 }
 
 /// Something that goes wrong. Each fault says how long it lasts and undoes itself, so that a fault can be removed from
@@ -395,135 +341,31 @@ pub enum Fault {
         /// The time from one sender to the next.
         apart_ns: u64,
     },
-}
-
-/// The system calls that [`Fault::AtCall`] counts. All are about files, sockets or lines of output.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case", deny_unknown_fields)]
-#[non_exhaustive]
-pub enum Calls {
-    /// All of them.
-    All,
-    /// Those of a kind that the machine has made at most so often.
-    Rare(u32),
-    /// Those that send to another server. A leader makes most of them.
-    Sends,
-    /// Those that sync a file.
-    Syncs,
-    /// All of a server that the user's probe calls the leader.
-    OfLeader,
-    /// Those of the kind that has this number in the [machine](crate::subject::Machine::with_awaited_call). Shrinking writes it.
-    OfKind(u32),
-    /// Those that empty, shorten or remove a file. Its old contents are then gone, and the new ones are not yet there.
-    Cuts,
-}
-
-/// The error of a failed write.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum WriteError {
-    /// EIO: the device failed. The disk may have a part of the write, or nothing.
-    Io,
-    /// ENOSPC: the disk is full. Every write fails until there is room again.
-    Full,
-}
-
-/// Patterns of cut links that do not simply divide the cluster in two.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum Shape {
-    /// One node is cut off from all others.
-    Isolated,
-    /// Two halves that are connected only through one node.
-    Bridge,
-    /// Each node hears a majority, and no two nodes hear the same one.
-    Ring,
-    /// The link between two nodes is cut, in one direction or in both.
-    Link,
-    /// Any links are cut, each direction independently.
-    Scattered,
-}
-
-/// The duration field of a fault, for reading and changing it.
-struct Time<'a> {
-    ns: &'a mut u64,
-    /// Additional time that the fault takes, such as the time that stopped nodes stay down.
-    after_ns: u64,
-    least_ns: u64,
+    /// A fault that none of the variants above can express, such as the kill of [one role](Self::on_role). A tape with
+    /// such a fault has format 2.
+    Step(StepFault),
+    /// Nothing breaks, but the [knobs](crate::knob) of these groups are small for the whole run. Its time has no
+    /// meaning, and it has no trigger. A tape with it has format 2.
+    SmallKnobs {
+        /// One bit for each group, as in [`Buggify`](Self::Buggify).
+        groups: u64,
+    },
 }
 
 impl Fault {
     /// How long the fault lasts, until its last effect is over.
     #[must_use]
     pub fn lasts_ns(self) -> u64 {
-        self.kind().time_ns().map_or(0, |Time { ns, after_ns, .. }| ns.saturating_add(after_ns))
-    }
-
-    /// False for those that only say when other things happen.
-    pub(crate) fn breaks_something(self) -> bool {
-        !matches!(self, Self::Burst { .. } | Self::AtCall { .. })
-    }
-
-    /// Changes the duration, so that [`lasts_ns`](Self::lasts_ns) returns `lasts_ns` if possible.
-    pub(crate) fn set_lasts_ns(&mut self, lasts_ns: u64) {
-        self.change_kind(&|kind| {
-            if let Some(Time { ns, after_ns, least_ns }) = kind.time_ns() {
-                *ns = lasts_ns.saturating_sub(after_ns).max(least_ns);
-            }
-        });
-    }
-
-    /// The field that holds the duration. `None` for a fault that has none.
-    fn time_ns(&mut self) -> Option<Time<'_>> {
-        let (mut after_ns, mut least_ns) = (0, 0);
-        let ns = match self {
-            Self::Partition { for_ns, .. }
-            | Self::OneWayPartition { for_ns, .. }
-            | Self::Cut { for_ns, .. }
-            | Self::ClientPartition { for_ns, .. }
-            | Self::Clog { for_ns, .. }
-            | Self::Hold { for_ns, .. }
-            | Self::Pause { for_ns, .. }
-            | Self::FreezeClock { for_ns, .. }
-            | Self::StallDisk { for_ns, .. }
-            | Self::LyingSync { for_ns, .. }
-            | Self::FillDisk { for_ns, .. }
-            | Self::Burst { for_ns, .. }
-            | Self::AtCall { for_ns, .. }
-            | Self::HoldThreads { for_ns, .. }
-            | Self::ReorderingPause { for_ns, .. }
-            | Self::SlowDisk { for_ns, .. } => for_ns,
-            Self::Crash { down_ns, .. }
-            | Self::CrashInCompoundWrite { down_ns, .. }
-            | Self::ProcessCrash { down_ns, .. }
-            | Self::CrashTogether { down_ns, .. }
-            | Self::Upgrade { down_ns, .. }
-            | Self::BitRot { down_ns, .. }
-            | Self::Terminate { down_ns, .. }
-            | Self::LoseLog { down_ns, .. } => down_ns,
-            Self::FailWrites { for_ns, down_ns, .. } => {
-                after_ns = *down_ns;
+        match self {
+            Self::Burst { for_ns, .. } | Self::AtCall { for_ns, .. } | Self::Wipe { ask_every_ns: for_ns, .. } => {
                 for_ns
             }
-            Self::Wipe { ask_every_ns, .. } => {
-                least_ns = 1;
-                ask_every_ns
-            }
-            Self::StepClock { .. }
-            | Self::Redraw { .. }
-            | Self::Buggify { .. }
-            | Self::HoldTasks { .. }
-            | Self::DelayFiles { .. }
-            | Self::OnGroups(_)
-            | Self::MeasureGrowth {} => {
-                return None;
-            }
-        };
-        Some(Time { ns, after_ns, least_ns })
+            _ => self.injection().map_or(0, |fault| fault.lasts_ns()),
+        }
     }
 
-    /// True if the fault makes a clock differ by more than its drift, which breaks protocols that rely on clocks.
-    pub(crate) fn breaks_clocks(&self) -> bool {
-        matches!(self.kind(), Self::StepClock { .. } | Self::FreezeClock { .. })
+    /// True if only tapes of format 2 can have it.
+    pub(crate) fn needs_format_2(&self) -> bool {
+        matches!(self, Self::Step(_) | Self::SmallKnobs { .. })
     }
 }

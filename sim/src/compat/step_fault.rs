@@ -1,0 +1,66 @@
+//! The form in which a plan, and so a tape of format 2, has any fault of a schedule.
+
+use serde::{Deserialize, Serialize};
+
+use super::Fault;
+use super::groups::has_none;
+use crate::base::HostSet;
+use crate::schedule::{Effect, Injection, MomentTrigger};
+
+/// A fault with hosts, a role, an effect and a length. [`Fault::on_role`] and shrinking make one.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct StepFault {
+    #[serde(default, skip_serializing_if = "has_none")]
+    hosts: HostSet,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    role: Option<u8>,
+    effect: Effect,
+    #[serde(default)]
+    for_ns: u64,
+    // The next three are the fields of `MomentTrigger` that `Trigger` lacks.
+    #[serde(default, skip_serializing_if = "has_none")]
+    pub(super) spared: HostSet,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) needs_compound_write: bool,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) aims_at_receivers: bool,
+    /// True if it does not wait for the call of a [`Fault::AtCall`] before it, although it has the same time.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) at_once: bool,
+}
+
+impl StepFault {
+    pub(super) fn new(Injection { hosts, role, effect, for_ns }: Injection, trigger: Option<&MomentTrigger>) -> Self {
+        let (spared, needs_compound_write, aims_at_receivers) =
+            trigger.map_or_else(Default::default, |it| (it.spared, it.needs_compound_write, it.aims_at_receivers));
+        Self { hosts, role, effect, for_ns, spared, needs_compound_write, aims_at_receivers, at_once: false }
+    }
+
+    pub(super) fn injection(&self) -> Injection {
+        Injection { hosts: self.hosts, role: self.role, effect: self.effect, for_ns: self.for_ns }
+    }
+
+    pub(super) fn with_at_once(self, at_once: bool) -> Self {
+        Self { at_once, ..self }
+    }
+
+    /// The same fault, which never hits `hosts`.
+    pub(super) fn sparing(self, hosts: HostSet) -> Self {
+        Self { hosts: self.hosts.difference(hosts), spared: self.spared.union(hosts), ..self }
+    }
+}
+
+impl Fault {
+    /// The same kill or pause of real servers, for one process of each machine, or with `None` for all of them. `role`
+    /// is an index into the [roles](crate::subject::Deployment::roles) of the cluster. Other faults stay as they are.
+    ///
+    /// In a cluster with roles, use it for each kill and pause. Otherwise the nanoseconds of its length choose a role,
+    /// as in tapes of format 1.
+    #[must_use]
+    pub fn on_role(self, role: Option<u8>) -> Self {
+        let Some(fault) = self.injection().filter(|fault| fault.effect.may_have_role()) else { return self };
+        Self::Step(StepFault::new(Injection { role, ..fault }, None).sparing(self.spared()))
+    }
+}

@@ -1,0 +1,62 @@
+//! `sometimes` assertions, which must be true in some run of a campaign.
+
+use super::RunContext;
+
+/// How often the assertions of one run were met.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Assertions {
+    /// The features of the subject. `None` outside a run.
+    pub(super) features: Option<&'static [&'static str]>,
+    /// For each feature, how often its assertion was met. `None` if none was reached. May be empty.
+    pub(crate) met: Vec<Option<u64>>,
+    /// The same for the assertions of real servers.
+    pub(crate) named: Named,
+}
+
+/// How often each assertion was met, sorted by name.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub(crate) struct Named(pub(crate) Vec<(String, u64)>);
+
+impl Named {
+    pub(crate) fn add(&mut self, name: &str, count: u64) {
+        match self.0.binary_search_by(|(known, _)| known.as_str().cmp(name)) {
+            Ok(place) => self.0[place].1 += count,
+            Err(place) => self.0.insert(place, (name.to_owned(), count)),
+        }
+    }
+}
+
+/// Asserts that `condition` is true in some run of the campaign. Use it to show that the runs reach the case that a test is
+/// about.
+///
+/// ```
+/// # let (retries, is_duplicate) = (0, false);
+/// // With `const FEATURES: &[&str] = &["duplicate request"];` in the subject or program:
+/// sim::sometimes(is_duplicate, "duplicate request");
+/// ```
+///
+/// `name` is one of the protocol's [`FEATURES`](crate::Subject::FEATURES), and a true condition counts as one use of it. A
+/// campaign of more than one run fails if the condition was never true. In a [standard](crate::Scenario::standard)
+/// scenario, it also fails if no run got to the assertion. For a rare case, add the name to
+/// [`MARKS`](crate::Subject::MARKS) too. Outside a run this function does nothing.
+///
+/// # Panics
+/// In a run, if `name` is not among the features.
+#[track_caller]
+pub fn sometimes(condition: bool, name: &'static str) {
+    assert!(count_feature(condition, name), "`sometimes` names {name:?}: add that name to FEATURES");
+}
+
+/// Like [`sometimes`], but returns false if `name` is not among the features. This is for a subject that another one
+/// may wrap without its features.
+#[doc(hidden)]
+pub fn count_feature(condition: bool, name: &'static str) -> bool {
+    let count = |context: &mut RunContext| {
+        let Assertions { features: Some(features), met, .. } = &mut context.assertions else { return true };
+        let Some(feature) = features.iter().position(|known| *known == name) else { return false };
+        met.resize(features.len(), None);
+        *met[feature].get_or_insert(0) += u64::from(condition);
+        true
+    };
+    RunContext::try_with(count).unwrap_or(true)
+}

@@ -1,0 +1,94 @@
+//! The context of a run: what the simulator and the code inside its nodes tell each other.
+//!
+//! Such code has no handle of the simulator. So the simulator lends the context to the thread that executes its events.
+
+mod assertions;
+#[cfg(all(feature = "io", feature = "tokio", tokio_unstable))]
+pub(crate) mod carried;
+mod fault_points;
+mod orders;
+mod processes;
+mod remarks;
+
+use std::cell::RefCell;
+use std::collections::VecDeque;
+
+pub(crate) use self::assertions::{Assertions, Named};
+pub use self::assertions::{count_feature, sometimes};
+use self::fault_points::FaultPoints;
+pub(crate) use self::fault_points::is_small;
+pub use self::fault_points::{buggify, knob};
+pub(crate) use self::orders::Order;
+pub(crate) use self::processes::{ProcessFaults, Signal, TaskHold};
+pub(crate) use self::remarks::{Remark, RemarkKind};
+
+/// Functions without `self` work on the context that is lent to this thread. Outside a run, that is an empty one.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct RunContext {
+    pub(crate) fault_points: FaultPoints,
+    pub(crate) assertions: Assertions,
+    /// By node. May be empty.
+    processes: Vec<ProcessFaults>,
+    /// What scripts have asked for, the oldest first.
+    orders: VecDeque<Order>,
+    /// What the current event has to add to a timeline. `None` unless the run is recorded.
+    remarks: Option<Vec<Remark>>,
+    /// What the tasks of a stalled run wait for. Empty unless the run is recorded.
+    pub(crate) waits: Vec<String>,
+}
+
+thread_local! {
+    static LENT: RefCell<RunContext> = RefCell::default();
+}
+
+impl RunContext {
+    /// `features` are those of the subject.
+    pub(crate) fn new(features: &'static [&'static str], small_knobs: u64) -> Self {
+        let assertions = Assertions { features: Some(features), ..Assertions::default() };
+        Self { fault_points: FaultPoints::new(small_knobs), assertions, ..Self::default() }
+    }
+
+    /// Lets the code on this thread use the context, until the loan ends.
+    pub(crate) fn lend(&mut self) -> Loan {
+        Loan(Some(LENT.replace(std::mem::take(self))))
+    }
+
+    /// `action` must not call code of the subject.
+    #[inline]
+    pub(crate) fn with<T>(action: impl FnOnce(&mut Self) -> T) -> T {
+        LENT.with_borrow_mut(action)
+    }
+
+    /// Like [`with`](Self::with), for functions that users may call while their thread ends. It returns `None` then.
+    #[inline]
+    fn try_with<T>(action: impl FnOnce(&mut Self) -> T) -> Option<T> {
+        LENT.try_with(|context| action(&mut context.borrow_mut())).ok()
+    }
+
+    /// Called when the faults end. No fault point returns true from now on, and no fault hits a process.
+    pub(crate) fn end_faults() {
+        Self::with(|context| {
+            context.fault_points.disable();
+            context.processes.iter_mut().for_each(ProcessFaults::end);
+        });
+    }
+}
+
+/// Holds the context that the thread had before, and restores it.
+pub(crate) struct Loan(Option<RunContext>);
+
+impl Loan {
+    /// Returns the context that was lent.
+    pub(crate) fn end(mut self) -> RunContext {
+        LENT.replace(self.0.take().unwrap_or_default())
+    }
+}
+
+impl Drop for Loan {
+    /// A node has panicked, and its run is over.
+    fn drop(&mut self) {
+        if let Some(outer) = self.0.take() {
+            LENT.set(outer);
+        }
+    }
+}

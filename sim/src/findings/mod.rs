@@ -1,0 +1,152 @@
+//! Findings: what a checker or the simulator has found wrong, as a code with typed fields.
+//!
+//! `table.rs` lists them. `fields.rs` has the kinds of fields, and renders their text.
+
+/// Declares [`Finding`] and [`Code`] from groups of findings with one class and one checker.
+macro_rules! findings {
+    ($($class:ident $checker:literal { $($code:ident { $($field:ident: $kind:ident),* } $text:literal,)* })*) => {
+        use super::fields::{Field, kinds};
+
+        /// Something that is wrong in a run, or a [part](kinds::Part) of the reason.
+        #[derive(Clone, PartialEq, Eq, Debug)]
+        pub(crate) enum Finding {
+            $($($code { $($field: kinds::$kind),* },)*)*
+        }
+
+        /// A finding without its fields.
+        #[derive(Clone, Copy, PartialEq, Eq, Debug)]
+        pub(crate) enum Code {
+            $($($code,)*)*
+        }
+
+        /// By code.
+        pub(super) const ROWS: &[super::Row] = &[$($(super::Row {
+            #[cfg(test)]
+            code: Code::$code,
+            name: stringify!($code),
+            class: super::Class::$class,
+            checker: $checker,
+            text: $text,
+            fields: &[$(stringify!($field)),*],
+        },)*)*];
+
+        impl Finding {
+            /// The code, and the fields in the order of the table.
+            pub(super) fn with_parts(&self, action: &mut dyn FnMut(Code, &[Field<'_>])) {
+                match self {
+                    $($(Self::$code { $($field),* } => action(Code::$code, &[$(Field::$kind($field)),*]),)*)*
+                }
+            }
+        }
+    };
+}
+
+mod fields;
+mod table;
+
+pub(crate) use self::fields::{Call, Concerns};
+pub(crate) use self::table::{Code, Finding};
+
+/// The result of a rule.
+pub(crate) type Checked<T = ()> = Result<T, Box<Finding>>;
+
+/// What a finding means for its run.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Class {
+    Safety,
+    Liveness,
+    /// A node has panicked or stopped, or the subject breaks its contract.
+    Crash,
+    /// The simulator cannot go on. That says nothing about the subject.
+    Limit,
+}
+
+/// What the table says about a code.
+struct Row {
+    #[cfg(test)]
+    code: Code,
+    name: &'static str,
+    class: Class,
+    checker: &'static str,
+    text: &'static str,
+    fields: &'static [&'static str],
+}
+
+impl Code {
+    fn row(self) -> &'static Row {
+        &table::ROWS[self as usize]
+    }
+
+    pub(crate) fn name(self) -> &'static str {
+        self.row().name
+    }
+
+    /// The name of its checker. Empty for the subject's own rules.
+    pub(crate) fn checker(self) -> &'static str {
+        self.row().checker
+    }
+
+    /// True for what is found after the faults of a protocol that is no Raft. It means something only in a run that the
+    /// scenario could have drawn, so shrinking removes no single message.
+    pub(crate) fn is_failure_to_recover(self) -> bool {
+        use Code::{BrokenAtEnd, DropsRequests, KeepsFailing, NoService, NotConverged, RefusesOneKind, Restless};
+        matches!(self, NoService | Self::SilentNodes | DropsRequests | RefusesOneKind | KeepsFailing)
+            || matches!(self, NotConverged | Restless | BrokenAtEnd)
+    }
+
+    /// True if a node has ignored that it has heard from a leader, or a leader that it has not heard from others.
+    fn is_about_hearing(self) -> bool {
+        matches!(self, Self::ListensTooSoon | Self::SinceHeard | Self::LeadsAlone | Self::LeadsWithoutQuorum)
+    }
+}
+
+impl Finding {
+    /// Boxed, so that the result of a rule that finds nothing fits into a register.
+    #[cold]
+    #[inline(never)]
+    pub(crate) fn boxed(self) -> Box<Self> {
+        Box::new(self)
+    }
+
+    pub(crate) fn code(&self) -> Code {
+        let mut own = Code::NoLeader;
+        self.with_parts(&mut |code, _| own = code);
+        own
+    }
+
+    pub(crate) fn class(&self) -> Class {
+        self.code().row().class
+    }
+
+    /// The name of the checker in reports.
+    pub(crate) fn checker(&self) -> &'static str {
+        if let Self::OwnRule { checker, .. } = self { checker } else { self.code().checker() }
+    }
+
+    /// What is wrong, for people. The first line stands alone.
+    pub(crate) fn text(&self) -> String {
+        self.render(&|code| code.row().text)
+    }
+}
+
+#[cfg(test)]
+pub(crate) mod tests {
+    use super::*;
+
+    pub(crate) fn all_codes() -> impl Iterator<Item = Code> {
+        table::ROWS.iter().map(|row| row.code)
+    }
+
+    /// The names in braces in `text` that are no fields of `code`.
+    pub(crate) fn unknown_fields(code: Code, text: &str) -> Vec<&str> {
+        let names = text.split('{').skip(1).filter_map(|rest| rest.split(['}', '.']).next());
+        names.filter(|name| !code.row().fields.contains(name)).collect()
+    }
+
+    #[test]
+    fn each_text_names_only_the_fields_of_its_finding() {
+        for code in all_codes() {
+            assert_eq!(unknown_fields(code, code.row().text), [""; 0], "{code:?}");
+        }
+    }
+}

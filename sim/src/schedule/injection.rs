@@ -1,0 +1,158 @@
+//! One fault: its effect, its hosts and its length. Also how it is turned on other hosts.
+
+use super::{CutLinks, Direction, Effect, MomentTrigger, Shape, StartOrder};
+use crate::base::{HostSet, MAX_HOSTS, MAX_NODES, NodeId};
+
+/// An effect on some hosts, for some time. It undoes itself, so it can be removed without any other change.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) struct Injection {
+    pub(crate) hosts: HostSet,
+    /// The only process that it hits on each machine, as an index into the roles of the
+    /// [deployment](crate::subject::Deployment::roles). On a machine without that role, it hits all processes.
+    pub(crate) role: Option<u8>,
+    pub(crate) effect: Effect,
+    /// The time until it is undone. 0 unless the effect [has a length](Effect::has_length).
+    pub(crate) for_ns: u64,
+}
+
+impl Injection {
+    pub(crate) fn new(hosts: HostSet, effect: Effect, for_ns: u64) -> Self {
+        Self { hosts, role: None, effect, for_ns }
+    }
+
+    /// One that lasts until something else ends it, such as a script.
+    pub(crate) fn lasting(hosts: HostSet, effect: Effect) -> Self {
+        Self::new(hosts, effect, u64::MAX)
+    }
+
+    /// How long it lasts, including the time for which hosts stay down afterwards.
+    pub(crate) fn lasts_ns(&self) -> u64 {
+        if self.effect.has_length() { self.for_ns.saturating_add(self.aftermath_ns()) } else { 0 }
+    }
+
+    /// Changes the length, so that [`lasts_ns`](Self::lasts_ns) returns `lasts_ns` if that is possible.
+    pub(crate) fn set_lasts_ns(&mut self, lasts_ns: u64) {
+        if self.effect.has_length() {
+            self.for_ns = lasts_ns.saturating_sub(self.aftermath_ns());
+        }
+    }
+
+    fn aftermath_ns(&self) -> u64 {
+        if let Effect::FailWrites { down_ns, .. } = self.effect { down_ns } else { 0 }
+    }
+
+    /// Calls `each` with the directions in which it closes links. `all` are the hosts of the cluster.
+    pub(crate) fn for_closed_links(&self, all: HostSet, each: &mut dyn FnMut(Direction)) {
+        let from = self.hosts;
+        match &self.effect {
+            Effect::Partition { peers } => {
+                let to = peers.unwrap_or(all.difference(from));
+                each(Direction { from, to });
+                each(Direction { from: to, to: from });
+            }
+            Effect::OneWayPartition { to } | Effect::Clog { to, .. } => each(Direction { from, to: *to }),
+            Effect::Cut { links, .. } => links.iter().for_each(each),
+            _ => {}
+        }
+    }
+
+    /// All hosts that it names, at either end of a link.
+    pub(crate) fn named(&self) -> HostSet {
+        let mut named = self.hosts;
+        self.for_closed_links(HostSet::NONE, &mut |Direction { from, to }| named = named.union(from).union(to));
+        named
+    }
+
+    /// Its hosts, or the smaller side of the first links that it closes.
+    pub(crate) fn victims(&self, all: HostSet) -> HostSet {
+        let mut victims = if self.effect.closes_links() { HostSet::NONE } else { self.hosts };
+        self.for_closed_links(all, &mut |Direction { from, to }| {
+            if victims.is_empty() {
+                victims = if from.len() <= to.len() { from } else { to };
+            }
+        });
+        victims
+    }
+
+    /// True if it needs hosts or links, and has none.
+    pub(crate) fn hits_nobody(&self) -> bool {
+        (self.effect.has_hosts() || self.effect.closes_links()) && self.victims(HostSet::all(u8::MAX)).is_empty()
+    }
+
+    /// Turns it on `targets`, which `trigger` has chosen. `all` are the hosts of the cluster.
+    pub(crate) fn aim_at(&mut self, targets: HostSet, all: HostSet, trigger: &MomentTrigger) {
+        let others = all.difference(targets).difference(trigger.spared);
+        let targets = targets.difference(trigger.spared);
+        match &mut self.effect {
+            Effect::OneWayPartition { to } | Effect::Clog { to, .. } => {
+                (self.hosts, *to) = if trigger.aims_at_receivers { (others, targets) } else { (targets, others) };
+            }
+            Effect::Cut { shape: Shape::Isolated, links } => *links = isolation(targets, others),
+            Effect::Cut { shape: Shape::Link, links } => {
+                *links = targets.first().and_then(|target| moved_link(links, target)).unwrap_or(*links);
+            }
+            Effect::CrashTogether { .. } => {}
+            effect if effect.loses_durable_data() => self.hosts = targets.first().map_or(self.hosts, HostSet::only),
+            effect if effect.has_hosts() => self.hosts = targets,
+            _ => {}
+        }
+    }
+
+    /// Gives each host the number that `new` returns, and forgets those for which it returns `None`.
+    pub(crate) fn renumber(&mut self, new: &dyn Fn(NodeId) -> Option<NodeId>) {
+        let of_set = |hosts: HostSet| hosts.iter().filter_map(new).collect::<HostSet>();
+        self.hosts = of_set(self.hosts);
+        match &mut self.effect {
+            Effect::Partition { peers: Some(to) } | Effect::OneWayPartition { to } | Effect::Clog { to, .. } => {
+                *to = of_set(*to);
+            }
+            Effect::Cut { links, .. } => {
+                let renumbered = |Direction { from, to }| Direction { from: of_set(from), to: of_set(to) };
+                *links = CutLinks::sorted(links.iter().map(renumbered).collect());
+            }
+            Effect::CrashTogether { order, .. } => {
+                let before = std::mem::replace(order, StartOrder([0; MAX_HOSTS]));
+                for host in NodeId::all(MAX_HOSTS as u8) {
+                    new(host).inspect(|new| order.0[new.index()] = before.turn_of(host));
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// Lets two hosts trade places.
+    pub(crate) fn swap(&mut self, one: NodeId, other: NodeId) {
+        let partner = |host| [(one, other), (other, one)].into_iter().find(|(from, _)| *from == host);
+        self.renumber(&|host| Some(partner(host).map_or(host, |(_, to)| to)));
+    }
+
+    /// It no longer names `hosts`.
+    pub(crate) fn leave_out(&mut self, hosts: HostSet) {
+        self.renumber(&|host| (!hosts.contains(host)).then_some(host));
+    }
+
+    /// `gone` leaves the cluster, and the hosts after it get the next lower numbers.
+    pub(crate) fn remove_host(&mut self, gone: NodeId) {
+        self.renumber(&|host| (host != gone).then(|| host.renumbered_without(gone)));
+    }
+}
+
+/// The links between two sides. A small cluster gets an entry for each sender, as in a plan.
+fn isolation(side: HostSet, others: HostSet) -> CutLinks {
+    let both = [Direction { from: side, to: others }, Direction { from: others, to: side }];
+    if side.union(others).len() > MAX_NODES {
+        return CutLinks::new(&mut both.into_iter());
+    }
+    let of_senders = |Direction { from, to }| from.iter().map(move |from| Direction { from: HostSet::only(from), to });
+    CutLinks::sorted(both.into_iter().flat_map(of_senders).collect())
+}
+
+/// Moves one cut link, so that `host` is its sender. The receiver stays, and so does a cut of the way back. `None` if
+/// `host` is at an end of it already.
+fn moved_link(links: &CutLinks, host: NodeId) -> Option<CutLinks> {
+    let first = links.iter().next()?;
+    let receiver = first.to.first().filter(|receiver| *receiver != host && !first.from.contains(host))?;
+    let (from, to) = (HostSet::only(host), HostSet::only(receiver));
+    let back = links.iter().any(|link| link.from.contains(receiver)).then_some(Direction { from: to, to: from });
+    Some(CutLinks::sorted([Direction { from, to }].into_iter().chain(back).collect()))
+}

@@ -1,0 +1,217 @@
+//! The input of a run, as the simulator, the checkers and the shrinker know it.
+//!
+//! Users build plans, whose types must not change. `compat/` turns each plan into a [`Schedule`], whose types may.
+//!
+//! | What | Files |
+//! |---|---|
+//! | When faults are injected | `step.rs`, `triggers.rs` |
+//! | What they do, to whom, and for how long | `effect.rs`, `injection.rs`, and `words.rs` for their text |
+//! | What lasts for the whole run | `surroundings.rs`, `latency.rs`, `order.rs` |
+//! | Operators, and the time after the faults | `operation.rs`, `recovery.rs` |
+//! | What a tape adds | `decisions/` |
+
+mod classes;
+pub(crate) mod decisions;
+mod effect;
+mod error;
+mod injection;
+mod latency;
+mod limits;
+mod operation;
+mod order;
+mod recovery;
+mod step;
+mod surroundings;
+mod triggers;
+mod validation;
+mod words;
+
+pub(crate) use self::classes::class_of;
+pub use self::classes::{FaultClass, FaultCounts};
+pub(crate) use self::decisions::{Decision, Decisions, Jitter, Otherwise};
+pub(crate) use self::effect::{CutLinks, Direction, Effect, StartOrder};
+pub use self::effect::{Shape, WriteError};
+pub(crate) use self::error::LONGEST_NS;
+pub use self::error::PlanError;
+pub(crate) use self::injection::Injection;
+pub use self::latency::{LatencyShape, LinkLatency};
+pub(crate) use self::limits::{MOST_CLIENTS, MOST_EVENTS_BY_PRIORITY, MOST_PLANNED};
+pub use self::operation::{Operation, OperationClass, TimedOperation};
+pub use self::order::{Engine, Pct};
+pub(crate) use self::recovery::{OutsideState, RecoveryPhase, is_timely};
+pub(crate) use self::step::{Action, Burst, Entry, Step};
+pub(crate) use self::surroundings::Background;
+pub use self::surroundings::{Clients, DiskPlan, Network};
+pub use self::triggers::{Aim, Calls, Moment};
+pub(crate) use self::triggers::{CallTrigger, MOST_KINDS, MomentTrigger};
+pub(crate) use self::words::{ProcessRole, Wording, clocks_in_words};
+
+use crate::base::{MAX_NODES, NodeId, NodeSet, sort_by_key};
+
+/// How many times as long a run is that confirms growth.
+pub(crate) const PROLONGED: u64 = 4;
+
+/// Everything that a run is given, apart from its seed. Times are nanoseconds since the cluster was ready.
+///
+/// The public `Plan` explains the fields that it has too.
+#[derive(Clone, PartialEq, Debug)]
+pub(crate) struct Schedule<Settings> {
+    pub(crate) nodes: u8,
+    pub(crate) members: NodeSet,
+    pub(crate) duration_ns: u64,
+    pub(crate) settings: Settings,
+    pub(crate) network: Network,
+    pub(crate) links: Vec<LinkLatency>,
+    pub(crate) disk: DiskPlan,
+    pub(crate) clock_drift_ppm: Vec<i32>,
+    pub(crate) clients: Clients,
+    pub(crate) bursts: Vec<Burst>,
+    pub(crate) steps: Vec<Step>,
+    pub(crate) operations: Vec<TimedOperation>,
+    /// One bit for each group of [knobs](crate::knob) that is small.
+    pub(crate) small_knobs: u64,
+    /// `None` if the run ends with its faults.
+    pub(crate) recovery: Option<RecoveryPhase>,
+    pub(crate) checkers_off: Vec<&'static str>,
+    pub(crate) engine: Engine,
+}
+
+impl<Settings> Schedule<Settings> {
+    /// The faults of all steps.
+    pub(crate) fn faults(&self) -> impl Iterator<Item = &Injection> {
+        self.steps.iter().flat_map(Step::faults)
+    }
+
+    pub(crate) fn faults_mut(&mut self) -> impl Iterator<Item = &mut Injection> {
+        self.steps.iter_mut().flat_map(Step::faults_mut)
+    }
+
+    /// True if a step has such an effect.
+    pub(crate) fn has(&self, is_meant: fn(&Effect) -> bool) -> bool {
+        self.steps.iter().any(|step| step.faults().iter().any(|fault| is_meant(&fault.effect)))
+    }
+
+    /// The number of faults that break something.
+    pub(crate) fn fault_count(&self) -> u64 {
+        self.faults().filter(|fault| fault.effect.is_fault()).count() as u64
+    }
+
+    /// Calls `each` with all entries and their times, in the order of their numbers.
+    pub(crate) fn for_entries(&self, each: &mut dyn FnMut(u64, Entry)) {
+        step::for_entries(&self.steps, &self.bursts, each);
+    }
+
+    pub(crate) fn entry_count(&self) -> usize {
+        let of_step = |step: &Step| step.faults().len() + usize::from(step.waits_for_call());
+        self.bursts.len() + self.steps.iter().map(of_step).sum::<usize>()
+    }
+
+    /// When each fault, wait and burst begins, and when it would end without a trigger.
+    pub(crate) fn spans_ns(&self) -> Vec<(u64, u64)> {
+        let mut spans = Vec::new();
+        self.for_entries(&mut |at_ns, entry| {
+            let lasts_ns = match entry {
+                Entry::Wait(CallTrigger { for_ns, .. }, _) | Entry::Burst(Burst { for_ns, .. }) => for_ns,
+                Entry::Now(fault) | Entry::OnMoment(_, fault) | Entry::OnCall(fault) => fault.lasts_ns(),
+            };
+            spans.push((at_ns, at_ns.saturating_add(lasts_ns)));
+        });
+        spans
+    }
+
+    /// Moves the beginning and the end of everything to the time that `moved` returns, which must keep the order of
+    /// times. Unless they `may_grow`, faults become no longer.
+    pub(crate) fn retime(&mut self, moved: &dyn Fn(u64) -> u64, may_grow: bool) {
+        let length = |at_ns: u64, for_ns: u64| {
+            let new_ns = moved(at_ns.saturating_add(for_ns)).saturating_sub(moved(at_ns));
+            if may_grow { new_ns } else { new_ns.min(for_ns) }
+        };
+        for step in &mut self.steps {
+            let at_ns = step.at_ns;
+            step.faults_mut().iter_mut().for_each(|fault| fault.set_lasts_ns(length(at_ns, fault.lasts_ns())));
+            if let Action::OnCall(trigger, _) = &mut step.action {
+                trigger.for_ns = length(at_ns, trigger.for_ns);
+            }
+            step.at_ns = moved(at_ns);
+        }
+        for burst in &mut self.bursts {
+            (burst.at_ns, burst.for_ns) = (moved(burst.at_ns), length(burst.at_ns, burst.for_ns));
+        }
+        self.operations.iter_mut().for_each(|timed| timed.at_ns = moved(timed.at_ns));
+        self.duration_ns = moved(self.duration_ns).max(1);
+    }
+
+    /// Keeps the steps and bursts for whose beginning `is_kept` is true.
+    pub(crate) fn retain_times(&mut self, is_kept: &dyn Fn(u64) -> bool) {
+        self.steps.retain(|step| is_kept(step.at_ns));
+        self.bursts.retain(|burst| is_kept(burst.at_ns));
+    }
+
+    /// Calls `is_kept` once for each entry, and removes those for which it returns false. Faults that lose their wait
+    /// for a call are injected at once.
+    pub(crate) fn retain_entries(&mut self, is_kept: &mut dyn FnMut() -> bool) {
+        for mut step in std::mem::take(&mut self.steps) {
+            let loses_wait = step.waits_for_call() && !is_kept();
+            let is_left = step.retain_faults(&mut |_| is_kept());
+            if loses_wait {
+                self.steps.extend(step.faults().iter().map(|fault| Step::at(step.at_ns, *fault)));
+            } else if is_left {
+                self.steps.push(step);
+            }
+        }
+        self.bursts.retain(|_| is_kept());
+    }
+
+    /// Numbers each burst before the first step that is not earlier, so that a tape lists them in the order of time.
+    pub(crate) fn order_bursts(&mut self) {
+        sort_by_key(&mut self.bursts, |burst| burst.at_ns);
+        for burst in &mut self.bursts {
+            burst.after_steps = self.steps.iter().take_while(|step| step.at_ns < burst.at_ns).count();
+        }
+    }
+
+    /// Removes `gone` from a cluster of at least two, with everything that hits only this node. The nodes after it get
+    /// the next lower numbers.
+    pub(crate) fn remove_node(&mut self, gone: NodeId) {
+        let (before, mut pair) = (usize::from(self.nodes), 0..);
+        self.links.retain(|_| pair.next().is_none_or(|pair| ![pair / before, pair % before].contains(&gone.index())));
+        self.nodes -= 1;
+        self.clock_drift_ppm.remove(gone.index());
+        self.members = self.members.renumbered_without(gone);
+        if self.members.is_empty() || self.nodes >= MAX_NODES as u8 {
+            self.members = NodeSet::all(self.nodes);
+        }
+        self.steps.retain_mut(|step| {
+            if let Action::OnMoment(trigger, _) = &mut step.action {
+                trigger.spared = trigger.spared.renumbered_without(gone);
+            }
+            step.retain_faults(&mut |fault| {
+                fault.remove_host(gone);
+                !fault.hits_nobody()
+            })
+        });
+        self.operations.retain_mut(|timed| {
+            timed.operation.renumber_without(gone);
+            timed.operation.validate(self.nodes).is_ok()
+        });
+    }
+
+    /// Switches off something that lasts for the whole run.
+    pub(crate) fn remove(&mut self, background: Background) {
+        background.remove_from(&mut self.network, &mut self.disk, &mut self.links, &mut self.clock_drift_ppm);
+    }
+
+    /// Makes a long run [`PROLONGED`] times as long, by repeating the steps of its second half.
+    pub(crate) fn prolong(&mut self) {
+        let half_ns = self.duration_ns / 2;
+        for place in 0..self.steps.len() {
+            for round in 1..2 * PROLONGED - 1 {
+                let step = &self.steps[place];
+                if step.at_ns >= half_ns {
+                    self.steps.push(Step { at_ns: step.at_ns.saturating_add(round * half_ns), ..step.clone() });
+                }
+            }
+        }
+        self.duration_ns = self.duration_ns.saturating_mul(PROLONGED);
+    }
+}

@@ -1,0 +1,92 @@
+//! Follows the steps of the schedule: when each fault begins to wait, is injected, and ends. `number` is that of an entry.
+
+use crate::schedule::{Effect, Entry, FaultClass, Injection};
+use crate::subject::AnyAdapter;
+use crate::trace::{ShownFault, Source, What};
+use crate::world::{Checked, Event, Observer, Owner, Simulator};
+
+impl<O: Observer> Simulator<O> {
+    /// The time of an entry has come.
+    #[inline(never)]
+    pub(crate) fn fault_starts(&mut self, adapter: &mut dyn AnyAdapter, number: usize) -> Checked {
+        let counts_calls = self.cluster.subject.platform.counts_calls;
+        match self.entries[number] {
+            _ if self.is_healed() => {}
+            Entry::Wait(trigger, _) if counts_calls => return self.begin_wait_for_call(adapter, number, trigger),
+            Entry::OnCall(_) if counts_calls => {}
+            Entry::Now(_) | Entry::OnCall(_) => return self.inject_entry(adapter, number),
+            Entry::OnMoment(trigger, _) => {
+                let waits = || What::FaultWaits { number, says: trigger.in_words(self.cluster.subject.message_kinds) };
+                self.trace.note(self.cluster.now_ns, None, Source::Plan, waits);
+                self.ambushes.add(number, trigger);
+            }
+            // Clients read bursts from the schedule.
+            Entry::Wait(..) | Entry::Burst(_) => {}
+        }
+        Ok(())
+    }
+
+    /// The trigger of a fault has fired.
+    #[inline(never)]
+    pub(crate) fn fault_strikes(&mut self, adapter: &mut dyn AnyAdapter, number: usize) -> Checked {
+        if self.is_healed() {
+            return Ok(());
+        }
+        self.counts[FaultClass::Ambush] += 1;
+        self.inject_entry(adapter, number)
+    }
+
+    /// Injects a fault, and schedules its end.
+    fn inject_entry(&mut self, adapter: &mut dyn AnyAdapter, number: usize) -> Checked {
+        let Some(&fault) = self.entries[number].fault() else { return Ok(()) };
+        // Timelines show each call of a fault point that returns true, and each task that is held. Often there is none.
+        if self.trace.is_recording() && !matches!(fault.effect, Effect::FaultPoints { .. } | Effect::HoldTasks { .. }) {
+            self.note_fault(number, fault);
+        }
+        self.note_large_change();
+        self.trace.leads_to(Source::Fault(number));
+        // A tape has a crash for each of the nodes that crash together, and a latency for each message that was held.
+        if let Some(taped) = &mut self.taped
+            && !matches!(fault.effect, Effect::CrashTogether { .. } | Effect::Hold { .. })
+        {
+            taped.fault(self.cluster.now_ns, number, fault);
+        }
+        if let Some(ends_in_ns) = self.inject(adapter, Owner::Entry(number), &fault)? {
+            self.queue.push(self.cluster.now_ns.saturating_add(ends_in_ns), Event::FaultEnds { fault: number });
+        }
+        Ok(())
+    }
+
+    #[cold]
+    fn note_fault(&mut self, number: usize, fault: Injection) {
+        let wording = self.cluster.schedule.settings.wording();
+        let what = || What::Fault { number, says: fault.in_words(wording) };
+        self.trace.note(self.cluster.now_ns, None, Source::Fault(number), what);
+        self.trace
+            .note_details(|details| details.fault = Some(Box::new(ShownFault { fault, title: fault.title(wording) })));
+    }
+
+    /// A fault is over, or the time of a wait for a call.
+    #[inline(never)]
+    pub(crate) fn fault_ends(&mut self, adapter: &mut dyn AnyAdapter, number: usize) -> Checked {
+        // From here on, nodes outside the healed set stay broken until the run ends.
+        if self.is_healed() {
+            return Ok(());
+        }
+        let Some(&fault) = self.entries[number].fault() else {
+            if self.awaited_call == Some(number) {
+                self.end_wait_for_call(None);
+            }
+            return Ok(());
+        };
+        self.note_large_change();
+        let ends = || What::FaultEnds { number, says: fault.in_words(self.cluster.schedule.settings.wording()) };
+        self.trace.note(self.cluster.now_ns, None, Source::Fault(number), ends);
+        if let Some(taped) = &mut self.taped
+            && !matches!(fault.effect, Effect::Wipe { .. })
+        {
+            taped.fault_ends(self.cluster.now_ns, number, None);
+        }
+        self.undo(adapter, Owner::Entry(number), &fault)
+    }
+}
