@@ -89,18 +89,37 @@ fn a_cluster_that_is_never_ready_is_reported_with_the_last_lines_of_its_servers(
     assert_never_passes(&scenario, "liveness", "warming up");
 }
 
+/// The timeline of a run with two roles and a planned kill with these keys, and how often each role starts in it.
+fn run_with_kill(keys: &str) -> (String, [usize; 2]) {
+    let roles = "[[role]]\nname = 'store'\ncommand = \"/usr/bin/env python3 {dir}/deployed.py\"\n\
+                 [[role]]\nname = 'agent'\ncommand = 'sleep 1000'\n[workload]";
+    let kill = format!("classes = []\nplanned = [{{ class = 'process_crash', at = '500ms', {keys} }}]");
+    let edits = [("command =", "# "), ("[workload]", roles), ("classes = []", &kill)];
+    let text = clean_timeline(&edited("tests/servers/deployed.toml", &edits));
+    let starts = |word| text.lines().filter(|row| row.contains("machine: starts") && row.contains(word)).count();
+    let counts = ["deployed.py", "sleep"].map(starts);
+    (text, counts)
+}
+
 #[test]
-fn one_process_of_a_machine_is_killed_alone() {
+fn one_process_of_a_machine_is_killed_alone_and_the_timeline_names_it() {
     if !sim_exec::is_available() {
         return;
     }
-    let roles = "[[role]]\nname = 'store'\ncommand = \"/usr/bin/env python3 {dir}/deployed.py\"\n\
-                 [[role]]\nname = 'agent'\ncommand = 'sleep 1000'\n[workload]";
-    let kill = "classes = []\nplanned = [{ class = 'process_crash', role = 'agent', at = '500ms', for = '10ms' }]";
-    let edits = [("command =", "# "), ("[workload]", roles), ("classes = []", kill)];
-    let text = clean_timeline(&edited("tests/servers/deployed.toml", &edits));
-    let starts = |word| text.lines().filter(|row| row.contains("machine: starts") && row.contains(word)).count();
-    assert_eq!((starts("sleep"), starts("deployed.py")), (2, 1), "{text}");
+    let (text, starts) = run_with_kill("role = 'agent', for = '10ms'");
+    assert_eq!(starts, [1, 2], "{text}");
+    assert!(text.contains("crash of the process agent of {n1}"), "{text}");
+}
+
+#[test]
+fn a_kill_without_a_role_hits_all_processes_whatever_its_length() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    for length in ["10ms 1ns", "10ms 2ns"] {
+        let (text, starts) = run_with_kill(&format!("for = '{length}'"));
+        assert_eq!(starts, [2, 2], "{text}");
+    }
 }
 
 #[test]
