@@ -56,7 +56,8 @@ fn failures_that_there_was_no_time_to_shrink_say_so() {
 #[test]
 fn a_report_names_the_seed_of_its_folder() {
     let here = folder("seeds");
-    shell(&here, &format!("raft-sim {FAILING} --out all"));
+    // With a time limit, the number of folders would depend on the machine.
+    shell(&here, "raft-sim fuzz --subject kvstore-go --seeds 8..12 --shrink-time 1h --out all");
     let mut folders = 0;
     for entry in fs::read_dir(here.join("all")).expect("a folder") {
         let path = entry.expect("an entry").path();
