@@ -116,6 +116,43 @@ fn a_key_without_a_verdict_makes_the_history_unknown_unless_it_has_no_write() {
 }
 
 #[test]
+fn the_messages_of_a_drain_that_was_cut_short_count() {
+    let drains = |first: &str, second: &str| {
+        let sent = "0 invoke :f :enqueue :value 1; 0 ok :f :enqueue; 0 invoke :f :enqueue :value 2; 0 ok :f :enqueue";
+        format!("{sent}; 1 invoke :f :drain; 1 info :f :drain :value {first}; 2 invoke :f :drain; 2 ok :value {second}")
+    };
+    assert_cases(&[
+        ("queue", 0, "2 delivered", &drains("[1]", "[2]")),
+        ("queue", 1, "duplicated", &drains("[1]", "[1 2]")),
+        ("queue", 1, "unexpected", &drains("[9]", "[1 2]")),
+        ("queue", 6, "missing", &drains("[1]", "[]")),
+    ]);
+}
+
+#[test]
+fn the_name_of_a_lock_in_the_value_of_a_call_is_refused() {
+    let two = "0 invoke :f :acquire :value :a; 0 ok :f :acquire; 1 invoke :f :acquire :value :b; 1 ok :f :acquire";
+    assert_cases(&[
+        ("lock", 2, "line 3: this call has the value", two),
+        ("lock", 0, "", &two.replace(":value", ":key")),
+        ("lock --pairs values", 1, "two-holders", two),
+    ]);
+}
+
+#[test]
+fn an_entry_may_be_repeated_but_its_first_copy_comes_before_those_of_later_appends() {
+    let with = |entries: &str| {
+        let appends = "0 invoke :f :append :value 2; 0 ok :f :append; 0 invoke :f :append :value 1; 0 ok :f :append";
+        format!("{appends}; 1 invoke :f :poll :from 0; 1 ok :value [{entries}]")
+    };
+    let in_order = with("{:position 1 :value 2} {:position 2 :value 1} {:position 3 :value 2}");
+    assert_cases(&[
+        ("log --promises at-least-once", 0, "", &in_order),
+        ("log --promises at-least-once", 1, "reordered", &with("{:position 1 :value 1} {:position 2 :value 2}")),
+    ]);
+}
+
+#[test]
 fn a_pair_that_may_be_a_value_or_have_a_key_is_refused() {
     let written = "0 invoke :f :write :value [1 :a]; 0 ok :f :write; 0 invoke :f :write :value [2 :b]; 0 ok :f :write";
     let [stale, lost] = ["[1 :a]", "nil"].map(|value| format!("{written}; 1 invoke :f :read; 1 ok :value {value}"));

@@ -6,7 +6,11 @@ use crate::findings::{Class, Code, Finding};
 
 impl Violation {
     #[cold]
-    #[expect(clippy::boxed_local, reason = "rules return their findings boxed, and `map_err` passes them on")]
+    #[expect(
+        clippy::boxed_local,
+        clippy::needless_pass_by_value,
+        reason = "rules return their findings boxed, and `map_err` passes them on"
+    )]
     pub(crate) fn of(finding: Box<Finding>) -> Box<Self> {
         Box::new(Self { checker: finding.checker(), detail: finding.text() })
     }

@@ -5,7 +5,8 @@
 /// Declares [`Finding`] and [`Code`] from groups of findings with one class and one checker.
 macro_rules! findings {
     ($($class:ident $checker:literal { $($code:ident { $($field:ident: $kind:ident),* } $text:literal,)* })*) => {
-        use super::fields::{Field, kinds};
+        use crate::findings::fields::{Field, kinds};
+        use crate::findings::{Class, Row};
 
         /// Something that is wrong in a run, or a [part](kinds::Part) of the reason.
         #[derive(Clone, PartialEq, Eq, Debug)]
@@ -20,11 +21,11 @@ macro_rules! findings {
         }
 
         /// By code.
-        pub(super) const ROWS: &[super::Row] = &[$($(super::Row {
+        pub(super) const ROWS: &[Row] = &[$($(Row {
             #[cfg(test)]
             code: Code::$code,
             name: stringify!($code),
-            class: super::Class::$class,
+            class: Class::$class,
             checker: $checker,
             text: $text,
             fields: &[$(stringify!($field)),*],
@@ -131,7 +132,7 @@ impl Finding {
 
 #[cfg(test)]
 pub(crate) mod tests {
-    use super::*;
+    use crate::findings::{Code, table};
 
     pub(crate) fn all_codes() -> impl Iterator<Item = Code> {
         table::ROWS.iter().map(|row| row.code)

@@ -69,7 +69,7 @@ impl Script {
     /// Called when the process of `node` exits. After an error of a disk that a script has broken, it waits for the script.
     pub(super) fn note_exit(&self, node: NodeId) -> bool {
         RunContext::change_process(node, |faults| {
-            faults.is_stopped |= self.failing_disks.union(self.full_disks).contains(node)
+            faults.is_stopped |= self.failing_disks.union(self.full_disks).contains(node);
         });
         RunContext::process(node).is_stopped
     }

@@ -139,7 +139,7 @@ pub(super) fn fault(timed: &TimedFault) -> Groups<TimedFault> {
     let mut length: Vec<Simplification<TimedFault>> = Vec::new();
     for part in SHARES {
         length.push(Box::new(move |timed| {
-            timed.change_injection(&|fault| fault.set_lasts_ns(part.of(fault.lasts_ns())))
+            timed.change_injection(&|fault| fault.set_lasts_ns(part.of(fault.lasts_ns())));
         }));
     }
     vec![trigger, fewer_nodes, smaller(|timed: &mut TimedFault| Some(&mut timed.at_ns)), length, smaller(other_time)]

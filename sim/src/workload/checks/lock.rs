@@ -134,5 +134,8 @@ fn check_tokens(history: &History, grants: &[Grant], is_exclusive: bool, report:
     }
     index::sort(&mut by_token);
     by_token.array_windows().filter(|[one, other]| one.0 == other.0).for_each(|[one, other]| note(one.2, other.2));
-    report.doubt_if(grants.iter().any(|grant| token_of(grant).is_none()), "a grant has no fencing token");
+    report.doubt_if(
+        grants.iter().any(|grant| token_of(grant).is_none()),
+        "a grant has no fencing token, which must be a whole number from 0 up",
+    );
 }

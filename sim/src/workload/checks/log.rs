@@ -126,6 +126,8 @@ impl Log<'_> {
 
     /// An append that begins after another was acknowledged or read gets a greater position. It does not get one that is truncated.
     fn check_order(&mut self) {
+        // All entries before this position are known, so no copy of a value hides among them.
+        let first_unknown = self.known_ranges().first().filter(|range| range.0 == 0).map_or(0, |range| range.1);
         let Self { history, rules, writes, fates, report, .. } = self;
         // The time of each acknowledgement, the position, and the append.
         let mut acknowledged: Vec<Row> = Vec::new();
@@ -137,6 +139,7 @@ impl Log<'_> {
                 }
                 // Any other position may be that of a late copy.
                 (Some(Reply::Position(position)), _) => (op.acknowledged(), *position),
+                (_, Some([(first, _), _])) if first < first_unknown => (op.acknowledged(), first),
                 _ => continue,
             };
             acknowledged.push((known, position, writes.op(place)));

@@ -12,7 +12,8 @@ use crate::base::text_file;
 const MOST_BYTES: u64 = 1 << 30;
 const GZIP: &[u8] = b"\x1f\x8b";
 /// The first bytes of files that are easily taken for a history, and what to do with them.
-const OTHER_FORMATS: [(&[u8], &str); 5] = [
+const OTHER_FORMATS: [(&[u8], &str); 6] = [
+    (GZIP, "it is compressed with gzip twice; unpack it once"),
     (b"\xfd7zXZ", "it is compressed with xz; pipe it through `xz -dc`, and name the file -"),
     (b"\x28\xb5\x2f\xfd", "it is compressed with zstd; pipe it through `zstd -dc`, and name the file -"),
     (b"BZh", "it is compressed with bzip2; pipe it through `bzip2 -dc`, and name the file -"),

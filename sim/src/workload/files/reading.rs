@@ -36,14 +36,28 @@ pub(super) struct File {
 
 /// An error says where the file is wrong.
 pub(super) fn read_file(text: &str, kind: Kind, options: Options<'_>) -> Result<File, String> {
-    let (history, names, processes, times, drains) = Default::default();
+    let (history, names, processes, times, drains, open_drains, lock_name, stray_info) = Default::default();
     let keys = Keys::new(kind, options.pairs, text);
-    let mut reader = Reader { kind, history, names, keys, times, processes, sessions: 0, drains, stray_info: None };
+    let (sessions, knows_values) = (0, options.pairs == Some(Pairs::Values));
+    let mut reader = Reader {
+        kind,
+        history,
+        names,
+        keys,
+        times,
+        processes,
+        sessions,
+        drains,
+        open_drains,
+        lock_name,
+        knows_values,
+        stray_info,
+    };
     let mut entries = Entries::new(text);
     while let Some((entry, place)) = entries.next()? {
         reader.take(&entry, place).map_err(|problem| foreign::explain(text, kind, format!("{place}: {problem}")))?;
     }
-    let Reader { mut history, mut names, keys, times, processes, mut drains, stray_info, .. } = reader;
+    let Reader { mut history, mut names, keys, times, processes, mut drains, open_drains, stray_info, .. } = reader;
     // The calls of one process are in order, whatever its clock says.
     if processes.len() > 1 {
         times.check()?;
@@ -52,6 +66,8 @@ pub(super) fn read_file(text: &str, kind: Kind, options: Options<'_>) -> Result<
     history.initial = options.initial.map(|text| names.intern(&read_value(text))).filter(|value| *value != NIL);
     (history.is_file, history.names) = (true, Arc::new(names.names));
     drains.retain(|index: &usize| history.ops[*index].end.is_none());
+    drains.extend(open_drains);
+    drains.sort_unstable();
     Ok(File { history, keys, open_drains: drains, stray_info })
 }
 
@@ -97,6 +113,12 @@ struct Reader {
     sessions: u32,
     /// The indexes of the calls of `drain`.
     drains: Vec<usize>,
+    /// Those of them that have ended as `info`.
+    open_drains: Vec<usize>,
+    /// The first value that a call of `acquire` has beside its key, and where.
+    lock_name: Option<(u64, Place)>,
+    /// True if the user has said what values are.
+    knows_values: bool,
     stray_info: Option<Place>,
 }
 
@@ -161,6 +183,16 @@ impl Reader {
         let (key, value) = self.keys.split_call(entry)?;
         let key = key.map(|(naming, key)| (naming, self.names.intern(key)));
         self.keys.add(place, key);
+        if entry.get("f").is("acquire") && key.is_none() && !value.is_nil() && !self.knows_values {
+            let name = self.names.intern(value);
+            let (first_name, first) = *self.lock_name.get_or_insert((name, place));
+            if first_name != name {
+                return Err(format!(
+                    "this call has the value {value:.40}, and that of {first} another. If these name locks, move them \
+                     to \"key\". Otherwise use --pairs values"
+                ));
+            }
+        }
         self.drains.extend((self.kind == Kind::Queue && entry.get("f").is("drain")).then_some(self.history.ops.len()));
         action(self.kind, entry, (key.map_or(0, |(_, key)| key), value), &mut self.names)
     }
@@ -174,10 +206,15 @@ impl Reader {
         }
         op.is_final |= is_final(entry);
         if kind.is("info") {
-            return Ok(());
+            // A drain that was cut short may list what it has got. It may have taken more.
+            let last_listed = entry.get("value").items().and_then(<[_]>::last).filter(|_| is_drain);
+            self.open_drains.extend(is_drain.then_some(call.index));
+            if last_listed.is_none_or(Datum::is_nil) {
+                return Ok(());
+            }
         }
         self.times.end(call.begun, entry, place);
-        if !kind.is("ok") {
+        if !kind.is("ok") && !kind.is("info") {
             op.end = Some((now, Reply::Failed));
             return Ok(());
         }

@@ -48,7 +48,7 @@ impl<O: Observer> Simulator<O> {
                 self.holds.push(Hold::new(number, kind, room, until, after_ns));
             }
             Effect::FaultPoints { groups, calls } => {
-                RunContext::with(|context| context.fault_points.enable(groups, calls))
+                RunContext::with(|context| context.fault_points.enable(groups, calls));
             }
             Effect::Reseed { salt } => self.reseed(salt),
             Effect::CrashTogether { apart_ns, order } => {
@@ -107,7 +107,7 @@ impl<O: Observer> Simulator<O> {
             Effect::Pause => self.pause(node, number),
             Effect::HoldTasks { polls, after, each_ns, times } => {
                 RunContext::change_process(node, |faults| {
-                    faults.hold = Some(TaskHold { polls, after, each_ns, times })
+                    faults.hold = Some(TaskHold { polls, after, each_ns, times });
                 });
             }
             Effect::DelayFiles { operations, each_ns } => {
@@ -121,7 +121,7 @@ impl<O: Observer> Simulator<O> {
             // As on Linux, a script sets only the wall clock back.
             Effect::StepClock { by_ns: by_ns @ ..0 } if by_script => {
                 RunContext::change_process(node, |faults| {
-                    faults.wall_lag_ns = faults.wall_lag_ns.saturating_add(by_ns.unsigned_abs())
+                    faults.wall_lag_ns = faults.wall_lag_ns.saturating_add(by_ns.unsigned_abs());
                 });
             }
             Effect::StepClock { by_ns } => self.set_clock(adapter, node, by_ns),
