@@ -113,8 +113,8 @@ macro_rules! checkers {
         impl Observer for Checkers {
             with_facts!(tell_all [$($checker)*]);
 
-            fn judge_run(&mut self, cluster: &Cluster) -> Option<(Box<Finding>, Stamp)> {
-                $(if let Some((violation, at)) = Observer::judge_run(&mut self.$checker, cluster)
+            fn judge_run(&mut self, cluster: &Cluster, history: &History) -> Option<(Box<Finding>, Stamp)> {
+                $(if let Some((violation, at)) = Observer::judge_run(&mut self.$checker, cluster, history)
                     && let Err(violation) = self.judge(violation)
                 {
                     return Some((violation, at));
@@ -224,16 +224,6 @@ impl Checkers {
     #[cold]
     fn judge(&self, violation: Box<Finding>) -> Checked {
         if self.off.contains(&violation.checker()) { Ok(()) } else { Err(violation) }
-    }
-
-    /// What clients asked for and were told.
-    pub(crate) fn history(&self) -> &History {
-        &self.linearizability.history
-    }
-
-    /// The number of client operations that are judged, on keys or by the subject's model.
-    pub(crate) fn operations(&self) -> u64 {
-        (self.linearizability.history.ops().len() + self.linearizability.of_model.len()) as u64
     }
 
     /// The number of keys that were too costly to check for linearizability.

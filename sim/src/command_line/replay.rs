@@ -25,7 +25,6 @@ use crate::schedule::PlanError;
 use crate::shrink::folder::{export_disks, timeline_of, title_of};
 use crate::subject::SubjectInfo;
 use crate::trace::{Divergence, Length, MOST_ON_A_PAGE, Named, Record, Slice, mermaid, perfetto, shiviz, timeline};
-use crate::workload::History;
 use crate::world::length::MOST_RECORDED;
 
 /// Recording more events than this takes seconds or minutes.
@@ -182,13 +181,10 @@ fn show(
 }
 
 fn write_history(world: &AnyWorld, file: &Path) -> std::io::Result<()> {
-    let lines = world.workload_history().map(History::json_lines).unwrap_or_else(|| {
-        let (history, left_out) = world.history().as_registers();
-        if left_out > 0 {
-            warn(&format!("--history: {} left out, since registers have no appends", counted(left_out, "key")));
-        }
-        history.json_lines()
-    });
+    let (lines, left_out) = world.history().export();
+    if left_out > 0 {
+        warn(&format!("--history: {} left out, since registers have no appends", counted(left_out, "key")));
+    }
     fs::write(file, format!("[{}]\n", lines.join(",\n")))
 }
 
@@ -324,9 +320,8 @@ fn verdict(
         let _ = write!(text, "; * marks the {events} that led to it (--slice shows only these)");
     }
     // Real servers have thousands of operations.
-    if failure.checker == "linearizability"
-        && world.subject().platform.is_users_code
-        && let Some(words) = world.history().explanation()
+    if world.subject().platform.is_users_code
+        && let Some(words) = world.history().explanation_of(failure)
     {
         let _ = write!(
             text,

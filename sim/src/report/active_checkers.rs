@@ -228,11 +228,8 @@ impl ActiveCheckers {
             })?;
             silent = silent.or(Some(world.silent_nodes()).filter(|nodes| !nodes.is_empty()));
             has_fault_points |= world.has_fault_points();
-            asked += world.history().ops().len();
-            answered += world.history().ops().iter().filter(|op| op.returned.is_some()).count();
-            for op in world.workload_history().iter().flat_map(|history| &history.ops).filter(|op| op.is_write()) {
-                (asked, answered) = (asked + 1, answered + usize::from(op.reply().is_some()));
-            }
+            let in_run = world.history().asked_and_answered();
+            (asked, answered) = (asked + in_run.0, answered + in_run.1);
             if let Some(failure) = world.failure().filter(|_| hints.is_empty()) {
                 hints = hints_at(AnyWorld::new(scenario.plan(seed).schedule(&[])?, seed)?, failure);
             }

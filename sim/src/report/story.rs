@@ -13,8 +13,8 @@ use crate::base::logs::Line;
 use crate::base::{Failure, Fingerprint, MAX_HOSTS, NodeId, one_line, sort_by_key, wrapped};
 use crate::run::AnyWorld;
 use crate::subject::ShownClient;
-use crate::trace::{Record, What, history};
-use crate::workload::{CHECKER, Op};
+use crate::trace::{Record, ShownRequest, What};
+use crate::workload::CHECKER;
 
 /// How many of each a story has at most.
 const MOST_REQUESTS: usize = 5;
@@ -66,10 +66,10 @@ impl Story {
             records.get(failure.event as usize).or(records.last()).filter(|_| world.subject().platform.has_story)?;
         // What a workload has lost was written before the fault that lost it.
         let records = if failure.checker == CHECKER.name { records } else { &records[..=last.event as usize] };
-        let requests = requests(world, failure);
+        let requests = world.history().requests_of(failure, MOST_REQUESTS);
         // A loss shows only in the end. Its cause mostly comes soon after the acknowledgement.
         let centre = match &requests[..] {
-            [Call { is_final: true, .. }, Call { answered: Some(event), .. }, ..] => *event,
+            [ShownRequest { is_final: true, .. }, ShownRequest { answered: Some(event), .. }, ..] => *event,
             _ => last.event,
         };
         let faults = faults(records, centre);
@@ -108,11 +108,8 @@ impl Story {
 
 /// How many faults have struck, and the promise to clients that is broken, if one is.
 fn setting(world: &AnyWorld, failure: &Failure, records: &[Record]) -> String {
-    let promise = match world.subject().workload {
-        Some(rules) if failure.checker == CHECKER.name => format!(" The promise to clients is: {}.", rules.in_words()),
-        _ if failure.checker == history::NAME => " The promise to clients is: linearizable.".to_owned(),
-        _ => String::new(),
-    };
+    let promise = world.history().broken_promise(failure);
+    let promise = promise.map_or(String::new(), |promise| format!(" The promise to clients is: {promise}."));
     let faults = match records.iter().filter(|record| is_fault(record)).count() {
         0 => "No fault strikes".to_owned(),
         1 => "One fault strikes".to_owned(),
@@ -251,45 +248,7 @@ fn new_lines(records: &[Record], from: u64) -> Vec<Row> {
     rows
 }
 
-/// A request, by the events of its arrival and of its answer.
-struct Call {
-    called: u64,
-    answered: Option<u64>,
-    /// As the checker has it. The client may never get it.
-    answer: Option<String>,
-    /// The request and its answer in one text, where that is easier to read.
-    whole: Option<String>,
-    /// True for a final read of a workload.
-    is_final: bool,
-}
-
-/// The requests that the failure is about, the one at fault first.
-fn requests(world: &AnyWorld, failure: &Failure) -> Vec<Call> {
-    if let Some(puzzle) = (failure.checker == history::NAME).then(|| world.history().puzzle()).flatten() {
-        let call = |call: &history::Call| Call {
-            called: call.called.event,
-            answered: call.returned.map(|at| at.event),
-            answer: Some(call.answer.clone()),
-            whole: None,
-            is_final: false,
-        };
-        return puzzle.main_calls().into_iter().map(call).collect();
-    }
-    let Some(history) = world.workload_history().filter(|_| failure.checker == CHECKER.name) else { return Vec::new() };
-    let call = |op: &Op| Call {
-        called: op.called.order,
-        answered: op.end.as_ref().map(|(at, _)| at.order),
-        answer: op.end.as_ref().map(|(_, reply)| history.reply_in_words(reply)),
-        whole: history.transaction_in_words(op),
-        is_final: op.is_final,
-    };
-    let is_at_fault = |call: &Call| call.answered.unwrap_or(call.called) == failure.event;
-    let Some(at_fault) = history.ops.iter().map(call).find(is_at_fault) else { return Vec::new() };
-    let others = history.named_in(&failure.detail, MOST_REQUESTS).into_iter().map(call);
-    [at_fault].into_iter().chain(others.filter(|call| !is_at_fault(call))).take(MOST_REQUESTS).collect()
-}
-
-impl Call {
+impl ShownRequest {
     /// A row for the answer. A request that is at fault, or has no answer, also has a row for its arrival.
     fn rows(&self, records: &[Record], is_at_fault: bool) -> Vec<Row> {
         let Some([arrival @ Record { what: What::Request(request), .. }, later @ ..]) =

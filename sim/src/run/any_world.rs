@@ -9,9 +9,8 @@ use crate::base::{Scope, catch_panic};
 use crate::checkers::{Checkers, all_of};
 use crate::schedule::{Decisions, PlanError};
 use crate::subject::{AnyAdapter, AnySchedule, SubjectInfo};
-use crate::trace::{History, Totals};
+use crate::trace::Totals;
 
-use crate::workload;
 use crate::world::{Simulator, Timetable};
 
 /// A [`World`](crate::World) without its nodes. They are in an adapter, which each step borrows.
@@ -172,23 +171,12 @@ impl AnyWorld {
         self.0.stop_run(adapter);
     }
 
-    pub(crate) fn history(&self) -> &History {
-        self.0.observer.history()
-    }
-
-    /// `None` unless the subject has a workload.
-    pub(crate) fn workload_history(&self) -> Option<&workload::History> {
-        self.0.workload_history()
-    }
-
     pub(crate) fn schedule(&self) -> &AnySchedule {
         &self.0.cluster().schedule
     }
 
     pub(crate) fn totals(&self) -> Totals {
         let (mut totals, checkers) = (self.0.totals(), &self.0.observer);
-        totals.operations += checkers.operations();
-        totals.repeats = checkers.history().repeats();
         totals.keys_left_open += checkers.keys_left_open();
         totals.marks.add(checkers.marks());
         totals

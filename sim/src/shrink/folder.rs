@@ -139,10 +139,7 @@ pub(crate) fn write_run(
         shrunk.tape.to_json(),
         timeline_in(&world, &shrunk.failure, if is_long { Length::Short } else { Length::Full }),
         json_lines(world.records()[world.records().len().saturating_sub(MOST_RECORDS)..].iter().map(Named::record)),
-        match world.workload_history() {
-            Some(history) => history.json_lines().join("\n") + "\n",
-            None => json_lines(world.history().ops().iter().map(Named::operation)),
-        },
+        world.history().json_lines().into_iter().map(|line| line + "\n").collect(),
         test_source(&shrunk.tape, original.seed),
         page,
     ];

@@ -5,15 +5,12 @@
 
 mod causes;
 pub(crate) mod divergence;
-#[cfg(feature = "command-line")]
-mod export;
 #[doc(hidden)]
 pub mod history;
 mod log_lines;
 pub(crate) mod marks;
 mod mentions;
 mod mermaid;
-pub(crate) mod model_history;
 mod named;
 #[cfg(feature = "command-line")]
 mod perfetto;
@@ -25,9 +22,8 @@ mod timeline;
 pub(crate) mod totals;
 
 // What the files of this layer and of higher ones import.
-pub(crate) use self::history::{History, Judgement, Puzzle, Stamp};
+pub(crate) use self::history::{History, Judgement, Puzzle, ShownRequest, Stamp};
 pub(crate) use self::marks::{Mark, MarkCounts};
-pub(crate) use self::model_history::ModelHistory;
 pub(crate) use self::totals::{FeatureCounts, Totals};
 
 pub(crate) use causes::Source;

@@ -1,4 +1,6 @@
-//! The clients of a workload in one run: they draw calls, and keep the history.
+//! The clients of a workload in one run: they draw calls, and build the input of the workload's checker.
+//!
+//! The history of the run (`trace/history/`) counts the attempts of each call, and says when the call begins and ends.
 
 use super::final_reads::{FinalReads, Progress};
 use super::report::Report;
@@ -10,15 +12,12 @@ const APPENDS_TO_A_LIST: u32 = 16;
 const MOST_STEPS: u64 = 4;
 /// A client gives up a lock after so many releases that have not succeeded.
 const MOST_RELEASES: u8 = 8;
-const NOWHERE: u32 = u32::MAX;
 
-#[derive(Clone, Debug)]
+#[derive(Clone, PartialEq, Debug)]
 pub(crate) struct Clients {
     pub(crate) rules: Rules,
     pub(crate) history: History,
     clients: Vec<Client>,
-    /// For each operation, the number of its attempts that have arrived and were not refused.
-    open_attempts: Vec<u32>,
     sessions: u32,
     /// The next value that is written, or the next owner of the lock.
     next_value: u64,
@@ -31,10 +30,8 @@ pub(crate) struct Clients {
     postponed: Option<u8>,
 }
 
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, PartialEq, Debug, Default)]
 struct Client {
-    /// For each call, the index of its operation.
-    ops: Vec<u32>,
     /// The last operation and its node, while its session lasts.
     last: Option<(u32, NodeId)>,
     /// Where it continues to read the log.
@@ -45,13 +42,12 @@ struct Client {
 
 impl Clients {
     pub(crate) fn new(rules: Rules) -> Self {
-        let (history, clients, open_attempts) = Default::default();
+        let (history, clients) = Default::default();
         let appends = vec![0; rules.keys.into()];
         Self {
             rules,
             history,
             clients,
-            open_attempts,
             sessions: 0,
             next_value: 1,
             appends,
@@ -156,32 +152,26 @@ impl Clients {
 
     // ---- The history ----
 
-    fn index(&self, client: u16, number: u32) -> Option<u32> {
-        self.clients.get(usize::from(client))?.ops.get(number as usize).copied().filter(|index| *index != NOWHERE)
+    /// Called when another attempt of the unanswered operation `index` arrives. That undoes a refusal.
+    pub(crate) fn repeated(&mut self, client: u16, index: u32) {
+        // Another node may answer it, so it shares its session with no other operation.
+        let session = self.new_session();
+        let op = &mut self.history.ops[index as usize];
+        (op.session, op.end) = (session, None);
+        self.client(client).last = None;
     }
 
-    /// Called when a call arrives at a node that is up. All attempts of a call are one operation.
-    pub(crate) fn arrived(&mut self, call: &Call, node: NodeId, now: Moment) {
-        if let Some(index) = self.index(call.client, call.number) {
-            self.open_attempts[index as usize] += 1;
-            self.history.ops[index as usize].end.take_if(|(_, reply)| *reply == Reply::Failed);
-            // Another node may answer it, so it shares its session with no other operation.
-            if self.history.op(index).end.is_none() {
-                self.history.ops[index as usize].session = self.new_session();
-                self.client(call.client).last = None;
-            }
-            return;
-        }
+    /// Called when a call first arrives at a node. Returns the index of its operation.
+    pub(crate) fn began(&mut self, call: &Call, node: NodeId, now: Moment) -> u32 {
         let (index, last) = (self.history.ops.len() as u32, self.client(call.client).last);
         let last = last.filter(|(_, asked)| *asked == node && !call.is_final).map(|(index, _)| self.history.op(index));
         let session =
             last.filter(|op| op.end.as_ref().is_some_and(|(at, _)| at.order < now.order)).map(|op| op.session);
         let session = session.unwrap_or_else(|| self.new_session());
-        let client = self.client(call.client);
-        client.ops.resize(client.ops.len().max(call.number as usize + 1), NOWHERE);
-        (client.ops[call.number as usize], client.last) = (index, (!call.is_final).then_some((index, node)));
+        self.client(call.client).last = (!call.is_final).then_some((index, node));
         let (origin, action) = ((call.client.into(), call.number), call.action.clone());
-        self.push(Op { session, origin, action, is_final: call.is_final, called: now, end: None });
+        self.history.ops.push(Op { session, origin, action, is_final: call.is_final, called: now, end: None });
+        index
     }
 
     fn new_session(&mut self) -> u32 {
@@ -189,31 +179,27 @@ impl Clients {
         self.sessions - 1
     }
 
-    fn push(&mut self, op: Op) {
-        self.history.ops.push(op);
-        self.open_attempts.push(1);
-    }
-
-    /// Called when a node answers or refuses a call. An error says that the reply is of the wrong kind.
-    pub(crate) fn answered(&mut self, client: u16, number: u32, reply: Reply, now: Moment) -> Result<Progress, String> {
-        let Some(index) = self.index(client, number) else { return Ok(Progress::None) };
-        // The drain has ended because this dequeue may have taken a message. It would have waited for that message otherwise.
+    /// False if `reply` must not end the operation `index`. An error says that the reply is of the wrong kind.
+    pub(crate) fn accepts(&self, index: u32, reply: &Reply) -> Result<bool, String> {
+        // The drain has ended because this dequeue may have taken a message. It would have waited for that message
+        // otherwise.
         let op = self.history.op(index);
         if op.action == Action::Dequeue
             && matches!(reply, Reply::Failed | Reply::Value(None))
             && self.final_reads.as_ref().is_some_and(|reads| reads.has_passed(&self.history, op))
         {
-            return Ok(Progress::None);
+            return Ok(false);
         }
-        let (op, open_attempts) = (&mut self.history.ops[index as usize], &mut self.open_attempts[index as usize]);
-        if !op.action.fits(&reply) {
+        if !op.action.fits(reply) {
             let (action, reply) = (&op.action, format!("{reply:?}"));
             return Err(format!("a reply does not fit its call\n{action:?} is answered with {reply:.200}"));
         }
-        *open_attempts = open_attempts.saturating_sub(u32::from(reply == Reply::Failed));
-        if op.end.is_some() || reply == Reply::Failed && *open_attempts > 0 {
-            return Ok(Progress::None);
-        }
+        Ok(true)
+    }
+
+    /// Called when the operation `index` gets its first answer, or the last of its attempts fails.
+    pub(crate) fn ended(&mut self, client: u16, index: u32, reply: Reply, now: Moment) -> Progress {
+        let op = &mut self.history.ops[index as usize];
         let state = &mut self.clients[usize::from(client)];
         match (&op.action, &reply) {
             (Action::Poll { from }, Reply::Events(events)) => {
@@ -229,12 +215,12 @@ impl Clients {
         op.end = Some((now, reply));
         if let Some(nodes) = self.postponed.take_if(|_| op.is_acknowledged_write()) {
             self.begin_final_reads(nodes);
-            return Ok(Progress::Advances);
+            return Progress::Advances;
         }
-        Ok(match self.final_reads.as_mut().filter(|_| op.is_final) {
+        match self.final_reads.as_mut().filter(|_| op.is_final) {
             Some(reads) => reads.answered(&mut self.history, index, self.rules),
             None => Progress::None,
-        })
+        }
     }
 
     /// Ends the sessions of the clients that run on `node`, which has crashed, or those of all clients.
@@ -246,10 +232,10 @@ impl Clients {
         }
     }
 
-    /// Called after a node has refused a call. The client turns to another.
-    pub(crate) fn end_session_of(&mut self, client: u16, number: u32, now: Moment) {
+    /// Called after a node has refused the operation `index`. The client turns to another.
+    pub(crate) fn end_session_of(&mut self, client: u16, index: u32, now: Moment) {
         let last = self.clients.get(usize::from(client)).and_then(|state| state.last);
-        if last.is_some_and(|(index, _)| self.index(client, number) == Some(index)) {
+        if last.is_some_and(|(last, _)| last == index) {
             self.end_session(client.into(), now);
         }
     }
@@ -260,7 +246,7 @@ impl Clients {
         if let Some(((index, _), (owner, _))) = state.last.take().zip(state.lock) {
             let (origin, session, action) =
                 (self.history.op(index).origin, self.new_session(), Action::Release { owner });
-            self.push(Op { session, origin, action, is_final: false, called: now, end: None });
+            self.history.ops.push(Op { session, origin, action, is_final: false, called: now, end: None });
         }
     }
 
@@ -306,7 +292,7 @@ mod tests {
 
     fn after_call(kind: Kind, action: Action) -> Clients {
         let mut clients = Clients::new(Rules::new(kind));
-        clients.arrived(&Call { client: 0, number: 0, action, is_final: false }, NodeId(0), NOW);
+        clients.began(&Call { client: 0, number: 0, action, is_final: false }, NodeId(0), NOW);
         clients.begin_final_reads(1);
         clients
     }
@@ -315,7 +301,7 @@ mod tests {
     fn final_reads_wait_until_a_write_is_acknowledged() {
         let mut clients = after_call(Kind::Set, Action::Add { value: 1 });
         assert!(!clients.reads_at_end());
-        assert_eq!(clients.answered(0, 0, Reply::Done, NOW), Ok(Progress::Advances));
+        assert_eq!(clients.ended(0, 0, Reply::Done, NOW), Progress::Advances);
         assert!(clients.reads_at_end());
     }
 
@@ -332,11 +318,11 @@ mod tests {
             (Rules::new(Kind::Queue), Action::Enqueue { value: 1 }, Reply::Value(None)),
         ] {
             let (mut clients, later) = (Clients::new(rules), Moment { order: 2, ns: None });
-            clients.arrived(&Call { client: 0, number: 0, action: write, is_final: false }, NodeId(0), NOW);
-            clients.answered(0, 0, Reply::Done, NOW).unwrap();
+            clients.began(&Call { client: 0, number: 0, action: write, is_final: false }, NodeId(0), NOW);
+            clients.ended(0, 0, Reply::Done, NOW);
             clients.begin_final_reads(1);
-            clients.arrived(&clients.draw(0, 1, &mut Choices::new(0).plan()), NodeId(0), later);
-            clients.answered(0, 1, miss, later).unwrap();
+            clients.began(&clients.draw(0, 1, &mut Choices::new(0).plan()), NodeId(0), later);
+            clients.ended(0, 1, miss, later);
             assert_eq!(clients.clone().check().anomalies().collect::<Vec<_>>(), [("lost", 1)], "{rules}");
             let so_far = clients.check_so_far();
             assert!(so_far.findings.is_empty() && so_far.doubt.is_some(), "{rules}");

@@ -25,7 +25,7 @@ pub(crate) enum Progress {
     Advances,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, PartialEq, Debug)]
 pub(super) struct FinalReads {
     round: Vec<Action>,
     /// The index of the next read in the round.

@@ -13,7 +13,7 @@ const SHOWN_ELEMENTS: usize = 6;
 /// Reports show the beginning of a longer transaction.
 const SHOWN_STEPS: usize = 12;
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, PartialEq, Debug)]
 pub(crate) struct Moment {
     /// The number of an event, or of an entry in a file. An operation is before another if its end is less than the other's call.
     pub(crate) order: u64,
@@ -21,7 +21,7 @@ pub(crate) struct Moment {
     pub(crate) ns: Option<u64>,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, PartialEq, Debug)]
 pub(crate) struct Op {
     /// The session, numbered from 0. Its operations do not overlap.
     pub(crate) session: u32,
@@ -59,7 +59,7 @@ impl Op {
     }
 }
 
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, PartialEq, Debug, Default)]
 pub(crate) struct History {
     /// In the order of their calls.
     pub(crate) ops: Vec<Op>,

@@ -1,10 +1,15 @@
 //! What others can read of a run, while it goes on and after its end.
 
 use crate::schedule::{Clients, Decision, Engine, Schedule};
-use crate::trace::{Mark, MarkCounts, Record, Totals};
+use crate::trace::{History, Mark, MarkCounts, Record, Totals};
 use crate::world::{Cluster, Observer, Simulator};
 
 impl<O: Observer> Simulator<O> {
+    /// What clients have asked for, and the answers.
+    pub(crate) fn history(&self) -> &History {
+        &self.history
+    }
+
     pub(crate) fn cluster(&self) -> &Cluster {
         &self.cluster
     }
@@ -64,9 +69,9 @@ impl<O: Observer> Simulator<O> {
             most_chains: self.by_priority.as_ref().map_or(0, |order| order.chains()),
             features: self.features.with_assertions(&self.context.assertions),
             marks,
-            operations: self.workload_history().map_or(0, |history| history.ops.len() as u64),
+            operations: self.history.operations(),
+            repeats: self.history.repeats(),
             keys_left_open: self.is_undecided.into(),
-            ..Totals::default()
         }
     }
 }

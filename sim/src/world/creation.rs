@@ -7,8 +7,8 @@ use crate::base::{Choices, Clock, HostSet, MAX_NODES, NodeId, PerHost, PerNode, 
 use crate::context::RunContext;
 use crate::schedule::{Clients, Effect, Engine, FaultClass, FaultCounts, LONGEST_NS, PlanError};
 use crate::subject::AnySchedule;
+use crate::trace::History;
 use crate::trace::{FeatureCounts, Trace};
-use crate::workload;
 use crate::world::{
     Alarms, Ambushes, ByPriority, Client, Cluster, DamageBudget, EARLY_NS, Event, Growth, Host, Links, Observer,
     Simulator, TapedRun, Unfinished, View,
@@ -36,7 +36,7 @@ impl<O: Observer> Simulator<O> {
         let nodes = schedule.nodes;
         schedule.members = schedule.members.intersection(schedule.subject().servers(nodes));
         let ready_within = schedule.settings.deployment.as_ref().and_then(|deployment| deployment.ready_within);
-        let workload = schedule.subject().workload.map(|rules| Box::new(workload::Clients::new(rules)));
+        let history = History::new(schedule.subject().workload);
         let mut entries = Vec::with_capacity(schedule.entry_count());
         schedule.for_entries(&mut |_, entry| entries.push(entry));
         let mut simulator = Self {
@@ -70,7 +70,7 @@ impl<O: Observer> Simulator<O> {
             recovery: None,
             responders: Responders::default(),
             earlier_requests: None,
-            workload,
+            history,
             is_undecided: false,
             script: schedule.settings.layout().map(|layout| Script::new(layout, schedule.entry_count())),
             context: RunContext::new(schedule.subject().features, schedule.small_knobs),

@@ -54,7 +54,7 @@ impl<O: Observer> Simulator<O> {
 
     fn check_linearizability(&mut self) {
         self.enter_last_check();
-        if let Some((violation, Stamp { event, at_ns })) = self.observer.judge_run(&self.cluster) {
+        if let Some((violation, Stamp { event, at_ns })) = self.observer.judge_run(&self.cluster, &self.history) {
             self.fail_at(*violation, event, at_ns);
         }
     }

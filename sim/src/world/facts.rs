@@ -9,7 +9,7 @@ use crate::subject::{
     AnyAdapter, AnyDisk, AnyNode, Claim, DiskChange, Handle, Invariant, LogEntry, Observation, RequestId, Response,
     Role, TermAndVote,
 };
-use crate::trace::Stamp;
+use crate::trace::{History, Stamp};
 use crate::world::{Cluster, VoteRequest};
 
 /// Passes the list of all facts to the macro `$then`. The list makes both the trait [`Observer`] and its implementation for
@@ -132,7 +132,7 @@ macro_rules! observer {
 
             /// The run is over. Returns what is wrong with it as a whole, and the moment that shows it.
             #[inline(always)]
-            fn judge_run(&mut self, _: &Cluster) -> Option<(Box<Finding>, Stamp)> {
+            fn judge_run(&mut self, _: &Cluster, _: &History) -> Option<(Box<Finding>, Stamp)> {
                 None
             }
 
@@ -262,8 +262,6 @@ pub(crate) struct Appended {
 /// A client asks for a command.
 #[derive(Debug)]
 pub(crate) struct Question {
-    /// The command as the subject's [own model](crate::Subject::model_input) reads it.
-    pub(crate) model_input: Option<String>,
     pub(crate) id: RequestId,
     /// The [digest](crate::Subject::command_digest) of the command.
     pub(crate) digest: u64,
@@ -291,11 +289,10 @@ pub(crate) struct Arrival {
 pub(crate) struct Answered<'a> {
     pub(crate) node: NodeId,
     pub(crate) subject: &'a dyn AnyNode,
-    /// Has the answer.
-    pub(crate) adapter: &'a dyn AnyAdapter,
     pub(crate) id: RequestId,
     pub(crate) response: &'a Response<Handle>,
-    pub(crate) at: Stamp,
+    /// How the answer contradicts the request or an earlier answer to it, according to the history.
+    pub(crate) contradiction: Option<&'a Finding>,
     /// Whether the request only reads.
     pub(crate) is_read: bool,
 }

@@ -114,9 +114,8 @@ fn page_of(world: &AnyWorld, failure: Option<&Failure>, title: Title<'_>, kept: 
     let mut keys = BTreeMap::new();
     keys.extend(history.ops().iter().map(|op| ((op.client, op.number), op.access.key)));
     let slice = failure.map_or(Slice::default(), |failure| Slice::of(records, failure));
-    let is_about_calls = failure.is_some_and(|failure| failure.checker == "linearizability");
     let event_of = |record: &Record| Event::of(record, &keys);
-    let puzzle = if is_about_calls { history.puzzle() } else { None };
+    let puzzle = failure.and_then(|failure| history.puzzle_of(failure));
     let data = Data {
         title,
         nodes: world.schedule().nodes,

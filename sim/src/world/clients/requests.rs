@@ -112,15 +112,15 @@ impl<O: Observer> Simulator<O> {
         }
         self.enter_client(id.client, &self.clients[usize::from(id.client)].choice);
         let choice = &mut self.clients[usize::from(id.client)].choice;
-        let call =
-            self.workload.as_ref().and_then(|clients| adapter.command_of(clients.draw(id.client, id.number, choice)));
+        let clients = self.history.workload.as_ref();
+        let call = clients.and_then(|clients| adapter.command_of(clients.draw(id.client, id.number, choice)));
         call.unwrap_or_else(|| adapter.draw_command(id, choice))
     }
 
     /// Chooses the node that a client sends its request to.
     fn draw_target(&mut self, client: u16, is_read: bool) -> NodeId {
         let (state, nodes) = (&mut self.clients[usize::from(client)], self.cluster.schedule.nodes);
-        if self.workload.as_ref().is_some_and(|clients| clients.rules.has_sessions()) {
+        if self.history.workload.as_ref().is_some_and(|clients| clients.rules.has_sessions()) {
             return state.stay_with_target(nodes);
         }
         if is_read { state.target_of_read(nodes) } else { state.target(nodes) }
@@ -201,11 +201,8 @@ impl<O: Observer> Simulator<O> {
             let command = adapter.describe_command(&command);
             self.fail(Finding::ZeroDigest { command });
         }
-        let model_input = adapter.model_input(&command);
-        self.observer.asked(&self.cluster, &Question { model_input, id, digest, access, is_repeated });
-        if let Some(clients) = self.workload.as_mut().filter(|_| !is_repeated) {
-            adapter.call(&command).inspect(|call| clients.sent(call));
-        }
+        self.history.sent(adapter, id, &command, is_repeated);
+        self.observer.asked(&self.cluster, &Question { id, digest, access, is_repeated });
         ClientRequest { id, command }
     }
 

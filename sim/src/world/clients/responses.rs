@@ -15,9 +15,11 @@ impl<O: Observer> Simulator<O> {
         let mut responses = std::mem::take(&mut self.unfinished.responses);
         for (id, response, is_read) in responses.drain(..) {
             let Some(subject) = adapter.node(node) else { break };
-            let answered = Answered { node, subject, adapter, id, response: &response, at: self.stamp(), is_read };
+            let contradiction = self.history.answered(adapter, id, &response, self.stamp()).err();
+            let contradiction = contradiction.as_deref();
+            let answered = Answered { node, subject, id, response: &response, contradiction, is_read };
             self.observer.answered(&self.cluster, &answered)?;
-            let kind = match self.workload {
+            let kind = match self.history.workload {
                 None => self.responders.kind_of(adapter, &response, is_read),
                 Some(_) => self.note_reply(adapter, (id, node), &response)?,
             };
@@ -155,7 +157,7 @@ impl<O: Observer> Simulator<O> {
                 let now_ns = self.cluster.now_ns - self.origin_ns.unwrap_or(0);
                 think_ns = state.pause_ns(&self.cluster.schedule.bursts, now_ns, think_ns);
             }
-            if self.workload.is_some() {
+            if self.history.workload.is_some() {
                 think_ns += self.draw_hold_ns(client, timeout_ns);
             }
             self.trace.leads_to(Source::Client(client));

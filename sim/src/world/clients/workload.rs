@@ -1,9 +1,9 @@
-//! Tells the clients of a [workload](crate::workload) what happens to their calls, and checks their history at the end.
+//! What a [workload](crate::workload) adds to a run: replies, sessions, final reads, and the check at the end.
 
 use crate::base::NodeId;
 use crate::findings::Finding;
-use crate::subject::{AnyAdapter, Command, Handle, RequestId, Response};
-use crate::workload::{CHECKER, Clients, History, Moment, Progress, Reply, Report};
+use crate::subject::{AnyAdapter, Handle, RequestId, Response};
+use crate::workload::{CHECKER, Clients, Progress, Reply, Report};
 use crate::world::{Checked, Observer, ResponseKind, Simulator};
 
 /// A failure describes so many cases of an anomaly. `check` shows all losses.
@@ -12,26 +12,9 @@ const MOST_CASES: usize = 8;
 const LONG_HOLDS: (u64, u64) = (8, 4);
 
 impl<O: Observer> Simulator<O> {
-    fn moment(&self) -> Moment {
-        Moment { order: self.trace.events, ns: Some(self.cluster.now_ns) }
-    }
-
-    /// `None` unless the subject has a workload.
-    pub(crate) fn workload_history(&self) -> Option<&History> {
-        self.workload.as_ref().map(|clients| &clients.history)
-    }
-
     /// True while the final reads of a workload go on.
     pub(crate) fn reads_at_end(&self) -> bool {
-        self.workload.as_deref().is_some_and(Clients::reads_at_end)
-    }
-
-    #[inline(never)]
-    pub(crate) fn note_call(&mut self, adapter: &dyn AnyAdapter, command: &Command, node: NodeId) {
-        let now = self.moment();
-        if let Some((clients, call)) = self.workload.as_mut().zip(adapter.call(command)) {
-            clients.arrived(call, node, now);
-        }
+        self.history.workload.as_deref().is_some_and(Clients::reads_at_end)
     }
 
     /// Records a response. Returns what it means for liveness.
@@ -51,11 +34,9 @@ impl<O: Observer> Simulator<O> {
             Response::NotLeader { .. } => (Reply::Failed, ResponseKind::NotLeader),
             Response::NoEffect => (Reply::Failed, ResponseKind::NoEffect),
         };
-        let now = self.moment();
-        let Some(clients) = &mut self.workload else { return Ok(kind) };
-        let progress = clients.answered(id.client, id.number, reply, now);
+        let progress = self.history.replied(id, reply, self.stamp());
         if !matches!(response, Response::Done { .. }) {
-            clients.end_session_of(id.client, id.number, now);
+            self.history.end_session_of(id, self.stamp());
         }
         match progress {
             Ok(Progress::None) => {}
@@ -72,24 +53,24 @@ impl<O: Observer> Simulator<O> {
     #[inline(never)]
     pub(super) fn draw_hold_ns(&mut self, client: u16, timeout_ns: u64) -> u64 {
         let choice = &mut self.clients[usize::from(client)].choice;
-        let is_long =
-            self.workload.as_ref().is_some_and(|clients| clients.is_granted(client)) && choice.below(LONG_HOLDS.0) == 0;
+        let is_long = self.history.workload.as_ref().is_some_and(|clients| clients.is_granted(client))
+            && choice.below(LONG_HOLDS.0) == 0;
         if is_long { choice.within((0, timeout_ns.saturating_mul(LONG_HOLDS.1))) } else { 0 }
     }
 
     /// Called when `node` crashes. The clients that run on it lose their sessions.
     pub(crate) fn end_sessions_on(&mut self, node: NodeId) {
-        let (subject, now) = (&self.cluster.subject, self.moment());
+        let (subject, now) = (&self.cluster.subject, self.stamp().into());
         let has_clients = subject.platform.has_clients_on_nodes || subject.client_hosts > 0;
-        if let Some(clients) = self.workload.as_mut().filter(|_| has_clients) {
+        if let Some(clients) = self.history.workload.as_mut().filter(|_| has_clients) {
             clients.end_sessions(Some(node), now);
         }
     }
 
     /// Called when the clients stop, and the probes begin.
     pub(crate) fn begin_final_reads(&mut self) {
-        let now = self.moment();
-        if let Some(clients) = &mut self.workload {
+        let now = self.stamp().into();
+        if let Some(clients) = &mut self.history.workload {
             clients.end_sessions(None, now);
             clients.begin_final_reads(self.cluster.schedule.nodes);
         }
@@ -107,7 +88,7 @@ impl<O: Observer> Simulator<O> {
 
     fn check_workload_with(&mut self, check: fn(&mut Clients) -> Report) -> Checked {
         let is_checked = !self.has_violation() && !self.observer.ignores(CHECKER.name);
-        let Some(clients) = self.workload.as_deref_mut().filter(|_| is_checked) else { return Ok(()) };
+        let Some(clients) = self.history.workload.as_deref_mut().filter(|_| is_checked) else { return Ok(()) };
         let report = check(clients);
         let Some(finding) = report.findings.first() else {
             self.is_undecided = report.is_excused;

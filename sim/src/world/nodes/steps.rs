@@ -75,9 +75,7 @@ impl<O: Observer> Simulator<O> {
         let arrival = Arrival { node, id, at: self.stamp(), is_read, is_confirmed_read, is_open_here };
         self.observer.arrived(&self.cluster, &arrival);
         self.note_arrival(adapter, id, &command);
-        if self.workload.is_some() {
-            self.note_call(adapter, &command, node);
-        }
+        self.history.arrived(adapter, id, &command, (node, arrival.at));
         if let Some(taped) = &mut self.taped {
             taped.arrived(self.cluster.now_ns, node, id, attempt);
         }

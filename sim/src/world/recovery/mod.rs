@@ -116,7 +116,7 @@ impl<O: Observer> Simulator<O> {
         let goes_on = self.cluster.subject.has_conditions() || !self.busy_nodes(adapter, healed).is_empty();
         let Some(heal) = self.cluster.schedule.recovery.as_ref().filter(|_| goes_on).cloned() else { return false };
         let Some(phase) = self.healed_phase.take_if(|_| self.failure.is_none()) else { return false };
-        let probes = if self.workload.is_some() { self.begin_probes(&heal) } else { None };
+        let probes = if self.history.workload.is_some() { self.begin_probes(&heal) } else { None };
         self.watch_recovery(adapter, &heal, phase.healed.into(), probes);
         true
     }

@@ -15,6 +15,7 @@ pub(super) struct Changes {
     /// The hosts and the views of these nodes.
     pub(super) nodes: NodeSet,
     pub(super) clients: bool,
+    pub(super) history: bool,
     pub(super) checkers: Parts,
     /// The parts of the view that belong to no node.
     pub(super) view: bool,
@@ -43,11 +44,12 @@ fn copy_node_view(into: &mut NodeView, from: &NodeView) {
 }
 
 impl<O: SearchedObserver> Simulator<O> {
-    /// Compares the checkers and the view with those of `other`. The caller knows which `nodes` may differ, and whether
-    /// the `clients` may.
+    /// Compares the checkers, the history and the view with those of `other`. The caller knows which `nodes` may
+    /// differ, and whether the `clients` may.
     pub(super) fn changes_from(&self, other: &Self, nodes: NodeSet, clients: bool) -> Changes {
         let view = !self.cluster.view.has_same_shared_parts(&other.cluster.view);
-        Changes { nodes, clients, checkers: self.observer.differences(&other.observer), view }
+        let history = self.history != other.history;
+        Changes { nodes, clients, history, checkers: self.observer.differences(&other.observer), view }
     }
 
     /// Takes the state of `other`, which is a simulator of the same search.
@@ -73,7 +75,7 @@ impl<O: SearchedObserver> Simulator<O> {
             machines,
             connections,
             clients,
-            workload,
+            history,
             responders,
             trace,
             // Empty between two moves. A search does not go on after a failure.
@@ -121,8 +123,8 @@ impl<O: SearchedObserver> Simulator<O> {
         self.machines.clone_from(machines);
         self.connections.clone_from(connections);
         self.trace.clone_from(trace);
-        if workload.is_some() {
-            self.workload.clone_from(workload);
+        if changes.history {
+            self.history.clone_from(history);
         }
         for node in NodeId::all(self.cluster.schedule.nodes).filter(|node| changes.nodes.contains(*node)) {
             copy_host(&mut self.hosts[node], &hosts[node]);

@@ -1,15 +1,24 @@
-//! The operations on keys of a run, as a history of registers for other checkers.
+//! The history of a run in the format of elle-cli, for other checkers.
 
 use std::collections::BTreeMap;
 
-use super::history::{History, Stamp};
+use super::{ClientOp, History};
 use crate::linearizability::{Outcome, Value, Verb};
-use crate::workload::{self, Action, Moment, NIL, Op, Reply};
+use crate::workload::{self, Action, NIL, Op, Reply};
 
 impl History {
-    /// Values become numbers, and each operation gets a session of its own. Also returns the number of keys that are left out, because
-    /// they have appends.
-    pub(crate) fn as_registers(&self) -> (workload::History, u64) {
+    /// The entries of the file, and the number of keys that are left out because they have appends.
+    pub(crate) fn export(&self) -> (Vec<String>, u64) {
+        if let Some(calls) = self.calls() {
+            return (calls.json_lines(), 0);
+        }
+        let (registers, left_out) = self.as_registers();
+        (registers.json_lines(), left_out)
+    }
+
+    /// The operations on keys as those of a workload of registers. Values become numbers, and each operation gets a
+    /// session of its own.
+    fn as_registers(&self) -> (workload::History, u64) {
         let appends = self.ops().iter().filter(|op| matches!(op.access.verb, Verb::Append(_)));
         let mut appended: Vec<u64> = appends.map(|op| op.access.key).collect();
         appended.sort_unstable();
@@ -19,10 +28,10 @@ impl History {
             let next = numbers.len() as u64 + 1;
             value.map(|value| *numbers.entry(value).or_insert(next))
         };
-        let moment = |at: Stamp| Moment { order: at.event, ns: Some(at.at_ns) };
         let mut history = workload::History::default();
-        for op in self.ops().iter().filter(|op| appended.binary_search(&op.access.key).is_err()) {
-            let Some(called) = op.called.filter(|_| op.returned.is_some() || op.open_attempts > 0) else { continue };
+        for entry in self.recorder.entries() {
+            let op = ClientOp::of(entry).filter(|op| appended.binary_search(&op.access.key).is_err());
+            let Some((op, called)) = op.zip(entry.effective_from()) else { continue };
             let key = op.access.key;
             let action = match (op.access.verb, op.returned) {
                 // A compare-and-set that has found another value has only read.
@@ -35,12 +44,12 @@ impl History {
                 }
             };
             let end = op.returned.map(|(at, outcome)| match outcome {
-                Outcome::Done => (moment(at), Reply::Done),
-                Outcome::Found(value) => (moment(at), Reply::Value(number(value))),
-                Outcome::Mismatch => (moment(at), Reply::Failed),
+                Outcome::Done => (at.into(), Reply::Done),
+                Outcome::Found(value) => (at.into(), Reply::Value(number(value))),
+                Outcome::Mismatch => (at.into(), Reply::Failed),
             });
             let (session, origin) = (history.ops.len() as u32, (op.client.into(), op.number));
-            history.ops.push(Op { session, origin, action, is_final: false, called: moment(called), end });
+            history.ops.push(Op { session, origin, action, is_final: false, called: called.into(), end });
         }
         (history, appended.len() as u64)
     }
