@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use scenarios::catalogue;
-use scenarios::subjects::kvstore_subject::Kvstore;
+use scenarios::subjects::kvstore_subject::KvstoreServer;
 use scenarios::subjects::raft_core_subject::RaftCore;
 use sim::{FaultClass, Subject};
 
@@ -141,7 +141,7 @@ fn the_readme_counts_the_fault_classes_and_checkers_of_the_code() {
 
 #[test]
 fn every_promise_is_held_by_checkers_and_tests_that_exist() {
-    let checkers = [sim::checkers::ALL, RaftCore::CHECKERS, Kvstore::CHECKERS].concat();
+    let checkers = [sim::checkers::ALL, RaftCore::CHECKERS, KvstoreServer::CHECKERS].concat();
     let exists = |holder: &str| match holder.split_once(' ') {
         Some(("checker", name)) => checkers.iter().any(|about| about.name == name),
         Some(("test", test)) => {

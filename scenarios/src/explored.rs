@@ -4,7 +4,7 @@ use sim::engine::search_plan;
 use sim::{Explorable, Plan, Replayed, Subject};
 
 use crate::subjects::kvstore_go::{self, KvstoreGo};
-use crate::subjects::kvstore_subject::Kvstore;
+use crate::subjects::kvstore_subject::{Kvstore, KvstoreServer, ServerSettings};
 use crate::subjects::raft_core_subject::{self, RaftCore, Settings};
 #[cfg(feature = "tikv-raft")]
 use crate::subjects::tikv_raft::{Settings as TikvSettings, TikvRaft};
@@ -27,6 +27,12 @@ impl ExploredSubject for RaftCore {
 impl ExploredSubject for KvstoreGo {
     fn explored_settings(has_pre_vote_and_check_quorum: bool) -> kvstore_go::Settings {
         kvstore_go::explored_settings(has_pre_vote_and_check_quorum)
+    }
+}
+
+impl ExploredSubject for Replayed<KvstoreServer> {
+    fn explored_settings(has_pre_vote_and_check_quorum: bool) -> ServerSettings {
+        RaftCore::explored_settings(has_pre_vote_and_check_quorum).into()
     }
 }
 

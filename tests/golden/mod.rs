@@ -6,7 +6,7 @@
 use scenarios::catalogue;
 use scenarios::subjects::CatalogueSubject;
 use scenarios::subjects::kvstore_go::KvstoreGo;
-use scenarios::subjects::kvstore_subject::Kvstore;
+use scenarios::subjects::kvstore_subject::KvstoreServer;
 use scenarios::subjects::raft_core_subject::{RaftCore, Settings};
 use scenarios::subjects::tikv_raft::TikvRaft;
 use sim::trace::{Length, Slice, timeline};
@@ -98,7 +98,7 @@ fn hashes_of<S: CatalogueSubject>(seeds: u64) -> String {
 /// Of the real server, whose messages, records and snapshots are bytes.
 #[test]
 fn trace_hashes_of_kvstore() {
-    assert_golden("trace_hashes_of_kvstore", &hashes_of::<Kvstore>(2));
+    assert_golden("trace_hashes_of_kvstore", &hashes_of::<KvstoreServer>(2));
 }
 
 /// Also of runs that fail: they must fail in the same way wherever they are run.

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::Command;
 
 use scenarios::catalogue;
-use scenarios::subjects::kvstore_subject::Kvstore;
+use scenarios::subjects::kvstore_subject::KvstoreServer;
 use scenarios::subjects::raft_core_subject::{RaftCore, Settings};
 use scenarios::subjects::{CatalogueSubject, SubjectName};
 use scenarios::with_subject;
@@ -69,7 +69,7 @@ fn runs_of_other_scenarios_and_subjects_are_told_as_well() {
         assert_told::<RaftCore>(scenario);
     }
     for scenario in ["swarm", "bit_rot", "lying_sync"] {
-        assert_told::<Kvstore>(scenario);
+        assert_told::<KvstoreServer>(scenario);
     }
 }
 
@@ -247,7 +247,11 @@ fn every_tape_of_the_folder_ends_as_it_expects() {
         }
         let json = fs::read_to_string(&path).expect("a file");
         let name: SubjectName = label(&json).expect("a tape").subject.parse().expect("a subject");
-        with_subject!(name, S => play::<S>(&path, &json));
+        match name {
+            // The macro gives the released type, which ignores the mode of a tape.
+            SubjectName::Kvstore => play::<KvstoreServer>(&path, &json),
+            _ => with_subject!(name, S => play::<S>(&path, &json)),
+        }
         played += 1;
     }
     assert!(played > 0, "no tape was played");

@@ -8,7 +8,7 @@ use crate::catalogue::bench_plan;
 #[cfg(feature = "tikv-raft")]
 use crate::subjects::tikv_raft::TikvRaft;
 use crate::subjects::{CatalogueSubject, SubjectName};
-use crate::subjects::{kvstore_go::KvstoreGo, kvstore_subject::Kvstore, raft_core_subject::RaftCore};
+use crate::subjects::{kvstore_go::KvstoreGo, kvstore_subject::KvstoreServer, raft_core_subject::RaftCore};
 use clap::Parser;
 use scenarios_light::cli::{bench_raft_core, run_raft_core};
 use serde::Serialize;
@@ -78,7 +78,7 @@ pub(super) fn run(arguments: Vec<OsString>) -> Result<ExitCode, String> {
     let Some(args) = parsed::<Args>(arguments)? else { return Ok(ExitCode::SUCCESS) };
     match args.subject {
         SubjectName::RaftCore => measure::<RaftCore>(&args, Checkers::General, [bench_raft_core, run_raft_core]),
-        SubjectName::Kvstore => measure::<Kvstore>(&args, Checkers::All, [run_plan::<Kvstore>; 2]),
+        SubjectName::Kvstore => measure::<KvstoreServer>(&args, Checkers::All, [run_plan::<KvstoreServer>; 2]),
         SubjectName::KvstoreGo => measure::<KvstoreGo>(&args, Checkers::All, [run_plan::<KvstoreGo>; 2]),
         #[cfg(feature = "tikv-raft")]
         SubjectName::TikvRaft => measure::<TikvRaft>(&args, Checkers::All, [run_plan::<TikvRaft>; 2]),

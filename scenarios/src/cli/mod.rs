@@ -13,7 +13,7 @@ use sim::command_line::{Program, usage_error};
 use sim::{Replayed, Scenario};
 
 use crate::explored::ExploredSubject;
-use crate::subjects::kvstore_subject::Kvstore;
+use crate::subjects::kvstore_subject::KvstoreServer;
 #[cfg(feature = "tikv-raft")]
 use crate::subjects::tikv_raft::TikvRaft;
 
@@ -29,10 +29,9 @@ Installed on Linux for x86-64, it also tests real servers: raft-sim fuzz --clust
 /// Describes the command line.
 #[must_use]
 pub fn program() -> Program {
-    let program = with_raft_core()
-        .about(ABOUT)
-        .started_by("-p scenarios")
-        .with(protocol::<Kvstore, Replayed<Kvstore>>(Scenario::with_copies, Replayed::<Kvstore>::explored_settings));
+    let explored = Replayed::<KvstoreServer>::explored_settings;
+    let kvstore = protocol::<KvstoreServer, Replayed<KvstoreServer>>(Scenario::with_copies, explored);
+    let program = with_raft_core().about(ABOUT).started_by("-p scenarios").with(kvstore);
     let program = with_kvstore_go(program);
     #[cfg(feature = "tikv-raft")]
     let program = program

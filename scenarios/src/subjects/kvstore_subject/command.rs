@@ -1,12 +1,10 @@
-//! The requests of the simulated clients.
-
-use std::fmt;
+//! The operations and reads that the simulated clients ask for.
 
 use kvstore::{Answer, Bytes, Condition, Operation};
 use sim::linearizability::{Access, Outcome, Value as InHistory, Verb};
 use sim::{Choice, RequestId};
 
-use super::{drill, mixed, operation_model, script};
+use super::operation_model;
 use crate::kv::{ReadPath, Value};
 use crate::subjects::raft_core_subject::Settings;
 
@@ -54,30 +52,10 @@ pub enum Place {
 }
 
 impl Asked {
-    /// A number that identifies the command in the run.
-    pub(super) fn digest(&self) -> u64 {
-        u64::from(self.request.client) << 32 | u64::from(self.request.number) | 1 << 63
-    }
-
     /// Draws the next request of a client.
     pub(super) fn draw(settings: &Settings, request: RequestId, choice: &mut Choice) -> Self {
-        if settings.sessions && script::is_upgraded(settings) && request.number > 1 && choice.below(4) == 0 {
-            return Self { request, wish: script::draw(request, choice) };
-        }
         if settings.sessions {
             return Self::draw_in_session(settings, request, choice);
-        }
-        if drill::has_drills(settings) || mixed::is_mixed(settings) {
-            let draw = if drill::has_drills(settings) { drill::draw } else { mixed::draw };
-            // These remove all keys. So the only other request reads a key that nobody writes.
-            let view = || Wish::Operate { operation: Operation::View { key: name(0) }, place: Place::Outside };
-            return Self {
-                request,
-                wish: if choice.below(4) == 0 { view() } else { script::draw_wish(&draw(choice), choice) },
-            };
-        }
-        if script::is_upgraded(settings) && choice.below(2) == 0 {
-            return Self { request, wish: script::draw(request, choice) };
         }
         let number = choice.below(settings.keys);
         let value: Bytes = Value::of_request(request).as_str().into();
@@ -145,17 +123,15 @@ impl Asked {
 
     /// The request as text for the subject's own models. `None` if they do not know it.
     pub(super) fn model_input(&self) -> Option<String> {
-        match (script::of(&self.wish), &self.wish) {
-            (Some(script), _) => Some(script.trim_start_matches(script::EVAL).to_owned()),
-            (None, Wish::Operate { operation, .. }) => operation_model::input(operation),
-            (None, Wish::Read { .. }) => None,
+        match &self.wish {
+            Wish::Operate { operation, .. } => operation_model::input(operation),
+            Wish::Read { .. } => None,
         }
     }
 
     /// The request in the terms of the linearizability checker. `None` if the checker does not know the operation.
     pub(super) fn access(&self) -> Option<Access> {
         let (key, verb) = match &self.wish {
-            wish if script::of(wish).is_some() => return None,
             Wish::Read { key, .. } => (*key, Verb::Get),
             Wish::Operate { operation, .. } => match operation {
                 Operation::Insert { key, value } | Operation::Update { key, value } => {
@@ -175,6 +151,11 @@ impl Asked {
         };
         Some(Access { key, verb })
     }
+}
+
+/// A number that identifies the command of `request` in the run.
+pub(super) fn digest(request: RequestId) -> u64 {
+    u64::from(request.client) << 32 | u64::from(request.number) | 1 << 63
 }
 
 /// The name that a client uses in sessions that last for the whole run.
@@ -232,16 +213,4 @@ pub(super) fn outcome(answer: &Answer) -> Option<Outcome> {
         Answer::NotFound => Outcome::Found(None),
         _ => return None,
     })
-}
-
-impl fmt::Display for Asked {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if let Some(script) = script::of(&self.wish) {
-            return f.write_str(script);
-        }
-        match &self.wish {
-            Wish::Operate { operation, .. } => write!(f, "{operation}"),
-            Wish::Read { key, path } => write!(f, "{key}:view|{path:?}"),
-        }
-    }
 }

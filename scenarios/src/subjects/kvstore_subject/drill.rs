@@ -5,8 +5,6 @@
 use kvstore::transaction::Call;
 use sim::Choice;
 
-use crate::subjects::raft_core_subject::Settings;
-
 pub(super) const KEYS: [&str; 3] = ["x", "y", "z"];
 /// The times of drills are in the past, or multiples of this. No error of a clock is nearly as long.
 pub(super) const AGE_MS: i64 = 1_000 << 35;
@@ -31,11 +29,6 @@ const MOST: &str = "9223372036854775807";
 const LEAST: &str = "-9223372036854775808";
 const FIRST: &str = "FLUSHALL";
 const LAST: &str = "MGET x y z; PTTL x; PTTL y; PTTL z";
-
-/// Whether the clients of a run send drills. They remove all keys, so these runs have no other writes.
-pub(super) fn has_drills(settings: &Settings) -> bool {
-    settings.keys == 9
-}
 
 pub(super) fn is_drill(script: &str) -> bool {
     script.starts_with(FIRST)

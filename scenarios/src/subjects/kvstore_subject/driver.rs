@@ -9,10 +9,11 @@ use sim::{Input, NodeId, Operation, Outputs, RequestId, Response};
 use super::command::{self, Asked, Place, Wish};
 use super::disk::Write;
 use super::envelope::Envelope;
+use super::request::ClientRequest;
 use super::script::{self, Next};
 use super::session_audit::SessionAudit;
 use super::threads::Begun;
-use super::{FORWARDED, Feature, Kvstore, OPERATION, checkers, is_snapshot, script_time};
+use super::{FORWARDED, Feature, KvstoreServer, OPERATION, checkers, is_snapshot, script_time};
 use crate::subjects::raft_core_subject::{changes_between, core_id, membership, read_mode, sim_id};
 
 /// The number of answers that a client confirms together.
@@ -37,7 +38,7 @@ fn request_id(number: u64) -> RequestId {
     RequestId { client: (number >> 32) as u16, number: number as u32 }
 }
 
-impl Kvstore {
+impl KvstoreServer {
     /// Translates an input of the simulator to one of the replica. `None` if the replica need not know of it, or has got it in
     /// another way.
     pub(super) fn replica_input(
@@ -119,14 +120,18 @@ impl Kvstore {
         &mut self,
         clock: Clock,
         id: u64,
-        asked: Asked,
+        request: ClientRequest,
         out: &mut impl Outputs<Self>,
     ) -> Option<ReplicaInput> {
-        if let Some(script) = script::of(&asked.wish) {
-            let next = self.scripts.begin(id, asked.digest(), script, self.replica.raft().last_applied().0);
-            self.pursue_script(clock, id, next, out);
-            return None;
-        }
+        let asked = match request {
+            ClientRequest::Plain(asked) => asked,
+            ClientRequest::Script { request, script } => {
+                let applied = self.replica.raft().last_applied().0;
+                let next = self.scripts.begin(id, command::digest(request), &script, applied);
+                self.pursue_script(clock, id, next, out);
+                return None;
+            }
+        };
         let needs_session = asked.takes_effect_once();
         match self.request(asked, out) {
             // A follower that does not know the session yet only redirects.
@@ -199,7 +204,7 @@ impl Kvstore {
     /// The request to the replica. `None` if the command needs a session, the client has none, and this server leads.
     /// (Another server gets the request all the same, since it only replies that it does not lead.)
     fn request(&self, asked: Asked, out: &mut impl Outputs<Self>) -> Option<Request> {
-        let trace = asked.digest();
+        let trace = command::digest(asked.request);
         let (client, sequence) = (asked.request.client, u64::from(asked.request.number) + 1);
         Some(match asked.wish {
             Wish::Read { key, path } => {

@@ -12,7 +12,8 @@ use kvstore::{Bytes, StateMachine};
 use raft_core::{LogIndex, Raft};
 use sim::{Choice, NodeId, NodeSet, Setup};
 
-use crate::subjects::raft_core_subject::{Settings, core_id};
+use super::settings::ServerSettings;
+use crate::subjects::raft_core_subject::core_id;
 
 /// Stands for `server.json`, for which [`FileName`] has no variant. The disk replaces its content at once.
 pub(super) const REGISTRY_FILE: FileName = FileName::Segment(u64::MAX);
@@ -49,11 +50,11 @@ fn read(server: u64, json: &[u8]) -> Result<Registry, String> {
 impl Greetings {
     /// `None` in runs without greetings. `stored` is the registry on the disk, if there is one.
     pub(super) fn start(
-        setup: &Setup<'_, Settings>,
+        setup: &Setup<'_, ServerSettings>,
         stored: Option<&[u8]>,
         recovered: &Recovered,
     ) -> Result<Option<Box<Self>>, String> {
-        if setup.settings.keys % 8 != 5 {
+        if !setup.settings.mode.greetings {
             return Ok(None);
         }
         let (server, has_data) = (core_id(setup.node).0, recovered.has_data());

@@ -9,7 +9,6 @@ use sim::linearizability::{Model, Op, Verdict, check};
 use super::drill::{KEYS, draw_any_command, draw_command};
 use super::drill_model::Keys;
 use super::script::CONFLICT;
-use crate::subjects::raft_core_subject::Settings;
 
 /// Begins each of these requests.
 pub(super) const MIXED: &str = "MIXED ";
@@ -17,11 +16,6 @@ pub(super) const MIXED: &str = "MIXED ";
 pub(super) const EXEC: &str = "EXEC; ";
 /// That reply if there was none.
 pub(super) const NO_WATCH: &str = "unwatched";
-
-/// Whether the clients of a run send these requests. They may remove all keys, so these runs have no other writes.
-pub(super) fn is_mixed(settings: &Settings) -> bool {
-    settings.keys == 12 || settings.keys == 15
-}
 
 pub(super) fn draw(choice: &mut Choice) -> String {
     // Most commands do little to a key that is missing, and many races are about one.

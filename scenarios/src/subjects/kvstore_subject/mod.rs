@@ -4,6 +4,7 @@
 mod addresses;
 mod checkers;
 mod command;
+mod compat;
 mod disk;
 mod drill;
 mod drill_model;
@@ -15,14 +16,17 @@ mod greetings;
 mod leftovers;
 mod limits;
 mod mixed;
+mod mode;
 mod operation_model;
 mod plans;
+mod request;
 mod restore_test;
 mod script;
 mod script_model;
 mod script_time;
 mod session_audit;
 mod session_trials;
+mod settings;
 mod short_reads;
 mod threads;
 mod time_audit;
@@ -52,12 +56,15 @@ pub use self::disk::{ByteDisk, Write};
 use self::envelope::Envelope;
 use self::free_space::FreeSpace;
 use self::greetings::Greetings;
+pub use self::mode::{Commands, Mode, WrongClocks};
+pub use self::request::ClientRequest;
 use self::script::Scripts;
 use self::session_audit::SessionAudit;
+pub use self::settings::ServerSettings;
 use self::short_reads::ShortReads;
 use self::threads::Threads;
 use self::time_audit::{Moment, TimeAudit};
-use self::wall_clock::{WallClock, WrongClocks};
+use self::wall_clock::WallClock;
 use crate::subjects::raft_core_subject::{
     Settings, WORK_IN_PROGRESS, binding_term, claim_in, describe_message, membership, sim_id, sim_role, term_and_vote,
     work_in_progress,
@@ -123,9 +130,15 @@ features! {
     FullDisk "writes_refused_for_space",
 }
 
+/// [`KvstoreServer`] with the settings and commands of released versions, in which the number of keys and the election
+/// timeout imply the [`Mode`]. It ignores the `mode` of a tape.
+// It is declared here because a generated test names its subject by the path of the declaration.
+#[derive(Clone, Debug)]
+pub struct Kvstore(KvstoreServer);
+
 /// A simulated server.
 #[derive(Clone, Debug)]
-pub struct Kvstore {
+pub struct KvstoreServer {
     replica: Replica<ShortReads<MemoryFiles>, Choice>,
     threads: Threads,
     free_space: FreeSpace,
@@ -157,7 +170,7 @@ pub struct Kvstore {
     is_named: bool,
     /// The last index that this node had applied when it last proposed an identity.
     named_at: Option<LogIndex>,
-    /// See [`script::is_upgraded`].
+    /// See [`Mode::is_upgraded`].
     is_upgraded: bool,
     scripts: Scripts,
     wall_clock: WallClock,
@@ -170,10 +183,10 @@ pub struct Kvstore {
     outputs: Vec<Output>,
 }
 
-impl Subject for Kvstore {
-    type Settings = Settings;
+impl Subject for KvstoreServer {
+    type Settings = ServerSettings;
     type Message = Arc<[u8]>;
-    type Command = Asked;
+    type Command = ClientRequest;
     type Answer = Answer;
     type Disk = ByteDisk;
 
@@ -189,17 +202,21 @@ impl Subject for Kvstore {
     const APPLIES_ONLY_DURABLE: bool = true;
     const ONLY_MEMBERS_CAMPAIGN: bool = true;
 
-    fn start(mut setup: Setup<'_, Settings>, disk: &ByteDisk) -> Result<Self, String> {
-        super::check_timeouts(setup.settings.election_timeout_ms, setup.settings.heartbeat_ms)?;
+    fn start(mut setup: Setup<'_, ServerSettings>, disk: &ByteDisk) -> Result<Self, String> {
+        let ServerSettings { cluster, mode } = setup.settings;
+        mode.check()?;
+        super::check_timeouts(cluster.election_timeout_ms, cluster.heartbeat_ms)?;
         limits::install();
-        let config = setup.settings.config(&setup);
+        let Setup { node, nodes, members, now_ns, .. } = setup;
+        let jitter = setup.jitter.clone();
+        let config = cluster.config(&Setup { node, nodes, members, now_ns, settings: cluster, jitter });
         let mut recovered =
             recover(&ShortReads::of(disk.found()), config.id.0, SEGMENT_BYTES).map_err(|error| error.to_string())?;
         let (torn_tail, segments) = (recovered.report.torn.is_some(), recovered.report.segments);
         // Backups are tested only in some starts, because that takes longer than the start itself.
         let restore =
             (recovered.report.batches % 8 == 1).then(|| restore_test::test_restore(disk.found(), config.id.0));
-        let snapshots = setup.settings.snapshots;
+        let snapshots = cluster.snapshots;
         if snapshots.is_some() && recovered.report.batches % 4 == 2 {
             let files = leftovers::added_to(disk.found(), recovered);
             recovered = recover(&files, config.id.0, SEGMENT_BYTES).map_err(|error| error.to_string())?;
@@ -212,14 +229,14 @@ impl Subject for Kvstore {
             );
         }
         let greetings = Greetings::start(&setup, disk.registry(), &recovered)?;
-        let policy = SnapshotPolicy { entries: setup.settings.snapshot_every(setup.node), growth_percent: 0 };
+        let policy = SnapshotPolicy { entries: cluster.snapshot_every(setup.node), growth_percent: 0 };
         // What the running server can read. It reads snapshots again, but not the log.
         let mut cache = MemoryFiles::default();
         for (file, bytes) in disk.found().iter().filter(|(file, _)| is_snapshot(*file)) {
             cache.carry_out(&FileOperation::Write { file, offset: 0, data: bytes.into() });
         }
-        let run = script::is_upgraded(setup.settings).then(|| setup.jitter.below(1 << 62));
-        let wall_clock = WallClock::draw(&mut setup.jitter, run.is_some(), WrongClocks::of(setup.settings));
+        let run = mode.is_upgraded().then(|| setup.jitter.below(1 << 62));
+        let wall_clock = WallClock::draw(&mut setup.jitter, run.is_some(), mode.wrong_clocks);
         let mut replica =
             Replica::new(&config, policy, recovered, ShortReads::of(cache), Time(setup.now_ns), setup.jitter)
                 .map_err(|error| error.to_string())?;
@@ -228,7 +245,7 @@ impl Subject for Kvstore {
             replica.forward_tasks(
                 run,
                 config.heartbeat_interval,
-                Duration::from_millis(2 * setup.settings.election_timeout_ms.1),
+                Duration::from_millis(2 * cluster.election_timeout_ms.1),
             );
         }
         Ok(Self {
@@ -249,8 +266,8 @@ impl Subject for Kvstore {
             threads: Threads::default(),
             asked_transfers: 0,
             arrivals: 0,
-            free_space: FreeSpace::new(setup.settings.election_timeout_ms.0 * 1_000_000),
-            promotes: setup.settings.promotes,
+            free_space: FreeSpace::new(cluster.election_timeout_ms.0 * 1_000_000),
+            promotes: cluster.promotes,
             trailing_entries: config.trailing_entries,
             is_sticky: config.check_quorum,
             has_lost_entries: disk.has_lost_entries(),
@@ -261,22 +278,22 @@ impl Subject for Kvstore {
         })
     }
 
-    fn upgraded(settings: &Settings, node: NodeId, choice: &mut Choice) -> Option<Settings> {
-        let mut upgraded = settings.upgraded(node, choice);
-        upgraded.snapshot_bytes = settings.snapshot_bytes;
-        Some(upgraded)
+    fn upgraded(settings: &ServerSettings, node: NodeId, choice: &mut Choice) -> Option<ServerSettings> {
+        let mut cluster = settings.cluster.upgraded(node, choice);
+        cluster.snapshot_bytes = settings.cluster.snapshot_bytes;
+        Some(ServerSettings { cluster, mode: settings.mode })
     }
 
-    fn patience_ns(settings: &Settings, node: NodeId) -> Option<u64> {
-        settings.check_quorum_timeout_ns(node)
+    fn patience_ns(settings: &ServerSettings, node: NodeId) -> Option<u64> {
+        settings.cluster.check_quorum_timeout_ns(node)
     }
 
-    fn heartbeat_ns(settings: &Settings, _: NodeId) -> Option<u64> {
-        Some(settings.heartbeat_ms * 1_000_000)
+    fn heartbeat_ns(settings: &ServerSettings, _: NodeId) -> Option<u64> {
+        Some(settings.cluster.heartbeat_ms * 1_000_000)
     }
 
-    fn is_bounded(settings: &Settings) -> bool {
-        settings.snapshots.is_some()
+    fn is_bounded(settings: &ServerSettings) -> bool {
+        settings.cluster.snapshots.is_some()
     }
 
     fn sizes(&self) -> Vec<(&'static str, u64)> {
@@ -289,8 +306,8 @@ impl Subject for Kvstore {
         sizes
     }
 
-    fn trusts_clocks(settings: &Settings) -> bool {
-        settings.lease_clock_drift_ppm.is_some()
+    fn trusts_clocks(settings: &ServerSettings) -> bool {
+        settings.cluster.lease_clock_drift_ppm.is_some()
     }
 
     fn step(&mut self, now_ns: u64, input: Input<Self>, out: &mut impl Outputs<Self>) {
@@ -359,15 +376,15 @@ impl Subject for Kvstore {
         message.first().copied().unwrap_or_default()
     }
 
-    fn draw_command(settings: &Settings, client: u16, number: u32, choice: &mut Choice) -> Asked {
-        Asked::draw(settings, RequestId { client, number }, choice)
+    fn draw_command(settings: &ServerSettings, client: u16, number: u32, choice: &mut Choice) -> ClientRequest {
+        ClientRequest::draw(settings, RequestId { client, number }, choice)
     }
 
-    fn command_digest(command: &Asked) -> u64 {
+    fn command_digest(command: &ClientRequest) -> u64 {
         command.digest()
     }
 
-    fn access(command: &Asked) -> Option<Access> {
+    fn access(command: &ClientRequest) -> Option<Access> {
         command.access()
     }
 
@@ -375,7 +392,7 @@ impl Subject for Kvstore {
         command::outcome(answer)
     }
 
-    fn model_input(command: &Asked) -> Option<String> {
+    fn model_input(command: &ClientRequest) -> Option<String> {
         command.model_input()
     }
 
@@ -401,7 +418,7 @@ impl Subject for Kvstore {
         worst.unwrap_or(Verdict::Linearizable)
     }
 
-    fn takes_effect_once(command: &Asked) -> bool {
+    fn takes_effect_once(command: &ClientRequest) -> bool {
         command.takes_effect_once()
     }
 
@@ -490,7 +507,7 @@ fn is_snapshot(file: FileName) -> bool {
     matches!(file, FileName::Snapshot { .. })
 }
 
-impl Kvstore {
+impl KvstoreServer {
     /// As the leader of a cluster without an identity, proposes one.
     fn name_cluster(&mut self) {
         let raft = self.replica.raft();

@@ -1,14 +1,16 @@
 //! What the catalogue needs to draw plans for `kvstore`: nearly the same as for `raft-core`.
+//!
+//! The mode is not drawn. It is the one that the drawn settings have in released versions, so seeds keep their runs.
 
 use sim::faults::{Aim, Trigger};
 use sim::{Choice, Fault, FaultClass, Moment, OperationClass, Outside, Plan, Subject, TimedFault};
 
-use super::{Kvstore, largest_snapshot};
+use super::{KvstoreServer, ServerSettings, largest_snapshot};
 use crate::cluster_files::Timeouts;
-use crate::subjects::raft_core_subject::{RaftCore, Settings, snapshot_catch_up_ns};
+use crate::subjects::raft_core_subject::{RaftCore, snapshot_catch_up_ns};
 use crate::subjects::{CatalogueSubject, Focus};
 
-impl CatalogueSubject for Kvstore {
+impl CatalogueSubject for KvstoreServer {
     const ABOUT: &'static str =
         "the server of this project, with its real encoding of messages and files, on a disk of sectors";
     const LONG_ONE_IN: u64 = 100;
@@ -28,44 +30,49 @@ impl CatalogueSubject for Kvstore {
         RaftCore::performs(class)
     }
 
-    fn draw_settings(choice: &mut Choice) -> Settings {
+    fn draw_settings(choice: &mut Choice) -> ServerSettings {
         let mut settings = RaftCore::draw_settings(choice);
         // Snapshots have from some hundred to some thousand bytes. Tiny chunks would take the whole run to send.
         let (chunk, in_flight, per_heartbeat) = settings.snapshot_bytes;
         settings.snapshot_bytes = (chunk.max(64), in_flight.max(64), per_heartbeat.max(1_024));
-        settings
+        settings.into()
     }
 
-    fn bring_out(focus: Focus, settings: &mut Settings, choice: &mut Choice) {
+    fn bring_out(focus: Focus, settings: &mut ServerSettings, choice: &mut Choice) {
+        let mut cluster = settings.cluster.clone();
         match focus {
             // `raft-core` favours frequent snapshots. Those of kvstore take too much time for that.
-            Focus::Everything => settings.sessions = choice.chance_ppm(600_000),
-            _ => RaftCore::bring_out(focus, settings, choice),
+            Focus::Everything => cluster.sessions = choice.chance_ppm(600_000),
+            _ => RaftCore::bring_out(focus, &mut cluster, choice),
         }
+        *settings = cluster.into();
     }
 
-    fn timeouts(settings: &Settings) -> Timeouts {
-        RaftCore::timeouts(settings)
+    fn timeouts(settings: &ServerSettings) -> Timeouts {
+        RaftCore::timeouts(&settings.cluster)
     }
 
-    fn set_timeouts(settings: &mut Settings, timeouts: Timeouts) {
-        RaftCore::set_timeouts(settings, timeouts);
+    fn set_timeouts(settings: &mut ServerSettings, timeouts: Timeouts) {
+        let mut cluster = settings.cluster.clone();
+        RaftCore::set_timeouts(&mut cluster, timeouts);
+        *settings = cluster.into();
     }
 
-    fn bench_settings(timeouts: Timeouts) -> Settings {
-        RaftCore::bench_settings(timeouts)
+    fn bench_settings(timeouts: Timeouts) -> ServerSettings {
+        RaftCore::bench_settings(timeouts).into()
     }
 
-    fn lives_with(settings: &Settings) -> Vec<Outside> {
-        RaftCore::lives_with(settings)
+    fn lives_with(settings: &ServerSettings) -> Vec<Outside> {
+        RaftCore::lives_with(&settings.cluster)
     }
 
-    fn catch_up_ns(plan: &Plan<Settings>) -> u64 {
-        snapshot_catch_up_ns(plan, largest_snapshot(&plan.settings))
+    fn catch_up_ns(plan: &Plan<ServerSettings>) -> u64 {
+        let cluster = &plan.settings.cluster;
+        snapshot_catch_up_ns(&with_settings(plan, cluster.clone()), largest_snapshot(cluster))
     }
 
     /// A snapshot that is on its way is on a disk only for a moment. So in plans with bit rot, some of it strikes then.
-    fn adjust(plan: &mut Plan<Settings>, choice: &mut Choice) {
+    fn adjust(plan: &mut Plan<ServerSettings>, choice: &mut Choice) {
         let kind = Self::MESSAGE_KINDS.iter().position(|kind| *kind == "InstallSnapshotReply").unwrap_or(0) as u8;
         let rot = plan.faults.iter().find(|timed| matches!(timed.fault, Fault::BitRot { .. })).cloned();
         for timed in rot.iter().cycle().take(3) {
@@ -75,7 +82,26 @@ impl CatalogueSubject for Kvstore {
         }
     }
 
-    fn trust_clocks(settings: &mut Settings, drift_ppm: u32) {
-        RaftCore::trust_clocks(settings, drift_ppm);
+    fn trust_clocks(settings: &mut ServerSettings, drift_ppm: u32) {
+        RaftCore::trust_clocks(&mut settings.cluster, drift_ppm);
+    }
+}
+
+/// The same plan with other settings.
+pub(super) fn with_settings<Old, New>(plan: &Plan<Old>, settings: New) -> Plan<New> {
+    Plan {
+        settings,
+        nodes: plan.nodes,
+        members: plan.members,
+        duration_ns: plan.duration_ns,
+        network: plan.network,
+        links: plan.links.clone(),
+        disk: plan.disk,
+        clock_drift_ppm: plan.clock_drift_ppm.clone(),
+        clients: plan.clients,
+        faults: plan.faults.clone(),
+        operations: plan.operations.clone(),
+        heal: plan.heal.clone(),
+        engine: plan.engine,
     }
 }

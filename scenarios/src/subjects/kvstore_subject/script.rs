@@ -2,19 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use kvstore::Operation;
 use kvstore::replica::Task;
 use kvstore::transaction::{Call, Reply, Transaction, Watch};
 use sim::{Choice, RequestId};
 
-use super::command::{Place, Wish};
 use super::eval::{Eval, Step};
 use super::mixed::{EXEC, MIXED, NO_WATCH};
 use super::script_time::TIME;
-use crate::subjects::raft_core_subject::Settings;
 
-/// [`Wish`] is public and cannot get another variant. So a script travels as an update of this key, which no server sees.
-const CARRIER: &str = "redis script";
 /// Begins a script that runs [like Lua](Eval). The models do not see this word.
 pub(super) const EVAL: &str = "EVAL ";
 /// The time to live of keys that outlast every run, in ms.
@@ -24,14 +19,8 @@ pub(super) const CONFLICT: &str = "conflict";
 /// A script that begins with `WATCH` runs this many commands first, and the others as a second transaction.
 const BEFORE_MULTI: usize = 2;
 
-/// Whether servers forward, and clients send scripts. The other runs stand for clusters that still have an
-/// older member.
-pub(super) fn is_upgraded(settings: &Settings) -> bool {
-    settings.keys.is_multiple_of(3)
-}
-
 /// Draws a script on one of three pairs of keys.
-pub(super) fn draw(request: RequestId, choice: &mut Choice) -> Wish {
+pub(super) fn draw(request: RequestId, choice: &mut Choice) -> String {
     let (pair, [one, other]) = (choice.below(3), *choice.pick(&[['a', 'b'], ['b', 'a']]));
     let (key, other) = (format!("{one}{pair}"), format!("{other}{pair}"));
     let value = u64::from(request.number) * 100_000 + u64::from(request.client) * 1_000;
@@ -44,36 +33,22 @@ pub(super) fn draw(request: RequestId, choice: &mut Choice) -> Wish {
         5 => format!("PERSIST {key}; GETDEL {other}"),
         6 => format!("SETNX {key} {value}; PTTL {key}"),
         7 | 8 => format!("WATCH {key}; GET {key}; GET {key}; SET {other} {value}"),
-        9 => return wish(&format!("{EVAL}KEYS [ab]{pair}; SET {key} {value}")),
+        9 => return format!("{EVAL}KEYS [ab]{pair}; SET {key} {value}"),
         // Two of these on different keys are a write skew, unless one sees the other.
         10 | 11 => format!("GET {other}; SET {key} {value}"),
         12 => format!("GETDEL {key}; GETDEL {other}"),
-        13 => return wish(TIME),
+        13 => return TIME.to_owned(),
         _ => format!("GET {key}; PTTL {key}; GET {other}"),
     };
-    draw_wish(&script, choice)
+    draw_form(script, choice)
 }
 
-/// The wish that carries `script`, sometimes after [`EVAL`].
-pub(super) fn draw_wish(script: &str, choice: &mut Choice) -> Wish {
+/// Sometimes puts [`EVAL`] before `script`.
+pub(super) fn draw_form(script: String, choice: &mut Choice) -> String {
     if !script.contains("WATCH") && !script.contains(EXEC) && choice.below(3) == 0 {
-        wish(&format!("{EVAL}{script}"))
+        format!("{EVAL}{script}")
     } else {
-        wish(script)
-    }
-}
-
-fn wish(script: &str) -> Wish {
-    Wish::Operate { operation: Operation::Update { key: CARRIER.into(), value: script.into() }, place: Place::Outside }
-}
-
-/// The script that a wish carries, if any.
-pub(super) fn of(wish: &Wish) -> Option<&str> {
-    match wish {
-        Wish::Operate { operation: Operation::Update { key, value }, .. } if **key == *CARRIER.as_bytes() => {
-            str::from_utf8(value).ok()
-        }
-        _ => None,
+        script
     }
 }
 

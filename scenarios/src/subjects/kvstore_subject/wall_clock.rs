@@ -2,8 +2,7 @@
 
 use sim::Choice;
 
-use super::script::is_upgraded;
-use crate::subjects::raft_core_subject::Settings;
+use super::mode::WrongClocks;
 
 /// The wall-clock time at which every run begins, in ms since 1970.
 const BEGINNING_MS: u64 = 1_700_000_000_000;
@@ -23,28 +22,6 @@ const LONGEST_MS: u64 = 3_000;
 const SOURCE_WRONG_MS: std::ops::Range<u64> = 300..1_200;
 /// A clock that is aimed at a leader goes wrong at most this long after its server first leads.
 const LATEST_AS_LEADER_MS: u64 = 200;
-
-/// Which clocks of a run go wrong.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum WrongClocks {
-    /// Some, at any time and in either direction.
-    Random,
-    /// All servers have a wrong time source: each clock is a year ahead for a while.
-    All,
-    /// A clock jumps a year ahead soon after its server first leads. So the first leader has the only wrong clock.
-    OfLeaders,
-}
-
-impl WrongClocks {
-    /// Follows from the settings, so that all servers of a run agree on it.
-    pub(super) fn of(settings: &Settings) -> Self {
-        match settings.election_timeout_ms.1 % 6 {
-            0 if is_upgraded(settings) => Self::All,
-            2 | 5 if is_upgraded(settings) => Self::OfLeaders,
-            _ => Self::Random,
-        }
-    }
-}
 
 #[derive(Clone, Debug)]
 pub(super) struct WallClock {
