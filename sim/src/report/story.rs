@@ -67,20 +67,21 @@ impl Story {
         // What a workload has lost was written before the fault that lost it.
         let records = if failure.checker == CHECKER.name { records } else { &records[..=last.event as usize] };
         let requests = world.history().requests_of(failure, MOST_REQUESTS);
-        // A loss shows only in the end. Its cause mostly comes soon after the acknowledgement.
-        let centre = match &requests[..] {
-            [ShownRequest { is_final: true, .. }, ShownRequest { answered: Some(event), .. }, ..] => *event,
-            _ => last.event,
+        // The cause of a lost write mostly comes soon after its acknowledgement, which may be long before the failure.
+        let answers = requests.iter().skip(1).filter_map(|request| request.answered);
+        let centres: Vec<u64> = match requests.first() {
+            Some(ShownRequest { is_final: true, .. }) if answers.clone().next().is_some() => answers.take(1).collect(),
+            _ => [last.event].into_iter().chain(answers).collect(),
         };
-        let faults = faults(records, centre);
+        let faults = faults(records, &centres);
         let mut rows = leaders(records, &faults, world.schedule().nodes - world.subject().client_hosts);
         rows.extend(faults);
         let from =
             rows.iter().map(|row| row.event).min().or(requests.iter().map(|call| call.called).min()).unwrap_or(0);
         let warnings = lines(records).filter(|(record, line)| line.level <= WARN && record.event >= from);
         let warnings = warnings.map(|(record, line)| Row::at(record, Kind::Machine, words_of(line)));
-        rows.extend(nearest(warnings.collect(), centre, MOST_WARNINGS));
-        rows.extend(operations(records, centre));
+        rows.extend(nearest(warnings.collect(), &centres, MOST_WARNINGS));
+        rows.extend(operations(records, centres[0]));
         rows.extend(new_lines(records, from));
         for (place, call) in requests.iter().enumerate() {
             rows.extend(call.rows(world.records(), place == 0));
@@ -123,20 +124,20 @@ fn is_fault(record: &Record) -> bool {
     matches!(record.what, What::Fault { .. })
 }
 
-/// The `most` rows that are nearest to `event`, in the order of time.
-fn nearest(mut rows: Vec<Row>, event: u64, most: usize) -> Vec<Row> {
-    sort_by_key(&mut rows, |row| row.event.abs_diff(event));
+/// The `most` rows that are nearest to any of `events`, in the order of time.
+fn nearest(mut rows: Vec<Row>, events: &[u64], most: usize) -> Vec<Row> {
+    sort_by_key(&mut rows, |row| events.iter().map(|event| row.event.abs_diff(*event)).min());
     rows.truncate(most);
     sort_by_key(&mut rows, |row| row.event);
     rows
 }
 
-/// The faults near `event`, each with the call that it has waited for, and with its end.
-fn faults(records: &[Record], event: u64) -> Vec<Row> {
+/// The faults near `events`, each with the call that it has waited for, and with its end.
+fn faults(records: &[Record], events: &[u64]) -> Vec<Row> {
     let struck = records.iter().filter(|record| is_fault(record));
     let struck = struck.map(|record| Row::at(record, Kind::Fault, String::new()));
     let (mut rows, mut is_any_open) = (Vec::<Row>::new(), false);
-    for row in nearest(struck.collect(), event, MOST_FAULTS) {
+    for row in nearest(struck.collect(), events, MOST_FAULTS) {
         let [record @ Record { what: What::Fault { number, says }, .. }, later @ ..] = &records[row.event as usize..]
         else {
             continue;
@@ -197,7 +198,7 @@ fn lines(records: &[Record]) -> impl Iterator<Item = (&Record, &Line)> {
 fn operations(records: &[Record], event: u64) -> Vec<Row> {
     let starts = lines(records).filter(|(record, line)| record.event <= event && &*line.target == "operation");
     let starts = starts.map(|(record, line)| Row::at(record, Kind::Request, words_of(line)));
-    nearest(starts.collect(), event, MOST_OPERATIONS)
+    nearest(starts.collect(), &[event], MOST_OPERATIONS)
 }
 
 /// What follows the time of day, if `line` begins with one. A line with fields, as in JSON, stays whole.
@@ -289,7 +290,14 @@ fn note_on<'a>(arrival: &Record, records: &'a [Record]) -> Option<&'a str> {
 
 #[cfg(test)]
 mod tests {
-    use super::without_time;
+    use super::{Kind, Row, nearest, without_time};
+
+    #[test]
+    fn faults_near_an_acknowledgement_are_shown_although_the_failure_comes_much_later() {
+        let row = |event| Row { event, at_ns: 0, kind: Kind::Fault, text: String::new() };
+        let shown = nearest([361, 600, 900, 1100, 1180].map(row).into(), &[1193, 360], 3);
+        assert_eq!(shown.iter().map(|row| row.event).collect::<Vec<_>>(), [361, 1100, 1180]);
+    }
 
     #[test]
     fn a_line_loses_only_a_time_at_its_beginning() {
