@@ -5,6 +5,7 @@ extern crate self as main;
 
 mod checkers;
 mod engines;
+mod full_raft;
 mod harness;
 mod layers;
 mod linearizability;

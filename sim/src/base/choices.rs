@@ -4,6 +4,8 @@
 //! under the seed of the run, and the k-th decision there is the k-th `u64` of that stream. So one decision more or
 //! less does not change those of other kinds and places.
 
+use std::time::Duration;
+
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -150,6 +152,12 @@ impl Choice {
     #[inline]
     pub fn within(&mut self, range: (u64, u64)) -> u64 {
         range.0 + self.below((range.1 - range.0).saturating_add(1))
+    }
+
+    /// A time from `shortest` to `longest`, such as an election timeout. Takes exactly one number from the stream.
+    pub fn duration(&mut self, shortest: Duration, longest: Duration) -> Duration {
+        let span_ns = u64::try_from(longest.saturating_sub(shortest).as_nanos()).unwrap_or(u64::MAX);
+        shortest + Duration::from_nanos(self.within((0, span_ns)))
     }
 
     /// True in `ppm` of a million cases. Takes exactly one number from the stream.

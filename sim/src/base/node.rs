@@ -152,7 +152,7 @@ impl NodeSet {
 
     /// The nodes of the set, in order.
     #[inline]
-    pub(crate) fn iter(mut self) -> impl Iterator<Item = NodeId> {
+    pub fn iter(mut self) -> impl Iterator<Item = NodeId> {
         std::iter::from_fn(move || {
             let lowest = std::num::NonZero::new(self.0)?.trailing_zeros();
             self.0 &= self.0 - 1;

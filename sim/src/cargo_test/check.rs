@@ -7,7 +7,9 @@ use std::time::{Duration, Instant};
 use crate::base::{Environment, Failure, FailureKind, IS_HERMETIC, wrapped};
 use crate::cargo_test;
 use crate::report::active_checkers::ActiveCheckers;
-use crate::run::{AnyScenario, Campaign, CampaignReport, Scenario, check_faults, never_met_by, unsupported_faults};
+use crate::run::{
+    AnyScenario, Campaign, CampaignReport, Scenario, check_faults, never_met_by, unsupported_faults, unused_features,
+};
 use crate::schedule::{Engine, Pct, PlanError};
 use crate::shrink::folder::{Original, PAGE, page_of_seed, summary_of, timeline_of, warnings_of, write_run};
 use crate::subject::{AnySettings, Subject};
@@ -74,6 +76,11 @@ fn run(scenario: &AnyScenario, seeds: u64) -> Result<CampaignReport, String> {
         return Err(format!("{} runs of scenario {} never met {}", report.runs, scenario.name, unmet.join(", ")));
     }
     let mut checkers = ActiveCheckers::of(scenario, seeds.clone()).map_err(in_plan)?;
+    for feature in unused_features(scenario, &report).into_iter().filter(|_| !is_replay) {
+        checkers
+            .hints
+            .push(format!("its rules declare it, but in {} runs it never happened that {feature}", report.runs));
+    }
     for warning in checkers.warnings() {
         // Unlike `eprintln`, this is shown for a test that passes.
         let _ =

@@ -41,12 +41,10 @@ impl Observer for Checker {
             return Ok(());
         }
         let index = change.now.commit_index;
+        // A new leader may have been a follower when its commit index moved.
+        let may_have_learned = change.is_elected || cluster.subject.learns_commits_while_leading;
         match index.checked_sub(1).and_then(|place| cluster.view.nodes[change.node].log.get(place as usize)) {
-            Some(entry)
-                if cluster.subject.learns_commits_while_leading && cluster.view.committed.at(index) == Some(*entry) =>
-            {
-                Ok(())
-            }
+            Some(entry) if may_have_learned && cluster.view.committed.at(index) == Some(*entry) => Ok(()),
             Some(entry) => check_leader_committed(change.node, change.term(), index, entry.term),
             None => Ok(()),
         }

@@ -63,6 +63,9 @@ pub(crate) struct Checker;
 impl Observer for Checker {
     fn claimed(&mut self, cluster: &Cluster, node: NodeId, claim: Claim, _: &dyn AnyAdapter) -> Checked {
         let Claim::WouldVote { term, candidate } = claim else { return Ok(()) };
+        if cluster.view.open_votes.behind(node, claim).is_some_and(|asked| asked.was_up_to_date) {
+            return Ok(());
+        }
         match cluster.view.vote_request.as_ref() {
             Some(request) if (request.voter, request.candidate, request.candidacy.term) == (node, candidate, term) => {
                 check_would_vote(node, candidate, request.candidacy, request.own_last)

@@ -250,6 +250,8 @@ pub(crate) struct Checker {
     handed_over: PerNode<Option<u64>>,
     /// True once a disk has shown a term and vote.
     sees_disks: bool,
+    /// True in a step for a deadline, if the timer of the subject is not exact.
+    is_woken: bool,
 }
 
 /// The hash ignores everything: a search has no times to judge by.
@@ -357,6 +359,9 @@ impl Observer for Checker {
 
     #[inline]
     fn step_ended(&mut self, cluster: &Cluster, node: NodeId, deadline_ns: Option<u64>) -> Checked {
+        if !cluster.subject.options.has_exact_timer && !std::mem::take(&mut self.is_woken) {
+            self.timeouts.may_wait(node, cluster.local_ns(node));
+        }
         if self.timeouts.may_sleep(node, deadline_ns.unwrap_or(u64::MAX)) {
             return Ok(());
         }
@@ -365,6 +370,7 @@ impl Observer for Checker {
 
     fn woken(&mut self, cluster: &Cluster, node: NodeId) {
         let seen = cluster.seen(node);
+        self.is_woken = !cluster.subject.options.has_exact_timer;
         if matches!(seen.role, Role::PreCandidate | Role::Candidate) {
             self.timeouts.deadline_noticed(node, cluster.rules[node].has_pre_vote, cluster.local_ns(node));
         }

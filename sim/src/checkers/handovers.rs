@@ -5,6 +5,9 @@
 //! lose the election after all servers have moved to its term, or win it and remove these entries from the other logs.
 //! A leader that has lost its own vote is an exception: it must step down in favour of a voter, and cannot wait until
 //! that one has everything.
+//!
+//! The message may wait for a write, while the leader gives up the transfer and appends more. So it is enough if the
+//! server has the log that the leader had when it was asked for the transfer.
 
 use super::About;
 pub use super::promised::handovers::*;
@@ -55,7 +58,11 @@ impl Observer for Checker {
         if !membership.is_voter(node) {
             return Ok(());
         }
+        let acknowledged = cluster.view.nodes[to].acknowledged.in_term(term);
+        if cluster.view.asked_transfers[to].is_some_and(|(asked_in, last)| asked_in == term && acknowledged >= last) {
+            return Ok(());
+        }
         check_to_voter(node, to, membership)?;
-        check_asked(node, to, cluster.seen(node).last_index, cluster.view.nodes[to].acknowledged.in_term(term))
+        check_asked(node, to, cluster.seen(node).last_index, acknowledged)
     }
 }

@@ -338,13 +338,13 @@ impl Observer for Checker {
 
     #[inline]
     fn stepped(&mut self, cluster: &Cluster, change: &Change) -> Checked {
-        if cluster.subject.leads_without_vote
-            || change.now.role != Role::Leader
-            || !change.moves_commit && !change.is_elected
-        {
+        let Change { node, now, moves_commit, applies, is_elected, .. } = *change;
+        if cluster.subject.leads_without_vote || now.role != Role::Leader || !(moves_commit || applies || is_elected) {
             return Ok(());
         }
-        cluster.view.configurations.check_leads(change.node, change.now.commit_index)
+        // A leader may notice its removal only when it applies that entry.
+        let noticed = if now.applied_index > 0 { now.applied_index } else { now.commit_index };
+        cluster.view.configurations.check_leads(node, noticed)
     }
 
     fn ended(&mut self, cluster: &Cluster, node: NodeId, subject: &dyn AnyNode) -> Checked {

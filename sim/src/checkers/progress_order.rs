@@ -1,6 +1,7 @@
-//! What a leader knows about a follower is true. Within a term, the follower's `match_index` never falls, stays below
-//! its `next_index` (Figure 2), and is at most the index that the follower has acknowledged in that term. What is known
-//! about a follower is forgotten when it leaves the configuration.
+//! What a leader knows about a follower is true. Within a term, the follower's `match_index` never falls (Figure 2),
+//! and is at most the index that the follower has acknowledged in that term. If the subject
+//! [declares it](crate::Options::keeps_next_above_match), it also stays below the `next_index`. What is known about a
+//! follower is forgotten when it leaves the configuration.
 
 use std::hash::{Hash, Hasher};
 
@@ -16,7 +17,7 @@ const NAME: &str = "progress_order";
 
 pub(super) const ABOUT: &[About] = &[About {
     name: NAME,
-    property: "a follower's match index covers only entries that it acknowledged, never decreases, and is less than its next index",
+    property: "a follower's match index covers only entries that it acknowledged, and never decreases; if declared, it is less than its next index",
 }];
 
 impl Acknowledgements {
@@ -73,19 +74,26 @@ impl ProgressOrder {
         match_index: u64,
         next_index: u64,
     ) -> Checked {
+        self.check_match(leader, term, follower, match_index, next_index)?;
+        check_next(leader, follower, match_index, next_index)
+    }
+
+    /// Like [`check_observed`](Self::check_observed), but any next index is right.
+    fn check_match(&mut self, leader: NodeId, term: u64, follower: NodeId, matched: u64, next: u64) -> Checked {
         if self.term != term {
             *self = Self { term, ..Self::default() };
         }
         let (known, _) = self.followers[follower];
-        if match_index < known {
-            return Err(Finding::MatchFalls { leader, follower, before: known, now: match_index, term }.boxed());
+        if matched < known {
+            return Err(Finding::MatchFalls { leader, follower, before: known, now: matched, term }.boxed());
         }
-        self.followers[follower] = (match_index, next_index);
-        if match_index >= next_index {
-            return Err(Finding::NextBelowMatch { leader, follower, next: next_index, matched: match_index }.boxed());
-        }
+        self.followers[follower] = (matched, next);
         Ok(())
     }
+}
+
+fn check_next(leader: NodeId, follower: NodeId, matched: u64, next: u64) -> Checked {
+    if matched < next { Ok(()) } else { Err(Finding::NextBelowMatch { leader, follower, next, matched }.boxed()) }
 }
 
 /// Remembers what every leader knows about its followers.
@@ -126,7 +134,10 @@ impl Observer for Checker {
                 continue;
             }
             let (known, _) = order.followers[follower];
-            order.check_observed(node, term, follower, match_index, next_index)?;
+            order.check_match(node, term, follower, match_index, next_index)?;
+            if cluster.subject.options.keeps_next_above_match {
+                check_next(node, follower, match_index, next_index)?;
+            }
             if cluster.view.makes_promises && match_index != known {
                 cluster.view.nodes[follower].acknowledged.check_back(node, term, follower, match_index)?;
             }

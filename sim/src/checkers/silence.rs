@@ -3,7 +3,9 @@
 //! servers that cannot hear the leader do not depose it, and leases can rely on it.
 //!
 //! This is judged by the messages that were delivered to the voter and by those that it sends, whatever the voter
-//! itself remembers. A vote for a candidate that the leader has asked to campaign is allowed.
+//! itself remembers. A leader counts only if it was heard before the candidate's request, since the answer may have
+//! waited for a write. A vote for a candidate that the leader has asked to campaign is allowed. So is one after the
+//! voter has learned of a later term, unless leases rely on it.
 
 use super::About;
 pub use super::promised::silence::*;
@@ -79,6 +81,10 @@ impl Observer for Checker {
             _ => return Ok(()),
         };
         let Some(stickiness_ns) = cluster.stickiness_ns(node).filter(|_| cluster.keeps_time) else { return Ok(()) };
+        let asked = cluster.view.open_votes.behind(node, claim);
+        if cluster.local_ns(node) >= asked.map_or_else(|| cluster.sticks_until_ns(node), |asked| asked.free_from_ns) {
+            return Ok(());
+        }
         let contacts = &cluster.view.leader_contacts;
         contacts.check_listens(node, candidate, term, how, cluster.local_ns(node), stickiness_ns)
     }

@@ -347,6 +347,10 @@ findings! {
             "{leader} leads and has committed up to {committed}, and an answered write stands at {write}",
         FollowerBehind { node: Host, own: Index, leader: Host, committed: Index }
             "{node} has committed up to {own}, and its leader {leader} up to {committed}",
+        FollowerStuck { node: Host, leader: Host, last: Index }
+            "{node} does not get entry {last} from its leader {leader} while no client asks for anything",
+        RequestStuck { leader: Host, id: Request }
+            "{leader} leads, and does not end request {id.number} of client {id.client} while no other one arrives",
         BehindUnderLoad { node: Host, index: Index }
             "{node} does not catch up to entry {index} while clients write all the time",
         NoPromotionWhenIdle { node: Host, leader: Host }
@@ -367,10 +371,10 @@ findings! {
              long settled",
         UnendedOperation { node: Host }
             "{node} has not said what became of an operation that it was asked for, and the core has long settled",
-        ExcusedNoQuorum { healed: Hosts, membership: Members } "it had to: {healed} is no quorum of {membership}",
-        ExcusedLostCommits { healed: Hosts } "it had to: nobody of {healed} has all that is committed",
+        ExcusedNoQuorum { healed: Hosts, membership: Members } "the faults explain it: {healed} is no quorum of {membership}",
+        ExcusedLostCommits { healed: Hosts } "the faults explain it: nobody of {healed} has all that is committed",
         ExcusedNoCandidate { healed: Hosts }
-            "it had to: whoever has a vote in {healed} is refused by those with later logs",
+            "no voter of {healed} can win against those with later logs, so a server without a vote must campaign",
         NoExcuse { healed: Hosts } "nothing excuses it: {healed} is a quorum, and has all that is committed",
         NoExcuseDespiteLosses { healed: Hosts, gone: Hosts }
             "nothing excuses it: {healed} is a quorum without {gone}, whose disks are gone, and has all that is \
@@ -382,6 +386,10 @@ findings! {
              and the core has settled",
         NeverApplied { node: Host, applied: Index, index: Index }
             "{node} has applied up to {applied}, and entry {index} has long been committed",
+    }
+    Safety "changes_end" {
+        ChangeNotDone { node: Host, goal: Members, now: Members }
+            "{node} reports the change to {goal} as done, but that configuration is not committed. It uses {now}",
     }
     Liveness "changes_end" {
         UnfinishedChange { node: Host, goal: Members, index: Index, leader: Host, now: Members }

@@ -671,7 +671,7 @@ pub trait Program: Sized + 'static {
     const APPLIES_ONLY_DURABLE: bool = false;
 
     /// True if a node that is the only voter leads only after its vote for itself is on disk.
-    const LEADS_ONLY_BY_DURABLE_VOTES: bool = true;
+    const LEADS_ONLY_BY_DURABLE_VOTES: bool = false;
 
     /// True if a node never campaigns when its own configuration does not name it.
     const ONLY_MEMBERS_CAMPAIGN: bool = false;

@@ -8,7 +8,7 @@ use crate::checkers::to_switch_off;
 use crate::compat::single_nodes;
 use crate::plan::{
     HostRole, Nemesis, Pace, Plan, TimedFault, add_compound_crashes, add_fault_points, add_held_tasks, add_holds,
-    add_sync_crashes, fit_latencies, hasten, lengthen, make_race_run, services, spread,
+    add_straggler, add_sync_crashes, fit_latencies, hasten, lengthen, make_race_run, services, spread,
 };
 use crate::schedule::{Decisions, Engine, FaultClass, Moment, PlanError};
 use crate::subject::{AnyAdapter, AnyPlan, AnySchedule, AnySettings, SubjectInfo};
@@ -46,6 +46,8 @@ pub(crate) struct RunSource {
     faults: Vec<FaultClass>,
     /// True if even a short campaign must exercise all features.
     pub(crate) needs_all_features: bool,
+    /// Features that a passing test warns of, if no run has used them.
+    pub(crate) declared_features: Vec<&'static str>,
     /// `None` unless the user has said that runs [can be copied](crate::Scenario::with_copies).
     pub(crate) with_copies: Option<WithCopies>,
 }
@@ -82,6 +84,7 @@ impl AnyScenario {
                 long_one_in: 0,
                 faults: faults.to_vec(),
                 needs_all_features: subject.platform.needs_all_features,
+                declared_features: Vec::new(),
                 with_copies: None,
             },
         }
@@ -215,6 +218,11 @@ impl RunSource {
         let is_long = self.has_long_runs() && seed % self.long_one_in == self.long_one_in - 1;
         if is_long {
             plan = self.long_plan(plan, &mut choice);
+        } else if let Some((_, timeout_ns)) = self.timeout_ns
+            && self.subject.options.catches_up_when_idle
+            && self.engine == Engine::Time
+        {
+            add_straggler(&mut plan, &self.faults, timeout_ns, &mut choice);
         }
         if self.has_fault_points == Some(true) && self.engine == Engine::Time && self.subject.platform.is_service {
             let timeout_ns = self.timeout_ns.map_or(plan.duration_ns / 10, |(_, longest_ns)| longest_ns);

@@ -54,6 +54,13 @@ pub(crate) fn never_met_by<'a>(scenario: &AnyScenario, report: &'a CampaignRepor
     faults.chain(features).chain(marks.iter().copied().filter(|name| reached(name) == 0)).chain(named).collect()
 }
 
+/// The features that the subject of `scenario` declares, and that no run of `report` has used.
+pub(crate) fn unused_features(scenario: &AnyScenario, report: &CampaignReport) -> Vec<&'static str> {
+    let features = scenario.subject().features.iter().enumerate();
+    let unused = features.filter(|(feature, _)| report.totals.features.of(*feature) == 0).map(|(_, name)| *name);
+    unused.filter(|name| scenario.source.declared_features.contains(name)).collect()
+}
+
 /// True if faults of this class could strike nothing in any of the runs, because the protocol has no disk or no messages.
 fn is_pointless(class: FaultClass, totals: &Totals) -> bool {
     use FaultClass::{Clog, Duplication, Loss, Reordering, StaleReplay, SwizzleClog, UnevenLatency};

@@ -20,7 +20,7 @@ pub(crate) mod world;
 pub(crate) use self::any_scenario::AnyScenario;
 pub(crate) use self::any_world::AnyWorld;
 pub(crate) use self::campaign::{Campaign, CampaignReport, Totals};
-pub(crate) use self::goals::{NOT_AVAILABLE, check_faults, never_met_by, unsupported_faults};
+pub(crate) use self::goals::{NOT_AVAILABLE, check_faults, never_met_by, unsupported_faults, unused_features};
 pub(crate) use self::scenario::Scenario;
 
 use std::sync::Arc;

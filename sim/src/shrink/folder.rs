@@ -318,7 +318,8 @@ fn json_lines(all: impl IntoIterator<Item = impl Serialize>) -> String {
 }
 
 /// Paths that `type_name` gives, and those that other crates can write in their place.
-const PUBLIC_PATHS: [(&str, &str); 4] = [
+const PUBLIC_PATHS: [(&str, &str); 5] = [
+    ("sim::raft::node::", "sim::raft::"),
     ("sim::subject::synchronous::", "sim::"),
     ("sim::subject::replayed::", "sim::"),
     ("alloc::", "std::"),

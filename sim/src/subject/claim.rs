@@ -56,7 +56,8 @@ impl From<Promise> for Claim {
 pub struct Silence {
     /// The time in nanoseconds on the node's own clock, from the last message of a leader.
     pub for_ns: u64,
-    /// True if a node that restarts goes on ignoring them. Necessary where leases rely on it.
+    /// True if a node goes on ignoring them after a restart, and after it has learned of a later term. Leases need
+    /// both.
     pub outlives_restart: bool,
 }
 

@@ -114,6 +114,13 @@ pub trait Disk: Clone + Default + Debug {
         let _ = write;
         None
     }
+
+    /// True if `write` stores a snapshot. Only [`Synchronous`](super::Synchronous) needs it, for a node that commits
+    /// entries and compacts them in one step: the checkers must see the commit before a crash can keep the snapshot.
+    fn stores_snapshot(write: &Self::Write) -> bool {
+        let _ = write;
+        false
+    }
 }
 
 /// A list of records: each write adds one.

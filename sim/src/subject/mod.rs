@@ -51,7 +51,7 @@ pub(crate) use names::{kind_of, name_of};
 pub use observation::{AppliedDigest, LogEntry, Observation, Role, TermAndVote};
 pub use options::Options;
 pub(crate) use output::EXITS;
-pub use output::{Outputs, Response};
+pub use output::{ChangeOutcome, Outputs, Response};
 pub(crate) use platform::Platform;
 pub(crate) use system::Layout;
 #[cfg(all(feature = "io", feature = "tokio"))]
@@ -727,5 +727,5 @@ pub trait Subject: Sized {
 
     /// True if a node that is the only voter leads only after its vote for itself is on disk. Raft allows such a node
     /// to lead earlier, if no other node hears of the term and nothing is committed in it until the vote is on disk.
-    const LEADS_ONLY_BY_DURABLE_VOTES: bool = true;
+    const LEADS_ONLY_BY_DURABLE_VOTES: bool = false;
 }

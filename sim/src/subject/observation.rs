@@ -48,8 +48,8 @@ pub struct Observation {
     /// and takes time. Replacing entries by a snapshot of them is no change.
     pub log_changed_from: Option<u64>,
     /// The last index that a snapshot covers, by compaction or because the leader sent it. 0 where there is none. Each
-    /// entry must be observed once before a snapshot replaces it. So a lone node that appends, commits and applies an
-    /// entry in one step compacts it in a later step.
+    /// entry must be observed once before a snapshot replaces it. So a lone voter that appends, commits and applies an
+    /// entry in one step compacts it in a later step, or calls [`Outputs::show`](super::Outputs::show) first.
     pub snapshot_index: u64,
     /// The configuration in force for this node, which decides what a quorum is. `None` where every node of the cluster
     /// always votes.

@@ -17,6 +17,15 @@ pub struct Options {
     pub(crate) has_shutdowns: bool,
     pub(crate) empty_when_idle: &'static [&'static str],
     pub(crate) outpaces_stale_voters: bool,
+    pub(crate) keeps_next_above_match: bool,
+    pub(crate) catches_up_when_idle: bool,
+    // The rest are set by the rules of a `sim::raft::Raft`.
+    /// False if a node may restart its election timer at any input but its deadline.
+    pub(crate) has_exact_timer: bool,
+    /// False if operators ask for no learners.
+    pub(crate) has_learners: bool,
+    /// True if each request of an operator changes at most one member.
+    pub(crate) changes_one_member: bool,
 }
 
 impl Options {
@@ -32,6 +41,11 @@ impl Options {
             has_shutdowns: false,
             empty_when_idle: &[],
             outpaces_stale_voters: false,
+            keeps_next_above_match: false,
+            catches_up_when_idle: false,
+            has_exact_timer: true,
+            has_learners: true,
+            changes_one_member: false,
         }
     }
 
@@ -81,6 +95,23 @@ impl Options {
     #[must_use]
     pub const fn outpaces_stale_voters(self) -> Self {
         Self { outpaces_stale_voters: true, ..self }
+    }
+
+    /// For a Raft whose leader never sends a follower entries that it has acknowledged: each
+    /// [next index](crate::Subject::observe_progress) stays above its match index (`progress_order`). In plain Raft a
+    /// late rejection can lower it, which only costs time.
+    #[must_use]
+    pub const fn keeps_next_above_match(self) -> Self {
+        Self { keeps_next_above_match: true, ..self }
+    }
+
+    /// For a Raft whose followers get the leader's log without the help of new requests. In some runs, the load then
+    /// stops with the faults, and nobody asks for anything until they have it. With
+    /// [`ENDS_REQUESTS`](crate::Subject::ENDS_REQUESTS), the leader must also end its open requests by then. A nemesis
+    /// often cuts a follower off shortly before, and in a few runs lets it miss thousands of entries.
+    #[must_use]
+    pub const fn catches_up_when_idle(self) -> Self {
+        Self { catches_up_when_idle: true, ..self }
     }
 }
 

@@ -44,6 +44,12 @@ pub trait Outputs<S: Subject> {
         self.end_operation();
     }
 
+    /// Like [`end_operation`](Self::end_operation), for a change of members, with its result. With
+    /// [`CHANGES_END`](crate::checkers::CHANGES_END), [`Done`](ChangeOutcome::Done) must be true.
+    fn end_change(&mut self, outcome: ChangeOutcome) {
+        if outcome == ChangeOutcome::Unknown { self.give_up_operation() } else { self.end_operation() }
+    }
+
     /// For a Raft: says that the node handles a request or a reply with this `term`. If that is later than its own, the node must have
     /// adopted it by the end of this step, or once its writes are complete ([`LATER_TERMS`](crate::checkers::LATER_TERMS)).
     ///
@@ -74,6 +80,18 @@ pub trait Outputs<S: Subject> {
         let _ = checker;
         true
     }
+}
+
+/// How a change of members ends.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub enum ChangeOutcome {
+    /// The configuration that the operator has asked for is committed.
+    Done,
+    /// The node has not begun the change, for example because another one is open.
+    Refused,
+    /// The node has begun the change, and does not finish it or cannot find out how it ends.
+    Unknown,
 }
 
 /// The answer to a client's request. A request whose outcome is unknown gets no answer.

@@ -82,6 +82,14 @@ impl<S: Subject> Explorable for Replayed<S> {
 impl<S: Subject> Subject for Replayed<S> {
     delegate_to_inner!(S);
 
+    fn state_digest(&self) -> Option<u64> {
+        self.inner().state_digest()
+    }
+
+    fn name_in_hints(item: &str) -> Option<String> {
+        S::name_in_hints(item)
+    }
+
     fn start(setup: Setup<'_, S::Settings>, disk: &S::Disk) -> Result<Self, String> {
         if const { S::USES_TCP || <S::Disk as super::Disk>::HAS_FILES } {
             return Err("an exhaustive search cannot run a program that uses `sim::net` or `sim::fs`".to_owned());

@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use super::{Disk, Input, Observation, Outputs, RequestId, Response, Setup, Subject, delegate_to_inner};
+use super::{ChangeOutcome, Disk, Input, Observation, Outputs, RequestId, Response, Setup, Subject, delegate_to_inner};
 use crate::base::NodeId;
 use crate::schedule::WriteError;
 
@@ -14,9 +14,10 @@ use crate::schedule::WriteError;
 /// [`Input::Written`].
 ///
 /// While a write is unfinished, the node does nothing else. Inputs wait in order, and deadlines pass without being
-/// noticed. A crash then loses the write and the rest of the step. Until the whole step is done, the checkers see the
-/// state from before the step. There is one exception: an answer to a client is judged by the state after the step, but
-/// without the commits of entries that are still to be written.
+/// noticed. A crash then loses the rest of the step, and may lose the write. Until the whole step is done, the checkers see the
+/// state from before the step. There is one exception: an answer to a client and a
+/// [snapshot](Disk::stores_snapshot) are judged by the state after the step, but without the commits of entries that are
+/// still to be written.
 #[derive(Clone, Debug)]
 pub struct Synchronous<S: Subject> {
     core: S,
@@ -40,6 +41,7 @@ enum Effect<S: Subject> {
     GiveUp(RequestId),
     EndOperation,
     GiveUpOperation,
+    EndChange(ChangeOutcome),
     HearsTerm(u64),
     Exercised(u8),
     Refuse(String),
@@ -73,6 +75,10 @@ impl<S: Subject> Outputs<S> for CollectedOutputs<S> {
 
     fn give_up_operation(&mut self) {
         self.0.push_back(Effect::GiveUpOperation);
+    }
+
+    fn end_change(&mut self, outcome: ChangeOutcome) {
+        self.0.push_back(Effect::EndChange(outcome));
     }
 
     fn hears_term(&mut self, term: u64) {
@@ -115,6 +121,10 @@ impl<S: Subject> Synchronous<S> {
                 Effect::GiveUp(id) => out.give_up(id),
                 Effect::EndOperation => out.end_operation(),
                 Effect::GiveUpOperation => out.give_up_operation(),
+                Effect::EndChange(outcome) => {
+                    has_answered = true;
+                    out.end_change(outcome);
+                }
                 Effect::HearsTerm(term) => out.hears_term(term),
                 Effect::Exercised(feature) => out.exercised(feature),
                 Effect::Refuse(reason) => out.refuse(reason),
@@ -122,7 +132,7 @@ impl<S: Subject> Synchronous<S> {
                 Effect::Violate(checker, detail) => out.violate(checker, detail),
                 Effect::Write(write) => {
                     self.is_writing = true;
-                    if has_answered {
+                    if has_answered || S::Disk::stores_snapshot(&write) {
                         self.show_midway(&write, out);
                     }
                     return out.write(write);
@@ -148,6 +158,24 @@ impl<S: Subject> Synchronous<S> {
 /// [`heartbeat_ns`](Subject::heartbeat_ns)): a node that waits for its write handles a message later.
 impl<S: Subject> Subject for Synchronous<S> {
     delegate_to_inner!(S);
+
+    /// In the middle of a step, the state machine may be ahead of the applied index that is shown.
+    fn state_digest(&self) -> Option<u64> {
+        self.core.state_digest().filter(|_| self.unwritten_from.is_none())
+    }
+
+    fn name_in_hints(item: &str) -> Option<String> {
+        let left_out = [
+            "silence",
+            "says_of_leader",
+            "follows_leader_of",
+            "is_confirmed_read",
+            "patience_ns",
+            "election_timeout_ns",
+            "heartbeat_ns",
+        ];
+        S::name_in_hints(item).filter(|_| item.strip_prefix("Subject::").is_none_or(|name| !left_out.contains(&name)))
+    }
 
     fn start(setup: Setup<'_, S::Settings>, disk: &S::Disk) -> Result<Self, String> {
         let core = S::start(setup, disk)?;

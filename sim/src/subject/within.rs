@@ -2,7 +2,7 @@
 
 use std::marker::PhantomData;
 
-use super::{Disk, Outputs, RequestId, Response, Subject};
+use super::{ChangeOutcome, Disk, Outputs, RequestId, Response, Subject};
 use crate::base::NodeId;
 
 /// The outputs of a wrapped subject: every call goes on to `O`, the outputs that the wrapper `S` was given.
@@ -50,6 +50,10 @@ where
         self.outputs.give_up_operation();
     }
 
+    fn end_change(&mut self, outcome: ChangeOutcome) {
+        self.outputs.end_change(outcome);
+    }
+
     fn hears_term(&mut self, term: u64) {
         self.outputs.hears_term(term);
     }
@@ -80,7 +84,7 @@ where
 /// `inner_mut` that borrow the wrapped subject.
 ///
 /// It leaves out the functions that judge a node by when a message arrived ([`silence`](crate::Subject::silence) and
-/// the like), since a wrapper may pass a message on later.
+/// the like), since a wrapper may pass a message on later. It also leaves out `state_digest` and `name_in_hints`.
 macro_rules! delegate_to_inner {
     ($S:ident) => {
         type Settings = $S::Settings;
@@ -112,10 +116,6 @@ macro_rules! delegate_to_inner {
         const USES_TCP: bool = $S::USES_TCP;
         const CLIENT_HOSTS: u8 = $S::CLIENT_HOSTS;
         const LEADS_ONLY_BY_DURABLE_VOTES: bool = $S::LEADS_ONLY_BY_DURABLE_VOTES;
-
-        fn name_in_hints(item: &str) -> Option<String> {
-            $S::name_in_hints(item)
-        }
 
         fn simpler_settings(settings: &$S::Settings) -> Vec<$S::Settings> {
             $S::simpler_settings(settings)
@@ -209,10 +209,6 @@ macro_rules! delegate_to_inner {
 
         fn decided(&self, from: u64) -> impl Iterator<Item = u64> {
             self.inner().decided(from)
-        }
-
-        fn state_digest(&self) -> Option<u64> {
-            self.inner().state_digest()
         }
 
         fn log_entry(&self, index: u64) -> Option<$crate::subject::LogEntry> {

@@ -36,18 +36,26 @@ pub(crate) struct Growth {
     event_limit: u64,
     /// The number of events after which the length of the run is checked next.
     next_length_check: u64,
-    /// The number of deadlines that have come at the current instant, without the first one.
+    /// When the last deadline has come, and how many have come at that instant, without the first one.
+    last_alarm_ns: u64,
     alarms_at_once: u64,
 }
 
 impl Growth {
     pub(super) fn new() -> Self {
-        Self { stale_to_come: 0, event_limit: MOST_EVENTS_AT_ONCE, next_length_check: CHECKED_EVERY, alarms_at_once: 0 }
+        Self {
+            stale_to_come: 0,
+            event_limit: MOST_EVENTS_AT_ONCE,
+            next_length_check: CHECKED_EVERY,
+            last_alarm_ns: 0,
+            alarms_at_once: 0,
+        }
     }
 
     /// Counts a deadline that has come. Returns true if too many have come at the same instant.
     #[inline]
-    pub(super) fn count_deadline(&mut self, is_same_instant: bool) -> bool {
+    pub(super) fn count_deadline(&mut self, at_ns: u64) -> bool {
+        let is_same_instant = std::mem::replace(&mut self.last_alarm_ns, at_ns) == at_ns;
         self.alarms_at_once = if is_same_instant { self.alarms_at_once + 1 } else { 0 };
         self.alarms_at_once > MOST_ALARMS_AT_ONCE
     }

@@ -18,6 +18,7 @@ mod election_restriction;
 mod election_safety;
 mod election_timeout;
 mod entries;
+mod freedoms;
 mod handovers;
 mod leader_append_only;
 mod leader_completeness;

@@ -4,10 +4,11 @@ use std::cell::{Cell, RefCell};
 
 use sim::checkers::{About, LEADER_DUTIES, STRANDED_REQUESTS};
 use sim::linearizability::{Access, Outcome, Value};
+use sim::plan::{Operation, TimedOperation};
 use sim::{
     Choice, Claim, Clients, Disk, DiskPlan, Failure, Fault, FaultClass, Input, LeadershipMessage, LogEntry, MarkCounts,
-    Membership, Network, NodeId, NodeSet, Observation, Outputs, Plan, Promise, RequestId, Response, Role, RunReport,
-    Setup, Silence, Subject, TermAndVote, TimedFault, run_plan,
+    Membership, Network, NodeId, NodeSet, Observation, Options, Outputs, Plan, Promise, RequestId, Response, Role,
+    RunReport, Setup, Silence, Subject, TermAndVote, TimedFault, run_plan,
 };
 
 use crate::checkers::disks::{PaperDisk, PaperWrite};
@@ -24,12 +25,20 @@ pub(crate) enum Act {
     Snapshots(u64, &'static [u64]),
     /// It shows this state from now on.
     Shows(Shown),
+    /// It shows this state when its next write is done.
+    ShowsWhenWritten(Shown),
+    /// It does both in one step.
+    Both(Box<[Act; 2]>),
     /// It makes a promise to n1.
     Promises(Promise),
     /// It tells this server that it would vote for it in this term.
     WouldVote(u64, NodeId),
     /// It leads this term, and asks this server to campaign at once.
     HandsOver(u64, NodeId),
+    /// At this time an operator asks the leader to hand over to it.
+    IsToLead,
+    /// It tells this server that it leads, or asks it for a vote.
+    Says(LeadershipMessage, NodeId),
     /// It shows what it knows of a follower: match index and next index.
     Follows(NodeId, u64, u64),
     /// At this time a client asks it, if it leads, for the command that stands at index 1 of a log of term 1.
@@ -129,6 +138,12 @@ impl Shown {
         self.goes_by(membership)
     }
 
+    /// It reports that its log may have changed from the first index on.
+    pub(crate) fn vaguely(mut self) -> Self {
+        self.seen.log_changed_from = Some(1);
+        self
+    }
+
     /// Its state machine is in this state.
     pub(crate) fn in_state(mut self, digest: u64) -> Self {
         self.state = Some(digest);
@@ -148,6 +163,13 @@ impl Shown {
     }
 }
 
+/// What servers send each other.
+#[derive(Clone, Copy, Debug)]
+enum Message {
+    Claim(Claim),
+    Says(LeadershipMessage),
+}
+
 type Script = Vec<(NodeId, Act)>;
 
 thread_local! {
@@ -155,9 +177,7 @@ thread_local! {
     static SCRIPT: RefCell<Script> = const { RefCell::new(Vec::new()) };
     static ACCESS: Cell<Option<Access>> = const { Cell::new(None) };
     static FIRST: Cell<Option<Membership>> = const { Cell::new(None) };
-    static MANNERS: Cell<Manners> = const {
-        Cell::new(Manners { asks_first: false, patience_ns: None, silence_ns: None, election_timeout_ns: None, heartbeat_ns: None })
-    };
+    static MANNERS: Cell<Manners> = Cell::default();
 }
 
 /// The rules that all servers of a run claim to follow.
@@ -166,6 +186,7 @@ pub(crate) struct Manners {
     pub(crate) asks_first: bool,
     pub(crate) patience_ns: Option<u64>,
     pub(crate) silence_ns: Option<u64>,
+    pub(crate) has_leases: bool,
     pub(crate) election_timeout_ns: Option<(u64, u64)>,
     pub(crate) heartbeat_ns: Option<u64>,
 }
@@ -227,7 +248,7 @@ pub(crate) fn play_learning_commits(script: Script) -> Option<Failure> {
     run_script::<true, false>(None, script).failure
 }
 
-/// Like [`play_from`], with servers that ask for the optional checkers.
+/// Like [`play_from`], with servers that ask for the optional checkers and rules.
 pub(crate) fn play_with_duties(first: Membership, script: Script) -> Option<Failure> {
     run_script::<false, true>(Some(first), script).failure
 }
@@ -247,6 +268,10 @@ fn run_script<const LEARNS_COMMITS: bool, const HAS_DUTIES: bool>(
             _ => return None,
         };
         Some(TimedFault::at(time_ns(act), fault))
+    };
+    let operates = |(act, (to, what)): (usize, &(NodeId, Act))| {
+        let operation = Operation::TransferLeadership { to: *to };
+        matches!(what, Act::IsToLead).then_some(TimedOperation { at_ns: time_ns(act), operation })
     };
     let end_ns = time_ns(script.len());
     let asked = script.iter().position(|(_, act)| matches!(act, Act::IsAsked));
@@ -268,7 +293,7 @@ fn run_script<const LEARNS_COMMITS: bool, const HAS_DUTIES: bool>(
         clock_drift_ppm: vec![0; 3],
         clients: Clients::Open { every_ns: asked.map_or(end_ns, time_ns) },
         faults: script.iter().enumerate().filter_map(strikes).collect(),
-        operations: Vec::new(),
+        operations: script.iter().enumerate().filter_map(operates).collect(),
         heal: None,
         engine: sim::Engine::Time,
     };
@@ -283,6 +308,7 @@ struct Puppet<const LEARNS_COMMITS: bool, const HAS_DUTIES: bool> {
     shown: Shown,
     next_act: Option<usize>,
     follower: Option<(NodeId, u64, u64)>,
+    when_written: Option<Shown>,
 }
 
 impl<const LEARNS_COMMITS: bool, const HAS_DUTIES: bool> Puppet<LEARNS_COMMITS, HAS_DUTIES> {
@@ -316,11 +342,17 @@ impl<const LEARNS_COMMITS: bool, const HAS_DUTIES: bool> Puppet<LEARNS_COMMITS, 
                 let same = self.shown.log.iter().zip(&shown.log).take_while(|(one, other)| one == other).count();
                 let is_same = same == self.shown.log.len() && same == shown.log.len();
                 self.shown = shown;
-                self.shown.seen.log_changed_from = (!is_same).then_some(same as u64 + 1);
+                let changed_from = &mut self.shown.seen.log_changed_from;
+                *changed_from = changed_from.or((!is_same).then_some(same as u64 + 1));
             }
-            Act::Promises(promise) => out.send(NodeId(0), promise.into()),
-            Act::WouldVote(term, candidate) => out.send(candidate, Claim::WouldVote { term, candidate }),
-            Act::HandsOver(term, to) => out.send(to, Claim::HandsOver { term, to }),
+            Act::ShowsWhenWritten(shown) => self.when_written = Some(shown),
+            Act::Both(acts) => acts.into_iter().for_each(|act| self.act(act, out)),
+            Act::Promises(promise) => out.send(NodeId(0), Message::Claim(promise.into())),
+            Act::WouldVote(term, candidate) => {
+                out.send(candidate, Message::Claim(Claim::WouldVote { term, candidate }));
+            }
+            Act::HandsOver(term, to) => out.send(to, Message::Claim(Claim::HandsOver { term, to })),
+            Act::Says(said, to) => out.send(to, Message::Says(said)),
             Act::Follows(node, match_index, next_index) => self.follower = Some((node, match_index, next_index)),
             Act::Answers(index) => {
                 let done = |index| Response::Done { answer: None, index: Some(index) };
@@ -331,20 +363,22 @@ impl<const LEARNS_COMMITS: bool, const HAS_DUTIES: bool> Puppet<LEARNS_COMMITS, 
             Act::EndsOperation => out.end_operation(),
             Act::Refuses => out.refuse("it is told to".to_owned()),
             // The plan has a fault or an event for these.
-            Act::IsAsked | Act::Crashes | Act::WakesWith(..) | Act::IsWiped | Act::LosesLog => {}
+            Act::IsAsked | Act::IsToLead | Act::Crashes | Act::WakesWith(..) | Act::IsWiped | Act::LosesLog => {}
         }
     }
 }
 
 impl<const LEARNS_COMMITS: bool, const HAS_DUTIES: bool> Subject for Puppet<LEARNS_COMMITS, HAS_DUTIES> {
     type Settings = ();
-    type Message = Claim;
+    type Message = Message;
     type Command = u64;
     type Answer = Option<u64>;
     type Disk = PaperDisk;
 
     const LEARNS_COMMITS_WHILE_LEADING: bool = LEARNS_COMMITS;
     const CHECKERS: &'static [About] = if HAS_DUTIES { &[LEADER_DUTIES, STRANDED_REQUESTS] } else { &[] };
+    const OPTIONS: Options = if HAS_DUTIES { Options::new().keeps_next_above_match() } else { Options::new() };
+    const LEADS_ONLY_BY_DURABLE_VOTES: bool = HAS_DUTIES;
     const NAME: &'static str = "puppet";
     const MESSAGE_KINDS: &'static [&'static str] = &["claim"];
 
@@ -374,10 +408,13 @@ impl<const LEARNS_COMMITS: bool, const HAS_DUTIES: bool> Subject for Puppet<LEAR
                 shown = shown.holds(index, membership);
             }
         }
-        Ok(Self { node, shown, next_act: Self::next_act(node, now_ns), follower: None })
+        Ok(Self { node, shown, next_act: Self::next_act(node, now_ns), follower: None, when_written: None })
     }
 
     fn step(&mut self, now_ns: u64, input: Input<Self>, out: &mut impl Outputs<Self>) {
+        if let Some(shown) = self.when_written.take_if(|_| matches!(input, Input::Written)) {
+            self.act(Act::Shows(shown), out);
+        }
         if let Input::DeadlineReached = input
             && let Some(act) = self.next_act
         {
@@ -390,7 +427,7 @@ impl<const LEARNS_COMMITS: bool, const HAS_DUTIES: bool> Subject for Puppet<LEAR
         self.next_act.map(time_ns)
     }
 
-    fn message_kind(_: &Claim) -> u8 {
+    fn message_kind(_: &Message) -> u8 {
         0
     }
 
@@ -413,8 +450,8 @@ impl<const LEARNS_COMMITS: bool, const HAS_DUTIES: bool> Subject for Puppet<LEAR
         Some(if ACCESS.get().is_some_and(|access| access.is_read()) { Outcome::Found(found) } else { Outcome::Done })
     }
 
-    fn claim(_: NodeId, _: NodeId, message: &Claim) -> Option<Claim> {
-        Some(*message)
+    fn claim(_: NodeId, _: NodeId, message: &Message) -> Option<Claim> {
+        if let Message::Claim(claim) = message { Some(*claim) } else { None }
     }
 
     fn asks_first((): &(), _: NodeId) -> bool {
@@ -426,18 +463,19 @@ impl<const LEARNS_COMMITS: bool, const HAS_DUTIES: bool> Subject for Puppet<LEAR
     }
 
     fn silence((): &(), _: NodeId) -> Option<Silence> {
-        MANNERS.get().silence_ns.map(|for_ns| Silence { for_ns, outlives_restart: false })
+        let Manners { silence_ns, has_leases, .. } = MANNERS.get();
+        silence_ns.map(|for_ns| Silence { for_ns, outlives_restart: has_leases })
     }
 
     const HAS_LIMITS: bool = true;
 
-    fn over_limit((): &(), message: &Claim) -> Option<String> {
-        matches!(message, Claim::WouldVote { term: TOO_LARGE, .. }).then(|| "too much".to_owned())
+    fn over_limit((): &(), message: &Message) -> Option<String> {
+        matches!(message, Message::Claim(Claim::WouldVote { term: TOO_LARGE, .. })).then(|| "too much".to_owned())
     }
 
-    fn follows_leader_of(message: &Claim) -> Option<u64> {
+    fn follows_leader_of(message: &Message) -> Option<u64> {
         match message {
-            Claim::Promises(Promise::Log { term, .. }) => Some(*term),
+            Message::Claim(Claim::Promises(Promise::Log { term, .. })) => Some(*term),
             _ => None,
         }
     }
@@ -454,10 +492,11 @@ impl<const LEARNS_COMMITS: bool, const HAS_DUTIES: bool> Subject for Puppet<LEAR
         self.shown.vouchers
     }
 
-    fn says_of_leader(message: &Claim) -> Option<LeadershipMessage> {
+    fn says_of_leader(message: &Message) -> Option<LeadershipMessage> {
         match message {
-            Claim::HandsOver { term, .. } => Some(LeadershipMessage::Leads(*term)),
-            Claim::Promises(_) | Claim::WouldVote { .. } => None,
+            Message::Says(said) => Some(*said),
+            Message::Claim(Claim::HandsOver { term, .. }) => Some(LeadershipMessage::Leads(*term)),
+            Message::Claim(_) => None,
         }
     }
 

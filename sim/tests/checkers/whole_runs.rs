@@ -13,7 +13,7 @@ use crate::checkers::verdicts::{N1, N2, N3};
 
 /// The acts after `node` was elected in `term` with the votes of itself and `voter`, and leads with the log of these
 /// terms.
-fn elected(node: NodeId, term: u64, voter: NodeId, terms: &'static [u64]) -> Vec<(NodeId, Act)> {
+pub(crate) fn elected(node: NodeId, term: u64, voter: NodeId, terms: &'static [u64]) -> Vec<(NodeId, Act)> {
     vec![
         (node, Votes(term, Some(node))),
         (voter, Votes(term, Some(node))),
@@ -23,7 +23,7 @@ fn elected(node: NodeId, term: u64, voter: NodeId, terms: &'static [u64]) -> Vec
 }
 
 /// n1 leads term 1 and has committed the log of this one entry, which is on all disks.
-fn one_commit() -> Vec<(NodeId, Act)> {
+pub(crate) fn one_commit() -> Vec<(NodeId, Act)> {
     let mut acts = elected(N1, 1, N2, &[1]);
     acts.push((N3, Votes(1, None)));
     acts.extend([N1, N2, N3].map(|node| (node, Stores(1, &[1]))));
@@ -32,7 +32,7 @@ fn one_commit() -> Vec<(NodeId, Act)> {
 }
 
 /// The same, with a second entry.
-fn two_commits() -> Vec<(NodeId, Act)> {
+pub(crate) fn two_commits() -> Vec<(NodeId, Act)> {
     let mut acts = one_commit();
     acts.push((N1, Shows(shows(1).voted_for(N1).leads().log(&[1, 1]).committed(1))));
     acts.extend([N1, N2, N3].map(|node| (node, Stores(2, &[1, 1]))));
@@ -40,7 +40,7 @@ fn two_commits() -> Vec<(NodeId, Act)> {
     acts
 }
 
-fn then(mut acts: Vec<(NodeId, Act)>, more: impl IntoIterator<Item = (NodeId, Act)>) -> Vec<(NodeId, Act)> {
+pub(crate) fn then(mut acts: Vec<(NodeId, Act)>, more: impl IntoIterator<Item = (NodeId, Act)>) -> Vec<(NodeId, Act)> {
     acts.extend(more);
     acts
 }

@@ -227,6 +227,6 @@ fn a_cluster_in_which_nobody_could_be_elected_is_reported_as_that() {
     for seed in 0..10 {
         let (core, words) = core_of(states.clone(), &[Outside::Down], seed);
         assert_eq!(core, NodeSet::all(5), "{words}");
-        assert!(words.contains("no node of the core leads; it had to: whoever has a vote"), "{words}");
+        assert!(words.contains("no node of the core leads; no voter of"), "{words}");
     }
 }

@@ -84,3 +84,40 @@ fn a_tape_may_last_for_a_month_if_little_happens_but_not_count_billions_of_reque
     let problem = Tape::read::<Toy>(&tape.write::<Toy>()).expect_err("each would be drawn").to_string();
     assert!(problem.contains("4294967295 requests"), "{problem}");
 }
+
+/// Wakes once in each millisecond.
+struct Ticker(u64);
+
+impl sim::Subject for Ticker {
+    type Settings = ();
+    type Message = ();
+    type Command = u32;
+    type Answer = ();
+    type Disk = ();
+
+    const NAME: &'static str = "ticker";
+
+    fn start(_: sim::Setup<'_, ()>, (): &()) -> Result<Self, String> {
+        Ok(Self(0))
+    }
+
+    fn step(&mut self, _: u64, input: sim::Input<Self>, _: &mut impl sim::Outputs<Self>) {
+        self.0 += u64::from(matches!(input, sim::Input::DeadlineReached)) * 1_000_000;
+    }
+
+    fn deadline_ns(&self) -> Option<u64> {
+        Some(self.0)
+    }
+
+    fn draw_command((): &(), _: u16, number: u32, _: &mut sim::Choice) -> u32 {
+        number
+    }
+}
+
+#[test]
+fn deadlines_that_all_fall_on_the_instants_of_requests_are_no_stuck_timer() {
+    let mut plan = crate::harness::healed::plan(1, (), &[]);
+    (plan.heal, plan.network) = (None, sim::Network { latency_ns: (1_000_000, 1_000_000), ..sim::Network::default() });
+    plan.clients = Clients::Stream { every_ns: 1_000_000, timeout_ns: 10_000_000 };
+    assert_eq!(run_plan::<Ticker>(&plan, 1).expect("a plan").failure, None);
+}

@@ -195,7 +195,8 @@ impl Subject for KvstoreServer {
     const FEATURES: &'static [&'static str] =
         &joined::<{ Feature::NAMES.len() + limits::NAMES.len() }>(Feature::NAMES, limits::NAMES);
     const MARKS: &'static [&'static str] = limits::NAMES;
-    const OPTIONS: Options = Options::new().empty_when_idle(&EMPTY_WHEN_IDLE);
+    const OPTIONS: Options = Options::new().empty_when_idle(&EMPTY_WHEN_IDLE).keeps_next_above_match();
+    const LEADS_ONLY_BY_DURABLE_VOTES: bool = true;
     const CHECKERS: &'static [About] = checkers::ALL;
     const ENDS_REQUESTS: bool = true;
     const PACED: bool = true;

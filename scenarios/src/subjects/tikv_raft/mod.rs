@@ -109,10 +109,8 @@ impl Subject for TikvRaft {
         "RequestPreVoteResponse",
         "other",
     ];
-    /// As the only voter, a node leads within the step in which it votes for itself.
-    const LEADS_ONLY_BY_DURABLE_VOTES: bool = false;
     const CHECKERS: &'static [About] = &[LEADER_DUTIES, STRANDED_REQUESTS, LATER_TERMS, MEMBERS_SERVE, SPLIT_VOTES];
-    const OPTIONS: Options = Options::new().empty_when_idle(&WORK_IN_PROGRESS);
+    const OPTIONS: Options = Options::new().empty_when_idle(&WORK_IN_PROGRESS).keeps_next_above_match();
     const FEATURES: &'static [&'static str] = &[
         "pre_votes",
         "transfers",

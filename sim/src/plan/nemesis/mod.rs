@@ -16,6 +16,7 @@ mod race_runs;
 mod ready_made;
 mod roles;
 pub(crate) mod services;
+mod stragglers;
 mod surroundings;
 
 pub(crate) use compound_writes::{add_compound_crashes, add_sync_crashes};
@@ -28,6 +29,7 @@ use operations::{draw_members, draw_operations};
 pub(crate) use pace::Pace;
 pub(crate) use race_runs::make_race_run;
 pub(crate) use roles::{HostRole, hasten, spread};
+pub(crate) use stragglers::add_straggler;
 pub(crate) use surroundings::fit_latencies;
 use surroundings::{draw_disk, draw_drift, draw_links, draw_network};
 

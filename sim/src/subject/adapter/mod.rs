@@ -139,6 +139,8 @@ pub(crate) trait Driver {
     fn respond(&mut self, node: NodeId, id: RequestId, response: Response<Handle>);
     fn give_up(&mut self, node: NodeId, id: RequestId);
     fn end_operation(&mut self, node: NodeId, is_given_up: bool);
+    /// The operation that the node ends next is a change of members that it reports as done.
+    fn change_is_done(&mut self);
     fn hears_term(&mut self, node: NodeId, term: u64);
     fn exercised(&mut self, feature: u8);
     fn refuse(&mut self, node: NodeId, reason: String);

@@ -2,7 +2,7 @@
 
 use super::{Adapter, Driver, Shown};
 use crate::base::{Aside, HostSet, NodeId};
-use crate::subject::{Disk, Outputs, RequestId, Response, Subject};
+use crate::subject::{ChangeOutcome, Disk, Outputs, RequestId, Response, Subject};
 
 /// The simulator as `node` sees it in a step.
 pub(super) struct StepOutputs<'a, S: Subject> {
@@ -65,6 +65,14 @@ impl<S: Subject> Outputs<S> for StepOutputs<'_, S> {
 
     fn give_up_operation(&mut self) {
         self.driver.end_operation(self.node, true);
+    }
+
+    fn end_change(&mut self, outcome: ChangeOutcome) {
+        if outcome == ChangeOutcome::Done {
+            self.driver.change_is_done();
+        }
+        // A refused change has no goal to reach, even if the node has appended a configuration since it arrived.
+        self.driver.end_operation(self.node, outcome != ChangeOutcome::Done);
     }
 
     fn hears_term(&mut self, term: u64) {

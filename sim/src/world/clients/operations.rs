@@ -1,6 +1,6 @@
 //! What operators ask the cluster to do while the faults last.
 
-use crate::base::NodeSet;
+use crate::base::{NodeId, NodeSet};
 use crate::schedule::Operation;
 use crate::subject::AnyAdapter;
 use crate::trace::{Source, What};
@@ -33,6 +33,43 @@ impl<O: Observer> Simulator<O> {
             taped.operation(self.cluster.now_ns, leader, operation);
         }
         self.step_with_operation(adapter, leader, operation)
+    }
+
+    /// Called before `leader` gets an operation.
+    pub(crate) fn note_transfer(&mut self, leader: NodeId, operation: Operation) {
+        if let Operation::TransferLeadership { to } = operation
+            && !self.cluster.is_searched
+            && self.cluster.membership_of(leader).is_voter(to)
+        {
+            let seen = *self.cluster.seen(leader);
+            let asked = &mut self.cluster.view.asked_transfers[to];
+            asked.take_if(|(term, _)| *term < seen.term_and_vote.term);
+            asked.get_or_insert((seen.term_and_vote.term, seen.last_index));
+        }
+    }
+
+    /// The part of `operation` that the subject supports, as `leader` gets it.
+    pub(crate) fn fit_operation(&mut self, leader: NodeId, operation: Operation) -> Operation {
+        let Operation::ChangeMembership { mut voters, mut learners } = operation else { return operation };
+        let (options, now) = (self.cluster.subject.options, self.cluster.membership_of(leader));
+        if !options.has_learners {
+            learners = NodeSet::default();
+        }
+        if options.changes_one_member {
+            // Voters join before others leave, and broken ones leave first. So a quorum that works goes on working.
+            let leaving = now.voters.difference(voters);
+            let others = NodeSet(now.learners.0 ^ learners.0);
+            let order = [voters.difference(now.voters), leaving.difference(self.working_nodes()), leaving, others];
+            let first = order.iter().find_map(|nodes| nodes.iter().next());
+            let one = first.map_or(NodeSet::default(), |node| NodeSet::default().with(node));
+            let step = |now: NodeSet, goal: NodeSet| now.difference(one).union(goal.intersection(one));
+            (voters, learners) = (step(now.voters, voters), step(now.learners, learners));
+        }
+        let fitted = Operation::ChangeMembership { voters, learners };
+        if fitted != operation {
+            self.trace.remark(|| format!("{leader} is asked only for this: {fitted}"));
+        }
+        fitted
     }
 }
 

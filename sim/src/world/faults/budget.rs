@@ -76,8 +76,12 @@ mod tests {
         let damage_budget = DamageBudget::default();
         let (three, healed) = (Membership::of_all(3), NodeSet(0b011));
         assert!(damage_budget.verdict(healed, &[three], healed, true).text().starts_with("nothing excuses it"));
-        assert!(damage_budget.verdict(NodeSet(0b001), &[three], healed, true).text().starts_with("it had to"));
-        assert!(damage_budget.verdict(healed, &[three], NodeSet(0b100), true).text().starts_with("it had to"));
-        assert!(damage_budget.verdict(healed, &[three], healed, false).text().starts_with("it had to"));
+        assert!(
+            damage_budget.verdict(NodeSet(0b001), &[three], healed, true).text().starts_with("the faults explain it")
+        );
+        assert!(
+            damage_budget.verdict(healed, &[three], NodeSet(0b100), true).text().starts_with("the faults explain it")
+        );
+        assert!(damage_budget.verdict(healed, &[three], healed, false).text().starts_with("no voter of"));
     }
 }

@@ -12,11 +12,13 @@ use crate::world::{Observer, Simulator};
 /// [ended the operation](crate::Outputs::end_operation). After the faults, the cluster must have the voters and learners of the last
 /// accepted change, or of one that was asked for later.
 ///
+/// If a node [reports a change as done](crate::Outputs::end_change), its configuration must be committed.
+///
 /// A change may wait for ever if one of its new voters is broken, or half of all its voters. It is not judged if its leader has
 /// [given it up](crate::Outputs::give_up_operation), had another operation open, or failed before it ended the operation.
 pub const CHANGES_END: About = About {
     name: "changes_end",
-    property: "an accepted change of members reaches its goal after the faults, or is reported as given up",
+    property: "an accepted change of members reaches its goal after the faults, or is reported as given up; one that is reported as done is committed",
 };
 
 /// The changes of members that operators have asked for. Empty unless the subject has the checker.
@@ -24,6 +26,9 @@ pub const CHANGES_END: About = About {
 pub(crate) struct MemberChanges {
     /// By node: the goal of its open operation, if it has only one, and that is a change.
     goals: PerNode<Option<Membership>>,
+    /// By node: the goals that it has got since it last had no operation open, each with its commit index at that time.
+    /// Those that it has reported as done are left out.
+    open: PerNode<Vec<(Membership, u64)>>,
     /// The configurations that nodes have appended while they had operations open, the latest last.
     appended: Vec<Begun>,
     /// The goals of all changes so far. A protocol may queue or forward one, and then its entries cannot be told from others.
@@ -57,6 +62,9 @@ impl<O: Observer> Simulator<O> {
             _ => None,
         };
         self.member_changes.asked.extend(goal);
+        let (open, commit_index) = (&mut self.member_changes.open[node], self.cluster.seen(node).commit_index);
+        open.retain(|_| self.hosts[node].operations > 0);
+        open.extend(goal.map(|goal| (goal, commit_index)));
         self.member_changes.goals[node] = goal.filter(|_| self.hosts[node].operations == 0);
     }
 
@@ -78,6 +86,23 @@ impl<O: Observer> Simulator<O> {
         for begun in appended.iter_mut().filter(|begun| begun.by == (node, host.incarnation) && !begun.has_ended) {
             begun.goal.take_if(|_| is_given_up);
             begun.has_ended = host.operations == 0;
+        }
+    }
+
+    /// `node` has reported `count` changes as done. It does not say which, so any goal that was reached will do.
+    pub(crate) fn check_done_changes(&mut self, node: NodeId, count: usize) {
+        for _ in 0..count {
+            let (configurations, now) = (&self.cluster.view.configurations, self.cluster.membership_of(node));
+            let is_reached = |&(goal, since): &(Membership, u64)| match configurations.is_empty() {
+                true => goal == now,
+                false => configurations.committed_since(since).any(|committed| committed == goal),
+            };
+            let open = &mut self.member_changes.open[node];
+            match (open.iter().position(is_reached), open.last()) {
+                (Some(place), _) => _ = open.remove(place),
+                (None, Some(&(goal, _))) => return self.fail(Finding::ChangeNotDone { node, goal, now }),
+                (None, None) => {}
+            }
         }
     }
 

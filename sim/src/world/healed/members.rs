@@ -19,6 +19,12 @@ impl<O: Observer> Simulator<O> {
         if membership_changes == changes {
             return Ok(());
         }
+        if self.is_outvoted(adapter, before.union(bystanders)) {
+            self.trace
+                .remark(|| "the operator's change leaves no working quorum, so recovery is not checked".to_owned());
+            (self.healed_phase, self.ends_ns) = (None, self.cluster.now_ns.max(1));
+            return Ok(());
+        }
         let healed = self.healed_after_change(adapter, before, bystanders);
         let others = before.union(bystanders).difference(healed);
         // Where nodes without a vote can disturb the protocol, they are cut off, except learners that have not been voters.
@@ -38,6 +44,13 @@ impl<O: Observer> Simulator<O> {
             self.break_for_good(adapter, node, OutsideState::CutOff)?;
         }
         Ok(())
+    }
+
+    /// True if a change that an operator has asked for during the faults has led to a configuration of which the
+    /// `working` nodes are no quorum. A leader may take its steps in any order, so the healed set could not be chosen
+    /// for it. No Raft makes progress then.
+    fn is_outvoted(&self, adapter: &dyn AnyAdapter, working: NodeSet) -> bool {
+        self.healed_phase.as_ref().is_some_and(|phase| phase.has_earlier_change) && !self.can_decide(adapter, working)
     }
 
     /// The nodes that are the healed set now. It was `before` until the configuration changed.

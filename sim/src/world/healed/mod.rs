@@ -6,6 +6,7 @@
 //! | The end of the faults, and the nodes outside the healed set | `mod.rs` |
 //! | Which nodes are the healed set | `quorums.rs` draws it, `members.rs` adapts it to changes of the configuration |
 //! | What the healed set must do | `settling.rs`, within the time of `bound.rs`; `livelock.rs` ends that time early |
+//! | Catching up while nobody asks for anything | `quiet.rs` |
 //! | A new voter while clients write | `growing.rs` |
 //! | Catching up and transfers while clients write | `load.rs` |
 //! | Who asks the healed set | `probe.rs` until it has settled, `final_requests.rs` afterwards |
@@ -21,6 +22,7 @@ mod load;
 mod members;
 mod phase;
 mod probe;
+mod quiet;
 mod quorums;
 mod serving;
 mod settling;
@@ -82,12 +84,16 @@ impl<O: Observer> Simulator<O> {
         let deadline_ns = self.cluster.now_ns.saturating_add(bound_ns);
         let probe = self.clients.len() as u16;
         self.clients.push(Client::new(self.choices, probe));
+        // A leader notices that its disk hangs only when it must write.
+        let is_quiet = hung.is_empty() && self.draw_quiet();
         self.healed_phase = Some(HealedPhase {
+            is_quiet,
             healed,
             bystanders,
             hung,
             may_have_bystanders: heal.outside.contains(&OutsideState::Connected),
             membership_changes: self.cluster.view.membership_changes(),
+            has_earlier_change: self.cluster.members(healed.union(hung)).any(|node| self.hosts[node].operations > 0),
             election_timeout_ns: heal.election_timeout_ns.1,
             deadline_ns,
             bound_ns,
@@ -116,8 +122,10 @@ impl<O: Observer> Simulator<O> {
         if self.taped.is_some() {
             self.reset_all_alarms(adapter);
         }
-        self.send_probe(adapter);
-        self.load_recovery();
+        if !is_quiet {
+            self.send_probe(adapter);
+            self.load_recovery();
+        }
         Ok(())
     }
 

@@ -26,6 +26,8 @@ pub(crate) struct HealedPhase {
     /// The number of [membership changes](crate::world::view::View::membership_changes) that the healed set was last
     /// adapted to.
     pub(crate) membership_changes: u64,
+    /// True while a change of members from the time of the faults may go on.
+    pub(crate) has_earlier_change: bool,
     /// The longest election timeout. Most other times of the phase are multiples of it.
     pub(crate) election_timeout_ns: u64,
     /// When the healed set must have settled.
@@ -49,6 +51,8 @@ pub(crate) struct HealedPhase {
     pub(crate) last_asked: NodeId,
     /// The number of hints in a row that the client has followed since then.
     pub(crate) hints_followed: usize,
+    /// True as long as the client waits for the work from the time of the faults to end.
+    pub(crate) is_quiet: bool,
     /// True as long as the client only reads. It writes once a read is answered.
     pub(crate) is_idle: bool,
     /// The log index of the client's write. `None` until a write is answered.

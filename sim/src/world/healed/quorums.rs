@@ -33,11 +33,12 @@ impl<O: Observer> Simulator<O> {
         heal: &RecoveryPhase,
     ) -> Checked<NodeSet> {
         let candidates = self.draw_candidates(adapter);
-        let mut healed = NodeSet::default();
+        // In a quiet start, a follower that is stuck must stay with its leader.
+        let (mut healed, takes_all) = (NodeSet::default(), heal.outside.is_empty() || self.draw_quiet());
         // A node that restarts may use another configuration than before. So each one recovers before the next one is
         // judged.
         for Candidate { has_no_vote, joins_if_not_needed, node, .. } in &candidates {
-            let is_extra = !has_no_vote && (*joins_if_not_needed || heal.outside.is_empty());
+            let is_extra = !has_no_vote && (*joins_if_not_needed || takes_all);
             if !self.can_progress(adapter, healed) || is_extra {
                 healed = healed.with(*node);
                 self.recover(adapter, *node)?;

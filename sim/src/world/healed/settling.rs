@@ -26,9 +26,13 @@ impl<O: Observer> Simulator<O> {
         self.update_healed_set(adapter)?;
         self.check_transfer();
         self.check_newcomer();
-        let Some(HealedPhase { healed, settled_under, write_index, load, newcomer, .. }) = self.healed_phase else {
+        let Some(HealedPhase { healed, settled_under, write_index, load, newcomer, is_quiet, .. }) = self.healed_phase
+        else {
             return Ok(());
         };
+        if is_quiet {
+            self.check_quiet(adapter);
+        }
         let may_settle = write_index.is_some() && load.is_none() && newcomer.is_none();
         if settled_under.is_none() {
             self.count_leaderless_terms();
@@ -246,7 +250,7 @@ impl<O: Observer> Simulator<O> {
         };
         if let Some(phase) = &mut self.healed_phase {
             phase.unsettle();
-            phase.deadline_ns = deadline_ns;
+            (phase.deadline_ns, phase.has_earlier_change) = (deadline_ns, false);
             phase.transfer_to = match operation {
                 Operation::TransferLeadership { to } => Some(to),
                 Operation::ChangeMembership { .. } => None,
@@ -298,11 +302,14 @@ impl<O: Observer> Simulator<O> {
 
     /// Says why the healed set has not settled. `None` if it has.
     fn find_unsettled(&self) -> Option<Finding> {
-        let HealedPhase { healed, write_index, is_idle, .. } = self.healed_phase.as_ref()?;
+        let HealedPhase { healed, write_index, is_idle, is_quiet, .. } = self.healed_phase.as_ref()?;
         let leader = match self.leader_of(*healed) {
             Ok((leader, _)) => leader,
             Err(problem) => return Some(problem),
         };
+        if *is_quiet {
+            return self.find_open_work(leader);
+        }
         if *is_idle {
             return Some(Finding::NoRead { leader });
         }
@@ -334,7 +341,7 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// The healed set and the bystanders.
-    pub(super) fn working_nodes(&self) -> NodeSet {
+    pub(crate) fn working_nodes(&self) -> NodeSet {
         self.healed_phase.as_ref().map(|phase| phase.healed.union(phase.bystanders)).unwrap_or_default()
     }
 

@@ -37,7 +37,13 @@ impl<O: Observer> Simulator<O> {
             LeadershipMessage::Campaigns(candidacy) => (candidacy, self.cluster.must_stick_to(voter, candidacy.term)),
         };
         let (own_last, before) = (self.cluster.view.last_position(voter), self.cluster.seen(voter).term_and_vote);
+        let free_from_ns = self.cluster.sticks_until_ns(voter);
+        let must_stick_to = must_stick_to.filter(|_| free_from_ns > 0);
         let request = VoteRequest { voter, candidate, candidacy, own_last, before, must_stick_to };
+        if !self.cluster.is_searched {
+            let is_pre_vote = matches!(said, LeadershipMessage::WouldCampaign(_));
+            self.cluster.view.open_votes.add(&request, is_pre_vote, free_from_ns);
+        }
         self.cluster.view.vote_request = Some(request);
     }
 

@@ -1,6 +1,6 @@
 //! What nodes and disks show: reported to the observer, and recorded in the view.
 
-use crate::base::NodeId;
+use crate::base::{Aside, NodeId};
 use crate::subject::{AnyAdapter, AnyNode, DiskChange, DiskState, LogEntry, Observation, Role, Shown};
 use crate::world::facts::Change;
 use crate::world::view::Link;
@@ -20,6 +20,7 @@ impl<O: Observer> Simulator<O> {
         let shows_decided = self.cluster.subject.shows_decided;
         let view = &mut self.cluster.view;
         view.restarts(node, durable_term);
+        view.open_votes.forget(node);
         view.shows_roles |= found.is_some();
         view.shows_log |= shows_decided || found.is_some();
         if let Some(found) = &found {
@@ -43,12 +44,8 @@ impl<O: Observer> Simulator<O> {
         shown: &Shown,
         is_new_alarm: bool,
     ) -> Checked {
-        let is_watched = self.trace.is_recording() || shown.changed.is_some() && self.ambushes.watch_leaders();
-        let result = match is_watched {
-            true => self.observe_watched(adapter, node, subject, shown, is_new_alarm),
-            false => self.observe_subject(adapter, node, subject, shown),
-        };
-        if result? {
+        let is_new = self.observe_unhashed(adapter, node, subject, shown, is_new_alarm)?;
+        if is_new | std::mem::take(&mut self.unfinished.has_shown_change) {
             let seen = self.cluster.seen(node);
             let (terms, indexes) =
                 (seen.term_and_vote.term ^ seen.commit_index << 20, seen.last_index << 2 ^ seen.role as u64);
@@ -56,6 +53,41 @@ impl<O: Observer> Simulator<O> {
             self.trace.fold(indexes);
         }
         Ok(())
+    }
+
+    /// Writes that take no time put several steps into one event. The only voter can append an entry in one of them,
+    /// and compact it in the next. So such a node is observed between them, and so is one that may become the only
+    /// voter.
+    #[inline]
+    pub(super) fn observe_between_steps(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Checked {
+        let is_few = self.cluster.view.shows_roles && self.cluster.membership_of(node).voters.len() <= 2;
+        if is_few { self.observe_lone_voter(adapter, node) } else { Ok(()) }
+    }
+
+    #[cold]
+    fn observe_lone_voter(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Checked {
+        let (_aside, mut shown) = (Aside::new(), Shown::default());
+        adapter.show(node, self.cluster.seen(node), &mut shown);
+        if let Some(subject) = adapter.node(node) {
+            self.unfinished.has_shown_change |= self.observe_unhashed(adapter, node, subject, &shown, false)?;
+        }
+        Ok(())
+    }
+
+    /// Returns whether the node shows something else than before.
+    #[inline(always)]
+    fn observe_unhashed(
+        &mut self,
+        adapter: &dyn AnyAdapter,
+        node: NodeId,
+        subject: &dyn AnyNode,
+        shown: &Shown,
+        is_new_alarm: bool,
+    ) -> Checked<bool> {
+        match self.trace.is_recording() || shown.changed.is_some() && self.ambushes.watch_leaders() {
+            true => self.observe_watched(adapter, node, subject, shown, is_new_alarm),
+            false => self.observe_subject(adapter, node, subject, shown),
+        }
     }
 
     /// Like [`observe_subject`](Self::observe_subject), in a run that is recorded or in which a fault waits for a
@@ -202,11 +234,11 @@ impl<O: Observer> Simulator<O> {
         let replaced_from = installed.map_or(u64::MAX, |index| index + 1);
         let log = &self.cluster.view.nodes[*node].log;
         let known = log.len() as u64;
-        // A subject may name an index below that of the first entry that has changed.
+        // A subject may name an index below that of the first entry that has changed, even one within its snapshot.
         let changed_from = now.log_changed_from.map_or(u64::MAX, |from| {
             let (first, last) = (from.max(now.snapshot_index + 1), known.min(now.last_index));
             let is_other = |index: &u64| subject.log_entry(*index) != Some(log[*index as usize - 1]);
-            if first == from { (first..=last).find(is_other).unwrap_or(last.max(from - 1) + 1) } else { from }
+            (first..=last).find(is_other).unwrap_or(last.max(first - 1) + 1)
         });
         let from = changed_from.min(replaced_from).min(resized_from);
         let first = from.max(now.snapshot_index + 1).clamp(1, known + 1);

@@ -21,11 +21,13 @@ pub(crate) struct Unfinished {
     pub(crate) responses: Vec<(RequestId, Response<Handle>, bool)>,
     /// True if the process of the node has [exited](EXITS).
     pub(crate) has_exited: bool,
+    /// True if the node has shown a change that the trace hash does not have yet.
+    pub(super) has_shown_change: bool,
     /// `None` in nearly all steps, so that looking at it costs one word.
     complaints: Option<Box<Complaints>>,
 }
 
-/// What goes wrong in a step.
+/// What goes wrong in a step, or may.
 #[derive(Clone, Debug, Default)]
 struct Complaints {
     /// The first rule that the node has broken.
@@ -34,6 +36,8 @@ struct Complaints {
     refused: Option<Box<Finding>>,
     /// Why the node stops.
     stopped: Option<Box<Finding>>,
+    /// The changes of members that the node reports as done. They are judged once the step is observed.
+    done_changes: usize,
 }
 
 impl<O: Observer> Driver for Simulator<O> {
@@ -115,6 +119,10 @@ impl<O: Observer> Driver for Simulator<O> {
         self.note_end_of_operation(node, is_given_up);
     }
 
+    fn change_is_done(&mut self) {
+        self.complaints().done_changes += 1;
+    }
+
     fn hears_term(&mut self, node: NodeId, term: u64) {
         self.shows_heard_terms = true;
         if term > self.cluster.seen(node).term_and_vote.term {
@@ -192,7 +200,7 @@ impl<O: Observer> Simulator<O> {
         }
         self.record_step(adapter, node)?;
         if let Some(complaints) = self.unfinished.complaints.take() {
-            return self.end_broken_step(*complaints);
+            return self.end_unusual_step(adapter, node, *complaints);
         }
         if self.unfinished.responses.is_empty() { Ok(()) } else { self.send_responses(adapter, node) }
     }
@@ -215,6 +223,7 @@ impl<O: Observer> Simulator<O> {
                 return Ok(());
             };
             self.store(adapter, node, write).inspect_err(|_| self.abort_step(adapter, node))?;
+            self.observe_between_steps(adapter, node)?;
             adapter.written(self, node, local_ns);
         }
     }
@@ -263,16 +272,18 @@ impl<O: Observer> Simulator<O> {
         }
     }
 
-    /// Ends the step of a node that refuses its input, or stops.
+    /// Ends the step of a node that refuses its input, stops, or has reported a change as done.
     #[cold]
-    fn end_broken_step(&mut self, Complaints { refused, stopped, .. }: Complaints) -> Checked {
-        if let Some(refused) = refused {
+    fn end_unusual_step(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, complaints: Complaints) -> Checked {
+        if let Some(refused) = complaints.refused {
             return Err(refused);
         }
-        if let Some(stopped) = stopped {
+        if let Some(stopped) = complaints.stopped {
             self.fail(*stopped);
+            return Ok(());
         }
-        Ok(())
+        self.check_done_changes(node, complaints.done_changes);
+        self.send_responses(adapter, node)
     }
 
     /// Reports what the messages of a node bind it to. The disk is as it was when the node sent them. `subject` may
@@ -285,6 +296,7 @@ impl<O: Observer> Simulator<O> {
                 self.cluster.view.nodes[node].acknowledged.made(term, index);
             } else {
                 self.observer.claimed(&self.cluster, node, claim, adapter)?;
+                self.cluster.view.open_votes.answer(node, claim);
             }
             self.cluster.view.makes_promises |= matches!(claim, Claim::Promises(_));
         }

@@ -92,8 +92,10 @@ impl<O: Observer> Simulator<O> {
         node: NodeId,
         operation: Operation,
     ) -> Checked {
+        let operation = self.fit_operation(node, operation);
         if self.cluster.running.contains(node) {
             self.note_operation(node, operation);
+            self.note_transfer(node, operation);
             self.hosts[node].operations += 1;
             self.note_large_change();
         }

@@ -146,6 +146,12 @@ impl Configurations {
         self.committed.last().copied()
     }
 
+    /// The committed configurations that were in force at `index` or later, the latest first.
+    pub(crate) fn committed_since(&self, index: u64) -> impl Iterator<Item = Membership> {
+        let first = self.committed.partition_point(|(known, _)| *known <= index).saturating_sub(1);
+        self.committed[first..].iter().rev().map(|(_, membership)| *membership)
+    }
+
     /// The last committed configuration, if any log was seen to hold one.
     #[must_use]
     pub fn latest_committed(&self) -> Option<Membership> {

@@ -22,6 +22,11 @@ impl LeaderContacts {
         }
     }
 
+    /// The term of the leader that `node` has last heard from, and when that was on its own clock.
+    pub(crate) fn last(&self, node: NodeId) -> Option<(u64, u64)> {
+        *self.heard.get(node.index())?
+    }
+
     /// True if some node has heard from a leader.
     pub(crate) fn has_any(&self) -> bool {
         self.heard.iter().any(Option::is_some)

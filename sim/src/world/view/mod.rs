@@ -22,7 +22,7 @@ pub use leader_contacts::LeaderContacts;
 pub use links::LogLinks;
 
 pub(crate) use links::Link;
-pub(crate) use vote_request::VoteRequest;
+pub(crate) use vote_request::{OpenVotes, VoteRequest};
 
 use super::facts::Change;
 use crate::base::{Choice, Clock, HostSet, MAX_NODES, Membership, NodeId, PerHost, PerNode};
@@ -106,6 +106,20 @@ impl Cluster {
         self.rules[node].stickiness.map(|stickiness| stickiness.for_ns)
     }
 
+    /// Until when `node` must ignore candidates, on its own clock. 0 if it need not.
+    ///
+    /// A node that has a later term than the last leader that it heard knows that this one is deposed. It must still
+    /// ignore candidates only if leases rely on that.
+    pub(crate) fn sticks_until_ns(&self, node: NodeId) -> u64 {
+        let (Some(stickiness), Some((led, heard_ns))) =
+            (self.rules[node].stickiness, self.view.leader_contacts.last(node))
+        else {
+            return 0;
+        };
+        let is_deposed = self.seen(node).term_and_vote.term > led && !stickiness.outlives_restart;
+        if is_deposed { 0 } else { heard_ns.saturating_add(stickiness.for_ns) }
+    }
+
     /// Called when a candidate asks `node` for its vote in `term`. If the node must ignore the candidate, this returns
     /// the term of the leader that the node has just heard from. `None` if it may listen to the candidate.
     pub(crate) fn must_stick_to(&self, node: NodeId, term: u64) -> Option<u64> {
@@ -146,6 +160,11 @@ pub(crate) struct View {
     pub(crate) leader_contacts: LeaderContacts,
     /// The vote request that the node being stepped was given, if it was given one.
     pub(crate) vote_request: Option<VoteRequest>,
+    /// Empty in a search.
+    pub(crate) open_votes: OpenVotes,
+    /// By voter: the last term in which a leader was asked to hand over to it, and where the leader's log ended at the
+    /// first such request. Empty in a search.
+    pub(crate) asked_transfers: PerNode<Option<(u64, u64)>>,
 }
 
 impl View {
@@ -173,6 +192,8 @@ impl View {
             size: _,
             everyone: _,
             vote_request: _,
+            open_votes: _,
+            asked_transfers: _,
             nodes: _,
             committed,
             links,
@@ -245,6 +266,8 @@ impl View {
             shows_log: false,
             leader_contacts: LeaderContacts::default(),
             vote_request: None,
+            open_votes: OpenVotes::default(),
+            asked_transfers: PerNode::default(),
         }
     }
 

@@ -1,7 +1,7 @@
-//! The vote request that a node is handling.
+//! The vote request that a node is handling, and those that it may still grant.
 
 use crate::base::NodeId;
-use crate::subject::{Candidacy, TermAndVote};
+use crate::subject::{Candidacy, Claim, Promise, TermAndVote};
 
 /// A candidate asks a node for its vote, or whether it would vote.
 #[derive(Clone, Debug)]
@@ -22,5 +22,76 @@ impl VoteRequest {
     pub(crate) fn is_granted(&self, now: TermAndVote) -> bool {
         let vote = TermAndVote { term: self.candidacy.term, voted_for: Some(self.candidate) };
         self.voter != self.candidate && now == vote
+    }
+}
+
+/// The requests for votes and pre-votes that nodes have got and not granted.
+///
+/// A node decides when a request arrives, but its answer may wait for a write, or for the next batch of outputs. So a
+/// grant is right if any of the open requests could be granted.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct OpenVotes(Vec<(Ballot, Asked)>);
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+struct Ballot {
+    voter: NodeId,
+    candidate: NodeId,
+    term: u64,
+    is_pre_vote: bool,
+}
+
+/// The open requests of one candidate to one voter for one term.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Asked {
+    count: u32,
+    /// From this time on the voter's clock, the leader that it had heard before one of them no longer holds it back.
+    pub(crate) free_from_ns: u64,
+    /// True if the candidate's log was at least as up to date as the voter's when one of them arrived.
+    pub(crate) was_up_to_date: bool,
+}
+
+impl OpenVotes {
+    /// `request` arrives. Its voter must ignore candidates until `free_from_ns`.
+    pub(crate) fn add(&mut self, request: &VoteRequest, is_pre_vote: bool, free_from_ns: u64) {
+        let &VoteRequest { voter, candidate, candidacy, own_last, before, .. } = request;
+        self.0.retain(|(ballot, _)| ballot.voter != voter || ballot.term >= before.term);
+        let ballot = Ballot { voter, candidate, term: candidacy.term, is_pre_vote };
+        let was_up_to_date = candidacy.last >= own_last;
+        match self.0.iter_mut().find(|(known, _)| *known == ballot) {
+            Some((_, asked)) => {
+                asked.count += 1;
+                asked.free_from_ns = asked.free_from_ns.min(free_from_ns);
+                asked.was_up_to_date |= was_up_to_date;
+            }
+            None => self.0.push((ballot, Asked { count: 1, free_from_ns, was_up_to_date })),
+        }
+    }
+
+    /// The requests that `voter` may be answering with `claim`.
+    pub(crate) fn behind(&self, voter: NodeId, claim: Claim) -> Option<Asked> {
+        self.place_of(voter, claim).map(|place| self.0[place].1)
+    }
+
+    /// `voter` has sent `claim`. If that is a grant, one request fewer is open.
+    pub(crate) fn answer(&mut self, voter: NodeId, claim: Claim) {
+        let Some(place) = self.place_of(voter, claim) else { return };
+        self.0[place].1.count -= 1;
+        if self.0[place].1.count == 0 {
+            self.0.swap_remove(place);
+        }
+    }
+
+    /// `voter` has restarted.
+    pub(crate) fn forget(&mut self, voter: NodeId) {
+        self.0.retain(|(ballot, _)| ballot.voter != voter);
+    }
+
+    fn place_of(&self, voter: NodeId, claim: Claim) -> Option<usize> {
+        let ballot = match claim {
+            Claim::Promises(Promise::Vote { term, candidate }) => Ballot { voter, candidate, term, is_pre_vote: false },
+            Claim::WouldVote { term, candidate } => Ballot { voter, candidate, term, is_pre_vote: true },
+            _ => return None,
+        };
+        self.0.iter().position(|(known, _)| *known == ballot)
     }
 }

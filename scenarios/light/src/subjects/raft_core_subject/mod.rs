@@ -152,7 +152,9 @@ impl Subject for RaftCore {
     const PROGRESSES_UNDER_LOAD: bool = true;
     const HAS_LIMITS: bool = true;
     const CHECKERS: &'static [About] = audit::CHECKERS;
-    const OPTIONS: Options = Options::new().empty_when_idle(&WORK_IN_PROGRESS).outpaces_stale_voters();
+    const OPTIONS: Options =
+        Options::new().empty_when_idle(&WORK_IN_PROGRESS).outpaces_stale_voters().keeps_next_above_match();
+    const LEADS_ONLY_BY_DURABLE_VOTES: bool = true;
 
     fn start(setup: Setup<'_, Settings>, disk: &RaftDisk) -> Result<Self, String> {
         super::check_timeouts(setup.settings.election_timeout_ms, setup.settings.heartbeat_ms)?;

@@ -1,0 +1,119 @@
+//! What the messages of a Raft mean, and what the checkers learn from that.
+
+use super::Rules;
+use super::rules::Feature;
+use crate::base::NodeId;
+use crate::subject::{Candidacy, Claim, LeadershipMessage, Promise};
+
+/// What a [message](super::Raft::meaning) means.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub enum Meaning {
+    /// Asks for a pre-vote. It has the term and the index of the sender's last entry.
+    AsksPreVote(u64, u64),
+    /// Grants a pre-vote.
+    GrantsPreVote,
+    /// Asks for a vote. It has the term and the index of the sender's last entry.
+    AsksVote(u64, u64),
+    /// The same from a server to which a leader has handed over. Sticky voters do not ignore it.
+    AsksVoteAsSuccessor(u64, u64),
+    /// Grants a vote.
+    GrantsVote,
+    /// Refuses a vote or a pre-vote, or tells a leader that its term is over.
+    Refuses,
+    /// Comes from a leader: the entries after this index, or none of them.
+    Appends(u64),
+    /// Comes from a leader: a heartbeat that does not compare the logs.
+    Leads,
+    /// Comes from a leader: a snapshot, or a part of one.
+    SendsSnapshot,
+    /// Comes from a leader, and asks its receiver to campaign at once.
+    HandsOver,
+    /// Tells a leader that the sender's durable log matches its own up to this index.
+    Acknowledges(u64),
+    /// Any other answer of a follower to its leader: to a heartbeat, or that entries do not fit.
+    Follows,
+    /// Anything else, such as a forwarded request. Its term is not used.
+    Other,
+}
+
+/// By [`Meaning::kind`]. Tapes have these names.
+pub(super) const KINDS: &[&str] = &[
+    "AsksPreVote",
+    "GrantsPreVote",
+    "AsksVote",
+    "GrantsVote",
+    "Refuses",
+    "Appends",
+    "Leads",
+    "SendsSnapshot",
+    "HandsOver",
+    "Acknowledges",
+    "Follows",
+    "Other",
+];
+
+impl Meaning {
+    pub(super) fn kind(self) -> u8 {
+        match self {
+            Self::AsksPreVote(..) => 0,
+            Self::GrantsPreVote => 1,
+            Self::AsksVote(..) | Self::AsksVoteAsSuccessor(..) => 2,
+            Self::GrantsVote => 3,
+            Self::Refuses => 4,
+            Self::Appends(_) => 5,
+            Self::Leads => 6,
+            Self::SendsSnapshot => 7,
+            Self::HandsOver => 8,
+            Self::Acknowledges(_) => 9,
+            Self::Follows => 10,
+            Self::Other => 11,
+        }
+    }
+
+    pub(super) fn claim(self, term: u64, to: NodeId) -> Option<Claim> {
+        match self {
+            Self::GrantsPreVote => Some(Claim::WouldVote { term, candidate: to }),
+            Self::GrantsVote => Some(Promise::Vote { term, candidate: to }.into()),
+            Self::HandsOver => Some(Claim::HandsOver { term, to }),
+            Self::Acknowledges(index) => Some(Promise::Log { term, index }.into()),
+            _ => None,
+        }
+    }
+
+    pub(super) fn leadership(self, term: u64) -> Option<LeadershipMessage> {
+        let candidacy = |last_term, last_index| Candidacy { term, last: (last_term, last_index) };
+        match self {
+            Self::AsksPreVote(last_term, index) => Some(LeadershipMessage::WouldCampaign(candidacy(last_term, index))),
+            Self::AsksVote(last_term, index) => Some(LeadershipMessage::Campaigns(candidacy(last_term, index))),
+            Self::AsksVoteAsSuccessor(last_term, index) => {
+                Some(LeadershipMessage::HandsOver(candidacy(last_term, index)))
+            }
+            Self::Appends(_) | Self::Leads | Self::SendsSnapshot => Some(LeadershipMessage::Leads(term)),
+            _ => None,
+        }
+    }
+
+    pub(super) fn follows(self) -> bool {
+        matches!(self, Self::Acknowledges(_) | Self::Follows)
+    }
+
+    /// True if its receiver must adopt its term, if that is later.
+    pub(super) fn passes_term(self, rules: Rules) -> bool {
+        match self {
+            Self::AsksPreVote(..) | Self::GrantsPreVote | Self::Other => false,
+            Self::AsksVote(..) => !rules.is_sticky,
+            _ => true,
+        }
+    }
+
+    /// The feature that a run has used if it sends such a message.
+    pub(super) fn feature(self) -> Option<Feature> {
+        match self {
+            Self::GrantsPreVote => Some(Feature::PreVote),
+            Self::SendsSnapshot => Some(Feature::Snapshots),
+            Self::HandsOver => Some(Feature::Transfers),
+            _ => None,
+        }
+    }
+}

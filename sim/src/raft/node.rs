@@ -1,0 +1,339 @@
+//! Makes a [`Subject`] of a [`Raft`].
+
+use std::fmt;
+use std::time::Duration;
+
+use super::backtracking::{BACKTRACKING, Backtracking};
+use super::log::{LogCopy, Stored, Write, entry_at, term_and_vote};
+use super::messages::KINDS;
+use super::rules::{FEATURES, Feature};
+use super::steps::Output;
+use super::{Disk, Entry, Input, Log, Meaning, Outputs, Raft, Reply, Rules, Start, nanos};
+use crate::base::{About, Choice, Membership, NodeId};
+use crate::linearizability::{Access, Outcome, Value, Verb};
+use crate::schedule::{Operation, WriteError};
+use crate::subject::{
+    self, ChangeOutcome, Claim, LeadershipMessage, LogEntry, Observation, Options, Response, Role, Setup, Silence,
+    Subject,
+};
+
+/// Clients use so many keys. With few, they meet each other often.
+const KEYS: u8 = 3;
+/// So many of a million requests are gets.
+const GETS_PPM: u32 = 400_000;
+
+/// A server of the Raft `R`, as the simulator runs it.
+///
+/// If `R` waits for each write inside its step, test [`Synchronous<Node<R>>`](crate::subject::Synchronous).
+pub struct Node<R: Raft> {
+    raft: R,
+    outputs: Outputs<R>,
+    /// Its log at the last observation.
+    shown: LogCopy,
+    /// The snapshot index of that observation.
+    shown_snapshot: u64,
+    /// Its disk after all writes that it has started. `None` once a write has failed.
+    coming_disk: Option<R::Disk>,
+    /// The log of that disk, and the compacted entries that no observation has had.
+    written: LogCopy,
+    backtracking: Backtracking,
+}
+
+/// A put or a get.
+#[derive(Clone, Copy)]
+pub struct Command {
+    key: u8,
+    /// No other command of the run has this number. It is the value of a put.
+    number: u64,
+    is_get: bool,
+}
+
+impl fmt::Debug for Command {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { key, number, is_get } = self;
+        if *is_get { write!(f, "Get({key})") } else { write!(f, "Put({key}, {number})") }
+    }
+}
+
+impl<R: Raft> fmt::Debug for Node<R> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Node").field(&self.raft.status()).finish()
+    }
+}
+
+impl<R: Raft> Node<R> {
+    /// The server itself.
+    pub fn raft(&self) -> &R {
+        &self.raft
+    }
+
+    fn carry_out(&mut self, out: &mut impl subject::Outputs<Self>) {
+        for output in self.outputs.0.drain(..) {
+            match output {
+                Output::Send(to, message) => {
+                    let (term, meaning) = R::meaning(&message);
+                    if let Some(feature) = meaning.feature() {
+                        out.exercised(feature as u8);
+                    }
+                    if let (Meaning::Appends(index), true) = (meaning, R::RULES.has_fast_backtracking)
+                        && let Err(problem) = self.backtracking.check(to, term, index)
+                    {
+                        out.violate(BACKTRACKING.name, problem);
+                    }
+                    out.send(to, message);
+                }
+                Output::Write(write) => {
+                    let (log_from, is_snapshot) = self.coming_disk.as_mut().map_or((Some(1), false), |disk| {
+                        let before = disk.snapshot();
+                        disk.write(&write);
+                        (self.written.follow(disk), disk.snapshot() != before)
+                    });
+                    out.write(Write { write, log_from, is_snapshot });
+                }
+                Output::Reply(id, Reply::Unknown) => out.give_up(id),
+                Output::Reply(id, Reply::NotLeader(leader)) => out.respond(id, Response::NotLeader { leader }),
+                Output::Reply(id, answer) => {
+                    if answer != Reply::Stored {
+                        out.exercised(Feature::ReadIndex as u8);
+                    }
+                    out.respond(id, Response::Done { answer, index: None });
+                }
+                Output::EndChange(outcome) => {
+                    if outcome == ChangeOutcome::Done {
+                        out.exercised(Feature::Members as u8);
+                    }
+                    out.end_change(outcome);
+                }
+            }
+        }
+    }
+
+    /// The term that the server leads.
+    fn led_term(&self) -> Option<u64> {
+        (self.raft.status().0 == Role::Leader).then(|| self.raft.log().term_and_vote().0)
+    }
+
+    fn entry(&self, index: u64) -> Option<Entry> {
+        let log = self.raft.log();
+        match self.shown_snapshot < index && index <= log.snapshot().1 {
+            true => self.written.get(index).filter(|_| self.shown.last_index() >= index),
+            false => entry_at(log, index),
+        }
+    }
+}
+
+impl<R: Raft> Subject for Node<R> {
+    type Settings = R::Settings;
+    type Message = R::Message;
+    type Command = Command;
+    type Answer = Reply;
+    type Disk = Stored<R::Disk>;
+
+    const NAME: &'static str = R::NAME;
+    const MESSAGE_KINDS: &'static [&'static str] = KINDS;
+    const FEATURES: &'static [&'static str] = FEATURES;
+    const CHECKERS: &'static [About] = R::RULES.checkers();
+    const OPTIONS: Options = R::RULES.options();
+    const ENDS_REQUESTS: bool = true;
+    const PROGRESSES_UNDER_LOAD: bool = true;
+    const READS_WHEN_IDLE: bool = R::RULES.has(Feature::ReadIndex);
+
+    fn start(setup: Setup<'_, R::Settings>, disk: &Self::Disk) -> Result<Self, String> {
+        let Setup { node: id, members: voters, now_ns, settings, jitter: random, .. } = setup;
+        let raft = R::start(Start { id, voters, now: Duration::from_nanos(now_ns), settings, random }, &disk.0);
+        if R::RULES.has(Feature::Members) && raft.members().is_none() {
+            return Err("its Rules declare changes of members, so implement Raft::members".to_owned());
+        }
+        let (shown, shown_snapshot) = (LogCopy::of(raft.log()), raft.log().snapshot().1);
+        let (coming_disk, written) = (Some(disk.0.clone()), LogCopy::of(&disk.0));
+        let (outputs, backtracking) = (Outputs(Vec::new()), Backtracking::default());
+        Ok(Self { raft, outputs, shown, shown_snapshot, coming_disk, written, backtracking })
+    }
+
+    fn step(&mut self, now_ns: u64, input: subject::Input<Self>, out: &mut impl subject::Outputs<Self>) {
+        let input = match input {
+            subject::Input::Receive { from, message } => {
+                let (term, meaning) = R::meaning(&message);
+                if meaning.passes_term(R::RULES) {
+                    out.hears_term(term);
+                }
+                Input::Message(from, message)
+            }
+            subject::Input::Request { id, command } if command.is_get => Input::Get(id, command.key),
+            subject::Input::Request { id, command } => Input::Put(id, command.key, command.number),
+            subject::Input::Operate { operation: Operation::ChangeMembership { voters, learners } } => {
+                Input::ChangeMembers(Membership { voters, learners, ..Membership::default() })
+            }
+            subject::Input::Operate { operation: Operation::TransferLeadership { to } } => {
+                out.end_operation();
+                Input::Transfer(to)
+            }
+            subject::Input::Written => Input::Written,
+            subject::Input::DeadlineReached => Input::Deadline,
+        };
+        let led = if matches!(input, Input::Deadline) { self.led_term() } else { None };
+        self.raft.step(Duration::from_nanos(now_ns), input, &mut self.outputs);
+        if led.is_some() && self.led_term() != led {
+            out.exercised(Feature::CheckQuorum as u8);
+        }
+        self.carry_out(out);
+    }
+
+    fn write_failed(&mut self, now_ns: u64, _: WriteError, out: &mut impl subject::Outputs<Self>) -> bool {
+        self.coming_disk = None;
+        let goes_on = self.raft.write_failed(Duration::from_nanos(now_ns), &mut self.outputs);
+        self.carry_out(out);
+        goes_on
+    }
+
+    fn deadline_ns(&self) -> Option<u64> {
+        self.raft.deadline().map(nanos)
+    }
+
+    // ---- The state ----
+
+    fn observe(&mut self) -> Option<Observation> {
+        let (log, (role, commit_index, applied_index)) = (self.raft.log(), self.raft.status());
+        let (term, index) = log.snapshot();
+        // A lone voter can append, commit and compact an entry in one step. The checkers must see the entry, so they
+        // get it from the writes, and learn of the snapshot one observation later.
+        let hides_entries = role == Role::Leader
+            && index > self.shown.last_index()
+            && self.written.get(self.shown_snapshot + 1).is_some()
+            && self.written.get(index).is_some_and(|last| last.entry.term == term);
+        self.shown_snapshot = if hides_entries { self.shown_snapshot } else { index };
+        let log_changed_from = self.shown.follow(log);
+        self.shown.forget_up_to(index);
+        self.written.forget_up_to(self.shown_snapshot.min(self.coming_disk.as_ref().map_or(0, |it| it.snapshot().1)));
+        Some(Observation {
+            term_and_vote: term_and_vote(log),
+            role,
+            commit_index,
+            applied_index,
+            applied: None,
+            last_index: self.shown.last_index(),
+            log_changed_from,
+            snapshot_index: self.shown_snapshot,
+            membership: self.raft.members(),
+        })
+    }
+
+    fn log_entry(&self, index: u64) -> Option<LogEntry> {
+        Some(self.entry(index)?.entry)
+    }
+
+    fn log_membership(&self, index: u64) -> Option<Membership> {
+        self.entry(index)?.members
+    }
+
+    fn snapshot_term(&self) -> Option<u64> {
+        Some(self.raft.log().snapshot().0)
+    }
+
+    fn state_digest(&self) -> Option<u64> {
+        let values = (0..KEYS).map(|key| self.raft.value(key).unwrap_or(0));
+        Some(values.fold(0, |digest: u64, value| digest.wrapping_mul(0x100_0000_01b3) ^ value))
+    }
+
+    fn observe_progress(&self) -> impl Iterator<Item = (NodeId, u64, u64)> {
+        self.raft.match_indexes().map(|(follower, index)| (follower, index, index.saturating_add(1)))
+    }
+
+    // ---- Messages ----
+
+    fn message_kind(message: &R::Message) -> u8 {
+        R::meaning(message).1.kind()
+    }
+
+    fn claim(_: NodeId, to: NodeId, message: &R::Message) -> Option<Claim> {
+        let (term, meaning) = R::meaning(message);
+        meaning.claim(term, to)
+    }
+
+    fn says_of_leader(message: &R::Message) -> Option<LeadershipMessage> {
+        let (term, meaning) = R::meaning(message);
+        meaning.leadership(term)
+    }
+
+    fn follows_leader_of(message: &R::Message) -> Option<u64> {
+        let (term, meaning) = R::meaning(message);
+        meaning.follows().then_some(term)
+    }
+
+    // ---- The rules ----
+
+    fn silence(_: &R::Settings, _: NodeId) -> Option<Silence> {
+        R::RULES.stickiness()
+    }
+
+    fn asks_first(_: &R::Settings, _: NodeId) -> bool {
+        R::RULES.has(Feature::PreVote)
+    }
+
+    fn patience_ns(_: &R::Settings, _: NodeId) -> Option<u64> {
+        R::RULES.patience_ns()
+    }
+
+    fn election_timeout_ns(_: &R::Settings, _: NodeId) -> Option<(u64, u64)> {
+        R::RULES.checked_timeout_ns()
+    }
+
+    fn heartbeat_ns(_: &R::Settings, _: NodeId) -> Option<u64> {
+        R::RULES.heartbeat_ns
+    }
+
+    fn name_in_hints(item: &str) -> Option<String> {
+        name_in_hints(item, R::RULES).map(str::to_owned)
+    }
+
+    // ---- Clients ----
+
+    fn draw_command(_: &R::Settings, client: u16, number: u32, choice: &mut Choice) -> Command {
+        let number = (u64::from(number) + 1) * 100_000 + u64::from(client);
+        Command { key: choice.below(KEYS.into()) as u8, number, is_get: choice.chance_ppm(GETS_PPM) }
+    }
+
+    fn command_digest(command: &Command) -> u64 {
+        command.number
+    }
+
+    fn access(command: &Command) -> Option<Access> {
+        let verb = if command.is_get { Verb::Get } else { Verb::Put(as_value(command.number)) };
+        Some(Access { key: command.key.into(), verb })
+    }
+
+    fn outcome(answer: &Reply) -> Option<Outcome> {
+        Some(if let Reply::Value(found) = answer { Outcome::Found(found.map(as_value)) } else { Outcome::Done })
+    }
+
+    fn is_confirmed_read(command: &Command) -> bool {
+        command.is_get && R::RULES.has(Feature::ReadIndex)
+    }
+}
+
+fn as_value(number: u64) -> Value {
+    Value::of(&number.to_le_bytes())
+}
+
+/// What the author of a [`Raft`] has in place of an item of [`Subject`].
+fn name_in_hints(item: &str, rules: Rules) -> Option<&'static str> {
+    Some(match item {
+        "Subject::patience_ns" | "Subject::silence" if rules.counts_ticks => return None,
+        "Subject::log_membership" if rules.has(Feature::Members) => "Entry::members",
+        "Observation::snapshot_index" => "a snapshot in Log::snapshot",
+        "Outputs::hears_term" | "Subject::claim" | "Subject::says_of_leader" | "Subject::follows_leader_of" => {
+            "Raft::meaning"
+        }
+        "Outputs::respond" => "Outputs::reply",
+        "Outputs::write" => "Outputs::write",
+        "Subject::asks_first" => "Rules::pre_vote",
+        "Subject::heartbeat_ns" => "Rules::heartbeats",
+        "Subject::is_confirmed_read" => "Rules::read_index",
+        "Subject::log_entry" => "Log::entry",
+        "Subject::log_membership" => "Rules::changes_members",
+        "Subject::observe_progress" => "Raft::match_indexes",
+        "Subject::patience_ns" => "Rules::check_quorum",
+        "Subject::silence" => "Rules::sticky_leaders",
+        _ => return None,
+    })
+}

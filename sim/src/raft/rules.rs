@@ -1,0 +1,209 @@
+//! What a Raft declares about itself.
+
+use std::time::Duration;
+
+use super::backtracking::BACKTRACKING;
+use super::nanos;
+use crate::base::About;
+use crate::checkers::{CHANGES_END, LATER_TERMS, MEMBERS_SERVE, SPLIT_VOTES, STRANDED_REQUESTS};
+use crate::schedule::OperationClass;
+use crate::subject::{Options, Silence};
+
+/// The election timeouts and the features of a [`Raft`](super::Raft). Each method declares one feature, and switches on
+/// its checkers.
+///
+/// ```
+/// # use std::time::Duration;
+/// # use sim::raft::Rules;
+/// const RULES: Rules = Rules::new(Duration::from_millis(150), Duration::from_millis(300)).pre_vote().snapshots();
+/// ```
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct Rules {
+    pub(super) election_timeout_ns: (u64, u64),
+    pub(super) heartbeat_ns: Option<u64>,
+    check_quorum_ns: Option<u64>,
+    /// One bit for each [`Feature`].
+    features: u8,
+    pub(super) is_sticky: bool,
+    pub(super) has_fast_backtracking: bool,
+    has_exact_timer: bool,
+    pub(super) counts_ticks: bool,
+    has_learners: bool,
+    changes_one_member: bool,
+}
+
+/// A feature that runs can be seen to use.
+#[derive(Clone, Copy)]
+pub(super) enum Feature {
+    PreVote,
+    CheckQuorum,
+    ReadIndex,
+    Snapshots,
+    Members,
+    Transfers,
+}
+
+/// By [`Feature`]: what a run has done if it has used it.
+pub(super) const FEATURES: &[&str] = &[
+    "a pre-vote is granted",
+    "a leader without a quorum steps down",
+    "a read is answered",
+    "a snapshot is sent",
+    "a change of members is done",
+    "a leader hands over",
+];
+
+impl Rules {
+    /// A Raft with the rules of Figure 2, whose election timeouts lie between these two.
+    #[must_use]
+    pub const fn new(shortest: Duration, longest: Duration) -> Self {
+        Self {
+            election_timeout_ns: (nanos(shortest), nanos(longest)),
+            heartbeat_ns: None,
+            check_quorum_ns: None,
+            features: 0,
+            is_sticky: false,
+            has_fast_backtracking: false,
+            has_exact_timer: false,
+            counts_ticks: false,
+            has_learners: false,
+            changes_one_member: false,
+        }
+    }
+
+    /// A server begins a term only if a quorum has granted it a pre-vote (dissertation §9.6).
+    #[must_use]
+    pub const fn pre_vote(self) -> Self {
+        self.with(Feature::PreVote)
+    }
+
+    /// A leader ignores candidates, and so does a server that has heard from a leader within the shortest election
+    /// timeout. They grant neither votes nor pre-votes (dissertation §4.2.3).
+    #[must_use]
+    pub const fn sticky_leaders(self) -> Self {
+        Self { is_sticky: true, ..self }
+    }
+
+    /// A leader steps down if it has not heard from a quorum for `timeout`, and not sooner. It may take nearly as long
+    /// again to notice that (dissertation §6.2).
+    #[must_use]
+    pub const fn check_quorum(self, timeout: Duration) -> Self {
+        Self { check_quorum_ns: Some(nanos(timeout)), ..self.with(Feature::CheckQuorum) }
+    }
+
+    /// A leader answers gets without a log entry, once a quorum has confirmed that it leads. It begins its term with an
+    /// entry of its own (dissertation §6.4).
+    #[must_use]
+    pub const fn read_index(self) -> Self {
+        self.with(Feature::ReadIndex)
+    }
+
+    /// Servers compact their logs, and leaders send snapshots (§7).
+    #[must_use]
+    pub const fn snapshots(self) -> Self {
+        self.with(Feature::Snapshots)
+    }
+
+    /// An operator may [ask](super::Input::ChangeMembers) for any set of voters. The leader gets there through a joint
+    /// configuration (§6), or by steps of its own. A configuration takes effect when it is in the log.
+    #[must_use]
+    pub const fn changes_members(self) -> Self {
+        self.with(Feature::Members)
+    }
+
+    /// Like [`changes_members`](Self::changes_members), but each request adds, removes, promotes or demotes at most one
+    /// server (dissertation §4.1).
+    #[must_use]
+    pub const fn changes_one_member(self) -> Self {
+        Self { changes_one_member: true, ..self.changes_members() }
+    }
+
+    /// An operator who changes members may also ask for learners, which get the log and have no vote.
+    #[must_use]
+    pub const fn learners(self) -> Self {
+        Self { has_learners: true, ..self }
+    }
+
+    /// An operator may [ask](super::Input::Transfer) a leader to hand over to another voter (dissertation §3.10).
+    #[must_use]
+    pub const fn transfers_leadership(self) -> Self {
+        self.with(Feature::Transfers)
+    }
+
+    /// If a follower rejects entries, its leader goes back by a whole term or more, or searches by halves (§5.3).
+    #[must_use]
+    pub const fn fast_backtracking(self) -> Self {
+        Self { has_fast_backtracking: true, ..self }
+    }
+
+    /// A leader sends each member a message at least this often, also while it waits for its disk.
+    #[must_use]
+    pub const fn heartbeats(self, interval: Duration) -> Self {
+        Self { heartbeat_ns: Some(nanos(interval)), ..self }
+    }
+
+    /// A follower restarts its election timer only when it hears from its leader or grants a vote, as in Figure 2. By
+    /// default it may do so at any input but its deadline, for example at a later term.
+    #[must_use]
+    pub const fn exact_timer(self) -> Self {
+        Self { has_exact_timer: true, ..self }
+    }
+
+    /// A server measures its timeouts in ticks. It may lose ticks in a pause, or catch up on them. So the lengths of its
+    /// election timeouts, of CheckQuorum and of leader stickiness are not checked.
+    #[must_use]
+    pub const fn counts_ticks(self) -> Self {
+        Self { counts_ticks: true, ..self }
+    }
+
+    const fn with(self, feature: Feature) -> Self {
+        Self { features: self.features | 1 << feature as u8, ..self }
+    }
+
+    // ---- What follows for the simulator ----
+
+    pub(super) const fn has(self, feature: Feature) -> bool {
+        self.features & 1 << feature as u8 != 0
+    }
+
+    /// The names of the declared [`FEATURES`].
+    pub(super) fn feature_names(self) -> Vec<&'static str> {
+        let declared = FEATURES.iter().enumerate().filter(|(bit, _)| self.features & 1 << bit != 0);
+        declared.map(|(_, name)| *name).collect()
+    }
+
+    pub(super) fn operations(self) -> Vec<OperationClass> {
+        let transfers = self.has(Feature::Transfers).then_some(OperationClass::TransferLeadership);
+        transfers.into_iter().chain(self.has(Feature::Members).then_some(OperationClass::ChangeMembership)).collect()
+    }
+
+    pub(super) const fn checkers(self) -> &'static [About] {
+        const ALL: &[About] = &[CHANGES_END, LATER_TERMS, MEMBERS_SERVE, SPLIT_VOTES, STRANDED_REQUESTS, BACKTRACKING];
+        let (_, rest) = ALL.split_at(!self.has(Feature::Members) as usize);
+        rest.split_at(rest.len() - !self.has_fast_backtracking as usize).0
+    }
+
+    pub(super) const fn options(self) -> Options {
+        let mut options = Options::new().catches_up_when_idle();
+        options.has_exact_timer = self.has_exact_timer;
+        options.has_learners = self.has_learners;
+        options.changes_one_member = self.changes_one_member;
+        options
+    }
+
+    pub(super) fn checked_timeout_ns(self) -> Option<(u64, u64)> {
+        (!self.counts_ticks).then_some(self.election_timeout_ns)
+    }
+
+    /// A leader that looks back once in each timeout notices silence after up to two of them. `steady_leader` lets it step
+    /// down after half of this time, which must be less than its timeout.
+    pub(super) fn patience_ns(self) -> Option<u64> {
+        self.check_quorum_ns.filter(|_| !self.counts_ticks).map(|timeout_ns| timeout_ns.saturating_mul(2).max(2) - 2)
+    }
+
+    pub(super) fn stickiness(self) -> Option<Silence> {
+        let for_ns = self.election_timeout_ns.0;
+        (self.is_sticky && !self.counts_ticks).then_some(Silence { for_ns, outlives_restart: false })
+    }
+}

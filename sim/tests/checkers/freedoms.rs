@@ -1,0 +1,136 @@
+//! What Raft leaves open. Each test has a run that `raft-core` would never make and that is right, and a wrong run that
+//! comes close to it.
+
+use sim::LeadershipMessage::{Campaigns, Leads, WouldCampaign};
+use sim::{Candidacy, Failure, Membership, NodeId, NodeSet, Promise};
+
+use crate::checkers::puppets::Act::{
+    Both, Follows, HandsOver, IsToLead, Promises, Says, Shows, ShowsWhenWritten, Stores, Votes, WouldVote,
+};
+use crate::checkers::puppets::{ACT_NS, Act, Manners, play, play_from, play_with, play_with_duties, shows};
+use crate::checkers::verdicts::{N1, N2, N3};
+use crate::checkers::whole_runs::{elected, one_commit, then, two_commits};
+
+fn checker(failure: Option<Failure>) -> String {
+    failure.map_or_else(|| "nobody".to_owned(), |failure| failure.checker)
+}
+
+fn both(first: Act, second: Act) -> Act {
+    Both(Box::new([first, second]))
+}
+
+fn only_n1() -> Membership {
+    Membership { voters: NodeSet::default().with(N1), ..Membership::default() }
+}
+
+#[test]
+fn a_leader_with_a_snapshot_may_say_that_its_log_has_changed_from_the_start() {
+    let leads = |terms| shows(1).voted_for(N1).leads().log(terms).committed(2).applied(2).compacted(1);
+    let goes_on_with =
+        |terms| play(then(two_commits(), [(N1, Shows(leads(&[1, 1, 1]))), (N1, Shows(leads(terms).vaguely()))]));
+    assert_eq!(goes_on_with(&[1, 1, 1, 1]), None);
+    assert_eq!(checker(goes_on_with(&[1, 1])), "leader_append_only");
+}
+
+#[test]
+fn a_lone_voter_may_compact_an_entry_in_the_step_after_its_write() {
+    let leads = || shows(1).voted_for(N1).leads().goes_by(only_n1());
+    let compacts = |index| {
+        let appends = both(Shows(leads().log(&[1])), Stores(1, &[1]));
+        let later = leads().log(&[1, 1][..index as usize]).committed(index).applied(index).compacted(index);
+        let acts = vec![(N1, Votes(1, Some(N1))), (N1, Shows(leads())), (N1, both(appends, ShowsWhenWritten(later)))];
+        play_from(Some(only_n1()), acts)
+    };
+    assert_eq!(compacts(1), None);
+    assert_eq!(checker(compacts(2)), "snapshots", "it has never had a second entry");
+}
+
+#[test]
+fn a_lone_voter_may_lead_before_its_vote_is_durable() {
+    let leads = || vec![(N1, Votes(0, None)), (N1, Shows(shows(1).voted_for(N1).leads().goes_by(only_n1())))];
+    assert_eq!(play_from(Some(only_n1()), leads()), None);
+    assert_eq!(checker(play_with_duties(only_n1(), leads())), "election_safety", "it has promised to wait");
+}
+
+#[test]
+fn a_node_may_learn_of_a_commit_and_win_an_election_between_two_observations() {
+    let wins = |before| {
+        let votes = [(N2, Votes(2, Some(N2))), (N3, Votes(2, Some(N2)))];
+        play(then(then(before, votes), [(N2, Shows(shows(2).voted_for(N2).leads().log(&[1]).committed(1)))]))
+    };
+    assert_eq!(wins(one_commit()), None);
+    let uncommitted = then(elected(N1, 1, N2, &[1]), [N1, N2, N3].map(|node| (node, Stores(1, &[1]))));
+    assert_eq!(checker(wins(uncommitted)), "commit_rule");
+}
+
+#[test]
+fn a_late_rejection_may_lower_a_next_index_to_the_match_index() {
+    let acts = || then(elected(N1, 1, N2, &[1]), [(N1, Follows(N2, 1, 1))]);
+    assert_eq!(play(acts()), None);
+    assert_eq!(checker(play_with_duties(Membership::of_all(3), acts())), "progress_order");
+}
+
+#[test]
+fn a_removed_leader_may_lead_until_it_applies_its_removal() {
+    let others = Membership { voters: NodeSet::all(3).without(N1), ..Membership::default() };
+    let leads = || shows(1).voted_for(N1).leads();
+    let applies = |index| {
+        let mut acts = elected(N1, 1, N2, &[1]);
+        acts.extend([N1, N2, N3].map(|node| (node, Votes(1, Some(N1)))));
+        acts.extend([N1, N2, N3].map(|node| (node, Stores(1, &[1, 1]))));
+        acts.push((N1, Shows(leads().log(&[1]).committed(1).applied(1).goes_by(Membership::of_all(3)))));
+        acts.push((N1, Shows(leads().log(&[1, 1]).holds(2, others).committed(2).applied(1))));
+        acts.push((N1, Shows(leads().log(&[1, 1]).holds(2, others).committed(2).applied(index))));
+        play_from(Some(Membership::of_all(3)), acts)
+    };
+    assert_eq!(applies(1), None);
+    assert_eq!(checker(applies(2)), "membership");
+}
+
+#[test]
+fn a_handover_may_leave_after_the_leader_has_appended_more() {
+    let acknowledges =
+        [(N2, Shows(shows(1).voted_for(N1).log(&[1]))), (N2, Promises(Promise::Log { term: 1, index: 1 }))];
+    let appends = (N1, Shows(shows(1).voted_for(N1).leads().log(&[1, 1]).committed(1)));
+    let hands_over = |acts| play(then(then(then(one_commit(), acknowledges.clone()), acts), [(N1, HandsOver(1, N2))]));
+    assert_eq!(hands_over([(N2, IsToLead), appends.clone()]), None);
+    assert_eq!(checker(hands_over([appends, (N2, IsToLead)])), "handovers");
+}
+
+// ---- Leader stickiness ----
+
+const STICKY: Manners = Manners {
+    silence_ns: Some(100 * ACT_NS),
+    has_leases: false,
+    asks_first: false,
+    patience_ns: None,
+    election_timeout_ns: None,
+    heartbeat_ns: None,
+};
+const HEARTBEAT: (NodeId, Act) = (N1, Says(Leads(1), N2));
+const REQUEST: (NodeId, Act) = (N3, Says(WouldCampaign(Candidacy { term: 2, last: (0, 0) }), N2));
+const GRANT: (NodeId, Act) = (N2, WouldVote(2, N3));
+
+#[test]
+fn a_pre_vote_that_was_granted_before_a_leader_was_heard_may_leave_after_that() {
+    assert_eq!(play_with(STICKY, vec![REQUEST, HEARTBEAT, GRANT]), None);
+    assert_eq!(play_with(STICKY, vec![REQUEST, REQUEST, HEARTBEAT, REQUEST, GRANT, GRANT]), None);
+    assert_eq!(checker(play_with(STICKY, vec![HEARTBEAT, REQUEST, GRANT])), "silence");
+    assert_eq!(checker(play_with(STICKY, vec![REQUEST, GRANT, HEARTBEAT, REQUEST, GRANT])), "silence");
+}
+
+#[test]
+fn a_later_term_ends_stickiness_unless_leases_rely_on_it() {
+    let acts = |hears_of_term_2: bool| {
+        let asks = (N3, Says(Campaigns(Candidacy { term: 3, last: (0, 0) }), N2));
+        let votes = [
+            (N2, Votes(3, Some(N3))),
+            (N2, Shows(shows(3).voted_for(N3))),
+            (N2, Promises(Promise::Vote { term: 3, candidate: N3 })),
+        ];
+        then(vec![HEARTBEAT, (N2, Shows(shows(1 + u64::from(hears_of_term_2)))), asks], votes)
+    };
+    assert_eq!(play_with(STICKY, acts(true)), None);
+    assert_eq!(checker(play_with(STICKY, acts(false))), "silence");
+    assert_eq!(checker(play_with(Manners { has_leases: true, ..STICKY }, acts(true))), "silence");
+}

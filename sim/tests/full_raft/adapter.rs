@@ -1,0 +1,175 @@
+//! Connects that Raft to `sim::raft`.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use sim::raft::{
+    self, ChangeOutcome, Input, Log, Meaning, Membership, NodeId, NodeSet, Outputs, RequestId, Role, Rules,
+};
+
+use super::bug::ALL;
+use super::raft::{Body, Changed, Config, Data, ELECTION, Effect, Entry, HEARTBEAT, Id, Machine, Message, Raft, Reply};
+use super::raft::{Save, State, Store, Tuning};
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Kv([Option<u64>; 3]);
+
+impl Machine for Kv {
+    fn apply(&mut self, put: Option<(u8, u64)>) {
+        if let Some((key, value)) = put {
+            self.0[usize::from(key)] = Some(value);
+        }
+    }
+
+    fn get(&self, key: u8) -> Option<u64> {
+        self.0[usize::from(key)]
+    }
+}
+
+fn config(voters: NodeSet, learners: NodeSet) -> Config {
+    Config { voters: voters.iter().map(|id| id.0).collect(), learners: learners.iter().map(|id| id.0).collect() }
+}
+
+fn membership(config: &Config) -> Membership {
+    let set = |ids: &BTreeSet<Id>| ids.iter().fold(NodeSet::default(), |set, id| set.with(NodeId(*id)));
+    Membership { voters: set(&config.voters), learners: set(&config.learners), ..Membership::default() }
+}
+
+impl Log for Store<Kv> {
+    fn term_and_vote(&self) -> (u64, Option<NodeId>) {
+        (self.term, self.vote.map(NodeId))
+    }
+
+    fn snapshot(&self) -> (u64, u64) {
+        self.snapshot.last
+    }
+
+    fn last_index(&self) -> u64 {
+        self.last().1
+    }
+
+    fn entry(&self, index: u64) -> raft::Entry {
+        match self.get(index).expect("an index of the log") {
+            Entry(term, Data::Noop) => raft::Entry::other(*term),
+            Entry(term, Data::Put(_, value)) => raft::Entry::put(*term, *value),
+            Entry(term, Data::Config(config)) => raft::Entry::members(*term, membership(config)),
+        }
+    }
+}
+
+impl raft::Disk for Store<Kv> {
+    type Write = Save<Kv>;
+
+    fn write(&mut self, save: &Save<Kv>) {
+        self.save(save);
+    }
+}
+
+impl raft::Raft for Raft<Kv> {
+    /// The number of a mistake, or 0.
+    type Settings = usize;
+    type Message = Message<Kv>;
+    type Disk = Store<Kv>;
+
+    const RULES: Rules = {
+        let (shortest, longest) = (Duration::from_nanos(ELECTION.0), Duration::from_nanos(ELECTION.1));
+        let rules = Rules::new(shortest, longest).pre_vote().sticky_leaders().check_quorum(longest).read_index();
+        rules.heartbeats(Duration::from_nanos(HEARTBEAT)).fast_backtracking().snapshots().changes_members().learners()
+    };
+
+    fn start(start: raft::Start<'_, usize>, disk: &Store<Kv>) -> Self {
+        let (snapshot_every, batch) = (sim::knob("snapshot every", 20, 3), sim::knob("batch", 64, 2));
+        let (tuning, mut random) = (Tuning { snapshot_every, batch, bug: ALL[*start.settings] }, start.random);
+        let (first, now) = (config(start.voters, NodeSet::default()), start.now.as_nanos() as u64);
+        Self::new(start.id.0, first, disk.clone(), tuning, now, Box::new(move || random.within(ELECTION)))
+    }
+
+    fn step(&mut self, now: Duration, input: Input<Message<Kv>>, out: &mut Outputs<Self>) {
+        self.set_time(now.as_nanos() as u64);
+        let ticket = |id: RequestId| u64::from(id.client) << 32 | u64::from(id.number);
+        match input {
+            Input::Message(from, message) => self.receive(from.0, message),
+            Input::Get(id, key) => self.get(ticket(id), key),
+            Input::Put(id, key, value) => self.put(ticket(id), key, value),
+            Input::ChangeMembers(goal) => self.change(config(goal.voters, goal.learners)),
+            Input::Written => self.saved(),
+            Input::Deadline => self.tick(),
+            _ => {}
+        }
+        self.compact();
+        drain(self, out);
+    }
+
+    fn write_failed(&mut self, _: Duration, out: &mut Outputs<Self>) -> bool {
+        let goes_on = self.save_failed();
+        drain(self, out);
+        goes_on
+    }
+
+    fn deadline(&self) -> Option<Duration> {
+        Some(Duration::from_nanos(self.deadline))
+    }
+
+    fn meaning(message: &Message<Kv>) -> (u64, Meaning) {
+        let meaning = match message.body {
+            Body::PreVote { last } => Meaning::AsksPreVote(last.0, last.1),
+            Body::PreVoted { yes: true } => Meaning::GrantsPreVote,
+            Body::Vote { last } => Meaning::AsksVote(last.0, last.1),
+            Body::Voted { yes: true } => Meaning::GrantsVote,
+            Body::PreVoted { .. } | Body::Voted { .. } | Body::Stale => Meaning::Refuses,
+            Body::Append { prev, .. } => Meaning::Appends(prev.1),
+            Body::Ping { .. } => Meaning::Leads,
+            Body::Install(_) => Meaning::SendsSnapshot,
+            Body::Ack { index } => Meaning::Acknowledges(index),
+            Body::Nack { .. } | Body::Pong { .. } => Meaning::Follows,
+        };
+        (message.term, meaning)
+    }
+
+    fn log(&self) -> &impl Log {
+        &self.store
+    }
+
+    fn status(&self) -> (Role, u64, u64) {
+        let role = match self.state {
+            State::Follower => Role::Follower,
+            State::Asking => Role::PreCandidate,
+            State::Candidate => Role::Candidate,
+            State::Leader => Role::Leader,
+        };
+        (role, self.commit, self.commit)
+    }
+
+    fn value(&self, key: u8) -> Option<u64> {
+        self.machine.get(key)
+    }
+
+    fn members(&self) -> Option<Membership> {
+        Some(membership(&self.config))
+    }
+
+    fn match_indexes(&self) -> impl Iterator<Item = (NodeId, u64)> {
+        self.peers.iter().map(|(id, peer)| (NodeId(*id), peer.matched))
+    }
+}
+
+fn drain(raft: &mut Raft<Kv>, out: &mut Outputs<Raft<Kv>>) {
+    for effect in raft.effects.drain(..) {
+        match effect {
+            Effect::Send(to, message) => out.send(NodeId(to), message),
+            Effect::Save(save) => out.write(save),
+            Effect::Changed(Changed::Done) => out.end_change(ChangeOutcome::Done),
+            Effect::Changed(Changed::Refused) => out.end_change(ChangeOutcome::Refused),
+            Effect::Changed(Changed::Abandoned) => out.end_change(ChangeOutcome::Unknown),
+            Effect::Reply(ticket, reply) => {
+                let reply = match reply {
+                    Reply::Written => raft::Reply::Stored,
+                    Reply::Value(found) => raft::Reply::Value(found),
+                    Reply::NotLeader(leader) => raft::Reply::NotLeader(leader.map(NodeId)),
+                    Reply::Unknown => raft::Reply::Unknown,
+                };
+                out.reply(RequestId { client: (ticket >> 32) as u16, number: ticket as u32 }, reply);
+            }
+        }
+    }
+}

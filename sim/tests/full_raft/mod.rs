@@ -1,0 +1,77 @@
+//! `sim::raft`, with a model-written Raft that has snapshots, reads and changes of members, and one mistake at a time.
+
+mod adapter;
+mod bug;
+mod lone_voter;
+mod raft;
+
+use sim::plan::{Operation, TimedOperation};
+use sim::raft::{Node, NodeSet, scenario};
+use sim::run::run_seed;
+use sim::{Failure, Nemesis, Outside, Scenario};
+
+use self::bug::Bug;
+use crate::harness::healed::{FAULTS_END_NS, MS, healed, plan};
+
+type Server = Node<raft::Raft<adapter::Kv>>;
+
+fn first_failure(scenario: &Scenario<Server>, seeds: u64) -> Option<Failure> {
+    (0..seeds).find_map(|seed| run_seed(scenario, seed).expect("a plan").failure)
+}
+
+#[test]
+fn the_raft_passes_and_so_do_its_correct_variants() {
+    for variant in [Bug::None, Bug::KeepsQueuedGrants, Bug::NewTermEndsStickiness] {
+        sim::check(&scenario::<Server>(Nemesis::raft(), variant as usize), 6);
+    }
+}
+
+#[test]
+fn the_defaults_find_each_of_these_mistakes() {
+    for (bug, words) in [
+        (Bug::VoterForgetsSnapshotTerm, "election_restriction: "),
+        (Bug::RemovedLeaderCountsItself, "durability: "),
+        (Bug::EarlyReadDropped, "liveness: "),
+        (Bug::DeposedForgetsWriters, "liveness: "),
+        (Bug::FailedWriteTruncates, "leader_append_only: "),
+        (Bug::StepsBackByOne, "backtracking: "),
+        (Bug::ChangeDroppedSilently, "changes_end: ChangeNotDone"),
+        (Bug::NeverChanges, "changes_end: ChangeNotDone"),
+        (Bug::LateWriteConfirms, "promises: "),
+    ] {
+        let failure = first_failure(&scenario(Nemesis::raft(), bug as usize), 300);
+        assert!(failure.as_ref().is_some_and(|it| it.signature.starts_with(words)), "{bug:?}: {failure:?}");
+    }
+}
+
+#[test]
+fn a_follower_must_catch_up_while_nobody_writes() {
+    let scenario = scenario::<Server>(Nemesis::raft(), Bug::SnapshotNeverResent as usize);
+    let mut failures = (0..300).filter_map(|seed| run_seed(&scenario, seed).expect("a plan").failure);
+    assert!(failures.any(|failure| failure.signature.starts_with("liveness: FollowerStuck")));
+}
+
+#[test]
+fn a_follower_catches_up_on_thousands_of_entries() {
+    let scenario = scenario::<Server>(Nemesis::raft(), Bug::None as usize);
+    let is_long_absence =
+        |seed: &u64| scenario.plan(*seed).faults.len() == 2 && scenario.plan(*seed).operations.is_empty();
+    let reports = (0..2_000).filter(is_long_absence).map(|seed| run_seed(&scenario, seed).expect("a plan"));
+    let mut reports = reports.inspect(|report| assert_eq!(report.failure, None));
+    assert!(reports.any(|report| report.totals.commits > 1_000 && report.totals.recoveries == 1));
+}
+
+#[test]
+fn a_change_from_the_time_of_the_faults_may_leave_no_working_quorum() {
+    let is_excused = |seed: &u64| {
+        let mut plan = plan(5, Bug::None as usize, &[Outside::Down]);
+        plan.heal.iter_mut().for_each(|heal| heal.election_timeout_ns = raft::ELECTION);
+        let operation = Operation::ChangeMembership { voters: NodeSet(0b1), learners: NodeSet(0) };
+        plan.operations.push(TimedOperation { at_ns: FAULTS_END_NS - MS, operation });
+        let (world, _) = healed::<Server>(plan, *seed);
+        assert_eq!(world.failure(), None, "seed {seed}");
+        let mut changes = world.records().iter().flat_map(|record| &record.changes);
+        changes.any(|change| change.to_string().contains("leaves no working quorum"))
+    };
+    assert!((0..40).filter(is_excused).count() > 0);
+}
