@@ -194,8 +194,8 @@ impl ElectionTimeouts {
         timer.may_wait(now_ns);
     }
 
-    /// True if `node` may certainly sleep until `deadline_ns`. Otherwise [`check_sleeps`](Self::check_sleeps) must decide, once all
-    /// events up to now have been reported.
+    /// True if `node` may certainly sleep until `deadline_ns`. Otherwise [`check_sleeps`](Self::check_sleeps) must
+    /// decide, once all events up to now have been reported.
     #[inline]
     pub(crate) fn may_sleep(&self, node: NodeId, deadline_ns: u64) -> bool {
         deadline_ns <= self.timers[node].latest_ns

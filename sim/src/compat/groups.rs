@@ -89,8 +89,8 @@ pub(crate) fn single_nodes() -> Groups {
 }
 
 impl Fault {
-    /// The same fault, in which `NodeId(k)` stands for the nodes in `groups[k]`. That is how a plan names a node after the seventh.
-    /// A fault that names no set of nodes stays as it is.
+    /// The same fault, in which `NodeId(k)` stands for the nodes in `groups[k]`. That is how a plan names a node after
+    /// the seventh. A fault that names no set of nodes stays as it is.
     ///
     /// ```
     /// use sim::faults::Fault;

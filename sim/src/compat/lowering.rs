@@ -151,7 +151,8 @@ impl TimedFault {
 }
 
 impl Fault {
-    /// Its effect, hosts and length. Only a [`Step`](Self::Step) gets a role here. `None` for what is no step of its own.
+    /// Its effect, hosts and length. Only a [`Step`](Self::Step) gets a role here. `None` for what is no step of its
+    /// own.
     pub(crate) fn injection(&self) -> Option<Injection> {
         match self {
             Self::Step(step) => Some(step.injection()),

@@ -26,8 +26,8 @@ impl Named {
     }
 }
 
-/// Asserts that `condition` is true in some run of the campaign. Use it to show that the runs reach the case that a test is
-/// about.
+/// Asserts that `condition` is true in some run of the campaign. Use it to show that the runs reach the case that a
+/// test is about.
 ///
 /// ```
 /// # let (retries, is_duplicate) = (0, false);
@@ -35,10 +35,10 @@ impl Named {
 /// sim::sometimes(is_duplicate, "duplicate request");
 /// ```
 ///
-/// `name` is one of the protocol's [`FEATURES`](crate::Subject::FEATURES), and a true condition counts as one use of it. A
-/// campaign of more than one run fails if the condition was never true. In a [standard](crate::Scenario::standard)
-/// scenario, it also fails if no run got to the assertion. For a rare case, add the name to
-/// [`MARKS`](crate::Subject::MARKS) too. Outside a run this function does nothing.
+/// `name` is one of the protocol's [`FEATURES`](crate::Subject::FEATURES), and a true condition counts as one use of
+/// it. A campaign of more than one run fails if the condition was never true. In a
+/// [standard](crate::Scenario::standard) scenario, it also fails if no run got to the assertion. For a rare case, add
+/// the name to [`MARKS`](crate::Subject::MARKS) too. Outside a run this function does nothing.
 ///
 /// # Panics
 /// In a run, if `name` is not among the features.

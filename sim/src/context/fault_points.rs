@@ -37,7 +37,8 @@ impl FaultPoints {
     }
 }
 
-/// A fault point, as in FoundationDB: returns true now and then, so that your code can take a path that is legal but rare.
+/// A fault point, as in FoundationDB: returns true now and then, so that your code can take a path that is legal but
+/// rare.
 ///
 /// ```
 /// # let mut batch_size = 1_000;
@@ -73,9 +74,10 @@ pub fn buggify(name: &'static str) -> bool {
 /// # assert_eq!(most_batch_bytes, 2 << 20);
 /// ```
 ///
-/// It returns `small` in about one run in five of a scenario [with fault points](crate::Scenario::with_buggify), and `usual`
-/// otherwise and outside a run. The result is the same on all nodes and for the whole run, also after the faults. So the protocol must
-/// work and make progress with `small`. Timelines name the small knobs, and shrinking keeps only those that a failure needs.
+/// It returns `small` in about one run in five of a scenario [with fault points](crate::Scenario::with_buggify), and
+/// `usual` otherwise and outside a run. The result is the same on all nodes and for the whole run, also after the
+/// faults. So the protocol must work and make progress with `small`. Timelines name the small knobs, and shrinking
+/// keeps only those that a failure needs.
 #[must_use]
 pub fn knob<T>(name: &'static str, usual: T, small: T) -> T {
     RunContext::try_with(|context| context.fault_points.is_used = true);

@@ -371,7 +371,8 @@ findings! {
              long settled",
         UnendedOperation { node: Host }
             "{node} has not said what became of an operation that it was asked for, and the core has long settled",
-        ExcusedNoQuorum { healed: Hosts, membership: Members } "the faults explain it: {healed} is no quorum of {membership}",
+        ExcusedNoQuorum { healed: Hosts, membership: Members }
+            "the faults explain it: {healed} is no quorum of {membership}",
         ExcusedLostCommits { healed: Hosts } "the faults explain it: nobody of {healed} has all that is committed",
         ExcusedNoCandidate { healed: Hosts }
             "no voter of {healed} can win against those with later logs, so a server without a vote must campaign",

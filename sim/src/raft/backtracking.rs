@@ -21,7 +21,8 @@ struct Search {
 }
 
 impl Backtracking {
-    /// The leader of `term` sends `follower` the entries after `index`. Says what is wrong if that is one step too many.
+    /// The leader of `term` sends `follower` the entries after `index`. Says what is wrong if that is one step too
+    /// many.
     ///
     /// Only an index below all earlier ones is a step. So lost, repeated and pipelined messages do not count.
     pub(super) fn check(&mut self, follower: NodeId, term: u64, index: u64) -> Result<(), String> {

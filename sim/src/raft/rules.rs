@@ -150,8 +150,8 @@ impl Rules {
         Self { has_exact_timer: true, ..self }
     }
 
-    /// A server measures its timeouts in ticks. It may lose ticks in a pause, or catch up on them. So the lengths of its
-    /// election timeouts, of CheckQuorum and of leader stickiness are not checked.
+    /// A server measures its timeouts in ticks. It may lose ticks in a pause, or catch up on them. So the lengths of
+    /// its election timeouts, of CheckQuorum and of leader stickiness are not checked.
     #[must_use]
     pub const fn counts_ticks(self) -> Self {
         Self { counts_ticks: true, ..self }
@@ -196,8 +196,8 @@ impl Rules {
         (!self.counts_ticks).then_some(self.election_timeout_ns)
     }
 
-    /// A leader that looks back once in each timeout notices silence after up to two of them. `steady_leader` lets it step
-    /// down after half of this time, which must be less than its timeout.
+    /// A leader that looks back once in each timeout notices silence after up to two of them. `steady_leader` lets it
+    /// step down after half of this time, which must be less than its timeout.
     pub(super) fn patience_ns(self) -> Option<u64> {
         self.check_quorum_ns.filter(|_| !self.counts_ticks).map(|timeout_ns| timeout_ns.saturating_mul(2).max(2) - 2)
     }

@@ -103,7 +103,8 @@ pub enum Calls {
     Syncs,
     /// All of a server that the user's probe calls the leader.
     OfLeader,
-    /// Those of the kind that has this number in the [machine](crate::subject::Machine::with_awaited_call). Shrinking writes it.
+    /// Those of the kind that has this number in the [machine](crate::subject::Machine::with_awaited_call). Shrinking
+    /// writes it.
     OfKind(u32),
     /// Those that empty, shorten or remove a file. Its old contents are then gone, and the new ones are not yet there.
     Cuts,

@@ -85,7 +85,8 @@ fn remove_nodes(tries: &mut Tries<'_>, mut failing: FailingRun) -> FailingRun {
     failing
 }
 
-/// Takes as many hosts as possible out of each fault. Where single steps are removed, a small cluster needs no such pass.
+/// Takes as many hosts as possible out of each fault. Where single steps are removed, a small cluster needs no such
+/// pass.
 pub(super) fn narrow_hosts(tries: &mut Tries<'_>, mut failing: FailingRun) -> FailingRun {
     if failing.schedule.subject().platform.shrinks_steps && usize::from(failing.schedule.nodes) <= MAX_NODES {
         return failing;

@@ -23,7 +23,8 @@ pub(crate) struct Platform {
     pub(crate) has_clients_on_nodes: bool,
     /// True if a run that does not repeat itself shows a limit of the simulator, and no mistake of the subject.
     pub(crate) promises_determinism: bool,
-    /// True if nodes use the models of sockets and files whatever the subject declares, and their disks can be exported.
+    /// True if nodes use the models of sockets and files whatever the subject declares, and their disks can be
+    /// exported.
     pub(crate) has_kernel: bool,
 
     // ---- Reports ----
@@ -50,8 +51,8 @@ pub(crate) struct Platform {
     pub(crate) sample: (usize, usize),
     /// After the faults, a condition must stay true for the bound divided by this number.
     pub(crate) stable_part: u64,
-    /// True if recovery is checked at length: with rounds of requests, goals from the time of the faults, and sometimes for the
-    /// whole bound.
+    /// True if recovery is checked at length: with rounds of requests, goals from the time of the faults, and sometimes
+    /// for the whole bound.
     pub(crate) has_long_recovery: bool,
     /// True if recovery begins with a read of every key that was written, and needs a write to succeed.
     pub(crate) reads_all_keys: bool,

@@ -14,10 +14,10 @@ use crate::schedule::WriteError;
 /// [`Input::Written`].
 ///
 /// While a write is unfinished, the node does nothing else. Inputs wait in order, and deadlines pass without being
-/// noticed. A crash then loses the rest of the step, and may lose the write. Until the whole step is done, the checkers see the
-/// state from before the step. There is one exception: an answer to a client and a
-/// [snapshot](Disk::stores_snapshot) are judged by the state after the step, but without the commits of entries that are
-/// still to be written.
+/// noticed. A crash then loses the rest of the step, and may lose the write. Until the whole step is done, the checkers
+/// see the state from before the step. There is one exception: an answer to a client and a
+/// [snapshot](Disk::stores_snapshot) are judged by the state after the step, but without the commits of entries that
+/// are still to be written.
 #[derive(Clone, Debug)]
 pub struct Synchronous<S: Subject> {
     core: S,

@@ -3,7 +3,8 @@
 use crate::base::{MAX_HOSTS, Names, NodeId};
 use crate::findings::Concerns;
 
-/// Adds the hosts, terms and indexes that `text` mentions. Hosts have these `names`, or are called `n1`, `n2` and so on.
+/// Adds the hosts, terms and indexes that `text` mentions. Hosts have these `names`, or are called `n1`, `n2` and so
+/// on.
 pub(super) fn add(text: &str, names: &Names, all: &mut Concerns) {
     let is_in_name = |one: char| one.is_ascii_alphanumeric() || matches!(one, '-' | '_' | '.');
     for word in text.split(|one| !is_in_name(one)) {

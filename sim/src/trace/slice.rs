@@ -277,8 +277,8 @@ impl<'a> Search<'a> {
         }
     }
 
-    /// Adds the arrival and the answer of `call`, and those of the request that wrote its value. Leaves out events after
-    /// `until`.
+    /// Adds the arrival and the answer of `call`, and those of the request that wrote its value. Leaves out events
+    /// after `until`.
     fn add_call(&mut self, call: &Call, until: u64) {
         let own = call.events.into_iter().flatten();
         let is_of_writer = |record: &&Record| call.writer.is_some() && record.request() == call.writer;

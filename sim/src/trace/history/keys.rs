@@ -339,7 +339,8 @@ mod tests {
         history
     }
 
-    /// The clients of the main calls. Each row is a client with one call: what it writes or sees, its arrival and its answer.
+    /// The clients of the main calls. Each row is a client with one call: what it writes or sees, its arrival and its
+    /// answer.
     fn main_clients(rows: &[(bool, &str, u64, u64)]) -> Vec<u16> {
         let mut history = History::default();
         let id = |client| RequestId { client, number: 0 };

@@ -6,8 +6,8 @@ use crate::subject::AnyAdapter;
 use crate::trace::{Change, Source, What};
 use crate::world::{Checked, Event, NEVER, Observer, Simulator};
 
-/// `fault` is the number of an entry of the schedule, or [`FOR_GOOD`](crate::world::nodes::host::FOR_GOOD). A node that it
-/// takes down or pauses comes back when the same fault ends.
+/// `fault` is the number of an entry of the schedule, or [`FOR_GOOD`](crate::world::nodes::host::FOR_GOOD). A node that
+/// it takes down or pauses comes back when the same fault ends.
 impl<O: Observer> Simulator<O> {
     // ---- Crashes ----
 

@@ -1,4 +1,5 @@
-//! Follows the steps of the schedule: when each fault begins to wait, is injected, and ends. `number` is that of an entry.
+//! Follows the steps of the schedule: when each fault begins to wait, is injected, and ends. `number` is that of an
+//! entry.
 
 use crate::schedule::{Effect, Entry, FaultClass, Injection};
 use crate::subject::AnyAdapter;

@@ -18,7 +18,8 @@ use crate::world::{Observer, Simulator};
 /// [given it up](crate::Outputs::give_up_operation), had another operation open, or failed before it ended the operation.
 pub const CHANGES_END: About = About {
     name: "changes_end",
-    property: "an accepted change of members reaches its goal after the faults, or is reported as given up; one that is reported as done is committed",
+    property: "an accepted change of members reaches its goal after the faults, or is reported as given up; one \
+               that is reported as done is committed",
 };
 
 /// The changes of members that operators have asked for. Empty unless the subject has the checker.

@@ -1,5 +1,5 @@
-//! The healed phase ([`RecoveryPhase`]): one quorum of nodes, the healed set, works normally from here on, and all other nodes
-//! stay broken. The healed set must elect a leader and commit within a bound, and then stay as it is.
+//! The healed phase ([`RecoveryPhase`]): one quorum of nodes, the healed set, works normally from here on, and all
+//! other nodes stay broken. The healed set must elect a leader and commit within a bound, and then stay as it is.
 //!
 //! | What | Files |
 //! |---|---|

@@ -18,8 +18,8 @@ pub(crate) struct HealedPhase {
     /// Nodes without a vote that are not in the healed set and work normally too
     /// ([`Connected`](crate::schedule::OutsideState::Connected)).
     pub(crate) bystanders: NodeSet,
-    /// Voters outside the healed set that are connected and whose [disk hangs](crate::schedule::OutsideState::HungDisk).
-    /// One of them may lead at first.
+    /// Voters outside the healed set that are connected and whose [disk
+    /// hangs](crate::schedule::OutsideState::HungDisk). One of them may lead at first.
     pub(crate) hung: NodeSet,
     /// True if the plan allows bystanders.
     pub(crate) may_have_bystanders: bool,

@@ -30,7 +30,8 @@ pub(crate) struct EarlierRequests {
     unserved: BTreeMap<RequestId, Target>,
     /// Since the last success: 1 for each request that is open, and 2 for each that was refused or given up.
     failures: BTreeMap<Target, u32>,
-    /// The keys that requests may have changed, in order. Only if all are [read](crate::subject::Platform::reads_all_keys).
+    /// The keys that requests may have changed, in order. Only if all are
+    /// [read](crate::subject::Platform::reads_all_keys).
     written: Vec<u64>,
 }
 
