@@ -113,12 +113,31 @@ fn fits(ops: &[Op], seen: &[(&Op, u64, u64)], log: &[(u64, u64)], rules: Rules) 
             .chain(append_of(value))
             .any(|op| precedes(op, later))
     };
+    // True if a client has seen what is at this position, or that nothing is there.
+    let is_seen = |position: u64| {
+        let has_passed = |op: &Op| {
+            let Action::Poll { mut from } = op.action else { return false };
+            events(op).iter().any(|event| {
+                let before = from;
+                from = event.resumes_at(before);
+                !matches!(event, Event::Truncated { .. }) && (before..from).contains(&position)
+            })
+        };
+        seen.iter().any(|seen| seen.1 == position) || ops.iter().any(has_passed)
+    };
+    let is_first_copy = |at: u64, value: u64| {
+        (0..=at).all(is_seen) && log.iter().all(|&(other_at, other)| other != value || other_at >= at)
+    };
     let entry_fits = |&(position, value): &(u64, u64)| {
         let Some(append) = append_of(value) else { return false };
         let is_ordered = |&(at, other): &(u64, u64)| match (at == position, other == value) {
             (true, is_same) => is_same,
             (false, true) => may_repeat,
-            (false, false) => may_repeat || at < position || !is_known_before(other, append),
+            (false, false) if may_repeat => {
+                let is_acknowledged = append_of(other).is_some_and(|op| precedes(op, append));
+                at < position || !is_acknowledged || !is_first_copy(at, other)
+            }
+            (false, false) => at < position || !is_known_before(other, append),
         };
         !append.has_failed()
             && log.iter().all(is_ordered)
