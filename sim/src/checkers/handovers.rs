@@ -59,7 +59,8 @@ impl Observer for Checker {
             return Ok(());
         }
         let acknowledged = cluster.view.nodes[to].acknowledged.in_term(term);
-        if cluster.view.asked_transfers[to].is_some_and(|(asked_in, last)| asked_in == term && acknowledged >= last) {
+        let was_right = |&(asked_in, voter, last): &_| (asked_in, voter) == (term, to) && acknowledged >= last;
+        if cluster.view.asked_transfers.iter().any(was_right) {
             return Ok(());
         }
         check_to_voter(node, to, membership)?;

@@ -42,9 +42,7 @@ impl<O: Observer> Simulator<O> {
             && self.cluster.membership_of(leader).is_voter(to)
         {
             let seen = *self.cluster.seen(leader);
-            let asked = &mut self.cluster.view.asked_transfers[to];
-            asked.take_if(|(term, _)| *term < seen.term_and_vote.term);
-            asked.get_or_insert((seen.term_and_vote.term, seen.last_index));
+            self.cluster.view.asked_transfers.push((seen.term_and_vote.term, to, seen.last_index));
         }
     }
 

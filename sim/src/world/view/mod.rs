@@ -162,9 +162,9 @@ pub(crate) struct View {
     pub(crate) vote_request: Option<VoteRequest>,
     /// Empty in a search.
     pub(crate) open_votes: OpenVotes,
-    /// By voter: the last term in which a leader was asked to hand over to it, and where the leader's log ended at the
-    /// first such request. Empty in a search.
-    pub(crate) asked_transfers: PerNode<Option<(u64, u64)>>,
+    /// Each request to hand over to a voter: the leader's term, the voter, and where the leader's log ended then. Empty
+    /// in a search.
+    pub(crate) asked_transfers: Vec<(u64, NodeId, u64)>,
 }
 
 impl View {
@@ -267,7 +267,7 @@ impl View {
             leader_contacts: LeaderContacts::default(),
             vote_request: None,
             open_votes: OpenVotes::default(),
-            asked_transfers: PerNode::default(),
+            asked_transfers: Vec::new(),
         }
     }
 
