@@ -4,7 +4,8 @@ use std::process::ExitCode;
 
 use super::output::warn;
 use super::protocol::Outcome;
-use crate::base::{Failure, FailureKind, LIMIT, UNDECIDED};
+use crate::base::failure::UNDECIDED;
+use crate::base::{Failure, FailureKind, LIMIT};
 
 /// Nothing failed.
 pub(super) const CLEAN: u8 = 0;

@@ -144,7 +144,13 @@ impl TimedFault {
                 let sizes = outer.groups.iter().map(|group| group.len());
                 (sizes.sum::<usize>() > outer.hosts().len()).then(|| "a node is in two groups of one fault".to_owned())
             }),
-            Fault::Step(step) => unknown(step.injection().named()),
+            Fault::Step(step) => {
+                let fault = step.injection();
+                let lacks_hosts = fault.effect.has_hosts() && step.hosts.is_none() && self.trigger.is_none();
+                let problem = unknown(fault.named().union(step.spared));
+                let problem = problem.map(|problem| format!("{problem}: the hosts of a step count from 0"));
+                problem.or_else(|| lacks_hosts.then(|| format!("the step at {} ns has no \"hosts\"", self.at_ns)))
+            }
             _ => None,
         }
     }

@@ -12,8 +12,9 @@ use crate::schedule::{Effect, Injection, MomentTrigger};
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct StepFault {
-    #[serde(default, skip_serializing_if = "has_none")]
-    hosts: HostSet,
+    /// `None` if the tape lacks the key. A step that is written has it, even if it hits nobody.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) hosts: Option<HostSet>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     role: Option<u8>,
     effect: Effect,
@@ -35,11 +36,12 @@ impl StepFault {
     pub(super) fn new(Injection { hosts, role, effect, for_ns }: Injection, trigger: Option<&MomentTrigger>) -> Self {
         let (spared, needs_compound_write, aims_at_receivers) =
             trigger.map_or_else(Default::default, |it| (it.spared, it.needs_compound_write, it.aims_at_receivers));
+        let hosts = effect.has_hosts().then_some(hosts);
         Self { hosts, role, effect, for_ns, spared, needs_compound_write, aims_at_receivers, at_once: false }
     }
 
     pub(super) fn injection(&self) -> Injection {
-        Injection { hosts: self.hosts, role: self.role, effect: self.effect, for_ns: self.for_ns }
+        Injection { hosts: self.hosts.unwrap_or_default(), role: self.role, effect: self.effect, for_ns: self.for_ns }
     }
 
     pub(super) fn with_at_once(self, at_once: bool) -> Self {
@@ -48,7 +50,7 @@ impl StepFault {
 
     /// The same fault, which never hits `hosts`.
     pub(super) fn sparing(self, hosts: HostSet) -> Self {
-        Self { hosts: self.hosts.difference(hosts), spared: self.spared.union(hosts), ..self }
+        Self { hosts: self.hosts.map(|own| own.difference(hosts)), spared: self.spared.union(hosts), ..self }
     }
 }
 

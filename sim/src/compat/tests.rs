@@ -134,3 +134,13 @@ fn a_fault_of_format_2_has_named_fields() {
     let json = serde_json::to_string(&kill.on_role(Some(1))).expect("plain data");
     assert_eq!(json, r#"{"step":{"hosts":[8,39],"role":1,"effect":"kill","for_ns":5}}"#);
 }
+
+#[test]
+fn a_step_that_lacks_its_hosts_is_refused() {
+    let problem = |json| {
+        let fault = serde_json::from_str(json).expect("a fault");
+        plan_with(&[(7, fault)]).validate().err().map(|error| error.problem)
+    };
+    assert_eq!(problem(r#"{"step":{"hosts":[0],"effect":"crash"}}"#), None);
+    assert_eq!(problem(r#"{"step":{"effect":"crash"}}"#).as_deref(), Some("the step at 7 ns has no \"hosts\""));
+}

@@ -35,7 +35,9 @@ pub(crate) use self::error::LONGEST_NS;
 pub use self::error::PlanError;
 pub(crate) use self::injection::Injection;
 pub use self::latency::{LatencyShape, LinkLatency};
-pub(crate) use self::limits::{MOST_CLIENTS, MOST_EVENTS_BY_PRIORITY, MOST_PLANNED};
+#[cfg(feature = "command-line")]
+pub(crate) use self::limits::MOST_EVENTS_BY_PRIORITY;
+pub(crate) use self::limits::{MOST_CLIENTS, MOST_PLANNED};
 pub use self::operation::{Operation, OperationClass, TimedOperation};
 pub use self::order::{Engine, Pct};
 pub(crate) use self::recovery::{OutsideState, RecoveryPhase, is_timely};

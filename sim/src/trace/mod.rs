@@ -121,6 +121,12 @@ impl Trace {
         self.note_change(|| Change::Remark { says: says() });
     }
 
+    /// Like [`remark`](Self::remark), for an event that even a short timeline shows.
+    pub(crate) fn turning_point(&mut self, says: impl FnOnce() -> String) {
+        self.note_details(|details| details.is_turning_point = true);
+        self.remark(says);
+    }
+
     /// Adds a sent message to the record of the current event.
     #[inline]
     pub(crate) fn note_sent(&mut self, sent: impl FnOnce() -> Sent) {
@@ -253,6 +259,7 @@ impl Recorder {
         let cause = self.causes.take(source);
         if self.records.len() as u64 > event {
             if let Some(record) = self.records.last_mut() {
+                record.details.is_turning_point |= what.is_turning_point();
                 record.changes.push(Change::Remark { says: what.to_string() });
             }
             return;

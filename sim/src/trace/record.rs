@@ -76,6 +76,8 @@ pub(crate) struct Details {
     pub(crate) notes: Vec<(RequestId, String)>,
     /// The fault of the schedule that the event injects.
     pub(crate) fault: Option<Box<ShownFault>>,
+    /// True if the run enters another phase in this event, or a fault has found its moment.
+    pub(crate) is_turning_point: bool,
     /// True if the event is the order of a script.
     pub(crate) is_by_script: bool,
     /// True if a fault has taken effect inside a node, as a fault point does that returns true.
@@ -437,6 +439,13 @@ impl Record {
 impl fmt::Display for Message {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} ──▶ {}  {}", self.from, self.to, self.says)
+    }
+}
+
+impl What {
+    /// True for what the schedule does to the run.
+    pub(crate) fn is_turning_point(&self) -> bool {
+        matches!(self, Self::Fault { .. } | Self::FaultEnds { .. } | Self::Operation { .. } | Self::Heals)
     }
 }
 

@@ -164,12 +164,10 @@ fn write_line(text: &mut String, record: &Record, lanes: &[Lane], has_roles: boo
 
 /// True for faults, operations and changes of leader, which a reader needs to follow the run.
 fn is_turning_point(record: &Record) -> bool {
-    let leads = |change: &Change| match change {
-        Change::State(state) => state.role == Some(Role::Leader),
-        Change::Remark { says } => says.starts_with(|c: char| c.is_ascii_uppercase()),
-        _ => false,
-    };
-    matches!(record.what, What::Fault { .. } | What::FaultEnds { .. } | What::Operation { .. } | What::Heals)
+    let leads = |change: &Change| matches!(change, Change::State(state) if state.role == Some(Role::Leader));
+    record.what.is_turning_point()
+        || record.details.has_inner_fault
+        || record.details.is_turning_point
         || record.changes.iter().any(leads)
 }
 

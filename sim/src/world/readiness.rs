@@ -34,7 +34,7 @@ impl<O: Observer> Simulator<O> {
         self.trace.events += 1;
         self.trace.fold(now_ns);
         self.trace.note(now_ns, Some(NodeId(0)), Source::Plan, || What::Timer);
-        self.trace.remark(|| "READY: faults and clients begin".to_owned());
+        self.trace.turning_point(|| "READY: faults and clients begin".to_owned());
         let result = all.iter().try_for_each(|node| self.step_node(adapter, node, AnyInput::Ready));
         self.end_event(result);
     }

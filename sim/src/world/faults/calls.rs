@@ -36,7 +36,7 @@ impl<O: Observer> Simulator<O> {
         let Entry::Wait(_, count @ 1..) = self.entries[number] else { return };
         let waiting = number + 1..number + 1 + count;
         if let Some((caller, words)) = call {
-            self.trace.remark(|| format!("CALL: {caller} {words}"));
+            self.trace.turning_point(|| format!("CALL: {caller} {words}"));
             self.trace.note_details(|details| details.awaited_call = Some(format!("{caller} {words}")));
             // Only a minority may lose durable data, and the caller may be none of it.
             let first = self.entries[waiting.start].fault().filter(|fault| !fault.effect.loses_durable_data());

@@ -20,8 +20,9 @@ impl<O: Observer> Simulator<O> {
             return Ok(());
         }
         if self.is_outvoted(adapter, before.union(bystanders)) {
-            self.trace
-                .remark(|| "the operator's change leaves no working quorum, so recovery is not checked".to_owned());
+            self.trace.turning_point(|| {
+                "the operator's change leaves no working quorum, so recovery is not checked".to_owned()
+            });
             (self.healed_phase, self.ends_ns) = (None, self.cluster.now_ns.max(1));
             return Ok(());
         }

@@ -59,7 +59,7 @@ impl<O: Observer> Simulator<O> {
     fn settle(&mut self, adapter: &mut dyn AnyAdapter) {
         let Some(HealedPhase { healed, election_timeout_ns, .. }) = self.healed_phase else { return };
         let Ok((leader, term)) = self.leader_of(healed) else { return };
-        self.trace.remark(|| format!("SETTLED {leader} leads t{term}"));
+        self.trace.turning_point(|| format!("SETTLED {leader} leads t{term}"));
         self.ends_ns = self.cluster.now_ns + STABLE_FOR * election_timeout_ns;
         let backlog = self.backlog_of(leader);
         if let Some(phase) = &mut self.healed_phase {
@@ -84,7 +84,7 @@ impl<O: Observer> Simulator<O> {
             let (leader, term) = before;
             return self.fail(Finding::Unsettled { leader, term, problem: problem.boxed() });
         }
-        self.trace.remark(|| format!("UNSETTLED {}", problem.text()));
+        self.trace.turning_point(|| format!("UNSETTLED {}", problem.text()));
         phase.unsettle();
         self.ends_ns = phase.deadline_ns;
         self.schedule_probe();

@@ -198,12 +198,12 @@ impl<O: Observer> Simulator<O> {
                     if subject.has_eventually { recovery.bound_ns / subject.platform.stable_part } else { 0 };
                 self.ends_ns = from_ns.saturating_add(stable_ns + round_trip_ns + 1);
                 if subject.has_eventually {
-                    self.trace.remark(|| "CONDITION true".to_owned());
+                    self.trace.turning_point(|| "CONDITION true".to_owned());
                 }
             }
             Some(_) if was_true && now_ns >= recovery.deadline_ns => self.fail_to_converge(adapter, true),
             Some(problem) if was_true => {
-                self.trace.remark(|| format!("CONDITION false: {}", problem.text()));
+                self.trace.turning_point(|| format!("CONDITION false: {}", problem.text()));
                 self.ends_ns = recovery.deadline_ns;
             }
             _ => {}
@@ -273,7 +273,7 @@ impl<O: Observer> Simulator<O> {
         self.trace.events += 1;
         self.trace.fold(now_ns);
         self.trace.note(now_ns, Some(NodeId(0)), Source::Plan, || What::Timer);
-        self.trace.remark(|| "RECOVERED: the checks begin".to_owned());
+        self.trace.turning_point(|| "RECOVERED: the checks begin".to_owned());
         let result = self.notify_machines(adapter, nodes, ToMachine::Recovered);
         self.end_event(result);
         self.check_condition(adapter);
