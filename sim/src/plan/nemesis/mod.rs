@@ -76,8 +76,8 @@ pub struct Nemesis {
     /// In how many of a million runs one client sends requests at a fixed rate without waiting for answers
     /// ([`Clients::Stream`]).
     pub open_ppm: u32,
-    /// True if messages on a link arrive [in order](Network::keeps_order), as on a TCP connection. `faults` must then
-    /// contain no class in which messages arrive twice or late.
+    /// True if messages on a link arrive [in order](crate::plan::Network::keeps_order), as on a TCP connection.
+    /// `faults` must then contain no class in which messages arrive twice or late.
     pub keeps_order: bool,
 }
 
