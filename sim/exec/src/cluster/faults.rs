@@ -276,14 +276,12 @@ impl Description {
         self.roles().iter().any(|role| role.upgrade.is_some())
     }
 
-    /// Says which process each kill and pause hits. `faults` are the drawn ones, and then the planned ones.
+    /// Says which process each planned kill and pause hits. `faults` are the drawn ones, and then the planned ones.
+    ///
+    /// A drawn fault keeps the form that can still be moved from client machines to servers. Its random length chooses
+    /// its role when the plan becomes a schedule.
     fn choose_roles(&self, faults: &mut [TimedFault]) {
-        let (drawn, planned) = faults.split_at_mut(faults.len() - self.faults.planned.len());
-        for TimedFault { fault, .. } in drawn {
-            // The length is a random number, so no further one is needed. One choice is all processes.
-            let choice = fault.lasts_ns() % US % (self.role.len() as u64 + 1);
-            *fault = fault.on_role((choice as u8).checked_sub(1));
-        }
+        let (_, planned) = faults.split_at_mut(faults.len() - self.faults.planned.len());
         for (TimedFault { fault, .. }, planned) in planned.iter_mut().zip(&self.faults.planned) {
             *fault = fault.on_role(planned.role(self).map(|place| place as u8));
         }
