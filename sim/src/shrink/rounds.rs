@@ -17,7 +17,7 @@ const MS: u64 = 1_000_000;
 /// efforts aim at one kind of call.
 const EFFORTS: [u64; 3] = [15, 63, 511];
 /// A plan with so many faults is short enough, and gets only the first of these efforts.
-const FEW: u64 = 5;
+const FEW: u64 = 2;
 /// An aim at one kind of call waits so many times longer.
 const LONGER: u64 = 3;
 /// A try with load alone is eight times as long as the bursts that it replaces. So it counts as eight tries of an effort.
