@@ -9,7 +9,7 @@ use crate::schedule::FaultClass;
 const LAST_CUT_PPM: u32 = 300_000;
 /// The other faults end so many timeouts before the end, so that the cluster is at work again.
 const CALM: u64 = 5;
-/// In so many, a node misses thousands of entries. Such a run costs as much as ten others.
+/// In so many of a million plans, a node misses thousands of entries.
 const LONG_ABSENCE_PPM: u32 = 5_000;
 /// The length of that absence in timeouts, and the requests in each of them.
 const ABSENCE: (u64, u64) = (20, 200);
