@@ -145,6 +145,8 @@ impl Progress {
             Flow::Probe { is_outstanding } => *is_outstanding = true,
             Flow::Replicate(in_flight) => {
                 self.next_index = last.next();
+                // What the sum cannot hold is not counted, so that the acknowledgement takes away what was added.
+                let bytes = bytes.min(u64::MAX - in_flight.bytes);
                 in_flight.appends.push_back((last, bytes));
                 in_flight.bytes += bytes;
             }

@@ -4,6 +4,7 @@
 mod backpressure;
 mod compaction;
 mod hints;
+mod huge_commands;
 mod lost_log;
 mod open_loads;
 mod receiving;
