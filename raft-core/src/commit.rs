@@ -49,5 +49,8 @@ impl<P: Command, R: Rng> Raft<P, R> {
         self.last_applied = last;
         self.settle_proposals(last, effects);
         self.serve_reads(effects);
+        if let Some(staged) = &mut self.staged {
+            staged.free_if_overtaken(last);
+        }
     }
 }

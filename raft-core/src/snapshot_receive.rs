@@ -11,6 +11,7 @@ use crate::command::Command;
 use crate::effect::{Effect, SnapshotWrite};
 use crate::ids::{LogIndex, NodeId, Round, Sequence, Term};
 use crate::membership::Memberships;
+use crate::memory::Trim;
 use crate::message::{InstallSnapshot, InstallSnapshotReply, Message};
 use crate::raft::{Raft, Role};
 use crate::snapshot::{Snapshot, SnapshotId};
@@ -65,7 +66,16 @@ impl Staged {
         while let Some((_, received)) = self.writes.pop_front_if(|(write, _)| *write <= sequence) {
             self.durable = received;
         }
+        self.writes.trim();
         self.durable > before
+    }
+
+    /// Frees the early parts if the log has brought all that the snapshot contains: their turn will never come.
+    #[cold]
+    pub(crate) fn free_if_overtaken(&mut self, applied: LogIndex) {
+        if self.snapshot.last.index <= applied {
+            self.early.clear();
+        }
     }
 }
 

@@ -7,7 +7,7 @@ use sim_system::{CountingAllocator, count_freed};
 
 use super::bursts::BURSTS;
 use crate::by_hand::lone_node::{LoneNode, node};
-use crate::by_hand::messages::{append, at};
+use crate::by_hand::messages::{append, at, install_snapshot, snapshot};
 
 #[global_allocator]
 static ALLOCATOR: CountingAllocator = CountingAllocator::new(System);
@@ -24,6 +24,22 @@ fn memory_is_given_back_after_a_burst() {
     let held = BURSTS.map(|(name, burst)| (name, bytes_held(burst(4_000))));
     let too_much: Vec<_> = held.iter().filter(|(_, bytes)| *bytes > 50_000).collect();
     assert!(too_much.is_empty(), "{too_much:?}");
+}
+
+// The first part is lost, or only the last. The next leader still has the entries, so the snapshot is never completed.
+#[test]
+fn memory_is_given_back_when_the_log_overtakes_a_snapshot_on_its_way() {
+    let held = [1, 0].map(|first_part| {
+        let mut follower = node().term(1).follower_of(2);
+        let snapshot = snapshot(at(2, 1), 1..=3, 1_000_000);
+        for part in first_part..4_000 {
+            follower.receive(2, install_snapshot(1, &snapshot, 100 * part, &[7; 100]));
+        }
+        follower.receive(3, append(2, at(0, 0), [1, 1, 2], 3));
+        assert_eq!(follower.persist().applies(), [(1, 3)]);
+        bytes_held(follower)
+    });
+    assert!(held.iter().all(|bytes| *bytes < 50_000), "{held:?}");
 }
 
 /// Asserts that ten times the items hold about ten times the memory. A buffer may have room for twice its items.
