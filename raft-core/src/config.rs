@@ -26,6 +26,8 @@ use crate::snapshot::Snapshot;
 /// A majority whose nodes can reach each other elects a leader and commits, under these conditions. Safety needs none
 /// of them.
 ///
+/// - While the members change, it is a majority of the old voters and of the new ones, even if the change is not
+///   committed. So adding a voter that is down can stop the cluster until that voter is up.
 /// - An election takes a round trip and two writes, on the slowest of those disks. **Every** node's `election_timeout`
 ///   starts well above that, and its range is wider than that (§5.6).
 /// - No node's timeouts are more than 100 times as long as another's.

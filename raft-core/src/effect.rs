@@ -256,7 +256,7 @@ pub enum TransferReject {
         /// The leader of the current term, where known.
         leader: Option<NodeId>,
     },
-    /// The target does not vote.
+    /// The target does not vote, or only in the old half of a joint configuration.
     NotAVoter,
     /// The target leads already.
     AlreadyLeader,

@@ -40,7 +40,7 @@ pub struct Round(pub u64);
 pub struct Sequence(pub u64);
 
 impl Term {
-    /// The largest term that is accepted from a peer. A term grows by one a campaign, so no honest
+    /// The largest term that is accepted from a peer. A term grows by at most 1,024 a campaign, so no honest
     /// cluster comes near it; the margin above it keeps arithmetic on terms from overflowing.
     pub const LIMIT: Self = Self(1 << 62);
 

@@ -52,6 +52,9 @@ pub enum Input<P> {
     },
     /// An operator wants another voter to lead. Ends in exactly one
     /// [`Effect::TransferOutcome`](crate::Effect::TransferOutcome).
+    ///
+    /// A leader also makes way by itself, without an outcome, if one of its writes takes its longest election timeout
+    /// and it is not the only voter.
     TransferLeadership {
         /// The server that is to lead.
         to: NodeId,

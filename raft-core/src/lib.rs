@@ -42,7 +42,8 @@
 //! - **Messages** may be lost, delayed, duplicated and reordered, never forged: the driver vouches for the sender.
 //! - **Every proposal, read and transfer ends in exactly one outcome** while the process lives, or until [`Effect::Fatal`].
 //!   A proposal waits without a limit only for this node's disk, or while this node leads and cannot commit: the disks
-//!   of its quorum hang, or it has lost its quorum and has no [`Config::check_quorum`].
+//!   of its quorum hang, its quorum answers but does not get the entries or the snapshot that it lacks, or it has lost
+//!   its quorum and has no [`Config::check_quorum`].
 //! - **No input panics.** Nonsense is refused with an [`InputError`] and changes nothing.
 //!
 //! # Restarts

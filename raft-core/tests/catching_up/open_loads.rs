@@ -6,7 +6,7 @@ use raft_core::{Input, LogIndex, Message, NodeId};
 
 use crate::by_hand::effects::Effects;
 use crate::by_hand::lone_node::{HEARTBEAT_MS, LoneNode, node};
-use crate::by_hand::messages::{at, conflict, snapshot, snapshot_received};
+use crate::by_hand::messages::{accepted, at, conflict, snapshot, snapshot_received};
 
 /// A leader of term 2 that has learned that 2 needs its snapshot of `size` bytes, and the loads that it has asked for.
 /// A part has 4 bytes, and the window 8.
@@ -118,4 +118,23 @@ fn open_loads_count_against_the_rate_of_each_interval_in_which_they_may_be_sent(
     assert_eq!(parts(&leader.run_for_ms(10 * HEARTBEAT_MS)), []);
     leader.load(&loads);
     assert_eq!(parts(&leader.run_for_ms(HEARTBEAT_MS)), [(8, 4), (12, 4)]);
+}
+
+// The leader has its quorum, and no disk hangs.
+#[test]
+fn a_proposal_waits_while_its_quorum_needs_a_snapshot_that_cannot_be_read() {
+    let builder = node().snapshot(snapshot(at(10, 1), 1..=3, 20));
+    let mut leader = builder.configured(|config| config.check_quorum = true).leader();
+    leader.propose(7);
+    leader.persist();
+    let mut effects = leader.receive(2, conflict(2, 10, at(0, 0)));
+    for _ in 0..1_000 {
+        for (to, snapshot, offset, _) in effects.loads() {
+            leader.step(Input::SnapshotChunkLoaded { to: NodeId(to), snapshot, offset, data: None });
+        }
+        leader.receive(2, accepted(2, 0));
+        effects = leader.run_for_ms(HEARTBEAT_MS);
+        assert_eq!(effects.outcomes(), []);
+    }
+    assert_eq!(leader.receive(3, accepted(2, 12)).outcomes().len(), 1);
 }
