@@ -67,6 +67,16 @@ pub(crate) struct Concerns {
     pub(crate) calls: Vec<Call>,
     /// True if the messages that a node has heard from a leader matter.
     pub(crate) is_about_hearing: bool,
+    pub(crate) awaited: Option<Awaited>,
+}
+
+/// What a Raft that is stuck owes to a client or an operator.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Awaited {
+    /// It must carry out some request.
+    Answer,
+    /// It must finish a change of members or a transfer of leadership.
+    Operation,
 }
 
 impl Concerns {
@@ -80,6 +90,7 @@ impl Finding {
     pub(crate) fn add_concerns(&self, all: &mut Concerns, mentions: &dyn Fn(&str, &mut Concerns)) {
         self.with_parts(&mut |code, fields| {
             all.is_about_hearing |= code.is_about_hearing();
+            all.awaited = all.awaited.or(code.awaited());
             for field in fields {
                 match *field {
                     Field::Host(host) => all.hosts.push(*host),

@@ -45,7 +45,7 @@ macro_rules! findings {
 mod fields;
 mod table;
 
-pub(crate) use self::fields::{Call, Concerns};
+pub(crate) use self::fields::{Awaited, Call, Concerns};
 pub(crate) use self::table::{Code, Finding};
 
 /// The result of a rule.
@@ -99,6 +99,19 @@ impl Code {
     fn is_about_hearing(self) -> bool {
         matches!(self, Self::ListensTooSoon | Self::SinceHeard | Self::LeadsAlone | Self::LeadsWithoutQuorum)
     }
+
+    fn awaited(self) -> Option<Awaited> {
+        match self {
+            Self::NoRead | Self::NoWrite | Self::MemberDoesNotServe => Some(Awaited::Answer),
+            Self::EndlessChange
+            | Self::UnfinishedChange
+            | Self::NoPromotionWhenIdle
+            | Self::NoPromotionUnderLoad
+            | Self::FailedTransfer
+            | Self::UnendedOperation => Some(Awaited::Operation),
+            _ => None,
+        }
+    }
 }
 
 impl Finding {
@@ -113,6 +126,11 @@ impl Finding {
         let mut own = Code::NoLeader;
         self.with_parts(&mut |code, _| own = code);
         own
+    }
+
+    /// The finding without the verdict on the healthy quorum, which names all its nodes.
+    pub(crate) fn without_verdict(&self) -> &Self {
+        if let Self::NoProgress { problem, .. } = self { problem } else { self }
     }
 
     pub(crate) fn class(&self) -> Class {

@@ -18,6 +18,7 @@ mod record;
 mod shiviz;
 mod slice;
 mod stall;
+mod standstill;
 mod timeline;
 pub(crate) mod totals;
 

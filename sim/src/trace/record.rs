@@ -78,6 +78,8 @@ pub(crate) struct Details {
     pub(crate) fault: Option<Box<ShownFault>>,
     /// True if the run enters another phase in this event, or a fault has found its moment.
     pub(crate) is_turning_point: bool,
+    /// True if the node gets an operation, and has no other one open.
+    pub(crate) is_only_operation: bool,
     /// True if the event is the order of a script.
     pub(crate) is_by_script: bool,
     /// True if a fault has taken effect inside a node, as a fault point does that returns true.
@@ -484,7 +486,7 @@ impl fmt::Display for What {
                 write!(f, "OPERATION {says}{}", if *is_dropped { "  (dropped, nobody leads)" } else { "" })
             }
             Self::Heals => f.write_str("THE FAULTS END"),
-            Self::Lapses => f.write_str("(overtaken)"),
+            Self::Lapses => f.write_str("(an outdated event)"),
         }
     }
 }

@@ -12,8 +12,9 @@
 
 use std::collections::BTreeSet;
 
+use super::standstill::Standstill;
 use super::timeline::has_roles;
-use super::{Change, Message, Record, StateChange, What};
+use super::{Change, Record, StateChange, What};
 use crate::base::{Failure, FailureKind, HostSet, MAX_HOSTS, NodeId, sort_by_key};
 use crate::findings::{Call, Code, Concerns, Finding};
 use crate::subject::Role;
@@ -25,6 +26,7 @@ const LONGEST_PAST: usize = 30;
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Slice {
     events: BTreeSet<u64>,
+    pub(super) standstill: Standstill,
 }
 
 impl Slice {
@@ -34,13 +36,13 @@ impl Slice {
         let Some(last) = records.get(failure.event as usize).or(records.last()) else { return Self::default() };
         let finding = finding_of(records, failure);
         let (mut named, names) = (Concerns::default(), super::names_in(records));
-        finding.add_concerns(&mut named, &|text, named| super::mentions::add(text, &names, named));
+        finding.without_verdict().add_concerns(&mut named, &|text, named| super::mentions::add(text, &names, named));
         let is_standstill = failure.kind == FailureKind::Liveness;
         if (is_standstill || finding.code() == Code::BrokenAtEnd)
             && !has_roles(records)
             && let Some(events) = super::stall::events(records)
         {
-            return Self { events };
+            return Self { events, ..Self::default() };
         }
         // In a standstill, no single event is to blame. So all nodes matter, with the events that brought them into
         // their state.
@@ -72,14 +74,13 @@ impl Slice {
         if !has_roles(records) {
             search.add_whole_past();
         }
-        if let Some(stuck) = named.hosts.first().filter(|_| is_standstill) {
-            search.add_last_messages(*stuck);
-        }
+        let standstill = if is_standstill { Standstill::of(records, &named) } else { Standstill::default() };
+        search.found.extend(standstill.events());
         search.add_partitions();
         if !names.all().is_empty() {
             search.found.extend(super::stall::faults_and_end(records, last));
         }
-        Self { events: search.found }
+        Self { events: search.found, standstill }
     }
 
     /// True if the slice contains `event`.
@@ -290,20 +291,6 @@ impl<'a> Search<'a> {
         own.chain(of_writer).filter(|event| *event <= until).for_each(|event| self.add(event));
     }
 
-    /// Adds the last message of each kind that the `stuck` node has sent or got after the faults, without their causes.
-    fn add_last_messages(&mut self, stuck: NodeId) {
-        let mut kinds = Vec::new();
-        for record in self.records.iter().rev().take_while(|record| record.what != What::Heals) {
-            if let What::Delivery(Message { from, to, message, .. }) = record.what
-                && [from, to].contains(&stuck)
-                && !kinds.contains(&(from, to, message))
-            {
-                kinds.push((from, to, message));
-                self.found.insert(record.event);
-            }
-        }
-    }
-
     /// Adds the faults that kept messages of the slice from arriving.
     fn add_partitions(&mut self) {
         let mut active: Vec<(usize, u64)> = Vec::new();
@@ -364,7 +351,7 @@ fn finding_of(records: &[Record], failure: &Failure) -> Finding {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::trace::Details;
+    use crate::trace::{Details, Message};
 
     /// A run without roles, in which each event is the delivery of a message: its receiver, and the event that sent it.
     fn slice_of_deliveries(deliveries: impl IntoIterator<Item = (u8, u64)>) -> Vec<u64> {

@@ -71,6 +71,8 @@ struct Lane {
 ///
 /// What nodes have logged in an event follows it, behind `|`. [`Length::Short`] and [`Length::Page`] show the 100 most
 /// severe lines, each with its event.
+///
+/// If a Raft is stuck, lists follow: the open request or operation, the last messages, and those that repeat.
 #[must_use]
 pub fn timeline(nodes: u8, records: &[Record], slice: &Slice, length: Length) -> String {
     let names = names_in(records);
@@ -93,11 +95,14 @@ pub fn timeline(nodes: u8, records: &[Record], slice: &Slice, length: Length) ->
         if record.what == What::Lapses && record.changes.is_empty() && lines.is_empty() {
             continue;
         }
+        // No slice has the start, but a knob that nodes read there may be the cause.
+        let is_cause = slice.contains(record.event) && !slice.standstill.repeats(record.event)
+            || record.event == 0 && record.details.has_inner_fault;
         let is_shown = match length {
             Length::Full => true,
-            Length::Slice => slice.contains(record.event),
-            Length::Page => records.len() <= MOST_ON_A_PAGE || slice.contains(record.event),
-            Length::Short => slice.contains(record.event) || place >= tail || is_turning_point(record),
+            Length::Slice => is_cause,
+            Length::Page => records.len() <= MOST_ON_A_PAGE || is_cause,
+            Length::Short => is_cause || place >= tail || is_turning_point(record),
         };
         if !is_shown && lines.is_empty() {
             skipped += 1;
@@ -111,7 +116,7 @@ pub fn timeline(nodes: u8, records: &[Record], slice: &Slice, length: Length) ->
     if let Some(why) = records.first().and_then(|start| start.details.lines.why_missing) {
         let _ = writeln!(text, "{}", wrapped(&format!("({why})"), 0));
     }
-    text + &selection.note()
+    text + &selection.note() + &slice.standstill.text(records)
 }
 
 /// The column at which the text of an event begins.

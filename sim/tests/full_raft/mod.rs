@@ -4,6 +4,7 @@ mod adapter;
 mod bug;
 mod lone_voter;
 mod raft;
+mod reports;
 
 use sim::plan::{Operation, TimedOperation};
 use sim::raft::{Node, NodeSet, scenario};

@@ -96,6 +96,7 @@ impl<O: Observer> Simulator<O> {
         if self.cluster.running.contains(node) {
             self.note_operation(node, operation);
             self.note_transfer(node, operation);
+            self.trace.note_details(|details| details.is_only_operation = self.hosts[node].operations == 0);
             self.hosts[node].operations += 1;
             self.note_large_change();
         }
