@@ -173,6 +173,12 @@ impl NodeSet {
     }
 }
 
+impl FromIterator<NodeId> for NodeSet {
+    fn from_iter<Nodes: IntoIterator<Item = NodeId>>(nodes: Nodes) -> Self {
+        nodes.into_iter().fold(Self::default(), Self::with)
+    }
+}
+
 impl fmt::Display for NodeSet {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut separator = "";

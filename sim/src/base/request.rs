@@ -10,6 +10,18 @@ pub struct RequestId {
 }
 
 impl RequestId {
+    /// One number for the request, for a protocol that knows its requests by such numbers.
+    #[must_use]
+    pub fn to_u64(self) -> u64 {
+        u64::from(self.client) << 32 | u64::from(self.number)
+    }
+
+    /// The inverse of [`to_u64`](Self::to_u64).
+    #[must_use]
+    pub fn from_u64(number: u64) -> Self {
+        Self { client: (number >> 32) as u16, number: number as u32 }
+    }
+
     /// The numbers of the client and of its request as people see them: counted from 1, like nodes.
     pub(crate) fn shown(self) -> (u64, u64) {
         (u64::from(self.client) + 1, u64::from(self.number) + 1)

@@ -3,9 +3,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use sim::raft::{
-    self, ChangeOutcome, Input, Log, Meaning, Membership, NodeId, NodeSet, Outputs, RequestId, Role, Rules,
-};
+use sim::raft::{self, ChangeOutcome, Input, Log, Meaning, Membership, Outputs, RequestId, Role, Rules};
+use sim::{NodeId, NodeSet};
 
 use super::bug::ALL;
 use super::raft::{Body, Changed, Config, Data, ELECTION, Effect, Entry, HEARTBEAT, Id, Machine, Message, Raft, Reply};
@@ -31,7 +30,7 @@ fn config(voters: NodeSet, learners: NodeSet) -> Config {
 }
 
 fn membership(config: &Config) -> Membership {
-    let set = |ids: &BTreeSet<Id>| ids.iter().fold(NodeSet::default(), |set, id| set.with(NodeId(*id)));
+    let set = |ids: &BTreeSet<Id>| ids.iter().copied().map(NodeId).collect();
     Membership { voters: set(&config.voters), learners: set(&config.learners), ..Membership::default() }
 }
 
@@ -86,11 +85,10 @@ impl raft::Raft for Raft<Kv> {
 
     fn step(&mut self, now: Duration, input: Input<Message<Kv>>, out: &mut Outputs<Self>) {
         self.set_time(now.as_nanos() as u64);
-        let ticket = |id: RequestId| u64::from(id.client) << 32 | u64::from(id.number);
         match input {
             Input::Message(from, message) => self.receive(from.0, message),
-            Input::Get(id, key) => self.get(ticket(id), key),
-            Input::Put(id, key, value) => self.put(ticket(id), key, value),
+            Input::Get(id, key) => self.get(id.to_u64(), key),
+            Input::Put(id, key, value) => self.put(id.to_u64(), key, value),
             Input::ChangeMembers(goal) => self.change(config(goal.voters, goal.learners)),
             Input::Written => self.saved(),
             Input::Deadline => self.tick(),
@@ -154,6 +152,7 @@ impl raft::Raft for Raft<Kv> {
 }
 
 fn drain(raft: &mut Raft<Kv>, out: &mut Outputs<Raft<Kv>>) {
+    let id = RequestId::from_u64;
     for effect in raft.effects.drain(..) {
         match effect {
             Effect::Send(to, message) => out.send(NodeId(to), message),
@@ -161,15 +160,10 @@ fn drain(raft: &mut Raft<Kv>, out: &mut Outputs<Raft<Kv>>) {
             Effect::Changed(Changed::Done) => out.end_change(ChangeOutcome::Done),
             Effect::Changed(Changed::Refused) => out.end_change(ChangeOutcome::Refused),
             Effect::Changed(Changed::Abandoned) => out.end_change(ChangeOutcome::Unknown),
-            Effect::Reply(ticket, reply) => {
-                let reply = match reply {
-                    Reply::Written => raft::Reply::Stored,
-                    Reply::Value(found) => raft::Reply::Value(found),
-                    Reply::NotLeader(leader) => raft::Reply::NotLeader(leader.map(NodeId)),
-                    Reply::Unknown => raft::Reply::Unknown,
-                };
-                out.reply(RequestId { client: (ticket >> 32) as u16, number: ticket as u32 }, reply);
-            }
+            Effect::Reply(n, Reply::Written) => out.reply(id(n), raft::Reply::Stored),
+            Effect::Reply(n, Reply::Value(found)) => out.reply(id(n), raft::Reply::Value(found)),
+            Effect::Reply(n, Reply::NotLeader(to)) => out.reply(id(n), raft::Reply::NotLeader(to.map(NodeId))),
+            Effect::Reply(n, Reply::Unknown) => out.reply(id(n), raft::Reply::Unknown),
         }
     }
 }
