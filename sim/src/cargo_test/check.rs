@@ -190,7 +190,10 @@ fn failure_text(scenario: &AnyScenario, seed: u64, failure: &Failure, environmen
             let detail = wrapped(shrunk.failure.detail.lines().next().unwrap_or_default(), 2);
             let mut summary = wrapped(&summary_of(&shrunk), 2);
             if is_out_of_time {
-                summary += "\n  Shrinking stopped at its time limit. It gets further with `cargo test --release`.";
+                summary += "\n  Shrinking stopped at its time limit.";
+                if cargo_test::own_profile().is_empty() {
+                    summary += " It gets further with `cargo test --release`.";
+                }
             }
             text += &format!("A run that fails in the same way:\n\n  {detail}\n  {summary}\n\n");
             text += &warnings_of(&shrunk.tape, &shrunk.failure);

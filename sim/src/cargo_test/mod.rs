@@ -24,7 +24,7 @@ pub(crate) fn runs_seeds(environment: &Environment) -> Called {
 
 /// Like [`runs_seeds`], for a test that plays a tape.
 pub(crate) fn plays_tape() -> Called {
-    let replay = format!("cargo test {}", name().unwrap_or_default());
+    let replay = format!("cargo test{} {}", own_profile(), name().unwrap_or_default());
     Caller::new(Host::Test, true, Box::new(move |_| replay.clone())).enter()
 }
 
@@ -33,7 +33,23 @@ pub(crate) fn command(name: &str, value: &str, test: Option<&str>) -> String {
     let filter = test.map_or(String::new(), |test| format!(" {}", quoted(test)));
     let has_ignored = env::args().any(|argument| argument == "--ignored" || argument == "--include-ignored");
     let ignored = if has_ignored { " -- --ignored" } else { "" };
-    format!("{name}={} cargo test{filter}{ignored}", quoted(value))
+    format!("{name}={} cargo test{}{filter}{ignored}", quoted(value), own_profile())
+}
+
+/// The [option](profile_option) with which cargo has built this test. It puts tests into `PROFILE/deps`.
+pub(crate) fn own_profile() -> String {
+    let program = env::current_exe().unwrap_or_default();
+    let folder = program.parent().filter(|folder| folder.ends_with("deps") || folder.ends_with("examples"));
+    folder.and_then(|folder| profile_option(folder.parent()?)).unwrap_or_default()
+}
+
+/// The option that makes cargo build into `folder`, with a space before it. Empty for the default profile.
+pub(crate) fn profile_option(folder: &Path) -> Option<String> {
+    Some(match folder.file_name()?.to_str()? {
+        "debug" => String::new(),
+        "release" => " --release".to_owned(),
+        other => format!(" --profile {}", quoted(other)),
+    })
 }
 
 /// The folder for the files of all failing tests: `RAFT_SIM_ARTIFACTS`, or `raft-sim` in the target folder of cargo.
@@ -90,6 +106,7 @@ mod tests {
     fn the_command_names_the_test_that_runs() {
         let test = name();
         assert_eq!(test.as_deref(), Some("cargo_test::tests::the_command_names_the_test_that_runs"));
+        let command = |name, value, test| command(name, value, test).replacen(&own_profile(), "", 1);
         assert_eq!(command("RAFT_SIM_SEED", "0x2a", Some("swarm")), "RAFT_SIM_SEED=0x2a cargo test swarm");
         assert_eq!(command("RAFT_SIM_TAPE", "my runs/case.json", None), "RAFT_SIM_TAPE='my runs/case.json' cargo test");
         assert_eq!(command("A", "it's;$x", Some("a b")), "A='it'\\''s;$x' cargo test 'a b'");

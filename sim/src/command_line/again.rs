@@ -5,6 +5,7 @@ use std::path::Path;
 
 use crate::base::caller::{Called, Caller, Host};
 use crate::base::{parse_seed, quoted};
+use crate::cargo_test::profile_option;
 
 /// Until the result is dropped, a run that ends the process is reported with the user's own command. `arguments` begin
 /// with the program, for which `command` stands.
@@ -48,13 +49,7 @@ fn cargo_command(built: &Path, options: Option<&str>, manifest: Option<&Path>) -
     let name = quoted(built.file_stem()?.to_str()?);
     let folder = built.parent()?;
     let is_example = folder.file_name()? == "examples";
-    let profile = if is_example { folder.parent()? } else { folder }.file_name()?.to_str()?;
-    let mut command = "cargo run".to_owned();
-    command += &match profile {
-        "debug" => String::new(),
-        "release" => " --release".to_owned(),
-        other => format!(" --profile {other}"),
-    };
+    let mut command = format!("cargo run{}", profile_option(if is_example { folder.parent()? } else { folder })?);
     if let Some(manifest) = manifest {
         command += &format!(" --manifest-path {}", quoted(&manifest.to_string_lossy()));
     }

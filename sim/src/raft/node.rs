@@ -320,7 +320,9 @@ fn name_in_hints(item: &str, rules: Rules) -> Option<&'static str> {
     Some(match item {
         "Subject::patience_ns" | "Subject::silence" if rules.counts_ticks => return None,
         "Subject::log_membership" if rules.has(Feature::Members) => "Entry::members",
-        "Observation::snapshot_index" => "a snapshot in Log::snapshot",
+        "Nemesis::operations" if rules.has(Feature::Members) => "more seeds, to change members",
+        "Observation::snapshot_index" if rules.has(Feature::Snapshots) => "a run that compacts a log",
+        "Observation::snapshot_index" => "Rules::snapshots",
         "Outputs::hears_term" | "Subject::claim" | "Subject::says_of_leader" | "Subject::follows_leader_of" => {
             "Raft::meaning"
         }
@@ -330,7 +332,7 @@ fn name_in_hints(item: &str, rules: Rules) -> Option<&'static str> {
         "Subject::heartbeat_ns" => "Rules::heartbeats",
         "Subject::is_confirmed_read" => "Rules::read_index",
         "Subject::log_entry" => "Log::entry",
-        "Subject::log_membership" => "Rules::changes_members",
+        "Subject::log_membership" | "Nemesis::operations" => "Rules::changes_members",
         "Subject::observe_progress" => "Raft::match_indexes",
         "Subject::patience_ns" => "Rules::check_quorum",
         "Subject::silence" => "Rules::sticky_leaders",

@@ -12,7 +12,7 @@ use crate::base::{Choices, GROWTH, NodeId, PerNode, WIDTH, wrapped};
 use crate::checkers::{CHANGES_END, LATER_TERMS, LEADER_DUTIES, MEMBERS_SERVE, SPLIT_VOTES, STRANDED_REQUESTS, all_of};
 use crate::run::growth::{counts_memory, is_long};
 use crate::run::{AnyScenario, AnyWorld, NOT_AVAILABLE};
-use crate::schedule::{Engine, PlanError};
+use crate::schedule::{Engine, Operation, PlanError};
 use crate::subject::{AnyAdapter, RequestId, SubjectInfo, check_invariant_is_asked, has_own_invariant};
 use crate::world::healed::LEFTOVERS;
 
@@ -26,6 +26,8 @@ enum Part {
     Decided,
     Snapshots,
     Membership,
+    /// The nodes show their members, but no operator asks for others.
+    Changes,
     Digest,
     Progress,
     Leases,
@@ -62,6 +64,7 @@ impl Part {
             Self::State => name? + " and log_entry",
             Self::Access => name? + " and outcome",
             Self::ReadsByState if (subject.name_in_hints)(Self::State.item()).is_some() => name? + ", with observe",
+            Self::Changes => (subject.name_in_hints)(CHANGES).unwrap_or_else(|| CHANGES.to_owned()),
             Self::Heal => "Scenario::with_liveness".to_owned(),
             Self::LongRuns => "Scenario::with_long_runs".to_owned(),
             Self::MoreSeeds => "more seeds, for a long run".to_owned(),
@@ -97,7 +100,7 @@ impl Part {
             Self::Applied => "Observation::applied",
             Self::Decided => "Subject::decided",
             Self::Snapshots => "Observation::snapshot_index",
-            Self::Membership => "Subject::log_membership",
+            Self::Membership | Self::Changes => "Subject::log_membership",
             Self::Digest => "Subject::state_digest",
             Self::Progress => "Subject::observe_progress",
             Self::Leases => "Subject::lease_vouchers",
@@ -121,6 +124,8 @@ impl Part {
         }
     }
 }
+
+const CHANGES: &str = "Nemesis::operations";
 
 /// What each checker needs. Those that are not here always judge.
 const NEEDS: &[(Part, &[&str])] = &[
@@ -198,6 +203,8 @@ pub(crate) struct ActiveCheckers {
     pub(crate) is_raft: bool,
     /// Set if no run had to make progress after the faults. Says why, and what to do.
     pub(crate) without_progress: Option<String>,
+    /// How a Raft can promise to end its requests, if it has not.
+    pub(crate) to_end_requests: Option<String>,
 }
 
 /// With fewer requests than this, all may be lost by chance.
@@ -212,6 +219,7 @@ impl ActiveCheckers {
         let (subject, mut shown) = (scenario.subject(), Vec::new());
         let (mut hints, mut unrepeatable, mut silent) = (Vec::new(), None, None);
         let (mut asked, mut answered, mut has_fault_points) = (0, 0, false);
+        let (mut shows_members, mut changes_members) = (false, false);
         let (sample, compared) = subject.platform.sample;
         for (place, seed) in seeds.by_ref().take(sample).enumerate() {
             if place < compared && unrepeatable.is_none() {
@@ -228,6 +236,10 @@ impl ActiveCheckers {
             })?;
             silent = silent.or(Some(world.silent_nodes()).filter(|nodes| !nodes.is_empty()));
             has_fault_points |= world.has_fault_points();
+            let (schedule, cluster) = (world.schedule(), world.cluster());
+            shows_members |= NodeId::all(schedule.nodes).any(|node| cluster.seen(node).membership.is_some());
+            changes_members |=
+                schedule.operations.iter().any(|it| matches!(it.operation, Operation::ChangeMembership { .. }));
             let in_run = world.history().asked_and_answered();
             (asked, answered) = (asked + in_run.0, answered + in_run.1);
             if let Some(failure) = world.failure().filter(|_| hints.is_empty()) {
@@ -284,13 +296,18 @@ impl ActiveCheckers {
                 Some(Part::LongRuns) if scenario.source.has_long_runs() => {
                     idle.entry(Part::MoreSeeds).or_default().push(checker);
                 }
+                Some(Part::Membership) if shows_members && !changes_members => {
+                    idle.entry(Part::Changes).or_default().push(checker);
+                }
                 // The advice for progress is in `without_progress`.
                 Some(Part::Heal) if scenario.source.liveness.0 || subject.has_conditions() => {}
                 Some(part) => idle.entry(*part).or_default().push(checker),
             }
         }
         let idle = advice(subject, idle);
+        let may_drop_requests = has_log && without_progress.is_none() && !subject.ends_requests;
         Ok(Self {
+            to_end_requests: (subject.name_in_hints)("Subject::ENDS_REQUESTS").filter(|_| may_drop_requests),
             active,
             off,
             idle,
@@ -343,6 +360,9 @@ impl ActiveCheckers {
                 let _ = write!(line, " {checker}{comma}");
             }
             let _ = write!(text, "\n{line}");
+        }
+        if let Some(name) = &self.to_end_requests {
+            let _ = write!(text, "\nWith {name}, liveness also finds requests and operations that never end.");
         }
         if let Some(why) = &self.without_progress {
             let _ = write!(text, "\n{}", wrapped(&format!("Progress was not checked. {why}."), 0));
@@ -530,6 +550,7 @@ mod tests {
             unrepeatable: None,
             is_raft: true,
             without_progress: None,
+            to_end_requests: None,
         };
         let text = checkers.text();
         assert!(text.starts_with("1 of 11 ") && text.contains("Switched off: applied."), "{text}");

@@ -40,6 +40,7 @@ pub(super) enum Part {
     Recovery = 1,
     Transfer,
     Promotion,
+    Quiet,
 }
 
 impl<O: Observer> Simulator<O> {

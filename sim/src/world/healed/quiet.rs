@@ -5,6 +5,7 @@
 //! snapshot. Here the faults and the load stop at once, and the work that is open must end without such help.
 
 use super::HealedPhase;
+use super::load::Part;
 use crate::base::{Kind, NodeId};
 use crate::findings::Finding;
 use crate::subject::AnyAdapter;
@@ -12,13 +13,11 @@ use crate::world::{Observer, Simulator};
 
 /// So many of a million healed phases begin like this.
 const QUIET_PPM: u32 = 400_000;
-/// The random stream of that choice. The parts of `load.rs` have the lower ones.
-const STREAM: NodeId = NodeId(4);
 
 impl<O: Observer> Simulator<O> {
     pub(super) fn draw_quiet(&self) -> bool {
         self.cluster.subject.options.catches_up_when_idle
-            && self.choices.of_node(Kind::HealIdle, STREAM).chance_ppm(QUIET_PPM)
+            && self.choices.of_node(Kind::HealIdle, NodeId(Part::Quiet as u8)).chance_ppm(QUIET_PPM)
     }
 
     /// Called after each event of the quiet time. Once no work is open, the healed phase goes on as usual.
