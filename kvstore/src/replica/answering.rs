@@ -19,6 +19,11 @@ pub(super) struct Results {
 }
 
 impl Results {
+    /// The number of commands that were proposed here and have no outcome.
+    pub(super) fn awaited(&self) -> usize {
+        self.open
+    }
+
     pub(super) fn note_proposed(&mut self, term: Term, count: usize) {
         if self.open == 0 {
             self.open_since = term;

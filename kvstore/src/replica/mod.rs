@@ -39,6 +39,7 @@ mod task;
 mod test_cluster;
 mod ticking;
 mod timekeeping;
+mod work_in_progress;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -268,18 +269,6 @@ impl<F: Files, R: Rng> Replica<F, R> {
     #[doc(hidden)]
     pub fn may_have_dropped(&self) -> bool {
         !matches!(self.repeat, Repeat::Done) || self.has_refused_for_room()
-    }
-
-    /// The sizes of the work in progress, each with its name. All are 0 in an idle cluster.
-    #[doc(hidden)]
-    pub fn work_in_progress(&self) -> [(&'static str, u64); 5] {
-        [
-            ("bytes of held commands", self.proposed_bytes as u64),
-            ("reserved bytes", self.under_way.bytes()),
-            ("forwarded bytes in flight", self.outbox.as_ref().map_or(0, Outbox::sent_bytes) as u64),
-            ("claims", self.claims.len() as u64),
-            ("open reads", self.reads.len() as u64),
-        ]
     }
 
     /// Proposes all commands that wait.

@@ -68,6 +68,16 @@ impl Space {
         self.peers.iter().filter(move |(id, (_, at))| counts(**id, *at)).map(|(id, (limit, _))| (*id, *limit))
     }
 
+    /// The bytes that the tasks without an outcome may add.
+    pub(super) fn reserved_bytes(&self) -> u64 {
+        self.admitted - self.ended
+    }
+
+    /// The number of these tasks. A deletion is one of them, although it adds no bytes.
+    pub(super) fn reservations(&self) -> usize {
+        self.open.len()
+    }
+
     pub(super) fn begin(&mut self, id: u64, bytes: u64) {
         self.admitted += bytes;
         self.open.push_back((id, bytes));

@@ -65,3 +65,16 @@ fn a_server_with_the_only_small_disk_stops_no_write_and_catches_up_after_deletio
     cluster.pass_ms(5_000);
     assert!(cluster.servers[0].replica.machine().get(b"last").is_some() && !cluster.servers[0].replica.is_paused());
 }
+
+#[test]
+fn a_rejected_write_gives_its_room_back() {
+    let mut cluster = with_disks(&[8, 8, 8]);
+    cluster.servers[2].is_up = false;
+    // Until its last report of room no longer counts.
+    cluster.pass_ms(6_000);
+    for round in 0..10 {
+        // The leader rejects each attempt of the client until this transfer has timed out.
+        cluster.begin_transfer(2);
+        assert_eq!(set(&mut cluster, 0), "OK", "{round}");
+    }
+}

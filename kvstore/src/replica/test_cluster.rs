@@ -104,11 +104,15 @@ impl Cluster {
         panic!("nobody leads");
     }
 
-    pub(super) fn make_leader(&mut self, place: usize) {
-        self.pass_ms(1_000);
+    pub(super) fn begin_transfer(&mut self, place: usize) {
         let leader = self.leader();
         self.inputs.push_back((leader, Input::TransferLeadership { to: id(place) }));
         self.pass_ms(STEP_MS);
+    }
+
+    pub(super) fn make_leader(&mut self, place: usize) {
+        self.pass_ms(1_000);
+        self.begin_transfer(place);
         assert_eq!(self.leader(), place);
     }
 

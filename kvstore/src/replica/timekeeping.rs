@@ -53,6 +53,10 @@ impl Timekeeping {
         self.agreement = None;
     }
 
+    pub(super) fn is_correcting(&self) -> bool {
+        self.correcting.is_some()
+    }
+
     pub(super) fn end_correction(&mut self, is_committed: bool) {
         if let Some((term, to)) = self.correcting.take().filter(|_| is_committed)
             && let Some((_, from)) = self.stamps.as_mut().filter(|(of, _)| *of == term)

@@ -35,6 +35,11 @@ impl Inbox {
         Some(FORWARDED | self.taken)
     }
 
+    /// The number of tasks that were taken and have not ended.
+    pub(in crate::replica) fn open_tasks(&self) -> usize {
+        self.origins.len()
+    }
+
     /// The follower that waits for request `id`, if the request was forwarded.
     pub(in crate::replica) fn take_origin(&mut self, id: u64) -> Option<(NodeId, Ticket)> {
         self.origins.remove(&id)

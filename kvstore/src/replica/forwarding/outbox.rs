@@ -91,6 +91,11 @@ impl Outbox {
         self.sent_bytes
     }
 
+    /// The number of tasks of which anything is still kept, whatever their term.
+    pub(in crate::replica) fn open_tasks(&self) -> usize {
+        self.open.len().max(self.traces.len()) + self.ended.len()
+    }
+
     fn rewind(&mut self) {
         (self.unsent, self.sent_bytes, self.resend_at) = (self.first_of_term, 0, None);
     }

@@ -81,9 +81,21 @@ const FORWARDED: u8 = Message::<Bytes>::KINDS.len() as u8;
 /// Plans aim faults at kinds of messages. So another kind changes the trace hash of almost every run.
 const MESSAGE_KINDS: [&str; FORWARDED as usize + 1] = joined(Message::<Bytes>::KINDS, &["Forwarded"]);
 /// The sizes that must be 0 in an idle cluster: those of the core, and of [`Replica::work_in_progress`].
-const EMPTY_WHEN_IDLE: [&str; WORK_IN_PROGRESS.len() + 5] = joined(
+const EMPTY_WHEN_IDLE: [&str; WORK_IN_PROGRESS.len() + 11] = joined(
     &WORK_IN_PROGRESS,
-    &["bytes of held commands", "reserved bytes", "forwarded bytes in flight", "claims", "open reads"],
+    &[
+        "bytes of held commands",
+        "reserved bytes",
+        "forwarded bytes in flight",
+        "claims",
+        "open reads",
+        "bytes reserved on the disk",
+        "reservations on the disk",
+        "open proposals",
+        "tasks forwarded to a leader",
+        "tasks taken from followers",
+        "ticks or corrections of the time",
+    ],
 );
 
 /// The names of `first`, and then those of `second`. They are `COUNT` together.
