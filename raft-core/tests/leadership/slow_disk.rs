@@ -260,3 +260,23 @@ fn a_server_whose_disk_hangs_begins_no_term_although_it_would_be_elected() {
     server.receive(2, pre_vote_granted(4));
     assert_eq!((server.role(), server.term()), (RoleName::Candidate, 4));
 }
+
+#[test]
+fn a_server_whose_disk_hangs_does_not_depose_a_new_leader() {
+    let mut cluster = Cluster::of(3).configured(|config| config.pre_vote = true);
+    cluster.elect(1);
+    cluster.stall_disk(3);
+    cluster.propose(1, 7);
+    cluster.run_for_ms(1_000);
+    cluster.crash(1);
+    cluster.restart(1);
+    // Server 3 wins a pre-vote while server 2 waits for the vote of server 1.
+    cluster.stall_disk(1);
+    for id in [2, 3] {
+        cluster.deadline(id);
+        cluster.settle();
+    }
+    cluster.resume_disk(1);
+    cluster.settle();
+    assert_eq!((cluster.leaders(), cluster.term(2)), (vec![2], 2));
+}

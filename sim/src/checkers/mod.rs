@@ -21,6 +21,7 @@ pub mod election_safety;
 pub mod election_timeout;
 pub mod handovers;
 mod heartbeats;
+mod hung_disks;
 mod invariant;
 mod later_terms;
 pub mod leader_append_only;
@@ -51,6 +52,7 @@ mod stranded_requests;
 pub use crate::base::failure::About;
 pub use crate::world::healed::{CHANGES_END, MEMBERS_SERVE, SPLIT_VOTES};
 pub(crate) use about::{all_of, rule_of};
+pub use hung_disks::HUNG_DISKS;
 pub use later_terms::LATER_TERMS;
 pub use leader_duties::LEADER_DUTIES;
 pub use stranded_requests::STRANDED_REQUESTS;
@@ -190,6 +192,7 @@ checkers! {
     leader_duties
     stranded_requests
     later_terms
+    hung_disks
     invariant
 }
 

@@ -70,6 +70,11 @@ findings! {
         IgnoresLaterTerm { node: Host, later: Term, own: Term }
             "{node} has received a message of term {later}, and stays in term {own}",
     }
+    Safety "hung_disks" {
+        CampaignsWithHungDisk { node: Host, term: Term, earlier: Term, waited_ns: Time, longest_ns: Time }
+            "{node} campaigns in term {term}, although its disk still lacks term {earlier} after {waited_ns}. Its \
+             longest election timeout is {longest_ns}",
+    }
     Safety "monotonic_term" {
         TermFalls { node: Host, before: Term, now: Term } "{node}'s term falls from {before} to {now}",
         DurableTermFalls { node: Host, before: Term, now: Term }

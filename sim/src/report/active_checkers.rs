@@ -9,7 +9,9 @@ use litemap::LiteMap;
 
 use super::adapter_hints::{hints_at, hints_in};
 use crate::base::{Choices, GROWTH, NodeId, PerNode, WIDTH, wrapped};
-use crate::checkers::{CHANGES_END, LATER_TERMS, LEADER_DUTIES, MEMBERS_SERVE, SPLIT_VOTES, STRANDED_REQUESTS, all_of};
+use crate::checkers::{
+    CHANGES_END, HUNG_DISKS, LATER_TERMS, LEADER_DUTIES, MEMBERS_SERVE, SPLIT_VOTES, STRANDED_REQUESTS, all_of,
+};
 use crate::run::growth::{counts_memory, is_long};
 use crate::run::{AnyScenario, AnyWorld, NOT_AVAILABLE};
 use crate::schedule::{Engine, Operation, PlanError};
@@ -175,6 +177,9 @@ const NEEDS: &[(Part, &[&str])] = &[
     (Part::Asked(SPLIT_VOTES.name), &[SPLIT_VOTES.name]),
     (Part::Asked(LATER_TERMS.name), &[LATER_TERMS.name]),
     (Part::HeardTerms, &[LATER_TERMS.name]),
+    (Part::Asked(HUNG_DISKS.name), &[HUNG_DISKS.name]),
+    (Part::PreVote, &[HUNG_DISKS.name]),
+    (Part::Timeout, &[HUNG_DISKS.name]),
     (Part::Leftovers, &[LEFTOVERS.name]),
     (Part::Membership, &[CHANGES_END.name]),
     (Part::Heal, &[MEMBERS_SERVE.name, CHANGES_END.name, SPLIT_VOTES.name, LEFTOVERS.name]),
@@ -432,7 +437,8 @@ fn look_at(world: &AnyWorld, adapter: &mut dyn AnyAdapter, seed: u64, shown: &mu
     add(Part::Leadership, view.leader_contacts.has_any());
     add(Part::HeardTerms, view.shows_roles && world.shows_heard_terms());
     add(Part::Leftovers, view.shows_roles && !subject.options.empty_when_idle.is_empty());
-    for checker in [LEADER_DUTIES, STRANDED_REQUESTS, MEMBERS_SERVE, CHANGES_END, SPLIT_VOTES, LATER_TERMS] {
+    for checker in [LEADER_DUTIES, STRANDED_REQUESTS, MEMBERS_SERVE, CHANGES_END, SPLIT_VOTES, LATER_TERMS, HUNG_DISKS]
+    {
         add(Part::Asked(checker.name), view.shows_roles && subject.asks_for(checker));
     }
     add(Part::LongRuns, is_long(plan));

@@ -100,6 +100,7 @@ fn a_handover_may_leave_after_the_leader_has_appended_more() {
 // ---- Leader stickiness ----
 
 const STICKY: Manners = Manners {
+    without: &[],
     silence_ns: Some(100 * ACT_NS),
     has_leases: false,
     asks_first: false,

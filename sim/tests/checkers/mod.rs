@@ -20,6 +20,7 @@ mod election_timeout;
 mod entries;
 mod freedoms;
 mod handovers;
+mod hung_disks;
 mod leader_append_only;
 mod leader_completeness;
 mod leader_hints;

@@ -2,13 +2,13 @@
 
 use std::cell::{Cell, RefCell};
 
-use sim::checkers::{About, LEADER_DUTIES, STRANDED_REQUESTS};
+use sim::checkers::{About, HUNG_DISKS, LEADER_DUTIES, STRANDED_REQUESTS};
 use sim::linearizability::{Access, Outcome, Value};
 use sim::plan::{Operation, TimedOperation};
 use sim::{
     Choice, Claim, Clients, Disk, DiskPlan, Failure, Fault, FaultClass, Input, LeadershipMessage, LogEntry, MarkCounts,
     Membership, Network, NodeId, NodeSet, Observation, Options, Outputs, Plan, Promise, RequestId, Response, Role,
-    RunReport, Setup, Silence, Subject, TermAndVote, TimedFault, run_plan,
+    RunReport, Scenario, Setup, Silence, Subject, TermAndVote, TimedFault, run_seed,
 };
 
 use crate::checkers::disks::{PaperDisk, PaperWrite};
@@ -189,6 +189,8 @@ pub(crate) struct Manners {
     pub(crate) has_leases: bool,
     pub(crate) election_timeout_ns: Option<(u64, u64)>,
     pub(crate) heartbeat_ns: Option<u64>,
+    /// The checkers that are switched off.
+    pub(crate) without: &'static [&'static str],
 }
 
 pub(crate) const ACT_NS: u64 = 1_000_000;
@@ -218,8 +220,13 @@ pub(crate) fn play_access(access: Access, script: Script) -> Option<Failure> {
 
 /// Three servers that all vote and have these manners act the script.
 pub(crate) fn play_with(manners: Manners, script: Script) -> Option<Failure> {
+    with_manners(manners, || play(script))
+}
+
+/// The servers of `run` have these manners.
+pub(crate) fn with_manners(manners: Manners, run: impl FnOnce() -> Option<Failure>) -> Option<Failure> {
     MANNERS.set(manners);
-    let failure = play_from(None, script);
+    let failure = run();
     MANNERS.take();
     failure
 }
@@ -298,7 +305,9 @@ fn run_script<const LEARNS_COMMITS: bool, const HAS_DUTIES: bool>(
         engine: sim::Engine::Time,
     };
     SCRIPT.set(script);
-    run_plan::<Puppet<LEARNS_COMMITS, HAS_DUTIES>>(&plan, 1).expect("a plan that makes sense")
+    let scenario =
+        Scenario::<Puppet<LEARNS_COMMITS, HAS_DUTIES>>::new("script", "servers that act", &[], move |_| plan.clone());
+    run_seed(&scenario.without(MANNERS.get().without), 1).expect("a plan that makes sense")
 }
 
 /// A server that acts.
@@ -376,7 +385,7 @@ impl<const LEARNS_COMMITS: bool, const HAS_DUTIES: bool> Subject for Puppet<LEAR
     type Disk = PaperDisk;
 
     const LEARNS_COMMITS_WHILE_LEADING: bool = LEARNS_COMMITS;
-    const CHECKERS: &'static [About] = if HAS_DUTIES { &[LEADER_DUTIES, STRANDED_REQUESTS] } else { &[] };
+    const CHECKERS: &'static [About] = if HAS_DUTIES { &[LEADER_DUTIES, STRANDED_REQUESTS, HUNG_DISKS] } else { &[] };
     const OPTIONS: Options = if HAS_DUTIES { Options::new().keeps_next_above_match() } else { Options::new() };
     const LEADS_ONLY_BY_DURABLE_VOTES: bool = HAS_DUTIES;
     const NAME: &'static str = "puppet";

@@ -2,7 +2,9 @@
 //! only some starts of a server have them. They never change what a server does.
 
 use raft_core::{Config, Effect, Input, InputError, Raft, Restored, RoleName, Time};
-use sim::checkers::{About, CHANGES_END, LATER_TERMS, LEADER_DUTIES, MEMBERS_SERVE, SPLIT_VOTES, STRANDED_REQUESTS};
+use sim::checkers::{
+    About, CHANGES_END, HUNG_DISKS, LATER_TERMS, LEADER_DUTIES, MEMBERS_SERVE, SPLIT_VOTES, STRANDED_REQUESTS,
+};
 use sim::{Choice, Outputs, Setup};
 
 use super::RaftCore;
@@ -40,7 +42,7 @@ const LARGE_NUMBERS: About = About {
     property: "a server behaves the same if its terms, indexes and clock start just below a limit such as 2^32",
 };
 
-/// Six checkers of `sim` that a subject must ask for, and then its own.
+/// The checkers of `sim` that a subject must ask for, and then its own.
 pub(super) const CHECKERS: &[About] = &[
     LEADER_DUTIES,
     STRANDED_REQUESTS,
@@ -48,6 +50,7 @@ pub(super) const CHECKERS: &[About] = &[
     CHANGES_END,
     SPLIT_VOTES,
     LATER_TERMS,
+    HUNG_DISKS,
     FOLLOWERS,
     DISK_HANDOVERS,
     LAST_OUTCOMES,
