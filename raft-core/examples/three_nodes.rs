@@ -7,7 +7,6 @@ use std::error::Error;
 use std::hash::{BuildHasher, RandomState};
 
 use raft_core::{Config, Effect, Input, NodeId, Payload, ProposalId, Raft, Restored, Time};
-use rand_chacha::{ChaCha8Rng, rand_core::SeedableRng};
 
 struct Server {
     raft: Raft<String>,
@@ -27,8 +26,8 @@ impl Cluster {
         for &id in ids {
             let config = Config::new(id, ids.to_vec());
             // Every start of every server needs a new seed: see `Raft::new`.
-            let rng = ChaCha8Rng::seed_from_u64(RandomState::new().hash_one(id));
-            let raft = Raft::new(&config, Restored::default(), Time(0), rng)?;
+            let seed = RandomState::new().hash_one(id);
+            let raft = Raft::with_seed(&config, Restored::default(), Time(0), seed)?;
             servers.push(Server { raft, applied: Vec::new() });
         }
         Ok(Self { servers, now: Time(0), inputs: VecDeque::new() })

@@ -234,7 +234,7 @@ impl<P> Restored<P> {
 
     fn validate_log(&self) -> Result<(), ConfigError> {
         let applied = self.snapshot.as_ref().map_or(LogPosition::ORIGIN, |snapshot| snapshot.last);
-        let last_index = self.base.index.0.saturating_add(self.entries.len() as u64);
+        let last_index = self.last_index().0;
         // What peers send ends at the limit, and what this node appended may follow: no log comes near twice that.
         let is_absurd = self.base.index.0 > 2 * LogIndex::LIMIT.0;
         if is_absurd || self.base.index > applied.index || applied.index.0 > last_index {

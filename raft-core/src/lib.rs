@@ -8,6 +8,7 @@
 //! [dissertation](https://github.com/ongardie/dissertation) adds: pre-votes (§9.6), the check for a quorum (§6.2),
 //! leadership transfer (§3.10), membership changes with learners (chapter 4), snapshots (chapter 5) and reads without
 //! the log (§6.4). `examples/three_nodes.rs` is the shortest driver there is, and the place to begin.
+//! An application that implements the traits of [`driver`] can be tested under faults.
 //!
 //! # The driver's contract
 //!
@@ -51,7 +52,7 @@
 //! [`Restored`] is what the disk holds: the sum of all writes that were reported durable, and of those that happened to
 //! survive. The driver restores its state machine from the snapshot named there before it steps the node; entries after
 //! it are applied again. A node that lost its disk is a new node: it needs a new id, and starts with
-//! [`Config::joining`].
+//! [`Config::joining`]. [`Restored::apply`] adds one write to the stored state.
 //!
 //! # Snapshots
 //!
@@ -115,6 +116,7 @@ mod append;
 mod command;
 mod commit;
 mod config;
+pub mod driver;
 mod durability;
 mod effect;
 mod election;
@@ -144,6 +146,7 @@ mod snapshot_receive;
 mod snapshot_send;
 mod snapshot_transfer;
 mod status;
+mod stored;
 mod time;
 mod transfer;
 mod validation;
@@ -168,4 +171,5 @@ pub use raft::Raft;
 pub use snapshot::{Snapshot, SnapshotId};
 pub use snapshot_transfer::SnapshotTransfer;
 pub use status::{FlowStatus, FollowerStatus, Status};
+pub use stored::PersistError;
 pub use time::Time;

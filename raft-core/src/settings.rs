@@ -6,7 +6,7 @@ use crate::config::Config;
 use crate::ids::NodeId;
 use crate::time::Span;
 
-#[derive(Clone, Debug)]
+#[derive(Clone, PartialEq, Debug)]
 pub(crate) struct Settings {
     pub(crate) id: NodeId,
     /// Whoever is in touch with a leader may count on no other being elected for this long.

@@ -109,17 +109,11 @@ impl Server {
     }
 
     fn submit(&mut self, write: Persist<Command>) {
-        match write.snapshot.as_deref() {
-            None | Some(SnapshotWrite::Taken { .. }) => {}
-            Some(SnapshotWrite::Chunk { snapshot, offset, data, is_complete }) => {
-                self.staged.truncate(*offset as usize);
-                self.staged.extend_from_slice(data);
-                if *is_complete {
-                    let bytes = std::mem::take(&mut self.staged);
-                    assert_eq!(snapshot.checksum, checksum(&bytes), "a snapshot arrives as it was sent");
-                    self.put_on_shelf(snapshot, bytes.into());
-                }
-            }
+        if let Some(chunk @ SnapshotWrite::Chunk { snapshot, .. }) = write.snapshot.as_deref()
+            && let Some(bytes) = chunk.stage(&mut self.staged)
+        {
+            assert_eq!(snapshot.checksum, checksum(&bytes), "a snapshot arrives as it was sent");
+            self.put_on_shelf(snapshot, bytes.into());
         }
         self.unwritten.push_back(write);
     }
@@ -254,13 +248,14 @@ impl Cluster {
         let server = self.server_mut(id);
         let rng = ChaCha8Rng::seed_from_u64(server.starts << 32 | id);
         server.starts += 1;
-        let raft = Raft::new(&server.config, server.disk.restored(), now, rng);
+        let raft = Raft::new(&server.config, server.disk.stored.clone(), now, rng);
         server.raft = Some(raft.expect("what was written can be read"));
-        if let Some((snapshot, bytes)) = server.disk.snapshot.clone() {
+        if let Some(snapshot) = server.disk.stored.snapshot.clone() {
+            let bytes = server.disk.snapshot.clone();
             server.applied = decode(&bytes);
             server.put_on_shelf(&snapshot, bytes);
         }
-        server.staged = server.disk.staged.as_ref().map_or(Vec::new(), |(_, bytes)| bytes.clone());
+        server.staged.clone_from(&server.disk.staged);
     }
 
     /// Replaces the disk by an empty one, and restarts the server.

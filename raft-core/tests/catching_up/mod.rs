@@ -11,6 +11,7 @@ mod receiving;
 mod replaced_snapshots;
 mod sending;
 mod slow_transfers;
+mod stored;
 mod together;
 mod transfers;
 mod windows;

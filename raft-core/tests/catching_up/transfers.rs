@@ -77,7 +77,7 @@ fn finish(cluster: &mut Cluster, leader: u64) -> Vec<u64> {
 /// Exchanges until so many bytes are on server 3's disk.
 fn exchange_until_staged(cluster: &mut Cluster, leader: u64, bytes: usize) {
     for _exchange in 0..500 {
-        if cluster.disk(3).staged.as_ref().is_some_and(|(_, staged)| staged.len() >= bytes) {
+        if cluster.disk(3).staged.len() >= bytes {
             return cluster.drop_all();
         }
         exchange(cluster, leader);
@@ -139,7 +139,7 @@ fn an_undisturbed_snapshot_is_sent_once() {
 fn after_a_restart_of_the_receiver_only_what_it_lacks_is_sent() {
     let mut cluster = far_behind(20, 8);
     exchange_until_staged(&mut cluster, 1, 96);
-    let staged = cluster.disk(3).staged.as_ref().map_or(0, |(_, bytes)| bytes.len() as u64);
+    let staged = cluster.disk(3).staged.len() as u64;
     cluster.restart(3);
     let offsets = finish(&mut cluster, 1);
     assert!(offsets.iter().all(|offset| offset + 32 >= staged), "{offsets:?} after {staged}");

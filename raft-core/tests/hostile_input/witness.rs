@@ -117,7 +117,7 @@ impl Witness {
     /// Loses what is not on the disk.
     fn restart(&mut self) {
         let draws = self.last_id + self.last_sequence;
-        self.raft = begin(&self.config, self.disk.restored(), self.now, draws);
+        self.raft = begin(&self.config, self.disk.stored.clone(), self.now, draws);
         self.latest = self.now;
         self.unwritten.clear();
         self.last_sequence = 0;
@@ -575,8 +575,8 @@ impl Witness {
             }
             Effect::RestoreSnapshot(snapshot) => {
                 assert!(snapshot.last.index > self.applied, "a state machine goes back");
-                let (on_disk, bytes) = self.disk.snapshot.as_ref().expect("a snapshot is restored from the disk");
-                assert_eq!((on_disk, bytes.len() as u64), (&snapshot, snapshot.size));
+                let on_disk = self.disk.stored.snapshot.as_ref().expect("a snapshot is restored from the disk");
+                assert_eq!((on_disk, self.disk.snapshot.len() as u64), (&snapshot, snapshot.size));
                 self.applied = snapshot.last.index;
             }
             Effect::LoadSnapshotChunk { to, snapshot, offset, length } => {
@@ -621,11 +621,11 @@ impl Witness {
 
     /// What a message promises is on the disk (Figure 2).
     fn check_promise(&mut self, to: NodeId, message: &Message<u64>) {
-        let stored = self.disk.term_and_vote;
+        let stored = self.disk.stored.term_and_vote;
         match message {
             Message::RequestVote(request) => {
                 assert_eq!(stored, TermAndVote { term: request.term, voted_for: Some(ME) });
-                assert_eq!(self.disk.last_index(), request.last.index);
+                assert_eq!(self.disk.stored.last_index(), request.last.index);
                 self.check_vote(request.term, ME);
             }
             Message::RequestVoteReply(reply) if reply.granted => {
@@ -638,8 +638,8 @@ impl Witness {
                 ..
             }) => {
                 assert_eq!(stored.term, *term);
-                let base = self.disk.base.index.max(self.raft.log().base().index);
-                assert!(*match_index <= self.disk.last_index());
+                let base = self.disk.stored.base.index.max(self.raft.log().base().index);
+                assert!(*match_index <= self.disk.stored.last_index());
                 let promised = self.raft.log().slice(base.next()..=*match_index);
                 assert_eq!(promised, self.disk.slice(base.next(), *match_index));
                 let terms = (base.next().0..).zip(promised.iter().map(|entry| entry.term));
@@ -649,9 +649,9 @@ impl Witness {
                 self.acknowledged.1.extend(terms);
             }
             Message::InstallSnapshotReply(reply) if reply.received > 0 => {
-                let (staged, bytes) = self.disk.staged.as_ref().expect("a part that was acknowledged is staged");
+                let (staged, bytes) = self.disk.stored.staged.as_ref().expect("a part that was acknowledged is staged");
                 assert_eq!(staged.id(), reply.snapshot);
-                assert!(reply.received <= bytes.len() as u64, "a part is acknowledged that a crash can take back");
+                assert!(reply.received <= *bytes, "a part is acknowledged that a crash can take back");
             }
             _ => {}
         }
