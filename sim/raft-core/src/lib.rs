@@ -1,0 +1,98 @@
+//! Runs an application on `raft-core` in simulated clusters, with the checkers of a Raft.
+//!
+//! The application keeps its own driver, storage and state machine, and does not depend on the simulator.
+//!
+//! 1. Write the server as a [`raft_core::driver::Driver`].
+//! 2. In a test, implement [`Application`], which says what clients request.
+//! 3. Call [`check`].
+//!
+//! `docs/raft-core.md` is the guide, and `examples/raft-core-kv` is a crate to copy. [`Node`] is a [`sim::Subject`], so
+//! the other functions of [`sim`] take it too.
+#![forbid(unsafe_code)]
+
+mod disk;
+mod log;
+mod members;
+mod messages;
+mod node;
+mod plans;
+mod settings;
+
+use std::fmt::Debug;
+use std::hash::Hash;
+
+use raft_core::Config;
+use raft_core::driver::{Driver, Storage};
+use sim::engine::Fingerprint;
+use sim::linearizability::Value;
+
+pub use self::node::Node;
+pub use self::plans::{check, nemesis, scenario};
+pub use self::settings::Settings;
+#[doc(no_inline)]
+pub use {
+    raft_core::driver::Request,
+    sim::Choice,
+    sim::linearizability::{Access, Outcome, Verb},
+};
+
+type CommandOf<A> = <<A as Application>::Driver as Driver>::Command;
+type RequestOf<A> = Request<CommandOf<A>, <<A as Application>::Driver as Driver>::Query>;
+type AnswerOf<A> = <<A as Application>::Driver as Driver>::Answer;
+type StorageOf<A> = <<A as Application>::Driver as Driver>::Storage;
+
+/// What the simulator must know of an application. Implement it for an empty type of your test.
+pub trait Application: Sized + 'static {
+    /// One server. Its storage is a value in memory, which begins as the default. A clone of it must share nothing that
+    /// changes.
+    type Driver: Driver<
+            Command: Hash + Debug,
+            Query: Clone + Debug,
+            Answer: Clone + Debug,
+            Storage: Clone + Default + Debug + Storage<CommandOf<Self>, Write: Clone + Debug>,
+        >;
+
+    /// The name in reports and tapes.
+    const NAME: &'static str = "application";
+
+    /// No snapshot of a run has more bytes. The sizes of chunks and the time to recover follow from it.
+    const SNAPSHOT_BYTES: u64 = 1024;
+
+    /// The next request of a client. Put `number` into each command, so that no two of a run are equal: the checkers
+    /// find a command in the logs by its hash. Draw everything else from `choice`.
+    fn request(number: u64, choice: &mut Choice) -> RequestOf<Self>;
+
+    /// The whole state of the state machine, for `same_state`. `None` while it has not carried out every
+    /// [`Apply`](raft_core::Effect::Apply) and [`RestoreSnapshot`](raft_core::Effect::RestoreSnapshot).
+    fn state(driver: &Self::Driver) -> Option<impl Hash>;
+
+    /// What `request` reads or writes in a map, for `linearizability` and `linearizable_reads`. Implement
+    /// [`outcome`](Self::outcome) too.
+    fn access(request: &RequestOf<Self>) -> Option<Access> {
+        let _ = request;
+        None
+    }
+
+    /// What `answer` tells the client about its [`access`](Self::access).
+    fn outcome(answer: &AnswerOf<Self>) -> Option<Outcome> {
+        let _ = answer;
+        None
+    }
+
+    /// True if `command` takes effect once, however often it is sent. Clients then retry it (`exactly_once`).
+    fn takes_effect_once(command: &CommandOf<Self>) -> bool {
+        let _ = command;
+        false
+    }
+
+    /// The configuration of the server `drawn.id`. Each run draws other features and limits. Set the fields that are
+    /// fixed in your application, except the id and the first members, which are filled in afterwards.
+    fn config(drawn: Config) -> Config {
+        drawn
+    }
+}
+
+/// What stands for a value of the application in a [`Verb`] or an [`Outcome`].
+pub fn digest(value: impl Hash) -> Value {
+    Value::of(&Fingerprint::of(value).to_le_bytes())
+}
