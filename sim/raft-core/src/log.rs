@@ -37,8 +37,8 @@ impl LogCopy {
         self.entries.get(index.checked_sub(self.base + 1)? as usize).copied()
     }
 
-    /// Takes over the `entries` after `base`, and returns the first index that has changed. By Log Matching, it stops at
-    /// the last entry that is the same. If a storage changes an earlier one, the next restart shows that.
+    /// Takes over the `entries` after `base`, and returns the first index that has changed. By Log Matching, it stops
+    /// at the last entry that is the same. If a storage changes an earlier one, the next restart shows that.
     pub(crate) fn follow<P: Hash>(&mut self, base: u64, entries: &[Entry<P>]) -> Option<u64> {
         let last_before = self.last_index();
         if base != self.base {

@@ -94,7 +94,7 @@ pub(crate) fn says_of_leader<P>(message: &Message<P>) -> Option<LeadershipMessag
     }
 }
 
-/// The term that the receiver of `message` must adopt, if it is later than its own. A receiver with CheckQuorum `is_sticky`.
+/// The term that the receiver of `message` must adopt, if it is later. With CheckQuorum, it `is_sticky`.
 pub(crate) fn binding_term<P>(message: &Message<P>, is_sticky: bool) -> Option<u64> {
     match message {
         Message::PreVote(_) => None,
