@@ -6,7 +6,9 @@ use std::sync::Arc;
 
 use raft_core::driver::{Action, Driver, Error, Event, Reply, Request, Storage};
 use raft_core::{FlowStatus, Input as CoreInput, LogIndex, Message, Payload, ProposalId, RoleName, Status, Time};
-use sim::checkers::{About, CHANGES_END, LATER_TERMS, LEADER_DUTIES, MEMBERS_SERVE, SPLIT_VOTES, STRANDED_REQUESTS};
+use sim::checkers::{
+    About, CHANGES_END, HUNG_DISKS, LATER_TERMS, LEADER_DUTIES, MEMBERS_SERVE, SPLIT_VOTES, STRANDED_REQUESTS,
+};
 use sim::engine::Fingerprint;
 use sim::linearizability::{Access, Outcome};
 use sim::subject::{
@@ -24,6 +26,15 @@ use crate::{AnswerOf, Application, CommandOf, RequestOf, Settings, StorageOf, me
 /// The sizes that come down to 0 in an idle cluster.
 const WORK_IN_PROGRESS: [&str; 3] =
     ["leadership transfers", "uncommitted bytes", "followers that have all entries, and something in flight"];
+
+/// What an application can leave out without breaking a rule. A test warns if no run has it.
+enum Feature {
+    Snapshots,
+    Members,
+}
+
+/// By [`Feature`].
+pub(crate) const FEATURES: &[&str] = &["a snapshot is sent", "a change of members is done"];
 
 /// A server of the application `A`, as the simulator runs it.
 pub struct Node<A: Application> {
@@ -91,7 +102,12 @@ impl<A: Application> Node<A> {
                         format!("its snapshot for {to} has {size} bytes: raise Application::SNAPSHOT_BYTES").into()
                     );
                 }
-                Action::Send(to, message) => out.send(sim_id(to), message),
+                Action::Send(to, message) => {
+                    if matches!(message, Message::InstallSnapshot(_)) {
+                        out.exercised(Feature::Snapshots as u8);
+                    }
+                    out.send(sim_id(to), message);
+                }
                 Action::Write(write) => {
                     self.unfinished.push_back(write.clone());
                     out.write(Write::new(write));
@@ -141,6 +157,9 @@ impl<A: Application> Node<A> {
     fn reply(&mut self, id: u64, reply: Reply<AnswerOf<A>>, out: &mut impl Outputs<Self>) -> Result<(), Error> {
         let caller =
             self.callers.remove(&id).ok_or_else(|| format!("it replies to request {id}, which is not open"))?;
+        if let (Caller::Operator { .. }, Reply::Done(_)) = (&caller, &reply) {
+            out.exercised(Feature::Members as u8);
+        }
         match (caller, reply) {
             (Caller::Client(id), Reply::Done(answer)) => out.respond(id, Response::Done { answer, index: None }),
             (Caller::Client(id), Reply::NotLeader(leader)) => {
@@ -172,8 +191,9 @@ impl<A: Application> Subject for Node<A> {
 
     const NAME: &'static str = A::NAME;
     const MESSAGE_KINDS: &'static [&'static str] = Message::<()>::KINDS;
+    const FEATURES: &'static [&'static str] = FEATURES;
     const CHECKERS: &'static [About] =
-        &[CHANGES_END, LATER_TERMS, LEADER_DUTIES, MEMBERS_SERVE, SPLIT_VOTES, STRANDED_REQUESTS];
+        &[CHANGES_END, HUNG_DISKS, LATER_TERMS, LEADER_DUTIES, MEMBERS_SERVE, SPLIT_VOTES, STRANDED_REQUESTS];
     const OPTIONS: Options = Options::new()
         .catches_up_when_idle()
         .empty_when_idle(&WORK_IN_PROGRESS)
@@ -278,7 +298,7 @@ impl<A: Application> Subject for Node<A> {
     }
 
     fn lease_vouchers(&self, now_ns: u64) -> NodeSet {
-        self.driver.raft().lease_vouchers(Time(now_ns)).into_iter().map(sim_id).fold(NodeSet::default(), NodeSet::with)
+        self.driver.raft().lease_vouchers(Time(now_ns)).into_iter().map(sim_id).collect()
     }
 
     fn sizes(&self) -> Vec<(&'static str, u64)> {

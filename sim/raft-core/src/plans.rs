@@ -4,6 +4,7 @@ use raft_core::Config;
 use sim::{CampaignReport, Choice, Nemesis, OperationClass, Outside, Plan, Scenario};
 
 use crate::messages::late_messages;
+use crate::node::FEATURES;
 use crate::settings::{nanos, timeouts_ns};
 use crate::{Application, Node, Settings};
 
@@ -47,7 +48,7 @@ pub fn scenario<A: Application>(nemesis: Nemesis) -> Scenario<Node<A>> {
         fit_recovery(&mut plan, &configs, A::SNAPSHOT_BYTES);
         plan
     };
-    Scenario::new(NAME, "", &usual.faults, draw).with_buggify()
+    Scenario::new(NAME, "", &usual.faults, draw).with_buggify().warning_of_unused(FEATURES.to_vec())
 }
 
 fn with_settings<A: Application>(nemesis: Nemesis, settings: Settings) -> Scenario<Node<A>> {

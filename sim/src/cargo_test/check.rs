@@ -77,9 +77,7 @@ fn run(scenario: &AnyScenario, seeds: u64) -> Result<CampaignReport, String> {
     }
     let mut checkers = ActiveCheckers::of(scenario, seeds.clone()).map_err(in_plan)?;
     for feature in unused_features(scenario, &report).into_iter().filter(|_| !is_replay) {
-        checkers
-            .hints
-            .push(format!("its rules declare it, but in {} runs it never happened that {feature}", report.runs));
+        checkers.hints.push(format!("in {} runs it never happened that {feature}, so that is not tested", report.runs));
     }
     for warning in checkers.warnings() {
         // Unlike `eprintln`, this is shown for a test that passes.

@@ -37,13 +37,16 @@ impl<S: Subject> Scenario<S> {
         Self { name, about, faults, features, marks, source, subject: PhantomData }
     }
 
-    /// The same scenario without the type of its subject.
-    /// The same scenario, which needs none of its features, and warns of those among `declared` that no run uses.
-    pub(crate) fn warning_of_unused(mut self, declared: Vec<&'static str>) -> Self {
+    /// For adapters: the same scenario, which needs none of its features, and warns of those among `declared` that no
+    /// run uses.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn warning_of_unused(mut self, declared: Vec<&'static str>) -> Self {
         (self.features, self.source.declared_features) = (Vec::new(), declared);
         self
     }
 
+    /// The same scenario without the type of its subject.
     pub(crate) fn erased(&self) -> AnyScenario {
         let (faults, features, marks) = (self.faults.clone(), self.features.clone(), self.marks.clone());
         AnyScenario { name: self.name, about: self.about, faults, features, marks, source: self.source.clone() }
