@@ -101,6 +101,9 @@ impl<R: Raft> Node<R> {
                 Output::EndChange(outcome) => {
                     if outcome == ChangeOutcome::Done {
                         out.exercised(Feature::Members as u8);
+                        if self.raft.members().is_some_and(|members| !members.learners.is_empty()) {
+                            out.exercised(Feature::Learners as u8);
+                        }
                     }
                     out.end_change(outcome);
                 }
@@ -319,7 +322,7 @@ fn as_value(number: u64) -> Value {
 fn name_in_hints(item: &str, rules: Rules) -> Option<&'static str> {
     Some(match item {
         "Subject::patience_ns" | "Subject::silence" if rules.counts_ticks => return None,
-        "Subject::log_membership" if rules.has(Feature::Members) => "Entry::members",
+        "Subject::log_membership" if rules.has(Feature::Members) => "a run with an Entry::members",
         "Nemesis::operations" if rules.has(Feature::Members) => "more seeds, to change members",
         "Observation::snapshot_index" if rules.has(Feature::Snapshots) => "a run that compacts a log",
         "Observation::snapshot_index" => "Rules::snapshots",

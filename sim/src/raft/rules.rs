@@ -29,7 +29,6 @@ pub struct Rules {
     pub(super) has_fast_backtracking: bool,
     has_exact_timer: bool,
     pub(super) counts_ticks: bool,
-    has_learners: bool,
     changes_one_member: bool,
 }
 
@@ -42,6 +41,7 @@ pub(super) enum Feature {
     Snapshots,
     Members,
     Transfers,
+    Learners,
 }
 
 /// By [`Feature`]: what a run has done if it has used it.
@@ -52,6 +52,7 @@ pub(super) const FEATURES: &[&str] = &[
     "a snapshot is sent",
     "a change of members is done",
     "a leader hands over",
+    "a change of members leaves a learner",
 ];
 
 impl Rules {
@@ -67,7 +68,6 @@ impl Rules {
             has_fast_backtracking: false,
             has_exact_timer: false,
             counts_ticks: false,
-            has_learners: false,
             changes_one_member: false,
         }
     }
@@ -122,7 +122,7 @@ impl Rules {
     /// An operator who changes members may also ask for learners, which get the log and have no vote.
     #[must_use]
     pub const fn learners(self) -> Self {
-        Self { has_learners: true, ..self }
+        self.with(Feature::Learners)
     }
 
     /// An operator may [ask](super::Input::Transfer) a leader to hand over to another voter (dissertation §3.10).
@@ -187,7 +187,7 @@ impl Rules {
     pub(super) const fn options(self) -> Options {
         let mut options = Options::new().catches_up_when_idle();
         options.has_exact_timer = self.has_exact_timer;
-        options.has_learners = self.has_learners;
+        options.has_learners = self.has(Feature::Learners);
         options.changes_one_member = self.changes_one_member;
         options
     }

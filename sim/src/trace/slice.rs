@@ -74,7 +74,8 @@ impl Slice {
         if !has_roles(records) {
             search.add_whole_past();
         }
-        let standstill = if is_standstill { Standstill::of(records, &named) } else { Standstill::default() };
+        let standstill =
+            if is_standstill && has_roles(records) { Standstill::of(records, &named) } else { Standstill::default() };
         search.found.extend(standstill.events());
         search.add_partitions();
         if !names.all().is_empty() {

@@ -4,7 +4,7 @@
 use std::fmt::Write;
 
 use super::{Change, Record, Sent, What};
-use crate::base::{NodeId, one_line, sort_by_key, wrapped};
+use crate::base::{HostSet, MAX_NODES, NodeId, PerNode, one_line, sort_by_key, wrapped};
 use crate::findings::{Awaited, Concerns};
 use crate::subject::Role;
 
@@ -17,6 +17,8 @@ const HEAD: usize = 21;
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(super) struct Standstill {
     open: Vec<Row>,
+    /// Only if no node leads.
+    members: Vec<Row>,
     stopped: Vec<Row>,
     cycle: Vec<Row>,
 }
@@ -66,29 +68,23 @@ impl Standstill {
         let deadlines = senders.filter(|sender| sender.event >= middle && sender.what == What::Timer);
         let begin = deadlines.map(|sender| sender.event).min().unwrap_or(middle);
 
-        let (mut stopped, mut cycle, mut delivered) = (Vec::new(), Vec::new(), Vec::new());
+        let (mut stopped, mut cycle) = (Vec::new(), Vec::new());
         for kind in &kinds {
-            let Some(last) = kind.last() else { continue };
+            let Some(&last) = kind.last() else { continue };
             if repeats(kind) {
-                let example = kind.iter().find(|flight| flight.sender.event >= begin).unwrap_or(last);
-                let mut row = example.row();
+                let example = kind.iter().copied().find(|flight| flight.sender.event >= begin).unwrap_or(last);
                 let times = kind.iter().filter(|flight| flight.sender.event >= progress).count();
-                let _ = write!(row.says, "  ({times} times)");
-                if example.is_delivered() { delivered.push(row) } else { cycle.push(row) }
+                cycle.push((example, format!("  ({times} times)")));
             } else if open.is_empty()
                 || named.hosts.len() > 1
                 || !last.is_delivered() && last.sender.event > open[0].event
             {
                 // Beside a request, the delivered messages of all peers would hide the few that matter.
-                stopped.push(last.row());
+                stopped.push((last, String::new()));
             }
         }
-        for rows in [&mut stopped, &mut cycle, &mut delivered] {
-            sort_by_key(rows, |row| row.event);
-        }
-        // A long list loses its first rows, and the messages of nodes that stay faulty say the least.
-        cycle.append(&mut delivered);
-        Self { open, stopped, cycle }
+        let members = if stuck.is_none() { last_configurations(records) } else { Vec::new() };
+        Self { open, members, stopped: rows_of(stopped), cycle: rows_of(cycle) }
     }
 
     /// The events that the lists show.
@@ -106,6 +102,7 @@ impl Standstill {
         let mut text = String::new();
         for (title, rows) in [
             ("What was asked for, and what became of it", &self.open),
+            ("The configuration of each node", &self.members),
             ("The last message of each kind that does not repeat", &self.stopped),
             ("These messages repeat until the end", &self.cycle),
         ] {
@@ -158,7 +155,9 @@ fn open_work(records: &[Record], flights: &[Flight<'_>], named: &Concerns, stuck
     let (node, event) = (arrival.node.unwrap_or(stuck), arrival.event);
     let effect = match arrival.changes_in_words() {
         changes if !changes.is_empty() => format!("  => {changes}"),
-        _ if arrival.sent.is_empty() => format!("  => {node} appends nothing, and sends its peers nothing"),
+        // A node that waits for its disk shows the effects of the step only afterwards.
+        _ if arrival.details.writes.contains(&node) => format!("  => {node} starts a write"),
+        _ if arrival.sent.is_empty() => format!("  => no entry and no message in this step"),
         _ => String::new(),
     };
     let mut rows = vec![Row { event, says: arrival.happening() + &effect }];
@@ -179,7 +178,42 @@ fn open_work(records: &[Record], flights: &[Flight<'_>], named: &Concerns, stuck
     rows
 }
 
+fn last_configurations(records: &[Record]) -> Vec<Row> {
+    let row = |node: NodeId, record: &Record| {
+        let members = record.state_change(node)?.membership.as_ref()?;
+        Some(Row { event: record.event, says: format!("{node}: {members}") })
+    };
+    NodeId::all(MAX_NODES as u8).filter_map(|node| records.iter().rev().find_map(|record| row(node, record))).collect()
+}
+
 // ---- Messages ----
+
+/// A row for each message, which ends with its note. If those are too many, messages of the same kind and with the same
+/// fate share the row of the first.
+fn rows_of(mut messages: Vec<(&Flight<'_>, String)>) -> Vec<Row> {
+    sort_by_key(&mut messages, |(flight, _)| flight.end.unwrap_or(flight.sender).event);
+    let (is_long, mut rows) = (messages.len() > MOST_ROWS, Vec::new());
+    while !messages.is_empty() {
+        let (first, note) = messages.remove(0);
+        let mut row = first.row();
+        row.says += &note;
+        let (kind, mut senders) = (first.kind(), PerNode::<HostSet>::default());
+        messages.retain(|(other, _)| {
+            let is_shared = is_long && other.is_delivered() == first.is_delivered() && other.kind() == kind;
+            if is_shared {
+                senders[other.sent.to] = senders[other.sent.to].with(other.from);
+            }
+            !is_shared
+        });
+        let mut joint = "  Also";
+        for to in NodeId::all(MAX_NODES as u8).filter(|to| !senders[*to].is_empty()) {
+            let _ = write!(row.says, "{joint} {:?} to {to}", senders[to]);
+            joint = ",";
+        }
+        rows.push(row);
+    }
+    rows
+}
 
 impl Flight<'_> {
     fn touches(&self, node: NodeId) -> bool {
@@ -201,10 +235,10 @@ impl Flight<'_> {
 
     /// A subject may give all its messages one kind, so the names of types and variants in the text count too. Those in
     /// lists and strings do not: they are the payload.
-    fn kind(&self) -> (NodeId, NodeId, &str, Vec<&str>) {
+    fn kind(&self) -> (&str, Vec<&str>) {
         let head = self.sent.says.split(['[', '"']).next().unwrap_or_default();
         let names = head.split(|one: char| !one.is_alphabetic()).filter(|word| word.starts_with(char::is_uppercase));
-        (self.from, self.sent.to, self.sent.message, names.collect())
+        (self.sent.message, names.collect())
     }
 }
 
@@ -231,10 +265,11 @@ fn sent_since<'a>(flights: &'a [Flight<'a>], event: u64) -> &'a [Flight<'a>] {
     &flights[flights.partition_point(|flight| flight.sender.event < event)..]
 }
 
+/// Groups messages by their sender, their receiver and their kind.
 fn by_kind<'a>(flights: &mut dyn Iterator<Item = &'a Flight<'a>>) -> Vec<Vec<&'a Flight<'a>>> {
     let (mut kinds, mut groups) = (Vec::new(), Vec::new());
     for flight in flights {
-        let kind = flight.kind();
+        let kind = (flight.from, flight.sent.to, flight.kind());
         let place = kinds.iter().position(|known| *known == kind).unwrap_or_else(|| {
             kinds.push(kind);
             groups.push(Vec::new());

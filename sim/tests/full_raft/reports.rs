@@ -14,7 +14,11 @@ const CYCLE: &str = "These messages repeat until the end:";
 
 /// The timeline of the first failing run from this seed on.
 fn report(bug: Bug, from: u64) -> String {
-    let scenario = scenario::<Server>(Nemesis::raft(), bug as usize);
+    report_under(Nemesis::raft(), bug, from)
+}
+
+fn report_under(nemesis: Nemesis, bug: Bug, from: u64) -> String {
+    let scenario = scenario::<Server>(nemesis, bug as usize);
     let seed = (from..from + 5_000).find(|seed| run_seed(&scenario, *seed).expect("a plan").failure.is_some());
     let (world, report) = record_seed(&scenario, seed.expect("a failing seed")).expect("a plan");
     let slice = Slice::of(world.records(), &report.failure.expect("the same failure"));
@@ -50,7 +54,7 @@ fn an_endless_exchange_is_shown_once() {
 #[test]
 fn a_dropped_read_is_shown_with_its_step() {
     let report = report(Bug::EarlyReadDropped, 0);
-    assert_eq!(count(&report, OPEN, &["Get(", "sends its peers nothing"]), 1, "{report}");
+    assert_eq!(count(&report, OPEN, &["Get(", "no entry and no message"]), 1, "{report}");
 }
 
 #[test]
@@ -64,6 +68,14 @@ fn a_forgotten_write_is_shown_with_the_end_of_its_leader() {
 fn an_endless_change_is_shown_with_its_operation() {
     let report = report(Bug::AdditionNeverEnds, 0);
     assert!(rows(&report, OPEN).get(1).is_some_and(|first| first.contains("OPERATION")), "{report}");
+}
+
+#[test]
+fn endless_elections_of_a_large_cluster_are_shown_whole() {
+    let nemesis = Nemesis { nodes: vec![(7, 1)], ..Nemesis::raft() };
+    let report = report_under(nemesis, Bug::CandidateForgetsSnapshotTerm, 0);
+    assert_eq!(count(&report, "The configuration of each node:", &["{"]), 7, "{report}");
+    assert!(count(&report, CYCLE, &["PreVote", "Also {"]) > 0 && count(&report, CYCLE, &["more"]) == 0, "{report}");
 }
 
 #[test]
