@@ -123,6 +123,26 @@ fn a_kill_without_a_role_hits_all_processes_whatever_its_length() {
 }
 
 #[test]
+fn a_kill_that_was_drawn_for_a_client_machine_hits_a_server_with_roles() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    let kills = |command: &str| {
+        let tables = format!("{command}\n[workload]\nmachines = 3");
+        let edits = [("command =", "# "), ("[workload]", &tables), ("classes = []", "classes = ['process_crash']")];
+        let scenario = edited("tests/servers/deployed.toml", &edits);
+        let in_seed = |seed| {
+            let (_, report) = record_seed(&scenario, seed).expect("the plan is valid");
+            report.totals.faults[sim::FaultClass::ProcessCrash]
+        };
+        [1, 2, 3, 4].map(in_seed)
+    };
+    let without_roles = kills("command = 'sleep 1000'");
+    assert_ne!(without_roles, [0; 4]);
+    assert_eq!(kills("[[role]]\nname = 'store'\ncommand = 'sleep 1000'"), without_roles);
+}
+
+#[test]
 fn a_client_on_its_own_machine_follows_redirects() {
     if !sim_exec::is_available() {
         return;
