@@ -44,6 +44,11 @@ impl Run {
 impl CProgram {
     /// `source` is relative to [`SOURCES`].
     pub(crate) fn compile(source: &str) -> Self {
+        Self::compile_with(source, &[])
+    }
+
+    /// The same with further options for the compiler.
+    pub(crate) fn compile_with(source: &str, options: &[&str]) -> Self {
         let test = std::thread::current().name().expect("a test has a name").replace("::", "-");
         let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(test);
         let _ = fs::remove_dir_all(&folder);
@@ -51,7 +56,7 @@ impl CProgram {
         let program =
             Self { folder: folder.canonicalize().expect("the folder exists"), keys: "", least_ns: 0, nodes: 1 };
         let mut cc = Command::new("cc");
-        cc.args(["-pthread", "-o"]).arg(program.path()).arg(Path::new(SOURCES).join(source));
+        cc.args(options).args(["-pthread", "-o"]).arg(program.path()).arg(Path::new(SOURCES).join(source));
         let output = cc.output().expect("cc is installed");
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
         program

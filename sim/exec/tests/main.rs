@@ -5,6 +5,7 @@ mod aimed_faults;
 mod c_program;
 mod calls;
 mod cluster_files;
+mod crashes;
 mod dense_runs;
 mod deployments;
 mod determinism;

@@ -79,6 +79,13 @@ pub(crate) fn edited(file: &str, edits: &[(&str, &str)]) -> Scenario<Server> {
     sim_exec::scenario(folder().join("cluster.toml")).unwrap_or_else(|problem| panic!("{problem}"))
 }
 
+/// Runs the command line. A word that begins with `@` is a path in the [`folder`] of the test.
+pub(crate) fn run_command(line: &str) -> std::process::ExitCode {
+    let argument = |word: &str| word.strip_prefix('@').map_or(word.into(), |path| folder().join(path).into_os_string());
+    let program = sim_exec::add_to(sim::command_line::Program::new("servers", "1"));
+    program.run(["servers"].into_iter().chain(line.split(' ')).map(argument))
+}
+
 fn campaign(scenario: &Scenario<Server>, seeds: Range<u64>, jobs: usize) -> CampaignReport {
     Campaign { seeds, jobs, fail_fast: true }.run(scenario, |_| true).expect("the plans are valid")
 }

@@ -87,10 +87,21 @@ impl Failure {
         Self { kind, checker: checker.to_owned(), signature, detail, event, virtual_ms: at_ns / 1_000_000 }
     }
 
-    /// True if the failure has this signature, or had it when its check was still a call of `Outputs::stop`.
+    /// True if the failure has this signature, or had it when its check was still a call of `Outputs::stop`, or
+    /// before crashes named their cause.
     pub(crate) fn has_signature(&self, signature: &str) -> bool {
         let reason = self.signature.strip_prefix(&self.checker).and_then(|rest| rest.strip_prefix(": n#: "));
-        self.signature == signature || reason.is_some() && reason == signature.strip_prefix("crash: n# stops: ")
+        self.signature == signature
+            || reason.is_some() && reason == signature.strip_prefix("crash: n# stops: ")
+            || self.signature_by_last_line().is_some_and(|old| old.trim_end() == signature.trim_end())
+    }
+
+    /// For a real process that has ended after some cause: the signature with its last line in the place of the cause.
+    fn signature_by_last_line(&self) -> Option<String> {
+        let (head, cause) = self.signature.split_once(", after ")?;
+        let last = self.detail.lines().rev().find_map(|line| line.strip_prefix("| "))?;
+        let remark = [" (in a first start)", " (in the set-up)"].into_iter().find(|remark| cause.ends_with(remark));
+        Some(format!("{head}: {}{}", without_numbers(last), remark.unwrap_or_default()))
     }
 
     /// The kind as reports name it.

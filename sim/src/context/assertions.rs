@@ -11,13 +11,22 @@ pub(crate) struct Assertions {
     pub(crate) met: Vec<Option<u64>>,
     /// The same for the assertions of real servers.
     pub(crate) named: Named,
+    /// How often real servers have ended, by cause.
+    pub(crate) exits: Named,
 }
 
-/// How often each assertion was met, sorted by name.
+/// Counts, sorted by name.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(crate) struct Named(pub(crate) Vec<(String, u64)>);
 
 impl Named {
+    /// Like [`add`](Self::add), for names that servers print. A campaign of weeks must not collect ever more of them.
+    pub(crate) fn add_cause(&mut self, cause: &str, count: u64) {
+        const MOST: usize = 200;
+        let has_room = self.0.len() < MOST || self.0.iter().any(|(known, _)| known == cause);
+        self.add(if has_room { cause } else { "other causes" }, count);
+    }
+
     pub(crate) fn add(&mut self, name: &str, count: u64) {
         match self.0.binary_search_by(|(known, _)| known.as_str().cmp(name)) {
             Ok(place) => self.0[place].1 += count,

@@ -149,6 +149,11 @@ pub fn sometimes_named(condition: bool, name: &str) {
     RunContext::with(|context| context.assertions.named.add(name, condition.into()));
 }
 
+/// Counts a process that has ended without being killed. The summary of a campaign has a row for each `cause`.
+pub fn count_exit(cause: &str) {
+    RunContext::with(|context| context.assertions.exits.add_cause(cause, 1));
+}
+
 /// Tells reports which server a client machine asks for the request that has just arrived.
 pub fn note_asked_server(name: &dyn Fn() -> String) {
     RunContext::remark(RemarkKind::AskedServer, name);

@@ -46,7 +46,7 @@ pub(crate) use input::ShownClient;
 pub use input::{Input, RequestId, Setup};
 #[doc(hidden)]
 pub(crate) use machine::ToMachine;
-pub use machine::{Deployment, Machine, MachineEvent, note_asked_server, note_on_request, sometimes_named};
+pub use machine::{Deployment, Machine, MachineEvent, count_exit, note_asked_server, note_on_request, sometimes_named};
 pub(crate) use names::{kind_of, name_of};
 pub use observation::{AppliedDigest, LogEntry, Observation, Role, TermAndVote};
 pub use options::Options;

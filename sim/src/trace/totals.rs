@@ -106,6 +106,8 @@ pub struct FeatureCounts {
     asserted: Vec<usize>,
     /// The assertions of real servers, which are no features.
     pub(crate) named: Named,
+    /// How often real servers have ended, by cause.
+    pub(crate) exits: Named,
 }
 
 impl FeatureCounts {
@@ -129,16 +131,21 @@ impl FeatureCounts {
     }
 
     /// These counts, and how often each assertion was met.
-    pub(crate) fn with_assertions(&self, Assertions { met, named, .. }: &Assertions) -> Self {
+    pub(crate) fn with_assertions(&self, Assertions { met, named, exits, .. }: &Assertions) -> Self {
         let asserted = (0..met.len()).filter(|feature| met[*feature].is_some()).collect();
-        let mut all =
-            Self { counts: met.iter().map(|count| count.unwrap_or(0)).collect(), asserted, named: named.clone() };
+        let mut all = Self {
+            counts: met.iter().map(|count| count.unwrap_or(0)).collect(),
+            asserted,
+            named: named.clone(),
+            exits: exits.clone(),
+        };
         all.add(self);
         all
     }
 
     fn add(&mut self, other: &Self) {
         other.named.0.iter().for_each(|(name, count)| self.named.add(name, *count));
+        other.exits.0.iter().for_each(|(cause, count)| self.exits.add_cause(cause, *count));
         for feature in &other.asserted {
             if let Err(place) = self.asserted.binary_search(feature) {
                 self.asserted.insert(place, *feature);

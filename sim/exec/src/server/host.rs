@@ -259,6 +259,7 @@ impl Host {
         for notice in std::mem::take(&mut self.kernel.notices) {
             self.take_notice(notice, out)?;
         }
+        self.services.iter_mut().try_for_each(|service| service.check_for_report(self.kernel.now_ns()))?;
         self.clients.advance(self.place.machine(), self.first_job(), &mut self.kernel)?;
         self.clients.respond(self.place.machine(), self.kernel.now_ns(), out)?;
         for packet in self.kernel.take_packets() {
@@ -355,6 +356,7 @@ impl Host {
             self.operations.deadline_ns(),
             self.announce_at_ns,
             stop_ns,
+            self.services.iter().filter_map(|service| Some(service.report.as_ref()?.0)).min(),
             // The simulator asks whether the cluster is ready only after an event.
             (self.is_in_first_start() && self.kernel.now_ns() == BOOT_NS).then_some(BOOT_NS + 1),
         ];
@@ -394,7 +396,8 @@ impl Host {
                 let prefix = role_of(job).filter(|_| self.services.len() > 1).map_or(String::new(), |name| name + ": ");
                 if is_error || !self.take_output(job, &text, out)? {
                     log::info!(target: if is_error { "stderr" } else { "stdout" }, "{prefix}{text}");
-                    self.output_of(job).into_iter().for_each(|output| output.add_line(&text));
+                    let now_ns = self.kernel.now_ns();
+                    self.output_of(job).into_iter().for_each(|output| output.add_line(&text, is_error, now_ns));
                 }
             }
             Notice::Assertion { line } => {
@@ -423,6 +426,7 @@ impl Host {
             self.commands.ended(end.ending, timeout_ns, &mut self.kernel)?;
             self.follow_commands();
         } else if self.clients.programs.has(job) {
+            self.client_output.note_end(end.ending);
             return Err(Stop::Failure(
                 self.client_output.after(&format!("the client program has ended {}", end.ending)),
             ));

@@ -3,11 +3,12 @@
 //! | Concern | Files |
 //! |---|---|
 //! | A machine that is up, and what it keeps when it is down | `host.rs`, `drive.rs` |
-//! | Its processes | `service.rs` (one for each role), `commands.rs` (set-up, probes and checks), `operations.rs`, `leader.rs`, `output.rs`, `assertions.rs` |
+//! | Its processes | `service.rs` (one for each role), `commands.rs` (set-up, probes and checks), `operations.rs`, `leader.rs`, `output.rs`, `causes/` (of crashes), `assertions.rs` |
 //! | Requests | `clients.rs` |
 //! | Before and after the faults | `set_up.rs`, `health.rs` |
 
 mod assertions;
+mod causes;
 mod clients;
 mod commands;
 mod drive;

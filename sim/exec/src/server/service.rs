@@ -2,6 +2,7 @@
 
 use nix::sys::signal::Signal;
 use sim::faults::Fault;
+use sim::subject::count_exit;
 
 use super::host::Stop;
 use super::output::Output;
@@ -10,6 +11,8 @@ use crate::kernel::{Ending, Id, JobEnd, Kernel, Limit};
 
 /// A disk error excuses the end of a process for so many timeouts.
 const EXCUSE_IN_TIMEOUTS: u64 = 10;
+/// Some sanitizers end the process after their report. The run goes on for so long, so that its failure can say that.
+const TIME_AFTER_REPORT_NS: u64 = 1_000_000;
 
 /// Times are on the machine's monotonic clock.
 pub(super) struct Service {
@@ -25,6 +28,8 @@ pub(super) struct Service {
     bootstraps: bool,
     /// True if it has last ended with success, and has left other processes running.
     has_detached: bool,
+    /// After the report of a sanitizer: when the run fails, and with which text.
+    pub(super) report: Option<(u64, String)>,
     pub(super) output: Output,
 }
 
@@ -49,6 +54,7 @@ impl Service {
             start_at_ns: None,
             bootstraps,
             has_detached: false,
+            report: None,
             output,
         }
     }
@@ -131,6 +137,30 @@ impl Service {
         }
     }
 
+    /// Called after each step. An error is the report of a sanitizer.
+    pub(super) fn check_for_report(&mut self, now_ns: u64) -> Result<(), Stop> {
+        if let (Some(_), Some(cause), None) = (self.job, &self.output.cause, &self.report) {
+            let text = format!("{} reports {}{}", self.role.name, cause.name, cause.quoted);
+            self.report = Some((now_ns + TIME_AFTER_REPORT_NS, text));
+        }
+        self.report.take_if(|(at_ns, _)| *at_ns <= now_ns).map_or(Ok(()), |(_, text)| Err(Stop::Failure(text)))
+    }
+
+    /// What tells this end of the process from others, in the summary of a campaign.
+    fn circumstances(&self, ending: Ending, has_met_bad_disk: bool) -> String {
+        let occasion = match self.stopping_since_ns {
+            Some(_) => format!(" on {}", self.signal()),
+            None if has_met_bad_disk => " on a disk error".to_owned(),
+            None => String::new(),
+        };
+        let has_given_up = occasion.is_empty() && matches!(ending, Ending::Code(1..) | Ending::Signal(libc::SIGABRT));
+        match (&self.output.cause, self.output.last_message()) {
+            (Some(cause), _) => format!("{occasion}, after {}", cause.name),
+            (None, Some(last)) if has_given_up => format!(": {last}"),
+            _ => occasion,
+        }
+    }
+
     /// Called when the process has ended, and was not killed. An error is the end of the run.
     ///
     /// `harmless` are the refusals that an earlier start of it has survived. `None` if there was no such start.
@@ -145,14 +175,29 @@ impl Service {
         let (name, text) = (&self.role.name, format!("{} has ended {ending}", self.role.name));
         log::warn!(target: "machine", "{text}");
         self.job = None;
+        let has_report = self.output.cause.is_some();
+        self.output.note_end(ending);
+        count_exit(&(text.clone() + &self.circumstances(ending, has_met_bad_disk)));
+        if has_report {
+            return Err(Stop::Failure(self.output.after(&text)));
+        }
         let is_crash = matches!(ending, Ending::Signal(libc::SIGSEGV | libc::SIGBUS | libc::SIGILL | libc::SIGFPE));
+        let is_excused = self.role.may_exit == Some(true) || has_met_bad_disk && !is_crash;
         // A server may abort if its disk fails, but not because it is asked to shut down.
-        if self.stopping_since_ns.take().is_some() && !is_crash && !matches!(ending, Ending::Signal(libc::SIGABRT)) {
+        if let Some(since_ns) = self.stopping_since_ns.take()
+            && !is_crash
+            && !matches!(ending, Ending::Signal(libc::SIGABRT))
+        {
+            if !is_excused && self.output.cause.as_ref().is_some_and(|cause| cause.is_fatal && cause.at_ns >= since_ns)
+            {
+                let text = self.output.after(&text);
+                return Err(Stop::Failure(format!("{text}\nIt was shutting down after {}.", self.signal())));
+            }
             return Ok(());
         }
         self.has_detached = has_left_processes && matches!(ending, Ending::Code(0));
         self.start_at_ns = self.start_at_ns.and(Some(now_ns + timeout_ns));
-        if self.role.may_exit == Some(true) || has_met_bad_disk && !is_crash {
+        if is_excused {
             return Ok(());
         }
         let text = self.output.after(&text) + self.advice();

@@ -25,6 +25,8 @@ const RUNS: &str = "runs.jsonl";
 const FORMAT: u32 = 1;
 /// The counts of the assertions of real servers begin with this.
 const ASSERTION: &str = "assertion.";
+/// Those of their exits begin with this.
+const EXIT: &str = "exit.";
 /// The time between two checkpoints.
 const INTERVAL: Duration = Duration::from_secs(10);
 
@@ -136,6 +138,9 @@ impl Progress<Tally> {
         for (name, count) in counts.iter().filter_map(|(name, count)| Some((name.strip_prefix(ASSERTION)?, count))) {
             totals.features.named.add(name, *count);
         }
+        for (cause, count) in counts.iter().filter_map(|(name, count)| Some((name.strip_prefix(EXIT)?, count))) {
+            totals.features.exits.add(cause, *count);
+        }
         tally.report.unknown = totals.keys_left_open;
         if campaign.shard.is_some() {
             read_details(&folder.join(RUNS), runs_bytes, &mut tally)?;
@@ -233,6 +238,9 @@ impl Checkpoints {
         tally.report.totals.for_each_count(self.features, |name, count| _ = counts.insert(name.join("."), *count));
         for (name, count) in &tally.report.totals.features.named.0 {
             counts.insert(format!("{ASSERTION}{name}"), *count);
+        }
+        for (cause, count) in &tally.report.totals.features.exits.0 {
+            counts.insert(format!("{EXIT}{cause}"), *count);
         }
         let CampaignReport { runs, nodes, trace_hash, .. } = tally.report;
         let (campaign, runs_bytes) = (self.identity.clone(), self.runs_bytes);

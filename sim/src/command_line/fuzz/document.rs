@@ -40,6 +40,9 @@ pub(super) struct Document<'a> {
     features: Map<String, Value>,
     /// How often each rare state was reached.
     marks: Map<String, Value>,
+    /// How often real servers have ended, by cause.
+    #[serde(skip_serializing_if = "Map::is_empty")]
+    exits: Map<String, Value>,
     never_met: Vec<&'a str>,
     states: States,
     missing: &'a [Missing],
@@ -115,6 +118,14 @@ impl<'a> Document<'a> {
                 .collect(),
             marks: summary::marks(subject, &report.totals)
                 .map(|(name, count)| (name.to_owned(), count.into()))
+                .collect(),
+            exits: report
+                .totals
+                .features
+                .exits
+                .0
+                .iter()
+                .map(|(cause, count)| (cause.clone(), (*count).into()))
                 .collect(),
             never_met: never_met_by(scenario, report),
             states: States {

@@ -78,8 +78,38 @@ impl Known {
         self.signatures.iter().any(|signature| failure.has_signature(signature))
     }
 
+    /// A warning for each entry that matches several of these distinct failures.
+    pub(super) fn warnings(&self, failures: &[&Failure]) -> Vec<String> {
+        let warning = |entry: &String| {
+            let covered = failures.iter().filter(|failure| failure.has_signature(entry));
+            let causes: Vec<&str> = covered.map(|failure| failure.signature.as_str()).collect();
+            let (count, list) = (causes.len(), causes.join("\", \""));
+            (count > 1).then(|| {
+                format!("--known: \"{entry}\" covers {count} causes. Replace it by those that you know: \"{list}\"")
+            })
+        };
+        self.signatures.iter().filter_map(warning).collect()
+    }
+
     /// The number of known signatures.
     pub(super) fn count(&self) -> usize {
         self.signatures.len()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Known;
+    use crate::base::{Failure, FailureKind};
+
+    #[test]
+    fn an_entry_that_covers_several_causes_gets_a_warning() {
+        let [one, other] = ["nil map", "closed channel"].map(|cause| {
+            let detail = format!("it has ended, after panic: {cause}\n| main.go:17");
+            Failure::new(FailureKind::Crash, "crash", detail, 1, 0)
+        });
+        let known = Known { signatures: vec!["crash: it has ended: main.go:#".to_owned()] };
+        assert!(known.has(&one) && known.warnings(&[&one]).is_empty());
+        assert!(known.warnings(&[&one, &other])[0].contains("covers 2 causes"));
     }
 }

@@ -172,6 +172,8 @@ impl<'a> Reporter<'a> {
     /// Ends the command. `problems` are files that could not be written.
     pub(super) fn conclude(&self, tally: &Tally, earlier: Option<Triage>, mut problems: Vec<String>) -> Outcome {
         let was_interrupted = self.interrupts() > 0;
+        let found: Vec<_> = tally.groups().into_iter().map(|group| &group.failure).collect();
+        self.known.warnings(&found).iter().for_each(|warning| warn(warning));
         if !self.args.json {
             // Shrinking takes a while, and nobody should wait for the results of the campaign until then.
             problems.extend(print(&summary::text(self, tally)).err());

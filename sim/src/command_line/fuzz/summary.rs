@@ -43,6 +43,9 @@ pub(super) fn text(reporter: &Reporter<'_>, tally: &Tally) -> String {
         row(&mut text, "engine", &promise);
     }
     count_rows(&mut text, scenario, &report.totals);
+    for (place, (cause, count)) in report.totals.features.exits.0.iter().enumerate() {
+        row(&mut text, if place == 0 { "exits" } else { "" }, &format!("{}: {cause}", counted(*count, "time")));
+    }
     row(&mut text, "trace hash", &hex(report.trace_hash));
     text.push('\n');
     conclusion(&mut text, reporter, tally);

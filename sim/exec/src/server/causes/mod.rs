@@ -1,0 +1,70 @@
+//! Finds out from the lines of a process why it has crashed.
+
+mod runtimes;
+mod sanitizers;
+#[cfg(test)]
+mod tests;
+
+use std::ops::Range;
+
+pub(super) use self::runtimes::last_trace;
+pub(super) use self::sanitizers::{may_end_report, report_at_end};
+
+/// So many characters of a message tell causes apart.
+const LONGEST_MESSAGE: usize = 160;
+/// A longer word with a digit is an id or a value.
+const LONGEST_NAME: usize = 11;
+
+/// A panic, an exception or the report of a sanitizer.
+pub(super) struct Trace {
+    message: String,
+    /// The innermost frame outside the runtime, its standard library and loggers.
+    frame: Option<String>,
+    /// The indexes of the lines that have the message and the innermost frames.
+    pub(super) lines: Range<usize>,
+    /// False if the program may have caught it, and only logged it.
+    pub(super) is_fatal: bool,
+}
+
+impl Trace {
+    /// One line, which is the same whenever the same bug shows.
+    pub(super) fn name(&self) -> String {
+        let frame = self.frame.as_ref().map_or(String::new(), |frame| format!(", in {frame}"));
+        without_varying_parts(&self.message) + &frame
+    }
+}
+
+/// `message` with `#` in the place of each number, id and absolute path, and of each list of those.
+pub(super) fn without_varying_parts(message: &str) -> String {
+    let (mut plain, mut rest) = (String::new(), message.trim());
+    while let Some(first) = rest.chars().next() {
+        let is_path = first == '/' && plain.ends_with([' ', '"', '\'', '=', '(']);
+        let ends = |one: char| if is_path { " \"':,)".contains(one) } else { !one.is_ascii_alphanumeric() };
+        let word;
+        (word, rest) = rest.split_at(rest.find(ends).unwrap_or(rest.len()).max(first.len_utf8()));
+        let is_hex = word.trim_start_matches("0x").bytes().all(|byte| byte.is_ascii_hexdigit());
+        let has_digit = word.bytes().any(|byte| byte.is_ascii_digit());
+        if is_path || has_digit && (is_hex || word.len() > LONGEST_NAME) {
+            plain.push('#');
+        } else {
+            plain.extend(word.chars().map(|one| if one.is_ascii_digit() { '#' } else { one }));
+        }
+    }
+    for list in ["-#", "##", "# #", "#, #"] {
+        while plain.contains(list) {
+            plain = plain.replace(list, "#");
+        }
+    }
+    format!("{plain:.LONGEST_MESSAGE$}")
+}
+
+/// The name of the file in a place such as `src/log.c:12:5`. Its folder may differ between checkouts.
+fn file_of(place: &str) -> &str {
+    let name = place.rsplit('/').next().unwrap_or(place);
+    name.split(':').next().unwrap_or(name)
+}
+
+/// True if `text` begins with one of the words of `starts`.
+fn starts_with_any(text: &str, starts: &str) -> bool {
+    starts.split(' ').any(|start| text.starts_with(start))
+}

@@ -1,0 +1,169 @@
+//! The stack traces of Go, Rust, Python, Java and Node. In their lines, each tab has become a space.
+
+use super::{Trace, file_of, starts_with_any};
+use crate::kernel::Ending;
+
+/// A message has at most so many lines.
+const MESSAGE_LINES: usize = 16;
+/// A program that prints more messages than this after it has logged a trace has survived that error.
+const LAST_MESSAGES: usize = 4;
+
+const ABORTED: Ending = Ending::Signal(libc::SIGABRT);
+
+/// The frames of standard libraries and loggers begin with these.
+const OF_GO: &str = "runtime. runtime/ internal/ sync. sync/ reflect. syscall. log. log/ fmt. bytes. strings. strconv. \
+    sort. slices. maps. bufio. io. os. time. context. math/ container/ encoding/ net. net/";
+const GO_LOGGERS: [&str; 6] = [".Panic", ".Fatal", "go.uber.org/zap", "/logrus.", "/zerolog.", "/klog"];
+const OF_RUST: &str = "std:: core:: alloc:: __rust rust_";
+const OF_JAVA: &str = "java. javax. jdk. sun. com.sun. kotlin. scala.";
+
+/// What Rust says of a panic that only follows from an earlier one.
+const FURTHER_PANICS: [&str; 5] =
+    ["PoisonError", "JoinError::Panic", "Any { .. }", "function that cannot unwind", "destructor during cleanup"];
+
+/// The trace that explains the `ending` of a process, among the `lines` of one of its streams.
+pub(in crate::server) fn last_trace(lines: &[&str], ending: Ending) -> Option<Trace> {
+    if !matches!(ending, Ending::Code(1..) | ABORTED) {
+        return None;
+    }
+    let traces = [go, rust, python, java_or_node].into_iter().filter_map(|runtime| runtime(lines, ending));
+    let later_messages = |trace: &Trace| lines[trace.lines.end..].iter().filter(|line| !is_indented(line)).count();
+    traces.filter(|trace| trace.is_fatal || later_messages(trace) <= LAST_MESSAGES).max_by_key(|trace| trace.lines.end)
+}
+
+fn is_indented(line: &str) -> bool {
+    line.starts_with(' ')
+}
+
+/// The index of the first line from `start` on that is not indented, or the number of lines.
+fn end_of_indented(lines: &[&str], start: usize) -> usize {
+    start + lines[start..].iter().take_while(|line| is_indented(line)).count()
+}
+
+fn go(lines: &[&str], ending: Ending) -> Option<Trace> {
+    let heads = ["panic: ", "fatal error: ", "SIGSEGV: ", "SIGBUS: ", "SIGABRT: "];
+    let head = lines.iter().rposition(|line| heads.iter().any(|head| line.starts_with(head)))?;
+    let is_goroutine = |line: &&str| line.starts_with("goroutine ") && line.ends_with("]:");
+    let first = head + 1 + lines[head..].iter().position(is_goroutine)?;
+    let frames = lines[first..].as_chunks().0.iter().take_while(|[_, place]| is_indented(place));
+    let stack = &lines[first..first + 2 * frames.count()];
+    let is_recovered = stack.first().is_some_and(|call| call.starts_with("runtime/debug.Stack("));
+    // A deferred function that panics again is above the first panic.
+    let origin = stack.iter().rposition(|call| call.starts_with("panic(")).unwrap_or(0);
+    Some(Trace {
+        message: lines[head].to_owned(),
+        frame: go_frame(&stack[origin..]),
+        lines: head..first + stack.len(),
+        is_fatal: matches!(ending, Ending::Code(2) | ABORTED) && !is_recovered,
+    })
+}
+
+/// The first of the user's functions in a stack of Go.
+pub(super) fn go_frame(stack: &[&str]) -> Option<String> {
+    let mut functions = stack.iter().filter_map(|line| Some(line.trim().strip_suffix(')')?.rsplit_once('(')?.0));
+    let is_logger = |name: &str| GO_LOGGERS.iter().any(|logger| name.contains(logger));
+    let own = functions.find(|name| name.contains('.') && !starts_with_any(name, OF_GO) && !is_logger(name))?;
+    own.rsplit('/').next().map(str::to_owned)
+}
+
+fn rust(lines: &[&str], ending: Ending) -> Option<Trace> {
+    let mut panics = lines.windows(2).enumerate().rev().filter_map(|(index, pair)| {
+        let (_, place) = pair[0].strip_prefix("thread '")?.strip_suffix(':')?.split_once(" panicked at ")?;
+        Some((index, place, pair[1]))
+    });
+    let original = panics.clone().find(|(.., message)| !FURTHER_PANICS.iter().any(|words| message.contains(words)));
+    let (head, place, message) = original.or_else(|| panics.next())?;
+    let mut own = (head + 2..lines.len()).take(MESSAGE_LINES).take_while(|at| !lines[*at].starts_with("thread '"));
+    let first = own.find(|at| lines[*at] == "stack backtrace:").map(|at| at + 1);
+    let end = end_of_indented(lines, first.unwrap_or(head + 2));
+    // `RUST_BACKTRACE=full` adds an address before each name, and a hash after it.
+    let functions =
+        lines[first.unwrap_or(end)..end].iter().filter_map(|line| line.split_once(": ")?.1.rsplit(" - ").next());
+    let is_standard = |name: &str| {
+        let name = name.trim_start_matches(['<', '&']);
+        !name.split(' ').next().is_some_and(|path| path.contains("::")) || starts_with_any(name, OF_RUST)
+    };
+    let function = functions.map(without_hashes).find(|name| !is_standard(name));
+    Some(Trace {
+        message: format!("panic: {message}"),
+        frame: Some(function.unwrap_or_else(|| file_of(place).to_owned())),
+        lines: head..end,
+        is_fatal: ending == Ending::Code(101),
+    })
+}
+
+/// The name of a Rust function without what changes from build to build.
+fn without_hashes(name: &str) -> String {
+    let is_hash = |part: &str| part.len() >= 12 && part.bytes().all(|byte| byte.is_ascii_hexdigit());
+    let name = name.rsplit_once("::h").filter(|(_, hash)| is_hash(hash)).map_or(name, |(name, _)| name);
+    name.split(['[', ']']).filter(|part| !is_hash(part)).collect()
+}
+
+fn python(lines: &[&str], ending: Ending) -> Option<Trace> {
+    let head = lines.iter().rposition(|line| *line == "Traceback (most recent call last):")?;
+    let last = end_of_indented(lines, head + 1);
+    let message = *lines.get(last)?;
+    let frames = lines[head..last].iter().filter_map(|line| {
+        let (file, rest) = line.strip_prefix("  File \"")?.split_once('"')?;
+        Some((file, rest.split_once(", in ")?.1))
+    });
+    let is_standard = |file: &str| {
+        file.starts_with("<frozen ")
+            || (file.contains("/lib/python") || file.contains("/lib64/python")) && !file.contains("-packages/")
+    };
+    let own = frames.clone().rfind(|(file, _)| !is_standard(file));
+    // A trace begins at the function that has caught the exception.
+    let is_from_top = matches!(frames.clone().next(), Some((_, "<module>" | "_run_module_as_main")));
+    Some(Trace {
+        message: message.to_owned(),
+        frame: own.map(|(file, function)| format!("{function} ({})", file_of(file))),
+        lines: head.max(last.saturating_sub(MESSAGE_LINES))..last + 1,
+        is_fatal: ending == Ending::Code(1) && is_from_top && last + 1 == lines.len() && message != "KeyboardInterrupt",
+    })
+}
+
+/// What follows `at` in a frame of Java or Node.
+fn frame_after_at(line: &str) -> Option<&str> {
+    line.strip_prefix(' ')?.trim_start().strip_prefix("at ")
+}
+
+/// The class and the message, if `line` is the first of an exception.
+fn exception_in(line: &str) -> Option<&str> {
+    let text = match line.strip_prefix("Exception in thread \"") {
+        Some(rest) => rest.split_once("\" ")?.1,
+        None => line.trim_start_matches("Caused by: "),
+    };
+    let class = text.split([':', ' ']).next()?;
+    (text != line || ["Error", "Exception", "Throwable"].iter().any(|word| class.contains(word))).then_some(text)
+}
+
+/// Of a chain of Java's exceptions, this is the last one, which has caused the others.
+fn java_or_node(lines: &[&str], ending: Ending) -> Option<Trace> {
+    let mut exceptions = (0..lines.len()).rev().filter_map(|head| {
+        let message = exception_in(lines[head])?;
+        let first = (head..lines.len()).take(MESSAGE_LINES).find(|at| frame_after_at(lines[*at]).is_some())?;
+        Some((head, message, first))
+    });
+    let outermost = exceptions.clone().map(|(head, ..)| lines[head]).find(|line| !line.starts_with("Caused by: "));
+    let (head, message, first) = exceptions.next()?;
+    let is_uncaught = outermost.is_some_and(|line| line.starts_with("Exception in thread \"main\""))
+        || lines.last().is_some_and(|line| line.starts_with("Node.js v"));
+    Some(Trace {
+        message: message.to_owned(),
+        frame: lines[first..].iter().map_while(|line| frame_after_at(line)).find_map(own_frame),
+        lines: head..end_of_indented(lines, first),
+        is_fatal: ending == Ending::Code(1) && is_uncaught,
+    })
+}
+
+/// `None` for a frame of the standard library of Java or Node.
+fn own_frame(frame: &str) -> Option<String> {
+    let is_own = |place: &str| place.contains(':') && !place.starts_with("node:");
+    match frame.split_once('(') {
+        Some((function, place)) if function.ends_with(' ') => {
+            is_own(place).then(|| format!("{function}({})", file_of(place)))
+        }
+        Some((method, _)) => (!starts_with_any(method, OF_JAVA)).then(|| file_of(method).to_owned()),
+        None => is_own(frame).then(|| file_of(frame).to_owned()),
+    }
+}

@@ -1,0 +1,91 @@
+//! A crash names its cause.
+
+use std::fs;
+use std::process::ExitCode;
+
+use sim::Scenario;
+use sim::run::{Failure, run_seed};
+use sim_exec::Server;
+
+use crate::c_program::CProgram;
+use crate::servers::{edited, folder, run_command};
+use crate::stories::assert_in_order;
+
+/// `deployed.py`, which gets SIGTERM once, and then runs these statements. `top` is a further line of its file.
+fn stopping_with(statements: &str, top: &str) -> Scenario<Server> {
+    let script = format!(
+        "import os, runpy, signal, sys, traceback\ndef close(*_):\n    {statements}\n\
+         signal.signal(signal.SIGTERM, close)\nrunpy.run_path(sys.argv.pop(1), run_name='__main__')"
+    );
+    let file = format!("{top}\n[files]\n'main.py' = '''{script}\n'''\n[workload]");
+    let upgrade = "classes = []\nplanned = [{ class = 'rolling_upgrade', at = '500ms', for = '10ms' }]";
+    let edits = [("{dir}/", "main.py {dir}/"), ("[workload]", &file), ("classes = []", upgrade)];
+    edited("tests/servers/deployed.toml", &edits)
+}
+
+fn failure_of(scenario: &Scenario<Server>) -> Option<Failure> {
+    run_seed(scenario, 1).expect("the plan is valid").failure
+}
+
+#[test]
+fn an_uncaught_exception_during_a_shutdown_fails_the_run() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    let failure = failure_of(&stopping_with("raise KeyError(17)", "")).expect("the run fails");
+    let cause = "after KeyError: #, in close (main.py)";
+    assert_eq!(failure.signature, format!("crash: n# stops: the server has ended with exit code #, {cause}"));
+    assert_in_order(&failure.detail, &["line 3, in close", "KeyError: 17", "shutting down after SIGTERM"]);
+}
+
+#[test]
+fn a_server_that_only_logs_a_trace_passes_with_any_exit_code() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    let logs =
+        "print('panic: no', flush=True)\n    try: 1 / 0\n    except Exception: traceback.print_exc(); os._exit(1)";
+    assert_eq!(failure_of(&stopping_with(logs, "")), None);
+}
+
+#[test]
+fn a_campaign_counts_the_exits_that_its_file_allows() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    let _ = fs::remove_dir_all(folder());
+    stopping_with("raise KeyError(17)", "may_exit = true");
+    assert_eq!(run_command("fuzz --cluster @cluster.toml --seeds 1..3 --shard 0/1 --out @out"), ExitCode::SUCCESS);
+    let shard = fs::read_dir(folder().join("out")).unwrap().next().unwrap().unwrap().path();
+    let progress = fs::read_to_string(shard.join("progress.json")).unwrap();
+    assert!(progress.contains("exit code 1 on SIGTERM, after KeyError: #, in close (main.py)\":2"), "{progress}");
+}
+
+#[test]
+fn a_known_failure_may_be_named_by_its_last_line() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    stopping_with("raise KeyError(17)", "ready = true\nfirst_starts = 'all'");
+    let code_with = |line| {
+        let entry = format!("crash: n# stops: the server has ended with exit code #: {line} (in a first start)");
+        fs::write(folder().join("known"), entry).unwrap();
+        run_command("fuzz --cluster @cluster.toml --seeds 1..2 --no-shrink --known @known")
+    };
+    assert_eq!(["KeyError: #", "IndexError: #"].map(code_with), [0, 4].map(ExitCode::from));
+}
+
+#[test]
+fn the_report_of_a_sanitizer_fails_even_a_server_that_may_exit() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    for (option, mistake, cause) in [
+        ("-fsanitize=address", "use-after-free", "code 1, after AddressSanitizer: heap-use-after-free, in compact\n"),
+        ("-fsanitize=thread", "race", "the server reports ThreadSanitizer: data race, in serve\n"),
+    ] {
+        let program = CProgram { keys: "may_exit = true", ..CProgram::compile_with("simulated/crashing.c", &[option]) };
+        assert_in_order(&program.simulate_once(mistake, "", 0).failure, &["crash: ", cause, "#0 "]);
+        assert_eq!(program.simulate_once("correct", "", 0).failure, "");
+    }
+}
