@@ -74,7 +74,7 @@ fn wrong_usage_is_one_line_and_exit_2() {
         ("fuzz --subject none", "raft-core"),
         ("fuzz --subject kvstore-go --scenario snapshots", "takes no part"),
         ("explore --scenario elections", "settings of its own"),
-        ("replay", "<SEED>"),
+        ("replay", "<SEED|TAPE>"),
         ("replay 0xzz", "0xzz"),
         ("fuzz --conf /no/such/file", "/no/such/file"),
     ];

@@ -18,4 +18,5 @@ mod network_model;
 mod servers;
 mod socket_sequences;
 mod stories;
+mod tapes;
 mod workloads;

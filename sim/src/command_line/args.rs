@@ -9,7 +9,6 @@ use super::engine::EngineArgs;
 use super::explore::ExploreArgs;
 use super::fuzz::{FuzzArgs, MergeArgs};
 use crate::base::one_line;
-use crate::base::parse_seed;
 use crate::checkers::{all_of, to_switch_off};
 use crate::subject::SubjectInfo;
 
@@ -107,11 +106,11 @@ impl Target {
 
 #[derive(ClapArgs, Debug)]
 pub(super) struct ReplayArgs {
-    /// The seed to run, in decimal or hexadecimal (42 or 0x2a)
-    #[arg(value_parser = parse_seed, required_unless_present = "tape")]
-    pub(super) seed: Option<u64>,
+    /// The seed to run, in decimal or hexadecimal (42 or 0x2a), or a tape file
+    #[arg(value_name = "SEED|TAPE", required_unless_present = "tape")]
+    pub(super) seed_or_tape: Option<String>,
     /// Replay the run in this file, which `shrink` and `fuzz` write, instead of a seed
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["seed", "scenario", "subject"])]
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["seed_or_tape", "scenario", "subject"])]
     pub(super) tape: Option<PathBuf>,
     #[command(flatten)]
     pub(super) target: Target,

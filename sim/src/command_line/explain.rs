@@ -39,9 +39,9 @@ pub(super) fn of_seed(session: &Session, args: &ExplainArgs, found: Found, seed:
 }
 
 pub(super) fn of_tape(session: &Session, subject: &SubjectInfo, args: &ExplainArgs, file: &TapeFile<'_>) -> Outcome {
-    let tape = file.tape(subject)?.without(&args.target.off(subject)?);
+    let tape = file.tape(subject, &session.files)?.without(&args.target.off(subject)?);
     let report = tape.run().map_err(|problem| problem.to_string())?;
-    let run = Run { tape, replay: session.replay_tape(&args.seed_or_tape) };
+    let run = Run { tape, replay: session.replay_tape(&args.seed_or_tape) + &session.option_of(subject) };
     show(session, args, &run, &report, || run.tape.record())
 }
 

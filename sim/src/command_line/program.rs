@@ -255,15 +255,13 @@ impl Program {
                 let found = one.find(&session, &shards.target())?;
                 shards.merge(&session, args, found)
             }
-            Verb::Replay(args) => match (&args.tape, args.seed.unwrap_or_default()) {
-                (Some(path), _) => {
-                    let file = TapeFile::read(path)?;
-                    self.find_for(&file, arguments)
-                        .and_then(|one| replay::of_tape(&session(one), one.subject, args, &file))
-                }
-                (None, seed) => {
+            Verb::Replay(args) => match SeedOrTape::of_replay(args, files)? {
+                SeedOrTape::Seed(seed) => {
                     with_scenario(&args.target, &|session, found| replay::of_seed(session, args, found, seed))
                 }
+                SeedOrTape::Tape(file) => self
+                    .find_for(&file, arguments)
+                    .and_then(|one| replay::of_tape(&session(one), one.subject, args, &file)),
             },
             Verb::Shrink(args) => match SeedOrTape::parse(&args.seed_or_tape)? {
                 SeedOrTape::Seed(seed) => {
@@ -369,11 +367,10 @@ impl Program {
     fn with_target(&self, mut verb: Command) -> Command {
         let default = self.protocols.first().and_then(|protocol| protocol.scenarios().into_iter().next());
         verb = verb.mut_arg("scenario", |arg| with_default(arg, default.map_or("", |scenario| scenario.name)));
-        let has_tape = verb.get_name() == "replay";
         for FileOption { name, about, .. } in &self.files {
             let option =
                 Arg::new(*name).long(*name).value_name("FILE").help(*about).value_parser(value_parser!(PathBuf));
-            verb = verb.arg(if has_tape { option.conflicts_with("tape") } else { option });
+            verb = verb.arg(option);
         }
         self.with_subject(verb)
     }

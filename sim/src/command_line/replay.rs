@@ -48,11 +48,11 @@ pub(super) fn of_seed(session: &Session, args: &ReplayArgs, found: Found, seed: 
 }
 
 pub(super) fn of_tape(session: &Session, subject: &SubjectInfo, args: &ReplayArgs, file: &TapeFile<'_>) -> Outcome {
-    let tape = file.tape(subject)?.without(&args.target.off(subject)?);
+    let tape = file.tape(subject, &session.files)?.without(&args.target.off(subject)?);
     let path = file.path.to_string_lossy();
+    let argument = path_argument(&path) + &session.option_of(subject);
     if args.until.is_some() || args.disks.is_some() {
-        let run =
-            Run { scenario: &tape.scenario, about: "", argument: path_argument(&path), doubts: &Doubts::default() };
+        let run = Run { scenario: &tape.scenario, about: "", argument, doubts: &Doubts::default() };
         return show_part(session, args, &run, tape.seed, tape.world());
     }
     let doubts = Doubts::of(&tape).map_err(|problem| format!("{path}: {problem}"))?.unwrap_or_default();
@@ -72,7 +72,7 @@ pub(super) fn of_tape(session: &Session, subject: &SubjectInfo, args: &ReplayArg
         let decisions = counted(tape.decisions.values.len() as u64, "decision");
         let _ = writeln!(expects, "the tape has {decisions}, such as delays, which override the settings below");
     }
-    let run = Run { scenario: &tape.scenario, about: &expects, argument: path_argument(&path), doubts: &doubts };
+    let run = Run { scenario: &tape.scenario, about: &expects, argument, doubts: &doubts };
     show(session, args, &run, &report, || tape.record())
 }
 
@@ -234,7 +234,7 @@ fn page(
     mut beside: Option<Value>,
     record: impl Fn() -> Result<AnyWorld, String>,
 ) -> Result<String, String> {
-    let title = title_of(world.subject(), run.scenario, report.seed);
+    let title = title_of(world, run.scenario, report.seed);
     let replay = format!("{} replay {}", session.command, run.argument);
     let title = Title { title: &title, replay: &replay, ..Title::default() };
     let failure = report.failure.as_ref();
@@ -261,10 +261,10 @@ fn head(session: &Session, run: &Run<'_>, world: &AnyWorld, report: &RunReport) 
         (false, _) => "",
     };
     format!(
-        "{}: {} in the scenario {scenario}, seed {:#x}\n{about}\
+        "{}: {}, seed {:#x}\n{about}\
          {} for {} ms, {}{heal}\n{}",
         session.title,
-        world.subject().name,
+        plan.settings.title(scenario),
         report.seed,
         counted(plan.nodes.into(), "node"),
         plan.duration_ns / 1_000_000,

@@ -5,6 +5,7 @@ use super::args::Target;
 use super::engine::EngineArgs;
 use super::protocol::Files;
 use crate::base::Environment;
+use crate::subject::SubjectInfo;
 
 /// The program as the user has started it.
 #[derive(Debug)]
@@ -51,6 +52,11 @@ impl Session {
             options += &format!(" --without {checker}");
         }
         options + &engine.options()
+    }
+
+    /// The option that says where the programs of a tape of `subject` are. Empty, or with a space at the front.
+    pub(super) fn option_of(&self, subject: &SubjectInfo) -> String {
+        self.files.get(subject.name).map_or(String::new(), |file| option(subject.name, &file.to_string_lossy()))
     }
 
     /// The command that replays a seed. `options` are those of [`options`](Self::options).

@@ -55,12 +55,12 @@ pub(super) fn of_tape(
     file: &TapeFile<'_>,
     scenarios: &[AnyScenario],
 ) -> Outcome {
-    let tape = file.tape(subject)?.without(&args.target.off(subject)?);
+    let tape = file.tape(subject, &session.files)?.without(&args.target.off(subject)?);
     // This refuses a tape of which nothing happens.
     tape.run().map_err(|problem| format!("{}: {problem}", file.path.display()))?;
     let scenario = scenarios.iter().find(|scenario| scenario.name == tape.scenario_name());
     let sizes = scenario.map_or(Sizes::default(), Sizes::of);
-    let replay = session.replay_tape(&args.seed_or_tape);
+    let replay = session.replay_tape(&args.seed_or_tape) + &session.option_of(subject);
     shrink_and_show(session, args, &replay, None, |how| {
         shrink_tape_to(tape, sizes, how).map_err(|error| error.to_string())
     })

@@ -2,9 +2,11 @@
 
 use std::path::Path;
 
+use super::args::ReplayArgs;
 use super::output::warn;
+use super::protocol::Files;
 use crate::base::{parse_seed, text_file};
-use crate::subject::SubjectInfo;
+use crate::subject::{SubjectInfo, TapePaths};
 use crate::tape::{AnyTape, MOST_BYTES, label, warnings};
 
 /// What the argument `SEED|TAPE` names.
@@ -26,6 +28,21 @@ impl<'a> SeedOrTape<'a> {
                 Err(format!("'{argument}' is neither a seed (a number such as 42 or 0x2a) nor the file of a tape"))
             }
             Err(_) => TapeFile::read(path).map(Self::Tape),
+        }
+    }
+
+    /// What `replay` is to run. With a tape, it refuses the options that would have no effect.
+    pub(super) fn of_replay(args: &'a ReplayArgs, files: &Files) -> Result<Self, String> {
+        let run = match &args.tape {
+            Some(path) => Self::Tape(TapeFile::read(path)?),
+            None => Self::parse(args.seed_or_tape.as_deref().unwrap_or_default())?,
+        };
+        let Self::Tape(file) = &run else { return Ok(run) };
+        let of_target =
+            args.target.scenario.as_ref().map(|_| "scenario").or(args.target.subject.as_ref().map(|_| "subject"));
+        match of_target.or(files.0.iter().map(|(name, _)| *name).find(|name| *name != file.subject)) {
+            Some(option) => Err(format!("--{option} cannot be used with a tape, which has its own settings")),
+            None => Ok(run),
         }
     }
 }
@@ -53,9 +70,10 @@ impl<'a> TapeFile<'a> {
     ///
     /// # Errors
     /// If the text is not a valid tape. The message is one line, with the file and the field.
-    pub(super) fn tape(&self, subject: &SubjectInfo) -> Result<AnyTape, String> {
+    pub(super) fn tape(&self, subject: &SubjectInfo, files: &Files) -> Result<AnyTape, String> {
         let path = self.path.display();
-        let tape = AnyTape::from_json(subject, &self.text).map_err(|problem| format!("{path}: {problem}"))?;
+        let paths = TapePaths { tape: Some(self.path), cluster: files.get(subject.name) };
+        let tape = AnyTape::from_json_at(subject, &self.text, paths).map_err(|problem| format!("{path}: {problem}"))?;
         warnings(subject, &self.text).iter().for_each(|warning| warn(&format!("{path}: {warning}")));
         Ok(tape)
     }

@@ -16,7 +16,7 @@ use crate::report::page::{SMALL_PAGE_BYTES, Title, excerpt_page, run_page};
 use crate::report::story::Story;
 use crate::run::{AnyScenario, AnyWorld, RunReport};
 use crate::schedule::{Otherwise, PlanError};
-use crate::subject::{AnyAdapter, AnySettings, Subject, SubjectInfo};
+use crate::subject::{AnyAdapter, AnySettings, Subject};
 use crate::tape::{AnyTape, Tape};
 use crate::trace::{Length, Named, Slice, legend, timeline};
 
@@ -104,14 +104,14 @@ pub(crate) fn page_of_seed(scenario: &AnyScenario, seed: u64, replay: &str) -> O
 
 /// Like [`page_of_seed`], for any recorded run.
 pub(crate) fn original_page((world, report): (AnyWorld, RunReport), scenario: &str, replay: &str) -> Option<String> {
-    let title = title_of(world.subject(), scenario, report.seed);
+    let title = title_of(&world, scenario, report.seed);
     let title = Title { title: &title, replay, note: "before shrinking", ..Title::default() };
     (world.records().len() <= MOST_EVENTS_ON_A_PAGE).then(|| run_page(&world, report.failure.as_ref(), title))
 }
 
 /// The title of the page of a run.
-pub(crate) fn title_of(subject: &SubjectInfo, scenario: &str, seed: u64) -> String {
-    format!("{} in the scenario {scenario}, seed {seed:#x}", subject.name)
+pub(crate) fn title_of(world: &AnyWorld, scenario: &str, seed: u64) -> String {
+    format!("{}, seed {seed:#x}", world.schedule().settings.title(scenario))
 }
 
 /// Like [`write_folder`]. `replay_tape` is the command that repeats the shrunk run from its tape. `None` if the user has no
@@ -126,7 +126,7 @@ pub(crate) fn write_run(
     let (world, report) = shrunk.tape.record().map_err(problem)?;
     let (is_long, _names) = (world.records().len() > MOST_RECORDS, shrunk.tape.plan.settings.names().enter());
     let title = Title {
-        title: &title_of(world.subject(), &shrunk.tape.scenario, original.seed),
+        title: &title_of(&world, &shrunk.tape.scenario, original.seed),
         note: &summary_of(shrunk),
         replay: replay_tape.unwrap_or_default(),
         original: if original.page.is_some() { ORIGINAL_PAGE } else { "" },
@@ -258,10 +258,10 @@ fn report_text(
     };
     let shrunk_again = replay_tape.map_or(String::new(), |command| format!("shrunk     {command}\n"));
     let mut text = format!(
-        "{} in the scenario {scenario}, {run}, fails in {checker} ({kind})\n\n  {detail}\n  after event {event}, at \
+        "{}, {run}, fails in {checker} ({kind})\n\n  {detail}\n  after event {event}, at \
          {virtual_ms} ms\n\nsignature  {signature}\nrun        {}\noriginal   {replay}\n{shrunk_again}\
          test       copy test.rs and tape.json to your crate's tests folder (without a lib.rs: see test.rs)\n\n",
-        shrunk.tape.subject().name,
+        plan.settings.title(scenario),
         wrapped(&format!("{nodes}, {}", summary_of(shrunk)), 11),
     );
     text += &warnings_of(&shrunk.tape, &shrunk.failure);

@@ -27,6 +27,17 @@ pub struct Machine<S: Subject> {
     pub(super) prepare: fn(&S::Settings) -> Result<(), Failure>,
     pub(super) begin: fn(&mut S),
     pub(super) awaited_call: fn(&mut S) -> Option<(u32, String)>,
+    pub(super) locate: Locate<S::Settings>,
+}
+
+type Locate<Settings> = fn(&Settings, Option<&Path>, Option<&Path>) -> Result<Settings, String>;
+
+/// The arguments for [`Machine::with_tapes`].
+#[derive(Clone, Copy, Default)]
+pub(crate) struct TapePaths<'a> {
+    pub(crate) tape: Option<&'a Path>,
+    /// The file that the user has named with the option of the subject.
+    pub(crate) cluster: Option<&'a Path>,
 }
 
 impl<S: Subject> Machine<S> {
@@ -48,6 +59,7 @@ impl<S: Subject> Machine<S> {
             prepare: |_| Ok(()),
             begin: |_| {},
             awaited_call: |_| None,
+            locate: |settings, _, _| Ok(settings.clone()),
         }
     }
 
@@ -65,6 +77,16 @@ impl<S: Subject> Machine<S> {
         begin: fn(&mut S),
     ) -> Self {
         Self { describe, prepare, begin, ..self }
+    }
+
+    /// For settings that name real files. `locate` is called for each tape that is read. It gets the settings, the path of
+    /// the tape if that is known, and the file that the user has named with the subject's option, if any. It returns the
+    /// settings for this machine, or one line that says what is missing.
+    ///
+    /// The key `origin` of such settings may describe the machine. The shards of a campaign may differ in it.
+    #[must_use]
+    pub const fn with_tapes(self, locate: Locate<S::Settings>) -> Self {
+        Self { locate, ..self }
     }
 
     /// For machines that count calls when they are told of a [`Fault::AtCall`]. `awaited_call` is called after each step. If the
@@ -95,6 +117,8 @@ pub struct Deployment {
     pub has_checks: bool,
     /// The processes that a kill or a pause can hit [one by one](Fault::on_role): the name of each, and its machines.
     pub roles: Vec<(String, Vec<NodeId>)>,
+    /// The name of the file that describes the cluster, for the titles of reports.
+    pub file: Option<String>,
 }
 
 /// What a [`Machine`] is told.

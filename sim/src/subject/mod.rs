@@ -44,6 +44,7 @@ pub(crate) use default_invariant::{check_invariant_is_asked, has_own_invariant, 
 pub use disk::Disk;
 pub(crate) use input::ShownClient;
 pub use input::{Input, RequestId, Setup};
+pub(crate) use machine::TapePaths;
 #[doc(hidden)]
 pub(crate) use machine::ToMachine;
 pub use machine::{Deployment, Machine, MachineEvent, count_exit, note_asked_server, note_on_request, sometimes_named};

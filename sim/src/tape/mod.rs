@@ -20,7 +20,7 @@ pub use crate::old_paths::in_tape::*;
 use crate::plan::Plan;
 pub use crate::schedule::decisions::{Decision, Decisions, Jitter, Message, Otherwise, Request};
 use crate::schedule::{LONGEST_NS, PlanError};
-use crate::subject::{AnyPlan, AnySchedule, AnySettings, Setup, Subject, SubjectInfo};
+use crate::subject::{AnyPlan, AnySchedule, AnySettings, Setup, Subject, SubjectInfo, TapePaths};
 
 /// The version of a tape that needs nothing of a later one. Every release reads it.
 pub const VERSION: u32 = 1;
@@ -228,13 +228,19 @@ impl AnyTape {
 
     /// See [`Tape::read`].
     pub(crate) fn from_json(subject: &SubjectInfo, json: &str) -> Result<Self, TapeError> {
+        Self::from_json_at(subject, json, TapePaths::default())
+    }
+
+    /// The same for a tape whose place is known.
+    pub(crate) fn from_json_at(subject: &SubjectInfo, json: &str, paths: TapePaths<'_>) -> Result<Self, TapeError> {
         let wrong = |text| Err(TapeError(text));
         let label = label(json)?;
         if label.subject != subject.name {
             return wrong(format!("subject: it is for '{}', and not for '{}'", label.subject, subject.name));
         }
         let written: Written<RawSettings<'_>> = parse(json)?;
-        let settings = read_settings(subject, without_mark(json), written.plan.settings.0)?;
+        let mut settings = read_settings(subject, without_mark(json), written.plan.settings.0)?;
+        settings.locate(paths).map_err(|problem| TapeError(one_line(&problem)))?;
         let seed = parse_seed(&written.seed).map_err(|problem| TapeError(format!("seed: {problem}")))?;
         written.plan.validate().map_err(|problem| TapeError::of_plan(&problem))?;
         let setup = Setup {

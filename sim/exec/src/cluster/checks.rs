@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
-use std::path::Path;
 
 use sim::NodeId;
 
@@ -96,7 +95,7 @@ impl Description {
         for role in self.roles() {
             self.check_role(&if self.role.is_empty() { String::new() } else { format!("role.{}.", role.name) }, &role)?;
         }
-        if let Some(path) = self.share.iter().find(|path| !Path::new(&self.dir).join(path).exists()) {
+        if let Some(path) = self.share.iter().find(|path| !self.real_dir().join(path).exists()) {
             return Err(format!("share: {path} does not exist"));
         }
         self.workload.check()?;

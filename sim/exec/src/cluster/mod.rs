@@ -1,8 +1,10 @@
 //! The file that describes a cluster. `docs/cluster-file.md` explains its keys.
 
+mod checkout;
 mod checks;
 mod faults;
 mod misplaced;
+mod origin;
 mod parse;
 mod programs;
 mod roles;
@@ -27,8 +29,10 @@ pub(crate) use self::start::{FIRST_START_ONE_IN, FirstStarts, Start};
 pub(crate) use self::template::{Machine, fill, split};
 pub(crate) use self::workload::{Operation, Protocol, ServedBy, Workload};
 
+use self::origin::Origin;
 use self::programs::Program;
 use self::start::Ready;
+use crate::kernel::Moved;
 
 /// A larger file is refused.
 const MOST_BYTES: u64 = 1 << 20;
@@ -126,6 +130,12 @@ pub(crate) struct Description {
     pub(crate) model: u32,
     #[serde(default)]
     pub(crate) start: Start,
+    /// Early tapes lack it.
+    #[serde(default)]
+    origin: Origin,
+    /// For a tape in another checkout. All paths above are those that processes see.
+    #[serde(skip)]
+    pub(crate) moved: Moved,
 }
 
 fn first_model() -> u32 {
@@ -227,6 +237,7 @@ impl Cluster {
         description.model = MODEL;
         description.check()?;
         description.find_programs()?;
+        description.origin = Origin::of(&file, &description);
         Ok(Self(Arc::new(description)))
     }
 }

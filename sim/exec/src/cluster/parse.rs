@@ -19,7 +19,7 @@ const CHOICES: [&str; 9] = [
 ];
 
 /// The fields of [`Description`] that a tape has, and a file has not.
-pub(super) const DERIVED: [&str; 5] = ["dir", "programs", "path", "model", "start"];
+pub(super) const DERIVED: [&str; 6] = ["dir", "origin", "programs", "path", "model", "start"];
 
 /// Returns the description, and warnings. An error is one line. It begins with the number of the line or with the key,
 /// if there is one.

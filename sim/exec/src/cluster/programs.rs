@@ -21,7 +21,7 @@ static HASHES: Mutex<BTreeMap<String, String>> = Mutex::new(BTreeMap::new());
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Program {
-    path: String,
+    pub(super) path: String,
     sha256: String,
 }
 
@@ -63,7 +63,7 @@ impl Description {
                     }
                     _ => continue,
                 };
-                let sha256 = hash(&path).map_err(|error| format!("{key}: {path}: {error}"))?.0;
+                let sha256 = hash(&path).map_err(|error| format!("{key}: {path}: {error}"))?;
                 programs.insert(word, Program { path, sha256 });
             }
         }
@@ -87,7 +87,7 @@ impl Description {
         folders.join(":")
     }
 
-    fn with_dir(&self, word: &str) -> String {
+    pub(super) fn with_dir(&self, word: &str) -> String {
         fill(word, &mut |name| (name == "dir").then(|| self.dir.clone()))
     }
 
@@ -116,40 +116,39 @@ impl Description {
     /// The path of the program that a command begins with. A tape from another machine may have to look for it again.
     pub(super) fn program(&self, word: &str) -> Result<String, String> {
         match self.programs.get(word) {
-            Some(Program { path, .. }) if Path::new(path).exists() => Ok(path.clone()),
+            Some(Program { path, .. }) if Path::new(&self.moved.real(path)).exists() => Ok(path.clone()),
             _ => self.search(word),
         }
     }
 
-    /// Warns of programs whose hashes differ from the recorded ones, once in a process.
-    pub(crate) fn compare_programs(&self) {
-        for (word, Program { path, sha256 }) in &self.programs {
-            let path = self.program(word).unwrap_or_else(|_| path.clone());
-            if let Ok((now, true)) = hash(&path)
-                && now != *sha256
-            {
-                eprintln!(
-                    "warning: {path} is not the program that the tape was made with, so the run may differ (SHA-256 {now:.16}, not {sha256:.16})"
-                );
-            }
-        }
+    /// Describes each program whose hash differs from the recorded one.
+    pub(super) fn changed_programs(&self) -> impl Iterator<Item = String> {
+        self.programs.iter().filter_map(|(word, Program { sha256, .. })| {
+            let path = self.moved.real(&self.program(word).ok()?);
+            let now = hash(&path).ok().filter(|now| now != sha256)?;
+            Some(format!("{path} is not the program that the tape was made with (SHA-256 {now:.16}, not {sha256:.16})"))
+        })
     }
 
     /// The real paths that servers see even below a directory of the simulated disk: the folder of the cluster file, the
     /// installations of the programs and of those in `PATH`, and the paths of `share`.
     pub(crate) fn shared_paths(&self) -> Vec<String> {
+        let resolved = |path: &Path| {
+            let real = fs::canonicalize(self.moved.real(path.to_str()?)).ok()?;
+            Some(PathBuf::from(self.moved.seen(real.to_str()?)))
+        };
         let programs = self.programs.keys().filter_map(|word| self.program(word).ok()).map(PathBuf::from);
-        let programs: Vec<PathBuf> =
-            programs.flat_map(|path| [fs::canonicalize(&path).ok(), Some(path)]).flatten().collect();
+        let programs: Vec<PathBuf> = programs.flat_map(|path| [resolved(&path), Some(path)]).flatten().collect();
         let folders = programs.iter().filter_map(|path| path.parent()).chain(self.path.iter().map(Path::new));
         let folders = folders
             .filter_map(|folder| Some(if folder.ends_with("bin") { folder.parent()? } else { folder }.to_owned()));
-        let named = self.share.iter().filter_map(|path| fs::canonicalize(Path::new(&self.dir).join(path)).ok());
+        let named = self.share.iter().filter_map(|path| resolved(&Path::new(&self.dir).join(path)));
         folders
             .chain(named)
             .chain(programs.clone())
             .filter_map(|path| path.into_os_string().into_string().ok())
             .chain([self.dir.clone()])
+            .flat_map(|path| [self.moved.real(&path), path])
             // All of `/tmp` would hide names that the server wants to make.
             .filter(|path| !crate::kernel::WRITABLE.contains(&path.as_str()))
             .collect()
@@ -176,15 +175,15 @@ fn runnable(path: String) -> Result<String, String> {
     Err(format!("{path} cannot be executed: {problem}"))
 }
 
-/// The SHA-256 of a file, and whether this process has only now computed it.
-fn hash(path: &str) -> io::Result<(String, bool)> {
+/// The SHA-256 of a file.
+fn hash(path: &str) -> io::Result<String> {
     let mut hashes = HASHES.lock().unwrap_or_else(PoisonError::into_inner);
     if let Some(known) = hashes.get(path) {
-        return Ok((known.clone(), false));
+        return Ok(known.clone());
     }
     let (mut file, mut hasher, mut buffer) = (fs::File::open(path)?, Sha256::new(), vec![0; 1 << 16]);
     while let count @ 1.. = file.read(&mut buffer)? {
         hasher.update(&buffer[..count]);
     }
-    Ok((hashes.entry(path.to_owned()).or_insert(format!("{:x}", hasher.finalize())).clone(), true))
+    Ok(hashes.entry(path.to_owned()).or_insert(format!("{:x}", hasher.finalize())).clone())
 }

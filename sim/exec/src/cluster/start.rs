@@ -105,6 +105,7 @@ impl Cluster {
         }
         let machines_of = |role: &Role| (0..cluster.nodes).map(NodeId).filter(|node| role.has(*node)).collect();
         deployment.roles = cluster.role.iter().map(|role| (role.name.clone(), machines_of(role))).collect();
+        deployment.file.clone_from(&cluster.origin.file);
         deployment.client_hosts = cluster.client_machines();
         (deployment.workload, deployment.has_checks) = (cluster.workload.calls(), !cluster.check.is_empty());
         deployment.ready_within =

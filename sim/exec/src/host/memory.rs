@@ -61,6 +61,18 @@ impl Memory {
         if is_whole { Ok(()) } else { Err(Errno::EFAULT) }
     }
 
+    /// Overwrites each `old` with `new`, from `at` to the end of its mapping. They have the same length.
+    pub(crate) fn replace(self, at: u64, old: &[u8], new: &[u8]) -> Result<(), Errno> {
+        let (start, mut bytes) = (at - at % PAGE, Vec::new());
+        while let Ok(page) = self.read(start + bytes.len() as u64, PAGE as usize) {
+            bytes.extend(page);
+        }
+        (start..)
+            .zip(bytes.windows(old.len()))
+            .filter(|(_, found)| *found == old)
+            .try_for_each(|(at, _)| self.write(at, new))
+    }
+
     /// Writes a result that the program may not want: nothing is written to address 0.
     pub(crate) fn offer(self, at: u64, words: &[u64]) -> Result<(), Errno> {
         if at == 0 { Ok(()) } else { self.write_words(at, words) }

@@ -115,6 +115,17 @@ impl Sandbox {
         self.lender.lend(file, caller, &mut self.pages)
     }
 
+    /// Makes `folder` the real working directory of all later processes. Only their `execve` uses it.
+    pub(crate) fn enter(&mut self, folder: &str) -> Result<(), Limit> {
+        let [path, ..] = self.pages.lend_command(&[folder.to_owned()], &[])?;
+        let result = Caller::at_trap(self.first, &self.first.registers()?).call(Sysno::chdir, [path, 0, 0, 0, 0, 0])?;
+        self.first.run_until(Stop::Trap)?;
+        match result {
+            0 => Ok(()),
+            _ => Err(Limit(format!("cannot enter {folder}: {}", Errno::from_raw(-result as i32).desc()))),
+        }
+    }
+
     /// Makes a process that stands at the trap of an `execve` of `command`. Returns it, its id in the namespace, and its registers.
     pub(crate) fn spawn(
         &mut self,

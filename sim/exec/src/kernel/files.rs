@@ -114,6 +114,7 @@ impl Kernel {
         Ok(match place {
             Place::Disk(path) => self.status_on_disk(self.disk.find(path, follows)?),
             Place::Real(path) => {
+                let path = self.hardware.moved.real(path);
                 Status::of_real(&if follows { fs::metadata(path) } else { fs::symlink_metadata(path) }?)
             }
             Place::Text(text, modified_ns) => Status::of_text(text, *modified_ns),

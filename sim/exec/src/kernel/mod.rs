@@ -6,7 +6,7 @@
 //! | Faults | `sites.rs` (at calls), `backlog.rs` (after a pause), `damage.rs` (in files) |
 //! | Threads and processes | `processes.rs`, `signals.rs`, `futex.rs` |
 //! | Descriptors | `descriptors.rs`, `transfers.rs` (reads and writes), `copies.rs` (from one to another), `polling.rs`, `channels.rs` (pipes), `aio.rs` |
-//! | Files | `paths.rs`, `names.rs`, `files.rs`, `locks.rs`, `mappings.rs` |
+//! | Files | `paths.rs`, `moved.rs`, `names.rs`, `files.rs`, `locks.rs`, `mappings.rs` |
 //! | Sockets | `sockets.rs`, `unix.rs`, `rights.rs` (passing descriptors), `socket_options.rs`, `option_table.rs`, `packet_info.rs`, `interfaces.rs` |
 //! | Clocks, and other facts about the machine | `time.rs`, `facts.rs`, `proc.rs` |
 
@@ -23,6 +23,7 @@ mod futex;
 mod interfaces;
 mod locks;
 mod mappings;
+mod moved;
 mod names;
 mod option_table;
 mod packet_info;
@@ -47,6 +48,7 @@ use sim::Choice;
 use sim::choices::Choices;
 use sim::os::{FileSystem, Network, PendingSync};
 
+pub(crate) use self::moved::Moved;
 pub(crate) use self::paths::{DATA, SDK_OUTPUT, VOLATILE, WRITABLE, is_below};
 pub(crate) use self::processes::{Ending, JobEnd};
 pub(crate) use self::sites::{Holds, SiteCounts};
@@ -75,6 +77,7 @@ pub(crate) struct Hardware {
     pub(crate) cpus: u8,
     /// Real paths that are visible although they are below a [writable](WRITABLE) directory.
     pub(crate) shared: Vec<String>,
+    pub(crate) moved: Moved,
     /// The real CPU time that a thread may use between two calls.
     pub(crate) longest_computation_ns: u64,
     /// True if the disk gets changes [by itself](FileSystem::write_back).
@@ -159,8 +162,12 @@ impl Kernel {
         seed: u64,
     ) -> Result<Self, Limit> {
         let mut choice = Choices::new(seed).plan();
+        let mut sandbox = Sandbox::new()?;
+        if !hardware.moved.real.is_empty() {
+            sandbox.enter(&hardware.moved.real)?;
+        }
         Ok(Self {
-            sandbox: Sandbox::new()?,
+            sandbox,
             network: Network::new(hardware.address, Choices::new(choice.below(u64::MAX)).plan()),
             write_back_ns: if hardware.has_write_back { now_ns + FileSystem::WRITE_BACK_NS } else { NEVER },
             hardware,

@@ -41,7 +41,7 @@ impl Kernel {
             }
             Place::Open(file) if let Some(inode) = self.inode_of(file) => self.open_inode(inode, flags)?,
             Place::Real(path) => {
-                let metadata = match fs::metadata(&path) {
+                let metadata = match fs::metadata(self.hardware.moved.real(&path)) {
                     Err(_) if has(libc::O_CREAT) => return Err(Errno::EROFS.into()),
                     metadata => metadata?,
                 };
@@ -50,7 +50,11 @@ impl Kernel {
                     (false, _) if has(libc::O_DIRECTORY) => return Err(Errno::ENOTDIR.into()),
                     (false, false) => return Err(Errno::ENXIO.into()),
                     _ if writes || has(libc::O_TRUNC) => return Err(Errno::EROFS.into()),
-                    _ => Object::Real { file: File::open(&path)?, path, length: metadata.len() },
+                    _ => Object::Real {
+                        file: File::open(self.hardware.moved.real(&path))?,
+                        path,
+                        length: metadata.len(),
+                    },
                 }
             }
             Place::Text(..) if writes => return Err(Errno::EACCES.into()),
@@ -100,7 +104,9 @@ impl Kernel {
             Place::Disk(path) => {
                 self.disk.create_directory(&path, self.masked(call, mode)).map_err(Error::from).and(OK)
             }
-            Place::Real(path) if fs::symlink_metadata(&path).is_err() => Err(Errno::EROFS.into()),
+            Place::Real(path) if fs::symlink_metadata(self.hardware.moved.real(&path)).is_err() => {
+                Err(Errno::EROFS.into())
+            }
             _ => Err(Errno::EEXIST.into()),
         }
     }
@@ -141,7 +147,7 @@ impl Kernel {
         }
         let mut target = match self.locate(call, name, false)? {
             Place::Disk(path) => self.disk.link_target(self.disk.find(&path, false)?).ok_or(Errno::EINVAL)?.into(),
-            Place::Real(path) => fs::read_link(path)?.into_os_string().into_vec(),
+            Place::Real(path) => fs::read_link(self.hardware.moved.real(&path))?.into_os_string().into_vec(),
             Place::Link(target) => target.into_bytes(),
             Place::Open(file) => self.describe_file(file).into_bytes(),
             Place::Text(..) | Place::Directory(_) | Place::Device(_) => return Err(Errno::EINVAL.into()),
@@ -197,7 +203,7 @@ impl Kernel {
                     );
                 }
             }
-            Object::Real { path, .. } => entries = real_listing(path)?,
+            Object::Real { path, .. } => entries = real_listing(&self.hardware.moved.real(path))?,
             Object::Directory(path) => entries = self.listing_in_proc(call, path),
             _ => return Err(Errno::ENOTDIR.into()),
         }
@@ -211,7 +217,9 @@ impl Kernel {
         }
         let path = match place {
             Place::Disk(path) => self.disk.path_of(self.disk.find(&path, true)?),
-            Place::Real(path) => fs::canonicalize(path)?.to_str().map(str::to_owned),
+            Place::Real(path) => {
+                fs::canonicalize(self.hardware.moved.real(&path))?.to_str().map(|path| self.hardware.moved.seen(path))
+            }
             Place::Directory(path) => Some(path),
             Place::Open(file) => self.path_of(file),
             _ => None,

@@ -29,7 +29,7 @@ pub(super) type Name = (u64, u64);
 pub(super) enum Place {
     /// It need not exist.
     Disk(String),
-    /// It need not exist.
+    /// It need not exist, and it may have [moved](super::Moved).
     Real(String),
     /// With the time of its last change.
     Text(Vec<u8>, u64),
@@ -131,7 +131,9 @@ impl Kernel {
         if is_simulated(&normal) {
             let is_shared =
                 self.hardware.shared.iter().any(|shared| is_below(&normal, shared) || is_below(shared, &normal));
-            let is_real = is_shared && self.disk.find(&normal, false).is_err() && fs::symlink_metadata(&normal).is_ok();
+            let is_real = is_shared
+                && self.disk.find(&normal, false).is_err()
+                && fs::symlink_metadata(self.hardware.moved.real(&normal)).is_ok();
             return Ok(if is_real { Place::Real(normal) } else { Place::Disk(normal) });
         }
         if let Some(place) = self.made_up(call, &normal)? {

@@ -10,7 +10,7 @@ use super::names::Listing;
 use super::paths::{Device, Place, VOLATILE, WRITABLE};
 use super::sockets::LONGEST_BACKLOG;
 use super::time::SECOND;
-use super::{Id, Kernel};
+use super::{Id, Kernel, Moved};
 
 /// The unit of times in `/proc`.
 const TICK_NS: u64 = SECOND / 100;
@@ -52,7 +52,7 @@ impl Kernel {
             ["fd", number] => return Some(Place::Open(process.descriptors.get(&number.parse().ok()?)?.file)),
             ["task", other, ..] => return self.in_process(call, other.parse().ok()?, &names[2..]),
             [name @ ("cmdline" | "comm" | "environ")] => return Some(Place::Text(real(name)?, 0)),
-            ["maps"] => without_inodes(&String::from_utf8_lossy(&real("maps")?)),
+            ["maps"] => without_inodes(&String::from_utf8_lossy(&real("maps")?), &self.hardware.moved),
             ["stat" | "status"] => {
                 self.describe_thread(call, id, String::from_utf8_lossy(&real("comm")?).trim_end(), names[0])
             }
@@ -242,10 +242,10 @@ fn in_hex(address: SocketAddr) -> String {
 }
 
 /// The real file `maps`, without the numbers of devices and inodes.
-fn without_inodes(maps: &str) -> String {
+fn without_inodes(maps: &str, moved: &Moved) -> String {
     let row = |line: &str| {
         let fields: Vec<&str> = line.splitn(6, ' ').collect();
-        format!("{} 00:00 0 {}\n", fields[..3].join(" "), fields.get(5).unwrap_or(&"").trim())
+        format!("{} 00:00 0 {}\n", fields[..3].join(" "), moved.seen(fields.get(5).unwrap_or(&"").trim()))
     };
     maps.lines().map(row).collect()
 }

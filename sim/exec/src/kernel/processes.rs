@@ -127,7 +127,8 @@ impl Kernel {
 
     /// Starts a job. The first word of `command` is the absolute path of a real program.
     pub(crate) fn spawn(&mut self, command: &[String], environment: &[String]) -> Result<Id, Limit> {
-        let (tracee, id, registers) = self.sandbox.spawn(command, environment)?;
+        let executed = [&[self.hardware.moved.to_execute(&command[0])], &command[1..]].concat();
+        let (tracee, id, registers) = self.sandbox.spawn(&executed, environment)?;
         self.threads.insert(id, Thread::new(tracee, id, &registers));
         let process = Process {
             job: id,
@@ -151,7 +152,7 @@ impl Kernel {
         let result = Caller::at_trap(tracee, &registers).execute(crate::host::arguments(&registers))?;
         result.map_err(|code| Limit(format!("cannot execute {}: {}", command[0], code.desc())))?;
         self.thread(id).state = State::Ready(None);
-        self.after_exec(id)?;
+        self.after_exec(id, &command[0])?;
         let input = self.create_channel();
         self.jobs.insert(
             id,
@@ -169,14 +170,21 @@ impl Kernel {
         Ok(id)
     }
 
-    /// Called when a process has loaded a new program.
-    pub(super) fn after_exec(&mut self, id: Id) -> Result<(), Limit> {
+    /// Called when a process has loaded the program at `path`.
+    fn after_exec(&mut self, id: Id, path: &str) -> Result<(), Limit> {
         let tracee = self.thread(id).tracee;
         SharedPages::take_over(tracee, &self.random_bytes(16))?;
+        let executed = self.hardware.moved.to_execute(path);
+        if executed != path {
+            // Linux has put it on the stack, and among the arguments of a script's interpreter.
+            let replaced = tracee.memory().replace(tracee.registers()?.rsp, executed.as_bytes(), path.as_bytes());
+            replaced.map_err(Limit::of("tell a program its path"))?;
+        }
         self.thread(id).exit_futex = 0;
         let program = std::fs::read_link(tracee.proc_file("exe")).map_err(Limit::of("find a program in /proc"))?;
+        let program = self.hardware.moved.seen(&program.to_string_lossy());
         let process = self.process(id);
-        (process.space, process.program, process.mapped_file) = (id, program.to_string_lossy().into_owned(), None);
+        (process.space, process.program, process.mapped_file) = (id, program, None);
         process.actions.retain(|_, action| action.is_ignored());
         self.forget_contexts(id);
         self.close_all(id, |descriptor| descriptor.closes_on_exec);
@@ -202,15 +210,15 @@ impl Kernel {
             }
             _ => return Err(Errno::EACCES.into()),
         };
-        std::fs::metadata(&path)?;
+        std::fs::metadata(self.hardware.moved.real(&path))?;
         if self.threads_of(call.process).len() > 1 {
             return Err(unsupported("execve in a process with several threads"));
         }
-        let rdi = self.sandbox.pages.lend_path(&path)?;
+        let rdi = self.sandbox.pages.lend_path(&self.hardware.moved.to_execute(&path))?;
         let [_, arguments, environment, ..] = call.arguments;
         let thread = self.thread(call.thread);
         Caller::at_trap(thread.tracee, &thread.registers).execute([rdi, arguments, environment, 0, 0, 0])??;
-        self.after_exec(call.thread)?;
+        self.after_exec(call.thread, &path)?;
         // Its registers are those of the new program.
         self.thread(call.thread).state = State::Ready(None);
         Ok(Outcome::Gone)

@@ -116,13 +116,13 @@ impl Server {
         drop(kept);
         old.iter_mut().for_each(|disk| drive::fail_power(disk, &mut choice));
         let disk = drive::boot_disk(&place, old, wall_ns).map_err(Stop::Failure)?;
-        cluster.compare_programs();
         let hardware = Hardware {
             name: place.name(),
             address: place.machine().address_of(place.node),
             servers: cluster.nodes,
             cpus: cluster.cpus,
             shared: cluster.shared_paths(),
+            moved: cluster.moved.clone(),
             longest_computation_ns: cluster.longest_computation.map_or(LONGEST_COMPUTATION_NS, |time| time.0),
             has_write_back: cluster.file_system == FileSystemKind::Ext4,
         };
@@ -199,6 +199,7 @@ impl Subject for Server {
             drive::export,
         )
         .with_deployment(Cluster::deployment, set_up::prepare, |server| server.begins = true)
+        .with_tapes(Cluster::for_tape)
         .with_awaited_call(|server| server.host.as_mut()?.kernel.sites.made.take()),
     );
 

@@ -34,7 +34,7 @@ fn saved_disks(cluster: &Cluster) -> Result<Disks, Failure> {
     type Cell = Arc<OnceLock<Result<Disks, Failure>>>;
     static KNOWN: Mutex<BTreeMap<String, Cell>> = Mutex::new(BTreeMap::new());
     let cluster = &cluster.for_set_up();
-    let settings = serde_json::to_string(cluster).expect("settings are plain data");
+    let settings = serde_json::to_string(cluster).expect("settings are plain data") + &cluster.0.moved.real;
     let cell = Arc::clone(KNOWN.lock().unwrap_or_else(PoisonError::into_inner).entry(settings).or_default());
     cell.get_or_init(|| set_up(cluster)).clone()
 }

@@ -80,7 +80,13 @@ pub(super) fn hash_of_plans(scenario: &AnyScenario) -> u64 {
     let plans: Result<Vec<_>, _> = (0..16).map(|seed| scenario.plan(seed).with_json_settings("")).collect();
     // With sorted keys, and without spaces.
     let text = plans.and_then(|plans| serde_json::to_string_pretty(&plans)).unwrap_or_default();
-    Fingerprint::of(text.parse::<serde_json::Value>().unwrap_or_default().to_string())
+    let mut plans = text.parse::<serde_json::Value>().unwrap_or_default();
+    if scenario.subject().platform.has_kernel {
+        // See `Machine::with_tapes`.
+        let all = plans.as_array_mut().into_iter().flatten().filter_map(|plan| plan["settings"].as_object_mut());
+        all.for_each(|settings| settings.retain(|key, _| key != "origin"));
+    }
+    Fingerprint::of(plans.to_string())
 }
 
 /// A hash of the file that this process runs. 0 if it cannot be read.

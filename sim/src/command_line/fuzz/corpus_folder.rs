@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use super::files::{at, replace};
 use crate::base::{Fingerprint, file_name};
+use crate::command_line::protocol::Files;
 use crate::command_line::tape_file::TapeFile;
 use crate::coverage::guided::MOST_TAPES;
 use crate::coverage::states::Coverage;
@@ -44,7 +45,7 @@ fn read_folder(folder: &Path, scenario: &AnyScenario) -> Result<Tapes, String> {
     for path in json_files(folder)? {
         let file = TapeFile::read(&path).map_err(advise)?;
         let tape = (file.subject == scenario.subject().name)
-            .then(|| file.tape(scenario.subject()))
+            .then(|| file.tape(scenario.subject(), &Files::default()))
             .transpose()
             .map_err(advise)?;
         tapes.extend(tape.filter(|tape| tape.scenario_name() == scenario.name).map(|tape| (path, tape)));

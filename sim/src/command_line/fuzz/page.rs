@@ -25,7 +25,7 @@ article.fixed{border-color:var(--line)}pre{overflow-wrap:anywhere}
 /// The page as HTML.
 pub(super) fn campaign_page(reporter: &Reporter<'_>, tally: &Tally, triage: &Triage) -> String {
     let (Reporter { session, scenario, checkers, missing, .. }, report) = (reporter, &tally.report);
-    let title = escaped(&format!("{} in the scenario {}", scenario.subject().name, scenario.label()));
+    let title = escaped(&scenario.plan(0).settings.title(&scenario.label()));
     let commits =
         if checkers.is_raft { format!(", {}", counted(report.totals.commits, "commit")) } else { String::new() };
     let mut page = format!(

@@ -19,7 +19,7 @@ use crate::command_line::output::warn;
 use crate::command_line::session::Session;
 use crate::report::nearby::Doubts;
 use crate::run::AnyScenario;
-use crate::subject::SubjectInfo;
+use crate::subject::{SubjectInfo, TapePaths};
 use crate::tape::AnyTape;
 
 /// The file that `fuzz --out` writes, and `fuzz --against` reads. If the folder has the campaign of another protocol or
@@ -188,7 +188,7 @@ impl Triage {
                 continue;
             }
             let failure = match &way.folder {
-                Some(folder) => failure_of_tape(scenario.subject(), folder),
+                Some(folder) => failure_of_tape(session, scenario.subject(), folder),
                 None => scenario.run(way.seed).ok().and_then(|report| report.failure),
             };
             let failure = failure.filter(|failure| failure.has_signature(&way.signature));
@@ -361,8 +361,9 @@ pub(super) fn signatures(folder: &Path) -> Result<Vec<String>, String> {
 
 /// How the tape in the folder of an earlier failure, or a run near it, fails now. A failure without a readable tape
 /// counts as fixed.
-fn failure_of_tape(subject: &SubjectInfo, folder: &Path) -> Option<Failure> {
-    let tape = AnyTape::from_json(subject, &text_file::read(&folder.join("tape.json")).ok()?).ok()?;
+fn failure_of_tape(session: &Session, subject: &SubjectInfo, folder: &Path) -> Option<Failure> {
+    let paths = TapePaths { tape: None, cluster: session.files.get(subject.name) };
+    let tape = AnyTape::from_json_at(subject, &text_file::read(&folder.join("tape.json")).ok()?, paths).ok()?;
     match Doubts::of(&tape).ok()? {
         Some(doubts) => doubts.nearby.map(|nearby| nearby.failure),
         None => tape.run().ok()?.failure,

@@ -12,7 +12,7 @@ use crate::base::logs::Route;
 use crate::base::{About, Failure, Names, NodeId, NodeSet};
 use crate::linearizability::{Op, Verdict};
 use crate::schedule::{Clients, ProcessRole, Wording};
-use crate::subject::{Deployment, Disk, Layout, Options, Platform, Subject, has_values};
+use crate::subject::{Deployment, Disk, Layout, Options, Platform, Subject, TapePaths, has_values};
 use crate::workload::{Kind, Rules};
 
 /// The constants of a subject, and its functions that need no run. Most fields are named after an item of [`Subject`].
@@ -70,6 +70,7 @@ pub(crate) struct SubjectInfo {
     with_adapter: fn(&AnySettings, u8, UseAdapter<'_>),
     deployment: fn(&dyn Any) -> Option<Deployment>,
     prepare: fn(&AnySettings) -> Result<(), Failure>,
+    locate: fn(&mut AnySettings, TapePaths<'_>) -> Result<(), String>,
 }
 
 type UseAdapter<'a> = &'a mut dyn FnMut(&mut dyn AnyAdapter);
@@ -146,6 +147,15 @@ impl SubjectInfo {
                 prepare: match S::MACHINE {
                     Some(_) => |settings| S::MACHINE.map_or(Ok(()), |machine| (machine.prepare)(settings.get())),
                     None => |_| Ok(()),
+                },
+                locate: match S::MACHINE {
+                    Some(_) => |settings, paths| {
+                        let Some(machine) = S::MACHINE else { return Ok(()) };
+                        let located = (machine.locate)(settings.get(), paths.tape, paths.cluster)?;
+                        *settings = AnySettings::new(&settings.subject, located);
+                        Ok(())
+                    },
+                    None => |_, _| Ok(()),
                 },
             }
         }
@@ -239,6 +249,21 @@ impl AnySettings {
     /// Does what a cluster of [machines](crate::subject::Machine::with_deployment) needs before a run.
     pub(crate) fn prepare(&self) -> Result<(), Failure> {
         (self.subject.prepare)(self)
+    }
+
+    /// Finds the real files that the settings of a [tape](crate::subject::Machine::with_tapes) name.
+    pub(crate) fn locate(&mut self, paths: TapePaths<'_>) -> Result<(), String> {
+        (self.subject.locate)(self, paths)
+    }
+
+    /// What runs, for the title of a report.
+    pub(crate) fn title(&self, scenario: &str) -> String {
+        let name = self.subject.name;
+        match self.deployment.as_ref().and_then(|deployment| deployment.file.as_ref()).zip(scenario.strip_prefix(name))
+        {
+            Some((file, options)) => format!("{file}{options}"),
+            None => format!("{name} in the scenario {scenario}"),
+        }
     }
 
     /// `None` unless the hosts have names and roles.
