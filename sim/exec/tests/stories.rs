@@ -95,3 +95,37 @@ fn the_story_says_how_a_value_is_damaged() {
         ["the story", "a read finds a value of 30 bytes that no client wrote. It begins like <", ">, which has 50"];
     assert_in_order(&report, &story);
 }
+
+#[test]
+fn a_story_has_a_failed_sync_and_a_rare_line_although_many_faults_follow() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    let script = "if [ -e log ]; then echo the log has a hole; sleep 3; exit 1; fi\n\
+        seq 3000 > log; sleep 0.2; sync log; sleep 0.3; seq 3000 >> log; sync log; sleep 9";
+    let faults = [("io_error", 150), ("crash", 700)].into_iter().chain((5..12).map(|step| ("pause", 200 * step)));
+    let planned: String =
+        faults.map(|(class, ms)| format!("{{ class = '{class}', at = '{ms}ms', for = '150ms' }},")).collect();
+    let (command, planned) = (
+        format!("files.script = '''{script}'''\ncommand = 'sh script'\n#"),
+        format!("classes = []\nplanned = [{planned}]"),
+    );
+    let report =
+        report_of(&edited("tests/servers/deployed.toml", &[("command =", &command), ("classes = []", &planned)]), 1);
+    let lost = "n1: the power failure has lost writes whose sync had failed, in /data/log, between bytes 0 and 12288";
+    let story =
+        ["Of 9 faults", "FAULT", "n1: a sync fails", "FAULT power failure", lost, "| n1: the log has a hole", "✗"];
+    assert_in_order(&report, &story);
+    assert!(!report.contains("unsynced"), "{report}");
+}
+
+#[test]
+fn the_story_of_an_anomaly_has_no_fault_that_came_after_it() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    let faults = "[faults]\nclasses = []\nwarm_up = '0s'\nduration = '2s'\nplanned = [\
+        { class = 'crash', at = '500ms', for = '10ms' }, { class = 'clock_forward', at = '1900ms', for = '1s' }]\n[workload]";
+    let report = forgetful(&[("kind = \"set\"", "kind = 'log'"), ("[workload]", faults)]);
+    assert_in_order(&report, &["One fault strikes", "FAULT power failure", "✗"]);
+}

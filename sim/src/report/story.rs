@@ -2,6 +2,7 @@
 //!
 //! It has what the servers promise, the requests that the failure is about, the faults and the user's operations that are nearest to those,
 //! what machines warn of, such as lost bytes, and the lines of servers whose kind did not occur while all was well.
+//! Damage to files is shown with its faults, however long ago it was.
 
 use std::cmp::Reverse;
 use std::fmt::Write;
@@ -12,6 +13,7 @@ use serde::Serialize;
 use crate::base::logs::Line;
 use crate::base::{Failure, Fingerprint, MAX_HOSTS, NodeId, one_line, sort_by_key, wrapped};
 use crate::run::AnyWorld;
+use crate::schedule::{Effect, WriteError};
 use crate::subject::ShownClient;
 use crate::trace::{Record, ShownRequest, What};
 use crate::workload::CHECKER;
@@ -21,6 +23,8 @@ const MOST_REQUESTS: usize = 5;
 const MOST_FAULTS: usize = 6;
 const MOST_WARNINGS: usize = 6;
 const MOST_LINES: usize = 7;
+const MOST_RARE_LINES: usize = 5;
+const MOST_DAMAGES: usize = 2;
 const MOST_OPERATIONS: usize = 2;
 /// Of a longer line of a server, so many characters are shown at its beginning and at its end, which often has the error.
 const LINE_PARTS: (usize, usize) = (110, 70);
@@ -64,9 +68,12 @@ impl Story {
         let (records, _names) = (world.records(), world.schedule().settings.names().enter());
         let last =
             records.get(failure.event as usize).or(records.last()).filter(|_| world.subject().platform.has_story)?;
-        // What a workload has lost was written before the fault that lost it.
-        let records = if failure.checker == CHECKER.name { records } else { &records[..=last.event as usize] };
         let requests = world.history().requests_of(failure, MOST_REQUESTS);
+        // The other half of a workload's anomaly may come after the request at fault.
+        let halves = requests.iter().filter(|_| failure.checker == CHECKER.name).map(|request| request.called);
+        let records = records.get(..=halves.fold(last.event, u64::max) as usize).unwrap_or(records);
+        let servers = world.schedule().nodes - world.subject().client_hosts;
+        let suspect = suspect(world, requests.first(), servers);
         // The cause of a lost write mostly comes soon after its acknowledgement, which may be long before the failure.
         let answers = requests.iter().skip(1).filter_map(|request| request.answered);
         let centres: Vec<u64> = match requests.first() {
@@ -74,7 +81,7 @@ impl Story {
             _ => [last.event].into_iter().chain(answers).collect(),
         };
         let faults = faults(records, &centres);
-        let mut rows = leaders(records, &faults, world.schedule().nodes - world.subject().client_hosts);
+        let mut rows = leaders(records, &faults, servers);
         rows.extend(faults);
         let from =
             rows.iter().map(|row| row.event).min().or(requests.iter().map(|call| call.called).min()).unwrap_or(0);
@@ -83,6 +90,11 @@ impl Story {
         rows.extend(nearest(warnings.collect(), &centres, MOST_WARNINGS));
         rows.extend(operations(records, centres[0]));
         rows.extend(new_lines(records, from));
+        for row in damage(records, suspect).into_iter().chain(rare_lines(records, suspect)) {
+            if rows.iter().all(|shown| (shown.event, &shown.text) != (row.event, &row.text)) {
+                rows.push(row);
+            }
+        }
         for (place, call) in requests.iter().enumerate() {
             rows.extend(call.rows(world.records(), place == 0));
         }
@@ -118,6 +130,53 @@ fn setting(world: &AnyWorld, failure: &Failure, records: &[Record]) -> String {
         count => format!("Of {count} faults, the nearest {MOST_FAULTS} are shown"),
     };
     format!("{faults}.{promise}")
+}
+
+/// The server that has got the request at fault, or else the first one that the finding is about.
+fn suspect(world: &AnyWorld, at_fault: Option<&ShownRequest>, servers: u8) -> Option<NodeId> {
+    let named = |name: &str| NodeId::all(servers).find(|node| node.to_string() == name);
+    match at_fault.and_then(|request| world.records().get(request.called as usize)) {
+        Some(Record { what: What::Request(request), details, .. }) => {
+            details.asked_server.as_deref().map_or(Some(request.to), named)
+        }
+        _ => world.failure()?.detail.lines().next()?.split([' ', ',', ':']).find_map(named),
+    }
+}
+
+/// The last damage to files, with its faults. A lost unsynced write counts only on the `suspect`. Machines log other
+/// damage as errors, and that counts on any server.
+fn damage(records: &[Record], suspect: Option<NodeId>) -> Vec<Row> {
+    let newest = lines(records).rev().filter(|(_, line)| &*line.target == "disk");
+    let serious = newest.clone().filter(|(_, line)| line.level < WARN).take(MOST_DAMAGES);
+    let unsynced = newest.filter(|(_, line)| line.level == WARN && Some(line.node) == suspect).take(MOST_DAMAGES);
+    let is_power_failure = |effect: &Effect| matches!(effect, Effect::Crash | Effect::CrashTogether { .. });
+    let mut rows = Vec::new();
+    for (record, line) in serious.chain(unsynced) {
+        let last_fault = |until: u64, is_meant: &dyn Fn(&Effect) -> bool| {
+            records[..=until as usize].iter().rev().find_map(|record| {
+                let (What::Fault { says, .. }, Some(shown)) = (&record.what, &record.details.fault) else {
+                    return None;
+                };
+                let hits = shown.fault.hosts.contains(line.node) && is_meant(&shown.fault.effect);
+                hits.then(|| Row::at(record, Kind::Fault, format!("FAULT {says}")))
+            })
+        };
+        let rot = last_fault(record.event, &|effect| matches!(effect, Effect::BitRot))
+            .filter(|row| row.at_ns == record.at_ns);
+        if line.level < WARN && rot.is_none() {
+            let failed = lines(&records[..record.event as usize])
+                .rfind(|(_, sync)| &*sync.target == "failed-sync" && sync.node == line.node);
+            if let Some((record, sync)) = failed {
+                rows.extend(last_fault(record.event, &|effect| {
+                    matches!(effect, Effect::FailWrites { error: WriteError::Io, .. })
+                }));
+                rows.push(Row::at(record, Kind::Machine, words_of(sync)));
+            }
+        }
+        rows.extend(rot.or_else(|| last_fault(record.event, &is_power_failure)));
+        rows.push(Row::at(record, Kind::Machine, words_of(line)));
+    }
+    rows
 }
 
 fn is_fault(record: &Record) -> bool {
@@ -190,7 +249,7 @@ fn sends_most(records: &[Record], servers: u8) -> Option<NodeId> {
     (4 * counts[first.index()] > 5 * counts[second.index()]).then_some(first)
 }
 
-fn lines(records: &[Record]) -> impl Iterator<Item = (&Record, &Line)> {
+fn lines(records: &[Record]) -> impl DoubleEndedIterator<Item = (&Record, &Line)> + Clone {
     records.iter().flat_map(|record| record.details.lines.kept.iter().map(move |line| (record, line)))
 }
 
@@ -226,6 +285,37 @@ fn words_of(line: &Line) -> String {
     }
 }
 
+/// The lines of processes, each with its kind: a hash of its words without digits.
+fn printed(records: &[Record]) -> impl Iterator<Item = (&Record, &Line, u64)> {
+    lines(records).filter(|(_, line)| matches!(&*line.target, "stdout" | "stderr")).map(|(record, line)| {
+        let words =
+            line.text.split(|one: char| !one.is_alphanumeric()).filter(|word| word.chars().all(char::is_alphabetic));
+        (record, line, Fingerprint::of(words.collect::<String>()))
+    })
+}
+
+/// The lines of the `suspect` that are both rare and late. Their kinds did not occur before the first fault.
+fn rare_lines(records: &[Record], suspect: Option<NodeId>) -> Vec<Row> {
+    let Some(first) = records.iter().find(|record| is_fault(record)) else { return Vec::new() };
+    // For each kind: whether it is new, how often it occurs, and its last line on the suspect.
+    let mut kinds = LiteMap::<u64, _>::new();
+    for (place, (record, line, kind)) in printed(records).enumerate() {
+        let (is_new, count, last) = kinds.get(&kind).copied().unwrap_or((record.event >= first.event, 0, None));
+        kinds.insert(kind, (is_new, count + 1, (Some(line.node) == suspect).then_some((place, record, line)).or(last)));
+    }
+    let mut rare: Vec<_> = kinds
+        .values()
+        .filter_map(|&(is_new, count, last)| {
+            last.filter(|_| is_new)
+                .map(|(place, record, line)| (count * (records.len() as u64 - record.event), place, record, line))
+        })
+        .collect();
+    sort_by_key(&mut rare, |&(rank, place, ..)| (rank, place));
+    // The further lines of an event are often only a stack.
+    rare.dedup_by_key(|(.., record, _)| record.event);
+    rare.iter().take(MOST_RARE_LINES).map(|(.., record, line)| Row::at(record, Kind::Line, words_of(line))).collect()
+}
+
 /// The first line of each kind that did not occur before the first fault, from the event `from` on. If there are too many, the first and the last ones.
 ///
 /// In a run without faults, the first request takes the place of the first fault.
@@ -233,10 +323,7 @@ fn new_lines(records: &[Record], from: u64) -> Vec<Row> {
     let first_request = || records.iter().find(|record| matches!(record.what, What::Request(_)));
     let Some(first) = records.iter().find(|record| is_fault(record)).or_else(first_request) else { return Vec::new() };
     let (mut known, mut rows) = (LiteMap::<_, ()>::new(), Vec::new());
-    for (record, line) in lines(records).filter(|(_, line)| matches!(&*line.target, "stdout" | "stderr")) {
-        let words =
-            line.text.split(|one: char| !one.is_alphanumeric()).filter(|word| word.chars().all(char::is_alphabetic));
-        let kind = Fingerprint::of(words.collect::<String>());
+    for (record, line, kind) in printed(records) {
         if record.event < first.event {
             known.insert(kind, ());
         } else if record.event >= from && known.insert(kind, ()).is_none() {

@@ -17,6 +17,8 @@ const MOST_RELEASES: u8 = 8;
 pub(crate) struct Clients {
     pub(crate) rules: Rules,
     pub(crate) history: History,
+    /// The first case of the anomaly with which the run has failed.
+    pub(crate) first_case: Option<String>,
     clients: Vec<Client>,
     sessions: u32,
     /// The next value that is written, or the next owner of the lock.
@@ -48,6 +50,7 @@ impl Clients {
             rules,
             history,
             clients,
+            first_case: None,
             sessions: 0,
             next_value: 1,
             appends,

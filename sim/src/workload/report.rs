@@ -30,7 +30,7 @@ pub(crate) struct Finding {
     /// The index of the operation that shows the first case.
     pub(crate) op: u32,
     count: usize,
-    cases: Vec<String>,
+    pub(crate) cases: Vec<String>,
 }
 
 impl Finding {

@@ -327,6 +327,7 @@ impl Kernel {
     pub(crate) fn end_sync(&mut self, place: usize, fails: bool) {
         let Some((waiter, sync)) = self.syncs.remove(place) else { return };
         if fails {
+            log::info!(target: "failed-sync", "a sync fails with EIO");
             self.disk.fail_sync(sync);
         } else {
             self.disk.end_sync(sync);

@@ -34,6 +34,8 @@ pub(super) struct Kept {
     pub(super) is_upgraded: bool,
     /// True once a fault has damaged a file. Its servers need not work any more.
     pub(super) is_damaged: bool,
+    /// True if a sync has failed since the last boot.
+    pub(super) has_failed_sync: bool,
     pub(super) site_counts: SiteCounts,
     /// By role: what the simulator has refused it, and how many of these came before its latest start. That number is `None` in its
     /// first start.
@@ -79,16 +81,32 @@ impl Disk for Drive {
     fn write(&mut self, _: &Sync) {}
 }
 
+/// The bytes of each file that no further sync would save, because one has failed.
+fn dropped_bytes(disk: &FileSystem, choice: &Choice) -> Vec<(String, Range<u64>)> {
+    let mut copy = disk.clone();
+    copy.end_sync(copy.begin_sync(None));
+    copy.fail_power_and_list(&mut choice.clone(), &mut drop)
+}
+
 /// Lets the power fail, and logs what is lost.
-pub(super) fn fail_power(disk: &mut FileSystem, choice: &mut Choice) {
+pub(super) fn fail_power(disk: &mut FileSystem, has_failed_sync: bool, choice: &mut Choice) {
+    let dropped = if has_failed_sync { dropped_bytes(disk, choice) } else { Vec::new() };
     let is_kept = |text: &str| !text.split(' ').any(|word| VOLATILE.iter().any(|folder| is_below(word, folder)));
     let mut undone = Vec::new();
     let mut damaged = disk.fail_power_and_list(choice, &mut |change| undone.extend(is_kept(&change).then_some(change)));
     damaged.retain(|(path, _)| is_kept(path));
+    for (path, lost) in &damaged {
+        let Some((_, bytes)) = dropped.iter().find(|(other, _)| other == path) else { continue };
+        let (start, end) = (bytes.start.max(lost.start), bytes.end.min(lost.end));
+        if start < end {
+            log::error!(target: "disk", "the power failure has lost writes whose sync had failed, in {path}, between bytes {start} and {end}");
+        }
+    }
+    damaged.retain(|loss| !dropped.contains(loss));
     damaged.sort_by_key(|(_, bytes)| Reverse(bytes.end - bytes.start));
     for (place, (path, Range { start, end })) in damaged.iter().enumerate() {
         let level = if place < WARNED_FILES { Level::Warn } else { Level::Info };
-        log::log!(target: "machine", level, "the power failure has lost unsynced writes to {path}, between bytes {start} and {end}");
+        log::log!(target: "disk", level, "the power failure has lost unsynced writes to {path}, between bytes {start} and {end}");
     }
     if damaged.len() > WARNED_FILES {
         let names: Vec<&str> = damaged[WARNED_FILES..].iter().filter_map(|(path, _)| path.rsplit('/').next()).collect();

@@ -241,7 +241,9 @@ impl Host {
     }
 
     pub(super) fn end_sync(&mut self, place: usize) {
-        self.kernel.end_sync(place, self.has_failing_writes(WriteError::Io));
+        let fails = self.has_failing_writes(WriteError::Io);
+        self.drive.0.borrow_mut().has_failed_sync |= fails;
+        self.kernel.end_sync(place, fails);
     }
 
     // ---- Steps ----

@@ -113,8 +113,9 @@ impl Server {
         }
         kept.boots += 1;
         let (mut old, site_counts) = (kept.files.take(), std::mem::take(&mut kept.site_counts));
+        let has_failed_sync = std::mem::take(&mut kept.has_failed_sync);
         drop(kept);
-        old.iter_mut().for_each(|disk| drive::fail_power(disk, &mut choice));
+        old.iter_mut().for_each(|disk| drive::fail_power(disk, has_failed_sync, &mut choice));
         let disk = drive::boot_disk(&place, old, wall_ns).map_err(Stop::Failure)?;
         let hardware = Hardware {
             name: place.name(),

@@ -78,7 +78,8 @@ impl History {
         let shown = |op: &Op| ShownRequest::of_workload(calls, op);
         let is_at_fault = |call: &ShownRequest| call.answered.unwrap_or(call.called) == failure.event;
         let Some(at_fault) = calls.ops.iter().map(shown).find(is_at_fault) else { return Vec::new() };
-        let others = calls.named_in(&failure.detail, most_calls).into_iter().map(shown);
+        let first_case = self.workload.as_ref().and_then(|clients| clients.first_case.as_ref());
+        let others = calls.named_in(first_case.unwrap_or(&failure.detail), most_calls).into_iter().map(shown);
         [at_fault].into_iter().chain(others.filter(|call| !is_at_fault(call))).take(most_calls).collect()
     }
 }

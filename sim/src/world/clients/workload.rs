@@ -95,6 +95,7 @@ impl<O: Observer> Simulator<O> {
             let is_doubtful = report.doubt.is_some() && !report.is_excused;
             return if is_doubtful { Err(Finding::Undecided { report: report.text(0) }.boxed()) } else { Ok(()) };
         };
+        clients.first_case = finding.cases.first().cloned();
         let op = &clients.history.ops[finding.op as usize];
         let at = op.end.as_ref().map_or(op.called, |(at, _)| *at);
         self.fail_at(Finding::Anomaly { report: report.text(MOST_CASES) }, at.order, at.ns.unwrap_or(0));
