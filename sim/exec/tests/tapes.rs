@@ -84,6 +84,11 @@ fn a_checkout_without_the_server_does_not_run_that_of_the_first() {
         return;
     }
     two_checkouts([CORRECT; 2], made_inside);
+    // Another file of the same name does not mislead the search.
+    let namesake = folder().join("further/away/bugs/store.toml");
+    fs::write(&namesake, "").unwrap();
+    assert_replay("@further/away/bugs/tape.json", 0);
+    fs::remove_file(namesake).unwrap();
     for missing in ["bin", "deploy"] {
         fs::remove_dir_all(folder().join("further/away").join(missing)).unwrap();
         assert_replay("@further/away/bugs/tape.json", 2);

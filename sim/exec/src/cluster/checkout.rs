@@ -88,13 +88,29 @@ impl Description {
         let (root, files) = (root_of(start), self.own_files());
         let names: Vec<&str> = self.dir.split('/').filter(|name| !name.is_empty()).collect();
         let ends: Vec<String> = (0..=names.len()).map(|first| names[first..].join("/")).collect();
-        let fits = |dir: &PathBuf| {
-            self.origin.file.as_ref().is_some_and(|file| dir.join(file).is_file())
-                || files.iter().any(|file| dir.join(file).is_file()) && files.iter().all(|file| dir.join(file).exists())
+        let has_cluster_file = |dir: &Path| self.origin.file.as_ref().is_some_and(|file| dir.join(file).is_file());
+        // A path such as `../bin/server` leads to its file from any sibling of the right folder.
+        let is_telling =
+            |dir: &Path, file: &str| !file.starts_with("..") || dir.file_name() == Path::new(&self.dir).file_name();
+        let has_own_files = |dir: &Path| {
+            files.iter().any(|file| is_telling(dir, file) && dir.join(file).is_file())
+                && files.iter().all(|file| dir.join(file).exists())
         };
         let dirs =
             start.ancestors().flat_map(|above| ends.iter().filter_map(|end| above.join(end).canonicalize().ok()));
-        dirs.filter(fits).find(|dir| root.is_none() || root_of(dir) == root)
+        let mut fitting = dirs
+            .filter(|dir| (has_cluster_file(dir) || has_own_files(dir)) && (root.is_none() || root_of(dir) == root));
+        let nearest = fitting.next()?;
+        if has_cluster_file(&nearest) && has_own_files(&nearest) {
+            return Some(nearest);
+        }
+        // Half a match may be chance, so the same place in this checkout comes first.
+        let place = self
+            .origin
+            .checkout
+            .as_ref()
+            .and_then(|old| Some(root?.join(Path::new(&self.dir).strip_prefix(old).ok()?)));
+        fitting.find(|dir| Some(dir) == place.as_ref()).or(Some(nearest))
     }
 
     /// Takes the programs from `dir`, and from the checkout around it.
