@@ -110,7 +110,7 @@ fn a_server_may_refuse_a_damaged_file_and_given_files_stay_whole() {
         return;
     }
     let text = run("checks", &[Fault::BitRot { node: NodeId(1), down_ns: MS }; 6]);
-    assert!(after(&text, "n2 WARN machine: ").iter().any(|line| line.contains("/data/values")), "{text}");
+    assert!(after(&text, "n2 ERROR disk: ").iter().any(|line| line.contains("/data/values")), "{text}");
     assert!(text.contains("n2 INFO stderr: the values are damaged") && !text.contains("n1 INFO stderr"), "{text}");
     assert!(after(&text, "given: ").iter().all(|given| *given == "whole"), "{text}");
 }
