@@ -91,7 +91,7 @@ fn a_checkout_without_the_server_does_not_run_that_of_the_first() {
     fs::remove_file(namesake).unwrap();
     for missing in ["bin", "deploy"] {
         fs::remove_dir_all(folder().join("further/away").join(missing)).unwrap();
-        assert_replay("@further/away/bugs/tape.json", 2);
+        assert_replay("@further/away/bugs/tape.json", 6);
     }
 }
 

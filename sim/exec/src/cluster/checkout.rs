@@ -21,8 +21,11 @@ impl Cluster {
         let mut cluster = Description::clone(&self.0);
         let named = file.map(|file| folder_of(file).map_err(|problem| format!("--cluster: {problem}"))).transpose()?;
         if cluster.needs_checkout() {
-            let dir = named.map_or_else(|| cluster.find_dir(tape), Ok)?;
-            cluster.move_to(&dir)?;
+            let dir = named.map_or_else(|| cluster.find_dir(tape), Ok);
+            if let Err(problem) = dir.and_then(|dir| cluster.move_to(&dir)) {
+                cluster.missing = Some(problem);
+                return Ok(Self(Arc::new(cluster)));
+            }
         }
         for change in cluster.changed_programs().chain(cluster.origin.changes(&cluster.moved)) {
             tell_once(format!("warning: {change}, so the run may differ"));
@@ -74,7 +77,7 @@ impl Description {
             let files: Vec<&str> = self.origin.file.as_deref().into_iter().chain(self.own_files()).collect();
             let (what, start) =
                 (if files.is_empty() { "its files".to_owned() } else { files.join(" or ") }, start.display());
-            return Err(format!("it was made in {}, and cannot find {what} from {start}; {ADVICE}", self.dir));
+            return Err(format!("the tape was made in {}, and cannot find {what} from {start}; {ADVICE}", self.dir));
         };
         if dir != recorded || !start.starts_with(root_of(&dir).unwrap_or(&dir)) {
             tell_once(format!("note: the tape runs the programs of {}; for others, {ADVICE}", dir.display()));
@@ -124,13 +127,14 @@ impl Description {
             self.moved = Moved { seen: seen.display().to_string(), real: real.display().to_string() };
             if !seen.is_absolute() || self.real_dir() != dir {
                 return Err(format!(
-                    "it needs the folders around {}, and those around {} differ",
+                    "the tape needs the folders around {}, and those around {} differ",
                     self.dir,
                     dir.display()
                 ));
             }
         }
-        let missing = |path: &Path| format!("it needs {}, which does not exist; build it, or {ADVICE}", path.display());
+        let missing =
+            |path: &Path| format!("the tape needs {}, which does not exist; build it, or {ADVICE}", path.display());
         for (word, program) in &mut self.programs {
             let (path, real) = (Path::new(&program.path), PathBuf::from(self.moved.real(&program.path)));
             let in_checkout = self.origin.checkout.as_ref().and_then(|root| path.strip_prefix(root).ok());

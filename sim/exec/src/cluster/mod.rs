@@ -136,6 +136,9 @@ pub(crate) struct Description {
     /// For a tape in another checkout. All paths above are those that processes see.
     #[serde(skip)]
     pub(crate) moved: Moved,
+    /// What a tape cannot find on this machine. The tape still opens, but no machine of it boots.
+    #[serde(skip)]
+    pub(crate) missing: Option<String>,
 }
 
 fn first_model() -> u32 {

@@ -102,6 +102,9 @@ impl fmt::Debug for Server {
 
 impl Server {
     fn boot(&mut self, mut place: Place, seed: u64) -> Result<Host, Stop> {
+        if let Some(missing) = &place.cluster.0.missing {
+            return Err(Limit(missing.clone()).into());
+        }
         let (mut kept, mut choice) = (self.drive.0.borrow_mut(), Choices::new(seed).plan());
         if let Some(saved) = (kept.boots == 0).then(|| set_up::saved_disk(&place.cluster, place.node)).flatten() {
             *kept = saved;

@@ -20,7 +20,7 @@ type Disks = Arc<[Kept]>;
 
 /// Called before each run.
 pub(super) fn prepare(cluster: &Cluster) -> Result<(), Failure> {
-    if cluster.0.start == Start::Saved { saved_disks(cluster).map(drop) } else { Ok(()) }
+    if cluster.0.start == Start::Saved && cluster.0.missing.is_none() { saved_disks(cluster).map(drop) } else { Ok(()) }
 }
 
 /// What `node` starts with. `None` if that is an empty disk.
