@@ -24,7 +24,7 @@ use std::hash::Hash;
 use raft_core::Config;
 use raft_core::driver::{Driver, Storage};
 use sim::engine::Fingerprint;
-use sim::linearizability::Value;
+use sim::linearizability::{Op, Value, Verdict};
 
 pub use self::node::Node;
 pub use self::plans::{check, nemesis, scenario};
@@ -62,12 +62,16 @@ pub trait Application: Sized + 'static {
     /// find a command in the logs by its hash. Draw everything else from `choice`.
     fn request(number: u64, choice: &mut Choice) -> RequestOf<Self>;
 
-    /// The whole state of the state machine, for `same_state`. `None` while it has not carried out every
-    /// [`Apply`](raft_core::Effect::Apply) and [`RestoreSnapshot`](raft_core::Effect::RestoreSnapshot).
+    /// The whole state of the state machine, for `same_state`. `None` while it is between two entries, as in the middle
+    /// of restoring a snapshot.
     fn state(driver: &Self::Driver) -> Option<impl Hash>;
 
-    /// What `request` reads or writes in a map, for `linearizability` and `linearizable_reads`. Implement
-    /// [`outcome`](Self::outcome) too.
+    /// The last entry that the state machine contains. Implement it if that applies entries later, or is durable.
+    fn applied(driver: &Self::Driver) -> raft_core::LogIndex {
+        driver.raft().last_applied()
+    }
+
+    /// What `request` reads or writes in a map, for `linearizability`. Implement [`outcome`](Self::outcome) too.
     fn access(request: &RequestOf<Self>) -> Option<Access> {
         let _ = request;
         None
@@ -79,7 +83,29 @@ pub trait Application: Sized + 'static {
         None
     }
 
-    /// True if `command` takes effect once, however often it is sent. Clients then retry it (`exactly_once`).
+    /// For a state machine that is not a map: see [`sim::Subject::model_input`].
+    fn model_input(request: &RequestOf<Self>) -> Option<String> {
+        let _ = request;
+        None
+    }
+
+    /// See [`sim::Subject::model_output`].
+    fn model_output(answer: &AnswerOf<Self>) -> Option<String> {
+        let _ = answer;
+        None
+    }
+
+    /// See [`sim::Subject::check_model`].
+    ///
+    /// # Panics
+    /// The default panics if a request has a [`model_input`](Self::model_input).
+    fn check_model(history: &[Op<String, String>]) -> Verdict {
+        assert!(history.is_empty(), "Application::model_input needs check_model");
+        Verdict::Linearizable
+    }
+
+    /// True if `command` takes effect once, however often it is sent, and always gets the same answer. Clients then
+    /// retry it. Only a map or a model shows that a retry was applied twice.
     fn takes_effect_once(command: &CommandOf<Self>) -> bool {
         let _ = command;
         false

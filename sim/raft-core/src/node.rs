@@ -10,7 +10,7 @@ use sim::checkers::{
     About, CHANGES_END, HUNG_DISKS, LATER_TERMS, LEADER_DUTIES, MEMBERS_SERVE, SPLIT_VOTES, STRANDED_REQUESTS,
 };
 use sim::engine::Fingerprint;
-use sim::linearizability::{Access, Outcome};
+use sim::linearizability::{Access, Op, Outcome, Verb, Verdict};
 use sim::subject::{
     ChangeOutcome, Claim, LeadershipMessage, LogEntry, Membership, NodeSet, Observation, RequestId, Role, Silence,
     TermAndVote,
@@ -57,7 +57,10 @@ pub struct Node<A: Application> {
 
 /// Who waits for a reply.
 enum Caller {
-    Client(RequestId),
+    Client {
+        id: RequestId,
+        has_access: bool,
+    },
     /// The core reports the first entry of a change. A joint configuration or a promotion needs further ones.
     Operator {
         is_one_entry: bool,
@@ -75,6 +78,19 @@ pub struct Drawn<R> {
 impl<R: Debug> Debug for Drawn<R> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.request.fmt(f)
+    }
+}
+
+/// An answer, and whether its request has an [`Application::access`].
+#[derive(Clone)]
+pub struct Answered<A> {
+    answer: A,
+    has_access: bool,
+}
+
+impl<A: Debug> Debug for Answered<A> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.answer.fmt(f)
     }
 }
 
@@ -127,7 +143,10 @@ impl<A: Application> Node<A> {
                 }
                 Event::Input(CoreInput::Receive { from: core_id(from), message })
             }
-            Input::Request { id, command } => Event::Request(self.open(Caller::Client(id)), command.request),
+            Input::Request { id, command } => {
+                let has_access = A::access(&command.request).is_some();
+                Event::Request(self.open(Caller::Client { id, has_access }), command.request)
+            }
             Input::Operate { operation: Operation::ChangeMembership { voters, learners } } => {
                 let (now, goal) =
                     (self.driver.raft().membership(), Membership { voters, learners, ..Membership::default() });
@@ -161,17 +180,25 @@ impl<A: Application> Node<A> {
             out.exercised(Feature::Members as u8);
         }
         match (caller, reply) {
-            (Caller::Client(id), Reply::Done(answer)) => out.respond(id, Response::Done { answer, index: None }),
-            (Caller::Client(id), Reply::NotLeader(leader)) => {
+            (Caller::Client { id, has_access }, Reply::Done(answer)) => {
+                out.respond(id, Response::Done { answer: Answered { answer, has_access }, index: None });
+            }
+            (Caller::Client { id, .. }, Reply::NotLeader(leader)) => {
                 out.respond(id, Response::NotLeader { leader: leader.map(sim_id) });
             }
-            (Caller::Client(id), Reply::NoEffect) => out.respond(id, Response::NoEffect),
-            (Caller::Client(id), _) => out.give_up(id),
+            (Caller::Client { id, .. }, Reply::NoEffect) => out.respond(id, Response::NoEffect),
+            (Caller::Client { id, .. }, _) => out.give_up(id),
             (Caller::Operator { is_one_entry: true }, Reply::Done(_)) => out.end_change(ChangeOutcome::Done),
             (Caller::Operator { .. }, Reply::Unknown) => out.end_change(ChangeOutcome::Unknown),
             (Caller::Operator { .. }, _) => out.end_operation(),
         }
         Ok(())
+    }
+
+    /// A slow state machine can be behind the log, and a durable one ahead of its core. The checkers allow neither.
+    fn shown_applied(&self) -> LogIndex {
+        let raft = self.driver.raft();
+        A::applied(&self.driver).max(raft.log().base().index).min(raft.last_applied())
     }
 
     /// Returns the first index at which the log of the core has changed.
@@ -186,7 +213,7 @@ impl<A: Application> Subject for Node<A> {
     type Settings = Settings;
     type Message = Message<CommandOf<A>>;
     type Command = Drawn<RequestOf<A>>;
-    type Answer = AnswerOf<A>;
+    type Answer = Answered<AnswerOf<A>>;
     type Disk = Disk<StorageOf<A>, CommandOf<A>>;
 
     const NAME: &'static str = A::NAME;
@@ -264,7 +291,7 @@ impl<A: Application> Subject for Node<A> {
                 RoleName::Leader => Role::Leader,
             },
             commit_index: raft.commit_index().0,
-            applied_index: raft.last_applied().0,
+            applied_index: self.shown_applied().0,
             applied: None,
             last_index: self.log.last_index(),
             log_changed_from,
@@ -289,7 +316,7 @@ impl<A: Application> Subject for Node<A> {
     }
 
     fn state_digest(&self) -> Option<u64> {
-        A::state(&self.driver).map(Fingerprint::of)
+        A::state(&self.driver).filter(|_| A::applied(&self.driver) == self.shown_applied()).map(Fingerprint::of)
     }
 
     fn observe_progress(&self) -> impl Iterator<Item = (NodeId, u64, u64)> {
@@ -380,11 +407,30 @@ impl<A: Application> Subject for Node<A> {
     }
 
     fn access(command: &Self::Command) -> Option<Access> {
-        A::access(&command.request)
+        // The checkers tell reads from writes by their access. A key of its own relates a request to no other.
+        A::access(&command.request).or_else(|| {
+            let verb = match command.request {
+                Request::Command(_) => Verb::Put(crate::digest(command.digest)),
+                Request::Query(_) => Verb::Get,
+            };
+            Some(Access { key: Fingerprint::of(command.digest), verb })
+        })
     }
 
     fn outcome(answer: &Self::Answer) -> Option<Outcome> {
-        A::outcome(answer)
+        answer.has_access.then(|| A::outcome(&answer.answer))?
+    }
+
+    fn model_input(command: &Self::Command) -> Option<String> {
+        A::model_input(&command.request)
+    }
+
+    fn model_output(answer: &Self::Answer) -> Option<String> {
+        A::model_output(&answer.answer)
+    }
+
+    fn check_model(history: &[Op<String, String>]) -> Verdict {
+        A::check_model(history)
     }
 
     fn takes_effect_once(command: &Self::Command) -> bool {

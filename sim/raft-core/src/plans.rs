@@ -48,7 +48,15 @@ pub fn scenario<A: Application>(nemesis: Nemesis) -> Scenario<Node<A>> {
         fit_recovery(&mut plan, &configs, A::SNAPSHOT_BYTES);
         plan
     };
-    Scenario::new(NAME, "", &usual.faults, draw).with_buggify().warning_of_unused(FEATURES.to_vec())
+    let scenario = Scenario::new(NAME, "", &usual.faults, draw).with_buggify().warning_of_unused(FEATURES.to_vec());
+    if explains_answers::<A>() { scenario } else { scenario.without(&["linearizability", "exactly_once"]) }
+}
+
+/// False if there is neither a map nor a model. Reports must then not say that the answers were checked.
+fn explains_answers<A: Application>() -> bool {
+    let mut choice = sim::choices::Choices::new(0).plan();
+    let mut requests = (1..1_000).map(|number| A::request(number, &mut choice));
+    requests.any(|request| A::access(&request).is_some() || A::model_input(&request).is_some())
 }
 
 fn with_settings<A: Application>(nemesis: Nemesis, settings: Settings) -> Scenario<Node<A>> {

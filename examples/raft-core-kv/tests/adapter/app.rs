@@ -6,12 +6,13 @@ use std::collections::{BTreeMap, VecDeque};
 use raft_core::driver::{Action, Driver, Error, Event, Reply, Request, Storage};
 use raft_core::{
     Config, Effect, Input, LogIndex, Payload, Persist, ProposalId, ProposalOutcome, Raft, ReadId, ReadOutcome,
-    Restored, Snapshot, SnapshotWrite, Time,
+    Restored, SnapshotWrite, Time,
 };
 use raft_core_kv::Put;
+use sim::linearizability::{Op, Verdict};
 use sim_raft_core::{Access, Application, Choice, Outcome, Verb, digest};
 
-use crate::CASE;
+use crate::{CASE, model};
 
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub enum Mistake {
@@ -20,6 +21,9 @@ pub enum Mistake {
     HasConstantSeed,
     StoresNoVote,
     CallsUnknownNoEffect,
+    CallsUnknownDone,
+    ReadsLocally,
+    HidesApplied,
     DropsChanges,
     ReportsChangesEarly,
     ClaimsSessions,
@@ -89,8 +93,8 @@ impl Storage<Put> for Files {
 }
 
 impl Files {
-    fn load(&self, snapshot: &Snapshot) -> Vec<u64> {
-        self.files[&snapshot.last.index.0].as_chunks().0.iter().copied().map(u64::from_le_bytes).collect()
+    fn load(&self, index: u64) -> Vec<u64> {
+        self.files[&index].as_chunks().0.iter().copied().map(u64::from_le_bytes).collect()
     }
 }
 
@@ -101,6 +105,8 @@ pub struct App {
     open: VecDeque<Write>,
     inputs: VecDeque<Input<Put>>,
     values: Vec<u64>,
+    /// The last entry in `values`.
+    applied: u64,
     reads: BTreeMap<u64, u64>,
     snapshot_begun: u64,
 }
@@ -128,14 +134,19 @@ impl App {
             Effect::Persist(persist) => self.persist(persist, actions),
             Effect::Send { to, message } => actions.push(Action::Send(to, message)),
             Effect::Apply { first, last } => {
-                for entry in self.raft.log().slice(first..=last) {
+                for entry in self.raft.log().slice(first..=last).iter().skip((self.applied + 1 - first.0) as usize) {
                     if let Payload::Command(put) = &entry.payload {
                         self.values[put.key as usize] = put.value;
                     }
                 }
+                self.applied = self.applied.max(last.0);
             }
-            Effect::RestoreSnapshot(_) if makes(Mistake::IgnoresReceivedSnapshots) => {}
-            Effect::RestoreSnapshot(snapshot) => self.values = files.load(&snapshot),
+            Effect::RestoreSnapshot(snapshot) if makes(Mistake::IgnoresReceivedSnapshots) => {
+                self.applied = snapshot.last.index.0;
+            }
+            Effect::RestoreSnapshot(snapshot) => {
+                (self.values, self.applied) = (files.load(snapshot.last.index.0), snapshot.last.index.0);
+            }
             Effect::LoadSnapshotChunk { to, snapshot, offset, length } => {
                 let file = files.files.get(&snapshot.last.index.0);
                 let data = file.map(|file| file[offset as usize..][..length as usize].into());
@@ -144,6 +155,7 @@ impl App {
             Effect::ProposalOutcome { id, outcome } => {
                 let reply = match outcome {
                     ProposalOutcome::Committed { .. } => Reply::Done(Outcome::Done),
+                    ProposalOutcome::Unknown if makes(Mistake::CallsUnknownDone) => Reply::Done(Outcome::Done),
                     ProposalOutcome::Unknown if !makes(Mistake::CallsUnknownNoEffect) => Reply::Unknown,
                     _ => Reply::NotLeader(self.raft.leader()),
                 };
@@ -173,6 +185,10 @@ impl App {
             }
             Event::Input(input) => input,
             Event::Request(id, Request::Command(command)) => Input::Propose { id: ProposalId(id), command },
+            Event::Request(id, Request::Query(_)) if makes(Mistake::ReadsLocally) => {
+                actions.push(Action::Reply(id, Reply::Done(Outcome::Done)));
+                return None;
+            }
             Event::Request(id, Request::Query(key)) => {
                 self.reads.insert(id, key);
                 Input::Read { id: ReadId(id), mode: CASE.get().read_mode }
@@ -201,9 +217,11 @@ impl Driver for App {
         let seed = if makes(Mistake::HasConstantSeed) { config.id.0 } else { seed };
         let raft = Raft::with_seed(&config, files.raft.clone(), now, seed)?;
         let keys = if makes(Mistake::HasLargeSnapshots) { 129 } else { CASE.get().keys };
-        let values = raft.snapshot().map_or(vec![0; keys], |snapshot| files.load(snapshot));
+        let newest = files.files.keys().next_back().filter(|_| CASE.get().is_durable);
+        let applied = newest.copied().unwrap_or(raft.snapshot_index().0);
+        let values = if applied == 0 { vec![0; keys] } else { files.load(applied) };
         let (open, inputs, reads) = Default::default();
-        Ok(Self { raft, open, inputs, values, reads, snapshot_begun: 0 })
+        Ok(Self { raft, open, inputs, values, applied, reads, snapshot_begun: 0 })
     }
 
     fn handle(&mut self, now: Time, event: Event<Self>, files: &Files, actions: &mut Actions) -> Result<(), Error> {
@@ -215,7 +233,8 @@ impl Driver for App {
             }
             next = self.inputs.pop_front();
         }
-        if self.raft.last_applied().0 - self.snapshot_begun >= CASE.get().snapshot_every {
+        if self.applied == self.raft.last_applied().0 && self.applied - self.snapshot_begun >= CASE.get().snapshot_every
+        {
             self.snapshot_begun = self.raft.last_applied().0;
             let bytes = self.values.iter().flat_map(|value| value.to_le_bytes()).collect();
             self.write(Write::File(self.snapshot_begun, bytes), actions);
@@ -250,6 +269,22 @@ impl Application for App {
 
     fn outcome(answer: &Outcome) -> Option<Outcome> {
         CASE.get().is_map.then_some(*answer)
+    }
+
+    fn applied(app: &Self) -> LogIndex {
+        if makes(Mistake::HidesApplied) { app.raft.last_applied() } else { LogIndex(app.applied) }
+    }
+
+    fn model_input(request: &Request<Put, u64>) -> Option<String> {
+        CASE.get().has_model.then(|| model::input(request))
+    }
+
+    fn model_output(answer: &Outcome) -> Option<String> {
+        Some(model::output(*answer))
+    }
+
+    fn check_model(history: &[Op<String, String>]) -> Verdict {
+        sim::linearizability::check(&model::Registers, history, 50_000)
     }
 
     fn takes_effect_once(_: &Put) -> bool {

@@ -1,6 +1,7 @@
 //! The tests of `sim-raft-core` itself: it finds mistakes, and raises no false alarm. A copy can delete this folder.
 
 mod app;
+mod model;
 
 use std::cell::Cell;
 use std::time::Duration;
@@ -21,6 +22,9 @@ struct Case {
     keys: usize,
     queries_ppm: u32,
     is_map: bool,
+    has_model: bool,
+    /// A server restarts from its newest file, even if its core has not heard of that.
+    is_durable: bool,
 }
 
 const USUAL: Case = Case {
@@ -31,6 +35,8 @@ const USUAL: Case = Case {
     keys: 3,
     queries_ppm: 500_000,
     is_map: true,
+    has_model: false,
+    is_durable: false,
 };
 
 thread_local! {
@@ -60,7 +66,11 @@ fn assert_passes_with(configure: fn(&mut Config)) {
 }
 
 fn assert_found(mistake: Mistake, expected: &str) {
-    let failure = failures(Case { mistake: Some(mistake), ..USUAL }, 5000).next().expect("a seed that fails");
+    assert_found_in(USUAL, mistake, expected);
+}
+
+fn assert_found_in(case: Case, mistake: Mistake, expected: &str) {
+    let failure = failures(Case { mistake: Some(mistake), ..case }, 5000).next().expect("a seed that fails");
     println!("{mistake:?}: {failure}");
     assert!(failure.contains(expected), "{mistake:?}: {failure}");
 }
@@ -83,6 +93,28 @@ fn mistakes_with_replies_are_found() {
     assert_found(Mistake::DropsChanges, "has not said what became of an operation");
     assert_found(Mistake::ReportsChangesEarly, "changes_end");
     assert_found(Mistake::ClaimsSessions, "linearizability");
+}
+
+#[test]
+fn lost_writes_and_stale_reads_are_found_without_a_map() {
+    let case = Case { is_map: false, ..USUAL };
+    assert_found_in(case, Mistake::ReadsLocally, "read");
+    let mut failures = failures(Case { mistake: Some(Mistake::CallsUnknownDone), ..case }, 1000);
+    assert!(failures.any(|failure| failure.contains("acknowledged")));
+}
+
+#[test]
+fn a_model_finds_a_command_that_is_applied_twice() {
+    let case = Case { is_map: false, has_model: true, ..USUAL };
+    assert_passes(case);
+    assert_found_in(case, Mistake::ClaimsSessions, "no order in the subject's model");
+}
+
+#[test]
+fn a_durable_state_machine_passes_if_it_shows_its_index() {
+    let case = Case { is_durable: true, snapshot_every: 1, ..USUAL };
+    assert_passes(case);
+    assert!(failures(Case { mistake: Some(Mistake::HidesApplied), ..case }, 10).any(|it| it.contains("same_state")));
 }
 
 #[test]
