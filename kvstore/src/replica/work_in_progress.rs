@@ -4,10 +4,18 @@
 use super::{Outbox, Replica, Space, Timekeeping};
 
 impl<F, R> Replica<F, R> {
+    /// The first five of [`sizes_of_work`](Self::sizes_of_work), for released programs.
+    #[doc(hidden)]
+    pub fn work_in_progress(&self) -> [(&'static str, u64); 5] {
+        let all = self.sizes_of_work();
+        std::array::from_fn(|place| all[place])
+    }
+
     /// The sizes of the work in progress, each with its name. All are 0 in an idle cluster.
     #[doc(hidden)]
-    pub fn work_in_progress(&self) -> [(&'static str, u64); 11] {
-        // No `..` here: a new field must not compile until it is either measured or known to hold nothing for a request.
+    pub fn sizes_of_work(&self) -> [(&'static str, u64); 11] {
+        // No `..` here: a new field must not compile until it is either measured or known to hold nothing for a
+        // request.
         let Self {
             proposals,
             proposed_bytes,

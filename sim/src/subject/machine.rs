@@ -79,9 +79,9 @@ impl<S: Subject> Machine<S> {
         Self { describe, prepare, begin, ..self }
     }
 
-    /// For settings that name real files. `locate` is called for each tape that is read. It gets the settings, the path of
-    /// the tape if that is known, and the file that the user has named with the subject's option, if any. It returns the
-    /// settings for this machine, or one line that says what is missing.
+    /// For settings that name real files. `locate` is called for each tape that is read. It gets the settings, the path
+    /// of the tape if that is known, and the file that the user has named with the subject's option, if any. It returns
+    /// the settings for this machine, or one line that says what is missing.
     ///
     /// The key `origin` of such settings may describe the machine. The shards of a campaign may differ in it.
     #[must_use]

@@ -157,7 +157,7 @@ fn open_work(records: &[Record], flights: &[Flight<'_>], named: &Concerns, stuck
         changes if !changes.is_empty() => format!("  => {changes}"),
         // A node that waits for its disk shows the effects of the step only afterwards.
         _ if arrival.details.writes.contains(&node) => format!("  => {node} starts a write"),
-        _ if arrival.sent.is_empty() => format!("  => no entry and no message in this step"),
+        _ if arrival.sent.is_empty() => "  => no entry and no message in this step".to_owned(),
         _ => String::new(),
     };
     let mut rows = vec![Row { event, says: arrival.happening() + &effect }];

@@ -80,7 +80,7 @@ const OPERATION: u64 = 1 << 62;
 const FORWARDED: u8 = Message::<Bytes>::KINDS.len() as u8;
 /// Plans aim faults at kinds of messages. So another kind changes the trace hash of almost every run.
 const MESSAGE_KINDS: [&str; FORWARDED as usize + 1] = joined(Message::<Bytes>::KINDS, &["Forwarded"]);
-/// The sizes that must be 0 in an idle cluster: those of the core, and of [`Replica::work_in_progress`].
+/// The sizes that must be 0 in an idle cluster: those of the core, and of [`Replica::sizes_of_work`].
 const EMPTY_WHEN_IDLE: [&str; WORK_IN_PROGRESS.len() + 11] = joined(
     &WORK_IN_PROGRESS,
     &[
@@ -314,7 +314,7 @@ impl Subject for KvstoreServer {
         let kept =
             [("sessions", machine.open_sessions()), ("kept answers", machine.kept_answers()), ("keys", machine.len())];
         let mut sizes = work_in_progress(self.replica.raft(), self.trailing_entries);
-        sizes.extend(self.replica.work_in_progress());
+        sizes.extend(self.replica.sizes_of_work());
         sizes.extend(kept.map(|(name, size)| (name, size as u64)));
         sizes
     }

@@ -81,8 +81,8 @@ impl Output {
         }
     }
 
-    /// `text`, followed by the cause and the last lines. To tell failures apart, the first line also has the name of the
-    /// cause, or else the very last line.
+    /// `text`, followed by the cause and the last lines. To tell failures apart, the first line also has the name of
+    /// the cause, or else the very last line.
     ///
     /// `Failure::has_signature` derives the second form from the first, for the signatures that users have stored.
     pub(super) fn after(&self, text: &str) -> String {
