@@ -79,6 +79,15 @@ impl Staged {
     }
 }
 
+impl<P, R> Raft<P, R> {
+    /// For the simulator: how many parts of a snapshot wait in memory for an earlier one.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn early_snapshot_parts(&self) -> usize {
+        self.staged.as_ref().map_or(0, |staged| staged.early.len())
+    }
+}
+
 impl<P: Command, R: Rng> Raft<P, R> {
     #[cold]
     pub(crate) fn receive_install_snapshot(

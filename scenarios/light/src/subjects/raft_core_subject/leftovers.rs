@@ -11,6 +11,14 @@ pub const WORK_IN_PROGRESS: [&str; 5] = [
     "entries too many behind the snapshot",
 ];
 
+pub(super) const EARLY_PARTS: &str = "parts of a snapshot in memory";
+
+/// All sizes of the subject. [`WORK_IN_PROGRESS`] is released, so its length stays.
+pub(super) const EMPTY_WHEN_IDLE: &[&str] = &{
+    let [transfers, uncommitted, in_flight, snapshots, trailing] = WORK_IN_PROGRESS;
+    [transfers, uncommitted, in_flight, snapshots, trailing, EARLY_PARTS]
+};
+
 /// `trailing_entries` may stay in the log behind a snapshot.
 pub fn work_in_progress<P, R>(raft: &Raft<P, R>, trailing_entries: u64) -> Vec<(&'static str, u64)> {
     let status = raft.status();

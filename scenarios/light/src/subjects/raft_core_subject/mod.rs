@@ -153,7 +153,7 @@ impl Subject for RaftCore {
     const HAS_LIMITS: bool = true;
     const CHECKERS: &'static [About] = audit::CHECKERS;
     const OPTIONS: Options =
-        Options::new().empty_when_idle(&WORK_IN_PROGRESS).outpaces_stale_voters().keeps_next_above_match();
+        Options::new().empty_when_idle(leftovers::EMPTY_WHEN_IDLE).outpaces_stale_voters().keeps_next_above_match();
     const LEADS_ONLY_BY_DURABLE_VOTES: bool = true;
 
     fn start(setup: Setup<'_, Settings>, disk: &RaftDisk) -> Result<Self, String> {
@@ -350,7 +350,9 @@ impl Subject for RaftCore {
     }
 
     fn sizes(&self) -> Vec<(&'static str, u64)> {
-        work_in_progress(&self.raft, if self.has_compacted { self.trailing_entries } else { u64::MAX })
+        let mut sizes = work_in_progress(&self.raft, if self.has_compacted { self.trailing_entries } else { u64::MAX });
+        sizes.push((leftovers::EARLY_PARTS, self.raft.early_snapshot_parts() as u64));
+        sizes
     }
 
     #[inline]
