@@ -42,22 +42,18 @@ const LARGE_NUMBERS: About = About {
     property: "a server behaves the same if its terms, indexes and clock start just below a limit such as 2^32",
 };
 
-/// The checkers of `sim` that a subject must ask for, and then its own.
-pub(super) const CHECKERS: &[About] = &[
-    LEADER_DUTIES,
-    STRANDED_REQUESTS,
-    MEMBERS_SERVE,
-    CHANGES_END,
-    SPLIT_VOTES,
-    LATER_TERMS,
-    HUNG_DISKS,
-    FOLLOWERS,
-    DISK_HANDOVERS,
-    LAST_OUTCOMES,
-    CONFIGURED,
-    LARGE_NUMBERS,
-    REFUSALS,
-];
+/// The checkers of `sim` that a subject must ask for.
+const ASKED: [About; 7] =
+    [LEADER_DUTIES, STRANDED_REQUESTS, MEMBERS_SERVE, CHANGES_END, SPLIT_VOTES, LATER_TERMS, HUNG_DISKS];
+const OWN: [About; 6] = [FOLLOWERS, DISK_HANDOVERS, LAST_OUTCOMES, CONFIGURED, LARGE_NUMBERS, REFUSALS];
+
+pub(super) const CHECKERS: &[About] = &{
+    let mut all = [FOLLOWERS; ASKED.len() + OWN.len()];
+    let (asked, own) = all.split_at_mut(ASKED.len());
+    asked.copy_from_slice(&ASKED);
+    own.copy_from_slice(&OWN);
+    all
+};
 
 /// True for one start in five. `jitter` is a copy of the core's random numbers, so the core keeps them. The remainder is
 /// independent of the timeout that the core makes of the first one.
@@ -123,7 +119,7 @@ impl Audit {
 
     /// False if all these checks are switched off.
     pub(super) fn is_needed(out: &impl Outputs<RaftCore>) -> bool {
-        CHECKERS[6..].iter().any(|checker| out.is_checked(checker.name))
+        OWN.iter().any(|checker| out.is_checked(checker.name))
     }
 
     /// Calls [`Raft::step`], and fails the run if a check does not hold. `effects` must be empty.
