@@ -140,18 +140,17 @@ fn the_correct_application_passes() {
 }
 
 #[test]
-fn an_application_without_snapshots_passes() {
-    CASE.set(Case { snapshot_every: u64::MAX, ..USUAL });
-    sim_raft_core::check::<App>(10);
+fn runs_without_operations_pass() {
+    sim::check(&scenario::<App>(Nemesis { operations: Vec::new(), ..nemesis() }), 10);
 }
 
 /// The test above runs in a process of its own, to see what it prints.
 #[test]
 fn a_warning_names_only_what_no_run_has_tested() {
     let mut tests = std::process::Command::new(std::env::current_exe().unwrap());
-    let output = tests.args(["--exact", "an_application_without_snapshots_passes"]).output().unwrap();
+    let output = tests.args(["--exact", "runs_without_operations_pass"]).output().unwrap();
     let text = String::from_utf8(output.stderr).unwrap();
-    assert!(text.contains("never happened that a snapshot is sent") && !text.contains("members"), "{text}");
+    assert!(text.contains("never happened that a change of members") && !text.contains("snapshot"), "{text}");
 }
 
 #[test]
