@@ -10,6 +10,7 @@ mod compatibility;
 mod known_failures;
 mod long_campaigns;
 mod readme;
+mod regress;
 mod results;
 mod shell;
 #[cfg(target_os = "linux")]

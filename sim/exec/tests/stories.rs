@@ -129,3 +129,17 @@ fn the_story_of_an_anomaly_has_no_fault_that_came_after_it() {
     let report = forgetful(&[("kind = \"set\"", "kind = 'log'"), ("[workload]", faults)]);
     assert_in_order(&report, &["One fault strikes", "FAULT power failure", "✗"]);
 }
+
+#[test]
+fn a_run_ends_soon_after_its_history_has_gone_wrong() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    let faults = "[faults]\nclasses = []\nwarm_up = '0s'\nduration = '600s'\n\
+                  planned = [{ class = 'crash', at = '2s', for = '10ms' }]\n[workload]";
+    let edits = [("--appendonly yes", "--appendonly no"), ("[workload]", faults)];
+    let scenario = edited("../../examples/real-servers/redis.toml", &edits);
+    let report = sim::run_seed(&scenario, assert_found(&scenario, "linearizability").0).expect("the plan is valid");
+    let (violation, end) = (report.failure.expect("it fails again").event, report.totals.events);
+    assert!(end < 2 * violation.max(500), "{violation} and {end}");
+}

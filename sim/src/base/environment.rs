@@ -24,7 +24,10 @@ const PREFIX: &str = "RAFT_SIM_";
 pub(crate) const TAPE: &str = "RAFT_SIM_TAPE";
 /// The seconds of real time that one step may take. Only the watchdog reads it.
 pub(super) const WATCHDOG: &str = "RAFT_SIM_WATCHDOG";
-const KNOWN: [&str; 6] = ["RAFT_SIM_SEED", "RAFT_SIM_SEEDS", "RAFT_SIM_ARTIFACTS", TAPE, WATCHDOG, logs::VARIABLE];
+/// With the value 1, a test shrinks the run of `RAFT_SIM_SEED` too.
+pub(crate) const SHRINK: &str = "RAFT_SIM_SHRINK";
+const KNOWN: [&str; 7] =
+    ["RAFT_SIM_SEED", "RAFT_SIM_SEEDS", "RAFT_SIM_ARTIFACTS", SHRINK, TAPE, WATCHDOG, logs::VARIABLE];
 
 impl Environment {
     /// Reads the variables of this process.
@@ -51,7 +54,8 @@ impl Environment {
                 "RAFT_SIM_SEEDS" => found.seeds = Some(number()?),
                 "RAFT_SIM_ARTIFACTS" if value.is_empty() => return Err(format!("{name}: it names no folder")),
                 "RAFT_SIM_ARTIFACTS" => found.artifacts = Some(PathBuf::from(value)),
-                TAPE => {}
+                SHRINK if value != "0" && value != "1" => return Err(format!("{name}: '{value}' is neither 0 nor 1")),
+                SHRINK | TAPE => {}
                 logs::VARIABLE => _ = logs::parse_levels(&value).map_err(|problem| format!("{name}: {problem}"))?,
                 WATCHDOG => _ = parse_seconds(&value).map_err(|problem| format!("{name}: {problem}"))?,
                 _ => return Err(format!("{name}: unknown variable; known are {}", KNOWN.join(", "))),

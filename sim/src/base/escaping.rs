@@ -15,3 +15,10 @@ pub(crate) fn quoted(argument: &str) -> String {
         false => format!("'{}'", argument.replace('\'', "'\\''")),
     }
 }
+
+/// `text` as text of HTML or XML, also in an attribute. XML has no way to write most control characters.
+#[cfg(feature = "command-line")]
+pub(crate) fn escaped(text: &str) -> String {
+    let text = text.replace(|c: char| c < ' ' && c != '\n' || matches!(c, '\u{fffe}' | '\u{ffff}'), " ");
+    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
+}

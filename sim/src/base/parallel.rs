@@ -38,7 +38,6 @@ impl Threads {
     }
 
     /// For slow runs, of which none may be lost: threads take one seed at a time, and start none after `time`.
-    #[cfg(feature = "command-line")]
     pub(crate) fn one_by_one(self, time: Option<(Instant, Duration)>) -> Self {
         Self { largest_part: 1, time, ..self }
     }

@@ -2,25 +2,23 @@
 
 use std::io::{self, Write};
 use std::ops::Range;
-use std::time::{Duration, Instant};
 
-use crate::base::{Environment, Failure, FailureKind, IS_HERMETIC, wrapped};
+use super::failure::failure_text;
+use super::replay;
+use crate::base::environment::SHRINK;
+use crate::base::{Environment, Failure, IS_HERMETIC, wrapped};
 use crate::cargo_test;
 use crate::report::active_checkers::ActiveCheckers;
 use crate::run::{
     AnyScenario, Campaign, CampaignReport, Scenario, check_faults, never_met_by, unsupported_faults, unused_features,
 };
 use crate::schedule::{Engine, Pct, PlanError};
-use crate::shrink::folder::{Original, PAGE, page_of_seed, summary_of, timeline_of, warnings_of, write_run};
-use crate::subject::{AnySettings, Subject};
-
-use crate::shrink::{Shrinking, Shrunk, shrink_any_seed};
-use crate::trace::lines_only_in;
+use crate::subject::Subject;
 
 /// Runs seeds of `scenario` in a test, and fails the test with all that is needed to find the cause.
 ///
 /// By default it runs the seeds from 0 to `seeds`. The environment can change that: `RAFT_SIM_SEED=0x2a` runs one seed,
-/// and `RAFT_SIM_SEEDS=100000` runs that many.
+/// and `RAFT_SIM_SEEDS=100000` runs that many. A single seed is shrunk only with `RAFT_SIM_SHRINK=1`.
 ///
 /// Afterwards it runs half as many seeds again under [random priorities](Pct), which find bugs that need a few events in
 /// an unlikely order. It leaves out plans in which messages [keep their order](crate::plan::Network::keeps_order) or nodes
@@ -61,6 +59,9 @@ fn run(scenario: &AnyScenario, seeds: u64) -> Result<CampaignReport, String> {
     if seeds.is_empty() {
         return Err(format!("{}: no seed is run, so nothing is tested", scenario.name));
     }
+    if let Some(seed) = environment.seed.filter(|_| std::env::var_os(SHRINK).is_none_or(|value| value != "1")) {
+        return run_one(scenario, seed, &environment);
+    }
     // What one seed lacks says nothing about the scenario.
     let is_replay = environment.seed.is_some();
     if !is_replay {
@@ -96,11 +97,10 @@ fn run(scenario: &AnyScenario, seeds: u64) -> Result<CampaignReport, String> {
         }
         let _ = writeln!(io::stderr(), "\nWarning: {name}: {problem}.");
     }
-    if scenario.engine() == Engine::Time && scenario.subject().platform.has_other_orders {
-        let by_priority = scenario.clone().under(Engine::Pct(Pct::USUAL));
-        if let Some((seed, failure)) = first_failure(&by_priority, first_half(seeds)).map_err(in_plan)? {
-            return Err(failure_text(&by_priority, seed, &failure, &environment));
-        }
+    if let Some(by_priority) = by_priority(scenario)
+        && let Some((seed, failure)) = first_failure(&by_priority, first_half(seeds)).map_err(in_plan)?
+    {
+        return Err(failure_text(&by_priority, seed, &failure, &environment));
     }
     let unsupported = unsupported_faults(scenario, &report);
     let name = format!("{} in the scenario {}", scenario.subject().name, scenario.name);
@@ -109,6 +109,29 @@ fn run(scenario: &AnyScenario, seeds: u64) -> Result<CampaignReport, String> {
     }
     println!("{name}: {}{unsupported}{UNCONTROLLED}", checkers.summary());
     Ok(report)
+}
+
+/// Replays `seed` in each order of events that a campaign has.
+fn run_one(scenario: &AnyScenario, seed: u64, environment: &Environment) -> Result<CampaignReport, String> {
+    let mut report = CampaignReport::default();
+    report.add(replay::run(scenario, seed, environment)?);
+    if let Some(by_priority) = by_priority(scenario).filter(|scenario| allows_any_order(scenario, seed)) {
+        println!("---- Seed {seed:#x} passes in the order of time. It now runs under random priorities.");
+        replay::run(&by_priority, seed, environment)?;
+    }
+    println!("{} in the scenario {}: seed {seed:#x} passes.", scenario.subject().name, scenario.name);
+    Ok(report)
+}
+
+/// The scenario under random priorities. `None` if a test makes no such further runs.
+fn by_priority(scenario: &AnyScenario) -> Option<AnyScenario> {
+    let has_them = scenario.engine() == Engine::Time && scenario.subject().platform.has_other_orders;
+    has_them.then(|| scenario.clone().under(Engine::Pct(Pct::USUAL)))
+}
+
+fn allows_any_order(scenario: &AnyScenario, seed: u64) -> bool {
+    let plan = scenario.plan(seed);
+    !plan.network.keeps_order && !plan.settings.trusts_clocks()
 }
 
 /// The last lines that a passing test prints.
@@ -127,91 +150,10 @@ fn first_half(seeds: Range<u64>) -> Range<u64> {
 
 /// The first of `seeds` that fails, of those whose plans allow any order of events.
 fn first_failure(scenario: &AnyScenario, seeds: Range<u64>) -> Result<Option<(u64, Failure)>, PlanError> {
-    for seed in seeds {
-        let plan = scenario.plan(seed);
-        if plan.network.keeps_order || plan.settings.trusts_clocks() {
-            continue;
-        }
+    for seed in seeds.filter(|seed| allows_any_order(scenario, *seed)) {
         if let Some(failure) = scenario.run(seed)?.failure {
             return Ok(Some((seed, failure)));
         }
     }
     Ok(None)
-}
-
-/// The longest time that a failing test spends on making its run short.
-const SHRINK_TIME: Duration = Duration::from_secs(20);
-
-/// Makes the run of a failing seed short. Says at once that the seed fails, since this takes a while. Also returns
-/// whether the time ran out. `None` if the run cannot be shrunk, because two runs of its seed differ.
-// Wall time decides how short the run becomes, and nothing else.
-#[allow(clippy::disallowed_methods)]
-fn shrunk(scenario: &AnyScenario, seed: u64, failure: &Failure, replay: &str) -> Option<(Shrunk<AnySettings>, bool)> {
-    if failure.kind == FailureKind::Divergence {
-        return None;
-    }
-    // Unlike `eprintln`, this is shown while the test still runs.
-    let _ = writeln!(
-        io::stderr(),
-        "\n{} fails with seed {seed:#x} ({}).\nLooking for a short run that fails in the same way, for up to {} s.\n\
-         replay: {replay}",
-        scenario.subject().name,
-        failure.checker,
-        SHRINK_TIME.as_secs()
-    );
-    let started = Instant::now();
-    let may_go_on = || started.elapsed() < SHRINK_TIME;
-    let shrunk = shrink_any_seed(scenario, seed, &Shrinking { may_go_on: &may_go_on, ..Shrinking::usual() }).ok()??;
-    let is_out_of_time = !shrunk.is_done && !may_go_on();
-    Some((shrunk, is_out_of_time))
-}
-
-/// The text of a failing test: the failure, the shortest run that fails in the same way, and what to do next.
-fn failure_text(scenario: &AnyScenario, seed: u64, failure: &Failure, environment: &Environment) -> String {
-    let order = if scenario.engine() == Engine::Time { "" } else { " under random priorities" };
-    let mut text = format!(
-        "\nscenario {} of {} fails with seed {seed:#x}{order}\n\n  {}\n  after event {}, at {} ms of virtual time\n\n",
-        scenario.name,
-        scenario.subject().name,
-        failure.with_detail(2),
-        failure.event,
-        failure.virtual_ms
-    );
-    if scenario.engine() != Engine::Time {
-        text += "Random priorities let nodes notice their deadlines at any time. If your protocol relies on clocks,\n\
-                 as leases do, return true from `trusts_clocks`. Its seeds are then run in the order of time only.\n\n";
-    }
-    let replay = cargo_test::command("RAFT_SIM_SEED", &format!("{seed:#x}"), cargo_test::name().as_deref());
-    let mut more = String::new();
-    if let Some((shrunk, is_out_of_time)) = shrunk(scenario, seed, failure, &replay) {
-        if let Ok((world, _)) = shrunk.tape.record() {
-            let detail = wrapped(shrunk.failure.detail.lines().next().unwrap_or_default(), 2);
-            let mut summary = wrapped(&summary_of(&shrunk), 2);
-            if is_out_of_time {
-                summary += "\n  Shrinking stopped at its time limit.";
-                if cargo_test::own_profile().is_empty() {
-                    summary += " It gets further with `cargo test --release`.";
-                }
-            }
-            text += &format!("A run that fails in the same way:\n\n  {detail}\n  {summary}\n\n");
-            text += &warnings_of(&shrunk.tape, &shrunk.failure);
-            text += &timeline_of(&world, &shrunk.failure);
-            if let Ok((whole, _)) = scenario.record(seed) {
-                text += &lines_only_in(whole.records(), world.records());
-            }
-        }
-        let folder = cargo_test::run_folder(environment, scenario.subject().name, &scenario.folder_label(), seed);
-        let page = page_of_seed(scenario, seed, &replay);
-        more = match write_run(&folder, &shrunk, &Original { seed, is_changed: false, replay: &replay, page }, None) {
-            Ok(()) => format!(
-                "\nlook:   open {} in a browser\nfiles:  {}\n        with a report, every event, and a test to paste",
-                cargo_test::shown(&folder.join(PAGE)),
-                cargo_test::shown(&folder)
-            ),
-            Err(problem) => format!("\nwarning: there are no files of this run: {problem}"),
-        };
-    } else if let Ok((world, _)) = scenario.record(seed) {
-        text += &timeline_of(&world, failure);
-    }
-    text + &format!("\nreplay: {replay}{more}")
 }

@@ -4,6 +4,8 @@
 #[cfg(all(feature = "io", feature = "tokio"))]
 pub(crate) mod builder;
 pub(crate) mod check;
+mod failure;
+mod replay;
 #[cfg(feature = "proptest")]
 pub mod strategies;
 pub(crate) mod tapes;

@@ -2,22 +2,22 @@
 
 use std::io::{self, Write};
 
-use crate::base::wrapped;
+use crate::base::{Failure, wrapped};
 use crate::cargo_test;
-use crate::report::nearby::Doubts;
-use crate::schedule::PlanError;
+use crate::report::nearby::{Doubts, Search};
 use crate::shrink::folder::{timeline_of, warnings_of};
 use crate::subject::{Subject, SubjectInfo};
-use crate::tape::{self, AnyTape};
+use crate::tape::{self, AnyTape, Variations};
 
 /// Plays a tape in a test, and fails the test as the run of the tape fails. `json` is the content of its file.
 ///
 /// The tests that are written for failing runs call this.
 ///
 /// A small change of the protocol can make a tape miss its bug. So if the run is clean and the tape
-/// [expects](crate::tape::Tape::expects) a failure, up to 1,000 nearby runs are tried: with other times, more messages,
-/// writes and deadlines, another order, and other random numbers. They are the same each time. Only the failure that the
-/// tape expects counts in them.
+/// [expects](crate::tape::Tape::expects) a failure, variations of it are tried: with other times, more messages, writes
+/// and deadlines, other held tasks, another order, and other random numbers. They are the same each time. Only the
+/// failure that the tape expects counts in them. The tape [records](Variations) how many failed with the bug, and that
+/// sets how many are tried. If they are too few to show a fix, the test passes with a warning.
 ///
 /// If the run does not come to all decisions of the tape, the test prints a warning, even if it passes.
 ///
@@ -40,36 +40,41 @@ fn play(subject: &SubjectInfo, json: &str) -> Result<(), String> {
     let tape = AnyTape::from_json(subject, json).map_err(|problem| problem.to_string())?;
     tape::warnings(subject, json).iter().for_each(|warning| warn(warning));
     let head = format!("\nthe tape of {} in the scenario {} fails\n\n", subject.name, tape.scenario);
-    let in_plan = |problem: PlanError| problem.to_string();
-    let Some(doubts) = Doubts::of(&tape).map_err(in_plan)? else {
-        return Err(head + &failure_text(&tape).map_err(in_plan)?);
-    };
-    if let Some(nearby) = &doubts.nearby {
+    let recorded = Variations::read(json).map_err(|problem| problem.to_string())?;
+    let doubts = Doubts::of(&tape, recorded, Search::USUAL).map_err(|problem| problem.to_string())?;
+    if let Some(failure) = &doubts.own_failure {
+        return Err(head + &failure_text(&tape, failure));
+    }
+    if let Some(nearby) = &doubts.results.nearby {
         let timeline = nearby.record().map(|world| timeline_of(&world, &nearby.failure)).unwrap_or_default();
         return Err(format!("{head}{}\n\n{timeline}", nearby.describe()));
     }
     if let Some(misfit) = doubts.misfit(&tape) {
         warn(&misfit);
     }
+    match doubts.weakness(&tape) {
+        Some(weakness) if recorded.is_some() => warn(&weakness),
+        // A tape from `Tape::write` has no counts, and a warning in each run of its test would not give it any.
+        Some(weakness) => println!("{weakness}."),
+        None if tape.expects_failure() => println!("{}.", doubts.evidence()),
+        None => {}
+    }
     Ok(())
 }
 
-/// How the run of `tape` fails. It has failed once before.
-fn failure_text(tape: &AnyTape) -> Result<String, PlanError> {
-    let Some(failure) = tape.run()?.failure else {
-        return Ok("  the run did not repeat itself: it failed, and then it did not".to_owned());
-    };
+/// Describes the `failure` of the run of `tape`.
+fn failure_text(tape: &AnyTape, failure: &Failure) -> String {
     let mut text = format!(
         "  {}\n  after event {}, at {} ms of virtual time\n\n",
         failure.with_detail(2),
         failure.event,
         failure.virtual_ms
     );
-    text += &warnings_of(tape, &failure);
+    text += &warnings_of(tape, failure);
     if let Ok((world, _)) = tape.record() {
-        text += &timeline_of(&world, &failure);
+        text += &timeline_of(&world, failure);
     }
-    Ok(text)
+    text
 }
 
 /// Unlike `eprintln`, this is shown for a test that passes.

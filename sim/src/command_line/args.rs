@@ -8,6 +8,7 @@ use clap::{Args as ClapArgs, Parser, Subcommand, ValueEnum};
 use super::engine::EngineArgs;
 use super::explore::ExploreArgs;
 use super::fuzz::{FuzzArgs, MergeArgs};
+use super::regress::RegressArgs;
 use crate::base::one_line;
 use crate::checkers::{all_of, to_switch_off};
 use crate::subject::SubjectInfo;
@@ -35,7 +36,8 @@ pub(super) fn next_steps(program: &str) -> String {
         "Without a command, {program} does what `{program} fuzz` does. When a seed fails:\n  \
          {program} replay SEED    shows what happened\n  \
          {program} explain SEED   says which faults it needs, and when the failure became likely\n  \
-         {program} shrink SEED    minimises the run, and writes a test that replays it"
+         {program} shrink SEED    minimises the run, and writes it as a tape\n  \
+         {program} regress TAPE   fails until the bug is fixed"
     )
 }
 
@@ -51,11 +53,13 @@ Exit codes:
   5  nondeterminism: two runs of the same seed differed. For real servers, the code is 6
   6  nothing failed, but the result is inconclusive: a fault class or coverage goal was never
      reached, a shard is incomplete, `explore` has too many states, the checker of a workload
-     cannot decide, or a real server was nondeterministic or met a limit of the simulator
+     cannot decide, `regress` has too little evidence of a fix, or a real server was
+     nondeterministic or met a limit of the simulator
 If failures of several kinds occur, the code is the first of 1, 3, 4 and 5 that applies.
 
 Environment variables:
   RAFT_SIM_SEED=0x2a       `fuzz` and `cargo test` run this seed only
+  RAFT_SIM_SHRINK=1        `cargo test` also shrinks the run of RAFT_SIM_SEED
   RAFT_SIM_SEEDS=1000      `fuzz` and `cargo test` run this many seeds, starting at 0
   RAFT_SIM_LOG=info        timelines show only the nodes' log lines of this level or a higher one
   RAFT_SIM_ARTIFACTS=DIR   failing runs are written here instead of target/raft-sim
@@ -71,6 +75,8 @@ pub(super) enum Verb {
     Replay(ReplayArgs),
     /// Minimise a failing run, and save it as a tape (a run as JSON) with a test that replays it
     Shrink(ShrinkArgs),
+    /// Check that the bugs of tapes are gone: replay each tape, and variations of its run
+    Regress(RegressArgs),
     /// Try every possible run of a small cluster, up to a number of events
     Explore(ExploreArgs),
     /// Say why a seed fails: which faults it needs, when the failure became likely, and what led to it
@@ -173,9 +179,10 @@ pub(super) struct ShrinkArgs {
     /// target/raft-sim/PROTOCOL-SCENARIO-SEED]
     #[arg(long, value_name = "DIR")]
     pub(super) out: Option<PathBuf>,
-    /// Stop after this time (90s, 5m, 1h), and keep the shortest run found so far
-    #[arg(long, value_name = "TIME", value_parser = parse_time, default_value = "30s")]
-    pub(super) shrink_time: Duration,
+    /// Stop after this time (90s, 5m, 1h), and keep the shortest run found so far. Counting its failing variations may
+    /// take as long again [default: 30s, and no time limit for counting]
+    #[arg(long, value_name = "TIME", value_parser = parse_time)]
+    pub(super) shrink_time: Option<Duration>,
     /// Print one JSON document instead of text
     #[arg(long)]
     pub(super) json: bool,

@@ -106,8 +106,7 @@ fn page(
     slice: &Slice,
 ) -> String {
     let Tape { scenario, seed, plan, decisions, .. } = &run.tape;
-    let mut text =
-        format!("{}: {} in the scenario {scenario}, seed {seed:#x}\n\n", session.title, run.tape.subject().name);
+    let mut text = format!("{}: {}, seed {seed:#x}\n\n", session.title, plan.settings.title(scenario));
     text += &violation(run.tape.subject(), failure);
     text.push('\n');
     // A tape may name everything that happens. Then there is nothing to randomise, and the run is short already.

@@ -1,4 +1,4 @@
-//! The command line for one's own protocols: `fuzz`, `merge`, `replay`, `shrink`, `explain`, `explore` and `list`.
+//! The command line for any protocol: `fuzz`, `merge`, `replay`, `shrink`, `regress`, `explain`, `explore` and `list`.
 //!
 //! The `main` of a program that has all of them:
 //!
@@ -28,6 +28,7 @@ mod engine;
 mod exit;
 mod explain;
 mod explore;
+mod files;
 mod fuzz;
 mod interrupts;
 mod list;
@@ -36,6 +37,7 @@ mod output;
 mod program;
 mod progress;
 mod protocol;
+mod regress;
 mod replay;
 mod session;
 mod shrink;

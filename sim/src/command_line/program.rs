@@ -14,7 +14,7 @@ use super::fuzz::Shards;
 use super::protocol::{AnyProtocol, Files, Found, Outcome, Protocol};
 use super::session::Session;
 use super::tape_file::{SeedOrTape, TapeFile};
-use super::{explain, fuzz, interrupts, list, output, replay, shrink};
+use super::{explain, fuzz, interrupts, list, output, regress, replay, shrink};
 use crate::base::{Environment, quoted};
 use crate::subject::Subject;
 
@@ -45,6 +45,12 @@ struct FileOption {
     about: &'static str,
     /// The protocol that the option chooses, unless `--subject` names one.
     subject: Option<&'static str>,
+}
+
+impl FileOption {
+    fn arg(&self) -> Arg {
+        Arg::new(self.name).long(self.name).value_name("FILE").help(self.about).value_parser(value_parser!(PathBuf))
+    }
 }
 
 /// A build of the program with subjects and commands that this build lacks.
@@ -283,6 +289,15 @@ impl Program {
                     .find_for(&file, arguments)
                     .and_then(|one| explain::of_tape(&session(one), one.subject, args, &file)),
             },
+            Verb::Regress(args) => {
+                let (paths, mut cases) = (regress::tapes_in(&args.paths)?, Vec::new());
+                for path in &paths {
+                    let file = TapeFile::read(path)?;
+                    let tape = file.tape(self.find_for(&file, arguments)?.subject, files)?;
+                    cases.push(regress::Case { path, tape, recorded: file.variations() });
+                }
+                regress::run(&session(&self.protocols[0]), args, &cases)
+            }
             Verb::Explore(args) => on(&args.subject).and_then(|one| one.explore(&session(one), args)),
             Verb::List(args) => list::run(args, &self.protocols),
         }
@@ -351,6 +366,11 @@ impl Program {
         for verb in WITH_SCENARIO {
             parser = parser.mut_subcommand(verb, |verb| self.with_target(verb));
         }
+        // A tape has its settings. It may only need to be told where its programs are.
+        for option in self.files.iter().filter(|option| option.subject.is_some()) {
+            let arg = option.arg().help("Run the programs beside this file, instead of those that each tape finds");
+            parser = parser.mut_subcommand("regress", |verb| verb.arg(arg));
+        }
         let has_pre_vote = self.protocols.iter().any(AnyProtocol::has_settings_to_explore);
         parser = parser.mut_subcommand("explore", |verb| {
             self.with_subject(verb).mut_arg("pre_vote", |option| option.hide(!has_pre_vote))
@@ -358,7 +378,10 @@ impl Program {
         for OwnCommand { name, about, .. } in &self.commands {
             let arguments = Arg::new("arguments").num_args(0..).trailing_var_arg(true).allow_hyphen_values(true);
             let arguments = arguments.value_parser(value_parser!(OsString));
-            parser = parser.subcommand(Command::new(*name).about(*about).disable_help_flag(true).arg(arguments));
+            let own = Command::new(*name).about(*about).disable_help_flag(true).arg(arguments);
+            // A program may have had a command before `sim` got one of the same name.
+            let is_taken = parser.find_subcommand(name).is_some();
+            parser = if is_taken { parser.mut_subcommand(name, |_| own) } else { parser.subcommand(own) };
         }
         parser
     }
@@ -367,10 +390,8 @@ impl Program {
     fn with_target(&self, mut verb: Command) -> Command {
         let default = self.protocols.first().and_then(|protocol| protocol.scenarios().into_iter().next());
         verb = verb.mut_arg("scenario", |arg| with_default(arg, default.map_or("", |scenario| scenario.name)));
-        for FileOption { name, about, .. } in &self.files {
-            let option =
-                Arg::new(*name).long(*name).value_name("FILE").help(*about).value_parser(value_parser!(PathBuf));
-            verb = verb.arg(option);
+        for option in &self.files {
+            verb = verb.arg(option.arg());
         }
         self.with_subject(verb)
     }
@@ -384,11 +405,10 @@ impl Program {
 
     fn named_files(&self, matches: &ArgMatches) -> Files {
         let Some((verb, matches)) = matches.subcommand() else { return Files::default() };
-        if !WITH_SCENARIO.contains(&verb) {
-            return Files::default();
-        }
+        let is_taken =
+            |option: &&FileOption| WITH_SCENARIO.contains(&verb) || verb == "regress" && option.subject.is_some();
         let named = |FileOption { name, .. }: &FileOption| Some((*name, matches.get_one::<PathBuf>(name)?.clone()));
-        Files(self.files.iter().filter_map(named).collect())
+        Files(self.files.iter().filter(is_taken).filter_map(named).collect())
     }
 }
 

@@ -7,6 +7,7 @@ use std::path::Path;
 
 use serde::Serialize;
 use serde_json::Value;
+use sim_system::Muted;
 
 use super::again::path_argument;
 use super::args::{ReplayArgs, TraceFormat};
@@ -17,7 +18,7 @@ use super::protocol::{Found, Outcome};
 use super::session::Session;
 use super::tape_file::TapeFile;
 use crate::base::{Failure, text_file, wrapped};
-use crate::report::nearby::Doubts;
+use crate::report::nearby::{Doubts, Search};
 use crate::report::page::{Title, data_of, run_page};
 use crate::report::story::Story;
 use crate::run::{AnyWorld, RunReport};
@@ -43,8 +44,17 @@ pub(super) fn of_seed(session: &Session, args: &ReplayArgs, found: Found, seed: 
         return show_part(session, args, &run, seed, scenario.world(seed));
     }
     // As in a campaign: a run that fails is made twice, and reported if it does not repeat itself.
-    let report = scenario.run(seed).map_err(|problem| problem.to_string())?;
-    show(session, args, &run, &report, || scenario.record(seed))
+    let report =
+        scenario.run_once(seed).and_then(|first| muted(scenario.subject(), || scenario.check_repeatable(first)));
+    let report = report.map_err(|problem| problem.to_string())?;
+    show(session, args, &run, &report, || muted(scenario.subject(), || scenario.record(seed)))
+}
+
+/// Calls `repeat`, whose runs would print once more what the first run has printed.
+fn muted<T>(subject: &SubjectInfo, repeat: impl FnOnce() -> T) -> T {
+    // In a test, other tests print to the same streams.
+    let _muted = (subject.platform.is_users_code && std::thread::current().name() == Some("main")).then(Muted::begin);
+    repeat()
 }
 
 pub(super) fn of_tape(session: &Session, subject: &SubjectInfo, args: &ReplayArgs, file: &TapeFile<'_>) -> Outcome {
@@ -55,14 +65,19 @@ pub(super) fn of_tape(session: &Session, subject: &SubjectInfo, args: &ReplayArg
         let run = Run { scenario: &tape.scenario, about: "", argument, doubts: &Doubts::default() };
         return show_part(session, args, &run, tape.seed, tape.world());
     }
-    let doubts = Doubts::of(&tape).map_err(|problem| format!("{path}: {problem}"))?.unwrap_or_default();
-    if let Some(nearby) = &doubts.nearby {
+    let in_tape = |problem| format!("{path}: {problem}");
+    let report = tape.run_once().and_then(|first| muted(subject, || tape.check_repeatable(first))).map_err(in_tape)?;
+    let doubts = match report.failure {
+        Some(_) => Doubts::default(),
+        // Only the cheap variations. The whole search is for `regress`.
+        None => muted(subject, || Doubts::of(&tape, None, Search::USUAL)).map_err(in_tape)?,
+    };
+    if let Some(nearby) = &doubts.results.nearby {
         warn(&format!(
             "{path}: the run of the tape is clean, but a nearby run fails with {}",
             nearby.failure.signature
         ));
     }
-    let report = tape.run().map_err(|problem| problem.to_string())?;
     if let Some(misfit) = doubts.misfit(&tape) {
         warn(&format!("{path}: {misfit}"));
     }
@@ -73,7 +88,11 @@ pub(super) fn of_tape(session: &Session, subject: &SubjectInfo, args: &ReplayArg
         let _ = writeln!(expects, "the tape has {decisions}, such as delays, which override the settings below");
     }
     let run = Run { scenario: &tape.scenario, about: &expects, argument, doubts: &doubts };
-    show(session, args, &run, &report, || tape.record())
+    let outcome = show(session, args, &run, &report, || muted(subject, || tape.record()));
+    if report.failure.is_none() && tape.expects_failure() && outcome.is_ok() {
+        tell(&format!("A clean run does not show a fix. To check one: {} regress {}", session.command, run.argument));
+    }
+    outcome
 }
 
 /// What the text says of a run beside its report.
@@ -290,8 +309,10 @@ fn verdict(
         let _ = write!(text, ", {}", counted(report.totals.commits, "commit"));
     }
     let _ = writeln!(text, ", trace hash {}", hex(report.trace_hash));
-    if let Some(nearby) = &run.doubts.nearby {
-        let timeline = nearby.record().map(|world| timeline_of(&world, &nearby.failure)).unwrap_or_default();
+    if let Some(nearby) = &run.doubts.results.nearby {
+        let timeline = muted(world.subject(), || nearby.record())
+            .map(|world| timeline_of(&world, &nearby.failure))
+            .unwrap_or_default();
         return format!("{text}\n{}\n\n{timeline}", nearby.describe());
     }
     if let Some(folder) =
@@ -399,7 +420,7 @@ impl<'a> Document<'a> {
     fn new(session: &Session, run: &Run<'a>, report: &'a RunReport) -> Self {
         Self {
             scenario: run.scenario,
-            nearby_failure: run.doubts.nearby.as_ref().map(|nearby| &nearby.failure),
+            nearby_failure: run.doubts.results.nearby.as_ref().map(|nearby| &nearby.failure),
             seed: report.seed,
             trace_hash: hex(report.trace_hash),
             events: report.totals.events,

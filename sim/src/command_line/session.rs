@@ -64,6 +64,11 @@ impl Session {
         format!("{} replay {seed:#x}{options}", self.command)
     }
 
+    /// The command that checks whether the bug of the tape in this file is gone.
+    pub(super) fn regress(&self, file: &str) -> String {
+        format!("{} regress {}", self.command, path_argument(file))
+    }
+
     /// The command that replays the tape in this file.
     pub(super) fn replay_tape(&self, file: &str) -> String {
         format!("{} replay --tape {}", self.command, path_argument(file))

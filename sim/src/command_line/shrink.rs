@@ -1,24 +1,28 @@
 //! `shrink`: makes a failing run as short as possible, and writes its folder.
 
 use std::sync::atomic::Ordering;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use serde::Serialize;
 
 use super::args::ShrinkArgs;
 use super::exit;
 use super::interrupts::count_ctrl_c;
-use super::output::{print, print_json, warn};
+use super::output::{print, print_json, tell, warn};
 use super::protocol::{Found, Outcome};
 use super::session::{Session, processors};
 use super::tape_file::TapeFile;
 use crate::base::{Failure, wrapped};
+use crate::report::nearby::{Search, counts_in_words, is_enough};
 use crate::report::story::Story;
 use crate::run::AnyScenario;
-use crate::shrink::folder::{Original, page_of_seed, summary_of, write_run};
+use crate::shrink::folder::{Original, TAPE, page_of_seed, record_variations, summary_of, write_run};
 use crate::shrink::{Shrinking, Shrunk, Sizes, shrink_any_seed, shrink_tape_to};
 use crate::subject::{AnySettings, SubjectInfo};
+use crate::tape::Variations;
 use crate::trace::{Length, Slice, timeline};
+
+const DEFAULT_TIME: Duration = Duration::from_secs(30);
 
 /// What `shrink --json` prints.
 #[derive(Serialize)]
@@ -33,6 +37,7 @@ struct Document<'a> {
     is_minimal: bool,
     seconds: u64,
     failure: &'a Failure,
+    variations: Option<Variations>,
     folder: String,
     version: &'a str,
 }
@@ -83,9 +88,9 @@ fn shrink_and_show(
     of_seed: Option<&OfSeed<'_>>,
     shrink: impl FnOnce(&Shrinking<'_>) -> Result<Option<Shrunk<AnySettings>>, String>,
 ) -> Outcome {
-    let started = Instant::now();
+    let (started, time) = (Instant::now(), args.shrink_time.unwrap_or(DEFAULT_TIME));
     let interrupts = count_ctrl_c()?;
-    let may_go_on = || started.elapsed() < args.shrink_time && interrupts.load(Ordering::Relaxed) == 0;
+    let may_go_on = || started.elapsed() < time && interrupts.load(Ordering::Relaxed) == 0;
     let jobs = args.jobs.map_or_else(processors, usize::from);
     let shrunk = shrink(&Shrinking { jobs, most_events: u64::MAX, may_go_on: &may_go_on })?;
     let Some(shrunk) = shrunk else {
@@ -93,7 +98,7 @@ fn shrink_and_show(
     };
     let seconds = started.elapsed().as_secs();
     // The summary mentions the time limit only for a run that is not minimal.
-    if shrunk.is_done && started.elapsed() >= args.shrink_time {
+    if shrunk.is_done && started.elapsed() >= time {
         warn("the time ran out during further attempts: a longer --shrink-time may find a shorter run");
     }
     let tape = &shrunk.tape;
@@ -110,9 +115,19 @@ fn shrink_and_show(
         }
         None => usual,
     };
-    let replay_tape = session.replay_tape(&folder.join("tape.json").to_string_lossy());
+    let file = folder.join(TAPE).to_string_lossy().into_owned();
+    let replay_tape = session.replay_tape(&file);
     // The shrunk run is shown even if it cannot be saved.
     let written = write_run(&folder, &shrunk, &Original { seed, is_changed: false, replay, page }, Some(&replay_tape));
+    let written = written.and_then(|()| {
+        if tape.subject().platform.is_slow {
+            tell(&format!("wrote {file}; counting how often its variations fail (Ctrl-C ends that)"));
+        }
+        let begun = Instant::now();
+        let has_time = || args.shrink_time.is_none_or(|time| begun.elapsed() < time);
+        let may_go_on = &|| has_time() && interrupts.load(Ordering::Relaxed) == 0;
+        record_variations(&folder, tape, Search { jobs, budget: None, may_go_on })
+    });
     if let Err(problem) = &written {
         warn(&format!("this run was not saved: {problem}"));
     }
@@ -128,6 +143,7 @@ fn shrink_and_show(
             is_minimal: shrunk.is_done,
             seconds,
             failure: &shrunk.failure,
+            variations: written.ok(),
             folder: folder.display().to_string(),
             version: session.version,
         })
@@ -139,9 +155,16 @@ fn shrink_and_show(
             .map_or_else(|| timeline(tape.plan.nodes, records, &slice, Length::Page), |story| story.text());
         let saved = match written {
             Err(_) => "This run was not saved.".to_owned(),
-            Ok(()) => format!(
-                "Wrote {}/, with a report and a test that replays this run.\nNext: see it again  {replay_tape}",
-                folder.display()
+            Ok(counts) => format!(
+                "Wrote {}/, with a report and a test that replays this run.\n{}.\n\
+                 Next: see it again  {replay_tape}\n      {}",
+                folder.display(),
+                counts_in_words(counts),
+                match is_enough(counts) {
+                    true => format!("check a fix   {}", session.regress(&file)),
+                    false =>
+                        format!("count more    {} --record --budget {}", session.regress(&file), 100 + 5 * counts.tried),
+                }
             ),
         };
         let summary = wrapped(&summary_of(&shrunk), 0);

@@ -7,7 +7,7 @@ use super::output::warn;
 use super::protocol::Files;
 use crate::base::{parse_seed, text_file};
 use crate::subject::{SubjectInfo, TapePaths};
-use crate::tape::{AnyTape, MOST_BYTES, label, warnings};
+use crate::tape::{AnyTape, MOST_BYTES, Variations, label, warnings};
 
 /// What the argument `SEED|TAPE` names.
 pub(super) enum SeedOrTape<'a> {
@@ -76,5 +76,10 @@ impl<'a> TapeFile<'a> {
         let tape = AnyTape::from_json_at(subject, &self.text, paths).map_err(|problem| format!("{path}: {problem}"))?;
         warnings(subject, &self.text).iter().for_each(|warning| warn(&format!("{path}: {warning}")));
         Ok(tape)
+    }
+
+    /// The counts that the tape records. [`tape`](Self::tape) reports wrong ones.
+    pub(super) fn variations(&self) -> Option<Variations> {
+        Variations::read(&self.text).ok()?
     }
 }

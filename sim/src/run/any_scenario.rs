@@ -169,6 +169,11 @@ impl AnyScenario {
         Tape { scenario: self.label(), seed, expects: CLEAN.to_owned(), plan, decisions: Decisions::default() }
     }
 
+    /// The run of `seed` as a tape that expects the failure with this `signature`.
+    pub(crate) fn failing_tape(&self, seed: u64, signature: &str) -> AnyTape {
+        Tape { expects: signature.to_owned(), ..self.tape(seed, self.plan(seed)) }
+    }
+
     /// The checkers that are switched off.
     pub(crate) fn off(&self) -> Result<&[&'static str], PlanError> {
         self.source.off.as_deref().map_err(Clone::clone)

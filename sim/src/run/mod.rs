@@ -191,6 +191,10 @@ fn finish_with_report<S: Subject>(any: AnyWorld, plan: Plan<S::Settings>, seed: 
 /// One in this many runs is repeated even if it did not fail, to check that the seed gives the same run again.
 const SAMPLE: u64 = 64;
 
+pub(crate) fn is_sampled(seed: u64) -> bool {
+    seed.is_multiple_of(SAMPLE)
+}
+
 impl AnyScenario {
     /// The run of `seed`, before its first event.
     pub(crate) fn world(&self, seed: u64) -> Result<AnyWorld, PlanError> {
@@ -199,7 +203,11 @@ impl AnyScenario {
 
     /// See [`run_seed`].
     pub(crate) fn run(&self, seed: u64) -> Result<RunReport, PlanError> {
-        self.check_repeatable(run_schedule(self.schedule(seed)?, seed)?)
+        self.check_repeatable(self.run_once(seed)?)
+    }
+
+    pub(crate) fn run_once(&self, seed: u64) -> Result<RunReport, PlanError> {
+        run_schedule(self.schedule(seed)?, seed)
     }
 
     /// See [`record_seed`].
@@ -211,7 +219,7 @@ impl AnyScenario {
     /// differ.
     pub(crate) fn check_repeatable(&self, report: RunReport) -> Result<RunReport, PlanError> {
         let seed = report.seed;
-        repeated(report, seed.is_multiple_of(SAMPLE), &|| self.world(seed))
+        repeated(report, is_sampled(seed), &|| self.world(seed))
     }
 }
 
@@ -223,12 +231,21 @@ impl AnyTape {
 
     /// See [`run_tape`].
     pub(crate) fn run(&self) -> Result<RunReport, PlanError> {
+        self.check_repeatable(self.run_once()?)
+    }
+
+    pub(crate) fn run_once(&self) -> Result<RunReport, PlanError> {
         let decisions = Arc::new(self.decisions.clone());
         let (world, report) = run_taped(&self.schedule()?, self.seed, &decisions)?;
         if report.failure.is_none() && world.ignores_tape() {
             let problem = "nothing that the tape decides happens in its run, as if it were for another protocol";
             return Err(PlanError { field: "decisions", problem: problem.to_owned() });
         }
+        Ok(report)
+    }
+
+    /// Repeats the run of `report` if it failed. The result is a failure if the two runs differ.
+    pub(crate) fn check_repeatable(&self, report: RunReport) -> Result<RunReport, PlanError> {
         repeated(report, false, &|| self.world())
     }
 

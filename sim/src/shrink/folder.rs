@@ -11,20 +11,21 @@ use crate::base::{Failure, NodeId, one_line, wrapped};
 use crate::plan::Plan;
 use crate::plan::parts::Part;
 use crate::report::adapter_hints::hints_at;
+use crate::report::nearby::Search;
 use crate::report::notes::notes_on;
 use crate::report::page::{SMALL_PAGE_BYTES, Title, excerpt_page, run_page};
 use crate::report::story::Story;
 use crate::run::{AnyScenario, AnyWorld, RunReport};
 use crate::schedule::{Otherwise, PlanError};
 use crate::subject::{AnyAdapter, AnySettings, Subject};
-use crate::tape::{AnyTape, Tape};
+use crate::tape::{AnyTape, Tape, Variations};
 use crate::trace::{Length, Named, Slice, legend, timeline};
 
 /// The files in the folder of a failing run, each with a description.
 pub const FILES: &[(&str, &str)] = &[
     ("report.txt", "what went wrong, and how to have it again"),
     ("report.json", "the same, for programs"),
-    ("tape.json", "the shrunk run as a tape, which people can edit"),
+    (TAPE, "the shrunk run as a tape, which people can edit"),
     ("timeline.txt", "every event of the shrunk run, in words"),
     ("trace.jsonl", "every event of the shrunk run, one a line"),
     (
@@ -35,10 +36,14 @@ pub const FILES: &[(&str, &str)] = &[
     (PAGE, "the shrunk run as a page, which every browser opens"),
 ];
 
+/// The file with the shrunk run as a tape.
+pub(crate) const TAPE: &str = "tape.json";
+/// The file with the tape of the run before it was shrunk.
+pub(crate) const ORIGINAL_TAPE: &str = "original.json";
 /// The file with the shrunk run as a page.
 pub(crate) const PAGE: &str = "run.html";
 /// The file with the run before it was shrunk, as a page. It is written where the scenario of the run is known.
-const ORIGINAL_PAGE: &str = "original.html";
+pub(crate) const ORIGINAL_PAGE: &str = "original.html";
 /// The file with all events of the shrunk run, as a page. It is written if [`PAGE`] has only an excerpt.
 const WHOLE_PAGE: &str = "whole.html";
 /// The folder with the files of real servers.
@@ -46,10 +51,10 @@ pub(crate) const DISKS: &str = "disks";
 /// A page with more events would be slow.
 const MOST_EVENTS_ON_A_PAGE: usize = 200_000;
 
-/// All files that [`write_run`] may write.
+/// All files that the folder of a failing run may have.
 #[cfg(feature = "command-line")]
 pub(crate) fn file_names() -> impl Iterator<Item = &'static str> {
-    FILES.iter().map(|(name, _)| *name).chain([ORIGINAL_PAGE, WHOLE_PAGE])
+    FILES.iter().map(|(name, _)| *name).chain([ORIGINAL_TAPE, ORIGINAL_PAGE, WHOLE_PAGE])
 }
 
 /// The contents of `report.json`.
@@ -72,6 +77,8 @@ struct Report<'a> {
 /// Writes everything that is known about a failing run into `folder`, and creates that folder if necessary. `replay` is
 /// the command that repeats the original run, before it was shrunk. It is printed in the report.
 ///
+/// The tape gets the counts of its [`Variations`], except for real servers, where counting can take minutes.
+///
 /// # Errors
 /// Where a file cannot be written. The message names the file.
 pub fn write_folder<S: Subject>(folder: &Path, shrunk: &Shrunk<S::Settings>, replay: &str) -> Result<(), String> {
@@ -79,7 +86,17 @@ pub fn write_folder<S: Subject>(folder: &Path, shrunk: &Shrunk<S::Settings>, rep
 }
 
 pub(crate) fn write_any_folder(folder: &Path, shrunk: &Shrunk<AnySettings>, replay: &str) -> Result<(), String> {
-    write_run(folder, shrunk, &Original { seed: shrunk.tape.seed, is_changed: false, replay, page: None }, None)
+    write_run(folder, shrunk, &Original { seed: shrunk.tape.seed, is_changed: false, replay, page: None }, None)?;
+    let may_go_on = &|| !shrunk.tape.subject().platform.is_slow;
+    record_variations(folder, &shrunk.tape, Search { may_go_on, ..Search::USUAL }).map(drop)
+}
+
+/// Counts the failing variations of `tape`, and adds the counts to its file in `folder`. This comes after all other
+/// files, since it may take long.
+pub(crate) fn record_variations(folder: &Path, tape: &AnyTape, search: Search<'_>) -> Result<Variations, String> {
+    let (counts, file) = (search.count(tape), folder.join(TAPE));
+    let json = tape.to_json_with((counts.tried > 0).then_some(counts));
+    fs::write(&file, json).map(|()| counts).map_err(|error| format!("{}: {error}", file.display()))
 }
 
 /// Of a run with more events, only the last ones are written as a trace, and only the turning points as a timeline.
@@ -257,10 +274,14 @@ fn report_text(
         _ => format!("{} nodes", plan.nodes),
     };
     let shrunk_again = replay_tape.map_or(String::new(), |command| format!("shrunk     {command}\n"));
+    let test = match shrunk.tape.subject().platform.is_users_code {
+        true => "copy test.rs and tape.json to your crate's tests folder (without a lib.rs: see test.rs)",
+        false => "commit tape.json, and let CI run `raft-sim regress` on it",
+    };
     let mut text = format!(
         "{}, {run}, fails in {checker} ({kind})\n\n  {detail}\n  after event {event}, at \
          {virtual_ms} ms\n\nsignature  {signature}\nrun        {}\noriginal   {replay}\n{shrunk_again}\
-         test       copy test.rs and tape.json to your crate's tests folder (without a lib.rs: see test.rs)\n\n",
+         test       {test}\n\n",
         plan.settings.title(scenario),
         wrapped(&format!("{nodes}, {}", summary_of(shrunk)), 11),
     );

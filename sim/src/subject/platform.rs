@@ -60,7 +60,7 @@ pub(crate) struct Platform {
     pub(crate) distrusts_log_lines: bool,
     /// True if a scenario may have long runs, and shrinking may try other seeds and take a default time.
     pub(crate) has_further_runs: bool,
-    /// The largest number of [nearby runs](crate::report::nearby) for a tape that has become clean.
+    /// So many [variations](crate::report::nearby) of a tape are cheap enough to be tried in any case.
     pub(crate) nearby_runs: u64,
     /// True if runs may be made in other orders than that of time.
     pub(crate) has_other_orders: bool,

@@ -6,6 +6,7 @@
 //! as they are.
 
 mod unknown_keys;
+mod variations;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -14,6 +15,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
 pub(crate) use self::unknown_keys::{distance, nearest};
+pub(crate) use self::variations::MOST_VARIATIONS;
+pub use self::variations::Variations;
 use crate::base::{Choices, NodeId, WITHOUT, one_line, parse_seed, path_of, without_mark};
 use crate::checkers::to_switch_off;
 pub use crate::old_paths::in_tape::*;
@@ -25,7 +28,7 @@ use crate::subject::{AnyPlan, AnySchedule, AnySettings, Setup, Subject, SubjectI
 /// The version of a tape that needs nothing of a later one. Every release reads it.
 pub const VERSION: u32 = 1;
 
-/// The version of a tape with a [`Fault::Step`](crate::faults::Fault::Step) or with small knobs of its own.
+/// The version of a tape with a [`Fault::Step`](crate::faults::Fault::Step), small knobs or [`Variations`].
 const NEWEST_VERSION: u32 = 2;
 
 /// Grows when a release corrects the models of sockets, files or system calls, so that a tape may give another run.
@@ -72,6 +75,8 @@ struct Written<Settings> {
     scenario: String,
     seed: String,
     expects: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    variations: Option<Variations>,
     otherwise: Otherwise,
     #[serde(default)]
     jitter: Option<Jitter>,
@@ -216,6 +221,10 @@ impl AnyTape {
         self.plan.subject()
     }
 
+    pub(crate) fn expects_failure(&self) -> bool {
+        !self.expects.is_empty() && self.expects != CLEAN
+    }
+
     /// The checkers that are switched off.
     pub(crate) fn off(&self) -> Result<Vec<&'static str>, PlanError> {
         to_switch_off(self.subject(), &self.scenario.split(WITHOUT).skip(1).collect::<Vec<_>>())
@@ -239,6 +248,7 @@ impl AnyTape {
             return wrong(format!("subject: it is for '{}', and not for '{}'", label.subject, subject.name));
         }
         let written: Written<RawSettings<'_>> = parse(json)?;
+        written.variations.map(Variations::validated).transpose()?;
         let mut settings = read_settings(subject, without_mark(json), written.plan.settings.0)?;
         settings.locate(paths).map_err(|problem| TapeError(one_line(&problem)))?;
         let seed = parse_seed(&written.seed).map_err(|problem| TapeError(format!("seed: {problem}")))?;
@@ -295,15 +305,20 @@ impl AnyTape {
 
     /// See [`Tape::write`].
     pub(crate) fn to_json(&self) -> String {
-        // This cannot fail: a plan is plain data, and its maps have text as keys.
-        self.written().and_then(|written| serde_json::to_string_pretty(&written)).unwrap_or_default() + "\n"
+        self.to_json_with(None)
     }
 
-    fn written(&self) -> serde_json::Result<Written<Box<RawValue>>> {
+    /// The same with the counts of its variations.
+    pub(crate) fn to_json_with(&self, variations: Option<Variations>) -> String {
+        // This cannot fail: a plan is plain data, and its maps have text as keys.
+        self.written(variations).and_then(|written| serde_json::to_string_pretty(&written)).unwrap_or_default() + "\n"
+    }
+
+    fn written(&self, variations: Option<Variations>) -> serde_json::Result<Written<Box<RawValue>>> {
         let (subject, decisions) = (self.subject(), self.decisions.values.iter());
         let (scenario, off) = self.scenario.split_once(WITHOUT).unwrap_or((&self.scenario, ""));
         Ok(Written {
-            version: if self.plan.faults.iter().any(|timed| timed.fault.needs_format_2()) {
+            version: if variations.is_some() || self.plan.faults.iter().any(|timed| timed.fault.needs_format_2()) {
                 NEWEST_VERSION
             } else {
                 VERSION
@@ -314,6 +329,7 @@ impl AnyTape {
             without: off.split(WITHOUT).filter(|checker| !checker.is_empty()).map(str::to_owned).collect(),
             seed: format!("{:#x}", self.seed),
             expects: self.expects.clone(),
+            variations,
             otherwise: self.decisions.otherwise,
             jitter: Some(self.decisions.jitter),
             decisions: InOrder(

@@ -1,9 +1,13 @@
-//! The checks that are made once, when a run ends: at its time, with a failure, or because its user stops it.
+//! The checks of a run as a whole. They are made when it ends: at its time, with a failure, or because its user stops
+//! it. A slow run also gets them on its way.
 
 use crate::base::NodeId;
 use crate::subject::AnyAdapter;
 use crate::trace::history::Stamp;
 use crate::world::{Observer, Simulator};
+
+/// The history of a slow run is first checked after so many events.
+pub(super) const FIRST_HISTORY_CHECK: u64 = 500;
 
 impl<O: Observer> Simulator<O> {
     /// Lets the observer look at every node once more, and checks the run as a whole.
@@ -34,6 +38,21 @@ impl<O: Observer> Simulator<O> {
             // The run has failed, so it does not matter whether its history has a verdict.
             let _ = self.check_workload_so_far();
         }
+    }
+
+    /// Ends a slow run whose history is wrong already. Returns the number of events after which to call this again. The
+    /// gaps grow by a quarter, so all calls together cost about five times the last one.
+    #[cold]
+    pub(super) fn check_history_early(&mut self) -> u64 {
+        if !self.cluster.subject.platform.is_slow || self.is_healed() || self.failure.is_some() {
+            return u64::MAX;
+        }
+        let was_undecided = self.is_undecided;
+        self.check_linearizability();
+        // Only the whole history needs a verdict.
+        let _ = self.check_workload_so_far();
+        self.is_undecided = was_undecided;
+        self.trace.events + self.trace.events / 4
     }
 
     /// True if the run has violated a safety property.

@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 
 use litemap::LiteMap;
 
+use super::ending::FIRST_HISTORY_CHECK;
 use super::length::CHECKED_EVERY;
 use crate::base::{MAX_NODES, NodeId, sort_by_key};
 use crate::findings::Finding;
@@ -36,6 +37,8 @@ pub(crate) struct Growth {
     event_limit: u64,
     /// The number of events after which the length of the run is checked next.
     next_length_check: u64,
+    /// The same for the history of the clients.
+    next_history_check: u64,
     /// When the last deadline has come, and how many have come at that instant, without the first one.
     last_alarm_ns: u64,
     alarms_at_once: u64,
@@ -45,7 +48,8 @@ impl Growth {
     pub(super) fn new() -> Self {
         Self {
             stale_to_come: 0,
-            event_limit: MOST_EVENTS_AT_ONCE,
+            event_limit: FIRST_HISTORY_CHECK.min(MOST_EVENTS_AT_ONCE),
+            next_history_check: FIRST_HISTORY_CHECK,
             next_length_check: CHECKED_EVERY,
             last_alarm_ns: 0,
             alarms_at_once: 0,
@@ -92,7 +96,10 @@ impl<O: Observer> Simulator<O> {
             self.check_livelock(scale as u64);
             self.check_length();
         }
-        self.growth.event_limit = most_events.min(self.growth.next_length_check);
+        if self.trace.events > self.growth.next_history_check {
+            self.growth.next_history_check = self.check_history_early();
+        }
+        self.growth.event_limit = most_events.min(self.growth.next_length_check).min(self.growth.next_history_check);
     }
 
     /// How many messages of each kind are under way, the most frequent first, on a line of its own.

@@ -10,6 +10,7 @@
 //! | `waits.rs` | what they do instead of blocking |
 //! | `allocator.rs` | counts the memory that a destructor frees |
 //! | `endings.rs` | notices that a thread ends the process |
+//! | `muting.rs` | discards the output of a run that is repeated |
 //! | `process.rs` | writes and exits without locks, and looks at threads and debuggers |
 #![warn(clippy::undocumented_unsafe_blocks)]
 
@@ -18,6 +19,7 @@ mod endings;
 mod helper;
 mod local;
 mod machine;
+mod muting;
 mod paths;
 mod process;
 mod waits;
@@ -46,6 +48,7 @@ pub use helper::Helper;
 pub use hermetic::freeze_tokio;
 pub use local::Local;
 pub use machine::{Machine, Refused, take_refused};
+pub use muting::Muted;
 pub use paths::take_paths;
 pub use process::{Activity, ThreadId, exit_at_once, is_debugged, write_to_stderr};
 pub use waits::{Scheduler, Wait};

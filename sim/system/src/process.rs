@@ -2,10 +2,11 @@
 
 use std::fs::read_to_string;
 
-/// Writes to the standard error of the process. The test harness does not capture this.
+/// Writes to the standard error of the process, even if it was muted. The test harness does not capture this.
 pub fn write_to_stderr(text: &str) {
     #[cfg(unix)]
     {
+        crate::muting::unix::unmute();
         let mut rest = text.as_bytes();
         while !rest.is_empty() {
             // SAFETY: the pointer and the length are those of a slice.

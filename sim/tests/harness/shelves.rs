@@ -254,7 +254,8 @@ fn a_silent_server_fails_its_test_unless_one_seed_is_replayed() {
 fn a_silent_server_gets_a_warning_and_liveness_does_not_count_as_judge() {
     let mut tests = Command::new(std::env::current_exe().expect("this program"));
     let name = "harness::shelves::a_silent_server_fails_its_test_unless_one_seed_is_replayed";
-    let output = tests.env("RAFT_SIM_SEED", "1").args(["--exact", name, "--show-output"]).output();
+    let output =
+        tests.env("RAFT_SIM_SEED", "1").env("RAFT_SIM_SHRINK", "1").args(["--exact", name, "--show-output"]).output();
     let output = output.expect("it starts");
     let [text, warnings] = [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).expect("text"));
     assert!(warnings.contains("none was carried out"), "{warnings}");

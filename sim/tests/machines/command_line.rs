@@ -130,3 +130,10 @@ fn a_tape_of_a_machine_says_that_it_was_made_with_other_models() {
     let key = "\"os_model\": 1,";
     assert!(!warns(&tape) && warns(&tape.replace(key, "")) && warns(&tape.replace(key, "\"os_model\": 2,")));
 }
+
+#[test]
+fn a_program_keeps_its_own_command_named_regress() {
+    let program = Program::new("fake", "1").with(protocol::<true>(&plan(Behaviour::Works)));
+    let program = program.command("regress", "", |_| Ok(42.into()));
+    assert_eq!(program.run(["fake", "regress", "--own"].map(OsString::from)), 42.into());
+}

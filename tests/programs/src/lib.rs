@@ -39,6 +39,7 @@ mod first_test;
 mod scripts;
 mod store;
 mod systems;
+mod tapes;
 
 // ---- Liveness ----
 

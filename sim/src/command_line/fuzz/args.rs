@@ -73,7 +73,8 @@ pub(super) struct ReportArgs {
     /// Number of threads; the results do not depend on it [default: one per processor]
     #[arg(long, value_name = "J", value_parser = clap::value_parser!(u16).range(1..=1024))]
     pub(super) jobs: Option<u16>,
-    /// Total time for shrinking the shortest run of each distinct failure [default: 10s]
+    /// Total time for shrinking the shortest run of each distinct failure. Counting their failing variations may take
+    /// as long again [default: 10s]
     #[arg(long, value_name = "TIME", value_parser = parse_time, conflicts_with = "no_shrink")]
     pub(super) shrink_time: Option<Duration>,
     /// Do not shrink failing runs

@@ -13,10 +13,10 @@ use std::time::{Duration, Instant};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use super::files::{at, replace};
 use super::shard_number::Shard;
 use super::tally::{Details, Keep, Tally};
 use crate::base::{Fingerprint, text_file};
+use crate::command_line::files::{at, replace};
 use crate::run::{AnyScenario, CampaignReport};
 use crate::schedule::Engine;
 

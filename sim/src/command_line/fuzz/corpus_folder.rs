@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use super::files::{at, replace};
 use crate::base::{Fingerprint, file_name};
+use crate::command_line::files::{at, replace};
 use crate::command_line::protocol::Files;
 use crate::command_line::tape_file::TapeFile;
 use crate::coverage::guided::MOST_TAPES;

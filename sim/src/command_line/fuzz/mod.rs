@@ -4,7 +4,7 @@
 //! |---|---|
 //! | Arguments | `args.rs`, `known.rs`, `shard_number.rs` |
 //! | Running | `running.rs` runs seeds, `tally.rs` has their results |
-//! | Campaigns that outlive a process | `shard.rs`, `merge.rs`, `forever.rs`; their files: `checkpoint.rs`, `corpus_folder.rs`, `files.rs` |
+//! | Campaigns that outlive a process | `shard.rs`, `merge.rs`, `forever.rs`; their files: `checkpoint.rs`, `corpus_folder.rs` |
 //! | Failures | `triage.rs` lists the distinct ones, `shrinking.rs` writes their folders |
 //! | Reports | `report.rs` makes them: `summary.rs` (text), `document.rs` (JSON), `page.rs` (HTML) |
 
@@ -12,7 +12,6 @@ mod args;
 mod checkpoint;
 mod corpus_folder;
 mod document;
-mod files;
 mod forever;
 mod known;
 mod merge;

@@ -3,11 +3,12 @@
 use std::fmt::Write;
 use std::path::{Path, PathBuf};
 
-use super::files::replace;
 use super::report::Reporter;
 use super::summary::{counts, missing_shards, states};
 use super::tally::Tally;
 use super::triage::{DistinctFailure, State, Triage};
+use crate::base::escaping::escaped;
+use crate::command_line::files::replace;
 use crate::command_line::numbers::{counted, grouped, readable};
 use crate::shrink::folder::PAGE;
 
@@ -79,7 +80,7 @@ fn add_failures(page: &mut String, triage: &Triage, compares: bool) {
         0 => writeln!(page, "<h2>No failure except known ones</h2>"),
         open => writeln!(page, "<h2>{}</h2>", counted(open as u64, "distinct failure")),
     };
-    let states = [State::New, State::Regressed, State::Ongoing, State::Fixed];
+    let states = [State::New, State::Regressed, State::Ongoing, State::Fixed, State::Inconclusive];
     let in_state = |state: State| triage.ways.iter().filter(move |way| way.state == state);
     if compares {
         let counts = states.map(|state| format!("{} {}", in_state(state).count(), state.name()));
@@ -137,11 +138,6 @@ pub(super) fn write_page(campaign: &Path, page: &str) -> Result<(), String> {
     let name = campaign.file_stem().unwrap_or_default().to_string_lossy().replacen("campaign", "index", 1);
     let path: PathBuf = campaign.with_file_name(name + ".html");
     replace(&path, page).map_err(|problem| format!("--out: {problem}"))
-}
-
-/// `text` as text of a page, also in an attribute.
-fn escaped(text: &str) -> String {
-    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
 }
 
 #[cfg(test)]

@@ -16,6 +16,7 @@ use crate::base::{Fingerprint, run_name};
 use crate::command_line::args::Target;
 use crate::command_line::engine::EngineArgs;
 use crate::command_line::exit;
+use crate::command_line::files::replace;
 use crate::command_line::interrupts::count_ctrl_c;
 use crate::command_line::output::{print, print_json, warn};
 use crate::command_line::progress::Progress;
@@ -24,9 +25,7 @@ use crate::command_line::session::Session;
 use crate::report::active_checkers::ActiveCheckers;
 use crate::report::adapter_hints::hints_at;
 use crate::run::{AnyScenario, check_faults, never_met_by};
-
-/// The file with the tape of a changed run before it is shrunk.
-pub(super) const ORIGINAL_TAPE: &str = "original.json";
+use crate::shrink::folder::ORIGINAL_TAPE;
 
 /// Everything that a report needs besides the results.
 pub(super) struct Reporter<'a> {
@@ -139,11 +138,23 @@ impl<'a> Reporter<'a> {
     /// The folder for the example of `group`.
     pub(super) fn folder_of(&self, group: &Group) -> PathBuf {
         let changed = group.tape.as_ref().map(|tape| format!("-guided-{:08x}", Fingerprint::of(tape) as u32));
-        let label = self.scenario.folder_label() + &changed.unwrap_or_default();
+        self.folder_of_seed(group.seed, &changed.unwrap_or_default())
+    }
+
+    /// The folder for a run of `seed`. `suffix` follows the name of the scenario.
+    pub(super) fn folder_of_seed(&self, seed: u64, suffix: &str) -> PathBuf {
+        let label = self.scenario.folder_label() + suffix;
         match &self.args.out {
-            Some(out) => out.join(run_name(self.scenario.subject().name, &label, group.seed)),
-            None => self.session.environment.run_folder(self.scenario.subject().name, &label, group.seed),
+            Some(out) => out.join(run_name(self.scenario.subject().name, &label, seed)),
+            None => self.session.environment.run_folder(self.scenario.subject().name, &label, seed),
         }
+    }
+
+    /// Writes the example of `group` as a tape, and returns its path.
+    pub(super) fn save_original(&self, group: &Group) -> Result<PathBuf, String> {
+        let of_seed = || self.scenario.failing_tape(group.seed, &group.failure.signature).to_json();
+        let file = self.folder_of(group).join(ORIGINAL_TAPE);
+        replace(&file, &group.tape.clone().unwrap_or_else(of_seed)).map(|()| file)
     }
 
     /// The command that repeats the example of `group`.

@@ -5,15 +5,18 @@ use std::time::Instant;
 
 use super::FuzzArgs;
 use super::corpus_folder::{self, Tapes};
-use super::files::at;
 use super::report::Reporter;
+use super::shrinking::remove_example;
 use super::tally::{Keep, Tally};
-use crate::base::Threads;
+use crate::base::{Failure, Threads};
+use crate::command_line::files::at;
 use crate::command_line::numbers::{counted, grouped, per_second};
 use crate::command_line::progress::Progress;
 use crate::coverage::guided::{AnyGuide, AnyRun};
-use crate::coverage::states;
+use crate::coverage::states::{self, State};
+use crate::run::RunReport;
 use crate::schedule::PlanError;
+use crate::shrink::folder::TAPE;
 
 /// Writes the corpus of the campaign so far to a folder.
 pub(super) type WriteCorpus<'a> = &'a dyn Fn(&Tally, &Path) -> Result<(), String>;
@@ -73,13 +76,30 @@ impl Fuzzer<'_> {
         let seeds = tally.next_seed()..end;
         let take = |run: Result<_, PlanError>| {
             let (report, states) = run.map_err(|problem| problem.to_string())?;
-            tally.add(report, states, None);
+            self.add(tally, report, states);
             tally.end_seed();
             watch(tally, &write_corpus, false)
                 .map(|()| if is_slow { self.wants_more(tally) } else { self.may_go_on(tally) })
         };
         threads.in_order(seeds, |seed| states::of_any_seed(scenario, seed), take)?;
         watch(tally, &write_corpus, true)
+    }
+
+    /// Adds a run. If it becomes the example of a failure, its tape is written at once, in case the process is killed.
+    /// Shards and endless campaigns have checkpoints for that.
+    fn add(&self, tally: &mut Tally, run: RunReport, states: impl IntoIterator<Item = State>) {
+        let is_saved = |failure: &&Failure| tally.keep == Keep::Failures && !self.reporter.known.has(failure);
+        let Some(signature) = run.failure.as_ref().filter(is_saved).map(|failure| failure.signature.clone()) else {
+            return tally.add(run, states, None);
+        };
+        let (seed, before) = (run.seed, tally.group(&signature).map(|group| self.reporter.folder_of(group)));
+        tally.add(run, states, None);
+        // The end of the campaign tries again, and reports what cannot be written.
+        if tally.group(&signature).is_some_and(|group| group.seed == seed && self.reporter.save_original(group).is_ok())
+            && let Some(folder) = before.filter(|folder| !folder.join(TAPE).exists())
+        {
+            remove_example(&folder);
+        }
     }
 
     fn run_guided(&self, tally: &mut Tally, end: u64, tapes: Tapes, watch: Watch<'_>) -> Result<(), String> {

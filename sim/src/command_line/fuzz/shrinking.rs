@@ -4,12 +4,14 @@ use std::fs;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use super::files::replace;
-use super::report::{ORIGINAL_TAPE, Reporter};
+use super::report::Reporter;
 use super::tally::Group;
 use super::triage::DistinctFailure;
 use crate::base::FailureKind;
-use crate::shrink::folder::{DISKS, Original, file_names, original_page, page_of_seed, summary_of, write_run};
+use crate::report::nearby::{Search, counts_in_words, is_enough};
+use crate::shrink::folder::{
+    DISKS, Original, TAPE, file_names, original_page, page_of_seed, record_variations, summary_of, write_run,
+};
 use crate::shrink::{Shrinking, Sizes, shrink_any_seed, shrink_tape_to};
 use crate::tape::AnyTape;
 
@@ -27,14 +29,19 @@ pub(super) fn write_folders(
     may_shrink: &dyn Fn() -> bool,
 ) -> Vec<String> {
     failures.retain(|(_, way)| way.folder.is_none());
-    // Nothing but its tape repeats a changed run, so that is saved in any case.
-    let save = |group: &Group| replace(&reporter.folder_of(group).join(ORIGINAL_TAPE), group.tape.as_ref()?).err();
-    let mut problems: Vec<String> = failures.iter().filter_map(|(group, _)| save(group)).collect();
+    let mut problems = Vec::new();
+    for (group, way) in &mut failures {
+        match reporter.save_original(group) {
+            Ok(file) => way.original = Some(file),
+            // One cause needs one line.
+            Err(problem) => problems = vec![format!("a run was not saved: {problem}")],
+        }
+    }
     if reporter.args.no_shrink {
         return problems;
     }
     let (started, total) = (Instant::now(), reporter.args.shrink_time.unwrap_or(DEFAULT_SHRINK_TIME));
-    let count = failures.len() as u32;
+    let (count, mut saved) = (failures.len() as u32, Vec::new());
     for ((group, way), remaining) in failures.into_iter().zip((1..=count).rev()) {
         let reason = match total.checked_sub(started.elapsed()) {
             _ if !may_shrink() => "interrupted",
@@ -42,24 +49,39 @@ pub(super) fn write_folders(
             None => NO_TIME,
             Some(time_left) => {
                 // Each gets an equal share of the time that is left. What one does not use, the others may.
-                let result = shrink(reporter, group, way, (time_left / remaining, time_left), may_shrink);
-                problems.extend(result.err().map(|problem| format!("a run was not saved: {problem}")));
+                match shrink(reporter, group, way, (time_left / remaining, time_left), may_shrink) {
+                    Ok(tape) => saved.extend(tape.map(|tape| (way, tape))),
+                    Err(problem) => problems.push(format!("a run was not saved: {problem}")),
+                }
                 continue;
             }
         };
         way.shrunk = Some(format!("not shrunk: {reason}"));
     }
+    let share = total / saved.len().max(1) as u32;
+    for (way, tape) in saved {
+        let (Some(folder), begun) = (&way.folder, Instant::now()) else { continue };
+        let may_go_on = &|| begun.elapsed() < share && may_shrink();
+        match record_variations(folder, &tape, Search { jobs: reporter.args.jobs(), budget: None, may_go_on }) {
+            Ok(counts) if is_enough(counts) => {}
+            Ok(counts) => {
+                way.doubt = Some(counts_in_words(counts) + ". Before you fix it, run `regress --record` on its tape")
+            }
+            Err(problem) => problems.push(problem),
+        }
+    }
     problems
 }
 
-/// Shrinks the example of `group` within its `share` of the time that is `left`, and writes its folder.
+/// Shrinks the example of `group` within its `share` of the time that is `left`, and writes its folder. Returns the
+/// shrunk tape, if there is one.
 fn shrink(
     reporter: &Reporter<'_>,
     group: &Group,
     way: &mut DistinctFailure,
     (share, left): (Duration, Duration),
     may_shrink: &dyn Fn() -> bool,
-) -> Result<(), String> {
+) -> Result<Option<AnyTape>, String> {
     let (Reporter { session, args, scenario, .. }, begun) = (reporter, Instant::now());
     let tape = group.tape.as_ref().map(|text| AnyTape::from_json(scenario.subject(), text));
     let tape = tape.transpose().map_err(|problem| problem.to_string())?;
@@ -71,7 +93,7 @@ fn shrink(
     let one_run = begun.elapsed();
     if args.shrink_time.is_some() && one_run * (1 + LAST_RUNS) > left {
         way.shrunk = Some(format!("not shrunk: {NO_TIME}"));
-        return Ok(());
+        return Ok(None);
     }
     let may_go_on = &|| begun.elapsed() + one_run * LAST_RUNS < share && may_shrink();
     let how = Shrinking { jobs: args.jobs(), most_events: u64::MAX, may_go_on };
@@ -81,22 +103,22 @@ fn shrink(
     };
     let Some(shrunk) = shrunk.map_err(|problem| problem.to_string())? else {
         way.shrunk = Some("not shrunk: the run does not fail in this program".to_owned());
-        return Ok(());
+        return Ok(None);
     };
     way.shrunk_steps = Some(shrunk.steps.1);
     way.shrunk = Some(summary_of(&shrunk));
     let folder = reporter.folder_of(group);
-    let replay_tape = session.replay_tape(&folder.join("tape.json").to_string_lossy());
+    let replay_tape = session.replay_tape(&folder.join(TAPE).to_string_lossy());
     let original = Original { seed: group.seed, is_changed: group.tape.is_some(), replay: &way.replay, page };
     write_run(&folder, &shrunk, &original, Some(&replay_tape))?;
     way.folder = Some(folder);
-    Ok(())
+    Ok(Some(shrunk.tape))
 }
 
 /// Removes an example that a newer one has replaced. Files that the user has added stay.
 pub(super) fn remove_example(folder: &Path) {
     // Not every example has all these files.
-    file_names().chain([ORIGINAL_TAPE]).for_each(|name| _ = fs::remove_file(folder.join(name)));
+    file_names().for_each(|name| _ = fs::remove_file(folder.join(name)));
     let _ = fs::remove_dir_all(folder.join(DISKS));
     let _ = fs::remove_dir(folder);
 }

@@ -19,7 +19,7 @@ const MOST_EXAMPLES: usize = 10;
 pub(super) fn text(reporter: &Reporter<'_>, tally: &Tally) -> String {
     let (Reporter { session, scenario, note, .. }, report) = (reporter, &tally.report);
     let about = if scenario.about.is_empty() { String::new() } else { format!(" ({})", scenario.about) };
-    let title = format!("{}: {} in the scenario {}{about}", session.title, scenario.subject().name, scenario.name);
+    let title = format!("{}: {}{about}", session.title, scenario.plan(0).settings.title(scenario.name));
     let mut text = wrapped(&title, 2) + "\n";
     if !note.is_empty() {
         let _ = writeln!(text, "{note}");

@@ -107,6 +107,10 @@ impl Tally {
         }
     }
 
+    pub(super) fn group(&self, signature: &str) -> Option<&Group> {
+        self.groups.get(signature)
+    }
+
     /// Notes that all runs of the next seed were added.
     pub(super) fn end_seed(&mut self) {
         if let Some(seeds) = self.seeds.last_mut() {

@@ -10,17 +10,18 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 
 use super::args::ReportArgs;
-use super::files::replace;
 use super::report::Reporter;
 use super::shrinking::{remove_example, write_folders};
 use super::tally::{Group, Tally};
 use crate::base::{Failure, file_name, sort_by_key, text_file, wrapped};
+use crate::command_line::files::{at, replace};
 use crate::command_line::output::warn;
 use crate::command_line::session::Session;
-use crate::report::nearby::Doubts;
+use crate::report::nearby::{Doubts, Search};
 use crate::run::AnyScenario;
-use crate::subject::{SubjectInfo, TapePaths};
-use crate::tape::AnyTape;
+use crate::shrink::folder::{ORIGINAL_TAPE, TAPE};
+use crate::subject::TapePaths;
+use crate::tape::{AnyTape, Variations};
 
 /// The file that `fuzz --out` writes, and `fuzz --against` reads. If the folder has the campaign of another protocol or
 /// scenario already, the name also has those of this one: `campaign-SUBJECT-SCENARIO.json`.
@@ -71,6 +72,12 @@ pub(super) struct DistinctFailure {
     /// How far shrinking got, as a sentence for people.
     pub(super) shrunk: Option<String>,
     pub(super) folder: Option<PathBuf>,
+    /// The tape of the run before shrinking.
+    #[serde(skip)]
+    pub(super) original: Option<PathBuf>,
+    /// Why its tape cannot show a fix.
+    #[serde(skip)]
+    pub(super) doubt: Option<String>,
 }
 
 /// How a distinct failure compares with the earlier campaign.
@@ -85,6 +92,8 @@ pub(super) enum State {
     Fixed,
     /// It was fixed, and has come back.
     Regressed,
+    /// It was in the earlier campaign and did not occur, but its tape gives too little evidence of a fix.
+    Inconclusive,
 }
 
 impl State {
@@ -104,6 +113,7 @@ impl State {
             Self::Ongoing => "ongoing",
             Self::Fixed => "fixed",
             Self::Regressed => "regressed",
+            Self::Inconclusive => "inconclusive",
         }
     }
 }
@@ -123,6 +133,8 @@ impl DistinctFailure {
             shrunk_steps: None,
             shrunk: None,
             folder: None,
+            original: None,
+            doubt: None,
         }
     }
 
@@ -161,8 +173,7 @@ impl Triage {
             let before = ways.find(|way| group.failure.has_signature(&way.signature));
             let state = state_after(before, true);
             // An endless campaign shrinks each example once.
-            let folder =
-                Some(reporter.folder_of(group)).filter(|folder| is_endless && folder.join("tape.json").exists());
+            let folder = Some(reporter.folder_of(group)).filter(|folder| is_endless && folder.join(TAPE).exists());
             let has_folder = |way: &&DistinctFailure| {
                 folder.is_some() && (way.seed, way.event) == (group.seed, group.failure.event) && way.folder.is_some()
             };
@@ -179,23 +190,26 @@ impl Triage {
         let known: Vec<_> = known.iter().map(way_of).collect();
         let mut ways: Vec<_> = others.iter().map(way_of).collect();
         let mut problems = write_folders(reporter, others.into_iter().zip(&mut ways).collect(), may_shrink);
+        let folder_of =
+            |way: &DistinctFailure| way.folder.clone().unwrap_or_else(|| reporter.folder_of_seed(way.seed, ""));
         let (mut unfixed, mut replaced) = (Vec::new(), Vec::new());
         for way in earlier.into_iter().flat_map(|earlier| earlier.ways) {
             let renamed = failures.iter().find(|failure| failure.has_signature(&way.signature));
             let signature = renamed.map_or(&way.signature, |failure| &failure.signature);
             if let Some(found) = ways.iter().chain(&known).find(|found| found.signature == *signature) {
-                replaced.extend(way.folder.filter(|_| is_endless && found.folder.is_some()));
+                let has_no_less = found.folder.is_some() || way.folder.is_none();
+                replaced.extend((is_endless && has_no_less).then(|| folder_of(&way)));
                 continue;
             }
-            let failure = match &way.folder {
-                Some(folder) => failure_of_tape(session, scenario.subject(), folder),
-                None => scenario.run(way.seed).ok().and_then(|report| report.failure),
+            let (failure, doubt) = match check_again(reporter, &way, &folder_of(&way), may_shrink) {
+                Ok(failure) => (failure, None),
+                Err(doubt) => (None, Some(doubt).filter(|_| !way.is_fixed())),
             };
-            let failure = failure.filter(|failure| failure.has_signature(&way.signature));
-            ways.push(DistinctFailure { state: state_after(Some(&way), failure.is_some()), ..way });
+            let state = if doubt.is_some() { State::Inconclusive } else { state_after(Some(&way), failure.is_some()) };
+            ways.push(DistinctFailure { state, doubt, ..way });
             unfixed.extend(failure.filter(|failure| is_endless && !reporter.known.has(failure)));
         }
-        replaced.retain(|old| ways.iter().chain(&known).all(|way| way.folder.as_ref() != Some(old)));
+        replaced.retain(|old| ways.iter().chain(&known).all(|way| folder_of(way) != *old));
         replaced.iter().for_each(|old| remove_example(old));
         let (subject, scenario) = (scenario.subject().name.to_owned(), scenario.name.to_owned());
         let mut triage = Self {
@@ -301,14 +315,16 @@ impl Triage {
             count => format!("Earlier failures whose example still FAILED: {count}.\n\n"),
         };
         text += "Distinct failures (# stands for any number):\n";
-        for DistinctFailure { signature, state, shrunk, folder, .. } in &self.ways {
+        for DistinctFailure { signature, state, shrunk, folder, original, doubt, .. } in &self.ways {
             let state = if self.compares { format!("{:<9}  ", state.name()) } else { String::new() };
             let _ = writeln!(text, "  {state}{signature}");
-            if let Some(shrunk) = shrunk {
-                let _ = writeln!(text, "    {}", wrapped(shrunk, 4));
+            for remark in shrunk.iter().chain(doubt) {
+                let _ = writeln!(text, "    {}", wrapped(remark, 4));
             }
             if let Some(folder) = folder {
                 let _ = writeln!(text, "    {}/", folder.display());
+            } else if let Some(tape) = original {
+                let _ = writeln!(text, "    {}", tape.display());
             }
         }
         if self.ways.iter().any(|way| way.folder.is_some()) {
@@ -359,14 +375,34 @@ pub(super) fn signatures(folder: &Path) -> Result<Vec<String>, String> {
     Ok(signatures)
 }
 
-/// How the tape in the folder of an earlier failure, or a run near it, fails now. A failure without a readable tape
-/// counts as fixed.
-fn failure_of_tape(session: &Session, subject: &SubjectInfo, folder: &Path) -> Option<Failure> {
-    let paths = TapePaths { tape: None, cluster: session.files.get(subject.name) };
-    let tape = AnyTape::from_json_at(subject, &text_file::read(&folder.join("tape.json")).ok()?, paths).ok()?;
-    match Doubts::of(&tape).ok()? {
-        Some(doubts) => doubts.nearby.map(|nearby| nearby.failure),
-        None => tape.run().ok()?.failure,
+/// Looks for an earlier failure with the tape in its `folder`, or else with its seed. `None` if it is fixed.
+///
+/// # Errors
+/// Why it is neither found nor known to be fixed.
+fn check_again(
+    Reporter { session, args, scenario, .. }: &Reporter<'_>,
+    way: &DistinctFailure,
+    folder: &Path,
+    may_go_on: &dyn Fn() -> bool,
+) -> Result<Option<Failure>, String> {
+    // The user may have moved the earlier campaign.
+    let moved = args.against.as_ref().map(|earlier| earlier.join(folder.file_name().unwrap_or_default()));
+    let folder = moved.as_deref().filter(|moved| moved.exists()).unwrap_or(folder);
+    let file = folder.join(if way.folder.is_some() { TAPE } else { ORIGINAL_TAPE });
+    let (tape, recorded) = if file.exists() {
+        let paths = TapePaths { tape: None, cluster: session.files.get(scenario.subject().name) };
+        let json = text_file::read(&file).map_err(at(&file))?;
+        let tape = AnyTape::from_json_at(scenario.subject(), &json, paths).map_err(at(&file))?;
+        (AnyTape { expects: way.signature.clone(), ..tape }, Variations::read(&json).map_err(at(&file))?)
+    } else {
+        (scenario.failing_tape(way.seed, &way.signature), None)
+    };
+    let doubts =
+        Doubts::of(&tape, recorded, Search { jobs: args.jobs(), budget: None, may_go_on }).map_err(at(&file))?;
+    match doubts.failure() {
+        Some(failure) if failure.has_signature(&way.signature) => Ok(Some(failure.clone())),
+        Some(other) => Err(format!("its run now ends with another failure: {}", other.signature)),
+        None => doubts.weakness(&tape).map_or(Ok(None), Err),
     }
 }
 
@@ -377,7 +413,7 @@ mod tests {
     #[test]
     fn a_distinct_failure_is_new_ongoing_fixed_or_regressed() {
         assert_eq!(State::after(None, true), State::New);
-        for open in [State::New, State::Ongoing, State::Regressed] {
+        for open in [State::New, State::Ongoing, State::Regressed, State::Inconclusive] {
             assert_eq!(State::after(Some(open), true), State::Ongoing);
             assert_eq!(State::after(Some(open), false), State::Fixed);
         }

@@ -1,34 +1,33 @@
 //! Finds out whether a tape passes by accident.
 //!
 //! A tape names exact times, and numbers its messages and writes. After a small change of the protocol it may miss its
-//! bug, which is still there. So runs near the tape are tried too. They depend on the tape alone.
+//! bug, which is still there. So variations of its run are tried too. They depend on the tape alone.
 
+mod search;
 mod variation;
 
+pub(crate) use self::search::Search;
+use self::search::{Results, usual_budget};
 use self::variation::Variation;
 use crate::base::{Failure, one_line};
 use crate::checkers::all_of;
-use crate::run::AnyWorld;
 use crate::run::growth::counts_memory;
+use crate::run::{AnyWorld, RunReport};
 use crate::schedule::{Decision, PlanError};
-use crate::tape::{AnyTape, CLEAN, distance, nearest};
+use crate::tape::{AnyTape, CLEAN, Variations, distance, nearest};
 
-/// The search ends early after so many events. It makes [`FEWEST_RUNS`] even so, unless they are very long or the
-/// subject is slow.
-const MOST_EVENTS: u64 = 300_000;
-const FEWEST_RUNS: u64 = 50;
-const MOST_EVENTS_OF_FEW: u64 = 1_000_000;
 /// A signature that differs from the expected one in so many characters at most is taken for the one that was meant.
 const MOST_TYPOS: usize = 3;
 
-/// What is known of a tape whose own run is clean.
+/// What the run of a tape and its variations say about its bug.
 #[derive(Default)]
 pub(crate) struct Doubts {
+    /// How the run of the tape itself fails. No variation is tried then.
+    pub(crate) own_failure: Option<Failure>,
     /// The decisions of the tape that its run does not come to.
-    pub(crate) unused: Vec<Decision>,
-    pub(crate) nearby: Option<Nearby>,
-    /// The signature of a nearby run that is almost the expected one.
-    similar: Option<String>,
+    unused: Vec<Decision>,
+    recorded: Option<Variations>,
+    pub(crate) results: Results,
 }
 
 /// A run near a tape that fails as the tape expects.
@@ -38,15 +37,43 @@ pub(crate) struct Nearby {
 }
 
 impl Doubts {
-    /// Runs `tape`, and the runs near it. `None` if the run of the tape itself fails.
-    pub(crate) fn of(tape: &AnyTape) -> Result<Option<Self>, PlanError> {
+    /// Runs `tape` and its variations. `recorded` are the counts in its file.
+    pub(crate) fn of(tape: &AnyTape, recorded: Option<Variations>, search: Search<'_>) -> Result<Self, PlanError> {
         let world = tape.world()?.finished();
         world.within_limits()?;
-        Ok(world.failure().is_none().then(|| {
-            let mut similar = None;
-            let nearby = search(tape, &mut similar);
-            Self { unused: world.unused_decisions(), nearby, similar }
-        }))
+        if world.failure().is_some() {
+            let own_failure = tape.check_repeatable(RunReport::of(&world, tape.seed))?.failure;
+            return Ok(Self { own_failure, ..Self::default() });
+        }
+        Ok(Self { own_failure: None, unused: world.unused_decisions(), recorded, results: search.find(tape, recorded) })
+    }
+
+    /// That of the tape's own run, or the expected one in a variation.
+    pub(crate) fn failure(&self) -> Option<&Failure> {
+        self.own_failure.as_ref().or(self.results.nearby.as_ref().map(|nearby| &nearby.failure))
+    }
+
+    /// How often variations failed when the tape was made, and how often now.
+    pub(crate) fn evidence(&self) -> String {
+        let Variations { tried, failed } = self.results.counts;
+        match self.recorded {
+            Some(then) => {
+                format!("{} of {} variations failed then, and {failed} of {tried} now", then.failed, then.tried)
+            }
+            None => format!("{failed} of {tried} variations failed now"),
+        }
+    }
+
+    /// Why clean runs do not show that the bug is gone. `None` if they do, or if a run has failed.
+    pub(crate) fn weakness(&self, tape: &AnyTape) -> Option<String> {
+        let reason = match self.recorded.map(Variations::needed) {
+            _ if self.failure().is_some() || !tape.expects_failure() => return None,
+            Some(Some(needed)) if self.results.counts.tried >= needed => return None,
+            Some(Some(needed)) => format!("it takes {needed} clean variations"),
+            Some(None) => "too few variations failed with the bug".to_owned(),
+            None => "the tape does not record how many failed with the bug".to_owned(),
+        };
+        Some(format!("{}. That does not show a fix: {reason}", self.evidence()))
     }
 
     /// The warning for a tape that does not fit its protocol, in what it expects or in what it decides. `None` if it fits.
@@ -62,11 +89,12 @@ impl Doubts {
     fn misspelling(&self, tape: &AnyTape) -> Option<String> {
         let (expects, checker) = (one_line(&tape.expects), tape.expects.split(':').next().unwrap_or_default());
         let head = format!("the tape expects \"{expects}\", so it may miss a bug that has moved");
-        if let Some(similar) = self.similar.as_ref().filter(|_| self.nearby.is_none()) {
+        let similar = self.results.others.iter().find(|other| distance(other, &tape.expects) <= MOST_TYPOS);
+        if let Some(similar) = similar.filter(|_| self.results.nearby.is_none()) {
             return Some(format!("{head}. A nearby run fails with almost the same: \"{}\"", one_line(similar)));
         }
         let names = || all_of(tape.subject()).map(|about| about.name).chain(["crash", "replay", CLEAN]);
-        if expects.is_empty() || expects == CLEAN || checker != expects && names().any(|name| name == checker) {
+        if !tape.expects_failure() || checker != expects && names().any(|name| name == checker) {
             return None;
         }
         Some(format!(
@@ -105,34 +133,22 @@ impl Nearby {
         let world = self.variation.world().ok()?.finished_for_timeline();
         (world.failure() == Some(&self.failure)).then_some(world)
     }
+
+    /// The run as a tape of its own. `None` if it needs events that a tape would withhold.
+    #[cfg(feature = "command-line")]
+    pub(crate) fn tape(&self, original: &AnyTape) -> Option<AnyTape> {
+        let tape = self.variation.tape(original);
+        tape.run_once().ok()?.failure?.has_signature(&tape.expects).then_some(tape)
+    }
 }
 
-/// Sets `similar` if a run fails almost as the tape expects.
-fn search(tape: &AnyTape, similar: &mut Option<String>) -> Option<Nearby> {
-    if tape.expects == CLEAN || tape.expects.is_empty() {
-        return None;
-    }
-    let mut events = 0;
-    for number in 1..=tape.subject().platform.nearby_runs {
-        if events > if number <= FEWEST_RUNS { MOST_EVENTS_OF_FEW } else { MOST_EVENTS } {
-            break;
-        }
-        let variation = Variation::draw(tape, number).ok()?;
-        // A time may have grown beyond what a plan allows.
-        let Ok(world) = variation.world().map(AnyWorld::finished) else { continue };
-        events += world.events() + tape.decisions.values.len() as u64;
-        let Some(failure) = world.failure() else { continue };
-        if !failure.has_signature(&tape.expects) {
-            if similar.is_none() && distance(&failure.signature, &tape.expects) <= MOST_TYPOS {
-                *similar = Some(failure.signature.clone());
-            }
-            continue;
-        }
-        // A Raft must recover from any loss. Other protocols may rely on a message or a timer that was withheld.
-        let allows_loss = !failure.is_failure_to_recover() && (!world.is_healed() || world.heals_as_raft());
-        if allows_loss || variation.withholds_nothing() {
-            return Some(Nearby { failure: failure.clone(), variation });
-        }
-    }
-    None
+/// True if a tape with these counts can show a fix within the default budget.
+pub(crate) fn is_enough(counts: Variations) -> bool {
+    counts.needed().is_some_and(|needed| needed <= usual_budget(counts))
+}
+
+/// The counts of a new tape, for people.
+pub(crate) fn counts_in_words(counts: Variations) -> String {
+    let doubt = if is_enough(counts) { "" } else { ", which is too few to tell a fix from a change of timing" };
+    format!("{} of {} variations of the run fail too{doubt}", counts.failed, counts.tried)
 }

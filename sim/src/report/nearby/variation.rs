@@ -8,7 +8,7 @@ use std::sync::Arc;
 use crate::base::{Choice, Choices, NodeId, in_ms};
 use crate::run::AnyWorld;
 use crate::schedule::decisions::Message;
-use crate::schedule::{Decision, Decisions, Effect, Jitter, Otherwise, PlanError};
+use crate::schedule::{Action, Decision, Decisions, Effect, Injection, Jitter, Otherwise, PlanError};
 use crate::subject::AnySchedule;
 use crate::tape::AnyTape;
 use crate::world::tape::leeway::Leeway;
@@ -82,6 +82,9 @@ impl Variation {
             run.reseed(number, choice);
         }
         run.loosen(choice);
+        if choice.chance_ppm(850_000) {
+            run.move_holds(choice);
+        }
         if run.schedule.recovery.is_some() {
             run.leeway.heals_ns = run.schedule.duration_ns;
         }
@@ -93,6 +96,13 @@ impl Variation {
         let mut world = AnyWorld::taped(self.schedule.clone(), self.seed, Arc::new(self.decisions.clone()))?;
         world.allow(self.leeway, self.commands_seed);
         Ok(world)
+    }
+
+    /// The run without its leeway.
+    #[cfg(feature = "command-line")]
+    pub(super) fn tape(&self, original: &AnyTape) -> AnyTape {
+        let (plan, decisions) = (self.schedule.clone().into_plan(), self.decisions.clone());
+        AnyTape { seed: self.seed, plan, decisions, ..original.clone() }
     }
 
     /// True if no message is lost, and no deadline ignored, only because the tape does not name it.
@@ -260,6 +270,22 @@ impl Variation {
                     .min(longest_ns(schedule, decision, *value)),
             };
             self.changes.push(format!("\"{}\" is {value}", decision.in_words(kinds)));
+        }
+    }
+
+    /// Lets tasks be held at other operations and in other polls. One more lock or task changes how those are counted.
+    fn move_holds(&mut self, choice: &mut Choice) {
+        for step in &mut self.schedule.steps {
+            let Action::Now(Injection { effect: Effect::HoldTasks { polls, after, times, .. }, .. }) = &mut step.action
+            else {
+                continue;
+            };
+            *after = after.saturating_add_signed(*choice.pick(&[0, 0, 0, 1, 1, 2, 3, 4, -1, -2]));
+            let others = [*polls << 1, *polls >> 1, 1 << choice.below(6), u64::MAX];
+            *polls = if choice.chance_ppm(500_000) { *polls } else { (*choice.pick(&others)).max(1) };
+            // A hold that comes too soon must not be the only one.
+            *times = (*times).max(*choice.pick(&[1, 1, 2, 8]));
+            self.changes.push(format!("from {} on, tasks are held after {after} operations", in_ms(step.at_ns)));
         }
     }
 

@@ -79,6 +79,17 @@ fn polls(history: &History) -> impl Iterator<Item = (u32, u64, &[Event])> {
     })
 }
 
+/// Names the earlier poll that has brought the client of `poll` to the position `from`.
+fn way_to(history: &History, poll: u32, from: u64) -> Option<String> {
+    let leads_there = |(other, start, events): &(u32, u64, &[Event])| {
+        history.op(*other).origin.0 == history.op(poll).origin.0
+            && *start < from
+            && events.iter().any(|event| event.resumes_at(*start) == from)
+    };
+    let (earlier, ..) = polls(history).take_while(|(other, ..)| *other < poll).filter(leads_there).last()?;
+    Some(format!(", although {} had reached {from}", history.name(earlier)))
+}
+
 /// Each time that a client has learned of an entry: the operation, the position, and the value.
 fn sightings(history: &History) -> impl Iterator<Item = (u32, u64, u64)> {
     let appended = history.iter().filter_map(|(index, op)| match (&op.action, op.reply()?) {
@@ -200,7 +211,8 @@ impl Log<'_> {
                     Event::Entry { position, .. } if position < from => {
                         if !rules.has(Guarantee::AtLeastOnce) {
                             report.note(BACKWARDS, index, &|| {
-                                format!("{} reads from {from} on, and gets the entry at {position}", name())
+                                let earlier = way_to(history, index, from).unwrap_or_default();
+                                format!("{} reads from {from} on, and gets the entry at {position}{earlier}", name())
                             });
                         }
                         None

@@ -1,4 +1,4 @@
-//! Writes the files of a campaign so that a kill or a power failure leaves no half of one.
+//! Writes files so that a kill or a power failure leaves no half of one.
 
 use std::fmt::Display;
 use std::fs::{self, File};

@@ -1,0 +1,121 @@
+//! What a test does with a failing seed: it saves the run, shrinks it, and describes it.
+
+use std::fs;
+use std::io::{self, Write};
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use crate::base::{Environment, Failure, FailureKind, wrapped};
+use crate::cargo_test;
+use crate::report::nearby::{Search, counts_in_words};
+use crate::run::AnyScenario;
+use crate::schedule::Engine;
+use crate::shrink::folder::{
+    ORIGINAL_TAPE, Original, PAGE, page_of_seed, record_variations, summary_of, timeline_of, warnings_of, write_run,
+};
+use crate::shrink::{Shrinking, Shrunk, shrink_any_seed};
+use crate::subject::AnySettings;
+use crate::trace::lines_only_in;
+
+/// The longest time that a failing test spends on making its run short, and then on its variations.
+const SHRINK_TIME: Duration = Duration::from_secs(20);
+
+/// Makes the run of a failing seed short. That takes a while, so it first prints the failure and the `next` steps.
+/// Also returns whether the time ran out. `None` if the run cannot be shrunk, because two runs of its seed differ.
+fn shrunk(scenario: &AnyScenario, seed: u64, failure: &Failure, next: &str) -> Option<(Shrunk<AnySettings>, bool)> {
+    if failure.kind == FailureKind::Divergence {
+        return None;
+    }
+    // Unlike `eprintln`, this is shown while the test still runs.
+    let _ = writeln!(
+        io::stderr(),
+        "\n{} fails with seed {seed:#x} ({}).\nLooking for a short run that fails in the same way, for up to {} s.\n\
+         {next}",
+        scenario.subject().name,
+        failure.checker,
+        SHRINK_TIME.as_secs()
+    );
+    let may_go_on = has_time();
+    let shrunk = shrink_any_seed(scenario, seed, &Shrinking { may_go_on: &may_go_on, ..Shrinking::usual() }).ok()??;
+    let is_out_of_time = !shrunk.is_done && !may_go_on();
+    Some((shrunk, is_out_of_time))
+}
+
+/// Returns a function that is true for [`SHRINK_TIME`].
+#[allow(clippy::disallowed_methods, reason = "wall time decides how many runs are made, and changes none")]
+fn has_time() -> impl Fn() -> bool {
+    let started = Instant::now();
+    move || started.elapsed() < SHRINK_TIME
+}
+
+pub(super) fn replay_command(seed: u64) -> String {
+    cargo_test::command("RAFT_SIM_SEED", &format!("{seed:#x}"), cargo_test::name().as_deref())
+}
+
+/// Writes the run of `seed` into `folder` as a tape. Returns a line that says where it is.
+pub(super) fn save_original(scenario: &AnyScenario, seed: u64, failure: &Failure, folder: &Path) -> String {
+    let (file, json) = (folder.join(ORIGINAL_TAPE), scenario.failing_tape(seed, &failure.signature).to_json());
+    match fs::create_dir_all(folder).and_then(|()| fs::write(&file, json)) {
+        Ok(()) => format!("tape:   {}", cargo_test::shown(&file)),
+        Err(error) => format!("warning: this run has no tape: {}: {error}", file.display()),
+    }
+}
+
+/// The first paragraphs of a failing test.
+pub(super) fn headline(scenario: &AnyScenario, seed: u64, failure: &Failure) -> String {
+    let order = if scenario.engine() == Engine::Time { "" } else { " under random priorities" };
+    let mut text = format!(
+        "\nscenario {} of {} fails with seed {seed:#x}{order}\n\n  {}\n  after event {}, at {} ms of virtual time\n\n",
+        scenario.name,
+        scenario.subject().name,
+        failure.with_detail(2),
+        failure.event,
+        failure.virtual_ms
+    );
+    if scenario.engine() != Engine::Time {
+        text += "Random priorities let nodes notice their deadlines at any time. If your protocol relies on clocks,\n\
+                 as leases do, return true from `trusts_clocks`. Its seeds are then run in the order of time only.\n\n";
+    }
+    text
+}
+
+/// The text of a failing test: the failure, the shortest run that fails in the same way, and what to do next.
+pub(super) fn failure_text(scenario: &AnyScenario, seed: u64, failure: &Failure, environment: &Environment) -> String {
+    let (mut text, replay) = (headline(scenario, seed, failure), replay_command(seed));
+    let folder = cargo_test::run_folder(environment, scenario.subject().name, &scenario.folder_label(), seed);
+    let mut more = format!("\n{}", save_original(scenario, seed, failure, &folder));
+    if let Some((shrunk, is_out_of_time)) = shrunk(scenario, seed, failure, &format!("replay: {replay}{more}")) {
+        if let Ok((world, _)) = shrunk.tape.record() {
+            let detail = wrapped(shrunk.failure.detail.lines().next().unwrap_or_default(), 2);
+            let mut summary = wrapped(&summary_of(&shrunk), 2);
+            if is_out_of_time {
+                summary += "\n  Shrinking stopped at its time limit.";
+                if cargo_test::own_profile().is_empty() {
+                    summary += " It gets further with `cargo test --release`.";
+                }
+            }
+            text += &format!("A run that fails in the same way:\n\n  {detail}\n  {summary}\n\n");
+            text += &warnings_of(&shrunk.tape, &shrunk.failure);
+            text += &timeline_of(&world, &shrunk.failure);
+            if let Ok((whole, _)) = scenario.record(seed) {
+                text += &lines_only_in(whole.records(), world.records());
+            }
+        }
+        let page = page_of_seed(scenario, seed, &replay);
+        let written = write_run(&folder, &shrunk, &Original { seed, is_changed: false, replay: &replay, page }, None);
+        let count = |()| record_variations(&folder, &shrunk.tape, Search { may_go_on: &has_time(), ..Search::USUAL });
+        more = match written.and_then(count) {
+            Ok(counts) => format!(
+                "\nlook:   open {} in a browser\nfiles:  {}\n        \
+                 with a report, every event, and a test to paste\n        {}",
+                cargo_test::shown(&folder.join(PAGE)),
+                cargo_test::shown(&folder),
+                counts_in_words(counts)
+            ),
+            Err(problem) => format!("\nwarning: there are no files of this run: {problem}"),
+        };
+    } else if let Ok((world, _)) = scenario.record(seed) {
+        text += &timeline_of(&world, failure);
+    }
+    text + &format!("\nreplay: {replay}{more}")
+}

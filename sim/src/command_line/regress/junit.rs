@@ -1,0 +1,31 @@
+//! The results of `regress` as JUnit XML, which CI systems display.
+
+use std::fmt::Write;
+use std::path::Path;
+use std::{fs, io};
+
+use super::{Checked, Verdict, count};
+use crate::base::escaping::escaped;
+
+/// An inconclusive tape is an `error`. CI systems would show a `skipped` one as green.
+pub(super) fn write(file: &Path, all: &[Checked]) -> io::Result<()> {
+    let mut xml = format!(
+        "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuites>\n\
+         <testsuite name=\"regress\" tests=\"{}\" failures=\"{}\" errors=\"{}\">\n",
+        all.len(),
+        count(all, Verdict::Failed),
+        count(all, Verdict::Inconclusive)
+    );
+    for Checked { path, verdict, summary, details, wall_ms, .. } in all {
+        let (path, summary, details) = (escaped(path), escaped(summary), escaped(details));
+        let result = match verdict {
+            Verdict::Passed => format!("<system-out>{summary}{details}</system-out>"),
+            Verdict::Failed => format!("<failure message=\"{summary}\">{details}</failure>"),
+            Verdict::Inconclusive => format!("<error message=\"{summary}\">{details}</error>"),
+        };
+        let time = format!("{}.{:03}", wall_ms / 1_000, wall_ms % 1_000);
+        let _ = writeln!(xml, "<testcase classname=\"regress\" name=\"{path}\" time=\"{time}\">{result}</testcase>");
+    }
+    file.parent().map_or(Ok(()), fs::create_dir_all)?;
+    fs::write(file, xml + "</testsuite>\n</testsuites>\n")
+}

@@ -1,0 +1,192 @@
+//! `regress`: replays tapes and their variations, and says of each whether its bug is gone.
+
+mod junit;
+mod paths;
+
+use std::fmt::Write;
+use std::path::{Path, PathBuf};
+use std::time::Instant;
+
+use clap::{Args, value_parser};
+use serde::Serialize;
+
+pub(super) use self::paths::tapes_in;
+use super::exit;
+use super::files::replace;
+use super::numbers::counted;
+use super::output::{print, print_json, warn};
+use super::protocol::Outcome;
+use super::session::{Session, processors};
+use crate::base::{Failure, one_line, wrapped};
+use crate::report::nearby::{Doubts, Nearby, Search, counts_in_words, is_enough};
+use crate::schedule::PlanError;
+use crate::shrink::folder::timeline_of;
+use crate::tape::{AnyTape, MOST_VARIATIONS, Variations};
+
+#[derive(Args, Debug)]
+pub(super) struct RegressArgs {
+    /// Tapes, or folders that are searched for tapes
+    #[arg(value_name = "PATH", required = true)]
+    pub(super) paths: Vec<PathBuf>,
+    /// Try at most this many variations of each tape [default: six times as many as the tape records]
+    #[arg(long, value_name = "RUNS", value_parser = value_parser!(u64).range(1..=MOST_VARIATIONS))]
+    budget: Option<u64>,
+    /// Number of threads. It does not change the results [default: one per processor]
+    #[arg(long, value_name = "J", value_parser = value_parser!(u16).range(1..=1024))]
+    jobs: Option<u16>,
+    /// For each tape whose bug is still there, count how often its variations fail, and write that into its file
+    #[arg(long)]
+    record: bool,
+    /// Also write the results to this file as JUnit XML
+    #[arg(long, value_name = "FILE")]
+    junit: Option<PathBuf>,
+    /// Print one JSON document instead of text
+    #[arg(long)]
+    json: bool,
+}
+
+/// A tape that was read.
+pub(super) struct Case<'a> {
+    pub(super) path: &'a Path,
+    pub(super) tape: AnyTape,
+    pub(super) recorded: Option<Variations>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+enum Verdict {
+    Passed,
+    Failed,
+    Inconclusive,
+}
+
+/// The result for one tape.
+#[derive(Serialize)]
+struct Checked {
+    path: String,
+    verdict: Verdict,
+    /// One sentence with the reason for the verdict.
+    summary: String,
+    failure: Option<Failure>,
+    then: Option<Variations>,
+    now: Variations,
+    wall_ms: u64,
+    /// What follows the summary, for people.
+    #[serde(skip)]
+    details: String,
+}
+
+#[derive(Serialize)]
+struct Document<'a> {
+    tapes: &'a [Checked],
+    version: &'a str,
+}
+
+pub(super) fn run(session: &Session, args: &RegressArgs, cases: &[Case<'_>]) -> Outcome {
+    let search = Search { jobs: args.jobs.map_or_else(processors, usize::from), budget: args.budget, ..Search::USUAL };
+    let (mut all, mut problems) = (Vec::new(), Vec::new());
+    for case in cases {
+        let mut one = check(session, case, search).map_err(|problem| format!("{}: {problem}", case.path.display()))?;
+        if args.record {
+            problems.extend(record(case, search, &mut one).err());
+        }
+        if !args.json {
+            problems.extend(print(&one.text()).err());
+        }
+        all.push(one);
+    }
+    let [passed, failed, open] = [Verdict::Passed, Verdict::Failed, Verdict::Inconclusive].map(|it| count(&all, it));
+    let tapes = counted(all.len() as u64, "tape");
+    let printed = match args.json {
+        true => print_json(&Document { tapes: &all, version: session.version }),
+        false => print(&format!("\n{tapes}: {passed} passed, {failed} failed, {open} inconclusive")),
+    };
+    problems.extend(printed.err());
+    if let Some(file) = &args.junit {
+        problems
+            .extend(junit::write(file, &all).map_err(|error| format!("--junit: {}: {error}", file.display())).err());
+    }
+    let code = exit::code(all.iter().filter_map(|one| one.failure.as_ref()));
+    exit::conclude(if code == exit::CLEAN && open > 0 { exit::UNMET } else { code }, &problems)
+}
+
+fn count(all: &[Checked], verdict: Verdict) -> usize {
+    all.iter().filter(|one| one.verdict == verdict).count()
+}
+
+fn check(session: &Session, case: &Case<'_>, search: Search<'_>) -> Result<Checked, PlanError> {
+    let (Case { tape, recorded, .. }, started) = (case, Instant::now());
+    let path = case.path.to_string_lossy().into_owned();
+    let doubts = Doubts::of(tape, *recorded, search)?;
+    let (verdict, summary, mut details) = if let Some(failure) = &doubts.own_failure {
+        let details = format!("  {}\n\n{}", failure.with_detail(2), replay_line(session, tape, &path));
+        match exit::code([failure].into_iter()) {
+            exit::UNMET => (Verdict::Inconclusive, "its run has no verdict".to_owned(), details),
+            _ if failure.has_signature(&tape.expects) => (Verdict::Failed, "its run still fails".to_owned(), details),
+            _ => (Verdict::Failed, "its run has a failure that the tape does not expect".to_owned(), details),
+        }
+    } else if let Some(nearby) = &doubts.results.nearby {
+        (Verdict::Failed, doubts.evidence(), show_nearby(session, tape, nearby))
+    } else if let Some(weakness) = doubts.weakness(tape) {
+        let command = session.regress(&path) + &session.option_of(tape.subject());
+        let mut advice = format!("Count failing variations with the code that has the bug:\n  {command} --record");
+        if let Some(needed) = recorded.and_then(Variations::needed) {
+            let _ =
+                write!(advice, "\nOr try more of them now:\n  {command} --budget {}", MOST_VARIATIONS.min(2 * needed));
+        }
+        (Verdict::Inconclusive, weakness, advice)
+    } else if tape.expects_failure() {
+        (Verdict::Passed, doubts.evidence(), String::new())
+    } else {
+        (Verdict::Passed, "its run is clean, as the tape expects".to_owned(), String::new())
+    };
+    if doubts.failure().is_none() {
+        doubts.misfit(tape).inspect(|misfit| warn(&format!("{path}: {misfit}")));
+        if let Some(other) = doubts.results.others.first() {
+            let _ = write!(details, "\nVariations with another failure were not counted, such as: {}", one_line(other));
+        }
+    }
+    let (failure, wall_ms) = (doubts.failure().cloned(), started.elapsed().as_millis() as u64);
+    Ok(Checked { path, verdict, summary, failure, then: *recorded, now: doubts.results.counts, wall_ms, details })
+}
+
+fn replay_line(session: &Session, tape: &AnyTape, path: &str) -> String {
+    format!("replay: {}{}", session.replay_tape(path), session.option_of(tape.subject()))
+}
+
+/// Describes the variation that has failed. Saves it too, if a tape can express it.
+fn show_nearby(session: &Session, tape: &AnyTape, nearby: &Nearby) -> String {
+    let timeline = nearby.record().map(|world| timeline_of(&world, &nearby.failure)).unwrap_or_default();
+    let saved = nearby.tape(tape).and_then(|moved| {
+        let file =
+            session.environment.run_folder(tape.subject().name, &tape.scenario, moved.seed).join("variation.json");
+        replace(&file, &moved.to_json()).inspect_err(|problem| warn(problem)).ok()?;
+        Some(replay_line(session, tape, &file.to_string_lossy()))
+    });
+    format!("{}\n\n{timeline}\n{}", nearby.describe(), saved.unwrap_or_default())
+}
+
+/// Counts the failing variations, and writes the tape again. Without the bug, the counts would mean nothing.
+fn record(Case { path, tape, .. }: &Case<'_>, search: Search<'_>, checked: &mut Checked) -> Result<(), String> {
+    if !checked.failure.as_ref().is_some_and(|failure| failure.has_signature(&tape.expects)) {
+        warn(&format!("--record: {} is unchanged, since its failure has not occurred", path.display()));
+        return Ok(());
+    }
+    checked.now = search.count(tape);
+    replace(path, &tape.to_json_with(Some(checked.now))).map_err(|problem| format!("--record: {problem}"))?;
+    let advice = if is_enough(checked.now) { "" } else { ". A larger --budget counts more" };
+    let _ = write!(checked.summary, ". The tape now records that {}{advice}", counts_in_words(checked.now));
+    Ok(())
+}
+
+impl Checked {
+    fn text(&self) -> String {
+        let verdict = match self.verdict {
+            Verdict::Passed => "passed",
+            Verdict::Failed => "FAILED",
+            Verdict::Inconclusive => "INCONCLUSIVE",
+        };
+        let head = format!("{}: {verdict}\n  {}", one_line(&self.path), wrapped(&self.summary, 2));
+        if self.details.is_empty() { head } else { format!("{head}\n\n{}\n", self.details.trim_matches('\n')) }
+    }
+}

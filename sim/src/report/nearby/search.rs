@@ -1,0 +1,133 @@
+//! Runs the variations of a tape: to count how often they show its bug, and later to look for that bug again.
+//!
+//! Budgets count runs and events, and results are taken in the order of their numbers. So neither the speed of the
+//! machine nor the number of threads changes a verdict.
+
+use super::Nearby;
+use super::variation::Variation;
+use crate::base::{Failure, Threads};
+use crate::run::AnyWorld;
+use crate::tape::{AnyTape, MOST_VARIATIONS, Variations};
+
+/// Runs are cheap until they have had so many events together. The first [`FEW_RUNS`] may have more.
+const CHEAP_EVENTS: u64 = 300_000;
+const FEW_RUNS: u64 = 50;
+const EVENTS_OF_FEW: u64 = 1_000_000;
+/// Counting ends after so many failures. More would hardly lower the number of variations that a fix needs.
+const ENOUGH_FAILURES: u64 = 10;
+/// By default, counting may cost so many times the cheap runs, and a search so many times the counted ones.
+const EFFORT: u64 = 6;
+
+/// How variations are run.
+#[derive(Clone, Copy)]
+pub(crate) struct Search<'a> {
+    /// With 1, they run on the thread of the caller.
+    pub(crate) jobs: usize,
+    /// The most variations of one tape, if the user has named a number.
+    pub(crate) budget: Option<u64>,
+    pub(crate) may_go_on: &'a dyn Fn() -> bool,
+}
+
+/// The results of some variations.
+#[derive(Default)]
+pub(crate) struct Results {
+    /// Without those that failed in another way, which may have hidden the bug.
+    pub(crate) counts: Variations,
+    /// The first one that failed as the tape expects.
+    pub(crate) nearby: Option<Nearby>,
+    /// The distinct signatures of the other failures.
+    pub(crate) others: Vec<String>,
+    runs: u64,
+    events: u64,
+}
+
+impl Search<'_> {
+    pub(crate) const USUAL: Self = Self { jobs: 1, budget: None, may_go_on: &|| true };
+
+    /// Counts the failing variations of a tape whose bug is still there.
+    pub(crate) fn count(self, tape: &AnyTape) -> Variations {
+        let is_affordable = |so_far: &Results| match self.budget {
+            Some(budget) => so_far.runs < budget,
+            None => is_cheap(tape, so_far.runs / EFFORT, so_far.events / EFFORT),
+        };
+        self.run(tape, &|so_far| so_far.counts.failed < ENOUGH_FAILURES && is_affordable(so_far)).counts
+    }
+
+    /// Looks for the failure that `tape` expects, in as many variations as the `recorded` counts call for. Cheap runs
+    /// are made in any case: a change can make a bug much rarer.
+    pub(super) fn find(self, tape: &AnyTape, recorded: Option<Variations>) -> Results {
+        let needed = recorded.and_then(Variations::needed);
+        let budget = self.budget.or(recorded.filter(|_| needed.is_some()).map(usual_budget)).unwrap_or(0);
+        self.run(tape, &|so_far| {
+            let needs_more = needed.is_none_or(|needed| so_far.counts.tried < needed) && so_far.runs < budget;
+            let is_allowed = self.budget.is_none_or(|budget| so_far.runs < budget);
+            so_far.nearby.is_none() && (needs_more || is_allowed && is_cheap(tape, so_far.runs, so_far.events))
+        })
+    }
+
+    fn run(self, tape: &AnyTape, wants_more: &dyn Fn(&Results) -> bool) -> Results {
+        let mut results = Results::default();
+        if !tape.expects_failure() || !(self.may_go_on)() {
+            return results;
+        }
+        let mut take = |attempt| {
+            results.add(tape, attempt);
+            wants_more(&results) && (self.may_go_on)()
+        };
+        let mut numbers = 1..MOST_VARIATIONS + 1;
+        if self.jobs > 1 {
+            let threads = Threads::new(self.jobs).one_by_one(None);
+            let _ = threads.in_order(numbers, |number| attempt(tape, number), |one| Ok::<_, ()>(take(one)));
+        } else {
+            numbers.all(|number| take(attempt(tape, number)));
+        }
+        results
+    }
+}
+
+/// The most variations that are tried for a tape with these counts, unless the user names a number.
+pub(super) fn usual_budget(recorded: Variations) -> u64 {
+    EFFORT * recorded.tried
+}
+
+fn is_cheap(tape: &AnyTape, runs: u64, events: u64) -> bool {
+    runs < tape.subject().platform.nearby_runs && events <= if runs < FEW_RUNS { EVENTS_OF_FEW } else { CHEAP_EVENTS }
+}
+
+/// A variation that was run.
+struct Attempt {
+    variation: Variation,
+    events: u64,
+    failure: Option<Failure>,
+}
+
+/// `None` if the variation is no valid run: a time may have grown beyond what a plan allows.
+fn attempt(tape: &AnyTape, number: u64) -> Option<Attempt> {
+    let variation = Variation::draw(tape, number).ok()?;
+    let world = variation.world().map(AnyWorld::finished).ok()?;
+    // A Raft must recover from any loss. Other protocols may rely on a message or a timer that was withheld.
+    let is_fair = |failure: &&Failure| {
+        let allows_loss = !failure.is_failure_to_recover() && (!world.is_healed() || world.heals_as_raft());
+        allows_loss || variation.withholds_nothing()
+    };
+    let failure = world.failure().filter(is_fair).cloned();
+    Some(Attempt { variation, events: world.events() + tape.decisions.values.len() as u64, failure })
+}
+
+impl Results {
+    fn add(&mut self, tape: &AnyTape, attempt: Option<Attempt>) {
+        self.runs += 1;
+        let Some(Attempt { variation, events, failure }) = attempt else { return };
+        self.events += events;
+        match failure {
+            None => self.counts.tried += 1,
+            Some(failure) if failure.has_signature(&tape.expects) => {
+                self.counts.tried += 1;
+                self.counts.failed += 1;
+                self.nearby.get_or_insert(Nearby { failure, variation });
+            }
+            Some(other) if self.others.contains(&other.signature) => {}
+            Some(other) => self.others.push(other.signature),
+        }
+    }
+}
