@@ -15,8 +15,10 @@ const FEW_RUNS: u64 = 50;
 const EVENTS_OF_FEW: u64 = 1_000_000;
 /// Counting ends after so many failures. More would hardly lower the number of variations that a fix needs.
 const ENOUGH_FAILURES: u64 = 10;
-/// By default, counting may cost so many times the cheap runs, and a search so many times the counted ones.
-const EFFORT: u64 = 6;
+/// By default, counting may cost so many times the cheap runs, and once more for each failure.
+const COUNTING_EFFORT: u64 = 3;
+/// By default, a search may make so many times the counted runs. That suffices if four of those have failed.
+const SEARCH_EFFORT: u64 = 6;
 
 /// How variations are run.
 #[derive(Clone, Copy)]
@@ -48,7 +50,10 @@ impl Search<'_> {
     pub(crate) fn count(self, tape: &AnyTape) -> Variations {
         let is_affordable = |so_far: &Results| match self.budget {
             Some(budget) => so_far.runs < budget,
-            None => is_cheap(tape, so_far.runs / EFFORT, so_far.events / EFFORT),
+            None => {
+                let effort = COUNTING_EFFORT + so_far.counts.failed;
+                is_cheap(tape, so_far.runs / effort, so_far.events / effort)
+            }
         };
         self.run(tape, &|so_far| so_far.counts.failed < ENOUGH_FAILURES && is_affordable(so_far)).counts
     }
@@ -87,7 +92,7 @@ impl Search<'_> {
 
 /// The most variations that are tried for a tape with these counts, unless the user names a number.
 pub(super) fn usual_budget(recorded: Variations) -> u64 {
-    EFFORT * recorded.tried
+    SEARCH_EFFORT * recorded.tried
 }
 
 fn is_cheap(tape: &AnyTape, runs: u64, events: u64) -> bool {

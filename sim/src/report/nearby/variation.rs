@@ -45,6 +45,10 @@ impl Variation {
         let leeway = Leeway { deadlines: false, kinds: 0, heals_ns: u64::MAX };
         let (schedule, seed, decisions) = (tape.schedule()?, tape.seed, tape.decisions.clone());
         let mut run = Self { schedule, seed, decisions, leeway, commands_seed: seed, changes: Vec::new() };
+        if tape.subject().platform.has_kernel && tape.decisions.values.is_empty() {
+            run.vary_real_servers(number, choice);
+            return Ok(run);
+        }
         // The more a run is changed, the more it can make up for, and the likelier it loses the bug.
         let ppm = *choice.pick(&[150_000, 300_000, 500_000]);
         // Most pauses are short, because long ones cost many events.
@@ -89,6 +93,17 @@ impl Variation {
             run.leeway.heals_ns = run.schedule.duration_ns;
         }
         Ok(run)
+    }
+
+    /// Any change to a real server may change all its timing and entropy. So each variation has another seed, or the
+    /// counts would promise too much. Idle time is costly, so only the time after the last fault grows: shrinking has
+    /// cut it to what one seed needs.
+    fn vary_real_servers(&mut self, number: u64, choice: &mut Choice) {
+        let duration_ns = self.schedule.duration_ns;
+        let last_ns = self.schedule.steps.iter().map(|step| step.at_ns).filter(|at_ns| *at_ns < duration_ns).max();
+        let rest_ns = (duration_ns - last_ns.unwrap_or(0)).max(SHORT_NS);
+        self.lengthen(choice.within((rest_ns / 2, rest_ns)));
+        self.reseed(number, choice);
     }
 
     /// The run, before its first event.
