@@ -25,7 +25,7 @@ pub mod queue;
 mod request;
 pub(crate) mod sorting;
 pub mod text_file;
-mod watchdog;
+pub(crate) mod watchdog;
 pub(crate) mod wrapping;
 
 // What the files of this layer and of higher ones import.

@@ -26,6 +26,8 @@ const TICK_MS: u64 = 250;
 /// A slow run says so often how far it is.
 const PROGRESS_MS: u64 = 10_000;
 
+/// False while a user debugs a run, which then stands still for long.
+pub(crate) static SHOWS_PROGRESS: AtomicBool = AtomicBool::new(true);
 static THREAD: OnceLock<Thread> = OnceLock::new();
 /// The address of the pulse of the first thread that has got a signal in a run, or 0.
 static SIGNALLED: AtomicUsize = AtomicUsize::new(0);
@@ -89,7 +91,7 @@ impl Age {
 fn show_progress(pulse: &Pulse, age: &mut Age) -> bool {
     let run = pulse.run().as_ref().and_then(|run| Some((run.seed, run.caller.host, run.progress?)));
     let Some((seed, host, Progress { now_ns, phase, remark })) = run else { return false };
-    if age.tick(seed, now_ns) && host != Host::Test {
+    if age.tick(seed, now_ns) && host != Host::Test && SHOWS_PROGRESS.load(Ordering::Relaxed) {
         // On a terminal, a campaign has its own line there.
         let clear = if io::stderr().is_terminal() { "\r\x1b[K" } else { "" };
         let (ms, seconds) = (now_ns / 1_000_000, age.waited_ms / 1_000);

@@ -41,6 +41,9 @@ mod regress;
 mod replay;
 mod session;
 mod shrink;
+#[cfg(feature = "os")]
+#[doc(hidden)]
+pub mod stepping;
 mod tape_file;
 
 use std::process::ExitCode;

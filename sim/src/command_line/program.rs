@@ -37,7 +37,11 @@ pub struct Program {
     protocols: Vec<AnyProtocol>,
     files: Vec<FileOption>,
     commands: Vec<OwnCommand>,
+    replay_options: fn(Command) -> Command,
+    around_replay: AroundReplay,
 }
+
+type AroundReplay = fn(&ArgMatches, &dyn Fn() -> Outcome) -> Outcome;
 
 /// An option that names a file from which scenarios are drawn.
 struct FileOption {
@@ -97,6 +101,8 @@ impl Program {
             protocols: Vec::new(),
             files: Vec::new(),
             commands: Vec::new(),
+            replay_options: |replay| replay,
+            around_replay: |_, replay| replay(),
         }
     }
 
@@ -191,6 +197,13 @@ impl Program {
         self
     }
 
+    /// Gives `replay` further `options`. `around` gets its arguments, and a function that does the usual work.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn extend_replay(self, options: fn(Command) -> Command, around: AroundReplay) -> Self {
+        Self { replay_options: options, around_replay: around, ..self }
+    }
+
     /// Runs the command that `arguments` name, and returns the exit code for `main`. The first argument is the program.
     ///
     /// # Panics
@@ -232,7 +245,8 @@ impl Program {
             return (command.run)([title].into_iter().chain(own).collect());
         }
         let verb = Args::from_arg_matches(&matches).map_err(|error| output::usage_error(&error))?.verb;
-        self.run_verb(&verb, &self.named_files(&matches), &arguments)
+        let run = || self.run_verb(&verb, &self.named_files(&matches), &arguments);
+        matches.subcommand_matches("replay").map_or_else(run, |of_replay| (self.around_replay)(of_replay, &run))
     }
 
     fn run_verb(&self, verb: &Verb, files: &Files, arguments: &[OsString]) -> Outcome {
@@ -363,6 +377,7 @@ impl Program {
         }
         count += "or what RAFT_SIM_SEED or RAFT_SIM_SEEDS says";
         parser = parser.mut_subcommand("fuzz", |verb| verb.mut_arg("count", |arg| with_default(arg, &count)));
+        parser = parser.mut_subcommand("replay", self.replay_options);
         for verb in WITH_SCENARIO {
             parser = parser.mut_subcommand(verb, |verb| self.with_target(verb));
         }

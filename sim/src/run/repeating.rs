@@ -24,7 +24,10 @@ pub(super) fn repeated(first: RunReport, is_sampled: bool, world: NewWorld<'_>) 
     let second = RunReport::of(&again, seed);
     // Sizes of memory may differ between equal runs, for example with the random keys of a hash map.
     let grows = first.failure.as_ref().is_some_and(|failure| failure.checker == GROWTH);
-    if second == first || grows && second.trace_hash == first.trace_hash {
+    // A computation that is too long is stopped by real time, so its stack may differ.
+    let is_same_limit = matches!((&first.failure, &second.failure), (Some(first), Some(second))
+        if first.checker == LIMIT && first.signature == second.signature);
+    if second == first || (grows || is_same_limit) && second.trace_hash == first.trace_hash {
         return Ok(first);
     }
     // A static that is initialised on first use may draw entropy or keys for a hash map, and so change what its node

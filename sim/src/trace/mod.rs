@@ -4,6 +4,7 @@
 //! everything that is still to happen, such as a message under way, which event caused it.
 
 mod causes;
+pub(crate) mod current;
 pub(crate) mod divergence;
 #[doc(hidden)]
 pub mod history;
@@ -265,6 +266,7 @@ impl Recorder {
             }
             return;
         }
+        current::event_begins(event, at_ns);
         self.records.push(Record {
             event,
             at_ns,

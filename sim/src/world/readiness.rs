@@ -1,6 +1,6 @@
 //! The start of a cluster of machines: its set-up, and the wait until it is [ready](crate::subject::Deployment::ready_within).
 
-use crate::base::{Caller, NodeId, Scope};
+use crate::base::{Caller, HostSet, NodeId, Scope};
 use crate::findings::Finding;
 use crate::subject::{AnyAdapter, AnyInput, ConditionKind};
 use crate::trace::{Source, What};
@@ -44,6 +44,7 @@ impl<O: Observer> Simulator<O> {
     pub(super) fn fail_to_start(&mut self, adapter: &dyn AnyAdapter) {
         let (now_ns, all) = (self.cluster.now_ns, self.cluster.all());
         let problem = adapter.condition(ConditionKind::Eventually, all, now_ns).err().unwrap_or_default();
+        let problem = problem + &self.waiting_tasks(adapter, all, HostSet::NONE);
         self.fail(Finding::NotReady { after_ms: now_ns / 1_000_000, problem });
     }
 }

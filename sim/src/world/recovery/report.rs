@@ -121,7 +121,12 @@ impl<O: Observer> Simulator<O> {
         if !idle.is_empty() {
             let _ = write!(detail, "\nThis looks like a deadlock: no timer and no write is pending on {idle:?}.");
         }
-        detail += &self.faults_left_by_scripts();
+        detail + &self.faults_left_by_scripts() + &self.waiting_tasks(adapter, nodes, silent)
+    }
+
+    /// Further lines with the tasks of `nodes`, the `silent` ones first.
+    pub(crate) fn waiting_tasks(&self, adapter: &dyn AnyAdapter, nodes: HostSet, silent: HostSet) -> String {
+        let mut detail = String::new();
         // Nodes with the same tasks share a line.
         let mut lines: Vec<(HostSet, Vec<String>)> = Vec::new();
         for node in self.cluster.members(silent).chain(self.cluster.members(nodes.difference(silent))) {
