@@ -27,7 +27,7 @@ fn main() -> ExitCode {
         .about(ABOUT)
         .alias("cargo sim")
         .default_count(SEEDS)
-        .other_build(INSTALLED, &["kvstore", "tikv-raft", "cluster"], &["bench", "check", "score"])
+        .other_build(INSTALLED, &["kvstore", "tikv-raft", "cluster"], &["bench", "check", "debug", "doctor", "score"])
         .other_build(WITH_OPENRAFT, &["openraft"], &[])
         .run(std::env::args_os())
 }

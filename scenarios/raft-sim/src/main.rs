@@ -20,6 +20,6 @@ fn main() -> ExitCode {
     #[cfg(feature = "openraft")]
     let program = program.with(subjects::openraft_subject::protocol());
     #[cfg(all(feature = "cluster", target_os = "linux", target_arch = "x86_64"))]
-    let program = sim_exec::add_to(program);
+    let program = sim_exec::add_tools_to(sim_exec::add_to(program));
     program.run(std::env::args_os())
 }

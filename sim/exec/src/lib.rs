@@ -19,6 +19,8 @@
 #[allow(unsafe_code)]
 mod host;
 
+mod stacks;
+
 mod kernel;
 
 mod cluster;
@@ -31,8 +33,13 @@ pub mod server;
 
 mod scenario;
 
+#[cfg(feature = "tools")]
+mod tools;
+
 pub use self::cluster::Cluster;
 #[cfg(feature = "command-line")]
 pub use self::scenario::add_to;
 pub use self::scenario::{is_available, scenario};
 pub use self::server::Server;
+#[cfg(feature = "tools")]
+pub use self::tools::add_tools_to;

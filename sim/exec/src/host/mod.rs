@@ -24,9 +24,14 @@
 //! | The instructions `rdtsc` and `cpuid` | they are made to fault, and `instructions.rs` emulates them |
 //! | How long a thread spins without a call | `spin.rs` |
 
+#[cfg(feature = "tools")]
+pub(crate) mod debugging;
 mod instructions;
 mod lending;
 mod memory;
+#[cfg(feature = "tools")]
+pub(crate) mod probes;
+mod regions;
 mod sandbox;
 mod shared;
 mod spin;
@@ -36,6 +41,7 @@ mod trapping;
 
 pub(crate) use self::instructions::emulate_instruction;
 pub(crate) use self::memory::Memory;
+pub(crate) use self::regions::Region;
 pub(crate) use self::sandbox::Sandbox;
 use self::shared::SHARED_FD;
 pub(crate) use self::shared::SharedPages;

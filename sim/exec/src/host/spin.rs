@@ -4,7 +4,6 @@
 //! number of rounds does not matter. It is then parked at the smallest state of the round, a place that does not depend on real
 //! time. Otherwise it goes on, and has noticed nothing.
 
-use std::fs;
 use std::ops::ControlFlow;
 
 use nix::sys::ptrace::{self, regset::NT_PRFPREG};
@@ -42,6 +41,9 @@ pub(crate) fn run(tracee: Tracee, signal: i32, longest_ns: u64, expects_spin: bo
             return Ok(Some(Stop::Ended(if signal == 0 { libc::SIGKILL } else { signal })));
         }
         if used_ns > longest_ns {
+            // The report needs its registers.
+            tracee.signal(libc::SIGSTOP);
+            tracee.wait()?;
             return Err(Limit(format!(
                 "a thread has run for {} ms without a system call, in a computation or a spin that cannot be parked. If it \
                  needs longer, raise longest_computation",
@@ -60,12 +62,12 @@ pub(crate) fn run(tracee: Tracee, signal: i32, longest_ns: u64, expects_spin: bo
 }
 
 fn cpu_ns(tracee: Tracee) -> u64 {
-    let text = fs::read_to_string(tracee.proc_file("schedstat")).unwrap_or_default();
+    let text = tracee.proc_text("schedstat");
     text.split(' ').next().and_then(|number| number.parse().ok()).unwrap_or(0)
 }
 
 fn is_zombie(tracee: Tracee) -> bool {
-    let text = fs::read_to_string(tracee.proc_file("stat")).unwrap_or_default();
+    let text = tracee.proc_text("stat");
     text.rsplit_once(") ").is_some_and(|(_, rest)| rest.starts_with('Z'))
 }
 
@@ -115,16 +117,18 @@ fn step(tracee: Tracee, registers: &mut Registers) -> Result<ControlFlow<Look, S
     const PUSHF: u8 = 0x9c;
     const POPF: u8 = 0x9d;
     const IRET: u8 = 0xcf;
+    const INT3: u8 = 0xcc;
     // A system call shows that it is no spin. `pushf` would show the program that it is stepped. After a step over one of the other
     // two, Linux takes the trap flag for the program's own and leaves it set, so the program ends by SIGTRAP.
+    // A breakpoint would pass for a step.
     let code: [u8; 10] = tracee.memory().array(registers.rip).unwrap_or([PUSHF; 10]);
     let prefixes = code.iter().take_while(|byte| matches!(byte, 0x66 | 0x40..=0x4f)).count();
-    if matches!(code[prefixes..], [0x0f, 0x05, ..] | [PUSHF | POPF | IRET, ..]) {
+    if matches!(code[prefixes..], [0x0f, 0x05, ..] | [PUSHF | POPF | IRET | INT3, ..]) {
         return Ok(ControlFlow::Break(Look::Works));
     }
     tracee.resume(libc::PTRACE_SINGLESTEP, 0)?;
     match tracee.wait()? {
-        Stop::Signal(libc::SIGTRAP) => *registers = tracee.registers()?,
+        Stop::Signal(libc::SIGTRAP) if tracee.fired_watches() == 0 => *registers = tracee.registers()?,
         stop => return Ok(ControlFlow::Break(Look::Stopped(stop))),
     }
     let counter = counter_address(&code, registers).and_then(|at| tracee.memory().int(at).ok()).unwrap_or(0);

@@ -42,6 +42,9 @@ pub(crate) enum Stop {
 pub(crate) struct Tracee(pub(super) Pid);
 
 impl Tracee {
+    /// The debug register that says why a thread has trapped.
+    pub(super) const DEBUG_STATUS: usize = 6;
+
     pub(crate) fn memory(self) -> Memory {
         Memory(self.0)
     }
@@ -57,6 +60,16 @@ impl Tracee {
 
     pub(crate) fn set_registers(self, registers: &Registers) -> Result<(), Limit> {
         ptrace::setregs(self.0, *registers).map_err(Limit::of("set the registers of a process"))
+    }
+
+    /// Where ptrace has a debug register.
+    pub(super) fn debug_register(number: usize) -> ptrace::AddressType {
+        (std::mem::offset_of!(libc::user, u_debugreg) + 8 * number) as ptrace::AddressType
+    }
+
+    /// A bit for each of a debugger's watchpoints that the last instruction has touched.
+    pub(super) fn fired_watches(self) -> u64 {
+        ptrace::read_user(self.0, Self::debug_register(Self::DEBUG_STATUS)).map_or(0, |status| status as u64 & 0xf)
     }
 
     /// Writes eight bytes, even into code.

@@ -19,7 +19,7 @@ impl Kernel {
     /// Called when the servers are paused.
     pub(crate) fn begin_backlog(&mut self) {
         let servers =
-            self.processes.values().filter(|process| self.jobs.get(&process.job).is_some_and(|job| job.is_server));
+            self.processes.values().filter(|process| self.jobs.get(&process.job).is_some_and(|job| job.role.is_some()));
         let mut empty: Vec<FileId> =
             servers.flat_map(|process| process.descriptors.values().map(|descriptor| descriptor.file)).collect();
         empty.retain(|file| self.has_input(*file) == Some(false));

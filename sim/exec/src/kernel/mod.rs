@@ -9,6 +9,7 @@
 //! | Files | `paths.rs`, `moved.rs`, `names.rs`, `files.rs`, `locks.rs`, `mappings.rs` |
 //! | Sockets | `sockets.rs`, `unix.rs`, `rights.rs` (passing descriptors), `socket_options.rs`, `option_table.rs`, `packet_info.rs`, `interfaces.rs` |
 //! | Clocks, and other facts about the machine | `time.rs`, `facts.rs`, `proc.rs` |
+//! | Stacks and debuggers | `threads.rs`, `observer.rs`, `inspection.rs` |
 
 mod aio;
 mod backlog;
@@ -20,11 +21,14 @@ mod descriptors;
 mod facts;
 mod files;
 mod futex;
+#[cfg(feature = "tools")]
+pub(crate) mod inspection;
 mod interfaces;
 mod locks;
 mod mappings;
 mod moved;
 mod names;
+pub(crate) mod observer;
 mod option_table;
 mod packet_info;
 mod paths;
@@ -37,6 +41,7 @@ mod signals;
 mod sites;
 mod socket_options;
 mod sockets;
+mod threads;
 mod time;
 mod transfers;
 mod unix;
@@ -52,6 +57,7 @@ pub(crate) use self::moved::Moved;
 pub(crate) use self::paths::{DATA, SDK_OUTPUT, VOLATILE, WRITABLE, is_below};
 pub(crate) use self::processes::{Ending, JobEnd};
 pub(crate) use self::sites::{Holds, SiteCounts};
+pub(crate) use self::threads::signal_name;
 pub(crate) use crate::host::Limit;
 
 use self::aio::Aio;
@@ -64,6 +70,7 @@ use self::processes::{Job, Process};
 use self::scheduler::{NEVER, Thread};
 use self::sites::Sites;
 use crate::host::Sandbox;
+use crate::stacks::Snapshot;
 
 /// The id of a thread or a process, as programs see it.
 pub(crate) type Id = i32;
@@ -71,6 +78,9 @@ pub(crate) type Id = i32;
 /// What is fixed while a machine is up.
 pub(crate) struct Hardware {
     pub(crate) name: String,
+    /// How often the machine has started in this run, with this time.
+    #[cfg_attr(not(feature = "tools"), expect(dead_code))]
+    pub(crate) boots: u32,
     pub(crate) address: Ipv4Addr,
     /// The number of machines with servers. Their addresses end with 1 and the following numbers.
     pub(crate) servers: u8,
@@ -116,6 +126,8 @@ pub(crate) struct Kernel {
     now_ns: u64,
     /// What the wall clock adds to it.
     wall_offset_ns: u64,
+    /// When the current event of the simulator began, on the monotonic clock.
+    pub(crate) event_ns: u64,
     choice: Choice,
     /// A thread's turn ends at one in this many calls.
     turn_length: u64,
@@ -128,6 +140,8 @@ pub(crate) struct Kernel {
     threads: BTreeMap<Id, Thread>,
     processes: BTreeMap<Id, Process>,
     jobs: BTreeMap<Id, Job>,
+    /// The last thread of each job that has crashed.
+    pub(crate) crashes: BTreeMap<Id, Snapshot>,
     files: BTreeMap<FileId, OpenFile>,
     channels: BTreeMap<u64, Channel>,
     /// The last number that an open file, a channel or a request of [`aio`] has got.
@@ -176,6 +190,7 @@ impl Kernel {
             now_ns,
             wall_offset_ns: wall_ns.wrapping_sub(now_ns),
             turn_length: 1 << choice.below(6),
+            event_ns: now_ns,
             choice,
             current: 0,
             keeps_turn: false,
@@ -183,6 +198,7 @@ impl Kernel {
             threads: BTreeMap::new(),
             processes: BTreeMap::new(),
             jobs: BTreeMap::new(),
+            crashes: BTreeMap::new(),
             files: BTreeMap::new(),
             channels: BTreeMap::new(),
             last_number: 0,

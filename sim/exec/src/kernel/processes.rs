@@ -6,7 +6,6 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use nix::errno::Errno;
-use nix::sys::signal::Signal;
 use syscalls::Sysno;
 
 use super::calls::{Answer, Call, OK, Outcome, unsupported};
@@ -15,7 +14,7 @@ use super::paths::{DATA, Place};
 use super::scheduler::{NEVER, On, State, Thread};
 use super::signals::{Action, Sender};
 use super::time::Timer;
-use super::{Id, Kernel, Limit, Notice};
+use super::{Id, Kernel, Limit, Notice, signal_name};
 use crate::host::{Caller, Registers, SharedPages};
 
 /// The parent of jobs and of orphans.
@@ -39,10 +38,7 @@ impl fmt::Display for Ending {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match *self {
             Self::Code(code) => write!(f, "with exit code {code}"),
-            Self::Signal(number) => match Signal::try_from(number) {
-                Ok(signal) => write!(f, "by {signal}"),
-                Err(_) => write!(f, "by signal {number}"),
-            },
+            Self::Signal(number) => write!(f, "by {}", signal_name(number)),
         }
     }
 }
@@ -58,7 +54,8 @@ pub(super) struct Job {
     /// The last call that has failed because the simulator lacks a feature, its number among the `calls`, and its time.
     pub(super) refusal: Option<(&'static str, u64, u64)>,
     pub(super) bad_disk_ns: Option<u64>,
-    pub(super) is_server: bool,
+    /// `None` unless it is a server.
+    pub(super) role: Option<String>,
 }
 
 /// How a job has ended.
@@ -156,7 +153,7 @@ impl Kernel {
         let input = self.create_channel();
         self.jobs.insert(
             id,
-            Job { input, unfinished: Default::default(), calls: 0, refusal: None, bad_disk_ns: None, is_server: false },
+            Job { input, unfinished: Default::default(), calls: 0, refusal: None, bad_disk_ns: None, role: None },
         );
         let streams = [
             (Object::Stream { from: Some(input), to: None }, libc::O_RDONLY),
@@ -304,6 +301,7 @@ impl Kernel {
 
     /// Kills and collects the real threads of a process.
     pub(super) fn kill_threads(&mut self, process: Id) {
+        self.show_end(process);
         let threads: Vec<Thread> = self.threads_of(process).iter().filter_map(|id| self.threads.remove(id)).collect();
         threads.last().inspect(|first| first.tracee.kill());
         threads.iter().for_each(|thread| thread.tracee.collect());

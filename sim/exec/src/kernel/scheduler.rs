@@ -5,6 +5,7 @@ use syscalls::Sysno;
 
 use super::calls::{Call, Error, Outcome};
 use super::descriptors::FileId;
+use super::observer::Sight;
 use super::paths::{is_below, read_path};
 use super::signals::Signals;
 use super::{Ending, Id, Kernel, Limit, Notice};
@@ -218,7 +219,7 @@ impl Kernel {
 
     /// Lets a thread run up to its next call, and handles that.
     fn resume(&mut self, id: Id, registers: Option<Box<Registers>>) -> Result<(), Limit> {
-        let &mut Thread { tracee, process, has_spun, .. } = self.thread(id);
+        let &mut Thread { tracee, process, .. } = self.thread(id);
         if let Some(registers) = registers {
             tracee.set_registers(&registers)?;
         }
@@ -226,7 +227,8 @@ impl Kernel {
         let mut signal = 0;
         while self.threads.contains_key(&id) {
             self.sandbox.pages.lend_time(self.now_ns, self.wall_offset_ns);
-            let stop = host::run(tracee, std::mem::take(&mut signal), self.hardware.longest_computation_ns, has_spun)?;
+            let stop =
+                self.run_observed(id, std::mem::take(&mut signal)).map_err(|limit| self.with_stack(id, limit))?;
             self.advance_to(self.sandbox.pages.time_ns());
             match stop {
                 Some(Stop::Trap) => {
@@ -236,6 +238,7 @@ impl Kernel {
                     let thread = self.thread(id);
                     (thread.registers, thread.since_ns) = (tracee.registers()?, since_ns);
                     (thread.progress, thread.spins) = (0, 0);
+                    self.show(id, Sight::Call);
                     return self.handle_call(id);
                 }
                 Some(Stop::Signal(libc::SIGSEGV)) if host::emulate_instruction(tracee, self.now_ns)? => {
@@ -279,6 +282,7 @@ impl Kernel {
                     self.note_call(&call);
                 }
                 self.thread(id).state = State::Waiting(wait);
+                self.show(id, Sight::Waits);
                 self.interrupt_if_signalled(id)?;
             }
             Ok(Outcome::Gone) => {}
@@ -318,6 +322,7 @@ impl Kernel {
 
     /// Ends the call at which a thread stands with `result`. The real kernel skips it.
     pub(super) fn finish(&mut self, id: Id, result: i64) {
+        self.show(id, Sight::Returns(result));
         let thread = self.thread(id);
         let number = thread.registers.orig_rax;
         thread.state =

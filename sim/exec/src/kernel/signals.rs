@@ -8,6 +8,7 @@ use syscalls::Sysno;
 
 use super::calls::{Answer, Call, Error, OK, Outcome, unsupported};
 use super::descriptors::Object;
+use super::observer::Sight;
 use super::polling::offer_time_left;
 use super::scheduler::{On, State, Wait};
 use super::time::{deadline_after, timespec};
@@ -75,6 +76,8 @@ pub(super) struct Signals {
     chosen: Option<(i32, Sender)>,
     /// True if its call was replaced by `rt_sigsuspend`, so that its arguments must be restored.
     is_suspended: bool,
+    /// The stack pointer at its last fault. The handler may have a stack of its own, and end the process from there.
+    pub(super) stack_at_fault: Option<u64>,
 }
 
 enum Effect {
@@ -141,7 +144,13 @@ impl Kernel {
         while let Some((signal, sender)) = self.take_pending(id, !mask) {
             match self.effect(process, signal) {
                 Effect::Nothing => {}
-                Effect::Ends => return self.end_process(process, Ending::Signal(signal)).map(|()| None),
+                Effect::Ends => {
+                    // If a process signals itself, the sender matters, and not the thread that happens to get it.
+                    let culprit =
+                        self.main_actor(process).filter(|_| sender.code == libc::SI_USER && sender.process == process);
+                    self.note_fatal_signal(culprit.unwrap_or(id), signal);
+                    return self.end_process(process, Ending::Signal(signal)).map(|()| None);
+                }
                 Effect::Handler(action) => {
                     self.thread(id).signals.chosen = Some((signal, sender));
                     return Ok(Some(action));
@@ -234,15 +243,22 @@ impl Kernel {
             }
         } else if !is_fault || !tracee.has_faulted()? {
             return Ok(0);
+        } else {
+            thread.signals.stack_at_fault = Some(tracee.registers()?.rsp);
         }
         self.fold(number as u64);
         match self.effect(process, number) {
-            Effect::Handler(action) if action.flags & libc::SA_RESETHAND != 0 => {
-                _ = self.process(process).actions.remove(&number);
+            Effect::Handler(action) => {
+                self.show(id, Sight::Signal(number));
+                if action.flags & libc::SA_RESETHAND != 0 {
+                    self.process(process).actions.remove(&number);
+                }
             }
-            Effect::Handler(_) => {}
             Effect::Nothing if !is_fault => {}
-            _ => self.end_process(process, Ending::Signal(number))?,
+            _ => {
+                self.note_fatal_signal(id, number);
+                self.end_process(process, Ending::Signal(number))?;
+            }
         }
         Ok(number)
     }

@@ -96,8 +96,8 @@ impl Sites {
 
 impl Kernel {
     /// From now on, faults aim at the calls of `job`. They never do at those of clients and commands.
-    pub(crate) fn mark_as_server(&mut self, job: Id) {
-        self.jobs.entry(job).and_modify(|job| job.is_server = true);
+    pub(crate) fn mark_as_server(&mut self, job: Id, role: &str) {
+        self.jobs.entry(job).and_modify(|job| job.role = Some(role.to_owned()));
     }
 
     /// Lets all threads go on that are held, and holds no more.
@@ -114,7 +114,7 @@ impl Kernel {
         let Some(thread) = self.threads.get_mut(&call.thread) else { return };
         thread.naps = 0;
         let (address, depth) = (thread.registers.rip, thread.registers.rsp % STACK_UNIT);
-        let is_server = self.job_of(call.process).is_some_and(|job| job.is_server);
+        let is_server = self.job_of(call.process).is_some_and(|job| job.role.is_some());
         let Some(about) = is_server.then(|| self.about(call, line)).flatten() else { return };
         let kind = match &about {
             About::File(file) => self.kind_of_file(*file),
@@ -148,7 +148,7 @@ impl Kernel {
             [access, close, faccessat, faccessat2, fstat, getdents64, lseek, lstat, newfstatat, open, openat, stat];
         if self.sites.holds.is_some()
             && looks.contains(&call.number)
-            && self.job_of(call.process).is_some_and(|job| job.is_server)
+            && self.job_of(call.process).is_some_and(|job| job.role.is_some())
         {
             let registers = &self.thread(call.thread).registers;
             let site = hash([call.number.id() as u64, registers.rip, registers.rsp % STACK_UNIT]);

@@ -1,6 +1,7 @@
 //! Whether a cluster works. It must before the faults, if its file waits for that, and again after them.
 
 use super::host::{Host, Phase};
+use crate::stacks;
 
 /// The condition of the cluster. An error says what is wrong, on which machine, and what its processes have printed last.
 pub(super) fn check<'a>(hosts: impl Iterator<Item = &'a Host> + Clone) -> Result<(), String> {
@@ -70,11 +71,25 @@ impl Host {
         lines.collect()
     }
 
-    /// For the report of a cluster that serves no requests: a line about them, and one for each process.
-    pub(super) fn last_news(&self) -> Vec<String> {
+    /// Further lines with the threads of all servers. A server that is down may have crashed.
+    pub(super) fn stacks(&self) -> String {
+        let of_services = self.services.iter().map(|service| match service.job {
+            Some(job) => self.kernel.stacks_of(job),
+            None => stacks::describe(service.crash.as_ref().as_slice()),
+        });
+        of_services.collect()
+    }
+
+    /// For the report of a cluster that is not ready or serves no requests: what has happened to them and to each
+    /// process, and then the stacks.
+    pub(super) fn last_news(&self) -> Option<String> {
+        // The condition of a cluster that is not ready has the other news.
+        if self.phase == Phase::Starting {
+            return Some(self.stacks()).filter(|stacks| !stacks.is_empty());
+        }
         // Checks run only after the cluster has served requests. A client machine has nothing else to tell.
         if self.commands.has_failed_check() || self.services.is_empty() && self.clients.last_error.is_empty() {
-            return Vec::new();
+            return None;
         }
         let requests = match self.clients.last_error.as_str() {
             "" => "no request has failed".to_owned(),
@@ -84,6 +99,6 @@ impl Host {
             let state = format!("{} {}", service.role.name, if service.job.is_some() { "runs" } else { "is down" });
             service.output.after(&state).lines().next().unwrap_or_default().to_owned()
         });
-        [requests].into_iter().chain(processes).collect()
+        Some([requests].into_iter().chain(processes).collect::<Vec<_>>().join(", ") + &self.stacks())
     }
 }

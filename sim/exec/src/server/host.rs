@@ -340,7 +340,9 @@ impl Host {
         let Phase::Stopping(until_ns) = self.phase else { return Ok(()) };
         match self.services.iter().find(|service| service.job.is_some()) {
             Some(_) if self.kernel.now_ns() < until_ns => {}
-            Some(service) => return Err(Stop::Failure(service.problem(&self.place.name()).unwrap_or_default())),
+            Some(service) => {
+                return Err(Stop::Failure(service.problem(&self.place.name()).unwrap_or_default() + &self.stacks()));
+            }
             None => {
                 self.phase = Phase::Stopped;
                 self.place.node.0.checked_sub(1).inspect(|previous| out.send(NodeId(*previous), Message::Stopped));
@@ -409,7 +411,15 @@ impl Host {
                 role_of(job).inspect(|role| self.drive.0.borrow_mut().note_refusal(role, &what));
                 self.output_of(job).into_iter().for_each(|output| output.add_refusal(what.clone()));
             }
-            Notice::Ended { job, end } => self.take_end(job, end)?,
+            Notice::Ended { job, end } => {
+                let service = self.services.iter().position(|service| service.job == Some(job));
+                self.take_end(job, end).map_err(|stop| match stop {
+                    Stop::Failure(text) => Stop::Failure(text + &self.kernel.stacks_of(job)),
+                    Stop::Limit(_) => stop,
+                })?;
+                let crash = self.kernel.crashes.remove(&job);
+                service.inspect(|place| self.services[*place].crash = crash);
+            }
         }
         Ok(())
     }

@@ -122,6 +122,7 @@ impl Server {
         let disk = drive::boot_disk(&place, old, wall_ns).map_err(Stop::Failure)?;
         let hardware = Hardware {
             name: place.name(),
+            boots: self.drive.0.borrow().boots,
             address: place.machine().address_of(place.node),
             servers: cluster.nodes,
             cpus: cluster.cpus,
@@ -142,6 +143,7 @@ impl Server {
         let Some(host) = &mut self.host else { return Ok(()) };
         let now_ns = BOOT_NS + now_ns.saturating_sub(self.started_ns);
         host.kernel.advance_to(now_ns);
+        host.kernel.event_ns = now_ns;
         self.events.drain(..).try_for_each(|event| host.take_event(event))?;
         if std::mem::take(&mut self.begins) {
             host.begin()?;
@@ -164,6 +166,18 @@ impl Server {
             kept.site_counts = std::mem::take(&mut host.kernel.sites.counts);
             kept.files = Some(host.kernel.halt());
         }
+    }
+}
+
+#[cfg(feature = "tools")]
+impl Server {
+    /// `None` unless the machine is up.
+    pub(crate) fn kernel(&self) -> Option<&Kernel> {
+        Some(&self.host.as_ref()?.kernel)
+    }
+
+    pub(crate) fn kernel_mut(&mut self) -> Option<&mut Kernel> {
+        Some(&mut self.host.as_mut()?.kernel)
     }
 }
 
@@ -265,7 +279,7 @@ impl Subject for Server {
     }
 
     fn waiting_tasks(&self) -> Vec<String> {
-        self.host.iter().flat_map(Host::last_news).collect()
+        self.host.iter().filter_map(Host::last_news).collect()
     }
 
     fn deadline_ns(&self) -> Option<u64> {

@@ -8,6 +8,7 @@ use super::host::Stop;
 use super::output::Output;
 use crate::cluster::{Machine, Role};
 use crate::kernel::{Ending, Id, JobEnd, Kernel, Limit};
+use crate::stacks::Snapshot;
 
 /// A disk error excuses the end of a process for so many timeouts.
 const EXCUSE_IN_TIMEOUTS: u64 = 10;
@@ -31,6 +32,8 @@ pub(super) struct Service {
     /// After the report of a sanitizer: when the run fails, and with which text.
     pub(super) report: Option<(u64, String)>,
     pub(super) output: Output,
+    /// The last crash of its previous start, if the file or a disk error has excused its end.
+    pub(super) crash: Option<Snapshot>,
 }
 
 /// What [`Service::advance`] has done.
@@ -56,6 +59,7 @@ impl Service {
             has_detached: false,
             report: None,
             output,
+            crash: None,
         }
     }
 
@@ -125,7 +129,7 @@ impl Service {
         let (command, environment) = machine.with_role(Some(role)).command(&command).map_err(Limit)?;
         log::info!(target: "machine", "starts {}", command.join(" "));
         let job = kernel.spawn(&command, &environment)?;
-        kernel.mark_as_server(job);
+        kernel.mark_as_server(job, &role.name);
         (self.job, self.output) = (Some(job), Output::default());
         Ok(())
     }

@@ -1,0 +1,87 @@
+//! Reports say where a server has crashed or hangs.
+
+use crate::project::{Project, assert_has};
+
+#[test]
+fn a_crash_a_deadlock_and_an_endless_loop_name_their_lines() {
+    let Some(project) = Project::in_c() else { return };
+    for (mistake, code, activity) in
+        [("segfault", 4, "has got SIGSEGV"), ("deadlock", 3, "waits for a futex"), ("endless-loop", 3, "spins")]
+    {
+        project.describe(1, mistake, "");
+        let (inner, outer) = (project.line(mistake), project.line("store"));
+        let stack = format!("thread 2 of server {activity}…compact ({inner})…store ({outer})…main (");
+        assert_has(&project.replay("--json", code), &stack);
+    }
+}
+
+#[test]
+fn a_stack_leads_through_a_handler_and_is_no_part_of_the_signature() {
+    let Some(project) = Project::in_c() else { return };
+    project.describe(1, "handled", "");
+    let signature = "\"crash: n# stops: the server has ended by SIGABRT, and has printed nothing\"";
+    let (handler, fault) = (project.line("give_up"), project.line("segfault"));
+    assert_has(&project.replay("--json", 4), &format!("{signature}…give_up ({handler})…compact ({fault})…main ("));
+}
+
+#[test]
+fn a_refusal_to_stop_shows_all_threads_and_groups_equal_ones() {
+    let Some(project) = Project::in_c() else { return };
+    project.describe(1, "deaf", "faults.planned = [{ class = 'rolling_upgrade', at = '50ms', for = '10ms' }]");
+    let (accept, idle) = (project.line("accept"), project.line("idle"));
+    let idlers = format!("thread 3 (idler) of server sleeps in clock_nanosleep, like 1 more:…idle ({idle})");
+    assert_has(&project.replay("--json", 3), &format!("does not end after SIGTERM…waits in accept…{accept}…{idlers}"));
+}
+
+#[test]
+fn machines_that_hang_alike_before_they_are_ready_share_a_stack() {
+    let Some(project) = Project::in_c() else { return };
+    project.describe(2, "early", "ready = true");
+    assert_has(&project.replay("--json", 3), &format!("is not ready…on {{n1 n2}}:…main ({})", project.line("early")));
+}
+
+#[test]
+fn a_long_computation_has_a_stack_in_c_and_go() {
+    for project in [Project::in_c(), Project::in_go()].into_iter().flatten() {
+        project.describe(1, "computation", "longest_computation = '200ms'");
+        let stack = format!("server computes:…compact (store.…store ({})…main", project.line("store"));
+        assert_has(&project.replay("--json", 6), &format!("\"simulator_limit: n#: a thread has run for…{stack}"));
+    }
+}
+
+#[test]
+fn optimised_cpp_and_rust_have_readable_names() {
+    let Some(cpp) = Project::new("g++ -g -O2", "throwing.cpp") else { return };
+    cpp.describe(1, "", "");
+    assert_has(&cpp.replay("--json", 4), &format!("storage::Log::compact ({})…main (", cpp.line("compact")));
+    let Some(rust) = Project::new("rustc -g -O", "recursing.rs") else { return };
+    rust.describe(1, "", "");
+    assert_has(&rust.replay("--json", 4), &format!("SIGABRT…recursing::compact ({}) × ", rust.line("compact")));
+}
+
+#[test]
+fn a_stripped_program_has_offsets_that_its_symbols_explain() {
+    let Some(project) = Project::in_c() else { return };
+    project.run("mv server symbols", 0);
+    project.run("strip -o server symbols", 0);
+    project.describe(1, "segfault", "");
+    let report = project.replay("--json", 4);
+    let offsets: Vec<_> = report.split("server+").skip(1).take(2).filter_map(|rest| rest.split(',').next()).collect();
+    let lines = project.run(&format!("addr2line -e symbols {}", offsets.join(" ")), 0);
+    assert_has(&lines, &format!("{}…{}", project.line("segfault"), project.line("store")));
+}
+
+/// gdb runs `raft-sim` itself here, with an illegal instruction in the only function that does either. It would remove
+/// a breakpoint at the first `clone`.
+#[test]
+fn only_a_failing_campaign_unwinds_stacks_or_reads_symbols() {
+    let Some(project) = Project::in_c() else { return };
+    let script = "handle all nostop noprint pass; starti fuzz --cluster cluster.toml --seeds 1..2 --no-shrink; \
+                  rbreak ^sim_exec::stacks::describe; info breakpoints 1; delete; set *(short *) $_ = 0x0b0f; continue";
+    project.describe(1, "segfault", "may_exit = true");
+    let passing = project.run_gdb("gdb --readnever raft-sim", script, 0);
+    assert_has(&passing, "Breakpoint 1 at…has ended by SIGSEGV…exited normally");
+    project.describe(1, "segfault", "");
+    let failing = project.run_gdb("gdb --readnever raft-sim", script, 0);
+    assert_has(&failing, "terminated with signal SIGILL");
+}

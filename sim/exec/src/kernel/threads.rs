@@ -1,0 +1,120 @@
+//! What threads are doing, for reports and debuggers. Nothing here changes a run.
+
+use std::rc::Rc;
+
+use syscalls::Sysno;
+
+use super::observer::Sight;
+use super::scheduler::{NEVER, On, State, Wait};
+use super::{Id, Kernel, Limit};
+use crate::host::{Region, Registers};
+use crate::stacks::{self, Snapshot, copy_stack, file_name};
+
+/// Such as `SIGSEGV`.
+pub(crate) fn signal_name(number: i32) -> String {
+    nix::sys::signal::Signal::try_from(number).map_or(format!("signal {number}"), |signal| signal.to_string())
+}
+
+impl Kernel {
+    /// The threads of a process that have not ended, the oldest first.
+    pub(crate) fn live_threads(&self, process: Id) -> Vec<Id> {
+        let is_alive = |id: &Id| !matches!(self.threads[id].waits_on(), Some(On::Nothing));
+        self.threads_of(process).into_iter().rev().filter(is_alive).collect()
+    }
+
+    /// Those that the program has. The real thread may not have got them yet.
+    pub(crate) fn registers_of(&self, id: Id) -> Result<Registers, Limit> {
+        let thread = &self.threads[&id];
+        match &thread.state {
+            State::Ready(Some(registers)) => Ok(**registers),
+            State::Ready(None) | State::Waiting(Wait { on: On::Spin, .. }) => thread.tracee.registers(),
+            State::Woken | State::Waiting(_) => Ok(thread.registers),
+        }
+    }
+
+    /// Such as `waits in read for input or output`.
+    pub(crate) fn activity_of(&self, id: Id) -> String {
+        let thread = &self.threads[&id];
+        let wait = match &thread.state {
+            _ if thread.is_paused || thread.held_until_ns > self.now_ns => return "is paused by a fault".to_owned(),
+            State::Waiting(wait) => wait,
+            _ => return "runs".to_owned(),
+        };
+        let call = Sysno::new(thread.registers.orig_rax as usize).map_or("a call", |call| call.name());
+        let limit = if wait.until_ns == NEVER { "without a timeout" } else { "with a timeout" };
+        match wait.on {
+            On::Spin => "spins without a system call".to_owned(),
+            On::Futex { .. } => format!("waits for a futex (a lock or a condition), {limit}"),
+            On::Files(_) => format!("waits in {call} for input or output, {limit}"),
+            On::Time if wait.until_ns == NEVER => format!("waits in {call} for a signal"),
+            On::Time => format!("sleeps in {call}"),
+            On::Sync { .. } => format!("waits in {call} for the disk"),
+            On::Child(child) => format!("waits in {call} for process {child}"),
+            On::Change | On::Nothing => format!("waits in {call}, {limit}"),
+        }
+    }
+
+    /// The name that a thread has given itself, if any.
+    pub(crate) fn name_of(&self, id: Id) -> Option<String> {
+        let thread = &self.threads[&id];
+        let name = thread.tracee.proc_text("comm").trim_end().replace(char::is_control, " ");
+        (!file_name(&self.processes[&thread.process].program).starts_with(&name)).then_some(name)
+    }
+
+    fn snapshot(&self, id: Id, activity: String, regions: Rc<[Region]>) -> Option<Snapshot> {
+        let (thread, registers) = (&self.threads[&id], self.registers_of(id).ok()?);
+        let pointers = [registers.rsp].into_iter().chain(thread.signals.stack_at_fault);
+        Some(Snapshot {
+            thread: self.name_of(id).map_or(id.to_string(), |name| format!("{id} ({name})")),
+            program: file_name(&self.processes[&thread.process].program).to_owned(),
+            activity,
+            registers,
+            memory: pointers.filter_map(|pointer| copy_stack(thread.tracee, &regions, pointer)).collect(),
+            regions,
+        })
+    }
+
+    /// Called before `signal` ends the process of a thread.
+    pub(super) fn note_fatal_signal(&mut self, id: Id, signal: i32) {
+        use libc::{SIGABRT, SIGBUS, SIGFPE, SIGILL, SIGPIPE, SIGSEGV, SIGTRAP};
+        let thread = &self.threads[&id];
+        let job = self.processes[&thread.process].job;
+        // Other signals ask a process to end. SIGPIPE is also the usual end of a part of a pipeline.
+        if matches!(signal, SIGABRT | SIGBUS | SIGFPE | SIGILL | SIGSEGV | SIGTRAP)
+            || signal == SIGPIPE && thread.process == job
+        {
+            self.show(id, Sight::Crash(signal));
+            let activity = format!("has got {}", signal_name(signal));
+            let crash = self.snapshot(id, activity, thread.tracee.regions().into());
+            self.crashes.extend(crash.map(|crash| (job, crash)));
+        }
+    }
+
+    /// Adds the stack of a thread to the limit that it has met while it ran.
+    pub(super) fn with_stack(&self, id: Id, Limit(text): Limit) -> Limit {
+        self.show(id, Sight::Limit);
+        let thread = self.snapshot(id, "computes".to_owned(), self.threads[&id].tracee.regions().into());
+        Limit(text + &stacks::describe(thread.as_ref().as_slice()))
+    }
+
+    /// Further lines for a report, with the last crash and all threads of a job. Likely culprits come first.
+    pub(crate) fn stacks_of(&self, job: Id) -> String {
+        let mut threads = Vec::new();
+        for (process, _) in self.processes.iter().filter(|(_, process)| process.job == job) {
+            let mut regions: Option<Rc<[Region]>> = None;
+            for id in self.live_threads(*process) {
+                let rank = match self.threads[&id].state {
+                    State::Ready(_) | State::Woken | State::Waiting(Wait { on: On::Spin, .. }) => 0,
+                    _ if id == job => 1,
+                    State::Waiting(Wait { on: On::Futex { .. }, until_ns: NEVER, .. }) => 2,
+                    State::Waiting(_) => 3,
+                };
+                let regions = Rc::clone(regions.get_or_insert_with(|| self.threads[&id].tracee.regions().into()));
+                threads.extend(self.snapshot(id, self.activity_of(id), regions).map(|thread| (rank, thread)));
+            }
+        }
+        threads.sort_by_key(|(rank, _)| *rank);
+        let crash = self.crashes.get(&job).into_iter();
+        stacks::describe(&crash.chain(threads.iter().map(|(_, thread)| thread)).collect::<Vec<_>>())
+    }
+}
