@@ -28,7 +28,7 @@ pub(super) struct RegressArgs {
     /// Tapes, or folders that are searched for tapes
     #[arg(value_name = "PATH", required = true)]
     pub(super) paths: Vec<PathBuf>,
-    /// Try at most this many variations of each tape [default: six times as many as the tape records]
+    /// Try at most this many variations of each tape [default: up to six times as many as the tape records]
     #[arg(long, value_name = "RUNS", value_parser = value_parser!(u64).range(1..=MOST_VARIATIONS))]
     budget: Option<u64>,
     /// Number of threads. It does not change the results [default: one per processor]

@@ -6,8 +6,8 @@
 mod search;
 mod variation;
 
-pub(crate) use self::search::Search;
-use self::search::{Results, usual_budget};
+use self::search::Results;
+pub(crate) use self::search::{Search, is_enough};
 use self::variation::Variation;
 use crate::base::{Failure, one_line};
 use crate::checkers::all_of;
@@ -140,11 +140,6 @@ impl Nearby {
         let tape = self.variation.tape(original);
         tape.run_once().ok()?.failure?.has_signature(&tape.expects).then_some(tape)
     }
-}
-
-/// True if a tape with these counts can show a fix within the default budget.
-pub(crate) fn is_enough(counts: Variations) -> bool {
-    counts.needed().is_some_and(|needed| needed <= usual_budget(counts))
 }
 
 /// The counts of a new tape, for people.

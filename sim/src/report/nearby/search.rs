@@ -91,8 +91,13 @@ impl Search<'_> {
 }
 
 /// The most variations that are tried for a tape with these counts, unless the user names a number.
-pub(super) fn usual_budget(recorded: Variations) -> u64 {
-    SEARCH_EFFORT * recorded.tried
+fn usual_budget(recorded: Variations) -> u64 {
+    if is_enough(recorded) { SEARCH_EFFORT * recorded.tried } else { recorded.tried }
+}
+
+/// True if a tape with these counts can show a fix within the default budget.
+pub(crate) fn is_enough(counts: Variations) -> bool {
+    counts.needed().is_some_and(|needed| needed <= SEARCH_EFFORT * counts.tried)
 }
 
 fn is_cheap(tape: &AnyTape, runs: u64, events: u64) -> bool {
