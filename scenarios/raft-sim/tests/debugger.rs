@@ -104,6 +104,7 @@ fn the_socket_is_private_and_a_killed_gdb_leaves_nothing_behind() {
     let script = "break store; continue; shell ls -ld raft-sim-*; shell kill -KILL $PPID";
     let text = project.run_gdb("./raft-sim debug 1 --cluster cluster.toml --", script, 2);
     assert_has(&text, "drwx------…gdb has ended with signal: 9");
+    assert_has(&project.debug("", "kill"), "killed");
 }
 
 #[test]

@@ -23,6 +23,8 @@ const SHOWN_LINES: usize = 30;
 const LINE_CHARS: usize = 80;
 /// Go changes to another stack in these functions. Its tables do not say so, and lead to stale frames.
 const LAST_IN_GO: [&str; 4] = ["runtime.mcall ", "runtime.morestack ", "runtime.mstart ", "runtime.systemstack "];
+/// Only the start-up code of Rust's standard library is outside this function.
+const START_OF_RUST: &str = "__rust_begin_short_backtrace";
 
 /// One thread at one moment.
 pub(crate) struct Snapshot {
@@ -72,6 +74,9 @@ pub(crate) fn describe(threads: &[&Snapshot]) -> String {
     if !hidden.is_empty() {
         let _ = write!(text, "\n(stacks left out: {}; `raft-sim debug` shows all threads)", hidden.len());
     }
+    if LAST_IN_GO.iter().any(|name| text.contains(name)) {
+        text += "\n(waiting goroutines are on no thread; `replay --dump-threads QUIT` shows them)";
+    }
     text
 }
 
@@ -92,6 +97,7 @@ fn lines(frames: &[unwinding::Frame<'_>], modules: &Modules) -> Vec<String> {
     if let Some(last) = lines.iter().position(|line| LAST_IN_GO.iter().any(|name| line.starts_with(name))) {
         lines.truncate(last + 1);
     }
+    lines.truncate(lines.iter().position(|line| line.contains(START_OF_RUST)).unwrap_or(usize::MAX));
     if lines.len() > SHOWN_LINES || frames.len() == unwinding::MOST_FRAMES {
         lines.truncate(SHOWN_LINES);
         lines.push("...".to_owned());

@@ -24,10 +24,12 @@ use crate::tools::tell;
 const CTRL_C: u8 = 3;
 
 /// gdb reads the libraries from this machine. A call of a function would change the run, also in a mere `print`.
+/// `gdbstub` does not answer `vKill`, so gdb must use the older packet, which needs no answer.
 const SETTINGS: &str = "\
 set sysroot /
 set remotetimeout 86400
 set remote multiprocess-feature-packet off
+set remote kill-packet off
 set may-call-functions off
 set print thread-events off
 ";

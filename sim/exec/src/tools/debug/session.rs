@@ -49,11 +49,20 @@ pub(super) struct Session {
     changed_at: Option<Position>,
     /// True if a command of the monitor has moved the process, which gdb does not expect.
     pub(super) has_moved: bool,
+    has_stepped_back: bool,
 }
 
 impl Session {
     pub(super) fn new(travel: Travel, survey: Survey) -> Self {
-        Self { travel, survey, traps: Vec::new(), motion: Motion::default(), changed_at: None, has_moved: false }
+        Self {
+            travel,
+            survey,
+            traps: Vec::new(),
+            motion: Motion::default(),
+            changed_at: None,
+            has_moved: false,
+            has_stepped_back: false,
+        }
     }
 
     pub(super) fn scene(&self) -> Scene {
@@ -157,6 +166,9 @@ impl Session {
         traps.retain(
             |trap| !matches!(trap, Trap::Break { at, .. } if loader.iter().any(|one| one.addresses.contains(at))),
         );
+        if self.motion.stepped.is_some() && !std::mem::replace(&mut self.has_stepped_back, true) {
+            tell("Each instruction backwards takes a replay of the run. Ctrl-C cancels.");
+        }
         let hit = match self.motion.stepped {
             Some(thread) => self.travel.step_back(&from, thread, &traps),
             None => self.travel.continue_back(&from, &traps),

@@ -169,6 +169,10 @@ impl Survey {
         for other in others.map(|life| &life.process).filter(|other| other.host == *host && other.id != *id) {
             text += &format!("\n--pid {} is {}, of {}.", other.id, file_name(&other.program), other.role);
         }
+        if chosen.has_exited && chosen.last == event {
+            text += "\nIt has exited. To get to a panic: `break runtime.gopanic` or `break rust_panic`, then \
+                     `reverse-continue`.";
+        }
         text
     }
 }
