@@ -72,6 +72,9 @@ fn a_run_that_is_not_shrunk_has_a_tape_and_only_a_failing_tape_gets_counts() {
     assert!(run(&here, "raft-sim regress a --record --budget 30", 1).contains("fix.json is unchanged"));
     assert!(read(&here.join(file))["variations"]["tried"].as_u64() > Some(0));
     assert_eq!(read(&here.join("a/fix.json"))["variations"], Value::Null);
+    // A shrunk tape of another failure does not stand for it.
+    fs::write(here.join(file).with_file_name("tape.json"), FIXED.replace("election_safety", "other")).expect("a file");
+    run(&here, "raft-sim regress a --budget 1", 1);
 }
 
 #[test]
@@ -87,6 +90,9 @@ fn results_for_programs_have_each_tape_and_keep_its_name_as_text() {
     assert_eq!(tapes[0]["now"], json!({"tried": 9, "failed": 0}));
     let xml = run(&here, "cat out/r.xml", 0);
     assert!(xml.contains(r#"tests="2" failures="0" errors="1""#) && xml.contains("t/&lt;a&gt;&amp;.JSON"), "{xml}");
+    assert!(run(&here, "raft-sim regress --junit t/b.json t", 2).contains("may be a tape"));
+    let links = "mkdir u && ln -s ../t u/t && ln -s . u/loop && raft-sim regress u --budget 1";
+    assert!(run(&here, links, 6).contains("2 tapes"));
     assert!(run(&here, "head -c 50 t/b.json > t/c.json; raft-sim regress t", 2).contains("t/c.json"));
 }
 

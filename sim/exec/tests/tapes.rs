@@ -113,3 +113,17 @@ fn a_server_sees_the_same_paths_and_addresses_in_each_checkout() {
     assert_eq!(first, second);
     assert!(fs::read_to_string(folder().join("run.html")).unwrap().contains("store.toml, seed 0x1"));
 }
+
+#[test]
+fn a_server_that_a_shell_finds_in_the_path_comes_from_the_checkout_of_the_tape() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    two_checkouts([CORRECT, CRASHES], |settings| {
+        made_inside(settings);
+        settings["path"] = serde_json::json!([folder().join("a/bin").canonicalize().expect("it exists")]);
+        (settings["command"], settings["programs"]) = ("sh -c 'exec server'".into(), serde_json::json!({}));
+    });
+    assert_replay("@a/bugs/tape.json", 0);
+    assert_replay("@further/away/bugs/tape.json", 4);
+}

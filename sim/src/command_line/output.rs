@@ -5,8 +5,10 @@ use std::io::{self, IsTerminal, Write};
 use std::process::ExitCode;
 
 use serde::Serialize;
+use sim_system::Muted;
 
 use super::exit;
+use crate::subject::SubjectInfo;
 
 /// Prints `text` to standard output. If the reader has closed the pipe, as `head` does, that is no error.
 ///
@@ -48,6 +50,13 @@ fn coloured(text: &str) -> String {
 pub fn print_json(document: &impl Serialize) -> Result<(), String> {
     let text = serde_json::to_string_pretty(document).map_err(|error| error.to_string())?;
     print(&text)
+}
+
+/// Calls `runs`, and discards what the code of the subject prints meanwhile.
+pub(super) fn muted<T>(subject: &SubjectInfo, runs: impl FnOnce() -> T) -> T {
+    // In a test, other tests print to the same streams.
+    let _muted = (subject.platform.is_users_code && std::thread::current().name() == Some("main")).then(Muted::begin);
+    runs()
 }
 
 /// A trace hash as 16 hexadecimal digits.

@@ -7,13 +7,12 @@ use std::path::Path;
 
 use serde::Serialize;
 use serde_json::Value;
-use sim_system::Muted;
 
 use super::again::path_argument;
 use super::args::{ReplayArgs, TraceFormat};
 use super::exit;
 use super::numbers::{counted, grouped};
-use super::output::{hex, print, print_json, tell, warn};
+use super::output::{hex, muted, print, print_json, tell, warn};
 use super::protocol::{Found, Outcome};
 use super::session::Session;
 use super::tape_file::TapeFile;
@@ -48,13 +47,6 @@ pub(super) fn of_seed(session: &Session, args: &ReplayArgs, found: Found, seed: 
         scenario.run_once(seed).and_then(|first| muted(scenario.subject(), || scenario.check_repeatable(first)));
     let report = report.map_err(|problem| problem.to_string())?;
     show(session, args, &run, &report, || muted(scenario.subject(), || scenario.record(seed)))
-}
-
-/// Calls `repeat`, whose runs would print once more what the first run has printed.
-fn muted<T>(subject: &SubjectInfo, repeat: impl FnOnce() -> T) -> T {
-    // In a test, other tests print to the same streams.
-    let _muted = (subject.platform.is_users_code && std::thread::current().name() == Some("main")).then(Muted::begin);
-    repeat()
 }
 
 pub(super) fn of_tape(session: &Session, subject: &SubjectInfo, args: &ReplayArgs, file: &TapeFile<'_>) -> Outcome {

@@ -5,6 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
+use super::origin::Origin;
 use super::{Cluster, Description};
 use crate::kernel::Moved;
 
@@ -56,11 +57,14 @@ impl Description {
         text.split("{dir}").skip(1).chain(self.own_files()).map(climb).max()
     }
 
-    /// False if it runs only installed programs. `PATH` may lead into the checkout too.
+    /// False if it runs only installed programs. `PATH` or a whole path may lead into the checkout too, also for a
+    /// program that a shell starts.
     fn needs_checkout(&self) -> bool {
-        let has_program =
-            |root: &PathBuf| self.programs.values().any(|program| Path::new(&program.path).starts_with(root));
-        self.reach().is_some() || self.origin.checkout.as_ref().is_some_and(has_program)
+        let rest = Self { dir: String::new(), origin: Origin::default(), ..self.clone() };
+        let text = serde_json::to_string(&rest).expect("settings are plain data");
+        let is_named =
+            |root: &PathBuf| serde_json::to_string(root).is_ok_and(|root| text.contains(root.trim_matches('"')));
+        self.reach().is_some() || self.origin.checkout.as_ref().is_some_and(is_named)
     }
 
     /// The folder that takes the place of the recorded one, for a tape at this path.

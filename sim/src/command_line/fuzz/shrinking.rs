@@ -65,7 +65,7 @@ pub(super) fn write_folders(
         match record_variations(folder, &tape, Search { jobs: reporter.args.jobs(), budget: None, may_go_on }) {
             Ok(counts) if is_enough(counts) => {}
             Ok(counts) => {
-                way.doubt = Some(counts_in_words(counts) + ". Before you fix it, run `regress --record` on its tape")
+                way.doubt = Some(counts_in_words(counts) + ". Before you fix it, run `regress --record` on its tape");
             }
             Err(problem) => problems.push(problem),
         }

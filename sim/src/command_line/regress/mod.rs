@@ -14,7 +14,7 @@ pub(super) use self::paths::tapes_in;
 use super::exit;
 use super::files::replace;
 use super::numbers::counted;
-use super::output::{print, print_json, warn};
+use super::output::{muted, print, print_json, warn};
 use super::protocol::Outcome;
 use super::session::{Session, processors};
 use crate::base::{Failure, one_line, wrapped};
@@ -28,7 +28,7 @@ pub(super) struct RegressArgs {
     /// Tapes, or folders that are searched for tapes
     #[arg(value_name = "PATH", required = true)]
     pub(super) paths: Vec<PathBuf>,
-    /// Try at most this many variations of each tape [default: up to six times as many as the tape records]
+    /// Try this many variations of each tape, unless one fails [default: as many as its counts call for]
     #[arg(long, value_name = "RUNS", value_parser = value_parser!(u64).range(1..=MOST_VARIATIONS))]
     budget: Option<u64>,
     /// Number of threads. It does not change the results [default: one per processor]
@@ -83,6 +83,9 @@ struct Document<'a> {
 }
 
 pub(super) fn run(session: &Session, args: &RegressArgs, cases: &[Case<'_>]) -> Outcome {
+    if let Some(file) = args.junit.as_ref().filter(|file| paths::is_json(file)) {
+        return Err(format!("--junit: {} may be a tape; name a file for the XML, such as results.xml", file.display()));
+    }
     let search = Search { jobs: args.jobs.map_or_else(processors, usize::from), budget: args.budget, ..Search::USUAL };
     let (mut all, mut problems) = (Vec::new(), Vec::new());
     for case in cases {
@@ -117,7 +120,7 @@ fn count(all: &[Checked], verdict: Verdict) -> usize {
 fn check(session: &Session, case: &Case<'_>, search: Search<'_>) -> Result<Checked, PlanError> {
     let (Case { tape, recorded, .. }, started) = (case, Instant::now());
     let path = case.path.to_string_lossy().into_owned();
-    let doubts = Doubts::of(tape, *recorded, search)?;
+    let doubts = muted(tape.subject(), || Doubts::of(tape, *recorded, search))?;
     let (verdict, summary, mut details) = if let Some(failure) = &doubts.own_failure {
         let details = format!("  {}\n\n{}", failure.with_detail(2), replay_line(session, tape, &path));
         match exit::code([failure].into_iter()) {
@@ -156,8 +159,9 @@ fn replay_line(session: &Session, tape: &AnyTape, path: &str) -> String {
 
 /// Describes the variation that has failed. Saves it too, if a tape can express it.
 fn show_nearby(session: &Session, tape: &AnyTape, nearby: &Nearby) -> String {
-    let timeline = nearby.record().map(|world| timeline_of(&world, &nearby.failure)).unwrap_or_default();
-    let saved = nearby.tape(tape).and_then(|moved| {
+    let (world, moved) = muted(tape.subject(), || (nearby.record(), nearby.tape(tape)));
+    let timeline = world.map(|world| timeline_of(&world, &nearby.failure)).unwrap_or_default();
+    let saved = moved.and_then(|moved| {
         let file =
             session.environment.run_folder(tape.subject().name, &tape.scenario, moved.seed).join("variation.json");
         replace(&file, &moved.to_json()).inspect_err(|problem| warn(problem)).ok()?;
@@ -172,7 +176,11 @@ fn record(Case { path, tape, .. }: &Case<'_>, search: Search<'_>, checked: &mut 
         warn(&format!("--record: {} is unchanged, since its failure has not occurred", path.display()));
         return Ok(());
     }
-    checked.now = search.count(tape);
+    checked.now = muted(tape.subject(), || search.count(tape));
+    if checked.then.is_some_and(|then| checked.now.tried < then.tried) && !is_enough(checked.now) {
+        warn(&format!("--record: {} is unchanged, since it records more variations than these", path.display()));
+        return Ok(());
+    }
     replace(path, &tape.to_json_with(Some(checked.now))).map_err(|problem| format!("--record: {problem}"))?;
     let advice = if is_enough(checked.now) { "" } else { ". A larger --budget counts more" };
     let _ = write!(checked.summary, ". The tape now records that {}{advice}", counts_in_words(checked.now));

@@ -19,7 +19,7 @@ pub(in crate::command_line) fn tapes_in(paths: &[PathBuf]) -> Result<Vec<PathBuf
     for path in paths {
         let before = tapes.len();
         if path.is_dir() {
-            add_folder(path, &mut tapes)?;
+            add_folder(path, &mut Vec::new(), &mut tapes)?;
         } else {
             tapes.push(path.clone());
         }
@@ -30,20 +30,27 @@ pub(in crate::command_line) fn tapes_in(paths: &[PathBuf]) -> Result<Vec<PathBuf
     Ok(tapes)
 }
 
-fn add_folder(folder: &Path, tapes: &mut Vec<PathBuf>) -> Result<(), String> {
+fn add_folder(folder: &Path, visited: &mut Vec<PathBuf>, tapes: &mut Vec<PathBuf>) -> Result<(), String> {
+    // Links may form a loop.
+    let real = folder.canonicalize().map_err(at(folder))?;
+    if visited.contains(&real) {
+        return Ok(());
+    }
+    visited.push(real);
     let mut paths = Vec::new();
     for entry in fs::read_dir(folder).map_err(at(folder))? {
         paths.push(entry.map_err(at(folder))?.path());
     }
     sort_by_key(&mut paths, Clone::clone);
-    // In the folder of a failing run, the shrunk tape stands for the original one.
-    if folder.join(TAPE).exists() {
-        paths.retain(|path| !path.ends_with(ORIGINAL_TAPE) && !path.ends_with(DISKS));
+    // In the folder of a failing run, the shrunk tape stands for the original one, if both have the same failure.
+    if let Some(shrunk) = read_json(&folder.join(TAPE)) {
+        let is_same = |path: &Path| read_json(path).is_some_and(|original| original["expects"] == shrunk["expects"]);
+        paths.retain(|path| !(path.ends_with(DISKS) || path.ends_with(ORIGINAL_TAPE) && is_same(path)));
     }
     for path in paths {
-        if path.is_dir() && !path.is_symlink() {
-            add_folder(&path, tapes)?;
-        } else if path.extension().is_some_and(|end| end.eq_ignore_ascii_case("json")) && !is_other_json(&path) {
+        if path.is_dir() {
+            add_folder(&path, visited, tapes)?;
+        } else if is_json(&path) && !is_other_json(&path) {
             tapes.push(path);
         }
     }
@@ -52,6 +59,13 @@ fn add_folder(folder: &Path, tapes: &mut Vec<PathBuf>) -> Result<(), String> {
 
 /// False for a damaged file, which must be reported: it may be a tape.
 fn is_other_json(file: &Path) -> bool {
-    let text = text_file::read_at_most(file, MOST_BYTES).unwrap_or_default();
-    serde_json::from_str::<Value>(&text).is_ok_and(|json| json.get("expects").or(json.get("plan")).is_none())
+    read_json(file).is_some_and(|json| json.get("expects").or(json.get("plan")).is_none())
+}
+
+pub(super) fn is_json(file: &Path) -> bool {
+    file.extension().is_some_and(|end| end.eq_ignore_ascii_case("json"))
+}
+
+fn read_json(file: &Path) -> Option<Value> {
+    serde_json::from_str(&text_file::read_at_most(file, MOST_BYTES).ok()?).ok()
 }

@@ -62,12 +62,13 @@ impl Search<'_> {
     /// are made in any case: a change can make a bug much rarer.
     pub(super) fn find(self, tape: &AnyTape, recorded: Option<Variations>) -> Results {
         let needed = recorded.and_then(Variations::needed);
-        let budget = self.budget.or(recorded.filter(|_| needed.is_some()).map(usual_budget)).unwrap_or(0);
-        self.run(tape, &|so_far| {
-            let needs_more = needed.is_none_or(|needed| so_far.counts.tried < needed) && so_far.runs < budget;
-            let is_allowed = self.budget.is_none_or(|budget| so_far.runs < budget);
-            so_far.nearby.is_none() && (needs_more || is_allowed && is_cheap(tape, so_far.runs, so_far.events))
-        })
+        let most = recorded.map_or(0, usual_budget);
+        let wants_more = |so_far: &Results| match self.budget {
+            Some(budget) => so_far.runs < budget,
+            None if needed.is_some_and(|needed| so_far.counts.tried < needed) && so_far.runs < most => true,
+            None => is_cheap(tape, so_far.runs, so_far.events),
+        };
+        self.run(tape, &|so_far| so_far.nearby.is_none() && wants_more(so_far))
     }
 
     fn run(self, tape: &AnyTape, wants_more: &dyn Fn(&Results) -> bool) -> Results {

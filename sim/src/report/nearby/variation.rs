@@ -295,7 +295,8 @@ impl Variation {
             else {
                 continue;
             };
-            *after = after.saturating_add_signed(*choice.pick(&[0, 0, 0, 1, 1, 2, 3, 4, -1, -2]));
+            let far = choice.within((4, 12)) as i8;
+            *after = after.saturating_add_signed(*choice.pick(&[0, 0, 0, 1, 1, 2, 3, far, far, -1, -2]));
             let others = [*polls << 1, *polls >> 1, 1 << choice.below(6), u64::MAX];
             *polls = if choice.chance_ppm(500_000) { *polls } else { (*choice.pick(&others)).max(1) };
             // A hold that comes too soon must not be the only one.
