@@ -4,6 +4,7 @@ use std::fmt;
 
 use crate::bytes::Bytes;
 use crate::codec::{Malformed, Reader, Write, checksum};
+use crate::limit_kind::LimitKind;
 use crate::machine::correction;
 use crate::{cluster_name, transaction};
 
@@ -226,6 +227,10 @@ impl Operation {
     /// # Errors
     /// Where one is longer.
     pub fn check_sizes(&self) -> Result<(), Malformed> {
+        self.check_limits().map_err(|(_, problem)| problem)
+    }
+
+    pub(crate) fn check_limits(&self) -> Result<(), (LimitKind, Malformed)> {
         let (keys, values): (&[Bytes], [Option<&Bytes>; 2]) = match self {
             Self::Insert { key, value }
             | Self::Update { key, value }
@@ -241,10 +246,10 @@ impl Operation {
             Self::Introduce { address, .. } => (std::slice::from_ref(address), [None; 2]),
         };
         if keys.iter().any(|key| key.len() > LONGEST_KEY) {
-            return Err(Malformed::Nonsense("a key is longer than 64 KiB"));
+            return Err((LimitKind::KeySize, Malformed::Nonsense("a key is longer than 64 KiB")));
         }
         if values.iter().flatten().any(|value| value.len() > LONGEST_VALUE) {
-            return Err(Malformed::Nonsense("a value is longer than 4 MiB"));
+            return Err((LimitKind::ValueSize, Malformed::Nonsense("a value is longer than 4 MiB")));
         }
         Ok(())
     }

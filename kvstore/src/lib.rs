@@ -55,6 +55,7 @@ mod bytes;
 mod cluster_name;
 mod codec;
 mod command;
+mod limit_kind;
 mod machine;
 #[cfg(feature = "server")]
 mod pem;

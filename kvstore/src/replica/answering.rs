@@ -4,6 +4,7 @@ use raft_core::{LogIndex, Payload, ProposalId, ProposalOutcome, ReadOutcome, Rej
 use rand_chacha::rand_core::Rng;
 
 use super::{CHANGE, CORRECTION, Completion, NAMING, Outcome, Output, Read, Replica, TICK, Task};
+use crate::limit_kind::LimitKind;
 use crate::machine::Applied;
 use crate::storage::Files;
 
@@ -85,6 +86,10 @@ impl<F: Files, R: Rng> Replica<F, R> {
             ProposalOutcome::Committed { index, .. } => {
                 self.results.take(index).unwrap_or(Completion::Other(Outcome::Unknown))
             }
+            ProposalOutcome::Rejected(RejectReason::TooMuchUncommitted { uncommitted_bytes }) => {
+                let why = format!("{uncommitted_bytes} bytes wait to be committed already");
+                Completion::Other(self.put_off(LimitKind::Uncommitted, why))
+            }
             outcome => Completion::Other(failure(outcome)),
         };
         match id {
@@ -118,9 +123,6 @@ fn failure(outcome: ProposalOutcome) -> Outcome {
     match outcome {
         ProposalOutcome::Rejected(RejectReason::NotLeader { leader }) => Outcome::NotLeader { leader },
         ProposalOutcome::Rejected(RejectReason::TransferInProgress { to }) => Outcome::NotLeader { leader: Some(to) },
-        ProposalOutcome::Rejected(RejectReason::TooMuchUncommitted { uncommitted_bytes }) => {
-            Outcome::Again(format!("{uncommitted_bytes} bytes wait to be committed already"))
-        }
         ProposalOutcome::Rejected(RejectReason::Membership(error)) => Outcome::Refused(error.to_string()),
         ProposalOutcome::Rejected(RejectReason::ChangeInProgress) => {
             Outcome::Again("the change of membership before this one is not complete".to_owned())

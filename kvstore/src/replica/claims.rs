@@ -11,8 +11,10 @@ use rand_chacha::rand_core::Rng;
 use super::{Completion, Outcome, Output, Replica, Task};
 use crate::bytes::Bytes;
 use crate::command::Operation;
+use crate::limit_kind::LimitKind;
 use crate::limits::Limit;
 use crate::storage::Files;
+use crate::transaction::Transaction;
 
 /// A claim ends after this time at the latest, since the server of its script may have died.
 const LONGEST_MS: Limit = Limit::new("limit_of_claim_time", 6_000, 5);
@@ -30,10 +32,13 @@ pub(super) struct Claims {
 #[derive(Clone, Debug)]
 struct Held {
     owner: u64,
-    /// `None` for all keys.
-    keys: Option<BTreeSet<Bytes>>,
+    keys: Claimed,
     until: Time,
 }
+
+/// The keys of a claim. `None` for all keys.
+#[derive(Clone, Debug)]
+struct Claimed(Option<BTreeSet<Bytes>>);
 
 #[derive(Clone, Debug)]
 struct Waiting {
@@ -57,9 +62,24 @@ fn keys_of(operation: &Operation) -> &[Bytes] {
     }
 }
 
-impl Held {
-    fn covers<'a>(&self, mut keys: impl Iterator<Item = &'a Bytes>) -> bool {
-        keys.any(|key| self.keys.as_ref().is_none_or(|claimed| claimed.contains(key)))
+impl Claimed {
+    /// `None` if the transaction takes no claim.
+    fn by(transaction: &Transaction) -> Option<Self> {
+        let claim = transaction.guard()?.claim?;
+        Some(Self((!claim.is_for_all_keys).then(|| transaction.keys().cloned().collect())))
+    }
+
+    fn holds_back(&self, task: &Task) -> bool {
+        let covers = |key: &Bytes| self.0.as_ref().is_none_or(|claimed| claimed.contains(key));
+        match task {
+            Task::Command(_, operation) => keys_of(operation).iter().any(covers),
+            Task::Transaction(transaction) => {
+                transaction.guard().and_then(|guard| guard.claim).is_some_and(|claim| claim.is_for_all_keys)
+                    || transaction.keys().any(covers)
+                    // `FLUSHALL`
+                    || transaction.calls().iter().any(|call| call.writes() && call.keys().next().is_none())
+            }
+        }
     }
 }
 
@@ -70,18 +90,21 @@ impl Claims {
     }
 
     fn must_wait(&self, task: &Task) -> bool {
+        if self.len() == 0 {
+            return false;
+        }
+        let is_held_back = self.held.iter().any(|held| held.keys.holds_back(task));
+        let mut earlier = self.waiting.iter().map(|waiting| &waiting.task);
         match task {
             // A connection may have several commands under way, which must keep their order.
-            Task::Command(_, operation) => {
-                self.held.iter().any(|held| held.covers(keys_of(operation).iter()))
-                    || self.waiting.iter().any(|waiting| matches!(waiting.task, Task::Command(..)))
-            }
+            Task::Command(..) => is_held_back || earlier.any(|task| matches!(task, Task::Command(..))),
             Task::Transaction(transaction) => {
-                let (owner, claim) = transaction.guard().map_or((0, None), |guard| (guard.owner, guard.claim));
-                let wants_all = claim.is_some_and(|claim| claim.is_for_all_keys);
+                let owner = transaction.guard().map_or(0, |guard| guard.owner);
+                // A task with several keys would never find all of them free, if later claims could take some.
+                let would_overtake = |keys: Claimed| earlier.any(|task| keys.holds_back(task));
                 // An owner never waits, so two of them cannot wait for each other.
                 self.held.iter().all(|held| held.owner != owner)
-                    && self.held.iter().any(|held| wants_all || held.covers(transaction.keys()))
+                    && (is_held_back || Claimed::by(transaction).is_some_and(would_overtake))
             }
         }
     }
@@ -91,8 +114,7 @@ impl Claims {
         let Task::Transaction(transaction) = task else { return };
         let Some(guard) = transaction.guard() else { return };
         self.end_where(|held| held.owner == guard.owner);
-        if let Some(claim) = guard.claim {
-            let keys = (!claim.is_for_all_keys).then(|| transaction.keys().cloned().collect());
+        if let Some((claim, keys)) = guard.claim.zip(Claimed::by(transaction)) {
             let ms = if LONGEST_MS.is_exceeded_by(claim.duration_ms) { LONGEST_MS.get() } else { claim.duration_ms };
             let until = Time(now.0.saturating_add(ms * 1_000_000));
             self.held.push(Held { owner: guard.owner, keys, until });
@@ -139,7 +161,7 @@ impl<F: Files, R: Rng> Replica<F, R> {
                     continue;
                 } else if waiting.until <= now {
                     LONGEST_WAIT_NS.note_reached();
-                    Outcome::Again("slow scripts use the keys of this command".to_owned())
+                    self.put_off(LimitKind::ScriptConflicts, "slow scripts use the keys of this command".to_owned())
                 } else {
                     self.claims.waiting.push(waiting);
                     continue;
@@ -155,7 +177,7 @@ mod tests {
     use super::*;
     use crate::replica::Input;
     use crate::replica::storing::tests::Alone;
-    use crate::transaction::{Call, Draft, Transaction};
+    use crate::transaction::{Attempts, Call, Draft};
 
     fn call(words: &[&str]) -> Call {
         Call::new(words[0].as_bytes(), words[1..].iter().map(|word| (*word).into()).collect()).expect("a command")
@@ -206,5 +228,54 @@ mod tests {
         alone.step(Input::DeadlineReached);
         submit(&mut alone, 3, draft.commit(7));
         assert_eq!(value(&alone, "k"), "plain");
+    }
+
+    #[test]
+    fn flushall_waits_for_a_claim() {
+        let (mut alone, draft) = claimed();
+        submit(&mut alone, 2, Transaction::new(Vec::new(), vec![call(&["flushall"])]));
+        assert_eq!(alone.replica.claims.waiting.len(), 1);
+        submit(&mut alone, 3, draft.commit(7));
+        assert_eq!(value(&alone, "k"), "Not_Found");
+    }
+
+    #[test]
+    fn a_later_claim_takes_no_key_of_a_task_that_waits() {
+        let (mut alone, draft) = claimed();
+        let copy = alone.replica.machine.read(&Draft::read(), 0).flatten();
+        let mut later = Draft::from_replies(copy, false).expect("a copy");
+        later.use_key(&"other".into()).expect("room");
+        submit(&mut alone, 2, Transaction::new(Vec::new(), vec![call(&["mset", "k", "both", "other", "both"])]));
+        submit(&mut alone, 3, later.claim(9, 1_000));
+        submit(&mut alone, 4, draft.commit(7));
+        assert_eq!(value(&alone, "other"), "both");
+    }
+
+    #[test]
+    fn a_script_wins_against_a_key_that_is_set_again_and_again_and_expires_during_each_run() {
+        let ((mut alone, _), mut attempts) = (claimed(), Attempts::new(7));
+        submit(&mut alone, 2, Draft::release(7));
+        let mut id = 10;
+        let mut ask = |transaction| {
+            id += 2;
+            alone.clock.wall_ms += 10;
+            submit(&mut alone, id, Transaction::new(Vec::new(), vec![call(&["psetex", "k", "5", "1"])]));
+            submit(&mut alone, id + 1, transaction);
+            alone.replica.take_notices().into_iter().find_map(|notice| match notice {
+                crate::replica::Notice::Replied { id: of, replies } if of == id + 1 => replies,
+                _ => None,
+            })
+        };
+        let wins = |_: &u32| {
+            let copy = ask(attempts.copy(1, 1_000));
+            let mut draft = attempts.draft(copy).expect("a copy");
+            draft.run(call(&["incr", "k"]), &|_| true).expect("a reply");
+            let has_won = ask(attempts.commit(&draft, 1_000)).is_some();
+            attempts.note_conflict(draft);
+            has_won
+        };
+        assert_eq!((1..20).find(wins), Some(4));
+        ask(attempts.release().expect("a claim that the commit has kept"));
+        assert_eq!(alone.replica.claims.len(), 0);
     }
 }

@@ -71,6 +71,7 @@ use self::ticking::Ticks;
 use self::timekeeping::Timekeeping;
 use crate::bytes::Bytes;
 use crate::cluster_name::ClusterName;
+use crate::limit_kind::Tally;
 use crate::limits::Limit;
 use crate::machine::StateMachine;
 use crate::registry::ClusterId;
@@ -118,6 +119,8 @@ pub struct Replica<F, R> {
     claims: Claims,
     ticks: Ticks,
     notices: Vec<Notice>,
+    /// The limits for which requests were put off since the driver last asked.
+    reached: Tally,
     /// The time of the current input, with the wall time that this server trusts.
     clock: Clock,
     /// The changes of the members that were applied since somebody last asked.
@@ -189,6 +192,7 @@ impl<F: Files, R: Rng> Replica<F, R> {
             claims: Claims::default(),
             ticks: Ticks::default(),
             notices: Vec::new(),
+            reached: Tally::default(),
             clock: Clock { now, wall_ms: 0 },
             reads: BTreeMap::new(),
             applied_members: Vec::new(),

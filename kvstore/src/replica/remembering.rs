@@ -11,6 +11,7 @@ use rand_chacha::rand_core::Rng;
 use super::{Outcome, Replica};
 use crate::bytes::Bytes;
 use crate::command::{LONGEST_VALUE, Operation, Stamp};
+use crate::limit_kind::LimitKind;
 use crate::limits::Limit;
 use crate::storage::Files;
 use crate::transaction::Transaction;
@@ -133,14 +134,16 @@ impl<F: Files, R: Rng> Replica<F, R> {
         Ok(())
     }
 
-    fn too_many_answers(&self) -> Outcome {
+    fn too_many_answers(&mut self) -> Outcome {
         if self.raft.role() != raft_core::RoleName::Leader {
             return Outcome::NotLeader { leader: self.raft.leader() };
         }
         let limit_mib = MOST_ANSWER_BYTES.get() >> 20;
-        Outcome::Again(format!(
-            "sessions remember {limit_mib} MiB of answers already: confirm those that have arrived, or read without a session"
-        ))
+        let advice = "confirm those that have arrived, or read without a session";
+        self.put_off(
+            LimitKind::SessionMemory,
+            format!("sessions remember {limit_mib} MiB of answers already: {advice}"),
+        )
     }
 }
 

@@ -8,6 +8,7 @@ use rand_chacha::rand_core::Rng;
 use super::{Clock, Outcome, Output, Query, Replica};
 use crate::bytes::Bytes;
 use crate::command::{Command, Operation, Stamp};
+use crate::limit_kind::LimitKind;
 use crate::storage::Files;
 use crate::transaction::{Reply, Transaction};
 
@@ -94,7 +95,31 @@ impl<F: Files, R: Rng> Replica<F, R> {
 
     /// The notices since the last call. A driver takes them after each [`flush`](Self::flush).
     pub fn take_notices(&mut self) -> Vec<Notice> {
+        for notice in &mut self.notices {
+            if let Notice::Replied { replies: Some(replies), .. } = notice {
+                for reply in replies.iter_mut().filter(|reply| matches!(reply, Reply::OverLimit(..))) {
+                    *reply = std::mem::replace(reply, Reply::Nil).into_public();
+                }
+            }
+        }
+        self.take_typed_notices()
+    }
+
+    /// Like [`take_notices`](Self::take_notices), but the error of a limit has its kind.
+    pub(crate) fn take_typed_notices(&mut self) -> Vec<Notice> {
         std::mem::take(&mut self.notices)
+    }
+
+    /// The outcome of a request that may be repeated once `limit` allows it.
+    pub(super) fn put_off(&mut self, limit: LimitKind, why: String) -> Outcome {
+        self.reached.note(limit, &why);
+        Outcome::Again(why)
+    }
+
+    /// The limits for which requests were put off since the last call.
+    #[cfg(feature = "server")]
+    pub(crate) fn take_reached_limits(&mut self) -> crate::limit_kind::Tally {
+        std::mem::take(&mut self.reached)
     }
 
     /// Gets a task into the log, here or through the leader.
@@ -102,7 +127,7 @@ impl<F: Files, R: Rng> Replica<F, R> {
         // Leaders of older versions take no forwarded tasks, or not all kinds.
         let leader = self.raft.leader().filter(|leader| *leader != self.raft.id() && self.log_allows(&task));
         match (&mut self.outbox, leader) {
-            (Some(outbox), Some(leader)) if check_sizes(&task).is_ok() => {
+            (Some(outbox), Some(leader)) if outbox.takes(&task) && check_sizes(&task).is_ok() => {
                 outbox.push(self.clock.now, (leader, self.raft.term()), id, trace, task);
             }
             _ => self.hold_proposal(id, trace, task, outputs),
@@ -134,6 +159,7 @@ impl<F: Files, R: Rng> Replica<F, R> {
         self.proposals.push((ProposalId(id), entry));
     }
 
+    /// Only a full disk makes [`Outcome::Refused`] of a task with valid sizes. The client's server relies on that.
     fn admit(&mut self, id: u64, task: &Task) -> Result<(), Outcome> {
         check_sizes(task)?;
         let bytes = self.check_room(task)?;

@@ -51,6 +51,7 @@ impl<F, R> Replica<F, R> {
             snapshot_state_bytes: _,
             written_at_snapshot: _,
             echoes: _,
+            reached: _,
             clock: _,
             is_stopped: _,
         } = self;

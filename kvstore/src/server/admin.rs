@@ -36,6 +36,7 @@ use super::node::Event;
 use super::runs::Runs;
 use super::status::{MemberStatus, Status, TO_BE_PROMOTED, role_name};
 use crate::command::Operation;
+use crate::limit_kind::LimitKind;
 use crate::registry::ClusterId;
 use crate::replica::{Outcome, Query, Request};
 
@@ -357,7 +358,11 @@ impl Admin {
     async fn backup(&self) -> Reply {
         // For all servers in this process, since they share its memory.
         static PERMITS: Semaphore = Semaphore::const_new(1);
-        let Ok(permit) = PERMITS.try_acquire() else { return plain(503, "a backup is being taken") };
+        let Ok(permit) = PERMITS.try_acquire() else {
+            let error = "a backup is being taken";
+            self.metrics.limits.note(LimitKind::Backups, error);
+            return plain(503, error);
+        };
         // Only a leader can tell that nothing is missing.
         let read = Request::Read { query: Query::Size, mode: ReadMode::ReadIndex };
         let outcome = self.ask(read).await;

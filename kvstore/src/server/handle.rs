@@ -148,8 +148,9 @@ impl Server {
         let mut replica = Replica::new(&config, settings.snapshots, recovered, store.reader(), Time(0), rng)
             .map_err(|error| format!("{directory}: {error}"))?;
         let election = Duration::from_millis(settings.timeouts.election_ms.1);
-        if settings.forward {
-            replica.forward_tasks(u64::from_le_bytes(nonce()?), election, LONGEST_ANSWER);
+        replica.forward_tasks(u64::from_le_bytes(nonce()?), election, LONGEST_ANSWER);
+        if !settings.forward {
+            replica.forward_only_reads();
         }
 
         let (leadership, leadership_seen) = watch::channel(Leadership { is_leader: false, leader: None });

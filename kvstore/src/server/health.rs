@@ -12,8 +12,8 @@ use super::handshake::WITH_SCRIPTS;
 use super::link::{Links, Outgoing};
 use super::metrics::Metrics;
 use super::node::now;
-use super::overload::SESSION_DROPPED;
 use crate::bytes::Bytes;
+use crate::limit_kind::LimitKind;
 use crate::replica::Clock;
 use crate::storage::DirectoryReader;
 
@@ -122,7 +122,9 @@ impl Health {
         self.check_room(replica, &links.metrics);
         self.check_passwords(links);
         let before = std::mem::replace(&mut self.dropped_sessions, replica.machine().dropped_sessions());
-        links.metrics.limits.note_times(SESSION_DROPPED, self.dropped_sessions.saturating_sub(before));
+        let (limits, dropped) = (&links.metrics.limits, self.dropped_sessions.saturating_sub(before));
+        limits.note_times(LimitKind::Sessions, "a session is closed, since too many are open", dropped);
+        limits.note_all(&replica.take_reached_limits());
     }
 
     fn check_passwords(&mut self, links: &Links) {

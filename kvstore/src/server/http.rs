@@ -36,21 +36,23 @@ impl Head {
         self.target.split('?').next().unwrap_or_default()
     }
 
-    /// Reads one head. Bytes that came with it are dropped: a client sends its next request after the reply.
+    /// Reads one head. Bytes that came with it are dropped: a client sends its next request after the reply. Returns
+    /// `None` if the connection ends before the first byte.
     ///
     /// # Errors
     /// Says what is wrong with the request or the connection.
-    pub(super) async fn read(stream: &mut Stream) -> Result<Self, String> {
+    pub(super) async fn read(stream: &mut Stream) -> Result<Option<Self>, String> {
         let mut bytes = Vec::new();
         let mut piece = [0; 1024];
         loop {
-            let count = stream.read(&mut piece).await.map_err(|error| error.to_string())?;
-            if count == 0 {
-                return Err("it ended in the middle".to_owned());
-            }
+            let count = match stream.read(&mut piece).await {
+                Ok(0) | Err(_) if bytes.is_empty() => return Ok(None),
+                Ok(0) => return Err("it ended in the middle".to_owned()),
+                read => read.map_err(|error| error.to_string())?,
+            };
             bytes.extend_from_slice(&piece[..count]);
             if let Some(head) = Self::parse(&bytes)? {
-                return Ok(head);
+                return Ok(Some(head));
             }
             if bytes.len() >= LONGEST_HEAD {
                 return Err("the head is too long".to_owned());

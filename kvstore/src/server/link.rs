@@ -20,13 +20,13 @@ use super::keepalive;
 use super::metrics::Metrics;
 use super::node::Event;
 use super::objections::{describe, reason_to_stop};
-use super::overload;
 use super::peer_secret::{self, Chosen, PeerSecret};
 use super::peers::{Closed, SLOWEST_GREETING, TLS_MISMATCH, read_frame};
 use super::ports::resolve;
 use super::security::Security;
 use super::transport::{Stream, send};
 use crate::bytes::Bytes;
+use crate::limit_kind::LimitKind;
 
 /// The most messages that wait for one peer: more are dropped, as on any bad network.
 const QUEUE: usize = 4_096;
@@ -126,7 +126,7 @@ impl Links {
     pub(super) fn send(&mut self, to: NodeId, message: Outgoing) {
         if !self.open(to).push(message) {
             self.metrics.messages_dropped.add(1);
-            self.metrics.limits.note(overload::PEER_QUEUE);
+            self.metrics.limits.note(LimitKind::PeerQueue, "a message is dropped, since too many wait for its peer");
         }
     }
 

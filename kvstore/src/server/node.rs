@@ -257,7 +257,7 @@ impl Node {
             for output in outputs.drain(..) {
                 self.carry_out(output);
             }
-            for notice in self.replica.take_notices() {
+            for notice in self.replica.take_typed_notices() {
                 match notice {
                     Notice::Replied { id, replies } => self.answer(id, Completion::Replied(replies)),
                     Notice::Send { to, message } => self.links.send(to, Outgoing::Forwarded(message)),

@@ -20,12 +20,12 @@ use super::handshake::{OperatorNonce, Secret};
 use super::http::{Head, Reply};
 use super::link::nonce;
 use super::metrics::Metrics;
-use super::overload::TOO_MANY_OPERATORS;
 use super::permission::{self, Credential, Permission};
 use super::places::{Overflow, Place, Places};
 use super::ports::Port;
 use super::security::Security;
 use super::transport::Stream;
+use crate::limit_kind::LimitKind;
 use crate::replica::{Outcome, Query, Request};
 
 /// How long a connection may take for its request, if others wait for its place.
@@ -59,6 +59,8 @@ enum Entry {
     Refused(Reply),
     /// The caller got a challenge as its reply, and sent nothing more.
     Unproved,
+    /// The caller has hung up without a request, as a load balancer does that checks the port.
+    HungUp,
 }
 
 impl Operators {
@@ -67,7 +69,8 @@ impl Operators {
         let (listener, mut places) = (port.listener().await, Places::new(count, GRACE));
         let (security, metrics) = (self.security.clone(), self.metrics.clone());
         let encode = |reason: &str| Reply::plain(503, reason).encode();
-        let overflow = Overflow { reason: TOO_MANY_OPERATORS, encode, security, metrics };
+        let reason = "max number of connections of operators reached";
+        let overflow = Overflow { limit: LimitKind::Operators, reason, encode, security, metrics };
         // Commands may take long, and must leave places for probes.
         let commands = Arc::new(Semaphore::new(count * 3 / 4));
         loop {
@@ -88,13 +91,13 @@ impl Operators {
             }
             None
         };
-        let displaced = || Some(Entry::Refused(Reply::plain(408, "others came while this request was not complete")));
+        let displaced = || Some(Entry::Refused(self.too_many(408, "others came while this request was not complete")));
         let entry = place.admit_after(entering).await.unwrap_or_else(displaced);
         let (Some(entry), Some(mut stream)) = (entry, stream) else { return };
         let (reply, has_body) = match entry {
             Entry::Request(head, admin) if head.method == "POST" => match commands.try_acquire() {
                 Ok(_permit) => (admin.carry_out(&head.target, from).await, true),
-                Err(_) => (Reply::plain(503, "too many commands wait for their outcome"), true),
+                Err(_) => (self.too_many(503, "too many commands wait for their outcome"), true),
             },
             Entry::Request(head, admin) => (admin.show(head.path()).await, head.method == "GET"),
             Entry::Probed(reply, has_body) => (reply, has_body),
@@ -102,13 +105,16 @@ impl Operators {
                 self.note_refusal(from, &reply.line());
                 (reply, true)
             }
+            Entry::HungUp => return,
             Entry::Unproved => return self.note_refusal(from, "it does not prove that it knows the secret"),
         };
-        if reply.status >= 400 {
-            self.metrics.limits.note(&reply.line());
-        }
         // The caller may be gone.
         let _ = reply.finish(has_body, &mut stream).await;
+    }
+
+    fn too_many(&self, status: u16, error: &str) -> Reply {
+        self.metrics.limits.note(LimitKind::Operators, error);
+        Reply::plain(status, error)
     }
 
     fn note_refusal(&self, from: SocketAddr, reason: &str) {
@@ -118,7 +124,7 @@ impl Operators {
 
     async fn receive(&self, stream: &mut Stream, from: SocketAddr) -> Entry {
         let receiving = async {
-            let head = read_head(stream, SLOWEST).await?;
+            let Some(head) = read_head(stream, SLOWEST).await? else { return Ok(Entry::HungUp) };
             match (&*head.method, head.path()) {
                 ("POST", _) => self.check_command(head, stream, from).await,
                 (method, "/healthz") => Ok(Entry::Probed(Reply::plain(200, "ok"), method == "GET")),
@@ -149,7 +155,7 @@ impl Operators {
         let challenge = format!("www-authenticate: {}", nonce.to_header());
         let sent = credential.missing().write_with(&challenge, stream).await;
         sent.map_err(|error| Reply::plain(400, error.to_string()))?;
-        let Ok(head) = read_head(stream, SLOWEST_PROOF).await else { return Ok(Entry::Unproved) };
+        let Ok(Some(head)) = read_head(stream, SLOWEST_PROOF).await else { return Ok(Entry::Unproved) };
         if head.method == "POST" {
             permission::check_proof(&head, credential, &nonce)?;
         }
@@ -175,9 +181,9 @@ impl Operators {
 }
 
 /// Reads a request to show something or to carry out a command.
-async fn read_head(stream: &mut Stream, within: Duration) -> Result<Head, Reply> {
+async fn read_head(stream: &mut Stream, within: Duration) -> Result<Option<Head>, Reply> {
     match timeout(within, Head::read(stream)).await {
-        Ok(Ok(head)) if matches!(&*head.method, "GET" | "HEAD" | "POST") => Ok(head),
+        Ok(Ok(head)) if head.as_ref().is_none_or(|head| matches!(&*head.method, "GET" | "HEAD" | "POST")) => Ok(head),
         Ok(Ok(_)) => Err(Reply::plain(404, "use GET, HEAD or POST")),
         Ok(Err(reason)) => Err(Reply::plain(400, reason)),
         Err(_) => Err(Reply::plain(408, "too slow")),

@@ -20,13 +20,13 @@ use super::link::nonce;
 use super::metrics::Metrics;
 use super::node::{Event, since_1970};
 use super::objections::{describe, reason_to_stop};
-use super::overload::TOO_MANY_PEERS;
 use super::peer_secret::PeerSecret;
 use super::places::{Overflow, Place, Places};
 use super::ports::Port;
 use super::runs::{OpenRun, Runs};
 use super::security::Security;
 use super::transport::{Stream, send};
+use crate::limit_kind::LimitKind;
 use crate::registry::{Identity, Objection};
 
 /// How long a connection may take for its handshake, if others wait for its place.
@@ -84,7 +84,8 @@ impl Peers {
     pub(super) async fn listen(self, port: Port, count: usize) {
         let (listener, mut places) = (port.listener().await, Places::new(count, GRACE));
         let (security, metrics) = (self.security.clone(), self.metrics.clone());
-        let overflow = Overflow { reason: TOO_MANY_PEERS, encode: |_| Vec::new(), security, metrics };
+        let reason = "max number of connections of peers reached";
+        let overflow = Overflow { limit: LimitKind::Peers, reason, encode: |_| Vec::new(), security, metrics };
         let last_warning = Arc::new(Mutex::new(None));
         loop {
             let (socket, address, place) = places.accept(&listener, &overflow).await;

@@ -18,9 +18,9 @@ use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tracing::warn;
 
 use super::metrics::Metrics;
-use super::overload::CANNOT_ACCEPT;
 use super::security::Security;
 use super::transport::{LINGER, Stream, close_with};
+use crate::limit_kind::LimitKind;
 
 /// The pause after a failed `accept`.
 const PAUSE: Duration = Duration::from_millis(100);
@@ -33,6 +33,7 @@ const REFUSAL_WAIT: Duration = Duration::from_millis(30);
 
 /// What becomes of connections that get no place.
 pub(super) struct Overflow {
+    pub(super) limit: LimitKind,
     pub(super) reason: &'static str,
     /// Puts the reason into the port's protocol.
     pub(super) encode: fn(&str) -> Vec<u8>,
@@ -98,15 +99,15 @@ impl Places {
                 },
                 Err(error) => {
                     warn!(%error, port = listener.local_addr().ok().map(|at| at.port()), "cannot accept a connection");
-                    overflow.metrics.limits.note(CANNOT_ACCEPT);
+                    overflow.metrics.limits.note(LimitKind::OpenFiles, "the system refuses to accept a connection");
                     sleep(PAUSE).await;
                 }
             }
         }
     }
 
-    async fn refuse(&mut self, socket: TcpStream, Overflow { reason, encode, security, metrics }: &Overflow) {
-        metrics.limits.note(reason);
+    async fn refuse(&mut self, socket: TcpStream, Overflow { limit, reason, encode, security, metrics }: &Overflow) {
+        metrics.limits.note(*limit, reason);
         metrics.connections_refused.add(1);
         let (words, security) = (encode(reason), security.clone());
         if security.tls().is_none() {

@@ -9,6 +9,7 @@ use bytes::{Buf, Bytes, BytesMut};
 use redis_protocol::resp2::types::BytesFrame;
 
 use crate::command::LONGEST_VALUE;
+use crate::limit_kind::LimitKind;
 use crate::transaction::integer;
 
 /// The most arguments of one command.
@@ -33,6 +34,16 @@ pub enum Refusal {
     NoCommand(&'static str),
     /// The command exceeds a limit.
     TooLarge(&'static str),
+}
+
+impl Refusal {
+    pub(super) fn limit(&self) -> Option<LimitKind> {
+        match self {
+            Self::NoCommand(_) => None,
+            Self::TooLarge(_) if *self == LONG_ARGUMENT => Some(LimitKind::ValueSize),
+            Self::TooLarge(_) => Some(LimitKind::CommandSize),
+        }
+    }
 }
 
 impl fmt::Display for Refusal {

@@ -88,12 +88,14 @@ impl Stream {
             true => timeout(SLOWEST_HANDSHAKE, socket.peek(&mut first)).await.map_err(|_| Rejected::too_slow())?,
             false => socket.peek(&mut first).await,
         };
+        let has_hung_up =
+            peeked.map_or_else(|error| error.kind() == io::ErrorKind::ConnectionReset, |count| count == 0);
         // The certificate may have been replaced meanwhile.
         match (first == [TLS_HANDSHAKE], security.tls()) {
             (true, Some(tls)) => Self::accept_tls(socket, &tls).await,
             (true, None) => Err(Rejected::mismatch(socket, "this is TLS, and the server has no --tls-cert-file")),
             // A load balancer that only checks the port hangs up without a byte. That is not worth a warning.
-            (false, _) if !needs_tls || matches!(peeked, Ok(0)) => Ok(Self::Plain(socket)),
+            (false, _) if !needs_tls || has_hung_up => Ok(Self::Plain(socket)),
             (false, _) => Err(Rejected::mismatch(socket, NEEDS_TLS)),
         }
     }

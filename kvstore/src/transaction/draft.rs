@@ -1,13 +1,17 @@
 //! Runs commands on a private copy of the keys, and makes a transaction of their writes. That transaction takes effect only if
 //! the commands would still find what they found in the copy.
+//!
+//! The log applies the writes at a later time, so they are put into a form whose effect does not depend on the time.
+
+use std::ops::Range;
 
 use imbl::OrdSet;
 
 use super::guard::{Claim, digest};
-use super::{Call, Context, Guard, Listing, Reply, Totals, Transaction, Watch, expiry};
+use super::{Call, Context, Guard, Listing, Reply, Totals, Transaction, US_PER_MS, Watch, expiry};
 use crate::bytes::Bytes;
 use crate::limits::Limit;
-use crate::machine::keyspace::Keyspace;
+use crate::machine::keyspace::{Keyspace, NEVER};
 
 /// The limits on the log entry: the bytes of the keys that were used and of the writes, and their number of words.
 const LARGEST: (Limit, Limit) =
@@ -16,6 +20,7 @@ const LARGEST: (Limit, Limit) =
 const MOST_GROWTH: Limit = Limit::new("limit_of_script_data", 64 << 20, 30);
 
 /// A transaction in the making.
+#[derive(Clone, Debug)]
 pub struct Draft {
     /// The keys as the log has them.
     original: Keyspace,
@@ -25,19 +30,27 @@ pub struct Draft {
     used: OrdSet<Bytes>,
     /// The commands that have changed something.
     writes: Vec<Call>,
+    /// The deadlines that writes have given as absolute times.
+    absolute_ms: OrdSet<u64>,
     guard: Guard,
     /// What counts against [`LARGEST`].
     size: (usize, usize),
     /// The copy was made by a log entry, so its time is the log's. Otherwise it is that of this server's clock.
     is_from_log: bool,
+    /// The microseconds for further scripts, and that of the current one once it has asked.
+    microseconds: Range<u64>,
+    microsecond: Option<u64>,
 }
 
-/// The state of a draft's writes, for [`Draft::undo`].
+/// The state of a draft, for [`Draft::undo`] and [`Draft::forget`].
 #[cfg(feature = "server")]
 pub(crate) struct Savepoint {
     keys: Keyspace,
     writes: usize,
-    replies: Option<u64>,
+    guard: Guard,
+    used: OrdSet<Bytes>,
+    totals: Totals,
+    size: (usize, usize),
 }
 
 /// Why a draft cannot go on.
@@ -45,7 +58,7 @@ pub(crate) struct Savepoint {
 #[non_exhaustive]
 pub enum Halt {
     /// A key may have expired, or the time is asked for. Only the log has a time on which all servers agree, so the keys must be
-    /// read through it.
+    /// read through it. Or the copy is from the log, and has no microsecond left for this script.
     Overdue,
     /// The log entry or the data would be too large.
     TooLarge,
@@ -55,18 +68,36 @@ fn list_all() -> Vec<Call> {
     Call::new(b"keys", vec!["*".into()]).into_iter().collect()
 }
 
+/// A listing whose `COUNT` asks for a microsecond for each script. Older servers apply it as any other.
+fn list_for(scripts: usize) -> Vec<Call> {
+    let count = scripts.max(1).to_string();
+    Call::new(b"scan", ["0", "count", &count].map(Bytes::from).into()).into_iter().collect()
+}
+
 impl Draft {
     /// A read whose reply is a copy of all keys.
     pub fn read() -> Transaction {
         Transaction::new(Vec::new(), list_all())
     }
 
+    pub(super) fn read_through_log(owner: u64, scripts: usize) -> Transaction {
+        Transaction::new(Vec::new(), list_for(scripts)).with_guard(Guard { owner, ..Guard::default() })
+    }
+
     /// Like [`read`](Self::read), but through the log, and with a claim on the keys that this draft has used.
     pub fn claim(&self, owner: u64, duration_ms: u64) -> Transaction {
-        let mut calls = list_all();
+        self.claim_for(owner, duration_ms, 1)
+    }
+
+    pub(super) fn claim_for(&self, owner: u64, duration_ms: u64, scripts: usize) -> Transaction {
+        let mut calls = list_for(scripts);
         calls.extend(Call::new(b"exists", self.used.iter().cloned().collect()));
-        let claim = Some(Claim { duration_ms, is_for_all_keys: self.guard.revision.is_some() });
+        let claim = Some(self.claim_lasting(duration_ms));
         Transaction::new(Vec::new(), calls).with_guard(Guard { owner, claim, ..Guard::default() })
+    }
+
+    pub(super) fn claim_lasting(&self, duration_ms: u64) -> Claim {
+        Claim { duration_ms, is_for_all_keys: self.guard.revision.is_some() }
     }
 
     /// Ends the claim of `owner` without a write.
@@ -83,7 +114,19 @@ impl Draft {
             keys.advance(copy.clock_ms);
         }
         let (totals, guard) = (Totals::since(&keys), Guard::default());
-        Some(Self { original, keys, totals, used: OrdSet::new(), writes: Vec::new(), guard, size: (0, 0), is_from_log })
+        Some(Self {
+            original,
+            keys,
+            totals,
+            used: OrdSet::new(),
+            writes: Vec::new(),
+            absolute_ms: OrdSet::new(),
+            guard,
+            size: (0, 0),
+            is_from_log,
+            microseconds: copy.microseconds,
+            microsecond: None,
+        })
     }
 
     /// The time for a script, in milliseconds since 1970.
@@ -93,6 +136,19 @@ impl Draft {
 
     fn now_ms(&self) -> u64 {
         self.keys.now_ms()
+    }
+
+    /// The time for the current script, in microseconds since 1970. No other script gets the same, on any server.
+    pub fn time_us(&mut self) -> Result<u64, Halt> {
+        let start_us = self.time_ms()?.saturating_mul(US_PER_MS);
+        self.microsecond = self.microsecond.or_else(|| self.microseconds.next());
+        Ok(start_us.saturating_add(self.microsecond.ok_or(Halt::Overdue)?))
+    }
+
+    /// The next script begins, and gets a later time.
+    #[cfg(feature = "server")]
+    pub(crate) fn begin_script(&mut self) {
+        self.microsecond = None;
     }
 
     /// Takes over a key that the client watches. Returns whether it is unchanged.
@@ -106,8 +162,14 @@ impl Draft {
     ///
     /// `KEYS` and `SCAN` report their work to `may_spend`. If that returns false, the caller must drop the reply.
     pub fn run(&mut self, call: Call, may_spend: &dyn Fn(u64) -> bool) -> Result<Reply, Halt> {
+        self.run_typed(call, may_spend).map(Reply::into_public)
+    }
+
+    /// Like [`run`](Self::run), but the error of a limit has its kind.
+    pub(crate) fn run_typed(&mut self, call: Call, may_spend: &dyn Fn(u64) -> bool) -> Result<Reply, Halt> {
         call.keys().try_for_each(|key| self.use_key(key))?;
-        if expiry::shows_time(&call, &self.keys) {
+        let shows_time = expiry::shows_time(&call, &self.keys);
+        if shows_time {
             self.time_ms()?;
         }
         let (before, clock_ms) = ((self.keys.revision(), self.keys.len()), self.now_ms());
@@ -122,11 +184,42 @@ impl Draft {
         }
         // `FLUSHALL` also removes the keys that others set meanwhile.
         if call.writes() && (before != (self.keys.revision(), self.keys.len()) || call.keys().next().is_none()) {
-            self.grow(call.size_bytes(), 1 + call.arguments.len())?;
+            let timeless = if shows_time { self.timeless(&call) } else { None };
+            let (call, reply) = timeless.unwrap_or_else(|| (call, reply.clone()));
+            // The entry names such a key once more at its end.
+            let repeated = call.keys().filter(|key| self.absolute_deadline_ms(key).is_some());
+            self.grow(call.size_bytes() + repeated.map(|key| key.len()).sum::<usize>(), 1 + call.arguments.len())?;
             self.guard.replies = Some(digest(self.guard.replies.unwrap_or(0), &reply));
             self.writes.push(call);
         }
         Ok(reply)
+    }
+
+    /// The form for the log of a write that has just set a deadline by the current time, and its reply.
+    ///
+    /// A comparison of deadlines has been decided here, and is left out. An absolute deadline may pass before the
+    /// commit, but later writes must still find the key. So the key gets 1 ms, which outlasts the entry, and gets its
+    /// real deadline at the entry's end.
+    fn timeless(&mut self, call: &Call) -> Option<(Call, Reply)> {
+        let key = call.arguments.first()?;
+        let item = self.keys.get(key).filter(|item| item.expires_ms != NEVER)?;
+        if matches!(call.name(), "expire" | "pexpire") {
+            return Some((Call { command: call.command, arguments: call.arguments[..2].to_vec() }, Reply::Integer(1)));
+        }
+        self.absolute_ms.insert(item.expires_ms);
+        Some(match call.name() {
+            "set" => (Call::new(b"psetex", vec![key.clone(), "1".into(), item.value.clone()]).ok()?, Reply::OK),
+            _ => (Call::new(b"pexpire", vec![key.clone(), "1".into()]).ok()?, Reply::Integer(1)),
+        })
+    }
+
+    /// The deadline of a key that this draft has written, if it was given as an absolute time.
+    fn absolute_deadline_ms(&self, key: &[u8]) -> Option<u64> {
+        if self.absolute_ms.is_empty() {
+            return None;
+        }
+        let item = self.keys.get(key).filter(|item| item.revision > self.original.revision())?;
+        self.absolute_ms.contains(&item.expires_ms).then_some(item.expires_ms)
     }
 
     /// A listing stays true while no key is set, and the listed ones remain.
@@ -177,14 +270,34 @@ impl Draft {
 
     #[cfg(feature = "server")]
     pub(crate) fn savepoint(&self) -> Savepoint {
-        Savepoint { keys: self.keys.clone(), writes: self.writes.len(), replies: self.guard.replies }
+        Savepoint {
+            keys: self.keys.clone(),
+            writes: self.writes.len(),
+            guard: self.guard.clone(),
+            used: self.used.clone(),
+            totals: self.totals,
+            size: self.size,
+        }
     }
 
     /// Takes back the writes since `savepoint`. The reads stay guarded, since they led here.
     #[cfg(feature = "server")]
     pub(crate) fn undo(&mut self, savepoint: Savepoint) {
-        (self.keys, self.guard.replies) = (savepoint.keys, savepoint.replies);
+        (self.keys, self.guard.replies) = (savepoint.keys, savepoint.guard.replies);
         self.writes.truncate(savepoint.writes);
+    }
+
+    /// Takes back the writes and the reads since `savepoint`.
+    #[cfg(feature = "server")]
+    pub(crate) fn forget(&mut self, Savepoint { keys, writes, guard, used, totals, size }: Savepoint) {
+        (self.keys, self.guard, self.used, self.totals, self.size) = (keys, guard, used, totals, size);
+        self.writes.truncate(writes);
+    }
+
+    /// Whether a claim would cover more keys than at `savepoint`.
+    #[cfg(feature = "server")]
+    pub(crate) fn has_used_more_than(&self, savepoint: &Savepoint) -> bool {
+        (self.used.len(), self.guard.revision) != (savepoint.used.len(), savepoint.guard.revision)
     }
 
     /// Whether it is far from all limits on a transaction, so that none can have taken effect.
@@ -205,8 +318,29 @@ impl Draft {
         !self.writes.is_empty()
     }
 
+    /// Whether the copy of `later` has all that commands have found in this one.
+    pub(super) fn holds_in(&self, later: &Self) -> bool {
+        self.guard.holds_for(&later.original)
+            && !self.guarded_writes(0).watches.iter().any(|watch| watch.has_changed(&later.original))
+    }
+
     /// The transaction of the writes. It ends the claim of `owner`.
     pub fn commit(&self, owner: u64) -> Transaction {
+        let set_deadline = |key: &Bytes| {
+            let deadline_ms = self.absolute_deadline_ms(key)?.to_string();
+            Call::new(b"pexpireat", vec![key.clone(), deadline_ms.as_str().into()]).ok()
+        };
+        let mut commit = self.guarded_writes(owner);
+        for call in self.used.iter().filter_map(set_deadline) {
+            commit.calls.push(call);
+            if let Some(replies) = commit.guard.as_mut().and_then(|guard| guard.replies.as_mut()) {
+                *replies = digest(*replies, &Reply::Integer(1));
+            }
+        }
+        commit
+    }
+
+    fn guarded_writes(&self, owner: u64) -> Transaction {
         let revision = self.original.revision();
         let watch = |key: &Bytes| Watch { key: key.clone(), revision, existed: self.original.get(key).is_some() };
         Transaction::new(self.used.iter().map(watch).collect(), self.writes.clone())

@@ -11,7 +11,7 @@ pub(crate) struct Guard {
     pub(super) revision: Option<u64>,
     /// The number of keys, for a script that has counted them.
     pub(super) count: Option<u64>,
-    /// The [`digest`] of the replies that the script got to its writes. They may depend on the time, which has moved on since.
+    /// The [`digest`] of the replies that the script got to its writes.
     pub(super) replies: Option<u64>,
     /// A random number for the script, or 0. The transaction takes or ends the claim of this owner.
     pub(crate) owner: u64,
@@ -26,15 +26,19 @@ pub(crate) struct Claim {
 }
 
 impl Guard {
+    /// Whether a script would still list and count the same keys.
+    pub(super) fn holds_for(&self, keys: &Keyspace) -> bool {
+        self.revision.is_none_or(|revision| revision == keys.revision())
+            && self.count.is_none_or(|count| count == keys.len() as u64)
+    }
+
     /// Keeps what `run_calls` does to the keys, and returns its replies, if all conditions hold.
     pub(super) fn run(
         &self,
         keys: &mut Keyspace,
         run_calls: impl FnOnce(&mut Keyspace) -> Vec<Reply>,
     ) -> Option<Vec<Reply>> {
-        if self.revision.is_some_and(|revision| revision != keys.revision())
-            || self.count.is_some_and(|count| count != keys.len() as u64)
-        {
+        if !self.holds_for(keys) {
             return None;
         }
         let Some(expected) = self.replies else { return Some(run_calls(keys)) };

@@ -1,9 +1,12 @@
 //! `KEYS` and `SCAN`. They take a cheap copy of the keys, and the client's connection searches it: the log does not wait.
 
+use std::ops::Range;
+
 use super::numbers::integer;
 use super::pattern::matches;
 use super::{Context, Replied, Reply, option, too_many_bytes};
 use crate::bytes::Bytes;
+use crate::limit_kind::LimitKind;
 use crate::machine::keyspace::Keyspace;
 
 /// A page of a scan ends early after this many keys, or once its keys have this many bytes.
@@ -13,12 +16,16 @@ const LONGEST_PATTERN: usize = 4 << 10;
 /// About the memory that a copy of the keys takes once the next command has changed the original.
 const COPY_BYTES: usize = 16 << 10;
 
+pub(crate) const US_PER_MS: u64 = 1_000;
+
 /// A search for keys in the state of one moment.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Listing {
     pub(super) keys: Keyspace,
     /// The time of that moment. For a read outside the log, it may be later than the log's time.
     pub(super) clock_ms: u64,
+    /// The microseconds after that time which scripts on this copy may see.
+    pub(super) microseconds: Range<u64>,
     pattern: Bytes,
     /// For `SCAN`, the cursor and how many keys to look at.
     page: Option<(u64, usize)>,
@@ -48,14 +55,20 @@ pub(super) fn scan(on: &mut Context<'_>, words: &[Bytes]) -> Replied {
 
 fn listing(on: &mut Context<'_>, pattern: Bytes, page: Option<(u64, usize)>) -> Replied {
     if pattern.len() > LONGEST_PATTERN {
-        return Err(Reply::error("ERR the pattern is longer than 4 KiB"));
+        return Err(Reply::over(LimitKind::Pattern, "ERR the pattern is longer than 4 KiB"));
     }
     // The copy keeps the values alive that the transaction has made so far.
     on.totals.returned.0 += COPY_BYTES + std::mem::take(&mut on.totals.appended_bytes);
     if super::LONGEST_REPLY.is_exceeded_by(on.totals.returned.0 as u64) {
         return Err(too_many_bytes());
     }
-    Ok(Reply::Listing(Box::new(Listing { keys: on.keys.clone(), clock_ms: on.clock_ms, pattern, page })))
+    Ok(Reply::Listing(Box::new(Listing {
+        keys: on.keys.clone(),
+        clock_ms: on.clock_ms,
+        microseconds: 0..US_PER_MS,
+        pattern,
+        page,
+    })))
 }
 
 fn page(cursor: u64, keys: Vec<Bytes>) -> Reply {
@@ -63,6 +76,14 @@ fn page(cursor: u64, keys: Vec<Bytes>) -> Reply {
 }
 
 impl Listing {
+    /// Called for a copy that the log makes for scripts. Its `COUNT` is their number, and each gets one of the `free`
+    /// microseconds, as far as they go.
+    pub(crate) fn take_microseconds(&mut self, free: &mut Range<u64>) {
+        let scripts = self.page.map_or(1, |(_, count)| count as u64);
+        self.microseconds = free.start..free.end.min(free.start + scripts);
+        free.start = self.microseconds.end;
+    }
+
     /// Searches the keys, and returns the reply for the client. For `KEYS`, this reads all keys.
     #[must_use]
     pub fn compute(&self) -> Reply {

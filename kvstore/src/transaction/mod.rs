@@ -6,6 +6,7 @@
 //! The log holds commands as clients sent them. So all servers must understand them alike: a new command, or a change to what
 //! one does, needs a new version of the entry and of the peers' handshake.
 
+mod attempts;
 mod draft;
 mod expiry;
 mod guard;
@@ -22,9 +23,12 @@ mod tests;
 
 // For the simulator, which runs scripts without Lua.
 #[doc(hidden)]
+pub use attempts::Attempts;
+#[doc(hidden)]
 pub use draft::{Draft, Halt};
 pub(crate) use guard::Guard;
 pub use listing::Listing;
+pub(crate) use listing::US_PER_MS;
 pub use reply::Reply;
 use table::DataCommand;
 #[cfg(feature = "server")]
@@ -33,6 +37,7 @@ pub(crate) use {numbers::integer, pattern::matches};
 use crate::bytes::Bytes;
 use crate::codec::{Malformed, Reader, Write};
 use crate::command::{LONGEST_KEY, LONGEST_VALUE};
+use crate::limit_kind::LimitKind;
 use crate::limits::Limit;
 use crate::machine::keyspace::{Item, Keyspace};
 
@@ -56,14 +61,19 @@ impl Call {
     /// # Errors
     /// Returns the reply to an unknown command, a wrong number of arguments, or a key or value that is too long.
     pub fn new(name: &[u8], arguments: Vec<Bytes>) -> Result<Self, Reply> {
+        Self::parse(name, arguments).map_err(Reply::into_public)
+    }
+
+    /// Like [`new`](Self::new), but the error of a limit has its kind.
+    pub(crate) fn parse(name: &[u8], arguments: Vec<Bytes>) -> Result<Self, Reply> {
         let command = table::find(name).ok_or_else(|| Reply::unknown_command(name, &arguments))?;
         table::check_arity(command.name, command.arity, arguments.len())?;
         let call = Self { command, arguments };
         if command.writes && call.keys().any(|key| key.len() > LONGEST_KEY) {
-            return Err(Reply::error("ERR a key is longer than 64 KiB"));
+            return Err(Reply::over(LimitKind::KeySize, "ERR a key is longer than 64 KiB"));
         }
         if call.arguments.iter().any(|argument| argument.len() > LONGEST_VALUE) {
-            return Err(Reply::error("ERR a value is longer than 4 MiB"));
+            return Err(Reply::over(LimitKind::ValueSize, "ERR a value is longer than 4 MiB"));
         }
         Ok(call)
     }
@@ -251,7 +261,7 @@ impl Transaction {
         let watches = reader
             .list(|reader| Ok(Watch { key: reader.bytes()?, revision: reader.integer()?, existed: reader.flag()? }))?;
         let calls = reader.list(|reader| {
-            Call::new(reader.slice()?, reader.list(Reader::bytes)?).map_err(|_| Malformed::Nonsense("not a command"))
+            Call::parse(reader.slice()?, reader.list(Reader::bytes)?).map_err(|_| Malformed::Nonsense("not a command"))
         })?;
         let guard = (found == GUARDED_VERSION).then(|| Guard::decode(&mut reader).map(Box::new)).transpose()?;
         reader.end()?;
@@ -275,7 +285,7 @@ struct Context<'a> {
 }
 
 /// What the commands of one transaction have used of its limits.
-#[derive(Default)]
+#[derive(Clone, Copy, Debug, Default)]
 struct Totals {
     /// The revision before the transaction.
     first_revision: u64,
@@ -317,7 +327,10 @@ impl Context<'_> {
 }
 
 fn too_many_bytes() -> Reply {
-    Reply::error(format!("ERR the values have more than {} MiB together: ask for fewer", LONGEST_REPLY.get() >> 20))
+    Reply::over(
+        LimitKind::ReplySize,
+        format!("ERR the values have more than {} MiB together: ask for fewer", LONGEST_REPLY.get() >> 20),
+    )
 }
 
 /// An option of a command in lower case. All options are short, so a long argument is cut.

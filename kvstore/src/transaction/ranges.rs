@@ -4,6 +4,7 @@ use super::numbers::integer;
 use super::{Context, LONGEST_REPLY, Replied, Reply, too_many_bytes};
 use crate::bytes::Bytes;
 use crate::command::LONGEST_VALUE;
+use crate::limit_kind::LimitKind;
 use crate::limits::Limit;
 
 /// A write copies its value, and the log waits meanwhile. This limit for one transaction is enough for any pipeline.
@@ -47,13 +48,16 @@ fn write_at(on: &mut Context<'_>, key: &Bytes, offset: usize, part: &[u8]) -> Re
     let (end, gap) = (offset + part.len(), offset.saturating_sub(old.len()));
     let length = end.max(old.len());
     if length > LONGEST_VALUE {
-        return Err(Reply::error("ERR the value would be longer than 4 MiB"));
+        return Err(Reply::over(LimitKind::ValueSize, "ERR the value would be longer than 4 MiB"));
     }
     if MOST_COPIED.is_exceeded_by(on.totals.copied_bytes + length as u64) {
-        return Err(Reply::error("ERR the transaction appends too often to large values"));
+        return Err(Reply::over(LimitKind::TransactionWork, "ERR the transaction appends too often to large values"));
     }
     if MOST_PADDED.is_exceeded_by((on.totals.padded_bytes + gap) as u64) {
-        return Err(Reply::error("ERR the transaction fills gaps of more than 64 MiB with zeros"));
+        return Err(Reply::over(
+            LimitKind::TransactionWork,
+            "ERR the transaction fills gaps of more than 64 MiB with zeros",
+        ));
     }
     let value = [&old[..offset - gap], &vec![0; gap], part, old.get(end..).unwrap_or_default()].concat();
     on.keys.update(key, value.into());

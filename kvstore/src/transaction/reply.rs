@@ -4,6 +4,7 @@ use std::borrow::Cow;
 
 use super::Listing;
 use crate::bytes::Bytes;
+use crate::limit_kind::LimitKind;
 
 /// An error repeats at most this many bytes of a command, as in Redis.
 const QUOTED: usize = 128;
@@ -34,6 +35,9 @@ pub enum Reply {
     Map(Vec<Reply>),
     /// The reply to `KEYS` or `SCAN`, which is still to be computed.
     Listing(Box<Listing>),
+    /// The error of a limit, inside the server. Public functions return it as an [`Error`](Self::Error).
+    #[doc(hidden)]
+    OverLimit(LimitKind, String),
 }
 
 impl Reply {
@@ -47,6 +51,19 @@ impl Reply {
     /// An error. Line ends become spaces, since the text may quote a client.
     pub(crate) fn error(text: impl AsRef<str>) -> Self {
         Self::Error(text.as_ref().replace(['\r', '\n'], " "))
+    }
+
+    /// The error of a limit.
+    pub(crate) fn over(limit: LimitKind, text: impl Into<String>) -> Self {
+        Self::OverLimit(limit, text.into())
+    }
+
+    /// The reply for programs that know only one variant for errors.
+    pub(crate) fn into_public(self) -> Self {
+        match self {
+            Self::OverLimit(_, text) => Self::Error(text),
+            reply => reply,
+        }
     }
 
     pub(crate) fn bulk(text: impl AsRef<str>) -> Self {

@@ -109,7 +109,7 @@ fn a_short_transaction_cannot_keep_many_copies_of_a_large_value() {
     let mut machine = after(&format!("SET k {}", "x".repeat(4_000_000)));
     for read in ["GET k", "KEYS *"] {
         let replies = run(&mut machine, 0, &format!("APPEND k x; {read}; ").repeat(20));
-        assert_eq!(replies.iter().filter(|reply| matches!(reply, Reply::Error(_))).count(), 4, "{read}");
+        assert_eq!(replies.iter().filter(|reply| matches!(reply, Reply::OverLimit(..))).count(), 4, "{read}");
     }
 }
 
@@ -144,7 +144,7 @@ fn a_guard_comes_back_from_its_bytes() {
 
 #[test]
 fn short_commands_cannot_make_a_transaction_take_much_memory() {
-    let errors = |replies: Vec<Reply>| replies.iter().filter(|reply| matches!(reply, Reply::Error(_))).count();
+    let errors = |replies: Vec<Reply>| replies.iter().filter(|reply| matches!(reply, Reply::OverLimit(..))).count();
     let mut machine = after("");
     assert_eq!(errors(run(&mut machine, 0, "SETRANGE k 4194304 x; SETRANGE k 9223372036854775807 x")), 2);
     assert_eq!(errors(run(&mut machine, 0, &"DEL k; SETRANGE k 4000000 x; ".repeat(20))), 4);
@@ -156,7 +156,7 @@ fn a_pattern_has_at_most_4_kib() {
     for command in ["KEYS", "SCAN 0 MATCH"] {
         for (length, is_refused) in [(4_096, false), (4_097, true)] {
             let replies = run(&mut after(""), 0, &format!("{command} {}", "a".repeat(length)));
-            assert_eq!(matches!(replies[0], Reply::Error(_)), is_refused, "{command}, {length} bytes");
+            assert_eq!(matches!(replies[0], Reply::OverLimit(..)), is_refused, "{command}, {length} bytes");
         }
     }
 }

@@ -107,6 +107,7 @@ fn write_replies(kind: u64, replies: &[Reply], bytes: &mut Vec<u8>) -> Option<()
             Reply::Integer(number) => [4, number.cast_unsigned()].into_iter().for_each(|number| bytes.integer(number)),
             Reply::Nil => bytes.integer(5),
             Reply::Array(replies) => write_replies(6, replies, bytes)?,
+            // The message has no form for a listing, or for the kind of a limit.
             _ => return None,
         }
     }

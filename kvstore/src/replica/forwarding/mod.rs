@@ -32,6 +32,14 @@ impl<F: Files, R: Rng> Replica<F, R> {
         self.outbox = Some(Outbox::new(run, resend.as_nanos() as u64, timeout.as_nanos() as u64));
     }
 
+    /// Limits [`forward_tasks`](Self::forward_tasks) to reads that need the log, for its time or for a key that is due.
+    #[cfg(feature = "server")]
+    pub(crate) fn forward_only_reads(&mut self) {
+        if let Some(outbox) = &mut self.outbox {
+            outbox.takes_writes = false;
+        }
+    }
+
     /// Takes the message of a peer's [`Notice::Send`] or [`report_for`](Self::report_for). The driver vouches for `from`.
     pub fn receive_forwarded(&mut self, clock: Clock, from: NodeId, message: &[u8], outputs: &mut Vec<Output>) {
         if self.is_stopped {

@@ -9,6 +9,7 @@ use crate::bytes::Bytes;
 use crate::command::Command;
 use crate::limits::Limit;
 use crate::replica::{Completion, Notice, Outcome, Task};
+use crate::transaction::Call;
 
 /// Further tasks wait while those on their way have this many bytes. So they cannot fill the queue to the leader.
 const WINDOW_BYTES: Limit = Limit::new("limit_of_forwarded_bytes", 4 << 20, 1);
@@ -17,6 +18,8 @@ const LEAST_BYTES: usize = 4 << 10;
 
 #[derive(Clone, Debug)]
 pub(in crate::replica) struct Outbox {
+    /// Otherwise it takes only reads that need the log.
+    pub(super) takes_writes: bool,
     run: u64,
     resend_ns: u64,
     timeout_ns: u64,
@@ -55,6 +58,7 @@ impl Open {
 impl Outbox {
     pub(super) fn new(run: u64, resend_ns: u64, timeout_ns: u64) -> Self {
         Self {
+            takes_writes: true,
             run,
             resend_ns,
             timeout_ns,
@@ -68,6 +72,10 @@ impl Outbox {
             resend_at: None,
             ended: Vec::new(),
         }
+    }
+
+    pub(in crate::replica) fn takes(&self, task: &Task) -> bool {
+        self.takes_writes || matches!(task, Task::Transaction(it) if !it.calls().iter().any(Call::writes))
     }
 
     /// Adds a task for this leader and term. The next [`flush`](Self::flush) sends it.

@@ -9,6 +9,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 
 use super::operations::{OperationCall, Said};
 use super::{Clients, LONGEST_ANSWER};
+use crate::limit_kind::LimitKind;
 use crate::replica::{Completion, Outcome, Task};
 use crate::server::handshake::{WITH_SCRIPTS, WITH_TRANSACTIONS};
 use crate::server::node::Event;
@@ -119,7 +120,8 @@ impl Clients {
             Outcome::NotLeader { .. } if self.forward => no_leader(),
             Outcome::NotLeader { leader } => self.redirect(leader),
             Outcome::Again(why) => Reply::error(format!("TRYAGAIN {why}")),
-            Outcome::Refused(why) => Reply::error(format!("ERR {why}")),
+            // The connection has checked the sizes, and a leader refuses a task for nothing else.
+            Outcome::Refused(why) => Reply::over(LimitKind::Disk, format!("ERR {why}")),
             _ => unknown(),
         }
     }
@@ -144,9 +146,9 @@ fn needs_upgrade() -> Reply {
 }
 
 pub(super) fn no_leader() -> Reply {
-    Reply::error("CLUSTERDOWN no leader is known")
+    Reply::over(LimitKind::LeaderWait, "CLUSTERDOWN no leader is known")
 }
 
 pub(super) fn unknown() -> Reply {
-    Reply::error("UNKNOWN whether the command took effect is not known")
+    Reply::over(LimitKind::AnswerTime, "UNKNOWN whether the command took effect is not known")
 }

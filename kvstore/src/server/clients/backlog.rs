@@ -12,6 +12,7 @@ use tokio::sync::{Mutex, OwnedSemaphorePermit};
 
 use super::Closed;
 use super::memory::Memory;
+use crate::limit_kind::LimitKind;
 use crate::server::transport::Stream;
 
 const PIECE: usize = 64 << 10;
@@ -50,9 +51,8 @@ impl Backlog {
             return Ok(());
         }
         if self.dropped.is_some() {
-            return Err(
-                "too many commands were sent before their replies were read: the rest is not carried out".into()
-            );
+            let reason = "too many commands were sent before their replies were read: the rest is not carried out";
+            return Err(Closed::over(LimitKind::Pipeline, reason));
         }
         if matches!(self.stream.read_buf(buffer).await, Ok(1..)) { Ok(()) } else { Err(Closed::ByClient) }
     }

@@ -45,6 +45,10 @@ fn runs_script(name: &str) -> bool {
     matches!(name, "eval" | "evalsha" | "eval_ro" | "evalsha_ro")
 }
 
+fn is_read_only_script(name: &str) -> bool {
+    matches!(name, "eval_ro" | "evalsha_ro")
+}
+
 fn subcommands(name: &str) -> impl Iterator<Item = &'static str> {
     LOCAL.iter().filter_map(move |(known, _)| known.strip_prefix(name)?.strip_prefix('|'))
 }
@@ -88,7 +92,7 @@ impl LocalCall {
     }
 
     pub(super) fn is_read_only_script(&self) -> bool {
-        matches!(self.name, "eval_ro" | "evalsha_ro")
+        is_read_only_script(self.name)
     }
 
     pub(super) fn is_about_scripts(&self) -> bool {
@@ -128,10 +132,11 @@ fn keys_of(name: &[u8], arguments: &[Bytes]) -> Reply {
 }
 
 fn describe(name: &str) -> Reply {
-    let (arity, flag, keys) = match (table::find(name.as_bytes()), find(name)) {
-        (Some(command), _) => (command.arity, if command.writes { "write" } else { "readonly" }, command.keys),
-        (None, Some((_, arity))) if runs_script(name) => (arity, "movablekeys", Keys::None),
-        (None, Some((_, arity))) => (arity, "fast", Keys::None),
+    let (arity, flags, keys): (_, &[_], _) = match (table::find(name.as_bytes()), find(name)) {
+        (Some(command), _) => (command.arity, if command.writes { &["write"] } else { &["readonly"] }, command.keys),
+        (None, Some((_, arity))) if is_read_only_script(name) => (arity, &["readonly", "movablekeys"], Keys::None),
+        (None, Some((_, arity))) if runs_script(name) => (arity, &["movablekeys"], Keys::None),
+        (None, Some((_, arity))) => (arity, &["fast"], Keys::None),
         (None, None) => return Reply::Nil,
     };
     let first_last_and_step = match keys {
@@ -141,7 +146,8 @@ fn describe(name: &str) -> Reply {
         Keys::All => [1, -1, 1],
         Keys::Pairs => [1, -1, 2],
     };
-    let mut fields = vec![Reply::bulk(name), Reply::count(arity), Reply::Set(vec![Reply::status(flag)])];
+    let mut fields =
+        vec![Reply::bulk(name), Reply::count(arity), Reply::Set(flags.iter().copied().map(Reply::status).collect())];
     fields.extend(first_last_and_step.map(Reply::Integer));
     // Categories, tips, key specifications and subcommands.
     fields.resize(10, Reply::Set(Vec::new()));

@@ -1,7 +1,7 @@
 //! One client's connection: carries out its commands in their order.
 //!
 //! Commands on keys that arrive together become one transaction. The next one begins when that has ended. So a retry cannot
-//! change their order.
+//! change their order. Scripts that arrive together become one [`Sequence`], with the small commands between them.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -10,6 +10,7 @@ use bytes::Bytes as Wire;
 use tokio::sync::Semaphore;
 
 use super::backlog::Backlog;
+use super::batch::Sequence;
 use super::catalogue::LocalCall;
 use super::intake::{Intake, Received};
 use super::memory::Memory;
@@ -18,10 +19,15 @@ use super::operations::{OperationCall, Said};
 use super::profile::Profile;
 use super::relay::WayToLeader;
 use super::replies::Replies;
-use super::{AHEAD, Clients, Closed};
+use super::{AHEAD, Clients, Closed, Reason};
 use crate::bytes::Bytes;
+use crate::limit_kind::LimitKind;
+use crate::server::scripts::{Job, Step};
 use crate::server::transport::Stream;
 use crate::transaction::{Call, Reply, Transaction, Watch, table};
+
+/// A longer command between two scripts runs on its own, so that no limit of scripts applies to it.
+const SMALL_CALL: usize = 4 << 10;
 
 pub(super) struct Connection {
     server: Clients,
@@ -29,7 +35,8 @@ pub(super) struct Connection {
     intake: Intake,
     replies: Replies,
     multi: Multi,
-    /// The commands that wait to be carried out together. At most one of the two lists has any.
+    /// The commands that wait to be carried out together: `scripts` and then `calls`, or else `operations`.
+    scripts: Vec<Job>,
     calls: Vec<Call>,
     operations: Vec<OperationCall>,
     older_leader: WayToLeader,
@@ -70,6 +77,7 @@ impl Connection {
             profile,
             intake: Intake::new(backlog, memory.clone()),
             multi: Multi::default(),
+            scripts: Vec::new(),
             calls: Vec::new(),
             operations: Vec::new(),
             older_leader: WayToLeader::new(free_places),
@@ -93,13 +101,13 @@ impl Connection {
             }
             self.run_waiting().await?;
             if let Some(refusal) = refusal {
-                break refusal.to_string();
+                break refusal.into();
             }
             self.replies.flush().await?;
             self.intake.release();
             if !has_more && !is_done(self) {
                 if !self.is_authenticated() && self.intake.needs_shared_memory() {
-                    break "Protocol error: unauthenticated bulk length".to_owned();
+                    break Reason::over(LimitKind::Unauthenticated, "Protocol error: unauthenticated bulk length");
                 }
                 match self.intake.read().await {
                     Err(Closed::Refused(reason)) => break reason,
@@ -113,18 +121,27 @@ impl Connection {
     }
 
     /// Tells the client and the operator why nothing follows.
-    pub(super) async fn refuse(&mut self, reason: &str) -> Result<(), Closed> {
-        self.server.note_refusal(self.profile.address, reason);
-        self.replies.send(Reply::error(format!("ERR {reason}"))).await?;
+    pub(super) async fn refuse(&mut self, reason: &Reason) -> Result<(), Closed> {
+        self.server.note_refusal(self.profile.address, &reason.text);
+        self.replies.send(reason.to_reply()).await?;
         self.replies.finish().await
     }
 
     /// Answers a command, or adds it to those that wait.
     async fn take(&mut self, command: Received) -> Result<(), Closed> {
         let is_exec = command.as_ref().is_ok_and(|words| words[0].eq_ignore_ascii_case(b"exec"));
-        let words = command.map_err(|refusal| Reply::error(format!("ERR {refusal}")));
+        let words = command.map_err(|refusal| Reason::from(refusal).to_reply());
         let words = words.and_then(|words| self.profile.check_access(&words).map(|()| words));
         let reply = match words.and_then(|words| self.parse(words)) {
+            Ok(Parsed::Local(call)) if !self.multi.is_open() && call.is_about_scripts() => {
+                match self.server.prepare_script(&call).await {
+                    Ok(Step::Done(reply)) | Err(reply) => {
+                        self.run_waiting().await?;
+                        reply
+                    }
+                    Ok(script) => return self.add_script(script).await,
+                }
+            }
             Ok(Parsed::Local(call)) if !self.multi.is_open() || call.is_immediate() => {
                 self.run_waiting().await?;
                 return self.run_local(&call).await;
@@ -175,7 +192,7 @@ impl Connection {
         let (name, rest) = words.split_first().ok_or_else(Reply::syntax_error)?;
         let arguments: Vec<Bytes> = rest.iter().map(|word| Bytes::from(&**word)).collect();
         if table::find(name).is_some() {
-            let call = Call::new(name, arguments)?;
+            let call = Call::parse(name, arguments)?;
             self.server.check_leader(!call.writes() && self.profile.reads_here)?;
             let needs_old_entry = !self.multi.is_open() && !self.server.book.has_transactions();
             let operation = needs_old_entry.then(|| OperationCall::of_redis(&call, words)).flatten();
@@ -184,7 +201,7 @@ impl Connection {
         if !name.get(..3).is_some_and(|prefix| prefix.eq_ignore_ascii_case(b"kv.")) {
             let call = LocalCall::new(name, arguments)?;
             if call.runs_script() {
-                self.server.check_leader(call.is_read_only_script() && self.profile.reads_here)?;
+                self.server.check_leader(self.profile.reads_here)?;
             }
             return Ok(Parsed::Local(call));
         }
@@ -196,12 +213,34 @@ impl Connection {
         Ok(Parsed::Operation(call))
     }
 
+    async fn add_script(&mut self, script: Step) -> Result<(), Closed> {
+        let is_small =
+            |call: &Call| call.keys().next().is_some() && call.size_bytes() + call.arguments().len() <= SMALL_CALL;
+        // During an upgrade, the writes of scripts may be refused. The commands between them must still work.
+        if self.scripts.is_empty() || !self.calls.iter().all(is_small) || !self.server.book.has_scripts() {
+            self.run_waiting().await?;
+        }
+        let steps = self.calls.drain(..).map(Step::Call).chain([script]);
+        self.scripts.extend(steps.map(|step| Job::new(Vec::new(), vec![step])));
+        Ok(())
+    }
+
+    async fn run_scripts(&mut self) -> Result<(), Closed> {
+        let mut sequence = Sequence::new(std::mem::take(&mut self.scripts));
+        while !sequence.jobs.is_empty() {
+            let replies = self.server.answer_scripts(&mut sequence).await;
+            self.replies.send_all(replies).await?;
+        }
+        Ok(())
+    }
+
     async fn run_waiting(&mut self) -> Result<(), Closed> {
         self.run_calls().await?;
         self.run_operations().await
     }
 
     async fn run_calls(&mut self) -> Result<(), Closed> {
+        self.run_scripts().await?;
         if self.calls.is_empty() {
             return Ok(());
         }
@@ -262,7 +301,6 @@ impl Connection {
                 self.server.waits = false;
                 Ok(Reply::OK)
             }
-            _ if call.is_about_scripts() => self.server.answer_about_scripts(call).await,
             "cluster" => self.server.describe_cluster(call).await,
             "command" => Ok(call.describe_commands()),
             "info" | "config" | "time" => self.server.describe(call).await,

@@ -1,40 +1,33 @@
 //! Runs jobs with scripts, each at one moment of the log.
 //!
-//! The jobs of a [group](super::groups) run as a batch, one after the other, on a copy of the keys that is made after all have
-//! arrived. Until one of them writes, that copy is their moment. The writes go into the log as one entry, guarded by the reads of
-//! all, and the other jobs are answered once that has taken effect. After a conflict they run again, and then the leader holds
-//! back other writes to their keys (`replica/claims.rs`).
+//! The jobs of a [group](super::groups) run as a [batch](super::batch), on a copy of the keys that is made after all
+//! have arrived. After a conflict they run again, by the rules of [`Attempts`]. If a claim does not help, batches
+//! shrink, down to a single job. So jobs that work one by one also work at once.
 
 use std::collections::VecDeque;
 use std::time::Duration;
 
 use tokio::sync::{Semaphore, oneshot};
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, sleep, timeout_at};
 
 use super::Clients;
 use super::asking::unknown;
+use super::batch::{Batch, MOST_KEYS, Replies, Sequence, Waiting};
 use super::groups::{Group, Groups, Member};
-use crate::bytes::Bytes;
-use crate::replica::DISK_IS_FULL;
-use crate::server::node::now;
-use crate::server::scripts::{Budget, Job, Rerun};
-use crate::transaction::{Draft, Reply, Transaction};
+use crate::limit_kind::LimitKind;
+use crate::server::scripts::Job;
+use crate::transaction::{Attempts, Draft, Reply, Transaction};
 
 /// A job that has not taken effect after this time is refused.
 pub(super) const LONGEST_WAIT: Duration = Duration::from_secs(30);
 /// A claim lasts this much longer than twice the time of the attempt before.
 const CLAIM_MARGIN: Duration = Duration::from_millis(200);
-/// A batch begins no further job after this time.
-const LONGEST_BATCH: Duration = Duration::from_millis(30);
-/// A job finds its group by at most so many of its keys.
-const MOST_KEYS: usize = 100;
-
-/// A reply for each step of a job, or `None` if a watched key has changed.
-type Replies = Option<Vec<Reply>>;
+/// The wait for the log's time to move on, after other scripts have got all its microseconds.
+const TIME_PAUSE: Duration = Duration::from_millis(10);
 
 /// What the scripts of all connections wait for.
 pub(super) struct Queues {
-    /// The threads for jobs with [`Budget::SHORT`].
+    /// The threads for jobs with the short budget.
     pub(super) short: Semaphore,
     /// The one thread for all other jobs. So endless scripts take one processor, and delay no short script.
     pub(super) long: Semaphore,
@@ -44,89 +37,6 @@ pub(super) struct Queues {
 impl Default for Queues {
     fn default() -> Self {
         Self { short: Semaphore::new(4), long: Semaphore::new(1), groups: Groups::default() }
-    }
-}
-
-/// A job that has no answer yet.
-struct Waiting {
-    job: Job,
-    /// The keys that it is expected to use, if it may write.
-    keys: Vec<Bytes>,
-    /// It needs [`Budget::FULL`].
-    is_long: bool,
-    /// It shares no log entry with other jobs.
-    is_alone: bool,
-    waits_for_leader: bool,
-    deadline: Instant,
-    answer: oneshot::Sender<Result<Replies, Reply>>,
-}
-
-impl Member for Waiting {
-    type Kind = (bool, bool);
-
-    fn kind(&self) -> Self::Kind {
-        (self.is_long, self.waits_for_leader)
-    }
-
-    fn keys(&self) -> &[Bytes] {
-        &self.keys
-    }
-}
-
-impl Waiting {
-    fn end(self, result: Result<Replies, Reply>) {
-        // The client may be gone.
-        let _ = self.answer.send(result);
-    }
-}
-
-/// Jobs on one copy of the keys.
-struct Batch {
-    draft: Draft,
-    /// Those that are not answered, in their order. The first ones have run, and have `replies`.
-    jobs: VecDeque<Waiting>,
-    replies: Vec<Replies>,
-    /// Those that have turned out to need the thread for long jobs.
-    long: Vec<Waiting>,
-    /// A job needs a copy from the log. The draft must not be committed.
-    needs_log: bool,
-}
-
-impl Batch {
-    /// Runs as many jobs as fit into one log entry.
-    fn run(&mut self) {
-        let (end, mut is_first) = (now() + LONGEST_BATCH, true);
-        while let place = self.replies.len()
-            && let Some(next) = self.jobs.get_mut(place).filter(|next| is_first || !next.is_alone && now() < end)
-        {
-            let (savepoint, is_alone) = (self.draft.savepoint(), next.is_alone);
-            let ended = next.job.run(&mut self.draft, if next.is_long { Budget::FULL } else { Budget::SHORT });
-            if is_first && self.draft.has_writes() {
-                next.keys = next.job.keys_to_write().chain(self.draft.used_keys().cloned()).take(MOST_KEYS).collect();
-            }
-            match ended {
-                Err(Rerun::ThroughLog) => {
-                    self.needs_log = true;
-                    return;
-                }
-                Err(Rerun::WithFullBudget) => {
-                    self.draft.undo(savepoint);
-                    self.long.extend(self.jobs.remove(place));
-                }
-                // It may have met a limit only because of the jobs before it.
-                Ok(_) if !is_first && !self.draft.is_small() => return self.draft.undo(savepoint),
-                Ok(replies) if self.draft.has_writes() => self.replies.push(replies),
-                Ok(replies) => {
-                    if let Some(job) = self.jobs.pop_front() {
-                        job.end(Ok(replies));
-                    }
-                }
-            }
-            if is_alone {
-                return;
-            }
-            is_first = false;
-        }
     }
 }
 
@@ -141,7 +51,7 @@ pub(super) async fn on_thread<T: Send + 'static>(
 }
 
 fn too_many() -> Reply {
-    Reply::error("TRYAGAIN too many scripts wait to run")
+    Reply::over(LimitKind::ScriptWait, "TRYAGAIN too many scripts wait to run")
 }
 
 fn aborted() -> Reply {
@@ -150,104 +60,139 @@ fn aborted() -> Reply {
 
 /// What a group keeps from one batch to the next.
 struct Contention {
-    /// The owner of its claims.
-    owner: u64,
-    /// The draft whose keys the next batch claims, and for how long.
-    to_claim: Option<(Draft, Duration)>,
+    attempts: Attempts,
+    /// How long its next claim lasts.
+    claim_ms: u64,
     /// It has not tried to commit yet. Afterwards it joins no other group, so no job is passed on for ever.
     may_merge: bool,
 }
 
 impl Clients {
-    pub(super) async fn evaluate(&self, job: Job) -> Result<Replies, Reply> {
+    /// Ends the first job of `sequence`, and those that fit into the same batch. Returns their results.
+    pub(super) async fn evaluate(&self, sequence: &mut Sequence) -> Vec<Result<Replies, Reply>> {
+        let (count, is_read) = (sequence.jobs.len(), sequence.jobs.iter().all(Job::is_read));
         let (answer, pending) = oneshot::channel();
         self.enqueue(Waiting {
-            keys: job.keys_to_write().take(MOST_KEYS).collect(),
-            job,
+            keys: sequence.jobs.iter().flat_map(|job| job.keys(!is_read)).take(MOST_KEYS).collect(),
+            sequence: std::mem::replace(sequence, Sequence::new(Vec::new())),
+            is_read,
             is_long: false,
-            is_alone: false,
             waits_for_leader: self.waits,
             deadline: Instant::now() + LONGEST_WAIT,
             answer,
         });
-        pending.await.unwrap_or_else(|_| Err(unknown()))
+        let Ok(rest) = pending.await else { return vec![Err(unknown()); count] };
+        *sequence = rest;
+        sequence.largest_batch = sequence.largest_batch.saturating_mul(2);
+        sequence.ended.iter().for_each(|(_, reached)| self.metrics.limits.note_all(reached));
+        sequence.ended.drain(..).map(|(result, _)| result).collect()
     }
 
-    fn enqueue(&self, job: Waiting) {
-        if let Some(group) = self.scripts.queues.groups.join(job) {
+    fn enqueue(&self, member: Waiting) {
+        if let Some(group) = self.scripts.queues.groups.join(member) {
             tokio::spawn(self.clone().serve_group(group));
         }
     }
 
     async fn serve_group(self, mut group: Group<Waiting>) {
-        let owner = getrandom::u64().map_err(|error| Reply::error(format!("ERR no random number: {error}")));
-        let mut contention = owner.map(|owner| Contention { owner: owner | 1, to_claim: None, may_merge: true });
+        let begin = || match getrandom::u64() {
+            Ok(owner) => Ok(Contention { attempts: Attempts::new(owner | 1), claim_ms: 0, may_merge: true }),
+            Err(error) => Err(Reply::error(format!("ERR no random number: {error}"))),
+        };
+        let mut contention = begin();
         while group.refill() {
-            while let Some(late) = group.members.pop_front_if(|job| job.deadline <= Instant::now()) {
+            while let Some(mut late) = group.members.pop_front_if(|member| member.deadline <= Instant::now()) {
                 let text = "TRYAGAIN the script had no effect, because other clients keep changing its keys";
-                late.end(Err(Reply::error(text)));
+                late.sequence.end(Err(Reply::over(LimitKind::ScriptConflicts, text)));
+                late.hand_back();
             }
             let ended = match &mut contention {
-                Ok(_) if group.members.is_empty() => Ok(()),
+                Ok(contention) if group.members.is_empty() => {
+                    self.release(&mut contention.attempts).await;
+                    Ok(())
+                }
                 Ok(contention) => self.run_batch(&mut group, contention).await,
                 Err(error) => Err(error.clone()),
             };
             if let Err(error) = ended {
-                group.members.drain(..).for_each(|job| job.end(Err(error.clone())));
+                group.members.drain(..).for_each(|member| member.fail(&error));
+                contention = begin();
             }
         }
     }
 
-    /// Answers some of the group's members, or none. An error is the answer to all that are left.
+    /// Ends some jobs of the group's members, or none. An error is the answer to all that are left.
     async fn run_batch(&self, group: &mut Group<Waiting>, contention: &mut Contention) -> Result<(), Reply> {
-        let (started, owner) = (Instant::now(), contention.owner);
-        let claim = contention.to_claim.take().map(|(mut draft, duration)| {
-            // A key that is left out can only cause another conflict.
-            group.members.iter().flat_map(Member::keys).for_each(|key| _ = draft.use_key(key));
-            draft.claim(owner, duration.as_millis() as u64)
-        });
-        let has_claim = claim.is_some();
-        let draft = self.draft(claim).await?;
-        let Batch { draft, jobs, replies, long, needs_log } = self.run_on_thread(draft, &mut group.members).await?;
-        group.members = jobs;
-        long.into_iter().for_each(|job| self.enqueue(Waiting { is_long: true, is_alone: true, ..job }));
-        let goes_on = (needs_log || draft.has_writes()) && !(contention.may_merge && group.merge());
-        let claims_next = if !goes_on {
-            if has_claim {
-                // If this fails, the claim ends by its time.
-                let _ = self.transact(Draft::release(owner)).await;
+        let (started, Contention { attempts, claim_ms, may_merge }) = (Instant::now(), contention);
+        let draft = self.draft(&group.members, attempts, *claim_ms).await?;
+        let Batch { draft, members, uncommitted, long, has_run, is_overdue } =
+            self.run_on_thread(draft, &mut group.members).await?;
+        group.members = members;
+        long.into_iter().for_each(|member| self.enqueue(Waiting { is_long: true, ..member }));
+        let (mut has_conflict, count) = (false, uncommitted.len());
+        let has_merged = (is_overdue || count > 0) && *may_merge && group.merge();
+        if count > 0 && !has_merged {
+            *may_merge = false;
+            has_conflict = self.commit(attempts.commit(&draft, *claim_ms), &mut group.members, uncommitted).await;
+        }
+        *claim_ms = (2 * started.elapsed() + CLAIM_MARGIN).as_millis() as u64;
+        if has_conflict {
+            attempts.note_conflict(draft);
+            if attempts.has_lost_under_claim() {
+                shrink(&mut group.members, count);
             }
-            false
-        } else if needs_log {
-            true
-        } else {
-            contention.may_merge = false;
-            let has_conflict = self.commit(draft.commit(owner), &mut group.members, replies).await;
-            has_conflict || has_claim && !group.members.is_empty()
-        };
-        contention.to_claim = claims_next.then(|| (draft, 2 * started.elapsed() + CLAIM_MARGIN));
+            // This job may never commit, and must not keep the others waiting.
+            if count == 1 && attempts.has_given_up_claim() {
+                group.members.rotate_left(1);
+            }
+            return Ok(());
+        }
+        while let Some(member) = group.members.pop_front_if(|member| !member.sequence.ended.is_empty()) {
+            member.hand_back();
+        }
+        self.release(attempts).await;
+        if has_run {
+            attempts.note_progress(draft, !group.members.is_empty());
+        } else if is_overdue && draft.time_ms().is_ok() {
+            sleep(TIME_PAUSE).await;
+        }
+        if is_overdue {
+            attempts.note_overdue();
+        }
         Ok(())
     }
 
-    /// Copies the keys, with a read or with this claim.
-    async fn draft(&self, claim: Option<Transaction>) -> Result<Draft, Reply> {
-        let is_from_log = claim.is_some();
-        let no_copy = || Reply::error("TRYAGAIN the script had no effect, because the leader does not answer");
-        match self.transact(claim.unwrap_or_else(Draft::read)).await {
-            Ok(replies) => Draft::from_replies(replies, is_from_log).ok_or_else(no_copy),
-            Err(error) => Err(if error == unknown() { no_copy() } else { error }),
+    /// Copies the keys for `members`.
+    async fn draft(&self, members: &VecDeque<Waiting>, attempts: &mut Attempts, claim_ms: u64) -> Result<Draft, Reply> {
+        if let Some(to_claim) = &mut attempts.to_claim {
+            // A key that is left out can only cause another conflict.
+            members.iter().flat_map(Member::keys).for_each(|key| _ = to_claim.use_key(key));
+        }
+        let scripts = members.iter().flat_map(|member| &member.sequence.jobs).map(Job::count_scripts).sum();
+        let text = "TRYAGAIN the script had no effect, because the leader does not answer";
+        let no_copy = || Reply::over(LimitKind::AnswerTime, text);
+        match self.transact(attempts.copy(scripts, claim_ms)).await {
+            Ok(replies) => attempts.draft(replies).ok_or_else(no_copy),
+            Err(Reply::OverLimit(LimitKind::AnswerTime, _)) => Err(no_copy()),
+            Err(error) => Err(error),
         }
     }
 
-    /// Moves `jobs` into a batch and runs it. If no thread is free before the first job's deadline, ends that job instead.
-    async fn run_on_thread(&self, draft: Draft, jobs: &mut VecDeque<Waiting>) -> Result<Batch, Reply> {
-        let (first, queues) = (jobs.front().ok_or_else(aborted)?, &self.scripts.queues);
+    async fn release(&self, attempts: &mut Attempts) {
+        if let Some(release) = attempts.release() {
+            // If this fails, the claim ends by its time.
+            let _ = self.transact(release).await;
+        }
+    }
+
+    /// Moves `members` into a batch and runs it. If no thread is free before the first job's deadline, ends that job.
+    async fn run_on_thread(&self, draft: Draft, members: &mut VecDeque<Waiting>) -> Result<Batch, Reply> {
+        let (first, queues) = (members.front().ok_or_else(aborted)?, &self.scripts.queues);
         let threads = if first.is_long { &queues.long } else { &queues.short };
         let thread = timeout_at(first.deadline, threads.acquire()).await;
-        let jobs = std::mem::take(jobs);
-        let mut batch = Batch { draft, jobs, replies: Vec::new(), long: Vec::new(), needs_log: false };
+        let mut batch = Batch::new(draft, std::mem::take(members));
         if thread.is_err() {
-            batch.jobs.drain(..1).for_each(|job| job.end(Err(too_many())));
+            batch.members[0].sequence.end(Err(too_many()));
             return Ok(batch);
         }
         let run = move || {
@@ -257,18 +202,28 @@ impl Clients {
         tokio::task::spawn_blocking(run).await.map_err(|_| aborted())
     }
 
-    /// Gets the writes of the first `jobs` into the log, and gives them their `replies`. Returns `true` after a conflict.
-    async fn commit(&self, writes: Transaction, jobs: &mut VecDeque<Waiting>, replies: Vec<Replies>) -> bool {
-        let count = replies.len();
-        match self.transact(writes).await {
+    /// Gets the writes of a batch into the log, and ends its `jobs`. Returns `true` after a conflict.
+    async fn commit(&self, writes: Transaction, members: &mut VecDeque<Waiting>, jobs: Vec<(usize, Replies)>) -> bool {
+        let committed = match self.transact(writes).await {
             Ok(None) => return true,
-            Ok(Some(_)) => jobs.drain(..count).zip(replies).for_each(|(job, replies)| job.end(Ok(replies))),
-            // Those that only read or delete must still work.
-            Err(Reply::Error(text)) if count > 1 && text.contains(DISK_IS_FULL) => {
-                jobs.iter_mut().take(count).for_each(|job| job.is_alone = true);
+            Ok(Some(_)) => Ok(()),
+            // It had no effect. But jobs that only read work at a follower, and those that delete on a full disk.
+            Err(error) if jobs.len() > 1 && !matches!(error, Reply::OverLimit(LimitKind::AnswerTime, _)) => {
+                jobs.iter().for_each(|(place, _)| members[*place].sequence.largest_batch = 1);
+                return false;
             }
-            Err(error) => jobs.drain(..count).for_each(|job| job.end(Err(error.clone()))),
+            Err(error) => Err(error),
+        };
+        for (place, replies) in jobs {
+            members[place].sequence.end(committed.clone().map(|()| replies));
         }
         false
+    }
+}
+
+/// Halves the batches of `members`, after one of `count` jobs has failed.
+fn shrink(members: &mut VecDeque<Waiting>, count: usize) {
+    for Waiting { sequence, .. } in members.iter_mut().take(count) {
+        sequence.largest_batch = sequence.largest_batch.min(count.div_ceil(2));
     }
 }

@@ -14,6 +14,7 @@ use tokio::time::{Instant, timeout_at};
 use super::backlog::SharedBacklog;
 use super::memory::Memory;
 use super::{AHEAD, Closed, SLOWEST};
+use crate::limit_kind::LimitKind;
 use crate::server::resp::{HTTP, LONG_ARGUMENT, LONGEST_COMMAND, Refusal, Splitter};
 
 /// The buffer that each connection has for itself, in bytes.
@@ -100,7 +101,8 @@ impl Intake {
             // Memory is taken once for the whole command: connections that hold some and wait for more could wait for each other.
             let most = if is_last { known_end } else { LONGEST_COMMAND };
             let taken = self.memory.take_for_command(most.max(2 * OWN_BUFFER)).await;
-            self.taken = Some(taken.ok_or("the commands of other clients take all memory there is for large ones")?);
+            let reason = "the commands of other clients take all memory there is for large ones";
+            self.taken = Some(taken.ok_or_else(|| Closed::over(LimitKind::CommandMemory, reason))?);
         }
         // The end of the last argument is the end of the command: what follows finds room in the connection's own buffer.
         let wanted = if is_last { known_end } else { known_end.max(2 * self.buffer.len()) };
@@ -122,10 +124,12 @@ impl Intake {
         loop {
             let (silence, age) = (silent_since.elapsed(), begun.elapsed());
             if silence >= SLOWEST || age >= LONGEST_UPLOAD {
-                return Err("the command is too slow: it may pause for 30 seconds, and take 10 minutes".into());
+                let reason = "the command is too slow: it may pause for 30 seconds, and take 10 minutes";
+                return Err(Closed::over(LimitKind::CommandTime, reason));
             }
             if self.taken.is_some() && self.memory.is_scarce() && (silence >= IDLE || age >= SLOWEST) {
-                return Err("the command is too slow, and other clients need its memory".into());
+                let reason = "the command is too slow, and other clients need its memory";
+                return Err(Closed::over(LimitKind::CommandTime, reason));
             }
             if let Ok(read) = timeout_at(Instant::now() + IDLE, backlog.read(&mut self.buffer)).await {
                 return read;

@@ -8,6 +8,7 @@ use tokio::time::timeout;
 
 use super::SLOWEST;
 use crate::bytes::Bytes;
+use crate::limit_kind::LimitKind;
 use crate::transaction::{Listing, Reply};
 
 /// The most bytes that large commands of all clients have, from their arrival to their answer.
@@ -117,7 +118,8 @@ impl Memory {
         let Ok(Reply::Array(keys)) = reply else { return (Reply::error("ERR the server stops"), None) };
         let bytes = size_of_val(keys.as_slice());
         if bytes > UNIT && self.reply_bytes.load(Ordering::Relaxed) > MOST_REPLY_BYTES {
-            return (Reply::error("TRYAGAIN the replies to other clients take all the memory for long ones"), None);
+            let error = "TRYAGAIN the replies to other clients take all the memory for long ones";
+            return (Reply::over(LimitKind::ReplyMemory, error), None);
         }
         (Reply::Array(keys), Some(Counted::new(&self.reply_bytes, bytes)))
     }

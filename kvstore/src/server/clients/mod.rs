@@ -5,12 +5,13 @@
 //! | One client's commands, in their order | `connection.rs`, `multi.rs` |
 //! | Commands that need the replica | `asking.rs` (retries and redirects), `operations.rs` (`KV.` commands), `relay.rs` (to older leaders) |
 //! | Commands that the server answers itself | `catalogue.rs` (their table), `profile.rs` (about the connection), `about.rs` (about the server), `topology.rs` (`CLUSTER`) |
-//! | Scripts | `scripting.rs` (their commands), `groups.rs` (those with the same keys), `evaluating.rs` (batches, threads and conflicts) |
+//! | Scripts | `scripting.rs` (their commands), `groups.rs` (those with the same keys), `batch.rs` (on one copy), `evaluating.rs` (threads and conflicts) |
 //! | Bytes, and limits on memory | `intake.rs`, `backlog.rs`, `replies.rs`, `memory.rs` |
 
 mod about;
 mod asking;
 mod backlog;
+mod batch;
 mod catalogue;
 mod connection;
 mod evaluating;
@@ -47,13 +48,15 @@ pub(super) use self::scripting::Scripts;
 use super::book::Book;
 use super::metrics::Metrics;
 use super::node::{Event, Leadership};
-use super::overload::DISPLACED;
 use super::places::{Overflow, Place, Places};
 use super::ports::Port;
+use super::resp::Refusal;
 use super::runs::Runs;
 use super::security::Security;
 use super::transport::{Stream, set_keepalive};
 use crate::client::TOO_MANY_CLIENTS;
+use crate::limit_kind::LimitKind;
+use crate::transaction::Reply;
 
 /// The most commands of one client that are under way at once.
 const AHEAD: usize = 1_024;
@@ -93,12 +96,42 @@ enum Closed {
     /// The client has hung up, or has sent `QUIT`.
     ByClient,
     /// The server hangs up, for this reason.
-    Refused(String),
+    Refused(Reason),
+}
+
+/// Why the server refuses a client's command or connection.
+#[derive(Debug)]
+struct Reason {
+    limit: Option<LimitKind>,
+    text: String,
+}
+
+impl Reason {
+    fn over(limit: LimitKind, text: &str) -> Self {
+        Self { limit: Some(limit), text: text.to_owned() }
+    }
+
+    fn to_reply(&self) -> Reply {
+        let text = format!("ERR {}", self.text);
+        self.limit.map_or_else(|| Reply::error(&text), |limit| Reply::over(limit, &text))
+    }
+}
+
+impl From<Refusal> for Reason {
+    fn from(refusal: Refusal) -> Self {
+        Self { limit: refusal.limit(), text: refusal.to_string() }
+    }
+}
+
+impl Closed {
+    fn over(limit: LimitKind, text: &str) -> Self {
+        Self::Refused(Reason::over(limit, text))
+    }
 }
 
 impl From<&str> for Closed {
     fn from(reason: &str) -> Self {
-        Self::Refused(reason.to_owned())
+        Self::Refused(Reason { limit: None, text: reason.to_owned() })
     }
 }
 
@@ -112,7 +145,8 @@ impl Clients {
         }
         self.metrics.most_clients.set(count as u64);
         let (memory, security, metrics) = (Arc::new(Memory::default()), self.security.clone(), self.metrics.clone());
-        let overflow = Overflow { reason: TOO_MANY_CLIENTS, encode: encode_error, security, metrics };
+        let overflow =
+            Overflow { limit: LimitKind::Clients, reason: TOO_MANY_CLIENTS, encode: encode_error, security, metrics };
         loop {
             let (socket, address, place) = tokio::select! {
                 accepted = places.accept(&listener, &overflow) => accepted,
@@ -123,8 +157,8 @@ impl Clients {
             let (server, memory, free_places) = (self.clone(), memory.clone(), places.free());
             tokio::spawn(async move {
                 if let Err(Closed::Refused(reason)) = server.serve(socket, address, place, &memory, free_places).await {
-                    server.metrics.limits.note(&reason);
-                    server.note_refusal(address, &reason);
+                    reason.limit.inspect(|limit| server.metrics.limits.note(*limit, &reason.text));
+                    server.note_refusal(address, &reason.text);
                 }
             });
         }
@@ -162,11 +196,15 @@ impl Clients {
             }
             false => place.admit_after(entry).await,
         };
+        let displaced =
+            || Reason::over(LimitKind::Unauthenticated, "it has not authenticated, and others need its place");
         match (entered.transpose()?, &mut connection) {
             (Some(()), Some(connection)) => connection.serve_until(|_| false).await,
             // Its place is needed now, so the error is sent only if that takes no wait.
-            (None, Some(connection)) => timeout(Duration::ZERO, connection.refuse(DISPLACED)).await.unwrap_or(Ok(())),
-            (_, None) => Err(DISPLACED.into()),
+            (None, Some(connection)) => {
+                timeout(Duration::ZERO, connection.refuse(&displaced())).await.unwrap_or(Ok(()))
+            }
+            (_, None) => Err(Closed::Refused(displaced())),
         }
     }
 

@@ -5,6 +5,7 @@ use tokio::sync::OwnedSemaphorePermit;
 use super::catalogue::LocalCall;
 use super::memory::Memory;
 use crate::bytes::Bytes;
+use crate::limit_kind::LimitKind;
 use crate::server::resp::{LONGEST_COMMAND, MOST_ARGUMENTS};
 use crate::transaction::{Call, Reply, Transaction, Watch};
 
@@ -103,9 +104,10 @@ impl Multi {
         let queued = match command {
             _ if self.has_failed => Ok(()),
             Queued::Call(call) => self.make_room(call.arguments(), memory).map(|()| self.calls.push(call)),
-            Queued::Local(_) if self.local.len() == MOST_LOCAL => {
-                Err(Reply::error(format!("ERR the transaction has more than {MOST_LOCAL} commands without keys")))
-            }
+            Queued::Local(_) if self.local.len() == MOST_LOCAL => Err(Reply::over(
+                LimitKind::TransactionSize,
+                format!("ERR the transaction has more than {MOST_LOCAL} commands without keys"),
+            )),
             Queued::Local(call) => self.make_room(&call.arguments, memory).map(|()| self.local.push((position, call))),
         };
         queued.inspect_err(|_| self.fail()).err().unwrap_or(Reply::status("QUEUED"))
@@ -117,12 +119,16 @@ impl Multi {
         let bytes = self.bytes + arguments.iter().map(|argument| argument.len()).sum::<usize>();
         if words > MOST_ARGUMENTS || bytes > LONGEST_COMMAND {
             let mib = LONGEST_COMMAND >> 20;
-            return Err(Reply::error(format!(
-                "ERR the transaction has more than {mib} MiB or {MOST_ARGUMENTS} arguments"
-            )));
+            return Err(Reply::over(
+                LimitKind::TransactionSize,
+                format!("ERR the transaction has more than {mib} MiB or {MOST_ARGUMENTS} arguments"),
+            ));
         }
         if !memory.grow_for_transaction(&mut self.taken, (bytes + words * WORD_BYTES).saturating_sub(OWN_BYTES)) {
-            return Err(Reply::error("TRYAGAIN other clients' open transactions take all the memory for large ones"));
+            return Err(Reply::over(
+                LimitKind::TransactionMemory,
+                "TRYAGAIN other clients' open transactions take all the memory for large ones",
+            ));
         }
         (self.words, self.bytes) = (words, bytes);
         Ok(())

@@ -5,6 +5,7 @@ use bytes::Bytes as Wire;
 use crate::answer::Answer;
 use crate::bytes::Bytes;
 use crate::command::{Condition, Operation, Stamp};
+use crate::limit_kind::LimitKind;
 use crate::replica::Task;
 use crate::transaction::{Call, Reply, option};
 
@@ -55,6 +56,9 @@ impl OperationCall {
             }
             (verb, operands) => Task::Command(None, operation(verb, operands)?),
         };
+        if let Task::Command(_, operation) = &task {
+            operation.check_limits().map_err(|(limit, problem)| Reply::over(limit, format!("ERR {problem}")))?;
+        }
         Ok(Self { task, words, style: Style::GoProgram })
     }
 
@@ -76,7 +80,7 @@ impl OperationCall {
             (Answer::SessionExpired, _) => Reply::error("SESSIONEXPIRED the session has expired"),
             (Answer::AnsweredBefore, _) => Reply::error("ANSWEREDBEFORE the client said that it has the answer"),
             (Answer::TooManyUnanswered, _) => Reply::error("TOOMANY too many commands of the session are unanswered"),
-            (Answer::TooLong, _) => Reply::error("ERR the value would be longer than 4 MiB"),
+            (Answer::TooLong, _) => Reply::over(LimitKind::ValueSize, "ERR the value would be longer than 4 MiB"),
             (Answer::Malformed, _) => Reply::error("ERR not a command"),
             (Answer::Session(number) | Answer::Removed(number) | Answer::Length(number), _) => Reply::count(number),
             (answer, Style::Flag) => Reply::count(answer == Answer::Done),

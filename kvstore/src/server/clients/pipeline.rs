@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use super::Clients;
-use crate::replica::{DISK_IS_FULL, growth_of};
+use crate::limit_kind::LimitKind;
+use crate::replica::growth_of;
 use crate::transaction::{Call, Reply, Transaction};
 
 impl Clients {
@@ -16,7 +17,7 @@ impl Clients {
             Ok(replies) => return replies.unwrap_or_default(),
             Err(error) => error,
         };
-        let is_full = matches!(&error, Reply::Error(text) if text.contains(DISK_IS_FULL));
+        let is_full = matches!(error, Reply::OverLimit(LimitKind::Disk, _));
         let others: Vec<Call> = all.calls().iter().filter(|call| is_full && !grows(call)).cloned().collect();
         let count = others.len();
         if count == 0 {

@@ -64,7 +64,7 @@ impl Profile {
         // Redis reports an unknown command or a wrong number of arguments first.
         let arguments = rest.iter().map(|word| Bytes::from(&**word)).collect();
         if table::find(name).is_some() {
-            Call::new(name, arguments)?;
+            Call::parse(name, arguments)?;
         } else if !lowercase.starts_with("kv.") {
             LocalCall::new(name, arguments)?;
         }

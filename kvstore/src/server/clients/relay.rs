@@ -12,6 +12,7 @@ use tokio::time::timeout;
 use super::asking::{no_leader, unknown};
 use super::replies::Replies;
 use super::{Clients, Closed, LONGEST_ANSWER, SLOWEST};
+use crate::limit_kind::LimitKind;
 use crate::server::ports::resolve;
 use crate::server::transport::Stream;
 use crate::transaction::Reply;
@@ -55,7 +56,9 @@ impl WayToLeader {
             Some(way) => Some(way),
             None => {
                 let Ok(place) = self.free_places.clone().try_acquire_owned() else {
-                    return replies.send(Reply::error("TRYAGAIN this server has too many connections")).await;
+                    return replies
+                        .send(Reply::over(LimitKind::Clients, "TRYAGAIN this server has too many connections"))
+                        .await;
                 };
                 Box::pin(timeout(SLOWEST, connect(server, leader, replies, place))).await.ok().flatten()
             }

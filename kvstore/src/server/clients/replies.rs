@@ -13,6 +13,7 @@ use super::backlog::SharedBacklog;
 use super::memory::Memory;
 use super::{Closed, SLOWEST};
 use crate::bytes::Bytes;
+use crate::limit_kind::LimitKind;
 use crate::server::metrics::Metrics;
 use crate::server::transport::Stream;
 use crate::transaction::Reply;
@@ -69,8 +70,9 @@ impl Replies {
         let is_resp3 = self.speaks_resp3;
         match reply {
             Reply::Status(text) => self.line('+', text),
-            Reply::Error(text) => {
-                self.metrics.limits.note(&text);
+            Reply::Error(text) => self.line('-', text),
+            Reply::OverLimit(limit, text) => {
+                self.metrics.limits.note(limit, &text);
                 self.line('-', text);
             }
             Reply::Integer(number) => self.line(':', number),
@@ -199,7 +201,7 @@ async fn write(
             }
         }
         if active_at.elapsed() >= SLOWEST || taken_at.elapsed() >= HASTE && memory.is_scarce() {
-            return Err("it does not take its answers".into());
+            return Err(Closed::over(LimitKind::ReplyTime, "it does not take its answers"));
         }
     }
 }

@@ -5,12 +5,13 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::time::Instant;
 
 use super::Clients;
+use super::batch::Sequence;
 use super::catalogue::LocalCall;
 use super::evaluating::{LONGEST_WAIT, Queues, on_thread};
 use super::multi::Block;
 use crate::bytes::Bytes;
+use crate::limit_kind::LimitKind;
 use crate::server::metrics::Metrics;
-use crate::server::overload::SCRIPT_DROPPED;
 use crate::server::scripts::{Cache, Invocation, Job, Script, Step, check_syntax};
 use crate::transaction::{Reply, integer, option};
 
@@ -42,7 +43,8 @@ impl Scripts {
             let checked = script.clone();
             on_thread(threads, Instant::now() + LONGEST_WAIT, move || check_syntax(&checked)).await??;
             let dropped = self.cache().insert(script.clone());
-            self.metrics.limits.note_times(SCRIPT_DROPPED, dropped as u64);
+            let error = "a script is dropped from the full cache";
+            self.metrics.limits.note_times(LimitKind::ScriptCache, error, dropped as u64);
         }
         Ok(script)
     }
@@ -94,17 +96,20 @@ pub(super) fn split_keys(words: &[Bytes]) -> Result<(&[Bytes], &[Bytes]), Reply>
 }
 
 impl Clients {
-    /// Answers a command for which [`LocalCall::is_about_scripts`] is true.
-    pub(super) async fn answer_about_scripts(&self, call: &LocalCall) -> Result<Reply, Reply> {
-        match self.scripts.prepare(call).await? {
-            Step::Done(reply) => Ok(reply),
-            step => {
-                let replies = self
-                    .evaluate(Job { watches: Vec::new(), steps: vec![step], metrics: self.metrics.clone() })
-                    .await?;
-                Ok(replies.and_then(|mut replies| replies.pop()).unwrap_or(Reply::Nil))
-            }
+    /// Does all that needs no keys of a command for which [`LocalCall::is_about_scripts`] is true.
+    pub(super) async fn prepare_script(&self, call: &LocalCall) -> Result<Step, Reply> {
+        let step = self.scripts.prepare(call).await?;
+        // As in Redis, only its first line makes a script a write before it has run.
+        if matches!(&step, Step::Script(invocation) if invocation.script.declares_writes == Some(true)) {
+            self.check_leader(false)?;
         }
+        Ok(step)
+    }
+
+    /// Returns the replies to the first jobs of a pipeline, at least one. Each job is one command.
+    pub(super) async fn answer_scripts(&self, sequence: &mut Sequence) -> Vec<Reply> {
+        let only = |replies: Option<Vec<Reply>>| replies.and_then(|mut replies| replies.pop()).unwrap_or(Reply::Nil);
+        self.evaluate(sequence).await.into_iter().map(|result| result.map_or_else(|error| error, only)).collect()
     }
 
     /// Like [`transact`](Self::transact), for a block with commands about scripts. Their replies stand among those of its calls.
@@ -119,6 +124,7 @@ impl Clients {
             }
         }
         steps.extend(calls);
-        self.evaluate(Job { watches: block.transaction.watches().to_vec(), steps, metrics: self.metrics.clone() }).await
+        let mut sequence = Sequence::new(vec![Job::new(block.transaction.watches().to_vec(), steps)]);
+        self.evaluate(&mut sequence).await.pop().unwrap_or(Ok(None))
     }
 }

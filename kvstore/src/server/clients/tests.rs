@@ -10,6 +10,7 @@ use tokio::io::WriteHalf;
 use tokio::time::{Instant, timeout};
 
 use super::backlog::{Backlog, SharedBacklog};
+use super::batch::Sequence;
 use super::catalogue::LocalCall;
 use super::intake::Intake;
 use super::multi::{Multi, Queued};
@@ -20,6 +21,7 @@ use crate::bytes::Bytes;
 use crate::machine::Applied;
 use crate::registry::{DirectoryId, Registry};
 use crate::replica::{Completion, Task};
+use crate::server::scripts::Job;
 use crate::transaction::{Call, Reply, Transaction};
 
 const MIB: usize = 1 << 20;
@@ -32,7 +34,7 @@ async fn timed<T>(work: impl Future<Output = T>) -> (T, u64) {
 }
 
 fn is_error(reply: &Reply, start: &str) -> bool {
-    matches!(reply, Reply::Error(text) if text.starts_with(start))
+    matches!(reply, Reply::Error(text) | Reply::OverLimit(_, text) if text.starts_with(start))
 }
 
 fn set(value: Bytes) -> Call {
@@ -67,11 +69,74 @@ async fn a_command_without_a_result_gets_unknown_after_10_s_and_is_not_repeated(
     assert_eq!((seconds, inbox.len()), (10, 1));
 }
 
+/// Runs a pipeline of scripts that name the key `n`.
+async fn run_scripts(server: &Clients, command: &str, texts: &[&str]) -> Vec<Reply> {
+    let (mut sequence, mut replies) = (Sequence::new(Vec::new()), Vec::new());
+    for text in texts {
+        let call = LocalCall::new(command.as_bytes(), [*text, "1", "n"].map(Bytes::from).into()).expect("a command");
+        match server.prepare_script(&call).await {
+            Ok(step) => sequence.jobs.push_back(Job::new(Vec::new(), vec![step])),
+            Err(error) => return vec![error],
+        }
+    }
+    while !sequence.jobs.is_empty() {
+        replies.extend(server.answer_scripts(&mut sequence).await);
+    }
+    replies
+}
+
+/// A leader whose transactions take 100 ms. One that `conflicts` has no effect.
+fn leader_where(conflicts: fn(&Transaction) -> bool) -> Clients {
+    let ((server, mut inbox), mut machine) = (leader(), StateMachine::default());
+    tokio::spawn(async move {
+        while let Some(Event::Submitted { task: Task::Transaction(transaction), answer }) = inbox.recv().await {
+            sleep(Duration::from_millis(100)).await;
+            let entry = (!conflicts(&transaction)).then(|| transaction.encode(machine.now_ms() + 100, 0));
+            let _ = answer.send(Completion::Replied(match machine.apply_entry(1, entry.as_deref()) {
+                Applied::Replies(replies) => replies,
+                Applied::Answer(_) => None,
+            }));
+        }
+    });
+    server
+}
+
+const COUNT: &str = "return redis.call('incr', 'n')";
+
+#[tokio::test(start_paused = true)]
+async fn scripts_that_commit_only_one_by_one_do_so_in_their_order() {
+    let server = leader_where(|transaction| transaction.calls().iter().filter(|call| call.writes()).count() > 1);
+    assert_eq!(run_scripts(&server, "eval", &[COUNT; 9]).await, (1..=9).map(Reply::Integer).collect::<Vec<_>>());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_script_that_never_commits_does_not_stop_its_group() {
+    let server = leader_where(|transaction| transaction.calls().iter().any(|call| call.name() == "decr"));
+    let later = async {
+        sleep(Duration::from_millis(50)).await;
+        timed(run_scripts(&server, "eval", &[COUNT])).await
+    };
+    let (stuck, (replies, seconds)) = tokio::join!(run_scripts(&server, "eval", &["redis.call('decr', 'n')"]), later);
+    assert!(
+        is_error(&stuck[0], "TRYAGAIN") && replies == [Reply::Integer(1)] && seconds < 3,
+        "{replies:?}, {seconds} s"
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_script_that_only_reads_neither_claims_nor_watches_its_keys() {
+    let server = leader_where(|transaction| transaction.keys().any(|key| **key == *b"read"));
+    let read = "redis.call('get', 'read') return #redis.call('time')";
+    assert_eq!(run_scripts(&server, "eval_ro", &[read]).await, [Reply::Integer(2)]);
+    let pipeline = [read, COUNT, &format!("#!lua flags=no-writes\n{read}")];
+    let (replies, seconds) = timed(run_scripts(&server, "eval", &pipeline)).await;
+    assert_eq!((replies, seconds), ([2, 1, 2].map(Reply::Integer).into(), 0));
+}
+
 async fn assert_script_gets_tryagain_after_30_s(server: &Clients, words: &str) {
     let text = "return redis.call('set', 'copy', redis.call('get', 'k'))";
-    let call = LocalCall::new(b"eval", vec![text.into(), "0".into()]).expect("a command");
-    let (reply, seconds) = timed(server.answer_about_scripts(&call)).await;
-    assert!(reply.as_ref().is_err_and(|error| is_error(error, words)), "{reply:?}");
+    let (replies, seconds) = timed(run_scripts(server, "eval", &[text])).await;
+    assert!(is_error(&replies[0], words), "{replies:?}");
     assert!((30..=32).contains(&seconds), "{seconds} s");
 }
 
@@ -182,7 +247,7 @@ async fn seconds_for_upload(pause_ms: u64, others_wait: bool) -> u64 {
         ended = timed(receive) => ended,
         () = send => unreachable!(),
     };
-    assert!(matches!(&closed, Closed::Refused(reason) if reason.contains("too slow")), "{closed:?}");
+    assert!(matches!(&closed, Closed::Refused(reason) if reason.limit == Some(LimitKind::CommandTime)), "{closed:?}");
     seconds
 }
 

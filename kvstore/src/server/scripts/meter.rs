@@ -1,14 +1,10 @@
 //! The limits of scripts. Once a script has reached one, each further step fails, so `pcall` cannot keep it alive.
 
 use std::cell::{Cell, RefCell};
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use mlua::{LuaString, Value};
-
-use crate::server::metrics::Metrics;
+use crate::limit_kind::{LimitKind, Tally};
 use crate::server::node::now;
-use crate::server::overload::SEARCHED_BYTES;
 use crate::transaction::{Call, Draft, Halt, Reply};
 
 /// The most bytes in the replies of all scripts of a job.
@@ -56,7 +52,10 @@ impl Stop {
             Self::LongReply => format!("{} MiB or 100 levels in its reply", LONGEST_REPLY >> 20),
             Self::Draft(_) => "8 MiB or 250000 words in its keys and writes, or 64 MiB of new data".to_owned(),
         };
-        Reply::error(format!("ERR the script was stopped and had no effect: it exceeds the limit of {limit}"))
+        Reply::over(
+            LimitKind::ScriptWork,
+            format!("ERR the script was stopped and had no effect: it exceeds the limit of {limit}"),
+        )
     }
 }
 
@@ -67,11 +66,11 @@ pub(super) struct Meter {
     steps_left: Cell<u64>,
     reply_bytes: Cell<usize>,
     stop: RefCell<Option<Stop>>,
-    metrics: Arc<Metrics>,
+    pub(super) reached: RefCell<Tally>,
 }
 
 impl Meter {
-    pub(super) fn new(budget: Budget, metrics: Arc<Metrics>) -> Self {
+    pub(super) fn new(budget: Budget) -> Self {
         let deadline = now() + budget.time;
         Self {
             budget,
@@ -79,7 +78,7 @@ impl Meter {
             steps_left: Cell::new(budget.steps),
             reply_bytes: Cell::new(0),
             stop: RefCell::new(None),
-            metrics,
+            reached: RefCell::default(),
         }
     }
 
@@ -99,21 +98,14 @@ impl Meter {
 
     /// Runs a command, within the limits.
     pub(super) fn run(&self, draft: &mut Draft, call: Call) -> Result<Reply, Stop> {
-        let reply = draft.run(call, &|steps| self.charge(steps).is_ok());
+        let reply = draft.run_typed(call, &|steps| self.charge(steps).is_ok());
         self.check()?;
         reply.map_err(Stop::Draft)
     }
 
-    /// Called when a script gets an error as a value. Its client may never see it.
-    pub(super) fn note_caught(&self, error: &Value) -> mlua::Result<()> {
-        let text = match error {
-            Value::Table(table) => table.raw_get("err")?,
-            other => other.clone(),
-        };
-        if let Some(text) = text.as_string().map(LuaString::as_bytes) {
-            self.metrics.limits.note(&String::from_utf8_lossy(&text[..text.len().min(SEARCHED_BYTES)]));
-        }
-        Ok(())
+    /// Called before a script gets the error of a limit. For the script it is a text, which its client may never see.
+    pub(super) fn note_limit(&self, limit: LimitKind, error: &str) {
+        self.reached.borrow_mut().note(limit, error);
     }
 
     pub(super) fn charge_reply(&self, bytes: usize) -> mlua::Result<()> {

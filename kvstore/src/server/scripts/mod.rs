@@ -27,9 +27,9 @@ pub(super) use self::meter::Budget;
 use self::meter::{Meter, Stop};
 pub(super) use self::sandbox::check_syntax;
 pub(super) use self::script::Script;
-use super::metrics::Metrics;
 use crate::bytes::Bytes;
-use crate::transaction::{Call, Draft, Halt, Reply, Watch};
+use crate::limit_kind::Tally;
+use crate::transaction::{Call, Draft, Halt, Reply, US_PER_MS, Watch};
 
 /// A script with its `KEYS` and `ARGV`.
 pub(super) struct Invocation {
@@ -47,12 +47,22 @@ pub(super) enum Step {
     Done(Reply),
 }
 
-/// What runs at one moment: one script, or a `MULTI` block with scripts.
+impl Step {
+    fn may_write(&self) -> bool {
+        match self {
+            Self::Call(call) => call.writes(),
+            Self::Script(invocation) => invocation.may_write,
+            Self::Done(_) => false,
+        }
+    }
+}
+
+/// What runs at one moment: one script, a `MULTI` block with scripts, or a command between pipelined scripts.
 pub(super) struct Job {
-    pub(super) watches: Vec<Watch>,
-    pub(super) steps: Vec<Step>,
-    /// For limits whose errors a script catches.
-    pub(super) metrics: Arc<Metrics>,
+    watches: Vec<Watch>,
+    steps: Vec<Step>,
+    /// The limits whose errors its scripts have got in the last run.
+    pub(super) reached: Tally,
 }
 
 /// Why a job has to run again.
@@ -65,20 +75,34 @@ pub(super) enum Rerun {
 }
 
 impl Job {
-    /// The keys that the client has named in steps that may write. A script that names none stands for itself, by its SHA-1.
-    pub(super) fn keys_to_write(&self) -> impl Iterator<Item = Bytes> {
-        self.steps.iter().flat_map(|step| match step {
-            Step::Call(call) if call.writes() => call.keys().cloned().collect(),
-            Step::Script(Invocation { script, keys, may_write: true, .. }) => match keys.as_slice() {
+    pub(super) fn new(watches: Vec<Watch>, steps: Vec<Step>) -> Self {
+        Self { watches, steps, reached: Tally::default() }
+    }
+
+    /// Whether it is known before the run that no step writes.
+    pub(super) fn is_read(&self) -> bool {
+        !self.steps.iter().any(Step::may_write)
+    }
+
+    pub(super) fn count_scripts(&self) -> usize {
+        self.steps.iter().filter(|step| matches!(step, Step::Script(_))).count()
+    }
+
+    /// The keys that the client has named in the steps that may write, or in the others. A script that names none stands
+    /// for itself, by its SHA-1.
+    pub(super) fn keys(&self, of_writes: bool) -> impl Iterator<Item = Bytes> {
+        self.steps.iter().filter(move |step| step.may_write() == of_writes).flat_map(|step| match step {
+            Step::Call(call) => call.keys().cloned().collect(),
+            Step::Script(Invocation { script, keys, .. }) => match keys.as_slice() {
                 [] => vec![script.sha.as_str().into()],
                 keys => keys.to_vec(),
             },
-            _ => Vec::new(),
+            Step::Done(_) => Vec::new(),
         })
     }
 
     /// Returns a reply for each step, or `None` if a watched key has changed. This blocks for up to the time of `budget`.
-    pub(super) fn run(&self, draft: &mut Draft, budget: Budget) -> Result<Option<Vec<Reply>>, Rerun> {
+    pub(super) fn run(&mut self, draft: &mut Draft, budget: Budget) -> Result<Option<Vec<Reply>>, Rerun> {
         for watch in &self.watches {
             match draft.watch(watch) {
                 Ok(true) => {}
@@ -86,12 +110,19 @@ impl Job {
                 Ok(false) | Err(Halt::TooLarge) => return Ok(None),
             }
         }
-        let meter = Rc::new(Meter::new(budget, self.metrics.clone()));
+        let (meter, mut scripts) = (Rc::new(Meter::new(budget)), 0);
         let run = |step: &Step| {
             let savepoint = draft.savepoint();
             let ended = meter.begin().and_then(|()| match step {
                 Step::Call(call) => meter.run(draft, call.clone()),
-                Step::Script(invocation) => sandbox::run(invocation, draft, &meter),
+                Step::Script(invocation) => {
+                    scripts += 1;
+                    // No copy has more microseconds, so the last scripts of a huge block share one.
+                    if scripts <= US_PER_MS {
+                        draft.begin_script();
+                    }
+                    sandbox::run(invocation, draft, &meter)
+                }
                 Step::Done(reply) => Ok(reply.clone()),
             });
             ended.or_else(|stop| match stop {
@@ -105,6 +136,8 @@ impl Job {
                 }
             })
         };
-        self.steps.iter().map(run).collect::<Result<_, _>>().map(Some)
+        let replies = self.steps.iter().map(run).collect::<Result<_, _>>()?;
+        self.reached = meter.reached.take();
+        Ok(Some(replies))
     }
 }

@@ -5,6 +5,7 @@
 use std::ops::Range;
 
 use super::meter::Meter;
+use crate::limit_kind::LimitKind;
 
 /// The most repeated items and parentheses in a pattern. Each is a level of recursion.
 const DEEPEST: usize = 200;
@@ -84,7 +85,9 @@ impl<'a> Matcher<'a> {
     /// Matches all of `pattern` at the offset `at`. Without a match, the captures stay as they were.
     fn follow(&mut self, mut at: usize, mut pattern: &[u8], depth: usize) -> Ended {
         if depth > DEEPEST {
-            return Err(Failure::Pattern("pattern too complex"));
+            let error = "pattern too complex";
+            self.meter.note_limit(LimitKind::Pattern, error);
+            return Err(Failure::Pattern(error));
         }
         loop {
             self.count(1)?;

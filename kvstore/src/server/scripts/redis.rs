@@ -8,9 +8,10 @@ use super::meter::{Meter, Stop};
 use super::script::sha1;
 use super::{errors, values};
 use crate::bytes::Bytes;
+use crate::limit_kind::LimitKind;
 use crate::server::clients::{REDIS_VERSION, is_local_command};
 use crate::server::resp::LONGEST_COMMAND;
-use crate::transaction::{Call, Draft, Halt, Reply, option, table};
+use crate::transaction::{Call, Draft, Halt, Reply, integer, option, table};
 
 /// A command costs this many steps, and one more for each 64 bytes of its arguments.
 const COMMAND_STEPS: u64 = 100;
@@ -38,12 +39,11 @@ pub(super) fn library<'scope>(
                 Ok(words) => run(&mut draft.borrow_mut(), meter, may_write, words)?,
                 Err(error) => error,
             };
-            match reply {
+            if let Reply::OverLimit(limit, error) = &reply {
+                meter.note_limit(*limit, error);
+            }
+            match reply.into_public() {
                 Reply::Error(text) if raises => Err(errors::of_command(text)),
-                error @ Reply::Error(_) => {
-                    let error = values::from_reply(lua, meter, error)?;
-                    meter.note_caught(&error).map(|()| error)
-                }
                 reply => values::from_reply(lua, meter, reply),
             }
         };
@@ -72,7 +72,7 @@ fn words(arguments: &MultiValue) -> Result<Vec<Bytes>, Reply> {
     }
     if arguments.iter().filter_map(Value::as_string).map(|text| text.as_bytes().len()).sum::<usize>() > LONGEST_COMMAND
     {
-        return Err(Reply::error("ERR the command is longer than 8 MiB"));
+        return Err(Reply::over(LimitKind::CommandSize, "ERR the command is longer than 8 MiB"));
     }
     let word = |value: &Value| match (value, values::number(value)) {
         (Value::String(text), _) => Ok(Bytes::from(&*text.as_bytes())),
@@ -94,20 +94,23 @@ fn run(draft: &mut Draft, meter: &Meter, may_write: bool, mut words: Vec<Bytes>)
     if command.writes && !may_write {
         return Ok(Reply::error("ERR Write commands are not allowed from read-only scripts."));
     }
-    Call::new(&name, words).map_or_else(Ok, |call| meter.run(draft, call).map_err(|stop| meter.stop(stop)))
+    Call::parse(&name, words).map_or_else(Ok, |call| meter.run(draft, call).map_err(|stop| meter.stop(stop)))
 }
 
-fn run_without_keys(name: &str, arguments: &[Bytes], draft: &Draft) -> Result<Reply, Halt> {
+fn run_without_keys(name: &str, arguments: &[Bytes], draft: &mut Draft) -> Result<Reply, Halt> {
     Ok(match (name, arguments) {
         ("time", []) => {
-            let now_ms = draft.time_ms()?;
-            Reply::Array([now_ms / 1_000, now_ms % 1_000 * 1_000].map(|part| Reply::bulk(part.to_string())).into())
+            let now_us = draft.time_us()?;
+            Reply::Array([now_us / 1_000_000, now_us % 1_000_000].map(|part| Reply::bulk(part.to_string())).into())
         }
         ("ping", []) => Reply::status("PONG"),
         ("ping" | "echo", [text]) => Reply::Bulk(text.clone()),
         ("select", [database]) if **database == *b"0" => Reply::OK,
-        ("select", [_]) => Reply::error("ERR DB index is out of range"),
-        ("time" | "ping" | "echo" | "select", _) => wrong_count(),
+        ("select", [database]) => {
+            integer(database).err().unwrap_or_else(|| Reply::error("ERR DB index is out of range"))
+        }
+        ("ping", _) => Reply::wrong_count(name),
+        ("time" | "echo" | "select", _) => wrong_count(),
         _ if name == "watch" || is_local_command(name) => {
             Reply::error("ERR This Redis command is not allowed from script")
         }

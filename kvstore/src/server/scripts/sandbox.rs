@@ -13,6 +13,7 @@ use super::meter::{Budget, Meter, Stop};
 use super::script::LONGEST_SOURCE;
 use super::{Invocation, Script, json, redis, search, values};
 use crate::bytes::Bytes;
+use crate::limit_kind::LimitKind;
 use crate::transaction::{Draft, Reply};
 
 /// The limits are checked after this many instructions. They are few, because a single one can take many milliseconds.
@@ -118,20 +119,16 @@ fn host(lua: &Lua, meter: &Rc<Meter>) -> mlua::Result<Table> {
     let counting = meter.clone();
     host.raw_set("charge", lua.create_function(move |_, steps: f64| counting.charge(steps as u64))?)?;
     let catching = meter.clone();
-    host.raw_set(
-        "catch",
-        lua.create_function(move |lua, thrown| {
-            let caught = errors::catch(lua, &catching, thrown)?;
-            catching.note_caught(&caught).map(|()| caught)
-        })?,
-    )?;
+    host.raw_set("catch", lua.create_function(move |lua, thrown| errors::catch(lua, &catching, thrown))?)?;
     host.raw_set("fail", lua.create_function(|lua, text: String| Err::<(), _>(errors::of_library(lua, text)))?)?;
     let compiling = meter.clone();
     let load = move |lua: &Lua, (code, name): (LuaString, LuaString)| {
         let (code, name) = (code.as_bytes(), name.as_bytes());
         compiling.charge(code.len() as u64)?;
         if code.len() > LONGEST_SOURCE {
-            return Ok((None, Some(format!("the code is longer than {} KiB", LONGEST_SOURCE >> 10))));
+            let error = format!("the code is longer than {} KiB", LONGEST_SOURCE >> 10);
+            compiling.note_limit(LimitKind::ScriptSize, &error);
+            return Ok((None, Some(error)));
         }
         match compile(lua, &Reply::quote(&name).replace('\0', " "), &code) {
             Ok(function) => Ok((Some(function), None)),

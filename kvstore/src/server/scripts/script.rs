@@ -1,6 +1,7 @@
 //! The text of a script, and what its first line declares.
 
 use crate::bytes::Bytes;
+use crate::limit_kind::LimitKind;
 use crate::transaction::Reply;
 
 /// The longest text, in bytes. Nothing can interrupt the compiler, whose time grows with the square of some texts' length.
@@ -23,7 +24,10 @@ pub(super) fn sha1(bytes: &[u8]) -> String {
 impl Script {
     pub(in crate::server) fn new(text: Bytes) -> Result<Self, Reply> {
         if text.len() > LONGEST_SOURCE {
-            return Err(Reply::error(format!("ERR the script is longer than {} KiB", LONGEST_SOURCE >> 10)));
+            return Err(Reply::over(
+                LimitKind::ScriptSize,
+                format!("ERR the script is longer than {} KiB", LONGEST_SOURCE >> 10),
+            ));
         }
         let (mut start, mut declares_writes) = (0, None);
         if text.starts_with(b"#!") {

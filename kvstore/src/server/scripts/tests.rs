@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::*;
 use crate::StateMachine;
 use crate::machine::Applied;
-use crate::transaction::Transaction;
+use crate::transaction::{Attempts, Transaction};
 
 /// Small, so that the tests are quick. The time never runs out, so each case must end by its count of steps.
 const SMALL: Budget = Budget { steps: 200_000, memory_bytes: 4 << 20, time: Duration::from_secs(3_600) };
@@ -50,16 +50,17 @@ fn run_all(draft: &mut Draft, budget: Budget, texts: &[&str]) -> Result<Vec<Repl
     let step = |text: &&str| {
         Step::Script(Invocation { script: script(text), keys: Vec::new(), arguments: Vec::new(), may_write: true })
     };
-    Job { watches: Vec::new(), steps: texts.iter().map(step).collect(), metrics: Arc::default() }
-        .run(draft, budget)
-        .map(Option::unwrap_or_default)
+    Job::new(Vec::new(), texts.iter().map(step).collect()).run(draft, budget).map(Option::unwrap_or_default)
 }
 
 /// Expects the script to fail with these words, and a write before it to be undone.
 fn assert_stopped(budget: Budget, words: &str, text: &str) {
     let mut draft = draft_at(&mut after(""), 0);
     let replies = run_all(&mut draft, budget, &[&format!("redis.call('set', 'k', 1); {text}")]).expect("no other run");
-    assert!(matches!(&replies[0], Reply::Error(error) if error.contains(words)), "{text}: {replies:?}");
+    assert!(
+        matches!(&replies[0], Reply::Error(error) | Reply::OverLimit(_, error) if error.contains(words)),
+        "{text}: {replies:?}"
+    );
     assert!(!draft.has_writes(), "{text}");
 }
 
@@ -217,7 +218,7 @@ fn a_stopped_script_in_a_block_undoes_only_its_own_writes() {
     let add = "return redis.call('incr', 'n')";
     let replies =
         run_all(&mut draft, SMALL, &[add, "redis.call('incr', 'n') while true do end", add]).expect("replies");
-    assert!(matches!(replies[..], [Reply::Integer(1), Reply::Error(_), Reply::Integer(2)]), "{replies:?}");
+    assert!(matches!(replies[..], [Reply::Integer(1), Reply::OverLimit(..), Reply::Integer(2)]), "{replies:?}");
     assert!(apply(&mut machine, 0, &draft.commit(1)).is_some());
     assert_eq!(machine.get(b"n"), Some(&"2".into()));
 }
@@ -236,7 +237,7 @@ fn a_script_takes_effect_only_if_what_it_has_read_still_holds() {
         ("redis.call('keys', 'a*')", "SET another 1", false),
         ("redis.call('keys', 's*')", "", false),
         ("redis.call('dbsize')", "", false),
-        ("redis.call('set', 'n', 5, 'pxat', 1500) redis.call('incr', 'n')", "", false),
+        ("redis.call('set', 'n', 5, 'pxat', 1500) redis.call('incr', 'n')", "", true),
     ] {
         let mut machine = after("SET a 1; SET soon 1 PX 500; SET late 1 PX 9000");
         let mut draft = draft_from_log(&mut machine, 1_000);
@@ -256,6 +257,49 @@ fn time_stands_still_in_a_script_and_its_deadlines_count_from_the_commit() {
     assert_eq!(run_all(&mut draft, SMALL, &[text]), Ok(vec![expected]));
     assert!(apply(&mut machine, 1_250, &draft.commit(1)).is_some());
     assert_eq!(machine.next_expiry_ms(), Some(2_550));
+}
+
+#[test]
+fn a_late_commit_has_the_effect_that_the_script_saw() {
+    // The script runs at 1000, and commits at 2000.
+    for (lines, deadline_ms) in [
+        ("incr k; pexpireat k 1005; incr k", -2),
+        ("set k 1 pxat 1005; set k 2 keepttl", -2),
+        ("set k 1 pxat 1005; persist k", -1),
+        ("set k 1 nx get exat 3; append k 2", 3_000),
+        ("set j 1 pxat 1005; getex j pxat 4000; rename j k", 4_000),
+        ("set k 1 pxat 1005; pexpire k 50 gt", 2_050),
+        ("set k 1 px 50; pexpireat k 2010 gt", 2_010),
+        ("rename old k; pexpire k 1400 lt", 3_400),
+        ("set k 1 pxat 900; incr k", -1),
+        ("set k pxat; set k 1 ifeq pxat", -1),
+    ] {
+        let mut machine = after("SET old 1 PX 1500");
+        let mut draft = draft_from_log(&mut machine, 1_000);
+        lines.split("; ").for_each(|line| _ = draft.run(call(line), &|_| true).expect("a reply"));
+        assert!(apply(&mut machine, 2_000, &draft.commit(1)).is_some(), "{lines}");
+        assert_eq!(run_commands(&mut machine, 0, "PEXPIRETIME k"), [Reply::Integer(deadline_ms)], "{lines}");
+    }
+}
+
+#[test]
+fn each_script_gets_a_microsecond_of_its_own_also_after_a_restore() {
+    let two_of = |scripts: usize, machine: &mut StateMachine, time_ms: u64| {
+        let mut attempts = Attempts::new(1);
+        attempts.note_overdue();
+        let copy = apply(machine, time_ms, &attempts.copy(scripts, 0));
+        let text = "redis.call('time') return redis.call('time')[2] + 0";
+        run_all(&mut attempts.draft(copy).expect("a copy"), SMALL, &[text; 2])
+    };
+    let from = |first| Ok(vec![Reply::Integer(first), Reply::Integer(first + 1)]);
+    let mut machine = after("");
+    assert_eq!(two_of(5, &mut machine, 1_000), from(0));
+    let mut restored = StateMachine::restore(&machine.snapshot()).expect("a snapshot");
+    assert_eq!(two_of(995, &mut machine, 900), from(5));
+    for machine in [&mut machine, &mut restored] {
+        assert_eq!(two_of(2, machine, 1_000), Err(Rerun::ThroughLog));
+        assert_eq!(two_of(2, machine, 1_001), from(1_000));
+    }
 }
 
 #[test]

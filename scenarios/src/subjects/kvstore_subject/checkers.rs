@@ -18,6 +18,10 @@ pub(super) const BACKUPS: About =
     About { name: "backups", property: "a backup of a server's disk restores to a new cluster with the same data" };
 pub(super) const SNAPSHOT_FILES: About =
     About { name: "snapshot_files", property: "the file of a new snapshot exists when the log names it" };
+pub(super) const SCRIPT_PROGRESS: About = About {
+    name: "script_progress",
+    property: "a script commits unless one of its keys is written or expires meanwhile, however late the commit is",
+};
 
 pub(super) const ALL: &[About] = &[
     LEADER_DUTIES,
@@ -31,4 +35,5 @@ pub(super) const ALL: &[About] = &[
     REGISTRY,
     BACKUPS,
     SNAPSHOT_FILES,
+    SCRIPT_PROGRESS,
 ];

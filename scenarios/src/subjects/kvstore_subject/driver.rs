@@ -156,6 +156,11 @@ impl KvstoreServer {
         match next {
             Next::Submit(trace, task) => self.replica.submit(clock, id, trace, task, &mut self.outputs),
             Next::NoEffect => out.respond(request_id(id), Response::NoEffect),
+            Next::LostWithoutCause => {
+                let problem = "the commit of a script has failed, although none of its keys was written or has expired";
+                out.violate(checkers::SCRIPT_PROGRESS.name, problem.to_owned());
+                out.respond(request_id(id), Response::NoEffect);
+            }
             Next::Time(time, begun) => {
                 let text = time + &script_time::explain(begun, self.replica.raft());
                 self.pursue_script(clock, id, Next::Answer(text), out);

@@ -1,10 +1,12 @@
-//! Runs a script as the server runs Lua: on a copy of the keys, whose writes then go into the log with a guard. After a
-//! conflict, the script claims its keys and runs again.
+//! Runs a script as the server runs Lua: on a copy of the keys, whose writes then go into the log with a guard. The
+//! server's own [`Attempts`] decide how it goes on after a conflict.
 
-use kvstore::transaction::{Call, Draft, Reply, Transaction};
+use kvstore::transaction::{Attempts, Call, Draft, Halt, Reply, Transaction};
 
-/// A script runs again after so many conflicts, and is refused at the next. More would overload slow clusters.
-const MOST_CONFLICTS: u64 = 1;
+/// A script gets no further copy after so many transactions, and is refused. More would overload slow clusters.
+const MOST_TRANSACTIONS: u64 = 4;
+/// Stands for a time 2 ms after that of the script, so it has usually passed at the commit.
+pub(super) const SOON: &str = "soon";
 /// As in a real server, a claim is short beside an election timeout. Otherwise requests would wait beyond the end of a run.
 const CLAIM_MS: u64 = 20;
 
@@ -14,7 +16,8 @@ pub(super) struct Eval {
     trace: u64,
     /// Empty if the script only asks for the time.
     calls: Vec<Call>,
-    conflicts: u64,
+    attempts: Attempts,
+    transactions: u64,
     awaited: Awaited,
 }
 
@@ -22,8 +25,12 @@ pub(super) struct Eval {
 #[derive(Clone, Debug)]
 enum Awaited {
     Copy,
-    Commit { replies: Vec<Reply>, claim: Transaction },
-    Release { replies: Vec<Reply> },
+    Commit {
+        replies: Vec<Reply>,
+        draft: Box<Draft>,
+    },
+    /// Without replies if the script is refused.
+    Release(Option<Vec<Reply>>),
 }
 
 /// What a script needs next.
@@ -32,51 +39,86 @@ pub(super) enum Step {
     Submit(u64, Transaction),
     Answer(Vec<Reply>),
     NoEffect,
+    /// Its commit has failed, although none of its keys has changed.
+    LostWithoutCause,
 }
 
 impl Eval {
     pub(super) fn begin(trace: u64, calls: Vec<Call>) -> (Self, Step) {
-        let mut eval = Self { trace, calls, conflicts: 0, awaited: Awaited::Copy };
-        let step = eval.submit(Draft::read(), Awaited::Copy);
+        let mut eval = Self { trace, calls, attempts: Attempts::new(trace), transactions: 0, awaited: Awaited::Copy };
+        let step = eval.copy();
         (eval, step)
     }
 
     /// Takes the replies to the last transaction.
     pub(super) fn go_on(&mut self, latest: Option<Vec<Reply>>) -> Step {
         match std::mem::replace(&mut self.awaited, Awaited::Copy) {
-            Awaited::Copy => {
-                Draft::from_replies(latest, self.conflicts > 0).map_or(Step::NoEffect, |copy| self.run(copy))
+            Awaited::Copy => match self.attempts.draft(latest) {
+                Some(draft) if self.attempts.has_lost_without_cause(&draft) => Step::LostWithoutCause,
+                Some(draft) => self.run(draft),
+                None => self.end(None),
+            },
+            Awaited::Commit { draft, .. } if latest.is_none() => {
+                // Some scripts skip an attempt, since none has enough of them to get to a commit that keeps its claim.
+                if self.trace.is_multiple_of(2) {
+                    self.attempts.note_conflict((*draft).clone());
+                }
+                self.attempts.note_conflict(*draft);
+                self.copy()
             }
-            Awaited::Commit { claim, .. } if latest.is_none() => self.retry(claim),
-            Awaited::Commit { replies, .. } | Awaited::Release { replies } => Step::Answer(replies),
+            Awaited::Commit { replies, .. } => self.end(Some(replies)),
+            Awaited::Release(replies) => self.end(replies),
         }
     }
 
     fn run(&mut self, mut draft: Draft) -> Step {
         let replies: Result<Vec<_>, _> = match self.calls.as_slice() {
-            [] => draft.time_ms().map(|ms| vec![Reply::Integer(ms.cast_signed())]),
-            calls => calls.iter().map(|call| draft.run(call.clone(), &|_| true)).collect(),
+            [] => draft.time_us().map(|us| vec![Reply::Integer(us.cast_signed())]),
+            calls => calls.iter().map(|call| draft.run(with_time(call, &draft)?, &|_| true)).collect(),
         };
-        let claim = draft.claim(self.trace, CLAIM_MS);
         match replies {
-            Err(_) => self.retry(claim),
-            Ok(replies) if draft.has_writes() => {
-                self.submit(draft.commit(self.trace), Awaited::Commit { replies, claim })
+            Err(Halt::Overdue) => {
+                self.attempts.note_overdue();
+                self.copy()
             }
-            Ok(replies) if self.conflicts > 0 => self.submit(Draft::release(self.trace), Awaited::Release { replies }),
-            Ok(replies) => Step::Answer(replies),
+            Ok(replies) if draft.has_writes() => {
+                let commit = self.attempts.commit(&draft, CLAIM_MS);
+                self.submit(commit, Awaited::Commit { replies, draft: draft.into() })
+            }
+            replies => self.end(replies.ok()),
         }
     }
 
-    fn retry(&mut self, claim: Transaction) -> Step {
-        self.conflicts += 1;
-        if self.conflicts > MOST_CONFLICTS { Step::NoEffect } else { self.submit(claim, Awaited::Copy) }
+    fn copy(&mut self) -> Step {
+        if self.transactions >= MOST_TRANSACTIONS {
+            return self.end(None);
+        }
+        let copy = self.attempts.copy(1, CLAIM_MS);
+        self.submit(copy, Awaited::Copy)
+    }
+
+    fn end(&mut self, replies: Option<Vec<Reply>>) -> Step {
+        match self.attempts.release() {
+            Some(release) => self.submit(release, Awaited::Release(replies)),
+            None => replies.map_or(Step::NoEffect, Step::Answer),
+        }
     }
 
     /// Each transaction has a trace of its own. None is that of the request, since any of them may have no effect.
     fn submit(&mut self, transaction: Transaction, awaited: Awaited) -> Step {
-        let number = 2 * self.conflicts + u64::from(!matches!(awaited, Awaited::Copy));
-        self.awaited = awaited;
+        let number = self.transactions;
+        (self.transactions, self.awaited) = (number + 1, awaited);
         Step::Submit(self.trace | 1 << 62 | number << 56, transaction)
+    }
+}
+
+/// Replaces [`SOON`].
+fn with_time(call: &Call, draft: &Draft) -> Result<Call, Halt> {
+    match call.arguments() {
+        [key, time] if **time == *SOON.as_bytes() => {
+            let time = (draft.time_ms()? + 2).to_string();
+            Ok(Call::new(call.name().as_bytes(), vec![key.clone(), time.as_str().into()]).expect("as many arguments"))
+        }
+        _ => Ok(call.clone()),
     }
 }

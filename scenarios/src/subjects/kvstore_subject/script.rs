@@ -6,7 +6,7 @@ use kvstore::replica::Task;
 use kvstore::transaction::{Call, Reply, Transaction, Watch};
 use sim::{Choice, RequestId};
 
-use super::eval::{Eval, Step};
+use super::eval::{Eval, SOON, Step};
 use super::mixed::{EXEC, MIXED, NO_WATCH};
 use super::script_time::TIME;
 
@@ -28,6 +28,8 @@ pub(super) fn draw(request: RequestId, choice: &mut Choice) -> String {
     let script = match choice.below(16) {
         0 => format!("SET {key} {value}; SET {other} {value}"),
         1 | 2 => format!("PSETEX {key} {ms} {value}"),
+        // Two calls of a rate limiter in one batch.
+        3 if ms == 3 => return format!("{EVAL}INCRBY {key} 1; PEXPIREAT {key} {SOON}; INCRBY {key} 1"),
         3 => format!("INCRBY {key} 1; INCRBY {other} -1"),
         4 => format!("PEXPIRE {key} {ms}; GET {other}"),
         5 => format!("PERSIST {key}; GETDEL {other}"),
@@ -79,6 +81,8 @@ pub(super) enum Next {
     /// The answer to [`TIME`], and the last entry that was applied when it arrived.
     Time(String, u64),
     NoEffect,
+    /// See [`Step::LostWithoutCause`].
+    LostWithoutCause,
 }
 
 /// The bytes that a word of a script stands for: `@N` for so many letters, and any other word for itself.
@@ -165,6 +169,7 @@ impl Scripts {
                 begun.map_or_else(|| answer(&replies), |begun| Next::Time(text(&replies[0]), begun))
             }
             Step::NoEffect => Next::NoEffect,
+            Step::LostWithoutCause => Next::LostWithoutCause,
         }
     }
 

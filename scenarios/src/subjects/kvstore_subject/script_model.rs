@@ -71,6 +71,7 @@ impl Step {
                 (Some(value + amount), Some((value + amount, life)))
             }
             ("PEXPIRE", [ms], Some((value, _))) => (Some(1), Some((value, Life::of_ms(*ms)))),
+            ("PEXPIREAT", [], Some((value, _))) => (Some(1), Some((value, Life::Short))),
             ("PERSIST", [], Some((value, Life::Short | Life::Lasting))) => (Some(1), Some((value, Life::Endless))),
             ("SETNX" | "PEXPIRE" | "PERSIST", _, same) => (Some(0), same),
             ("PTTL", [], None) => (Some(-2), None),

@@ -1,4 +1,4 @@
-//! Scripts that ask for the time. None may see an earlier time than one that ended before it began, on any server, unless a
+//! Scripts that ask for the time. Each sees a later time than one that ended before it began, on any server, unless a
 //! leader has corrected the log's time in between.
 
 use kvstore::Bytes;
@@ -28,18 +28,23 @@ struct Clock;
 impl Model for Clock {
     type Input = String;
     type Output = String;
-    /// The last time that was seen, and an entry before it.
+    /// The earliest time that the next script may see, and an entry before the last script.
     type State = (u64, u64);
 
     fn initial(&self) -> Self::State {
         (0, 0)
     }
 
-    fn step(&self, &(last_ms, last_begun): &Self::State, _: &String, output: Option<&String>) -> Option<Self::State> {
-        let Some(output) = output else { return Some((last_ms, last_begun)) };
+    fn step(
+        &self,
+        &(earliest_us, last_begun): &Self::State,
+        _: &String,
+        output: Option<&String>,
+    ) -> Option<Self::State> {
+        let Some(output) = output else { return Some((earliest_us, last_begun)) };
         let numbers: Vec<u64> = output.split(' ').filter_map(|word| word.parse().ok()).collect();
-        let [time_ms, begun, corrected] = numbers[..] else { return None };
-        (time_ms >= last_ms || corrected > last_begun).then_some((time_ms, begun))
+        let [time_us, begun, corrected] = numbers[..] else { return None };
+        (time_us >= earliest_us || corrected > last_begun).then_some((time_us + 1, begun))
     }
 }
 

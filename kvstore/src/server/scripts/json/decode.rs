@@ -3,6 +3,7 @@
 use mlua::{Error, Lua, Table, Value};
 
 use super::settings::{Setting, Settings};
+use crate::limit_kind::LimitKind;
 use crate::server::scripts::errors;
 use crate::server::scripts::meter::Meter;
 
@@ -121,6 +122,7 @@ impl Decoder<'_> {
             return Ok(());
         }
         let problem = format!("Found too many nested data structures ({depth}) at character {}", self.offset());
+        self.meter.note_limit(LimitKind::ScriptSize, &problem);
         Err(errors::of_library(self.lua, problem))
     }
 

@@ -4,6 +4,7 @@ use mlua::{Function, Lua, LuaString, Table, Value};
 
 use super::decode::ESCAPES;
 use super::settings::{Setting, Settings};
+use crate::limit_kind::LimitKind;
 use crate::server::scripts::meter::{Meter, Stop};
 use crate::server::scripts::{errors, values};
 
@@ -93,7 +94,9 @@ impl Encoder<'_> {
     fn begin(&mut self, table: Table, depth: usize) -> mlua::Result<Open> {
         self.meter.charge(10)?;
         if !self.settings.allows_depth(Setting::EncodedDepth, depth) {
-            return Err(errors::of_library(self.lua, format!("Cannot serialise, excessive nesting ({depth})")));
+            let problem = format!("Cannot serialise, excessive nesting ({depth})");
+            self.meter.note_limit(LimitKind::ScriptSize, &problem);
+            return Err(errors::of_library(self.lua, problem));
         }
         let length = self.length_of_array(&table)?;
         self.text.push(if length.is_some() { b'[' } else { b'{' });
