@@ -76,6 +76,9 @@ fn key(bytes: &[u8]) -> Result<PrivateKeyDer<'static>, String> {
     if block.label.contains("ENCRYPTED") || block.body.contains("ENCRYPTED") {
         return Err("the key is encrypted: decrypt it with 'openssl pkey'".to_owned());
     }
+    if let "OPENSSH PRIVATE KEY" | "DSA PRIVATE KEY" = block.label.as_str() {
+        return Err(format!("block {number} is of the kind {}: make a key with 'openssl genpkey'", block.label));
+    }
     block.parse(&block.label).ok_or_else(|| damaged(number))
 }
 

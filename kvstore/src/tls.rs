@@ -4,8 +4,10 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
+use der::asn1::AnyRef;
+use der::{Decode, Reader, SliceReader, Tag, Tagged};
 use rustls::crypto::CryptoProvider;
-use rustls::pki_types::{CertificateDer, ServerName};
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{AlertDescription, CertificateError, ClientConfig, Error, RootCertStore};
 
@@ -45,7 +47,57 @@ pub(crate) fn read_identity(certificate: &Path, key: &Path) -> Result<Arc<Certif
         }
         Error::InconsistentKeys(_) => format!("{of_key}: this is not the key of the certificate in {of_certificate}"),
         Error::InvalidCertificate(_) => format!("{of_certificate}: {}", describe(&error)),
-        _ => format!("{of_key}: the key is not RSA with 2048 to 4096 bits, ECDSA P-256 or P-384, or Ed25519"),
+        _ => format!("{of_key}: {}", describe_key(&key).unwrap_or("the key is damaged")),
+    })
+}
+
+/// The items in a sequence of DER.
+fn items(sequence: AnyRef<'_>) -> Option<Vec<AnyRef<'_>>> {
+    let mut reader = SliceReader::new(sequence.value()).ok()?;
+    std::iter::from_fn(|| (!reader.is_finished()).then(|| reader.decode().ok())).collect()
+}
+
+/// Says why a key was refused, which rustls does not. `None` if its form is right, or cannot be read.
+fn describe_key(key: &PrivateKeyDer<'_>) -> Option<&'static str> {
+    // The identifiers of algorithms and curves.
+    const RSA: &[u8] = b"\x2a\x86\x48\x86\xf7\x0d\x01\x01\x01";
+    const RSA_PSS: &[u8] = b"\x2a\x86\x48\x86\xf7\x0d\x01\x01\x0a";
+    const EC: &[u8] = b"\x2a\x86\x48\xce\x3d\x02\x01";
+    const P256_AND_P384: [&[u8]; 2] = [b"\x2a\x86\x48\xce\x3d\x03\x01\x07", b"\x2b\x81\x04\x00\x22"];
+    const OTHER: &str = "the key is not RSA with 2048, 3072 or 4096 bits, ECDSA P-256 or P-384, or Ed25519";
+    let fields_of = |bytes| items(AnyRef::from_der(bytes).ok()?);
+    let (algorithm, curve, inner) = match key {
+        PrivateKeyDer::Pkcs1(_) => (RSA, None, key.secret_der()),
+        PrivateKeyDer::Sec1(_) => (EC, None, key.secret_der()),
+        // RFC 5208, §5.
+        _ => {
+            let fields = fields_of(key.secret_der())?;
+            let algorithm = items(*fields.get(1)?)?;
+            (algorithm.first()?.value(), algorithm.get(1).copied(), fields.get(2)?.value())
+        }
+    };
+    Some(match algorithm {
+        // RFC 8017, A.1.2.
+        RSA => match fields_of(inner)?.as_slice() {
+            [version, ..] if version.value() != [0] => "the RSA key has more than two primes",
+            [_, _, exponent, ..] if exponent.value() != [1, 0, 1] => "the public exponent of the RSA key is not 65537",
+            [_, modulus, ..] if ![257, 385, 513].contains(&modulus.value().len()) => OTHER,
+            _ => return None,
+        },
+        RSA_PSS => "the key is only for RSA-PSS: make a plain RSA key",
+        // RFC 5915, §3.
+        EC => {
+            let optional: Vec<_> = fields_of(inner)?.into_iter().skip(2).filter_map(items).flatten().collect();
+            let curve = curve.or(optional.first().copied())?;
+            match optional.iter().find(|field| field.tag() == Tag::BitString).map(|public| public.value()) {
+                _ if curve.tag() == Tag::Sequence => "the key does not name its curve: see 'openssl ec -param_enc'",
+                _ if !P256_AND_P384.contains(&curve.value()) => OTHER,
+                None => "the key lacks its public part: export it with that part, or make a new key",
+                Some([0, 4, ..]) => return None,
+                Some(_) => "the public part of the key is compressed: see 'openssl ec -conv_form'",
+            }
+        }
+        _ => OTHER,
     })
 }
 
@@ -73,9 +125,20 @@ pub(crate) fn server_name(address: &str) -> io::Result<ServerName<'static>> {
 pub(crate) fn describe(error: &Error) -> String {
     let words = error.to_string();
     match error {
-        Error::InvalidCertificate(CertificateError::UnknownIssuer | CertificateError::BadSignature) => {
+        Error::InvalidCertificate(CertificateError::UnknownIssuer) => {
             "the certificate is not signed by an authority in the CA file".to_owned()
         }
+        Error::InvalidCertificate(CertificateError::BadSignature) => {
+            "the certificate is not signed by an authority in the CA file: the one with its issuer's name has another key, \
+             or RSA with under 2048 bits"
+                .to_owned()
+        }
+        Error::InvalidCertificate(
+            CertificateError::UnsupportedSignatureAlgorithmContext { .. }
+            | CertificateError::UnsupportedSignatureAlgorithmForPublicKeyContext { .. },
+        ) => "a signature in the chain is of an unsupported kind, such as P-521 or SHA-1: use RSA, P-256 or P-384 with \
+              SHA-256 or SHA-384, or Ed25519"
+            .to_owned(),
         // rustls has words only for `ExpiredContext`. It gives this one if a certificate ends before it begins.
         Error::InvalidCertificate(CertificateError::Expired) => "the certificate has expired".to_owned(),
         // rustls has no variants for these two.

@@ -90,7 +90,7 @@ enum Verb {
     },
     /// Succeed once a server can serve clients, which needs a leader and a majority; fail after --wait
     Ready {
-        /// Succeed only once all the named servers can
+        /// Succeed only once all the named servers can, and no peer refuses their certificates or passwords
         #[arg(long)]
         all: bool,
     },
@@ -200,7 +200,9 @@ fn ready(addresses: &[String], access: &Access, needs_all: bool) -> Result<Strin
         true => answers.iter().all(Answer::is_ok),
         false => answers.iter().any(Answer::is_ok),
     };
-    let answers = survey::ask_all(addresses, ("GET", "/readyz"), access, is_enough);
+    // Older servers ignore the query.
+    let target = if needs_all { "/readyz?peers" } else { "/readyz" };
+    let answers = survey::ask_all(addresses, ("GET", target), access, is_enough);
     let text = |answer: &Answer| match &answer.reply {
         Ok(reply) if reply.status == 404 => "it runs an older version, which has no /readyz".to_owned(),
         _ => answer.text(),

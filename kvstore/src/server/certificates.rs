@@ -5,13 +5,13 @@ use std::path::Path;
 use std::sync::Arc;
 
 use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
-use rustls::pki_types::UnixTime;
+use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
-use rustls::{ClientConfig, Error, ServerConfig};
+use rustls::{CertificateError, ClientConfig, Error, RootCertStore, ServerConfig};
 use tracing::warn;
 
-use super::chain::{Expiry, first_expiry, links};
+use super::chain::{Expiry, Link, expiries, links};
 use super::security::SecurityOptions;
 use crate::{pem, tls};
 
@@ -23,8 +23,8 @@ pub(super) struct Tls {
     pub(super) is_optional: bool,
     pub(super) authenticates_clients: bool,
     identity: Arc<CertifiedKey>,
-    /// Of the certificate that expires first: this server's, or one of its issuers'.
-    pub(super) expiry: Expiry,
+    /// Of this server's certificate, and of those that verify it.
+    pub(super) expiries: Vec<Expiry>,
 }
 
 impl Tls {
@@ -32,16 +32,26 @@ impl Tls {
         let (identity, roots) = (tls::read_identity(certificate, key)?, pem::read_certificates(authorities)?);
         let (chain, trusted, now) = (&identity.cert, tls::trust(authorities, &roots)?, UnixTime::now());
         let invalid = |error: Error| format!("{}: {}", certificate.display(), tls::describe(&error));
-        let expiry = first_expiry(&links(certificate, chain)?, &links(authorities, &roots)?)?;
-        let (own, algorithms) =
-            (ParsedCertificate::try_from(&chain[0]), tls::provider().signature_verification_algorithms.all);
-        match verify_server_cert_signed_by_trust_anchor(&own.map_err(invalid)?, &trusted, &chain[1..], now, algorithms)
-        {
-            Err(_) if chain.len() > 1 && expiry.at < now.as_secs() => {
-                return Err(format!("{} has expired", expiry.certificate));
+        let (own, of_authorities) = (links(certificate, chain)?, links(authorities, &roots)?);
+        let parsed = ParsedCertificate::try_from(&chain[0]).map_err(invalid)?;
+        let verify = |between: &[CertificateDer<'_>], trusted: &RootCertStore| {
+            let algorithms = tls::provider().signature_verification_algorithms.all;
+            verify_server_cert_signed_by_trust_anchor(&parsed, trusted, between, now, algorithms)
+        };
+        let expiries = expiries(&own, &of_authorities, |between, trusted| {
+            let mut store = RootCertStore::empty();
+            store.add_parsable_certificates(trusted.iter().map(|link| link.bytes.into()));
+            verify(&between.iter().map(|link| link.bytes.into()).collect::<Vec<_>>(), &store).is_ok()
+        })?;
+        verify(&chain[1..], &trusted).map_err(|error| match error {
+            Error::InvalidCertificate(CertificateError::Expired | CertificateError::ExpiredContext { .. })
+                if chain.len() > 1
+                    && let Some(Link { expiry, .. }) = own.iter().find(|link| link.expiry.at < now.as_secs()) =>
+            {
+                format!("{} has expired", expiry.certificate)
             }
-            verified => verified.map_err(invalid)?,
-        }
+            error => invalid(error),
+        })?;
         let verifier = if options.tls_auth_clients {
             let verifier = WebPkiClientVerifier::builder_with_provider(trusted.clone(), tls::provider()).build();
             let verifier = verifier.map_err(|error| format!("{}: {error}", authorities.display()))?;
@@ -62,7 +72,7 @@ impl Tls {
             connecting: tls::client_config(trusted, Some(identity.clone()))?,
             is_optional: options.tls_optional,
             authenticates_clients: options.tls_auth_clients,
-            expiry,
+            expiries,
             identity,
         })
     }

@@ -32,6 +32,7 @@ use super::rescue;
 use super::runs::Runs;
 use super::security::Security;
 use super::status::Status;
+use super::trials::Trials;
 use crate::bytes::Bytes;
 use crate::machine::StateMachine;
 use crate::registry::{DirectoryId, Registry, RunId};
@@ -84,21 +85,23 @@ impl Server {
         let runs = Runs::default();
         let shares = Shares::of_process();
         let addresses = [&settings.listen.peers, &announced, &settings.listen.admin].map(String::clone);
-        let reloading = Task::spawn(reloading::watch(security.clone(), addresses, metrics.clone()));
         let secret = PeerSecret { of_cluster: settings.secret.clone(), security: security.clone() };
+        let trials = Trials::default();
+        let reloading = Task::spawn(reloading::watch(secret.clone(), addresses, trials.clone(), metrics.clone()));
         let needs_password = secret.is_password();
         let dialer = Dialer {
             own: settings.id,
             secret,
             security: security.clone(),
+            trials: trials.clone(),
             clients: announced.clone(),
             needs_loopback: settings.secret.is_none() && peers.is_on_loopback(),
             longest_silence: longest_silence(settings.timeouts),
         };
         let meet_peers = |port, book: &Book| {
-            let Dialer { own, secret, security, longest_silence, .. } = dialer.clone();
+            let Dialer { own, secret, security, trials, longest_silence, .. } = dialer.clone();
             let (book, events, metrics, runs) = (book.clone(), events.clone(), metrics.clone(), runs.clone());
-            let peers = Peers { own, secret, book, events, metrics, runs, security, longest_silence };
+            let peers = Peers { own, secret, book, events, metrics, runs, security, trials, longest_silence };
             Task::spawn(peers.listen(port, shares.peers))
         };
         // Probes are answered while the server reads its data.
@@ -108,6 +111,7 @@ impl Server {
             secret: settings.secret.clone(),
             security: security.clone(),
             metrics: metrics.clone(),
+            trials,
             admin: started.subscribe(),
             takes_clients: takes_clients.subscribe(),
         };

@@ -63,6 +63,11 @@ impl Secret {
         blake3::Hash::from_bytes(self.0) == blake3::Hash::from_bytes(Self::new(text).0)
     }
 
+    /// Identifies it within this process.
+    pub(super) fn id(&self) -> [u8; 32] {
+        self.mark(b"")
+    }
+
     fn prove(&self, who: &[u8], hello: &[u8; HELLO], welcome: &[u8]) -> blake3::Hash {
         blake3::Hasher::new_keyed(&self.0).update(who).update(hello).update(welcome).finalize()
     }

@@ -1,6 +1,7 @@
 //! The connection that this server opens to one peer, and opens again whenever it breaks.
 
 use std::collections::BTreeMap;
+use std::convert::Infallible;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -9,7 +10,7 @@ use std::time::Duration;
 use raft_core::{Message, NodeId, Payload};
 use tokio::io::{AsyncRead, AsyncReadExt, WriteHalf};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
-use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
+use tokio::time::{Instant, MissedTickBehavior, interval, sleep, timeout};
 use tracing::{debug, info, warn};
 
 use super::book::Book;
@@ -25,6 +26,7 @@ use super::peers::{Closed, SLOWEST_GREETING, TLS_MISMATCH, read_frame};
 use super::ports::resolve;
 use super::security::Security;
 use super::transport::{Stream, send};
+use super::trials::{Marks, Opener, Trials};
 use crate::bytes::Bytes;
 use crate::limit_kind::LimitKind;
 
@@ -40,6 +42,8 @@ const HANDSHAKE: Duration = Duration::from_secs(3);
 const STALLED: Duration = Duration::from_secs(5);
 /// The longest one is short enough that a server hears from all peers that run before it founds a cluster alone (`node.rs`).
 const BACKOFF: (Duration, Duration) = (Duration::from_millis(20), Duration::from_millis(500));
+/// A trial that has failed is repeated after this time. An older peer does not tell of its reloads.
+const RETRIAL: Duration = Duration::from_secs(2);
 
 /// The connections to all peers, each of which begins with the first message.
 #[derive(Debug)]
@@ -58,6 +62,7 @@ pub(super) struct Dialer {
     pub(super) own: NodeId,
     pub(super) secret: PeerSecret,
     pub(super) security: Security,
+    pub(super) trials: Trials,
     /// Where clients reach this server.
     pub(super) clients: String,
     /// The server runs with `--insecure`, so a peer's name must not lead to another machine.
@@ -153,6 +158,8 @@ impl Links {
 
 /// A connection that is ready for messages.
 struct Connection {
+    /// As `host:port`.
+    address: String,
     stream: Stream,
     /// Why there is no TLS, if it is optional and has failed.
     tls_failure: Option<io::Error>,
@@ -167,12 +174,33 @@ struct Connection {
 enum Failure {
     /// The peer closed the connection before it said anything.
     HungUp(String),
+    /// One side does not accept the other's certificate, secret or password.
+    Denied(String),
     Other(String),
+}
+
+impl Failure {
+    fn text(&self) -> &str {
+        let (Self::HungUp(text) | Self::Denied(text) | Self::Other(text)) = self;
+        text
+    }
+
+    fn denial(&self) -> Option<String> {
+        matches!(self, Self::Denied(_)).then(|| self.text().to_owned())
+    }
+
+    fn at(mut self, address: &str) -> Self {
+        let (Self::HungUp(text) | Self::Denied(text) | Self::Other(text)) = &mut self;
+        *text = format!("{address}: {text}");
+        self
+    }
 }
 
 impl From<io::Error> for Failure {
     fn from(error: io::Error) -> Self {
-        Self::Other(error.to_string())
+        // A firewall gives the same kind as `tls::explain`.
+        let is_of_tls = error.kind() == io::ErrorKind::PermissionDenied && error.raw_os_error().is_none();
+        if is_of_tls { Self::Denied(error.to_string()) } else { Self::Other(error.to_string()) }
     }
 }
 
@@ -183,6 +211,7 @@ impl From<Refusal> for Failure {
                 "this is the address of server {found}. Correct this server's peers file and restart it, or run 'kvstore admin \
                  move ID HOST:PORT'"
             ),
+            Refusal::Proof => return Self::Denied(refusal.to_string()),
             refusal => refusal.to_string(),
         })
     }
@@ -220,19 +249,19 @@ impl Link {
         let mut news = self.book.news();
         loop {
             news.mark_unchanged();
-            match self.connect().await {
+            let connected = self.connect().await;
+            self.dialer.trials.note(self.to, Opener::ThisServer, connected.as_ref().err().and_then(Failure::denial));
+            match connected.map_err(|failure| failure.text().to_owned()) {
                 Ok(connection) => {
                     match &connection.tls_failure {
                         Some(problem) => warn!(peer = self.to.0, %problem, "connected without TLS"),
                         None => info!(peer = self.to.0, tls = connection.stream.is_tls(), "connected"),
                     }
                     (backoff, last_problem) = (BACKOFF.0, String::new());
-                    let Err(Failure::HungUp(problem) | Failure::Other(problem)) =
-                        self.use_until_broken(connection, &mut messages).await
-                    else {
+                    let Err(failure) = self.use_until_broken(connection, &mut messages).await else {
                         return;
                     };
-                    info!(peer = self.to.0, problem, "connection lost");
+                    info!(peer = self.to.0, problem = failure.text(), "connection lost");
                 }
                 // The same problem is logged once.
                 Err(problem) if problem == last_problem => debug!(peer = self.to.0, problem, "cannot connect"),
@@ -261,8 +290,8 @@ impl Link {
 
     /// Connects to the peer's address. If it cannot be reached there, tries the address in the peers file: an operator may have told
     /// the cluster a wrong one, and the file that would correct it need not have changed.
-    async fn connect(&self) -> Result<Connection, String> {
-        let address = self.book.get(self.to).ok_or("its address is not known")?.peers;
+    async fn connect(&self) -> Result<Connection, Failure> {
+        let address = self.book.get(self.to).ok_or_else(|| "its address is not known".to_owned())?.peers;
         let connected = self.connect_at(&address).await;
         match self.book.address_in_file(self.to).filter(|in_file| *in_file != address) {
             Some(in_file) if connected.is_err() => self.connect_at(&in_file).await.or(connected),
@@ -270,21 +299,52 @@ impl Link {
         }
     }
 
-    /// Resolves the name anew, since the peer may have moved, and tries each of its IP addresses.
-    async fn connect_at(&self, address: &str) -> Result<Connection, String> {
-        let connected = async {
-            let mut connected = Err(Failure::Other("this name has no address".to_owned()));
-            'addresses: for resolved in resolve(address, self.dialer.needs_loopback).await? {
-                for secret in self.dialer.secret.all() {
-                    connected = self.agree_on_version(address, resolved, &secret).await;
-                    if connected.is_ok() {
-                        break 'addresses;
-                    }
+    async fn connect_at(&self, address: &str) -> Result<Connection, Failure> {
+        let connected = async { self.introduce(self.reach(address).await?).await };
+        connected.await.map_err(|failure| failure.at(address))
+    }
+
+    /// Resolves the name anew, since the peer may have moved, and tries a handshake at each of its IP addresses.
+    async fn reach(&self, address: &str) -> Result<Connection, Failure> {
+        let (mut secrets, [_, of_peer]) = (self.dialer.secret.all(), self.dialer.trials.marks(self.to));
+        // The peer warns of a password that it lacks, although that is a normal step of a rotation.
+        secrets.sort_by_key(|secret| !of_peer.iter().any(|mark| secret.has_marked(mark)));
+        let mut failure = Failure::Other("this name has no address".to_owned());
+        for resolved in resolve(address, self.dialer.needs_loopback).await? {
+            let denial = failure.denial();
+            for secret in &secrets {
+                match self.agree_on_version(address, resolved, secret).await {
+                    Ok(connection) => return Ok(connection),
+                    Err(latest) => failure = latest,
                 }
             }
-            self.introduce(connected?).await
-        };
-        connected.await.map_err(|(Failure::HungUp(problem) | Failure::Other(problem))| format!("{address}: {problem}"))
+            // The peer may listen at only one of the addresses.
+            failure = denial.map_or(failure, Failure::Denied);
+        }
+        Err(failure)
+    }
+
+    /// Makes a handshake beside the open connection, whenever this server or the peer has reloaded its files.
+    async fn try_reloads(&self, address: &str, is_tls: bool) -> Infallible {
+        let (trials, mut tried, mut retrial) = (&self.dialer.trials, <[Marks; 2]>::default(), None);
+        loop {
+            sleep(keepalive::INTERVAL).await;
+            let marks = trials.marks(self.to);
+            if marks == tried && retrial.is_none_or(|at| Instant::now() < at) {
+                continue;
+            }
+            let failure = match self.reach(address).await {
+                // With `--tls-optional`, the next connection would lose TLS.
+                Ok(connection) => connection.tls_failure.filter(|_| is_tls).map(Failure::from),
+                Err(failure) => Some(failure),
+            };
+            (tried, retrial) = (marks, failure.is_some().then(|| Instant::now() + RETRIAL));
+            match failure {
+                None => trials.note(self.to, Opener::ThisServer, None),
+                Some(Failure::Denied(refusal)) => trials.note(self.to, Opener::ThisServer, Some(refusal)),
+                Some(_) => {}
+            }
+        }
     }
 
     /// Shakes hands in the latest version that the peer knows. Older servers hang up on a version that they do not know.
@@ -296,6 +356,7 @@ impl Link {
     ) -> Result<Connection, Failure> {
         let try_version = |version| async move {
             let shaking = self.shake_hands(
+                address,
                 version,
                 secret.clone(),
                 Stream::connect(address, resolved, &self.dialer.security).await?,
@@ -335,6 +396,7 @@ impl Link {
 
     async fn shake_hands(
         &self,
+        address: &str,
         version: u16,
         tried: Chosen,
         (mut stream, tls_failure): (Stream, Option<io::Error>),
@@ -354,7 +416,7 @@ impl Link {
         chosen.note_proved(self.to, &self.book);
         send(&mut stream, &proof).await?;
         let answers = (version >= WITH_IDENTITY).then(|| chosen.secret.seal_of_answers(&hello, &welcome));
-        Ok(Connection { stream, tls_failure, seal, answers, version })
+        Ok(Connection { address: address.to_owned(), stream, tls_failure, seal, answers, version })
     }
 
     /// Tells the peer who this server is, hears who the peer is, and ends the connection unless both accept each other.
@@ -399,11 +461,13 @@ impl Link {
         connection: Connection,
         messages: &mut mpsc::Receiver<Queued>,
     ) -> Result<(), Failure> {
-        let Connection { stream, seal, answers, version, .. } = connection;
+        let Connection { address, stream, seal, answers, version, .. } = connection;
+        let is_tls = stream.is_tls();
         let (input, output) = keepalive::watch(stream, version, self.dialer.longest_silence);
         tokio::select! {
             sent = self.send_all(version, output, seal, messages) => sent,
             heard = hear(input, answers) => heard,
+            never = self.try_reloads(&address, is_tls) => match never {},
         }
     }
 
@@ -438,7 +502,9 @@ impl Link {
                 _ = renewals.changed(), if version >= WITH_IDENTITY => {
                     seal.write_frame(GREETING, &mut out, |out| self.book.greeting(None).encode(version, out));
                 }
-                _ = beats.tick(), if version >= WITH_KEEPALIVE => seal.write_frame(ALIVE, &mut out, |_| {}),
+                _ = beats.tick(), if version >= WITH_KEEPALIVE => {
+                    seal.write_frame(ALIVE, &mut out, |out| self.dialer.trials.tell(self.to, out));
+                }
             }
             timeout(STALLED, send(&mut output, &out)).await.map_err(|_| Closed::Slow)??;
             self.metrics.messages_sent.add(count);

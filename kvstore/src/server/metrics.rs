@@ -34,6 +34,9 @@ pub(super) struct Metrics {
     pub(super) certificate_expiry: Gauge,
     pub(super) is_certificate_expiring: Gauge,
     pub(super) peers_without_password: Gauge,
+    pub(super) refusing_peers: Gauge,
+    pub(super) old_password_connections: Gauge,
+    pub(super) old_password_uses: Counter,
     pub(super) limits: Limits,
     pub(super) fsyncs: Histogram,
     pub(super) answers: Histogram,
@@ -151,6 +154,16 @@ impl Metrics {
                 &self.has_reload_failed,
             ),
             ("kvstore_peers_without_password", "Members that need no password yet.", &self.peers_without_password),
+            (
+                "kvstore_peers_refusing",
+                "Members with which a new connection fails for a certificate or password.",
+                &self.refusing_peers,
+            ),
+            (
+                "kvstore_old_password_connections",
+                "Open connections of clients that gave another password than the last in the file.",
+                &self.old_password_connections,
+            ),
         ];
         let of_tls = [
             (
@@ -158,7 +171,11 @@ impl Metrics {
                 "When the first certificate of this server's chain expires.",
                 &self.certificate_expiry,
             ),
-            ("kvstore_certificate_expires_soon", "1 if that is within 14 days.", &self.is_certificate_expiring),
+            (
+                "kvstore_certificate_expires_soon",
+                "1 if one of that chain is near its end.",
+                &self.is_certificate_expiring,
+            ),
         ];
         let own = own.into_iter().chain(of_tls.into_iter().filter(|_| self.certificate_expiry.get() > 0));
         for (name, about, value) in
@@ -182,6 +199,11 @@ impl Metrics {
                 &self.connections_refused,
             ),
             ("kvstore_client_connections_total", "Connections accepted from clients.", &self.clients),
+            (
+                "kvstore_old_password_uses_total",
+                "How often clients and operators gave the first of two passwords.",
+                &self.old_password_uses,
+            ),
             ("kvstore_snapshots_total", "Snapshots taken by this server.", &self.snapshots),
             ("kvstore_disk_slow_writes_total", "Writes of the log that were slow.", &self.slow_writes),
             (

@@ -52,6 +52,7 @@ mod scripts;
 mod security;
 mod status;
 mod transport;
+mod trials;
 mod upgrading;
 
 pub use handle::Server;

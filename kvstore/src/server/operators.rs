@@ -1,8 +1,9 @@
 //! The connections of the operators' port, and the pages for probes. `admin.rs` has the other pages and the commands.
 //!
 //! ```text
-//! GET /healthz    200 while the server runs, also while it reads its log
-//! GET /readyz     200 while it can serve clients, and otherwise 503 with the reason
+//! GET /healthz       200 while the server runs, also while it reads its log
+//! GET /readyz        200 while it can serve clients, and otherwise 503 with the reason
+//! GET /readyz?peers  also 503 while a new connection with a member would be refused (`trials.rs`)
 //! ```
 
 use std::net::SocketAddr;
@@ -25,6 +26,7 @@ use super::places::{Overflow, Place, Places};
 use super::ports::Port;
 use super::security::Security;
 use super::transport::Stream;
+use super::trials::Trials;
 use crate::limit_kind::LimitKind;
 use crate::replica::{Outcome, Query, Request};
 
@@ -43,6 +45,7 @@ pub(super) struct Operators {
     pub(super) address: String,
     pub(super) secret: Option<Secret>,
     pub(super) security: Security,
+    pub(super) trials: Trials,
     pub(super) metrics: Arc<Metrics>,
     /// `None` while the server reads its log.
     pub(super) admin: watch::Receiver<Option<Admin>>,
@@ -99,7 +102,10 @@ impl Operators {
                 Ok(_permit) => (admin.carry_out(&head.target, from).await, true),
                 Err(_) => (self.too_many(503, "too many commands wait for their outcome"), true),
             },
-            Entry::Request(head, admin) => (admin.show(head.path()).await, head.method == "GET"),
+            Entry::Request(head, admin) => {
+                self.update_metrics(&admin);
+                (admin.show(head.path()).await, head.method == "GET")
+            }
             Entry::Probed(reply, has_body) => (reply, has_body),
             Entry::Refused(reply) => {
                 self.note_refusal(from, &reply.line());
@@ -110,6 +116,15 @@ impl Operators {
         };
         // The caller may be gone.
         let _ = reply.finish(has_body, &mut stream).await;
+    }
+
+    fn update_metrics(&self, admin: &Admin) {
+        let (metrics, usage) = (&self.metrics, &self.security.sources().usage);
+        metrics.refusing_peers.set(self.trials.refusals(&admin.book.other_members()).len() as u64);
+        metrics.old_password_uses.add(usage.old_uses.take());
+        if let Some(passwords) = self.security.passwords() {
+            metrics.old_password_connections.set(usage.old_connections(&passwords) as u64);
+        }
     }
 
     fn too_many(&self, status: u16, error: &str) -> Reply {
@@ -128,7 +143,9 @@ impl Operators {
             match (&*head.method, head.path()) {
                 ("POST", _) => self.check_command(head, stream, from).await,
                 (method, "/healthz") => Ok(Entry::Probed(Reply::plain(200, "ok"), method == "GET")),
-                (method, "/readyz") => Ok(Entry::Probed(self.readiness().await, method == "GET")),
+                (method, "/readyz") => {
+                    Ok(Entry::Probed(self.readiness(head.target == "/readyz?peers").await, method == "GET"))
+                }
                 _ => Ok(Entry::Request(head, self.started().await?)),
             }
         };
@@ -163,11 +180,14 @@ impl Operators {
     }
 
     /// Makes a linearizable read. It needs a leader that a majority follows, and this server to have caught up.
-    async fn readiness(&self) -> Reply {
+    async fn readiness(&self, checks_peers: bool) -> Reply {
         let not_ready = |reason: &str| Reply::plain(503, format!("not ready: {reason}"));
         let Some(admin) = self.admin.borrow().clone() else { return not_ready("the server reads its log") };
         if !*self.takes_clients.borrow() {
             return not_ready("the port for clients is not open");
+        }
+        if checks_peers && let Some(refusal) = self.trials.refusals(&admin.book.other_members()).first() {
+            return not_ready(refusal);
         }
         let read = Request::Read { query: Query::Size, mode: ReadMode::ReadIndex };
         match timeout(SLOWEST_READ, admin.ask(read)).await {

@@ -157,9 +157,15 @@ impl Options {
 /// UTF-8, are not part of it.
 ///
 /// # Errors
-/// If the file cannot be read. The message is one line and names the file.
+/// If the file cannot be read, or is a text in UTF-16. The message is one line and names the file.
 pub fn read_secret(path: &std::path::Path) -> Result<Vec<u8>, String> {
     let bytes = std::fs::read(path).map_err(|error| format!("{}: {error}", path.display()))?;
+    // A secret of random bytes may begin like a byte-order mark, but it has few zeros, and no line end of UTF-16.
+    let zeros = bytes.iter().filter(|byte| **byte == 0).count();
+    let is_text = 4 * zeros >= bytes.len() || matches!(bytes[..], [.., b'\n', 0] | [.., 0, b'\n']);
+    if is_text && matches!(bytes[..], [0xFF, 0xFE, ..] | [0xFE, 0xFF, ..]) {
+        return Err(format!("{}: the file is in UTF-16: save it in UTF-8", path.display()));
+    }
     Ok(bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&bytes).trim_ascii().to_vec())
 }
 

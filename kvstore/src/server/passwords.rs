@@ -1,9 +1,12 @@
 //! The file with the clients' password. During a rotation, it has two.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::path::Path;
+use std::sync::{Arc, Mutex, PoisonError};
 
 use super::handshake::Secret;
+use super::metrics::Counter;
 use super::options::read_secret;
 
 /// The longest password, in bytes. `HELLO` with it must fit into what a client may send before it has authenticated.
@@ -47,6 +50,43 @@ impl Passwords {
             }
         };
         Err(format!("{}: {problem}", path.display()))
+    }
+}
+
+/// Which passwords are in use. Any but the last one in the file is old.
+#[derive(Default)]
+pub(super) struct Usage {
+    /// For the id of each password, a token of which each connection that has given it holds a clone.
+    tokens: Mutex<BTreeMap<[u8; 32], Arc<()>>>,
+    /// How often clients and operators have given an old password since the last scrape.
+    pub(super) old_uses: Counter,
+}
+
+impl fmt::Debug for Usage {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Usage")
+    }
+}
+
+impl Usage {
+    /// Called when a client has given `password`. It counts until the result is dropped.
+    pub(super) fn hold(&self, password: &Secret) -> Arc<()> {
+        let mut tokens = self.tokens.lock().unwrap_or_else(PoisonError::into_inner);
+        tokens.retain(|_, token| Arc::strong_count(token) > 1);
+        tokens.entry(password.id()).or_default().clone()
+    }
+
+    /// Finds the one of `valid` that somebody has given, and counts it if it is old.
+    pub(super) fn find<'a>(&self, valid: &'a [Secret], is_given: impl Fn(&Secret) -> bool) -> Option<&'a Secret> {
+        let place = valid.iter().rposition(is_given)?;
+        self.old_uses.add((place + 1 < valid.len()).into());
+        valid.get(place)
+    }
+
+    pub(super) fn old_connections(&self, passwords: &Passwords) -> usize {
+        let newest = passwords.hashes.last().map(Secret::id);
+        let tokens = self.tokens.lock().unwrap_or_else(PoisonError::into_inner);
+        tokens.iter().filter(|(id, _)| Some(**id) != newest).map(|(_, token)| Arc::strong_count(token) - 1).sum()
     }
 }
 

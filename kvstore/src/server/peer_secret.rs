@@ -13,6 +13,7 @@ use super::frame::{Refusal, Seal};
 use super::handshake::{self, HELLO, NONCE, PROOF, Secret, WELCOME};
 use super::link::nonce;
 use super::security::Security;
+use super::trials::Marks;
 
 /// The bytes of a nonce that are random.
 const RANDOM: usize = 12;
@@ -48,6 +49,11 @@ impl Chosen {
         Ok(mark(&self.secret, &nonce::<RANDOM>()?))
     }
 
+    /// Whether [`nonce`](Self::nonce) has made this, with the same secret.
+    pub(super) fn has_marked(&self, nonce: &[u8]) -> bool {
+        mark(&self.secret, &nonce[..RANDOM]) == nonce
+    }
+
     /// Called when `peer` has proved this secret. Returns whether it has got in without a password that this server has.
     pub(super) fn note_proved(&self, peer: NodeId, book: &Book) -> bool {
         if self.is_password {
@@ -69,10 +75,14 @@ impl PeerSecret {
         if all.is_empty() { vec![Chosen::empty()] } else { all }
     }
 
+    pub(super) fn new_marks(&self) -> Marks {
+        self.all().iter().filter_map(|secret| secret.nonce().ok()).collect()
+    }
+
     /// The secret with which to answer the hello of `peer`. `None` if it cannot know one that will do.
     pub(super) fn for_hello(&self, hello: &[u8; HELLO], peer: NodeId, book: &Book) -> Option<Chosen> {
         let nonce = &hello[HELLO - NONCE..];
-        let marked = self.all().into_iter().find(|it| !it.is_password || mark(&it.secret, &nonce[..RANDOM]) == nonce);
+        let marked = self.all().into_iter().find(|it| !it.is_password || it.has_marked(nonce));
         marked.or_else(|| book.peers_without_password().contains(&peer.0).then(Chosen::empty))
     }
 }

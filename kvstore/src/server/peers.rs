@@ -26,6 +26,7 @@ use super::ports::Port;
 use super::runs::{OpenRun, Runs};
 use super::security::Security;
 use super::transport::{Stream, send};
+use super::trials::{Opener, Trials};
 use crate::limit_kind::LimitKind;
 use crate::registry::{Identity, Objection};
 
@@ -50,6 +51,7 @@ pub(super) struct Peers {
     pub(super) metrics: Arc<Metrics>,
     pub(super) runs: Runs,
     pub(super) security: Security,
+    pub(super) trials: Trials,
     pub(super) longest_silence: Duration,
 }
 
@@ -130,12 +132,14 @@ impl Peers {
         info!(peer = from.0, tls = stream.is_tls(), "peer connected");
         let (input, output) = keepalive::watch(stream, version, self.longest_silence);
         let answers = answers.filter(|_| version >= WITH_KEEPALIVE);
-        tokio::select! {
+        let ended = tokio::select! {
             ended = self.receive((from, version), identity, BufReader::with_capacity(PIECE, input), seal) => ended,
             Some(()) = async { run?.closed().await; Some(()) } => Ok(()),
             () = self.book.password_demanded_of(from), if lacks_password => Err(Refusal::Proof.into()),
             Some(error) = async { Some(keepalive::beat(output, answers?).await) } => Err(error.into()),
-        }
+        };
+        self.trials.note(from, Opener::Peer, None);
+        ended
     }
 
     /// Makes the handshake of TLS if there is one, and then that of peers.
@@ -163,7 +167,10 @@ impl Peers {
             read_frame(&mut stream, &mut bytes).await?;
             let (kind, content) = seal.open(&bytes)?;
             match (kind, &identity) {
-                (ALIVE, Some(_)) => continue,
+                (ALIVE, Some(_)) => {
+                    self.trials.hear(from, content).map_err(Refusal::Content)?;
+                    continue;
+                }
                 (VERDICT, Some(identity)) => {
                     self.hear_verdict(from, identity, content)?;
                     continue;

@@ -25,6 +25,7 @@ use super::security::Security;
 pub(super) struct Credential {
     /// Any of them will do.
     secrets: Vec<Secret>,
+    security: Security,
     name: &'static str,
     /// The option of `kvstore admin` that supplies it.
     option: &'static str,
@@ -34,9 +35,10 @@ impl Credential {
     /// `None` if the server has neither a secret nor a password.
     pub(super) fn of(secret: Option<&Secret>, security: &Security) -> Option<Self> {
         let secrets = Some(security.secrets(secret)).filter(|secrets| !secrets.is_empty())?;
+        let security = security.clone();
         Some(match secret {
-            Some(_) => Self { secrets, name: "the cluster's secret", option: "--secret-file" },
-            None => Self { secrets, name: "the clients' password", option: "--password-file" },
+            Some(_) => Self { secrets, security, name: "the cluster's secret", option: "--secret-file" },
+            None => Self { secrets, security, name: "the clients' password", option: "--password-file" },
         })
     }
 
@@ -45,7 +47,7 @@ impl Credential {
     }
 
     fn accept_if(&self, is_right: impl Fn(&Secret) -> bool) -> Result<(), Reply> {
-        if self.secrets.iter().any(is_right) {
+        if self.security.sources().usage.find(&self.secrets, is_right).is_some() {
             Ok(())
         } else {
             Err(Reply::plain(401, format!("this is not {}: see {}", self.name, self.option)))

@@ -13,13 +13,12 @@ use tracing::{error, info, warn};
 use super::chain::Expiry;
 use super::metrics::Metrics;
 use super::node::since_1970;
-use super::security::Security;
+use super::peer_secret::PeerSecret;
+use super::trials::Trials;
 
 /// How often the files are read.
 const INTERVAL: Duration = Duration::from_millis(500);
 const HOUR_S: u64 = 3_600;
-/// The warnings begin this long before a certificate expires.
-const NOTICE_S: u64 = 14 * 24 * HOUR_S;
 
 type Read<T> = dyn Fn(&[PathBuf]) -> Result<T, String> + Send + Sync;
 
@@ -36,6 +35,8 @@ struct State<T> {
     used: Option<blake3::Hash>,
     seen: Option<blake3::Hash>,
     refused: Option<blake3::Hash>,
+    /// Why files that could be read may not replace `value`.
+    objection: Option<String>,
 }
 
 impl<T> fmt::Debug for Reloaded<T> {
@@ -62,7 +63,7 @@ impl<T> Reloaded<T> {
         read: impl Fn(&[PathBuf]) -> Result<T, String> + Send + Sync + 'static,
     ) -> Result<Self, String> {
         let used = hash(&paths);
-        let state = State { value: Arc::new(read(&paths)?), used, seen: used, refused: None };
+        let state = State { value: Arc::new(read(&paths)?), used, seen: used, refused: None, objection: None };
         Ok(Self { paths, read: Box::new(read), state: Mutex::new(state) })
     }
 
@@ -76,6 +77,11 @@ impl<T> Reloaded<T> {
 
     fn is_refused(&self) -> bool {
         self.lock().refused.is_some()
+    }
+
+    fn objection(&self) -> Option<String> {
+        let state = self.lock();
+        state.refused.and(state.objection.clone())
     }
 
     /// Reads the files if `is_asked`, or if they have changed and stayed the same since the last look: until then, they may be
@@ -99,11 +105,12 @@ impl<T> Reloaded<T> {
             return None;
         }
         // Files that were refused are tried again: a certificate may not be valid yet.
-        let read = (self.read)(&self.paths).and_then(|new| may_replace(&self.get(), &new).map(|()| new));
+        let read = (self.read)(&self.paths);
         let mut state = self.lock();
-        match read {
+        state.objection = read.as_ref().ok().and_then(|new| may_replace(&state.value, new).err());
+        match state.objection.clone().map_or(read, Err) {
             Ok(value) => {
-                *state = State { value: Arc::new(value), used: now, seen: now, refused: None };
+                *state = State { value: Arc::new(value), used: now, seen: now, refused: None, objection: None };
                 info!(files = ?self.paths, "reloaded the {what}");
                 return Some(state.value.clone());
             }
@@ -117,38 +124,48 @@ impl<T> Reloaded<T> {
 }
 
 /// Runs as long as the server. `addresses` are those that its certificate should name.
-pub(super) async fn watch(security: Security, addresses: [String; 3], metrics: Arc<Metrics>) {
+pub(super) async fn watch(secret: PeerSecret, addresses: [String; 3], trials: Trials, metrics: Arc<Metrics>) {
+    let security = &secret.security;
+    let mut has_new_passwords = security.has_password();
     let (mut new_tls, mut warned) = (security.tls(), None);
     loop {
+        if has_new_passwords || new_tls.is_some() {
+            trials.note_reload(secret.new_marks());
+        }
+        trials.set_foreseen(security.sources().tls.as_ref().and_then(Reloaded::objection));
         if let Some(tls) = new_tls {
             tls.warn_of_weaknesses(&addresses);
         }
         if let Some(tls) = security.tls() {
-            check_expiry(&tls.expiry, &mut warned, &metrics);
+            check_expiry(&tls.expiries, &mut warned, &metrics);
         }
         let is_asked = timeout(INTERVAL, security.sources().wants_reload.notified()).await.is_ok();
         let (security, metrics, of_peers) = (security.clone(), metrics.clone(), addresses[0].clone());
         let look = move || {
             let sources = security.sources();
             let (passwords, tls) = (sources.passwords.as_ref(), sources.tls.as_ref());
-            passwords.and_then(|passwords| passwords.look("passwords", is_asked, |_, _| Ok(())));
+            let new_passwords = passwords.and_then(|passwords| passwords.look("passwords", is_asked, |_, _| Ok(())));
             let new_tls =
                 tls.and_then(|tls| tls.look("certificates", is_asked, |old, new| old.check_successor(new, &of_peers)));
             let has_failed = passwords.is_some_and(Reloaded::is_refused) || tls.is_some_and(Reloaded::is_refused);
             metrics.has_reload_failed.set(has_failed.into());
-            new_tls
+            (new_passwords.is_some(), new_tls)
         };
-        new_tls = tokio::task::spawn_blocking(look).await.ok().flatten();
+        (has_new_passwords, new_tls) = tokio::task::spawn_blocking(look).await.unwrap_or_default();
     }
 }
 
-/// Warns each time that the certificate has an hour less. `warned` has its end and those hours, as of the last warning.
-fn check_expiry(Expiry { at, certificate }: &Expiry, warned: &mut Option<(u64, i64)>, metrics: &Metrics) {
-    let seconds_left = at.cast_signed() - since_1970().as_secs().cast_signed();
-    let (is_soon, hours) = (seconds_left < NOTICE_S.cast_signed(), seconds_left.div_euclid(HOUR_S.cast_signed()));
-    metrics.certificate_expiry.set(*at);
-    metrics.is_certificate_expiring.set(is_soon.into());
-    if !is_soon || warned.replace((*at, hours)) == Some((*at, hours)) {
+/// Warns of the first certificate of `chain` that is near its end, each time that it has an hour less. `warned` has its
+/// end and those hours, as of the last warning.
+fn check_expiry(chain: &[Expiry], warned: &mut Option<(u64, i64)>, metrics: &Metrics) {
+    let now = since_1970().as_secs();
+    let soon = chain.iter().filter(|expiry| expiry.is_soon(now)).min();
+    metrics.certificate_expiry.set(chain.iter().min().map_or(0, |first| first.at));
+    metrics.is_certificate_expiring.set(soon.is_some().into());
+    let Some(Expiry { at, certificate, .. }) = soon else { return };
+    let seconds_left = at.cast_signed() - now.cast_signed();
+    let hours = seconds_left.div_euclid(HOUR_S.cast_signed());
+    if warned.replace((*at, hours)) == Some((*at, hours)) {
         return;
     }
     match hours {

@@ -10,7 +10,7 @@ use tracing::warn;
 
 use super::certificates::Tls;
 use super::handshake::Secret;
-use super::passwords::Passwords;
+use super::passwords::{Passwords, Usage};
 use super::reloading::Reloaded;
 
 /// The command-line options of `kvstore serve` for passwords and TLS.
@@ -46,6 +46,7 @@ pub(super) struct Sources {
     pub(super) passwords: Option<Reloaded<Passwords>>,
     pub(super) tls: Option<Reloaded<Tls>>,
     pub(super) wants_reload: Notify,
+    pub(super) usage: Usage,
 }
 
 impl SecurityOptions {
@@ -65,7 +66,7 @@ impl SecurityOptions {
             0 if !self.tls_auth_clients && !self.tls_optional => None,
             _ => return Err("TLS needs all of --tls-cert-file, --tls-key-file and --tls-ca-file".to_owned()),
         };
-        Ok(Security(Arc::new(AssertUnwindSafe(Sources { passwords, tls, wants_reload: Notify::new() }))))
+        Ok(Security(Arc::new(AssertUnwindSafe(Sources { passwords, tls, ..Sources::default() }))))
     }
 }
 

@@ -76,3 +76,47 @@ fn limits_of_connections_scripts_and_the_state_machine_are_counted() {
         assert_visible(&cluster, limit, 1);
     }
 }
+
+#[test]
+fn a_limit_counts_once_on_the_server_of_its_client_and_its_words_alone_do_not() {
+    let cluster = Cluster::start_with(2, Timing::STEADY, &["--insecure"]);
+    let (follower, leader) = super::redis::follower_and_leader(&cluster);
+    let mut client = Client::connect(&cluster, follower);
+    for line in [
+        "EVAL \"return redis.error_reply('QUOTA the disk is full')\" 0",
+        "EVAL \"pcall(error, 'a value is longer than 4 MiB') error('pattern too complex')\" 0",
+        "SHOUT \"a backup is being taken\"",
+        // It runs twice, since it asks for the time.
+        "EVAL \"local e = redis.pcall('set', ('k'):rep(70000), 1) redis.call('time') return e\" 0",
+        "SETRANGE k 5000000 x",
+    ] {
+        assert!(client.ask(line).starts_with('-'), "{line}");
+    }
+    let counted = |id| {
+        let page = cluster.get(id, "/metrics").expect("a page");
+        let all = page.lines().filter_map(|line| line.strip_prefix("kvstore_limit_reached_total"));
+        all.filter(|line| !line.ends_with(" 0")).collect::<String>()
+    };
+    assert_eq!([counted(follower), counted(leader)], [r#"{limit="key_size"} 1{limit="value_size"} 1"#, ""]);
+}
+
+#[test]
+fn a_probe_that_connects_and_closes_or_resets_is_no_refusal() {
+    for files in [&[][..], &["ca.pem", "server.pem", "server.key"]] {
+        let mut cluster = Cluster::without_proxies(&[1], Timing::USUAL, &["--insecure"]);
+        cluster.flags.extend(options(files));
+        cluster.start_server(1);
+        until("it listens", || cluster.log(1).contains("listening"));
+        let (ports, warnings) = (cluster.ports(1), || cluster.log(1).matches(" reason=").count());
+        for (before, port) in [ports.peers, ports.clients, ports.admin].into_iter().enumerate() {
+            for linger in [None, Some(std::time::Duration::ZERO)].repeat(3) {
+                socket2::SockRef::from(&Client::at(port).0).set_linger(linger).expect("a socket");
+            }
+            let mut stranger = Client::at(port);
+            std::io::Write::write_all(&mut stranger.0, &b"*\x01\r\n".repeat(20)).expect("sent");
+            stranger.rest();
+            until("the stranger is logged", || warnings() > before);
+        }
+        assert_eq!(warnings(), 3, "{}", cluster.log(1));
+    }
+}

@@ -219,3 +219,16 @@ fn a_server_that_waits_to_be_added_joins_no_cluster_without_the_password() {
     cluster.start_server(1);
     cluster.all_apply_the_same(&[1, 2]);
 }
+
+#[test]
+fn a_secret_in_utf_16_is_refused_but_not_random_bytes_that_begin_like_it() {
+    let (_cluster, path) = with_password(&[1]);
+    let read = |bytes: &[u8]| {
+        fs::write(&path, bytes).expect("a file");
+        kvstore::server::read_secret(path.as_ref())
+    };
+    let text: Vec<u8> = "\u{feff}a long secret\r\n".encode_utf16().flat_map(u16::to_le_bytes).collect();
+    assert!(read(&text).is_err_and(|problem| problem.contains("UTF-16")));
+    assert!(read(b"\xff\xfe\x17\x00\x93\xc1\x5a\x08\xe4\x71").is_ok());
+    assert_eq!(read(&[b"\n", &text[..]].concat()), Ok(text), "a running cluster can keep its secret");
+}

@@ -35,7 +35,7 @@ fn a_new_certificate_is_used_and_a_bad_one_is_not() {
     };
     let options = ["--tls-ca-file", &authorities, "--tls-key-file", &file("server.key"), "--tls-cert-file", &chain];
     cluster.flags.extend(options.map(str::to_owned));
-    write(&authorities, &["ca.pem", "old-ca.pem"]);
+    write(&authorities, &["ca.pem", "old-ca.pem", "namesake.pem"]);
     write(&chain, &["of-old-ca.pem"]);
     cluster.start_server(1);
     let shows = |authority: &str, line: &str| {
@@ -77,6 +77,11 @@ fn a_password_is_rotated_without_a_restart_and_peers_need_only_one_in_common() {
         |cluster: &Cluster, password: &str| Client::connect(cluster, 1).ask(&format!("AUTH {password}")) == "+OK";
     fs::write(&path, format!("{PASSWORD}\r\nsecond\r\n")).expect("a file");
     until("both are valid", || takes(&cluster, "second") && takes(&cluster, PASSWORD));
+    let old = |cluster: &Cluster, what: &str| cluster.metric(1, &format!("kvstore_old_password_{what}"));
+    until("one connection has the old password", || old(&cluster, "connections") == Some(1));
+    assert_eq!(connected.ask("AUTH second"), "+OK");
+    assert_eq!([old(&cluster, "connections"), old(&cluster, "uses_total")], [Some(0), Some(1)]);
+    assert_eq!(connected.ask(&format!("AUTH {PASSWORD}")), "+OK");
 
     let own = cluster.directory.join("own").display().to_string();
     fs::write(&own, "second").expect("a file");
@@ -91,6 +96,52 @@ fn a_password_is_rotated_without_a_restart_and_peers_need_only_one_in_common() {
     fs::write(&path, "second").expect("a file");
     until("only the new one is valid", || !takes(&cluster, PASSWORD) && takes(&cluster, "second"));
     assert_eq!(connected.ask("GET a"), "$1|1");
+}
+
+#[test]
+fn a_reload_that_a_peer_refuses_shows_in_the_log_the_metrics_and_ready_all() {
+    let mut cluster = Cluster::without_proxies(&[1, 2], Timing::STEADY, &[]);
+    let directory = cluster.directory.clone();
+    let path = |name: &str, id: u64| directory.join(format!("{name}-{id}")).display().to_string();
+    let write = |name: &str, id: u64, text: &str| fs::write(path(name, id), text).expect("a file");
+    let pem = |name: &str| fs::read_to_string(file(&format!("{name}.pem"))).expect("a file");
+    let both = pem("ca") + &pem("old-ca");
+    for (id, authorities) in [(1, both.clone()), (2, pem("ca"))] {
+        cluster.flags = vec!["--insecure".to_owned(), "--tls-key-file".to_owned(), file("server.key")];
+        for (name, text) in [("tls-ca", authorities), ("tls-cert", pem("server")), ("password", "old".to_owned())] {
+            write(name, id, &text);
+            cluster.flags.extend([format!("--{name}-file"), path(name, id)]);
+        }
+        cluster.start_server(id);
+    }
+    let ready = |more: &[&str]| {
+        cluster.admin_at(&[1], &[&["ready", "--wait", "0", "--tls-ca-file", &path("tls-ca", 1)], more].concat())
+    };
+    let shows = |count: u64| {
+        let line = format!("\nkvstore_peers_refusing {count}\n");
+        until(&line, || ["ca.pem", "old-ca.pem"].iter().any(|ca| metrics_over_tls(&cluster, ca).contains(&line)));
+    };
+    until("both run", || ready(&["--all"]).0);
+    for (name, text, problem, (fixed, id, fix)) in [
+        ("tls-cert", pem("of-old-ca"), "is not signed by an authority", ("tls-ca", 2, both)),
+        ("password", "new".to_owned(), "another password", ("password", 2, "old\nnew".to_owned())),
+        ("tls-cert", pem("by-name"), "peers would refuse the new certificate", ("tls-cert", 1, pem("server"))),
+    ] {
+        write(name, 1, &text);
+        shows(1);
+        until(problem, || cluster.log(1).lines().any(|line| line.contains("ERROR") && line.contains(problem)));
+        let (is_ready, said) = ready(&["--all"]);
+        assert!(!is_ready && said.contains(problem), "{said}");
+        until("/readyz is as before", || ready(&[]).0);
+        write(fixed, id, &fix);
+        // Meanwhile, this test is a stranger that refuses the certificate.
+        shows(0);
+        until("all is well again", || ready(&["--all"]).0);
+    }
+    write("password", 1, "third");
+    shows(1);
+    cluster.signal(2, "-KILL");
+    shows(0);
 }
 
 #[test]

@@ -61,6 +61,12 @@ fn leader_and_follower_reply_as_redis_does_in_both_protocols() {
         let differences: Vec<_> = all.filter(|(_, (ours, theirs))| ours != theirs).collect();
         assert!(differences.is_empty(), "RESP{version}, kvstore and Redis: {differences:#?}");
     }
+    let names = "EVAL \"local all = '' for name in pairs(redis) do all = all .. ' ' .. name end return all\" 0";
+    let [ours, theirs] = [cluster.ports(leader).clients, redis_port].map(|port| Client::at(port).ask(names));
+    let manual = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/redis.md")).expect("a file");
+    for missing in theirs.split(' ').skip(1).filter(|name| ours.split(' ').all(|ours| ours != *name)) {
+        assert!(manual.contains(&format!("`redis.{missing}`")), "the differences lack redis.{missing}");
+    }
     // After these, the connection closes.
     let counts = ["*x", "*01", "*4000000000", "*-3\r\nQUIT", "*0\r\nQUIT"];
     let lengths = ["*1\r\n$x", "*1\r\n$-1", "*1\r\n$1900000000", "*1\r\nzzz", "*2\r\n$1\r\na\r\n:1"];

@@ -1,5 +1,6 @@
 //! Scripts on real servers: contention, limits, and changes of leader.
 
+use std::io::Write;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread;
 
@@ -72,7 +73,7 @@ fn scripts_in_batches_stay_linearizable_and_on_one_clock_through_changes_of_lead
             unknown += u64::from(reply.starts_with("-UNKNOWN"));
             let [_, count, time] = reply.split('|').collect::<Vec<_>>()[..] else { continue };
             let seen = [count, time].map(number);
-            assert!(seen[0] > before[0] && seen[1] >= before[1], "{seen:?} after {before:?}");
+            assert!(seen[0] > before[0] && seen[1] > before[1], "{seen:?} after {before:?}");
             latest.iter().zip(seen).for_each(|(latest, seen)| _ = latest.fetch_max(seen, Ordering::SeqCst));
             counts.push(seen[0]);
         }
@@ -158,4 +159,57 @@ fn a_restarted_server_has_the_writes_of_scripts_and_asks_for_their_text_again() 
     let mut client = Client::connect(&cluster, 1);
     assert_eq!(client.ask(&by_sha), "-NOSCRIPT No matching script. Please use EVAL.");
     assert_eq!([client.ask(&format!("EVAL {text} 0")), client.ask(&by_sha)], [":2", ":3"]);
+}
+
+fn send(client: &mut Client, line: &str, times: usize) {
+    client.0.write_all(format!("{line}\r\n").repeat(times).as_bytes()).expect("sent");
+}
+
+#[test]
+fn rate_limiters_whose_window_ends_before_the_commit_work_at_once_on_all_servers() {
+    let cluster = Cluster::start_with(3, Timing::STEADY, &["--insecure"]);
+    let leader = cluster.leader_of_all();
+    let entries = || cluster.metric(leader, "kvstore_raft_last_index").expect("a metric");
+    let mut clients: Vec<_> = (0..60).map(|client| Client::connect(&cluster, 1 + client % 3)).collect();
+    for expiry in ["'pexpireat', 'n', t[1] * 1000 + math.floor(t[2] / 1000) + 1", "'pexpire', 'n', 5"] {
+        let text = format!("local t, n = redis.call('time'), redis.call('incr', 'n') redis.call({expiry}) return n");
+        let before = entries();
+        clients.iter_mut().for_each(|client| send(client, &format!("EVAL \"{text}\" 1 n"), 1));
+        assert!(clients.iter_mut().all(|client| number(&client.reply()) > 0));
+        assert!(entries() - before <= 4 * 60, "{} entries with {expiry}", entries() - before);
+    }
+}
+
+#[test]
+fn pipelined_scripts_and_the_commands_between_them_share_log_entries_and_see_growing_times() {
+    const NEXT: &str = "EVAL \"local t = redis.call('time') redis.call('incr', 'n') return t[1] * 1e6 + t[2]\" 1 n";
+    let cluster = super::recovery::start(&[1]);
+    let mut client = Client::connect(&cluster, 1);
+    let entries = || cluster.metric(1, "kvstore_raft_last_index").expect("a metric");
+    let (mut last_us, before) = (number(&client.ask(NEXT)), entries());
+    send(&mut client, &format!("INCR n\r\n{NEXT}"), 100);
+    for round in 1..=100 {
+        let (count, time_us) = (number(&client.reply()), number(&client.reply()));
+        assert!(count == 2 * round && time_us > last_us, "{count} at {time_us} after {last_us}");
+        last_us = time_us;
+    }
+    assert!(entries() - before < 100, "{} entries", entries() - before);
+}
+
+#[test]
+fn after_readonly_a_follower_that_redirects_runs_all_scripts_that_only_read() {
+    let cluster = Cluster::start_with(2, Timing::STEADY, &["--insecure", "--no-forward"]);
+    let (follower, leader) = follower_and_leader(&cluster);
+    until("scripts work", || Client::connect(&cluster, leader).ask("SET n 1 EX 900 IFNE 0") == "+OK");
+    let mut client = Client::connect(&cluster, follower);
+    let read = |start: &str| format!("{start}redis.call('time') return redis.call('ttl', 'n')\" 1 n");
+    assert!(client.ask(&read("EVAL_RO \"")).starts_with("-MOVED"));
+    assert_eq!(client.ask("READONLY"), "+OK");
+    for start in ["EVAL_RO \"", "EVAL \"", "EVAL \"#!lua flags=no-writes\\n"] {
+        send(&mut client, &format!("{ADD}\r\n{}", read(start)), 1);
+        assert!(client.reply().starts_with("-MOVED") && number(&client.reply()) > 800, "{start}");
+    }
+    assert!(client.ask(&read("EVAL \"#!lua\\n")).starts_with("-MOVED"));
+    assert!(client.ask("COMMAND INFO evalsha_ro").contains("+readonly"));
+    assert_eq!(client.ask("GET n"), "$1|1");
 }

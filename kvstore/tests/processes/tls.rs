@@ -157,6 +157,10 @@ fn files_that_cannot_work_stop_the_start() {
         (["ca.pem", "client.pem", "client.key"], None, "client.pem: certificate does not allow extended key usage"),
         (["ca.pem", "server.key", "server.pem"], None, "server.key: it has no certificate in PEM format"),
         (["ca.pem", "server.pem", "server.pem"], None, "server.pem: it has no private key in PEM format"),
+        (["ca.pem", "server.pem", "bare.key"], None, "bare.key: the key lacks its public part"),
+        (["ca.pem", "server.pem", "compressed.key"], None, "the public part of the key is compressed"),
+        (["ca.pem", "server.pem", "p521.key"], None, "p521.key: the key is not RSA"),
+        (["p521-ca.pem", "of-p521-ca.pem", "server.key"], None, "a signature in the chain is of an unsupported kind"),
         (["missing.pem", "server.pem", "server.key"], None, "missing.pem: No such file"),
         (["ca.pem", "by-name.pem", "server.key"], Some("--tls-auth-clients"), "shows it to its peers as a client"),
     ] {

@@ -1,6 +1,7 @@
 //! The settings of a connection, and the commands that show and change them.
 
 use std::net::SocketAddr;
+use std::sync::Arc;
 
 use bytes::Bytes as Wire;
 use tracing::warn;
@@ -28,6 +29,8 @@ pub(super) struct Profile {
     security: Security,
     /// The client has given the password, or the server has none.
     pub(super) is_authenticated: bool,
+    /// Counts this connection among the users of its password.
+    _password: Option<Arc<()>>,
     /// Only the first wrong password of a connection is logged.
     has_failed_to_authenticate: bool,
 }
@@ -45,6 +48,7 @@ impl Profile {
             reads_here: false,
             is_authenticated: !security.has_password(),
             security,
+            _password: None,
             has_failed_to_authenticate: false,
         }
     }
@@ -73,8 +77,10 @@ impl Profile {
 
     /// The server has one user. Like a Redis without a password, it then takes any password for that user.
     fn authenticate(&mut self, user: &[u8], given: &[u8]) -> Result<(), Reply> {
-        let passwords = self.security.passwords();
-        if passwords.is_none_or(|passwords| passwords.hashes.iter().any(|hash| hash.is(given))) && user == b"default" {
+        let (passwords, usage) = (self.security.passwords(), &self.security.sources().usage);
+        let found = passwords.as_ref().map(|passwords| usage.find(&passwords.hashes, |hash| hash.is(given)));
+        if found.is_none_or(|found| found.is_some()) && user == b"default" {
+            self._password = found.flatten().map(|password| usage.hold(password));
             self.is_authenticated = true;
             return Ok(());
         }
