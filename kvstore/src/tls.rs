@@ -129,16 +129,18 @@ pub(crate) fn describe(error: &Error) -> String {
             "the certificate is not signed by an authority in the CA file".to_owned()
         }
         Error::InvalidCertificate(CertificateError::BadSignature) => {
-            "the certificate is not signed by an authority in the CA file: the one with its issuer's name has another key, \
-             or RSA with under 2048 bits"
+            "the certificate is not signed by an authority in the CA file: the one with its issuer's name has another \
+             key, or RSA with under 2048 bits"
                 .to_owned()
         }
         Error::InvalidCertificate(
             CertificateError::UnsupportedSignatureAlgorithmContext { .. }
             | CertificateError::UnsupportedSignatureAlgorithmForPublicKeyContext { .. },
-        ) => "a signature in the chain is of an unsupported kind, such as P-521 or SHA-1: use RSA, P-256 or P-384 with \
+        ) => {
+            "a signature in the chain is of an unsupported kind, such as P-521 or SHA-1: use RSA, P-256 or P-384 with \
               SHA-256 or SHA-384, or Ed25519"
-            .to_owned(),
+                .to_owned()
+        }
         // rustls has words only for `ExpiredContext`. It gives this one if a certificate ends before it begins.
         Error::InvalidCertificate(CertificateError::Expired) => "the certificate has expired".to_owned(),
         // rustls has no variants for these two.

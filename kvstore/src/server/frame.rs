@@ -32,7 +32,7 @@ pub(super) const VERDICT: u8 = 3;
 pub(super) const FORWARDED: u8 = 4;
 /// Where the sender listens for operators.
 pub(super) const OPERATORS: u8 = 5;
-/// Has no content: the sender is alive.
+/// The sender is alive. The content may be empty, or tell of reloads (`trials.rs`).
 pub(super) const ALIVE: u8 = 6;
 
 /// Why a connection is closed.

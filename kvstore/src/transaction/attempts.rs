@@ -71,8 +71,8 @@ impl Attempts {
         self.to_claim = Some(draft.into());
     }
 
-    /// Whether the last commit has failed although all that its scripts have read still holds in the next copy, `later`.
-    /// That is a bug: they might never commit.
+    /// Whether the last commit has failed although all that its scripts have read still holds in the next copy,
+    /// `later`. That is a bug: they might never commit.
     pub fn has_lost_without_cause(&self, later: &Draft) -> bool {
         self.conflicts > 0 && self.to_claim.as_ref().is_some_and(|lost| lost.holds_in(later))
     }

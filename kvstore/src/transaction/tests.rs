@@ -1,6 +1,7 @@
 //! What depends on the log's time, on snapshots or on limits. `tests/processes/same_as_redis.rs` has the everyday replies.
 
 use super::*;
+use crate::limit_kind::LimitKind;
 use crate::machine::Applied;
 use crate::{Command, Operation, StateMachine};
 
@@ -169,6 +170,6 @@ fn append_and_setrange_copy_at_most_4_gib_in_a_transaction() {
     let mut context = Context { keys: &mut keys, name: "", clock_ms: 0, has_guard: true, totals: &mut totals };
     let calls = calls("APPEND k ab; SETRANGE k 2 c; APPEND other d; SETRANGE k 0 e; GET k");
     let replies: Vec<Reply> = calls.iter().map(|call| context.run(call)).collect();
-    let error = Reply::error("ERR the transaction appends too often to large values");
+    let error = Reply::over(LimitKind::TransactionWork, "ERR the transaction appends too often to large values");
     assert_eq!(replies, [Reply::Integer(2), Reply::Integer(3), error.clone(), error, Reply::bulk("abc")]);
 }

@@ -56,7 +56,8 @@ fn a_command_that_is_cut_off_is_carried_out_whole_or_not_at_all() {
         connect(port).write_all(&add.as_bytes()[..cut]).expect("sent");
     }
     let refused = |cluster: &Cluster| cluster.metric(leader, "kvstore_connections_refused_total");
-    until("all were read", || refused(&cluster) >= Some(add.len() as u64));
+    // The connection without a byte is a probe, and no refusal.
+    until("all were read", || refused(&cluster) >= Some(add.len() as u64 - 1));
     assert!(!has_learner(&cluster));
     let next = cluster.servers().into_iter().find(|id| *id != leader).expect("three");
     abandon(&cluster, add, "a learner", || has_learner(&cluster));

@@ -88,8 +88,8 @@ impl Job {
         self.steps.iter().filter(|step| matches!(step, Step::Script(_))).count()
     }
 
-    /// The keys that the client has named in the steps that may write, or in the others. A script that names none stands
-    /// for itself, by its SHA-1.
+    /// The keys that the client has named in the steps that may write, or in the others. A script that names none
+    /// stands for itself, by its SHA-1.
     pub(super) fn keys(&self, of_writes: bool) -> impl Iterator<Item = Bytes> {
         self.steps.iter().filter(move |step| step.may_write() == of_writes).flat_map(|step| match step {
             Step::Call(call) => call.keys().cloned().collect(),

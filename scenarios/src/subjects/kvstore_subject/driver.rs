@@ -272,7 +272,9 @@ impl KvstoreServer {
             }
             Output::Answer { id, .. } if id & OPENING != 0 => {}
             Output::Answer { id, outcome } => {
-                self.scripts.forget(id);
+                if let Some(answer) = self.scripts.end(id) {
+                    return self.pursue_script(self.clock, id, answer, out);
+                }
                 if matches!(&outcome, Outcome::Done { answer: Answer::SessionExpired, .. }) {
                     out.exercised(Feature::SessionExpired as u8);
                 }

@@ -71,6 +71,11 @@ impl Eval {
         }
     }
 
+    /// Whether only the end of its claim is under way. The script's outcome does not depend on that.
+    pub(super) fn is_releasing(&self) -> bool {
+        matches!(self.awaited, Awaited::Release(_))
+    }
+
     fn run(&mut self, mut draft: Draft) -> Step {
         let replies: Result<Vec<_>, _> = match self.calls.as_slice() {
             [] => draft.time_us().map(|us| vec![Reply::Integer(us.cast_signed())]),

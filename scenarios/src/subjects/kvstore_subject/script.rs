@@ -173,9 +173,11 @@ impl Scripts {
         }
     }
 
-    /// Forgets a request that has ended without replies.
-    pub(super) fn forget(&mut self, id: u64) {
-        self.0.remove(&id);
+    /// Called when a task has ended without replies. Returns the answer of a script that has one all the same.
+    pub(super) fn end(&mut self, id: u64) -> Option<Next> {
+        let Stage::Evaluating(mut eval, begun) = self.0.remove(&id)? else { return None };
+        let step = eval.is_releasing().then(|| eval.go_on(None))?;
+        Some(self.evaluate(id, eval, step, begun))
     }
 }
 
