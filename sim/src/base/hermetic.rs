@@ -65,6 +65,12 @@ pub(crate) fn show_wall_lag(lag_ns: impl FnOnce() -> u64) {
     }
 }
 
+thread_local! {
+    /// Set by a node that has done what no real program can, because of the way in which a task was held. The simulator
+    /// takes it after the step, also if that panics, and reports no failure of this run.
+    pub(crate) static IS_UNREAL: std::cell::Cell<bool> = const { std::cell::Cell::new(false) };
+}
+
 /// While this exists, entropy and keys of hash maps come from a stream that is thrown away afterwards.
 ///
 /// It is for code that runs in some runs of a seed and not in others: descriptions, checkers, and work that is done once

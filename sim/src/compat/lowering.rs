@@ -220,7 +220,7 @@ impl Fault {
                 on(nodes, Effect::HoldThreads { one_in, longest_ns }, for_ns)
             }
             Self::HoldTasks { nodes, polls, after, each_ns, times } => {
-                on(nodes, Effect::HoldTasks { polls, after, each_ns, times }, 0)
+                on(nodes, Effect::HoldTasks { polls, after, each_ns, times, at: None }, 0)
             }
             Self::Buggify { groups, calls } => anywhere(Effect::FaultPoints { groups, calls }, 0),
             Self::StallDisk { nodes, for_ns } => on(nodes, Effect::StallDisk, for_ns),

@@ -52,6 +52,11 @@ fn raise_entries(entries: &[(u64, Entry)], small_knobs: u64, cluster: Cluster) -
 }
 
 impl TimedFault {
+    /// For a nemesis that draws an effect without a variant of its own.
+    pub(crate) fn of(at_ns: u64, entry: Entry) -> Self {
+        Self::of_entry(at_ns, entry, Cluster::ANY)
+    }
+
     fn of_entry(at_ns: u64, entry: Entry, cluster: Cluster) -> Self {
         let (fault, trigger) = match entry {
             Entry::Burst(Burst { think_ns, for_ns, .. }) => return Self::at(at_ns, Fault::Burst { think_ns, for_ns }),
@@ -80,7 +85,7 @@ impl TimedFault {
         let mut entry = before;
         entry.fault_mut().map(change);
         if entry != before {
-            *self = Self::of_entry(self.at_ns, entry, Cluster::ANY);
+            *self = Self::of(self.at_ns, entry);
         }
     }
 }
@@ -119,7 +124,7 @@ impl Fault {
             Effect::Pause => Self::Pause { nodes, for_ns },
             Effect::ReorderingPause { apart_ns } => Self::ReorderingPause { nodes, for_ns, apart_ns },
             Effect::HoldThreads { one_in, longest_ns } => Self::HoldThreads { nodes, one_in, longest_ns, for_ns },
-            Effect::HoldTasks { polls, after, each_ns, times } => {
+            Effect::HoldTasks { polls, after, each_ns, times, at: None } => {
                 Self::HoldTasks { nodes, polls, after, each_ns, times }
             }
             Effect::FaultPoints { groups, calls } => Self::Buggify { groups, calls },

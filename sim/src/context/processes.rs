@@ -2,6 +2,7 @@
 
 use super::RunContext;
 use crate::base::NodeId;
+use crate::schedule::HoldPoint;
 
 /// What the faults ask of one node.
 #[derive(Clone, Copy, Debug, Default)]
@@ -39,6 +40,7 @@ pub(crate) enum Signal {
 pub(crate) struct TaskHold {
     pub(crate) polls: u64,
     pub(crate) after: u8,
+    pub(crate) at: HoldPoint,
     pub(crate) each_ns: u64,
     /// The number of holds that are still to come.
     pub(crate) times: u32,

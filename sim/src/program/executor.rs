@@ -519,22 +519,23 @@ impl Executor {
         waits::begin_step(RunContext::is_recorded());
         crate::base::hermetic::show_time(self.now_ns());
         crate::base::hermetic::show_wall_lag(|| RunContext::process(self.0.node).wall_lag_ns);
-        let mut polls = 0;
-        let mut poll_tasks = || {
-            let before = polls;
-            while (polls < FEWEST_POLLS || !busy::is_spent())
+        let polls = Cell::new(0);
+        let poll_tasks = || {
+            let before = polls.get();
+            while (polls.get() < FEWEST_POLLS || !busy::is_spent())
                 && !tokio::are_own_tasks_held()
-                && let Some(place) = self.0.stopped.take().or_else(|| self.take_ready(polls))
+                && let Some(place) = self.0.stopped.take().or_else(|| self.take_ready(polls.get()))
             {
-                polls += 1;
+                polls.set(polls.get() + 1);
                 self.poll(place);
             }
-            polls > before
+            polls.get() > before
         };
         match &*self.0.tokio.borrow() {
             Some(tokio) => {
-                if tokio.begin_step(self.0.may_hold.replace(true).then_some(self.0.node), self.0.clock_ns.get()) {
-                    tokio.run(self.now_ns(), &|| self.ready_tasks(), poll_tasks);
+                let node = self.0.may_hold.replace(true).then_some(self.0.node);
+                if tokio.begin_step(node, self.0.clock_ns.get(), self.now_ns()) {
+                    tokio.run(self.now_ns(), &|| self.ready_tasks(), &poll_tasks);
                 }
             }
             None => _ = poll_tasks(),

@@ -41,7 +41,7 @@ pub(super) fn without_stops(work: &mut dyn FnMut()) {
 #[cfg(feature = "io")]
 pub(super) use no_threads::*;
 
-/// What files need of tokio's threads and holds.
+/// What files and sockets need of tokio's threads and holds.
 #[cfg(feature = "io")]
 mod no_threads {
     use std::task::{Context, Poll};
@@ -75,6 +75,14 @@ mod no_threads {
     pub(in crate::program) fn unwind_thread() {}
 
     pub(in crate::program) fn release_all() {}
+
+    pub(in crate::program) fn poll_turn(_: &Context<'_>) -> Poll<()> {
+        Poll::Ready(())
+    }
+
+    pub(in crate::program) fn poll_write<T>(_: &Context<'_>, _: &dyn Fn(usize) -> u64, poll: impl FnOnce() -> T) -> T {
+        poll()
+    }
 }
 
 /// No value of this type exists.
@@ -85,11 +93,11 @@ impl Runtime {
         panic!("Program::USES_TOKIO is true: enable the feature `tokio` of the crate `sim`");
     }
 
-    pub(super) fn begin_step(&self, _: Option<NodeId>, _: u64) -> bool {
+    pub(super) fn begin_step(&self, _: Option<NodeId>, _: u64, _: u64) -> bool {
         match *self {}
     }
 
-    pub(super) fn run(&self, _: u64, _: &dyn Fn() -> u32, _: impl FnMut() -> bool) {
+    pub(super) fn run(&self, _: u64, _: &dyn Fn() -> u32, _: &dyn Fn() -> bool) {
         match *self {}
     }
 

@@ -3,12 +3,13 @@
 use std::sync::Arc;
 
 use super::any_world::AnyWorld;
-use crate::base::{Choice, Choices, HostSet, NodeSet, WITHOUT};
+use crate::base::{Choice, Choices, HostSet, IS_HERMETIC, NodeSet, WITHOUT};
 use crate::checkers::to_switch_off;
 use crate::compat::single_nodes;
 use crate::plan::{
-    HostRole, Nemesis, Pace, Plan, TimedFault, add_compound_crashes, add_fault_points, add_held_tasks, add_holds,
-    add_straggler, add_sync_crashes, fit_latencies, hasten, lengthen, make_race_run, services, spread,
+    HostRole, Nemesis, Pace, Plan, TimedFault, add_compound_crashes, add_fault_points, add_first_hold, add_held_tasks,
+    add_holds, add_straggler, add_sync_crashes, fit_latencies, hasten, lengthen, make_race_run, services, spread,
+    vary_held_tasks,
 };
 use crate::schedule::{Decisions, Engine, FaultClass, Moment, PlanError};
 use crate::subject::{AnyAdapter, AnyPlan, AnySchedule, AnySettings, SubjectInfo};
@@ -229,7 +230,9 @@ impl RunSource {
         {
             add_straggler(&mut plan, &self.faults, timeout_ns, &mut choice);
         }
-        if self.has_fault_points == Some(true) && self.engine == Engine::Time && self.subject.platform.is_service {
+        let has_process_faults =
+            self.has_fault_points == Some(true) && self.engine == Engine::Time && self.subject.platform.is_service;
+        if has_process_faults {
             let timeout_ns = self.timeout_ns.map_or(plan.duration_ns / 10, |(_, longest_ns)| longest_ns);
             let client_groups = plan.client_groups(self.subject.client_hosts);
             let has_vanishing_peer = self.subject.uses_tcp
@@ -252,8 +255,24 @@ impl RunSource {
             None => &[],
         };
         spread(&mut plan, roles, self.subject.client_hosts, &mut choice);
+        // The holds of a plan that no nemesis has drawn may be the user's own.
+        if let Some((shortest_ns, _)) = self.timeout_ns
+            && IS_HERMETIC
+            && has_process_faults
+            && self.holds_tasks(&plan)
+        {
+            vary_held_tasks(&mut plan, &mut choice);
+            if self.subject.has_scripts {
+                add_first_hold(&mut plan, shortest_ns, &mut choice);
+            }
+        }
         plan.clients = plan.subject().possible_clients(plan.clients);
         plan
+    }
+
+    fn holds_tasks(&self, plan: &AnyPlan) -> bool {
+        let options = self.subject.options;
+        options.uses_tokio && options.allows_held_tasks && !plan.settings.promises_timing(plan.nodes)
     }
 
     /// Adds the faults that strike inside the process of a program.
@@ -262,7 +281,7 @@ impl RunSource {
         let timeout_ns = self.timeout_ns.map_or(plan.duration_ns / 10, |(shortest_ns, _)| shortest_ns);
         let servers = plan.groups().saturating_sub(plan.client_groups(client_hosts));
         let may_be_late = !plan.settings.promises_timing(plan.nodes);
-        if may_be_late && options.uses_tokio && options.allows_held_tasks {
+        if self.holds_tasks(plan) {
             // A plan that no nemesis has drawn keeps its network and its clients.
             if self
                 .most_clients

@@ -71,6 +71,9 @@ pub(crate) enum Effect {
         after: u8,
         each_ns: u64,
         times: u32,
+        /// `None` is [`HoldPoint::Operation`] in a run whose scripts do not wait for the faults of its first instant.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        at: Option<HoldPoint>,
     },
     /// Some fault points return true in some of their next calls. It has no hosts.
     FaultPoints {
@@ -167,6 +170,20 @@ impl Effect {
                     | Self::Wipe { .. }
             )
     }
+}
+
+/// Where [`Effect::HoldTasks`] stops a task. Without the feature `hermetic`, all are the same as `TakenLock`.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum HoldPoint {
+    /// Before an operation, when the poll has made `after` others.
+    Operation,
+    /// The same, but the task takes a lock or a permit first.
+    TakenLock,
+    /// Just after a write to a socket, when the poll has made `after` others.
+    Write,
+    /// Before the first line of a new task, when the poll has spawned `after` others.
+    Spawn,
 }
 
 /// The error of a failed write.

@@ -29,7 +29,7 @@ mod words;
 pub(crate) use self::classes::class_of;
 pub use self::classes::{FaultClass, FaultCounts};
 pub(crate) use self::decisions::{Decision, Decisions, Jitter, Otherwise};
-pub(crate) use self::effect::{CutLinks, Direction, Effect, StartOrder};
+pub(crate) use self::effect::{CutLinks, Direction, Effect, HoldPoint, StartOrder};
 pub use self::effect::{Shape, WriteError};
 pub(crate) use self::error::LONGEST_NS;
 pub use self::error::PlanError;

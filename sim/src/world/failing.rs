@@ -42,11 +42,15 @@ impl<O: Observer> Simulator<O> {
 
     /// Why the run has failed, if it has.
     pub(crate) fn failure(&self) -> Option<&Failure> {
-        self.failure.as_ref().map(|failed| &failed.failure)
+        self.real_failure().map(|failed| &failed.failure)
     }
 
     /// The same with typed fields. `None` also if the set-up has failed.
     pub(crate) fn finding(&self) -> Option<&Finding> {
-        self.failure.as_ref()?.finding.as_ref()
+        self.real_failure()?.finding.as_ref()
+    }
+
+    fn real_failure(&self) -> Option<&Failed> {
+        self.failure.as_deref().filter(|_| !self.machines.is_unreal)
     }
 }

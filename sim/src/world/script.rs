@@ -201,6 +201,11 @@ impl<O: Observer> Simulator<O> {
         };
         script.stopping.retain(|(node, incarnation)| self.hosts[*node].incarnation == *incarnation);
         let now_ns = self.cluster.now_ns;
+        // A script may do all its work in its first step, so a hold must be in force by then.
+        let is_early_hold = |effect: &Effect| matches!(effect, Effect::HoldTasks { at: Some(_), .. });
+        if self.queue.peek_ns() == Some(0) && self.cluster.schedule.has(is_early_hold) {
+            return false;
+        }
         let is_working = |node: NodeId| {
             !self.hosts[node].writes.is_empty() || self.alarms.at_ns[node.index()] <= now_ns.saturating_add(SOON_NS)
         };

@@ -1,11 +1,27 @@
 //! Draws when tasks on tokio are [held up](Fault::HoldTasks).
 
-use crate::base::{Choice, NodeId, NodeSet};
+use crate::base::{Choice, Fingerprint, HostSet, NodeId, NodeSet};
 use crate::plan::{Fault, Plan, TimedFault};
-use crate::schedule::LONGEST_NS;
+use crate::schedule::{Effect, Entry, HoldPoint, Injection, LONGEST_NS};
 
 /// In how many of a million plans tasks are held up.
 const HELD_PPM: u32 = 800_000;
+/// In how many of a million plans they are also held at other points than before an operation.
+const VARIED_PPM: u32 = 400_000;
+
+/// Points with their `after`. A poll has far fewer writes and spawns than operations. `None` keeps the number.
+const POINTS: [(HoldPoint, Option<u8>); 10] = [
+    (HoldPoint::Operation, None),
+    (HoldPoint::Operation, None),
+    (HoldPoint::TakenLock, None),
+    (HoldPoint::TakenLock, None),
+    (HoldPoint::Write, Some(0)),
+    (HoldPoint::Write, Some(0)),
+    (HoldPoint::Write, None),
+    (HoldPoint::Spawn, Some(0)),
+    (HoldPoint::Spawn, Some(0)),
+    (HoldPoint::Spawn, None),
+];
 
 /// A hold must not look like a peer that is down.
 pub(super) fn longest_hold_ns(shortest_timeout_ns: u64) -> u64 {
@@ -31,6 +47,34 @@ pub(crate) fn add_held_tasks<Settings>(plan: &mut Plan<Settings>, shortest_timeo
         // In a long hold, more requests arrive. Short ones leave the timing of the run as it is.
         let (after, each_ns) = (small(choice), longest_ns >> *choice.pick(&[0, 0, 0, 1, 3, 7]));
         plan.faults.push(TimedFault::at(at_ns, Fault::HoldTasks { nodes, polls, after, each_ns, times }));
+    }
+}
+
+/// Moves the holds of some plans to other [points](HoldPoint). Holds that had the same place get the same point. The
+/// faults must have their hosts already.
+pub(crate) fn vary_held_tasks<Settings>(plan: &mut Plan<Settings>, choice: &mut Choice) {
+    if !choice.chance_ppm(VARIED_PPM) {
+        return;
+    }
+    let salt = choice.below(u64::MAX);
+    for timed in &mut plan.faults {
+        timed.change_injection(&|fault| {
+            if let Effect::HoldTasks { polls, after, at, .. } = &mut fault.effect {
+                let (point, count) = POINTS[(Fingerprint::of((salt, *polls, *after)) >> 32) as usize % POINTS.len()];
+                (*at, *after) = (Some(point), count.unwrap_or(*after));
+            }
+        });
+    }
+}
+
+/// Holds tasks from the first step of the scripts on, in half of the plans.
+pub(crate) fn add_first_hold<Settings>(plan: &mut Plan<Settings>, shortest_timeout_ns: u64, choice: &mut Choice) {
+    if choice.chance_ppm(500_000) {
+        let (point, count) = *choice.pick(&POINTS);
+        let (polls, after) = (u64::MAX << *choice.pick(&[0, 0, 1, 2]), count.unwrap_or_else(|| small(choice)));
+        let (each_ns, times) = (longest_hold_ns(shortest_timeout_ns), *choice.pick(&[1, 1, 4, 16]));
+        let effect = Effect::HoldTasks { polls, after, each_ns, times, at: Some(point) };
+        plan.faults.push(TimedFault::of(0, Entry::Now(Injection::new(HostSet::all(plan.nodes), effect, 0))));
     }
 }
 

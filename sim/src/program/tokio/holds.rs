@@ -8,6 +8,8 @@
 //! task without a budget is therefore also [frozen](freeze_tokio): when it is about to take a lock, and while it is held.
 //!
 //! The tasks of the node's own executor need not be `Send`. Like those of a `LocalSet`, they are held all together.
+//!
+//! A task can also be held [after a write](super::writes), and [before it starts](super::workers).
 
 use std::cell::{Cell, RefCell};
 use std::pin::pin;
@@ -16,10 +18,13 @@ use std::task::{Context, Poll, Waker, ready};
 use sim_system::freeze_tokio;
 use tokio::task::{Id, coop};
 
+use super::workers;
+use super::writes::{self, Write};
 use crate::base::{NodeId, in_ms};
 use crate::context::{RemarkKind, RunContext, TaskHold};
 use crate::program::busy;
 use crate::program::origin::{self, Origin};
+use crate::schedule::HoldPoint;
 
 /// Held tasks stay in tokio's queue. It polls 61 tasks in a round, and that must leave room for those that are not held.
 const MOST_HELD: usize = 32;
@@ -32,6 +37,8 @@ pub(super) enum Unit {
     Task(Id),
     /// All tasks that were not started through tokio.
     OwnTasks,
+    /// All tasks of the [worker](workers) with this number.
+    Worker(usize),
     /// All tasks of a program that runs on one thread.
     All,
 }
@@ -49,6 +56,8 @@ pub(super) struct Holds {
     held: Vec<Held>,
     /// The units that were released in this step. Their next poll is not stopped, so that they get on.
     released: Vec<Unit>,
+    /// The units that were stopped after a write, and have not got its result.
+    writes: Vec<(Unit, Write)>,
     /// The node, if tasks may be stopped in this step.
     node: Option<NodeId>,
     now_ns: u64,
@@ -76,18 +85,23 @@ thread_local! {
     /// False if this step has nothing to do with holds, as most have.
     static IS_ACTIVE: Cell<bool> = const { Cell::new(false) };
     static POLLED: Cell<Polled> = const { Cell::new(Polled::Freely) };
+    /// The hold that may stop the current poll. For writes and spawns, its `after` counts down.
+    static PLANNED: Cell<Option<TaskHold>> = const { Cell::new(None) };
     /// Dropping this gives the current poll its whole budget back.
     static REFILL: Cell<Option<coop::RestoreOnPending>> = const { Cell::new(None) };
 }
 
 impl Holds {
-    /// Called before a step at `now_ns`. If `node` is `None`, all tasks are released, and none is stopped.
-    pub(super) fn begin_step(&mut self, node: Option<NodeId>, now_ns: u64) {
+    /// Called before a step at `now_ns`. If `node` is `None`, all tasks are released, and none is stopped. A timer
+    /// that is due releases all workers, since it may be one of theirs.
+    pub(super) fn begin_step(&mut self, node: Option<NodeId>, now_ns: u64, is_timer_due: bool) {
         let Self { held, released, .. } = self;
         released.clear();
         held.retain(|held| {
             // A clock that is set back must not make a hold longer.
-            let goes_on = node.is_some() && (held.since_ns..held.until_ns).contains(&now_ns);
+            let goes_on = node.is_some()
+                && (held.since_ns..held.until_ns).contains(&now_ns)
+                && !(is_timer_due && matches!(held.unit, Unit::Worker(_)));
             released.extend((!goes_on).then_some(held.unit));
             goes_on
         });
@@ -110,7 +124,8 @@ impl Holds {
 
     /// Lets the polls that `run` makes on this thread use the holds.
     pub(super) fn lend(&mut self, run: impl FnOnce()) {
-        let is_active = self.node.is_some() || !self.held.is_empty() || !self.released.is_empty();
+        let is_active =
+            self.node.is_some() || !self.held.is_empty() || !self.released.is_empty() || !self.writes.is_empty();
         let _loan = is_active.then(|| Loan::of(self));
         run();
     }
@@ -118,6 +133,11 @@ impl Holds {
     /// When the next task is released, in ns on the node's clock.
     pub(super) fn deadline_ns(&self) -> Option<u64> {
         self.held.iter().map(|held| held.until_ns).min()
+    }
+
+    /// True if a task that is spawned in this step may start late.
+    pub(super) fn may_hold_spawn(&self) -> bool {
+        self.node.and_then(next_hold).is_some_and(|hold| hold.at == HoldPoint::Spawn)
     }
 
     pub(super) fn is_held(&self, unit: Unit) -> bool {
@@ -131,8 +151,15 @@ impl Holds {
     }
 
     fn begin_poll(&mut self, unit: Unit, origin: Origin) -> Polled {
+        let write = self.writes.iter().position(|(stopped, _)| *stopped == unit);
+        if let Some(place) = write {
+            writes::resume(self.writes.swap_remove(place).1, self.is_held(unit));
+        }
         if self.is_held(unit) {
-            leave_budget(0);
+            // Without a budget, `select!` would not get to the write.
+            if write.is_none() {
+                leave_budget(0);
+            }
             freeze_tokio(true);
             return Polled::WhileHeld;
         }
@@ -143,14 +170,30 @@ impl Holds {
             return Polled::Freely;
         }
         let hold = self.node.and_then(next_hold).filter(|hold| hold.polls & bit != 0 && self.held.len() < MOST_HELD);
-        let Some((node, hold)) = self.node.zip(hold) else { return Polled::Freely };
+        let Some((node, hold)) = self.node.zip(hold).filter(|_| write.is_none()) else { return Polled::Freely };
         // If the future that runs a `LocalSet` were stopped, the tasks of the set would overtake it.
         if unit == Unit::OwnTasks && self.has_local_set {
             self.hold(node, unit, hold.each_ns, &|| origin::describe(&[origin]).concat());
             return Polled::Skipped;
         }
+        PLANNED.set(Some(hold));
+        if hold.at == HoldPoint::Spawn {
+            workers::begin_poll();
+        }
+        if matches!(hold.at, HoldPoint::Write | HoldPoint::Spawn) {
+            return Polled::Freely;
+        }
         leave_budget(hold.after);
         Polled::UntilStop(hold.each_ns)
+    }
+
+    /// Called after a poll that has not got the result of `write`.
+    fn keep_write(&mut self, unit: Unit, origin: Origin, write: Write) {
+        if !self.is_held(unit) {
+            let Some(node) = self.node else { return writes::abandon() };
+            self.hold(node, unit, write.held_ns, &|| origin::describe(&[origin]).concat() + ", just after its write");
+        }
+        self.writes.push((unit, write));
     }
 }
 
@@ -174,6 +217,8 @@ impl Drop for Loan<'_> {
         *self.0 = LENT.take();
         IS_ACTIVE.set(false);
         POLLED.set(Polled::Freely);
+        PLANNED.set(None);
+        writes::end_poll(true);
         thaw();
     }
 }
@@ -198,7 +243,43 @@ pub(super) fn has_waiting() -> bool {
 /// True if the tasks that were not started through tokio must wait.
 #[inline]
 pub(in crate::program) fn are_own_tasks_held() -> bool {
-    IS_ACTIVE.get() && LENT.with_borrow(|holds| holds.is_held(Unit::OwnTasks))
+    is_held(Unit::OwnTasks)
+}
+
+#[inline]
+pub(super) fn is_held(unit: Unit) -> bool {
+    IS_ACTIVE.get() && LENT.with_borrow(|holds| holds.is_held(unit))
+}
+
+/// True if no task is held, so that each task in a queue of tokio can run.
+pub(super) fn are_all_released() -> bool {
+    LENT.with_borrow(|holds| holds.held.is_empty())
+}
+
+/// True if a hold of `unit` may begin now.
+pub(super) fn may_hold(unit: Unit) -> bool {
+    LENT.with_borrow(|holds| holds.node.is_some() && !holds.is_held(unit) && !holds.released.contains(&unit))
+}
+
+/// Holds a worker, because of the new task that it has got.
+pub(super) fn hold_worker(worker: usize, for_ns: u64, origin: Origin) {
+    let name = || origin::describe(&[origin]).concat() + ", before it starts";
+    LENT.with_borrow_mut(|holds| holds.node.inspect(|node| holds.hold(*node, Unit::Worker(worker), for_ns, &name)));
+}
+
+/// Counts a write or a spawn of the current poll. Returns the length in ns of the hold that is due there.
+#[inline]
+pub(super) fn pass(point: HoldPoint) -> Option<u64> {
+    let hold = PLANNED.get().filter(|hold| hold.at == point)?;
+    PLANNED.set(hold.after.checked_sub(1).map(|after| TaskHold { after, ..hold }));
+    (hold.after == 0).then_some(hold.each_ns)
+}
+
+/// True inside `tokio::task::unconstrained`.
+pub(super) fn is_unconstrained() -> bool {
+    leave_budget(0);
+    let _refill = REFILL.take();
+    coop::has_budget_remaining()
 }
 
 /// Called before a poll, with its budget. Returns how it is to be made.
@@ -213,7 +294,7 @@ pub(super) fn begin_poll(unit: Unit, origin: Origin) -> Polled {
 /// Called when a task begins to wait for a lock, a semaphore, a channel or a timer of tokio.
 #[inline]
 pub(super) fn begin_operation() {
-    if matches!(POLLED.get(), Polled::UntilStop(_)) && !coop::has_budget_remaining() {
+    if PLANNED.get().is_some_and(|hold| hold.at == HoldPoint::Operation) && !coop::has_budget_remaining() {
         freeze_tokio(true);
     }
 }
@@ -223,6 +304,7 @@ pub(super) fn note_local_set() {
     if IS_ACTIVE.get() {
         LENT.with_borrow_mut(|holds| holds.has_local_set = true);
         drop(REFILL.take());
+        PLANNED.set(PLANNED.get().filter(|hold| hold.at != HoldPoint::Write));
         freeze_tokio(false);
     }
 }
@@ -230,6 +312,14 @@ pub(super) fn note_local_set() {
 /// Called after a poll, with what is left of its budget. Returns how it was made.
 #[inline]
 pub(super) fn end_poll(unit: Unit, origin: Origin, has_ended: bool) -> Polled {
+    if !IS_ACTIVE.get() {
+        return Polled::Freely;
+    }
+    PLANNED.set(None);
+    workers::end_poll();
+    if let Some(write) = writes::end_poll(has_ended) {
+        LENT.with_borrow_mut(|holds| holds.keep_write(unit, origin, write));
+    }
     let polled = POLLED.replace(Polled::Freely);
     if polled != Polled::Freely {
         thaw();
@@ -248,6 +338,7 @@ pub(super) fn end_poll(unit: Unit, origin: Origin, has_ended: bool) -> Polled {
 /// Polls a socket, a file, a timer or an inbox of the simulator. A task can be stopped there as at those of tokio.
 #[inline]
 pub(in crate::program) fn operation<T>(context: &Context<'_>, poll: impl FnOnce() -> Poll<T>) -> Poll<T> {
+    ready!(writes::poll_turn(context));
     let budget = match POLLED.get() {
         Polled::Freely => None,
         _ => Some(ready!(coop::poll_proceed(&mut Context::from_waker(context.waker())))),
@@ -259,13 +350,14 @@ pub(in crate::program) fn operation<T>(context: &Context<'_>, poll: impl FnOnce(
 
 /// Calls `work`, which has a thread of its own in production. There, tokio gives it no budget that a hold could spend.
 pub(in crate::program) fn without_stops(work: &mut dyn FnMut()) {
-    let polled = POLLED.replace(Polled::Freely);
+    let (polled, planned) = (POLLED.replace(Polled::Freely), PLANNED.take());
     if polled == Polled::Freely {
         return work();
     }
     freeze_tokio(false);
     let _ = pin!(coop::unconstrained(async { work() })).poll(&mut Context::from_waker(Waker::noop()));
     POLLED.set(polled);
+    PLANNED.set(planned);
 }
 
 /// Spends the budget of the current poll, except for so many `operations`.

@@ -9,6 +9,8 @@ mod tasks;
 mod threads;
 mod timers;
 mod watcher;
+mod workers;
+mod writes;
 
 use std::cell::{Cell, RefCell};
 use std::future::poll_fn;
@@ -16,13 +18,13 @@ use std::pin::{Pin, pin};
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
-use tokio::runtime::{Builder, LocalRuntime, RngSeed, TaskMeta};
+use tokio::runtime::{Builder, LocalRuntime, RngSeed, RuntimeMetrics, TaskMeta};
 use tokio::task::{Id, coop};
 
 use super::origin::{Census, Origin};
 use super::{busy, waits};
-use crate::base::NodeId;
 use crate::base::panics::tokio_tasks::{begin_poll, end_poll, has_task_ended, repeat_swallowed_panic};
+use crate::base::{IS_HERMETIC, NodeId};
 use holds::{Holds, Polled, Unit};
 #[cfg_attr(not(feature = "io"), allow(unused_imports))]
 pub(super) use holds::{are_own_tasks_held, operation, release_all, without_stops};
@@ -31,6 +33,9 @@ use tasks::LiveTasks;
 pub(super) use threads::{Threads, is_on_thread, run_blocking, unwind_thread, wait_for_file, without_pauses};
 use timers::Timers;
 pub(super) use watcher::check_subscriber;
+use workers::{WORKERS, Worker};
+#[cfg(feature = "io")]
+pub(super) use writes::{poll_turn, poll_write};
 
 /// The resolution of the runtime's clock.
 ///
@@ -45,6 +50,9 @@ const FULL_POLL: u32 = 32;
 /// The tasks and the timers that a program has started with functions of tokio.
 pub(super) struct Runtime {
     runtime: LocalRuntime,
+    workers: Vec<Worker>,
+    /// False as long as no task can have got to a worker.
+    uses_workers: Cell<bool>,
     began_ns: u64,
     /// The time in ns that has passed since `began_ns` on the runtime's clock.
     passed_ns: Cell<u64>,
@@ -72,22 +80,13 @@ impl Runtime {
     /// polls its branches, and the order in which the receivers of a `watch` channel are woken.
     pub(super) fn new(now_ns: u64, seed: u64, is_on_one_thread: bool) -> Self {
         let _aside = first_use_aside();
-        let mut builder = Builder::new_current_thread();
-        let tasks = LiveTasks::of(&mut builder);
-        let runtime = builder
-            .enable_time()
-            .start_paused(true)
-            .rng_seed(RngSeed::from_bytes(&seed.to_le_bytes()))
-            .on_before_task_poll(|task| {
-                begin_poll();
-                holds::begin_poll(Unit::Task(task.id()), Some(task.spawned_at()));
-            })
-            .on_after_task_poll(count_poll)
-            .on_thread_park(end_wait)
-            .build_local(Default::default());
-        let runtime = runtime.expect("a runtime without I/O needs nothing that could fail");
+        let tasks = LiveTasks::default();
+        let workers = if IS_HERMETIC && !is_on_one_thread { WORKERS } else { 0 };
+        let worker = |number| Worker::new(build(seed.wrapping_add(number as u64 + 1), &tasks, Some(number)));
         Self {
-            runtime,
+            runtime: build(seed, &tasks, None),
+            workers: (0..workers).map(worker).collect(),
+            uses_workers: Cell::new(false),
             began_ns: now_ns,
             passed_ns: Cell::new(0),
             timers: RefCell::new(Timers::new(now_ns)),
@@ -97,11 +96,15 @@ impl Runtime {
         }
     }
 
-    /// Called before each step, in which the node's clock shows `clock_ns`. `node` is `None` if no task may be held in it. Returns
-    /// false if all tasks are held.
-    pub(super) fn begin_step(&self, node: Option<NodeId>, clock_ns: u64) -> bool {
+    /// Called before each step, in which the node's clock shows `clock_ns` and its tasks see `now_ns`. `node` is `None`
+    /// if no task may be held in it. Returns false if all tasks are held.
+    pub(super) fn begin_step(&self, node: Option<NodeId>, clock_ns: u64, now_ns: u64) -> bool {
         let mut holds = self.holds.borrow_mut();
-        holds.begin_step(node, clock_ns);
+        let is_timer_due = self.uses_workers.get() && self.is_timer_due(now_ns);
+        holds.begin_step(node, clock_ns, is_timer_due);
+        if !self.workers.is_empty() && holds.may_hold_spawn() {
+            self.uses_workers.set(true);
+        }
         !(self.is_on_one_thread && holds.hold_all())
     }
 
@@ -109,17 +112,13 @@ impl Runtime {
     ///
     /// `poll_tasks` polls the tasks that were not started through tokio. It returns true if it polled any.
     /// `ready_tasks` counts those of them that are ready.
-    pub(super) fn run(&self, now_ns: u64, ready_tasks: &dyn Fn() -> u32, mut poll_tasks: impl FnMut() -> bool) {
+    pub(super) fn run(&self, now_ns: u64, ready_tasks: &dyn Fn() -> u32, poll_tasks: &dyn Fn() -> bool) {
         let passed_ns = (now_ns - self.began_ns) / RESOLUTION_NS * RESOLUTION_NS;
         let passed = Duration::from_nanos(passed_ns - self.passed_ns.replace(passed_ns));
         crate::base::hermetic::show_time(self.began_ns + passed_ns);
         POLLS.set(0);
         LAST_POLLED.set(None);
-        let is_timer_due = self.timers.borrow().next_ns().is_some_and(|due_ns| due_ns <= now_ns);
-        let is_idle = || {
-            let metrics = self.runtime.handle().metrics();
-            ready_tasks() == 0 && metrics.worker_local_queue_depth(0) + metrics.global_queue_depth() == 0
-        };
+        let is_timer_due = self.is_timer_due(now_ns);
         let run_all = async {
             if !passed.is_zero() {
                 let ready = ready_tasks();
@@ -131,34 +130,71 @@ impl Runtime {
                     assert!(!is_woken, "{}", timers::MISSED);
                 }
             }
-            loop {
-                let before = POLLS.get();
-                let has_polled = poll_tasks();
-                if busy::is_spent() {
-                    // Tasks that have yielded are only woken while the runtime runs.
-                    break tokio::task::yield_now().await;
-                }
-                at_rest().await;
-                // A task may have woken others, or have started a timer that is due at once.
-                // The poll of a held task is not counted, although it may have woken another.
-                let is_unseen = holds::has_waiting() && !are_own_tasks_held() && ready_tasks() > 0;
-                if !has_polled && POLLS.get() == before && !is_unseen
-                    || !busy::is_busy() && !busy::is_spent() && is_idle()
-                {
-                    break;
-                }
-                busy::count_yield();
-            }
+            run_tasks(&self.runtime, ready_tasks, poll_tasks).await;
         };
         let mut timers = self.timers.borrow_mut();
-        self.holds.borrow_mut().lend(|| timers.watch(now_ns, || watcher::block_on(&self.runtime, pin!(run_all))));
+        let mut run_all = pin!(run_all);
+        let run = || {
+            if !self.uses_workers.get() {
+                return watcher::block_on(&self.runtime, run_all);
+            }
+            self.workers.iter().for_each(|worker| worker.set_clock(passed_ns));
+            self.block_on(None, run_all.as_mut());
+            self.run_workers(ready_tasks, poll_tasks);
+        };
+        self.holds.borrow_mut().lend(|| timers.watch(now_ns, run));
         self.holds.borrow_mut().has_local_set |= watcher::take_local_spawn();
         repeat_swallowed_panic();
-        let threads = self.runtime.handle().metrics().num_blocking_threads();
+        let threads = self.sum(RuntimeMetrics::num_blocking_threads);
         assert!(
             threads == 0,
             "a task uses `spawn_blocking` or `tokio::fs`, so that the run depends on real threads. Use `sim::fs`"
         );
+    }
+
+    /// Runs the workers that are not held and the node's own runtime in turn, as long as they wake each other's tasks.
+    fn run_workers(&self, ready_tasks: &dyn Fn() -> u32, poll_tasks: &dyn Fn() -> bool) {
+        let is_woken = |runtime: &LocalRuntime| runtime.metrics().global_queue_depth() > 0;
+        let free = || self.workers.iter().enumerate().filter(|(number, _)| !holds::is_held(Unit::Worker(*number)));
+        loop {
+            let before = POLLS.get();
+            for (number, worker) in free().filter(|(_, worker)| worker.take_work()) {
+                let run = async {
+                    // This fires its timers.
+                    tokio::task::yield_now().await;
+                    run_tasks(&worker.runtime, &|| 0, &|| false).await;
+                };
+                self.block_on(Some(number), pin!(run));
+            }
+            // A disk error on a worker may have released tasks.
+            if queued_tasks(&self.runtime) > 0 || ready_tasks() > 0 {
+                self.block_on(None, pin!(run_tasks(&self.runtime, ready_tasks, poll_tasks)));
+            }
+            if POLLS.get() == before {
+                busy::count_yield();
+            }
+            let has_work = |(_, worker): (usize, &Worker)| {
+                is_woken(&worker.runtime) || holds::are_all_released() && queued_tasks(&worker.runtime) > 0
+            };
+            if busy::is_spent() || !free().any(has_work) {
+                return;
+            }
+        }
+    }
+
+    /// Runs `future` on a worker, or on the node's own runtime.
+    fn block_on(&self, worker: Option<usize>, mut future: Pin<&mut dyn Future<Output = ()>>) {
+        let runtime = worker.map_or(&self.runtime, |number| &self.workers[number].runtime);
+        workers::offer(&self.workers, worker, &mut || watcher::block_on(runtime, future.as_mut()));
+    }
+
+    fn sum(&self, count: fn(&RuntimeMetrics) -> usize) -> usize {
+        let workers = if self.uses_workers.get() { &self.workers[..] } else { &[] };
+        workers.iter().fold(count(&self.runtime.metrics()), |sum, worker| sum + count(&worker.runtime.metrics()))
+    }
+
+    fn is_timer_due(&self, now_ns: u64) -> bool {
+        self.timers.borrow().next_ns().is_some_and(|due_ns| due_ns <= now_ns)
     }
 
     /// When the next timer is due or the next task is released, in ns on the node's clock.
@@ -170,7 +206,7 @@ impl Runtime {
 
     /// The number of tasks that have not ended.
     pub(super) fn tasks(&self) -> usize {
-        self.runtime.handle().metrics().num_alive_tasks()
+        self.sum(RuntimeMetrics::num_alive_tasks)
     }
 
     /// Where the tasks that have not ended were spawned.
@@ -185,9 +221,55 @@ impl Runtime {
             let context = self.runtime.enter();
             drop_tasks();
             drop(context);
-            let mut runtime = Some(self.runtime);
-            crate::base::ignore_panic(&mut || drop(runtime.take()));
+            for runtime in [self.runtime].into_iter().chain(self.workers.into_iter().map(|worker| worker.runtime)) {
+                let mut runtime = Some(runtime);
+                crate::base::ignore_panic(&mut || drop(runtime.take()));
+            }
         });
+    }
+}
+
+fn build(seed: u64, tasks: &LiveTasks, worker: Option<usize>) -> LocalRuntime {
+    let mut builder = Builder::new_current_thread();
+    tasks.watch(&mut builder, worker);
+    let runtime = builder
+        .enable_time()
+        .start_paused(true)
+        .rng_seed(RngSeed::from_bytes(&seed.to_le_bytes()))
+        .on_before_task_poll(|task| {
+            begin_poll();
+            holds::begin_poll(Unit::Task(task.id()), Some(task.spawned_at()));
+        })
+        .on_after_task_poll(count_poll)
+        .on_thread_park(end_wait)
+        .build_local(Default::default());
+    runtime.expect("a runtime without I/O needs nothing that could fail")
+}
+
+/// The number of tasks that are ready or held.
+fn queued_tasks(runtime: &LocalRuntime) -> usize {
+    let metrics = runtime.metrics();
+    metrics.worker_local_queue_depth(0) + metrics.global_queue_depth()
+}
+
+/// Lets `runtime` poll its tasks until they rest. The other arguments are those of [`Runtime::run`].
+async fn run_tasks(runtime: &LocalRuntime, ready_tasks: &dyn Fn() -> u32, poll_tasks: &dyn Fn() -> bool) {
+    let is_idle = || ready_tasks() == 0 && queued_tasks(runtime) == 0;
+    loop {
+        let before = POLLS.get();
+        let has_polled = poll_tasks();
+        if busy::is_spent() {
+            // Tasks that have yielded are only woken while the runtime runs.
+            break tokio::task::yield_now().await;
+        }
+        at_rest().await;
+        // A task may have woken others, or have started a timer that is due at once.
+        // The poll of a held task is not counted, although it may have woken another.
+        let is_unseen = holds::has_waiting() && !are_own_tasks_held() && ready_tasks() > 0;
+        if !has_polled && POLLS.get() == before && !is_unseen || !busy::is_busy() && !busy::is_spent() && is_idle() {
+            break;
+        }
+        busy::count_yield();
     }
 }
 
@@ -200,6 +282,7 @@ pub(super) fn poll_task(
     mut task: Pin<&mut dyn Future<Output = ()>>,
     context: &mut Context<'_>,
 ) -> Poll<()> {
+    let _on_panic = workers::OnPanic;
     loop {
         // Dropping this restores the budget.
         let _budget = coop::poll_proceed(&mut Context::from_waker(Waker::noop()));
@@ -224,7 +307,7 @@ pub(super) fn poll_task(
 fn first_use_aside() -> crate::base::Aside {
     thread_local!(static HAS_RUN: Cell<bool> = const { Cell::new(false) });
     let aside = crate::base::Aside::new();
-    if crate::base::IS_HERMETIC
+    if IS_HERMETIC
         && !HAS_RUN.replace(true)
         && let Ok(runtime) = Builder::new_current_thread().build()
     {
@@ -235,9 +318,9 @@ fn first_use_aside() -> crate::base::Aside {
 
 /// Called after tokio has polled a task.
 fn count_poll(task: &TaskMeta<'_>) {
+    let polled = holds::end_poll(Unit::Task(task.id()), Some(task.spawned_at()), has_task_ended());
     end_poll(task.id());
     check_subscriber();
-    let polled = holds::end_poll(Unit::Task(task.id()), Some(task.spawned_at()), has_task_ended());
     waits::end_poll(&task.id(), Some(task.spawned_at()), has_task_ended());
     if polled == Polled::WhileHeld {
         // It is always ready again, so tokio would never come to rest.

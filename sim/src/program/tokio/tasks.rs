@@ -11,16 +11,17 @@ use crate::program::origin::{Census, TASKS};
 pub(super) struct LiveTasks(Arc<Mutex<Census>>);
 
 impl LiveTasks {
-    /// Counts the tasks of the runtime that `builder` builds.
-    pub(super) fn of(builder: &mut Builder) -> Self {
-        let tasks = Self::default();
-        let (spawned, ended) = (tasks.clone(), tasks.clone());
-        builder.on_task_spawn(move |task| spawned.census().count(TASKS, task.spawned_at(), 1));
+    /// Counts the tasks of the runtime that `builder` builds, which may be a `worker`.
+    pub(super) fn watch(&self, builder: &mut Builder, worker: Option<usize>) {
+        let (spawned, ended) = (self.clone(), self.clone());
+        builder.on_task_spawn(move |task| {
+            spawned.census().count(TASKS, task.spawned_at(), 1);
+            worker.inspect(|worker| super::workers::end_spawn(*worker, Some(task.spawned_at())));
+        });
         builder.on_task_terminate(move |task| {
             note_end_of_task();
             ended.census().count(TASKS, task.spawned_at(), -1);
         });
-        tasks
     }
 
     pub(super) fn census(&self) -> MutexGuard<'_, Census> {

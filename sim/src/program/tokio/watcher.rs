@@ -144,9 +144,16 @@ struct KindOfTask;
 
 impl Visit for KindOfTask {
     fn record_debug(&mut self, field: &Field, value: &dyn Debug) {
-        if field.name() == "kind" && format!("{value:?}") == "local" {
-            HAS_SPAWNED_LOCALLY.set(true);
-            super::holds::note_local_set();
+        if field.name() != "kind" {
+            return;
+        }
+        match format!("{value:?}").as_str() {
+            "local" => {
+                HAS_SPAWNED_LOCALLY.set(true);
+                super::holds::note_local_set();
+            }
+            "task" => super::workers::begin_spawn(),
+            _ => {}
         }
     }
 }

@@ -1,8 +1,8 @@
 //! The interpreter of faults: what each effect does, and how it is undone. Schedules and scripts both use it.
 
-use crate::base::{HostSet, NodeId};
+use crate::base::{HostSet, IS_HERMETIC, NodeId};
 use crate::context::{RunContext, TaskHold};
-use crate::schedule::{Effect, FaultClass, Injection, class_of};
+use crate::schedule::{Effect, FaultClass, HoldPoint, Injection, class_of};
 use crate::subject::{AnyAdapter, AnyInput, ToMachine};
 use crate::world::network::holds::Hold;
 use crate::world::{Checked, FOR_GOOD, Observer, Simulator};
@@ -105,9 +105,10 @@ impl<O: Observer> Simulator<O> {
             Effect::Upgrade => return self.upgrade(adapter, node, number),
             Effect::LoseLog => return self.lose_log(adapter, node, number),
             Effect::Pause => self.pause(node, number),
-            Effect::HoldTasks { polls, after, each_ns, times } => {
+            Effect::HoldTasks { polls, after, each_ns, times, at } => {
+                let at = at.filter(|_| IS_HERMETIC).unwrap_or(HoldPoint::Operation);
                 RunContext::change_process(node, |faults| {
-                    faults.hold = Some(TaskHold { polls, after, each_ns, times });
+                    faults.hold = Some(TaskHold { polls, after, each_ns, times, at });
                 });
             }
             Effect::DelayFiles { operations, each_ns } => {

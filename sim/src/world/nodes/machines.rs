@@ -3,7 +3,7 @@
 
 use sim_system::{Machine, take_paths, take_refused};
 
-use crate::base::hermetic::{Stream, describe, enter_simulator, on_new_thread};
+use crate::base::hermetic::{IS_UNREAL, Stream, describe, enter_simulator, on_new_thread};
 use crate::base::logs::OutsideNodes;
 use crate::base::panics::print_backtrace;
 use crate::base::pulse::Progress;
@@ -29,6 +29,8 @@ pub(crate) struct Machines {
     salt: u64,
     /// True if a node has drawn entropy, or has created a hash map.
     has_drawn: bool,
+    /// See [`IS_UNREAL`].
+    pub(crate) is_unreal: bool,
     /// The first real paths that the subject has used. They may differ between runs of a seed, so no failure has them in its text.
     paths: Vec<String>,
 }
@@ -36,7 +38,15 @@ pub(crate) struct Machines {
 impl Machines {
     pub(crate) fn new(seed: u64, nodes: u8) -> Self {
         let of_nodes = if IS_HERMETIC { vec![Machine::new(seed, [0; 3], 0); nodes.into()] } else { Vec::new() };
-        Self { seed, pulse: Pulse::unwatched(), of_nodes, salt: 0, has_drawn: false, paths: Vec::new() }
+        Self {
+            seed,
+            pulse: Pulse::unwatched(),
+            of_nodes,
+            salt: 0,
+            has_drawn: false,
+            is_unreal: false,
+            paths: Vec::new(),
+        }
     }
 
     /// Changes all entropy that nodes draw from now on.
@@ -156,6 +166,7 @@ impl<O: Observer> Simulator<O> {
     /// Ends the run if `node`, or other code of the subject, has tried to use the real machine. That replaces any failure
     /// which followed from the refusal.
     fn fail_if_refused(&mut self, node: Option<NodeId>) -> bool {
+        self.machines.is_unreal |= IS_UNREAL.take();
         let paths = &mut self.machines.paths;
         take_paths(&mut |path| {
             let path = String::from_utf8_lossy(path).into_owned();

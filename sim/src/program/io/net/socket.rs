@@ -1,19 +1,20 @@
 //! The handle of a socket, which listeners, streams and UDP sockets have in common.
 
-use std::io::{self, ErrorKind};
+use std::io::{self, ErrorKind, IoSlice};
 use std::net::{SocketAddr, SocketAddrV4};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::task::{Context, Poll};
 
 use tokio::io::{Interest, Ready};
 
+use crate::base::Fingerprint;
 use crate::base::panics::on_any_machine;
 use crate::os::{Network, SocketId};
 use crate::program::IoAsk;
 use crate::program::busy::Turn;
 use crate::program::io::sockets::{Direction, Sockets};
 use crate::program::io::{NEEDS_TCP, Place, Running};
-use crate::program::tokio::operation;
+use crate::program::tokio::{operation, poll_turn, poll_write};
 
 /// `ip_default_ttl` of Linux.
 const USUAL_TTL: u32 = 64;
@@ -91,7 +92,23 @@ impl Socket {
         })
     }
 
+    /// Like [`poll`](Self::poll), for a `call` that sends `bufs`, perhaps `to` an address. A hold may follow it.
+    pub(super) fn poll_send(
+        &self,
+        context: &Context<'_>,
+        bufs: &[IoSlice<'_>],
+        to: Option<SocketAddr>,
+        call: impl Call<usize>,
+    ) -> Poll<io::Result<usize>> {
+        let fingerprint = |count| {
+            let bytes: Vec<u8> = bufs.iter().flat_map(|buf| buf.iter().copied()).take(count).collect();
+            Fingerprint::of((Fingerprint::of_words(&self.id), to, bytes))
+        };
+        poll_write(context, &fingerprint, || self.poll(context, Direction::Write, call))
+    }
+
     pub(super) fn poll_ready(&self, context: &Context<'_>, interest: Interest) -> Poll<io::Result<Ready>> {
+        std::task::ready!(poll_turn(context));
         let ready = self.call(|sockets, id, _| {
             let (readiness, mut ready) = (sockets.network.readiness(id), Ready::EMPTY);
             for (is_wanted, direction, is_closed, open, closed) in [

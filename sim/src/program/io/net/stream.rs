@@ -232,7 +232,7 @@ impl TcpStream {
     }
 
     pub(super) fn poll_write_shared(&self, context: &Context<'_>, bufs: &[IoSlice<'_>]) -> Poll<io::Result<usize>> {
-        match ready!(self.socket.poll(context, Direction::Write, |sockets, id, _| send(sockets, id, bufs))) {
+        match ready!(self.socket.poll_send(context, bufs, None, |sockets, id, _| send(sockets, id, bufs))) {
             // The same goes for a loop that ignores this error. It stays, so it is not lost if the task yields.
             Err(error) if error.kind() == ErrorKind::BrokenPipe => Turn::default().poll(context).map(|()| Err(error)),
             result => Poll::Ready(result),

@@ -1,7 +1,7 @@
 //! Sockets for datagrams.
 
 use std::future::poll_fn;
-use std::io::{self, ErrorKind};
+use std::io::{self, ErrorKind, IoSlice};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::panic::Location;
 use std::task::{Context, Poll};
@@ -66,12 +66,12 @@ impl UdpSocket {
 
     /// The same as [`send_to`](Self::send_to), for a future that is written by hand.
     pub fn poll_send_to(&self, cx: &mut Context<'_>, buf: &[u8], target: SocketAddr) -> Poll<io::Result<usize>> {
-        self.socket.poll(cx, Direction::Write, self.sending(buf, Some(target))?)
+        self.socket.poll_send(cx, &[IoSlice::new(buf)], Some(target), self.sending(buf, Some(target))?)
     }
 
     /// The same as [`send`](Self::send), for a future that is written by hand.
     pub fn poll_send(&self, cx: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {
-        self.socket.poll(cx, Direction::Write, self.sending(buf, None)?)
+        self.socket.poll_send(cx, &[IoSlice::new(buf)], None, self.sending(buf, None)?)
     }
 
     /// Like [`send_to`](Self::send_to), without waiting. The send buffer is never full.
