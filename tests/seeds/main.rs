@@ -43,8 +43,10 @@ fn the_swarm_is_clean_and_meets_every_fault() {
         assert!(report.totals.elections > 2 * report.runs, "{} elections", report.totals.elections);
         assert!(report.totals.commits > report.totals.events / 85, "{} commits", report.totals.commits);
         assert_eq!(report.nodes, Some((1, 7)));
-        // Its writes complete in order, by its contract with its driver, and its disk has no page cache.
-        let is_known = |class| !matches!(class, FaultClass::ReorderedWrites | FaultClass::ProcessCrash);
+        // Its writes complete in order, by its contract with its driver, and its disk has no page cache. It has no
+        // sockets either.
+        use FaultClass::{AcceptError, ConnectionReset, ProcessCrash, ReorderedWrites};
+        let is_known = |class| !matches!(class, ReorderedWrites | ProcessCrash | ConnectionReset | AcceptError);
         let meets = |class: &FaultClass| class.must_survive() && is_known(*class);
         for class in FaultClass::ALL.iter().copied().filter(meets) {
             assert!(report.totals.faults[class] > 0, "{} never happened", class.name());

@@ -192,8 +192,8 @@ impl Test {
         self
     }
 
-    /// Adds the host `workload`, which puts and gets values at random, up to four at a time. What it sees must be linearizable, and
-    /// after the faults its requests must succeed.
+    /// Adds the host `workload`, which puts and gets values at random: up to four at a time, and in some runs without
+    /// a script up to 64. What it sees must be linearizable, and after the faults its requests must succeed.
     ///
     /// `connect` makes your client, and again after a crash of this host. Keys and values are decimal numbers, and no value is
     /// written twice. Each call must end, so it needs a timeout. An error means that the outcome is unknown. A key without a value is

@@ -1,7 +1,7 @@
 //! The faults inside the process of a program. The simulator sets them, and `program/` carries them out.
 
 use super::RunContext;
-use crate::base::NodeId;
+use crate::base::{HostSet, NodeId};
 use crate::schedule::HoldPoint;
 
 /// What the faults ask of one node.
@@ -14,6 +14,10 @@ pub(crate) struct ProcessFaults {
     pub(crate) file_delay: Option<(u64, u64)>,
     /// The bytes by which files can still grow. `None` unless the disk is full.
     pub(crate) room_bytes: Option<u64>,
+    /// The `after` and `is_partial` of an [append that is to fail](crate::schedule::Effect::FailAppend).
+    pub(crate) failing_append: Option<(u32, bool)>,
+    /// The number of faults in force that make `accept` fail.
+    pub(crate) accept_faults: u32,
     /// `Some` until the process has taken it.
     pub(crate) signal: Option<Signal>,
     /// True if a script has ended the process. The node then starts without its program.
@@ -32,6 +36,8 @@ pub(crate) enum Signal {
     Kill,
     /// What a script or a condition waits for has happened.
     GoOn,
+    /// Its connections with these hosts are reset.
+    Reset(HostSet),
 }
 
 /// What [`Fault::HoldTasks`](crate::faults::Fault::HoldTasks) asks of one node.

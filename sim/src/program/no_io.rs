@@ -35,6 +35,10 @@ impl Io {
         match *self {}
     }
 
+    pub(super) fn reset_connections(&self, _: crate::base::HostSet) {
+        match *self {}
+    }
+
     pub(super) fn close_sockets(&self) {
         match *self {}
     }

@@ -247,8 +247,9 @@ impl<P: Program> Subject for Process<P> {
     fn step(&mut self, now_ns: u64, input: Input<Self>, out: &mut impl Outputs<Self>) {
         let due_ns = if matches!(input, Input::DeadlineReached) { self.deadline_ns() } else { None };
         self.set_clock(now_ns, due_ns);
-        let has_signal =
-            const { P::USES_TOKIO } && matches!(input, Input::DeadlineReached) && self.node.state().take_signal();
+        let has_signal = const { P::USES_TOKIO || P::USES_TCP }
+            && matches!(input, Input::DeadlineReached)
+            && self.node.state().take_signal(P::USES_TOKIO);
         let may_be_idle = const { P::USES_TCP }
             && !has_signal
             && matches!(

@@ -180,14 +180,19 @@ impl NodeState {
         None
     }
 
-    /// Called before a step for a deadline, which is how a signal arrives.
-    pub(super) fn take_signal(&self) -> bool {
+    /// Called before a step for a deadline, which is how a signal arrives. Without tokio, SIGTERM is left to the
+    /// simulator.
+    pub(super) fn take_signal(&self, uses_tokio: bool) -> bool {
         let (exit, node) = (self.executor.exit(), self.executor.node());
+        if !uses_tokio && RunContext::process(node).signal == Some(Signal::Terminate) {
+            return false;
+        }
         match RunContext::take_signal(node) {
             None => return false,
             Some(Signal::Terminate) => exit.signal(),
             Some(Signal::Kill) => exit.has_happened.set(true),
             Some(Signal::GoOn) => exit.notify(GO_ON),
+            Some(Signal::Reset(peers)) => _ = self.executor.io().inspect(|io| io.reset_connections(peers)),
         }
         if exit.has_happened.get() && RunContext::process(node).is_stopped {
             self.executor.io().inspect(|io| io.close_sockets());

@@ -7,9 +7,9 @@ use crate::base::{Choice, Choices, HostSet, IS_HERMETIC, NodeSet, WITHOUT};
 use crate::checkers::to_switch_off;
 use crate::compat::single_nodes;
 use crate::plan::{
-    HostRole, Nemesis, Pace, Plan, TimedFault, add_compound_crashes, add_fault_points, add_first_hold, add_held_tasks,
-    add_holds, add_straggler, add_sync_crashes, fit_latencies, hasten, lengthen, make_race_run, services, spread,
-    vary_held_tasks,
+    AimedErrors, HostRole, Nemesis, Pace, Plan, TimedFault, add_compound_crashes, add_fault_points, add_first_hold,
+    add_held_tasks, add_holds, add_straggler, add_sync_crashes, fit_latencies, hasten, lengthen, make_burst_run,
+    make_race_run, services, spread, vary_held_tasks,
 };
 use crate::schedule::{Decisions, Engine, FaultClass, Moment, PlanError};
 use crate::subject::{AnyAdapter, AnyPlan, AnySchedule, AnySettings, SubjectInfo};
@@ -70,7 +70,7 @@ impl AnyScenario {
         Self {
             name,
             about,
-            faults: faults.to_vec(),
+            faults: faults.iter().copied().filter(|class| !class.needs_sockets()).collect(),
             features: subject.features.iter().copied().filter(|name| !subject.marks.contains(name)).collect(),
             marks: Vec::new(),
             source: RunSource {
@@ -232,19 +232,25 @@ impl RunSource {
         }
         let has_process_faults =
             self.has_fault_points == Some(true) && self.engine == Engine::Time && self.subject.platform.is_service;
+        let mut may_have_errors = false;
         if has_process_faults {
             let timeout_ns = self.timeout_ns.map_or(plan.duration_ns / 10, |(_, longest_ns)| longest_ns);
             let client_groups = plan.client_groups(self.subject.client_hosts);
             let has_vanishing_peer = self.subject.uses_tcp
                 && self.faults.contains(&FaultClass::Crash)
                 && services::add_vanishing_peer(&mut plan, client_groups, timeout_ns, &mut choice);
+            may_have_errors = !is_long && !has_vanishing_peer;
             if !is_long {
                 self.add_process_faults(&mut plan, !has_vanishing_peer, &mut choice);
             }
         }
         let layout = plan.settings.layout().cloned();
-        if layout.as_ref().is_some_and(|layout| layout.ends_with_scripts()) {
+        let may_end_early = layout.as_ref().is_some_and(|layout| layout.ends_with_scripts());
+        if may_end_early {
             hasten(&mut plan, &mut choice);
+        }
+        if may_have_errors {
+            self.add_aimed_errors(&mut plan, may_end_early, &mut choice);
         }
         let client_hosts = plan.subject().client_hosts;
         let hosts = HostSet::all(plan.nodes).difference(HostSet::all(plan.nodes.saturating_sub(client_hosts)));
@@ -270,6 +276,13 @@ impl RunSource {
         plan
     }
 
+    fn add_aimed_errors(&self, plan: &mut AnyPlan, may_end_early: bool, choice: &mut Choice) {
+        let SubjectInfo { message_kinds, uses_tcp, has_files, .. } = *self.subject;
+        let data_kind = message_kinds.iter().rposition(|kind| uses_tcp && *kind == "Data").map(|kind| kind as u8);
+        let timeout_ns = self.timeout_ns.map_or(plan.duration_ns / 10, |(_, longest_ns)| longest_ns);
+        AimedErrors { classes: &self.faults, data_kind, has_files, timeout_ns, may_end_early }.add_to(plan, choice);
+    }
+
     fn holds_tasks(&self, plan: &AnyPlan) -> bool {
         let options = self.subject.options;
         options.uses_tokio && options.allows_held_tasks && !plan.settings.promises_timing(plan.nodes)
@@ -281,7 +294,13 @@ impl RunSource {
         let timeout_ns = self.timeout_ns.map_or(plan.duration_ns / 10, |(shortest_ns, _)| shortest_ns);
         let servers = plan.groups().saturating_sub(plan.client_groups(client_hosts));
         let may_be_late = !plan.settings.promises_timing(plan.nodes);
-        if self.holds_tasks(plan) {
+        // Other programs say how many clients they have, and a script expects its own requests to succeed.
+        let may_burst =
+            may_be_short && plan.settings.layout().is_some() && client_hosts > 0 && !self.subject.has_scripts;
+        let held = self.holds_tasks(plan).then(|| NodeSet::all(servers));
+        if may_burst && make_burst_run(plan, held, timeout_ns, choice) {
+            self.add_sync_crashes(plan, choice);
+        } else if held.is_some() {
             // A plan that no nemesis has drawn keeps its network and its clients.
             if self
                 .most_clients

@@ -197,6 +197,8 @@ fn contains(schedule: &AnySchedule, class: FaultClass) -> bool {
         FaultClass::BitRot => has(|effect| matches!(effect, Effect::BitRot)),
         FaultClass::LostLog => has(|effect| matches!(effect, Effect::LoseLog)),
         FaultClass::ProcessCrash => has(|effect| matches!(effect, Effect::Kill)),
+        FaultClass::ConnectionReset => has(|effect| matches!(effect, Effect::ResetConnections)),
+        FaultClass::AcceptError => has(|effect| matches!(effect, Effect::FailAccepts)),
         FaultClass::Ambush => schedule.steps.iter().any(|step| matches!(step.action, Action::OnMoment(..))),
     }
 }

@@ -88,6 +88,8 @@ classes! {
     Ambush "ambush" "a write, a message, a commit or an election triggers a fault",
     ReorderedWrites "reordered_writes" "a write completes before an earlier one, if the subject allows that",
     ProcessCrash "process_crash" "a process is killed while it writes: its next start finds the write in the page cache, and a power failure loses it",
+    ConnectionReset "connection_reset" "the established connections of a host are reset at both ends (only with sim::net)",
+    AcceptError "accept_error" "a host cannot accept connections for a while (EMFILE; only with sim::net)",
 }
 
 impl FaultClass {
@@ -101,6 +103,12 @@ impl FaultClass {
     /// True if faults of this class need the state of a Raft, to know what the cluster survives.
     pub(crate) fn needs_raft(self) -> bool {
         !self.must_survive() || self == Self::Wipe
+    }
+
+    /// True if only programs with `sim::net` can have it. Such a class changes no plan of any other subject, and is no
+    /// goal of a campaign.
+    pub(crate) fn needs_sockets(self) -> bool {
+        matches!(self, Self::ConnectionReset | Self::AcceptError)
     }
 
     /// True if the class sets or stops clocks. A plan must not have such faults if the protocol relies on clocks, as

@@ -40,6 +40,10 @@ pub(crate) enum Effect {
         until: Moment,
         after_ns: u64,
     },
+    /// The established connections of `sim::net` between the hosts and all others are reset at both ends.
+    ResetConnections,
+    /// `accept` of `sim::net` fails, as if the process had no descriptor left.
+    FailAccepts,
 
     // ---- Processes ----
     /// The power fails, and comes back at the end.
@@ -95,6 +99,12 @@ pub(crate) enum Effect {
     /// The files of `sim::fs` can grow by only `room_bytes`.
     FillDisk {
         room_bytes: u32,
+    },
+    /// One write of `sim::fs` that makes a file longer finds no room, after `after` others on its host. If it
+    /// `is_partial`, it writes half of its bytes, and the next one fails.
+    FailAppend {
+        after: u32,
+        is_partial: bool,
     },
     /// Some operations of `sim::fs` take `each_ns`, until the faults end.
     DelayFiles {
@@ -167,6 +177,8 @@ impl Effect {
                     | Self::FaultPoints { .. }
                     | Self::HoldTasks { .. }
                     | Self::DelayFiles { .. }
+                    | Self::FailAppend { .. }
+                    | Self::ResetConnections
                     | Self::Wipe { .. }
             )
     }

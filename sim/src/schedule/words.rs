@@ -113,6 +113,11 @@ impl Injection {
             Effect::FillDisk { room_bytes } => {
                 [format!("disks of {hosts} full"), format!("{lasting}, with room for {room_bytes} bytes")]
             }
+            Effect::ResetConnections => [format!("connections of {hosts} reset"), String::new()],
+            Effect::FailAccepts => [format!("`accept` fails on {hosts}"), lasting],
+            Effect::FailAppend { after, .. } => {
+                [format!("one write of {hosts} finds no room"), format!(", after {after} others")]
+            }
             Effect::DelayFiles { operations: 0, .. } => {
                 [format!("blocking syncs of {hosts} stop only their threads"), String::new()]
             }

@@ -362,6 +362,16 @@ impl Network {
         }
     }
 
+    /// Resets the established connections with the machines for which `is_hit` is true.
+    #[cfg(feature = "io")]
+    pub(crate) fn reset_connections(&mut self, is_hit: &dyn Fn(Ipv4Addr) -> bool) {
+        for connection in self.sockets.values_mut().filter_map(Socket::connection) {
+            if connection.state == State::Open && is_hit(*connection.remote.ip()) {
+                self.unsent.extend(connection.abort(ResetCause::Fault));
+            }
+        }
+    }
+
     #[cfg(feature = "io")]
     pub(crate) fn is_udp(&self, id: SocketId) -> bool {
         self.sockets[&id].is_udp()

@@ -66,6 +66,8 @@ pub(super) enum ResetCause {
     BytesAfterShutdown,
     ListenerClosed,
     KeepaliveTimeout,
+    #[cfg(feature = "io")]
+    Fault,
 }
 
 impl fmt::Display for ResetCause {
@@ -79,6 +81,8 @@ impl fmt::Display for ResetCause {
             Self::BytesAfterShutdown => "bytes arrived after the socket was shut down in both directions",
             Self::ListenerClosed => "the listener was closed before it accepted the connection",
             Self::KeepaliveTimeout => "keepalive probes got no reply",
+            #[cfg(feature = "io")]
+            Self::Fault => "a fault of the network has broken the connection",
         })
     }
 }

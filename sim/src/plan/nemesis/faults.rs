@@ -20,7 +20,7 @@ pub(super) struct Draw {
 }
 
 /// True if single faults of this class are drawn. The others are properties of the network, the disks or the clocks, or
-/// `Ambush`, which makes other faults wait for a moment.
+/// `Ambush`, which makes other faults wait for a moment, or are drawn for [services](super::aimed_errors).
 fn is_timed(class: FaultClass) -> bool {
     use FaultClass::{
         Ambush, ClockDrift, Duplication, Loss, LostWrite, ReorderedWrites, Reordering, StaleReplay, TornWrite,
@@ -28,7 +28,7 @@ fn is_timed(class: FaultClass) -> bool {
     };
     let is_of_network = matches!(class, Loss | Duplication | Reordering | StaleReplay | UnevenLatency);
     let is_of_disks = matches!(class, LostWrite | TornWrite | ReorderedWrites);
-    !is_of_network && !is_of_disks && !matches!(class, ClockDrift | Ambush)
+    !is_of_network && !is_of_disks && !matches!(class, ClockDrift | Ambush) && !class.needs_sockets()
 }
 
 /// True for the faults that Raft is mainly about: servers that stop, and servers that do not hear each other or hear

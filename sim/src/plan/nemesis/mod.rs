@@ -3,6 +3,7 @@
 //! It uses swarm testing (Groce et al., ISSTA 2012): each class of faults is on or off for a whole run. So some runs
 //! have only one class of faults, and others have combinations that would be lost in a run with all classes on.
 
+mod aimed_errors;
 mod compound_writes;
 mod cuts;
 mod fault_points;
@@ -19,6 +20,7 @@ pub(crate) mod services;
 mod stragglers;
 mod surroundings;
 
+pub(crate) use aimed_errors::AimedErrors;
 pub(crate) use compound_writes::{add_compound_crashes, add_sync_crashes};
 pub(crate) use fault_points::add_fault_points;
 use faults::{Draw, draw_faults, is_frequent};
@@ -27,7 +29,7 @@ pub(crate) use holds::add_holds;
 pub(crate) use long_runs::lengthen;
 use operations::{draw_members, draw_operations};
 pub(crate) use pace::Pace;
-pub(crate) use race_runs::make_race_run;
+pub(crate) use race_runs::{make_burst_run, make_race_run};
 pub(crate) use roles::{HostRole, hasten, spread};
 pub(crate) use stragglers::add_straggler;
 pub(crate) use surroundings::fit_latencies;
@@ -305,6 +307,7 @@ impl Nemesis {
             _ => usual_ppm,
         };
         let mut on = self.faults.clone();
+        on.retain(|class| !class.needs_sockets());
         on.retain(|class| choice.chance_ppm(on_ppm(*class)) || self.about.contains(class));
         on.retain(|class| class.least_nodes() <= nodes);
         on

@@ -1,4 +1,4 @@
-//! Short runs that are only about races between tasks.
+//! Short runs that are only about races between tasks, or about many calls at once.
 //!
 //! A race needs a task that is [held](Fault::HoldTasks) in a narrow window, and other requests that begin and end meanwhile. In a
 //! usual run, faults and pauses leave few such requests. So here the network is fast and loses nothing, clients hardly pause, and
@@ -13,6 +13,8 @@ use crate::schedule::Clients;
 const RACE_RUN_PPM: u32 = 400_000;
 /// The number of holds in one of them.
 const HOLDS: u64 = 128;
+/// How many of a million plans become burst runs.
+const BURST_RUN_PPM: u32 = 125_000;
 
 /// Turns some plans into race runs with so many `clients`. Returns true if it does.
 pub(crate) fn make_race_run<Settings>(
@@ -28,14 +30,7 @@ pub(crate) fn make_race_run<Settings>(
     let longest_ns = longest_hold_ns(shortest_timeout_ns);
     let gap_ns = longest_ns >> choice.within((3, 5));
     let duration_ns = plan.duration_ns.min(HOLDS * gap_ns + longest_ns);
-    plan.duration_ns = duration_ns;
-    plan.faults.retain(|timed| timed.at_ns < duration_ns);
-    plan.operations.retain(|timed| timed.at_ns < duration_ns);
-    plan.links.clear();
-    plan.network = plan.network.calm();
-    let (least_ns, most_ns) = &mut plan.network.latency_ns;
-    *most_ns = (longest_ns / 64).min(*most_ns);
-    *least_ns = (*most_ns / 2).min(*least_ns);
+    make_short_and_fast(plan, duration_ns, longest_ns);
     if let Clients::Closed { count, think_ns, timeout_ns } = &mut plan.clients {
         (*count, *think_ns) = (clients, (longest_ns / 64, longest_ns / 16));
         // A client whose request is lost must go on before the run ends.
@@ -49,6 +44,45 @@ pub(crate) fn make_race_run<Settings>(
         plan.faults.push(TimedFault::at(at_ns, Fault::HoldTasks { nodes, polls, after, each_ns, times: 1 }));
     }
     true
+}
+
+/// Turns some plans into runs in which up to 64 clients call at the same instant, twice. Returns true if it does.
+///
+/// Tasks take no time, so calls pile up only behind one that waits. That is why tasks of the `held` nodes are held then.
+pub(crate) fn make_burst_run<Settings>(
+    plan: &mut Plan<Settings>,
+    held: Option<NodeSet>,
+    shortest_timeout_ns: u64,
+    choice: &mut Choice,
+) -> bool {
+    if !choice.chance_ppm(BURST_RUN_PPM) {
+        return false;
+    }
+    let each_ns = longest_hold_ns(shortest_timeout_ns).max(1);
+    let duration_ns = plan.duration_ns.min(16 * each_ns).max(1);
+    make_short_and_fast(plan, duration_ns, each_ns);
+    let count = *choice.pick(&[16, 32, 64, 64]);
+    plan.clients = Clients::Closed { count, think_ns: (duration_ns, duration_ns), timeout_ns: duration_ns };
+    for at_ns in [duration_ns / 4, duration_ns / 4 * 3] {
+        let (polls, after) = if choice.chance_ppm(500_000) { (u64::MAX, 0) } else { draw_place(choice) };
+        let times = *choice.pick(&[1, 1, 4, 32]);
+        plan.faults
+            .extend(held.map(|nodes| TimedFault::at(at_ns, Fault::HoldTasks { nodes, polls, after, each_ns, times })));
+        plan.faults.push(TimedFault::at(at_ns, Fault::Burst { think_ns: 0, for_ns: 1 }));
+    }
+    true
+}
+
+/// Ends the faults after `duration_ns`. The network loses nothing, and is much faster than a hold of `longest_ns`.
+fn make_short_and_fast<Settings>(plan: &mut Plan<Settings>, duration_ns: u64, longest_ns: u64) {
+    plan.duration_ns = duration_ns;
+    plan.faults.retain(|timed| timed.at_ns < duration_ns);
+    plan.operations.retain(|timed| timed.at_ns < duration_ns);
+    plan.links.clear();
+    plan.network = plan.network.calm();
+    let (least_ns, most_ns) = &mut plan.network.latency_ns;
+    *most_ns = (longest_ns / 64).min(*most_ns);
+    *least_ns = (*most_ns / 2).min(*least_ns);
 }
 
 /// The polls of a step in which a task may be stopped, and the number of operations before that.

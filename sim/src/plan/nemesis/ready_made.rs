@@ -14,7 +14,7 @@ const MESSAGES: [FaultClass; 5] = [
 ];
 
 /// Nodes that do not hear each other, or hear each other late.
-const CUTS: [FaultClass; 10] = [
+const CUTS: [FaultClass; 11] = [
     FaultClass::Partition,
     FaultClass::OneWayPartition,
     FaultClass::Isolation,
@@ -25,6 +25,7 @@ const CUTS: [FaultClass; 10] = [
     FaultClass::Clog,
     FaultClass::SwizzleClog,
     FaultClass::ClientPartition,
+    FaultClass::ConnectionReset,
 ];
 
 /// Nodes that stop, and disks that are slow, full or lose what is not durable.

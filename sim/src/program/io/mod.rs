@@ -21,7 +21,7 @@ use self::sockets::Sockets;
 use super::executor::Executor;
 use super::origin::Census;
 use super::{IoAsk, IoSetup, tokio};
-use crate::base::{Choices, NodeId};
+use crate::base::{Choices, HostSet, NodeId};
 use crate::context::RunContext;
 use crate::os::is_shared;
 use crate::schedule::WriteError;
@@ -86,6 +86,11 @@ impl Io {
     /// The process has ended, and its machine runs on.
     pub(super) fn close_sockets(&self) {
         self.sockets.iter().for_each(|sockets| sockets.borrow_mut().close_all());
+    }
+
+    /// The network breaks the connections with `peers`.
+    pub(super) fn reset_connections(&self, peers: HostSet) {
+        self.sockets.iter().for_each(|sockets| sockets.borrow_mut().reset_connections(peers));
     }
 
     /// When the node must be stepped for its sockets, in ns on its clock.

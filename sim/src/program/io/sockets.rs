@@ -5,7 +5,7 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 use std::task::Waker;
 
 use super::dials::Dials;
-use crate::base::{Choice, NodeId};
+use crate::base::{Choice, HostSet, NodeId};
 use crate::os::{Network, Packet, Readiness, SocketId};
 use crate::program::waits;
 
@@ -58,6 +58,8 @@ pub(super) struct Sockets {
     woken_ns: Option<u64>,
     /// That of the network, as of the last [`transmit`](Self::transmit).
     timer_ns: Option<u64>,
+    /// When an `accept` has failed last.
+    failed_accept_ns: Option<u64>,
 }
 
 impl Sockets {
@@ -74,6 +76,7 @@ impl Sockets {
             pieces_ppm,
             woken_ns: None,
             timer_ns: None,
+            failed_accept_ns: None,
         }
     }
 
@@ -82,6 +85,18 @@ impl Sockets {
         if self.wake() {
             self.woken_ns = Some(now_ns);
         }
+    }
+
+    pub(super) fn reset_connections(&mut self, peers: HostSet) {
+        self.network.reset_connections(&|address| node_at(address).is_some_and(|peer| peers.contains(peer)));
+        self.wake();
+    }
+
+    /// Called for an `accept` that a fault fails. It waits for a connection as in tokio, and that stays in the backlog.
+    /// Only one call fails at each instant, so that time passes in a loop that tries again at once.
+    pub(super) fn fail_accept(&mut self, id: SocketId, now_ns: u64) -> Result<(), ErrorKind> {
+        let fails = self.network.readiness(id).can_read && self.failed_accept_ns.replace(now_ns) != Some(now_ns);
+        if fails { Ok(()) } else { Err(ErrorKind::WouldBlock) }
     }
 
     /// Returns true if a task was woken since the last call.

@@ -104,8 +104,10 @@ impl<O: Observer> Simulator<O> {
 
     /// Called at the end of a run. One without a healed phase may have too little for a verdict, and is then only counted.
     pub(crate) fn end_workload(&mut self) {
+        // The bursts of a `Test` may have too many calls at once for a verdict, and the user has not asked for them.
+        let has_bursts = self.script.is_some() && !self.cluster.schedule.bursts.is_empty();
         match self.check_workload() {
-            Err(doubt) if self.recovery.as_ref().is_some_and(|recovery| recovery.has_succeeded()) => {
+            Err(doubt) if !has_bursts && self.recovery.as_ref().is_some_and(|recovery| recovery.has_succeeded()) => {
                 self.fail(*doubt);
             }
             result => self.is_undecided |= result.is_err(),

@@ -50,6 +50,7 @@ impl<O: Observer> Simulator<O> {
             Effect::FaultPoints { groups, calls } => {
                 RunContext::with(|context| context.fault_points.enable(groups, calls));
             }
+            Effect::ResetConnections => self.reset_connections(adapter, hosts)?,
             Effect::Reseed { salt } => self.reseed(salt),
             Effect::CrashTogether { apart_ns, order } => {
                 let down_ns = |node| apart_ns.saturating_mul(order.turn_of(node).into()).saturating_add(for_ns);
@@ -113,6 +114,13 @@ impl<O: Observer> Simulator<O> {
             }
             Effect::DelayFiles { operations, each_ns } => {
                 RunContext::change_process(node, |faults| faults.file_delay = Some((operations, each_ns)));
+            }
+            Effect::FailAccepts => {
+                RunContext::change_process(node, |faults| faults.accept_faults += 1);
+                self.counts[FaultClass::AcceptError] += 1;
+            }
+            Effect::FailAppend { after, is_partial } => {
+                RunContext::change_process(node, |faults| faults.failing_append = Some((after, is_partial)));
             }
             Effect::FailWrites { error, .. } => _ = self.hosts[node].failing.get_or_insert((number, error)),
             Effect::FillDisk { room_bytes } => {
@@ -188,6 +196,11 @@ impl<O: Observer> Simulator<O> {
                 return self.restart(adapter, node, number);
             }
             Effect::Pause => self.resume(adapter, node, number),
+            Effect::FailAccepts => {
+                RunContext::change_process(node, |faults| {
+                    faults.accept_faults = faults.accept_faults.saturating_sub(1)
+                });
+            }
             Effect::FreezeClock => self.restart_clock(adapter, node),
             Effect::FailWrites { .. } => {
                 self.hosts[node].failing.take_if(|(cause, _)| *cause == number);

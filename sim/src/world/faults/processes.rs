@@ -1,8 +1,8 @@
 //! Faults that strike inside the process of a program, and processes that exit because of a fault.
 
-use crate::base::NodeId;
+use crate::base::{HostSet, NodeId};
 use crate::context::{RunContext, Signal};
-use crate::schedule::{Effect, Injection};
+use crate::schedule::{Effect, FaultClass, Injection};
 use crate::subject::{AnyAdapter, AnyInput};
 use crate::world::{Checked, FOR_GOOD, Observer, Simulator};
 
@@ -13,6 +13,23 @@ impl<O: Observer> Simulator<O> {
         RunContext::change_process(node, |faults| faults.signal = Some(Signal::Terminate));
         self.step_node(adapter, node, AnyInput::DeadlineReached)?;
         if RunContext::take_signal(node).is_some() { self.kill(adapter, node, fault) } else { Ok(()) }
+    }
+
+    /// Resets both ends of the connections of `hosts`, so that no lost packet leaves one half-open. A paused host would
+    /// not notice, and keeps its connections.
+    pub(crate) fn reset_connections(&mut self, adapter: &mut dyn AnyAdapter, hosts: HostSet) -> Checked {
+        if !self.cluster.subject.uses_tcp || !self.cluster.subject.platform.is_service {
+            return Ok(());
+        }
+        self.counts[FaultClass::ConnectionReset] += 1;
+        let awake = self.cluster.all().difference(self.paused);
+        for node in awake.iter() {
+            let peers = if hosts.contains(node) { awake } else { awake.intersection(hosts) }.without(node);
+            RunContext::change_process(node, |faults| faults.signal = Some(Signal::Reset(peers)));
+            self.step_node(adapter, node, AnyInput::DeadlineReached)?;
+            RunContext::take_signal(node);
+        }
+        Ok(())
     }
 
     /// Called when a full disk or a shutdown is over for `node`.

@@ -73,7 +73,13 @@ impl axum::serve::Listener for super::TcpListener {
     type Addr = std::net::SocketAddr;
 
     async fn accept(&mut self) -> (TcpStream, Self::Addr) {
-        Self::accept(self).await.expect("the listener of a running node does not fail")
+        loop {
+            match Self::accept(self).await {
+                Ok(accepted) => return accepted,
+                // As axum does with the listener of tokio.
+                Err(_) => tokio::time::sleep(Duration::from_secs(1)).await,
+            }
+        }
     }
 
     fn local_addr(&self) -> io::Result<Self::Addr> {

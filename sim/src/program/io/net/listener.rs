@@ -4,17 +4,21 @@ use std::future::poll_fn;
 use std::io;
 use std::net::SocketAddr;
 use std::panic::Location;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 
 use super::address::{ToSocketAddrs, no_address};
 use super::socket::Socket;
 use super::stream::TcpStream;
+use crate::context::RunContext;
 use crate::os::Network;
+use crate::program::Executor;
 use crate::program::io::Place;
-use crate::program::io::sockets::Direction;
+use crate::program::io::sockets::{Direction, Sockets};
 
 /// The backlog that tokio asks for.
 const BACKLOG: usize = 128;
+/// Too many open files.
+const EMFILE: i32 = if cfg!(windows) { 10_024 } else { 24 };
 
 /// A simulated `tokio::net::TcpListener`.
 ///
@@ -64,6 +68,10 @@ impl TcpListener {
     }
 
     fn poll_accept_at(&self, cx: &Context<'_>, place: Place) -> Poll<io::Result<(TcpStream, SocketAddr)>> {
+        if Executor::try_current().is_some_and(|executor| RunContext::process(executor.node()).accept_faults > 0) {
+            ready!(self.0.poll(cx, Direction::Read, Sockets::fail_accept))?;
+            return Poll::Ready(Err(io::Error::from_raw_os_error(EMFILE)));
+        }
         let accepted = self.0.poll(cx, Direction::Read, |sockets, id, _| {
             let (accepted, peer) = sockets.network.accept(id)?;
             Ok((accepted, sockets.network.address_for_program(id, peer)))

@@ -169,7 +169,17 @@ impl File {
 
 /// How many of `wanted` bytes can be written on `node`, if the first `overwritten` ones need no room.
 fn take_room(node: NodeId, overwritten: u64, wanted: usize) -> usize {
-    let Some(room) = RunContext::process(node).room_bytes else { return wanted };
+    let faults = RunContext::process(node);
+    let wanted = match faults.failing_append.filter(|_| wanted as u64 > overwritten) {
+        None => wanted,
+        Some((after, is_partial)) => {
+            let fitting = if is_partial { (overwritten as usize).midpoint(wanted) } else { overwritten as usize };
+            let (count, next) = if after > 0 { (wanted, (after - 1, is_partial)) } else { (fitting, (0, false)) };
+            RunContext::change_process(node, |faults| faults.failing_append = (count > 0).then_some(next));
+            count
+        }
+    };
+    let Some(room) = faults.room_bytes else { return wanted };
     let count = (wanted as u64).min(overwritten.saturating_add(room));
     RunContext::change_process(node, |faults| faults.room_bytes = Some(room - count.saturating_sub(overwritten)));
     count as usize
