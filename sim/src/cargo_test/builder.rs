@@ -10,16 +10,17 @@ use std::time::Duration;
 
 use litemap::LiteMap;
 
-use super::check::check;
+use super::check::{check, first_failure, first_half};
 use super::tapes::check_tape;
-use crate::base::{HostSet, MAX_HOSTS, Names, NodeId};
+use crate::base::{Environment, Failure, FailureKind, HostSet, MAX_HOSTS, Names, NodeId};
 use crate::plan::{HostRole, Nemesis};
 use crate::program::hosts::{Code, Either};
 use crate::program::map::{AnyError, MapAnswer, MapCommand};
 use crate::program::script::{Error, Faults};
 use crate::program::{Node, Process};
 use crate::run::{CampaignReport, Scenario};
-use crate::schedule::{FaultClass, LONGEST_NS};
+use crate::schedule::{Engine, FaultClass, LONGEST_NS, Pct};
+use crate::subject::system::AfterRun;
 use crate::subject::{Layout, Options, Platform, SubjectInfo, System, find_hosts};
 use crate::workload::{Call, Reply, Rules, Workload};
 
@@ -60,7 +61,8 @@ const SHORTEST_WITH_SCRIPTS_NS: u64 = 10_000_000;
 /// tasks. [`faults`](Self::faults), [`workload`](Self::workload) and [`eventually`](Self::eventually) let it decide more. This needs the
 /// features `io` and `tokio`, and [tokio's flag](crate::program#tokio).
 ///
-/// The closures are called in each run, so they must not share anything that changes.
+/// The closures are called in each run, so they must not capture anything that changes. Put that into a
+/// [`PerRun`](crate::script::PerRun).
 ///
 /// # Panics
 /// The functions panic if a name is taken or is no host name, and if there are more than 64 hosts. Clients count as hosts.
@@ -75,6 +77,7 @@ pub struct Test {
     /// `None` if the workload is that of puts and gets.
     rules: Option<Rules>,
     nemesis: Option<Nemesis>,
+    after: Vec<AfterRun>,
     timeout: Duration,
     within: Duration,
     options: Options,
@@ -90,6 +93,7 @@ impl Test {
             workload: None,
             rules: None,
             nemesis: None,
+            after: Vec::new(),
             timeout: Duration::from_millis(200),
             within: Duration::from_secs(300),
             options: Options::new(),
@@ -299,6 +303,13 @@ impl Test {
         self.with_role(name, vec![(name.to_owned(), code)])
     }
 
+    /// Calls `check` at the end of each run that has not failed, to look at its [values](crate::script::PerRun). An
+    /// error or a panic fails the run. It runs on no host, so it has no sockets, files or timers.
+    pub fn after(mut self, check: impl Fn() -> Result<(), Error> + Send + Sync + 'static) -> Self {
+        self.after.push(Arc::new(move || check().map_err(|error| error.report())));
+        self
+    }
+
     // ---- Settings ----
 
     /// The longest timeout of the services and their clients, 200 ms by default. The faults of the seed and the bound for recovery are
@@ -327,6 +338,37 @@ impl Test {
     #[track_caller]
     pub fn check(&self, seeds: u64) -> CampaignReport {
         check(&self.scenario("hosts"), seeds)
+    }
+
+    /// Makes the runs of [`check`](Self::check) until one fails, and returns its failure. It shrinks nothing and writes
+    /// no files. The environment does not change the seeds.
+    ///
+    /// # Panics
+    /// If all runs pass, or if a run does not repeat itself.
+    #[track_caller]
+    pub fn expect_failure(&self, seeds: u64) -> Failure {
+        match self.find_failure(seeds) {
+            Ok(Some((_, failure))) if failure.kind != FailureKind::Divergence => failure,
+            Ok(Some((seed, failure))) => panic!("seed {seed:#x} has no verdict: {}", failure.with_detail(2)),
+            Ok(None) => panic!("the test is expected to fail, but all {seeds} seeds pass"),
+            Err(problem) => panic!("{problem}"),
+        }
+    }
+
+    #[track_caller]
+    fn find_failure(&self, seeds: u64) -> Result<Option<(u64, Failure)>, String> {
+        let _called = super::runs_seeds(&Environment::read()?);
+        let scenario = self.scenario("hosts").erased();
+        for seed in 0..seeds {
+            if let Some(failure) = scenario.run(seed).map_err(|problem| problem.to_string())?.failure {
+                return Ok(Some((seed, failure)));
+            }
+        }
+        if !scenario.subject().platform.has_other_orders {
+            return Ok(None);
+        }
+        first_failure(&scenario.under(Engine::Pct(Pct::USUAL)), first_half(0..seeds))
+            .map_err(|problem| problem.to_string())
     }
 
     /// Plays the tape of a run of this test, as [`sim::check_tape`](crate::check_tape) does.
@@ -397,6 +439,7 @@ impl Test {
             conditions,
             within_ns: in_ns(self.within),
             has_drawn_faults: self.nemesis.is_some(),
+            after: AssertUnwindSafe(self.after.clone()),
             code: AssertUnwindSafe(Box::new(code)),
         })
     }
@@ -413,7 +456,8 @@ fn subject(test: &Test, has_scripts: bool, has_condition: bool) -> SubjectInfo {
     info.workload = test.rules;
     (info.has_scripts, info.has_clients, info.has_eventually) = (has_scripts, has_workload, has_condition);
     (info.client_hosts, info.options) = (has_workload.into(), Options { uses_tokio: true, ..options });
-    info.platform = if has_scripts { &Platform::SCRIPTED_SERVICES } else { &Platform::SERVICES };
+    info.platform =
+        if has_scripts || !test.after.is_empty() { &Platform::SCRIPTED_SERVICES } else { &Platform::SERVICES };
     info
 }
 

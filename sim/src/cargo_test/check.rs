@@ -144,12 +144,12 @@ const UNCONTROLLED: &str = match IS_HERMETIC {
 };
 
 /// The first half of `seeds`, and at least one seed.
-fn first_half(seeds: Range<u64>) -> Range<u64> {
+pub(super) fn first_half(seeds: Range<u64>) -> Range<u64> {
     seeds.start..seeds.start + (seeds.end - seeds.start).div_ceil(2)
 }
 
 /// The first of `seeds` that fails, of those whose plans allow any order of events.
-fn first_failure(scenario: &AnyScenario, seeds: Range<u64>) -> Result<Option<(u64, Failure)>, PlanError> {
+pub(super) fn first_failure(scenario: &AnyScenario, seeds: Range<u64>) -> Result<Option<(u64, Failure)>, PlanError> {
     for seed in seeds.filter(|seed| allows_any_order(scenario, *seed)) {
         if let Some(failure) = scenario.run(seed)?.failure {
             return Ok(Some((seed, failure)));

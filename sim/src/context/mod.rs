@@ -10,17 +10,23 @@ mod orders;
 mod processes;
 mod remarks;
 
+use std::any::Any;
 use std::cell::RefCell;
 use std::collections::VecDeque;
+use std::panic::AssertUnwindSafe;
+use std::sync::Arc;
 
 pub(crate) use self::assertions::{Assertions, Named};
 pub use self::assertions::{count_feature, sometimes};
 use self::fault_points::FaultPoints;
 pub(crate) use self::fault_points::is_small;
 pub use self::fault_points::{buggify, knob};
-pub(crate) use self::orders::Order;
+pub(crate) use self::orders::{LinkSetting, Order};
 pub(crate) use self::processes::{ProcessFaults, Signal, TaskHold};
 pub(crate) use self::remarks::{Remark, RemarkKind};
+
+/// A `World` holds these, and must stay `UnwindSafe`.
+type RunValue = Arc<AssertUnwindSafe<Box<dyn Any + Send + Sync>>>;
 
 /// Functions without `self` work on the context that is lent to this thread. Outside a run, that is an empty one.
 #[derive(Clone, Debug, Default)]
@@ -31,6 +37,10 @@ pub(crate) struct RunContext {
     processes: Vec<ProcessFaults>,
     /// What scripts have asked for, the oldest first.
     orders: VecDeque<Order>,
+    /// What scripts have set for links, the oldest first. Unlike an order, it counts for the messages of the same step.
+    pub(crate) link_settings: Vec<LinkSetting>,
+    /// The values that a test has made for this run, each with the address of its `PerRun`.
+    pub(crate) values: Vec<(usize, RunValue)>,
     /// What the current event has to add to a timeline. `None` unless the run is recorded.
     remarks: Option<Vec<Remark>>,
     /// What the tasks of a stalled run wait for. Empty unless the run is recorded.
@@ -65,6 +75,18 @@ impl RunContext {
         LENT.try_with(|context| action(&mut context.borrow_mut())).ok()
     }
 
+    /// True if the context of a run is lent to this thread.
+    pub(crate) fn is_lent() -> bool {
+        Self::try_with(|context| context.assertions.features.is_some()) == Some(true)
+    }
+
+    /// Called on the thread of the run, once that is over.
+    pub(crate) fn drop_values(&mut self) {
+        while !self.values.is_empty() {
+            crate::base::ignore_panic(&mut || drop(self.values.pop()));
+        }
+    }
+
     /// Called when the faults end. No fault point returns true from now on, and no fault hits a process.
     pub(crate) fn end_faults() {
         Self::with(|context| {
@@ -88,7 +110,8 @@ impl Drop for Loan {
     /// A node has panicked, and its run is over.
     fn drop(&mut self) {
         if let Some(outer) = self.0.take() {
-            LENT.set(outer);
+            // Destructors of the user's values may use the context.
+            LENT.replace(outer).drop_values();
         }
     }
 }

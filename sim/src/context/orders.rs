@@ -1,7 +1,7 @@
 //! What the script of a test asks the simulator for.
 
 use super::RunContext;
-use crate::base::NodeId;
+use crate::base::{HostSet, NodeId};
 use crate::schedule::Injection;
 
 #[derive(Clone, Debug)]
@@ -15,6 +15,21 @@ pub(crate) enum Order {
     Inject { faults: Vec<Injection>, says: String },
     /// Undoes these effects on these hosts, whichever orders have caused them.
     Undo { faults: Vec<Injection>, says: String },
+}
+
+/// The latency or the loss of the links between two sides, in both directions.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct LinkSetting {
+    pub(crate) sides: (HostSet, HostSet),
+    pub(crate) latency_ns: Option<u64>,
+    pub(crate) loss_ppm: Option<u32>,
+}
+
+impl LinkSetting {
+    pub(crate) fn covers(&self, from: NodeId, to: NodeId) -> bool {
+        let (one, other) = self.sides;
+        one.contains(from) && other.contains(to) || one.contains(to) && other.contains(from)
+    }
 }
 
 impl RunContext {

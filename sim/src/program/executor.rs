@@ -578,6 +578,11 @@ impl Executor {
         self.0.is_ahead.get()
     }
 
+    /// Between two steps, this grows with each task that is woken.
+    pub(super) fn woken_tasks(&self) -> usize {
+        self.ready_tasks() as usize + self.0.tokio.borrow().as_ref().map_or(0, tokio::Runtime::woken_tasks)
+    }
+
     /// The number of tasks that must be polled, without those of tokio.
     fn ready_tasks(&self) -> u32 {
         self.0.ready.borrow().iter().map(|word| word.load(Ordering::Relaxed).count_ones()).sum()

@@ -283,6 +283,8 @@ mod local;
 pub mod map;
 mod node;
 mod origin;
+#[cfg(all(feature = "io", feature = "tokio"))]
+mod per_run;
 mod process;
 mod promise;
 #[cfg(all(feature = "io", feature = "tokio"))]
@@ -699,6 +701,8 @@ pub struct Process<P: Program> {
     view: P::View,
     /// The time of the last step, as the simulator gave it.
     stepped_ns: u64,
+    /// For a host of a `Test`: the number of tasks that its last step has left woken.
+    woken_tasks: usize,
     /// An empty list, kept for its memory.
     spare: Vec<node::Ask<P>>,
     /// True while the node waits for a blocking sync. Its tasks do not run, and what they have asked for since the sync waits.

@@ -109,6 +109,10 @@ impl Runtime {
         match *self {}
     }
 
+    pub(super) fn woken_tasks(&self) -> usize {
+        match *self {}
+    }
+
     pub(super) fn census(&self) -> Census {
         match *self {}
     }

@@ -18,6 +18,10 @@ use crate::workload::Workload;
 /// A tape delays steps by nanoseconds. That delay could decide whether the time between two ticks exceeds a round timeout.
 const ON_TIME_NS: u64 = 10_000;
 
+/// A host that another one wakes is stepped this long after its last step at the earliest. So time passes while two
+/// hosts wake each other in a loop.
+const WAKE_NS: u64 = 50_000;
+
 /// The types of TCP segments. They follow those of the program's messages.
 const SEGMENT_KINDS: [&str; 5] = ["Syn", "Data", "Ack", "Fin", "Reset"];
 
@@ -63,6 +67,7 @@ impl<P: Program> Process<P> {
         if let (executor, Some(io), false) = (self.node.executor(), self.node.io(), self.is_blocked) {
             let now_ns = executor.now_ns();
             if io.begin_step(now_ns)
+                || self.is_woken_by_other_host()
                 || executor.is_busy()
                 || executor.deadline_ns().is_some_and(|due_ns| due_ns <= now_ns)
             {
@@ -99,6 +104,11 @@ impl<P: Program> Process<P> {
         survives
     }
 
+    /// Only the hosts of a `Test` may share channels.
+    fn is_woken_by_other_host(&self) -> bool {
+        P::OPTIONS.may_end && self.node.executor().woken_tasks() > self.woken_tasks
+    }
+
     fn has_exited(&self) -> bool {
         self.node.executor().exit().has_happened.get()
     }
@@ -123,6 +133,9 @@ impl<P: Program> Process<P> {
     /// `has_news` is true if the checkers have not yet seen the state that the node shows.
     fn carry_out(&mut self, mut has_news: bool, out: &mut impl Outputs<Self>) {
         self.node.io().inspect(|io| io.transmit(self.node.executor().now_ns()));
+        if const { P::OPTIONS.may_end } {
+            self.woken_tasks = self.node.executor().woken_tasks();
+        }
         let mut asked = std::mem::take(&mut self.spare);
         self.node.take_asked(&mut asked);
         if const { P::Disk::HAS_FILES }
@@ -231,6 +244,7 @@ impl<P: Program> Subject for Process<P> {
             node: Node::new(setup, disk),
             view: P::View::default(),
             stepped_ns,
+            woken_tasks: 0,
             spare: Vec::new(),
             is_blocked: false,
         };
@@ -270,8 +284,9 @@ impl<P: Program> Subject for Process<P> {
         let (executor, Some(io)) = (self.node.executor(), self.node.io()) else {
             return self.node.executor().deadline_ns();
         };
-        let sockets_ns = io.deadline_ns().filter(|_| !executor.is_ahead());
-        executor.deadline_ns().into_iter().chain(sockets_ns).min().filter(|_| !self.is_blocked)
+        let woken_ns = self.is_woken_by_other_host().then(|| self.stepped_ns.saturating_add(WAKE_NS));
+        let others_ns = io.deadline_ns().into_iter().chain(woken_ns).min().filter(|_| !executor.is_ahead());
+        executor.deadline_ns().into_iter().chain(others_ns).min().filter(|_| !self.is_blocked)
     }
 
     fn write_failed(&mut self, now_ns: u64, error: WriteError, out: &mut impl Outputs<Self>) -> bool {

@@ -1,4 +1,5 @@
-//! What the clients of a [`Test`](crate::Test) use: faults on request, and an error that takes any other.
+//! What the clients of a [`Test`](crate::Test) use: faults on request, values for one run, and an error that takes
+//! any other.
 
 use std::fmt::{self, Debug, Display};
 use std::panic::Location;
@@ -10,9 +11,10 @@ use super::signal::unix::{SignalKind, signal};
 use crate::base::hermetic::IS_HERMETIC;
 use crate::base::panics::on_any_machine;
 use crate::base::{HostSet, in_ms};
-use crate::context::{Order, RunContext};
+use crate::context::{LinkSetting, Order, RunContext};
 use crate::schedule::{Effect, Injection, LONGEST_NS, WriteError};
 
+pub use super::per_run::PerRun;
 pub use crate::subject::system::System;
 
 /// Reports show so many characters of the `Debug` text of an error.
@@ -76,8 +78,31 @@ impl Faults {
         undo(&[clog(one, other), clog(other, one)], format!("messages between {one:?} and {other:?} are released"));
     }
 
-    /// Ends all partitions and holds that scripts have made.
+    /// Each packet between `one` and `other` takes exactly `latency`, in both directions, until [`heal`](Self::heal).
+    /// Packets that are under way keep their time. The latency is from a microsecond to a day.
+    #[track_caller]
+    pub fn set_latency(&self, one: &str, other: &str, latency: Duration) {
+        let is_possible = (1_000..=DAY_NS.into()).contains(&latency.as_nanos());
+        assert!(is_possible, "a latency of {latency:?}: it must be from a microsecond to a day");
+        let (sides, latency_ns) = (self.sides(one, other), latency.as_nanos() as u64);
+        set_links(
+            LinkSetting { sides, latency_ns: Some(latency_ns), loss_ppm: None },
+            &format!("latency of {}", in_ms(latency_ns)),
+        );
+    }
+
+    /// So many `percent` of the packets between `one` and `other` are lost, in both directions, until
+    /// [`heal`](Self::heal). The seed decides which. TCP sends them again.
+    #[track_caller]
+    pub fn set_loss(&self, one: &str, other: &str, percent: u32) {
+        assert!(percent <= 100, "a loss of {percent} %: it must be from 0 to 100");
+        let setting = LinkSetting { sides: self.sides(one, other), latency_ns: None, loss_ppm: Some(percent * 10_000) };
+        set_links(setting, &format!("loss of {percent} %"));
+    }
+
+    /// Ends all partitions, holds, latencies and losses that scripts have made.
     pub fn heal(&self) {
+        RunContext::with(|context| context.link_settings.clear());
         let all = HostSet::all(self.0.0.names.all().len() as u8);
         undo(&[(all, Effect::OneWayPartition { to: all }), clog(all, all)], "all partitions and holds end".to_owned());
     }
@@ -201,6 +226,14 @@ impl Faults {
     }
 }
 
+fn set_links(new: LinkSetting, what: &str) {
+    RunContext::with(|RunContext { link_settings, .. }| {
+        link_settings.retain(|old| old.sides != new.sides || old.loss_ppm.is_some() != new.loss_ppm.is_some());
+        link_settings.push(new);
+    });
+    inject(&[], format!("{what} between {:?} and {:?}", new.sides.0, new.sides.1));
+}
+
 fn inject(faults: &[(HostSet, Effect)], says: String) {
     RunContext::order(Order::Inject { faults: lasting(faults), says });
 }
@@ -255,7 +288,7 @@ pub struct Error {
 
 impl Error {
     /// For a failure. Only its first line decides whether another run fails in the same way.
-    pub(super) fn report(&self) -> String {
+    pub(crate) fn report(&self) -> String {
         let Self { text, debug, place } = self;
         let debug = debug.lines().next().filter(|debug| debug.trim_matches('"') != text);
         let debug = debug.map_or(String::new(), |debug| format!("\n{debug:.LONGEST_DEBUG$}"));

@@ -8,6 +8,7 @@ use crate::base::IS_HERMETIC;
 use crate::run::{AnyScenario, AnyWorld};
 use crate::schedule::PlanError;
 use crate::trace::Divergence;
+use crate::trace::divergence::CAPTURED_STATE;
 
 /// The number of events that are compared.
 const EVENTS: u64 = 2_000;
@@ -28,7 +29,12 @@ pub(crate) fn warning(scenario: &AnyScenario, seed: u64) -> Result<Option<String
         record()?;
     }
     let (first, second) = (record()?, record()?);
+    let settings = &first.schedule().settings;
+    let _names = settings.names().enter();
     Ok(Divergence::between(first.records(), second.records()).map(|divergence| {
+        if settings.layout().is_some() {
+            return format!("at event {} of seed {seed:#x}, {divergence}; {CAPTURED_STATE}", divergence.event);
+        }
         format!(
             "at event {} of seed {seed:#x}, {divergence}. A failing seed may then not fail again. The usual cause is a \
              loop over a HashMap or HashSet. A message that contains such a map may differ only in its text. Then \

@@ -4,7 +4,7 @@ use super::{AnyWorld, RunReport};
 use crate::base::{Caller, Failure, FailureKind, GROWTH, IS_HERMETIC, Interest, LIMIT};
 use crate::schedule::PlanError;
 use crate::trace::Divergence;
-use crate::trace::divergence::USUAL_CAUSES;
+use crate::trace::divergence::{CAPTURED_STATE, HASH_ORDER, USUAL_CAUSES};
 
 /// Returns the run before its first event.
 type NewWorld<'a> = &'a dyn Fn() -> Result<AnyWorld, PlanError>;
@@ -42,7 +42,14 @@ pub(super) fn repeated(first: RunReport, is_sampled: bool, world: NewWorld<'_>) 
         second.failure.iter().for_each(|failure| Caller::current().keep(seed, failure));
         return Ok(second);
     }
+    let _names = again.schedule().settings.names().enter();
     let (mut failure, divergence) = divergence(world)?;
+    if again.schedule().settings.layout().is_some() {
+        failure.detail = failure
+            .detail
+            .replace(HASH_ORDER, "")
+            .replace(USUAL_CAUSES, &format!("{CAPTURED_STATE}\nother {USUAL_CAUSES}"));
+    }
     // The simulator promises to control everything that a real process can see.
     if again.subject().platform.promises_determinism {
         let detail =

@@ -103,7 +103,8 @@ impl Platform {
     /// Programs that use tokio, sockets or files.
     pub(crate) const SERVICES: Self = Self { is_service: true, ..Self::STATE_MACHINES };
 
-    /// A `sim::Test` with clients. A script relies on time, and on messages that only its own faults lose.
+    /// A `sim::Test` with clients, or with checks after the run. Those rely on time, and on messages that only the
+    /// faults of the test lose.
     #[cfg(all(feature = "io", feature = "tokio"))]
     pub(crate) const SCRIPTED_SERVICES: Self = Self { has_other_orders: false, shrinks_steps: false, ..Self::SERVICES };
 

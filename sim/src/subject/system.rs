@@ -18,6 +18,9 @@ use crate::plan::HostRole;
 #[cfg_attr(not(all(feature = "io", feature = "tokio")), allow(unreachable_pub))]
 pub struct System(pub(crate) Arc<Layout>);
 
+/// A check that a test makes after each run.
+pub(crate) type AfterRun = Arc<dyn Fn() -> Result<(), String> + Send + Sync>;
+
 /// What a [`System`] consists of.
 pub(crate) struct Layout {
     pub(crate) scenario: &'static str,
@@ -32,6 +35,7 @@ pub(crate) struct Layout {
     /// How long the scripts may take, in ns. If the seed draws faults, that counts from their end.
     pub(crate) within_ns: u64,
     pub(crate) has_drawn_faults: bool,
+    pub(crate) after: AssertUnwindSafe<Vec<AfterRun>>,
     /// What the hosts run. A `World` holds it, and must stay `UnwindSafe`.
     #[cfg_attr(not(all(feature = "io", feature = "tokio")), expect(dead_code))]
     pub(crate) code: AssertUnwindSafe<Box<dyn Any + Send + Sync>>,

@@ -78,6 +78,12 @@ impl Difference {
     }
 }
 
+/// The most frequent cause in a `Test`.
+pub(crate) const CAPTURED_STATE: &str = "a closure of the test may have captured state that outlasts a run, such as a \
+    counter, a lock or a channel: put it into a `sim::script::PerRun`";
+
+pub(crate) const HASH_ORDER: &str = " (perhaps the order of a HashMap)";
+
 /// What makes a protocol behave differently in two runs of one seed.
 pub(crate) const USUAL_CAUSES: &str = if IS_HERMETIC {
     "usual causes: a static that keeps its value between runs, such as a counter or the handle of a tokio runtime, the \
@@ -129,7 +135,7 @@ impl fmt::Display for Divergence {
         }
         write!(f, "\"{}\" against \"{}\"", words(&self.first), words(&self.second))?;
         if self.difference == Difference::OrderOfSends {
-            f.write_str(" (perhaps the order of a HashMap)")?;
+            f.write_str(HASH_ORDER)?;
         }
         Ok(())
     }

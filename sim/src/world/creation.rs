@@ -167,7 +167,13 @@ fn check_against_subject(schedule: &AnySchedule) -> Result<(), PlanError> {
         return Err(PlanError { field: "faults", problem });
     }
     if !schedule.subject().platform.has_other_orders && schedule.engine != Engine::Time {
-        let who = if schedule.subject().has_scripts { "scripts" } else { "real servers" };
+        let who = if schedule.subject().has_scripts {
+            "scripts"
+        } else if schedule.settings.layout().is_some() {
+            "tests with `after`"
+        } else {
+            "real servers"
+        };
         return Err(PlanError { field: "engine", problem: format!("{who} run only in the order of time") });
     }
     if usize::from(schedule.nodes) > MAX_NODES && schedule.settings.promises_timing(schedule.nodes) {

@@ -16,6 +16,7 @@ impl<O: Observer> Simulator<O> {
         if self.failure.is_none() {
             self.check_linearizability();
             self.end_workload();
+            self.check_after_run();
         }
     }
 

@@ -5,13 +5,16 @@
 
 use std::sync::Arc;
 
-use crate::base::{HostSet, NodeId};
-use crate::context::{Order, ProcessFaults, RunContext, Signal};
+use crate::base::{HostSet, NodeId, catch_panic};
+use crate::context::{LinkSetting, Order, ProcessFaults, RunContext, Signal};
 use crate::findings::Finding;
 use crate::schedule::{Effect, Injection, WriteError};
 use crate::subject::{AnyAdapter, AnyInput, AnyNode, Layout};
 use crate::trace::{Source, What};
 use crate::world::{Checked, FOR_GOOD, Observer, Owner, Simulator};
+
+/// False in a build without `sim::Test`, whose steps then need not ask for a script.
+pub(super) const HAS_TESTS: bool = cfg!(all(feature = "io", feature = "tokio"));
 
 /// A host is not idle if it has a timer within this time. That is how long a thread may take to start.
 const SOON_NS: u64 = 1_000_000;
@@ -187,10 +190,25 @@ impl<O: Observer> Simulator<O> {
     /// For the report of a failure after the faults: a line on what scripts have left broken, if there is any.
     pub(super) fn faults_left_by_scripts(&self) -> String {
         let Some(script) = self.script.as_deref() else { return String::new() };
-        let hosts = [script.empty, script.failing_disks, script.full_disks, self.links.cut_by_scripts()];
+        let sides = |all: HostSet, setting: &LinkSetting| match setting.loss_ppm {
+            Some(0) => all,
+            _ => all.union(setting.sides.0).union(setting.sides.1),
+        };
+        let with_settings = RunContext::with(|context| context.link_settings.iter().fold(HostSet::NONE, sides));
+        let hosts = [with_settings, script.empty, script.failing_disks, script.full_disks, self.links.cut_by_scripts()];
         match hosts.into_iter().fold(self.halted_by_scripts(), HostSet::union) {
             hosts if hosts.is_empty() => String::new(),
             hosts => format!("\nThe script has not ended its faults on {hosts:?}, so they last."),
+        }
+    }
+
+    /// Calls the checks that a test makes after each run that has not failed.
+    pub(super) fn check_after_run(&mut self) {
+        let Some(script) = self.script.as_ref().filter(|_| HAS_TESTS && self.failure.is_none()) else { return };
+        let mut result = Ok(());
+        let panic = catch_panic(|| result = script.layout.after.iter().try_for_each(|check| check()));
+        if let Err(problem) = panic.and(result) {
+            self.fail(Finding::BrokenAtEnd { problem });
         }
     }
 

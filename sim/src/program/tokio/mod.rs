@@ -51,6 +51,8 @@ const FULL_POLL: u32 = 32;
 pub(super) struct Runtime {
     runtime: LocalRuntime,
     workers: Vec<Worker>,
+    /// Those of `runtime`.
+    metrics: RuntimeMetrics,
     /// False as long as no task can have got to a worker.
     uses_workers: Cell<bool>,
     began_ns: u64,
@@ -83,8 +85,10 @@ impl Runtime {
         let tasks = LiveTasks::default();
         let workers = if IS_HERMETIC && !is_on_one_thread { WORKERS } else { 0 };
         let worker = |number| Worker::new(build(seed.wrapping_add(number as u64 + 1), &tasks, Some(number)));
+        let runtime = build(seed, &tasks, None);
         Self {
-            runtime: build(seed, &tasks, None),
+            metrics: runtime.metrics(),
+            runtime,
             workers: (0..workers).map(worker).collect(),
             uses_workers: Cell::new(false),
             began_ns: now_ns,
@@ -190,7 +194,7 @@ impl Runtime {
 
     fn sum(&self, count: fn(&RuntimeMetrics) -> usize) -> usize {
         let workers = if self.uses_workers.get() { &self.workers[..] } else { &[] };
-        workers.iter().fold(count(&self.runtime.metrics()), |sum, worker| sum + count(&worker.runtime.metrics()))
+        workers.iter().fold(count(&self.metrics), |sum, worker| sum + count(&worker.runtime.metrics()))
     }
 
     fn is_timer_due(&self, now_ns: u64) -> bool {
@@ -207,6 +211,11 @@ impl Runtime {
     /// The number of tasks that have not ended.
     pub(super) fn tasks(&self) -> usize {
         self.sum(RuntimeMetrics::num_alive_tasks)
+    }
+
+    /// The number of tasks that were woken from outside their runtime, and have not run since.
+    pub(super) fn woken_tasks(&self) -> usize {
+        self.sum(RuntimeMetrics::global_queue_depth)
     }
 
     /// Where the tasks that have not ended were spawned.

@@ -2,6 +2,7 @@
 //! other.
 
 use crate::base::{Choice, Choices, HostSet, Kind, MAX_HOSTS, NodeId};
+use crate::context::RunContext;
 use crate::schedule::{Direction, Effect, FaultClass, FaultCounts, Injection, LinkLatency, Network};
 use crate::subject::AnySchedule;
 
@@ -213,6 +214,31 @@ impl Links {
             strikes(&mut link.loss, loss_ppm, || choices.of_link(Kind::Loss, from, to, message_kind)).is_some();
         counts[FaultClass::Loss] += u64::from(is_lost);
         (!is_lost).then_some(link)
+    }
+
+    /// Changes the `arrivals` of a message as scripts have asked for its link.
+    #[inline(never)]
+    pub(crate) fn follow_settings(
+        &mut self,
+        (from, to, kind): (NodeId, NodeId, u8),
+        arrivals: Arrivals,
+        counts: &mut FaultCounts,
+    ) -> Arrivals {
+        let (mut latency_ns, mut loss_ppm) = (None, 0);
+        RunContext::with(|context| {
+            for setting in context.link_settings.iter().filter(|setting| setting.covers(from, to)) {
+                (latency_ns, loss_ppm) = (setting.latency_ns.or(latency_ns), setting.loss_ppm.unwrap_or(loss_ppm));
+            }
+        });
+        if loss_ppm > 0 && self.link_unless_lost(from, to, kind, loss_ppm, counts).is_none() {
+            return Arrivals::default();
+        }
+        let Some(latency_ns) = latency_ns else { return arrivals };
+        Arrivals {
+            first_ns: arrivals.first_ns.and(Some(latency_ns)),
+            again_ns: arrivals.again_ns.and(Some(latency_ns)),
+            stale_ns: arrivals.stale_ns.map(|stale_ns| stale_ns + latency_ns),
+        }
     }
 
     /// Decides what happens to a message on its arrival.

@@ -4,6 +4,7 @@ use crate::base::NodeId;
 use crate::schedule::{FaultClass, Moment};
 use crate::subject::{AnyAdapter, Handle, SubjectInfo};
 use crate::trace::{Message, Sent, What};
+use crate::world::script::HAS_TESTS;
 use crate::world::{Arrivals, Checked, Envelope, Event, HeldMessage, Letter, Observer, Passage, Simulator};
 
 /// The network doubles no more messages while so many events wait. If a protocol answers each message with another one, copies
@@ -19,6 +20,9 @@ impl<O: Observer> Simulator<O> {
         }
         let disturbs = self.ambushes.watch_candidates() && self.disturbs(adapter, to, &message);
         let mut arrivals = self.links.route(from, to, kind, &mut self.counts);
+        if HAS_TESTS && self.script.is_some() {
+            arrivals = self.links.follow_settings((from, to, kind), arrivals, &mut self.counts);
+        }
         if arrivals.again_ns.is_some() && self.queue.len() > CROWDED + self.growth.stale_to_come {
             arrivals = Arrivals { first_ns: arrivals.first_ns, ..Arrivals::default() };
         }

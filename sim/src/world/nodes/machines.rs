@@ -9,6 +9,7 @@ use crate::base::panics::print_backtrace;
 use crate::base::pulse::Progress;
 use crate::base::{Choice, catch_panic, ignore_panic};
 use crate::base::{Doing, IS_HERMETIC, MAX_HOSTS, NodeId, Pulse, Scope};
+use crate::context::RunContext;
 use crate::findings::Finding;
 use crate::subject::{AnyAdapter, AnySettings, Setup, SubjectInfo};
 use crate::world::{Observer, Simulator};
@@ -212,6 +213,9 @@ impl<O: Observer> Simulator<O> {
         let _ = take_refused();
         take_paths(&mut |_| {});
         self.leave_event();
+        if RunContext::is_lent() {
+            self.notice_wakes_by(adapter, node);
+        }
     }
 
     /// Drops all nodes, one after the other. Called once the run is over.
@@ -223,6 +227,7 @@ impl<O: Observer> Simulator<O> {
             adapter.crash(node);
             self.drop_crashed(adapter, node);
         }
+        self.context.drop_values();
     }
 }
 

@@ -5,6 +5,8 @@ use crate::base::{Aside, HostSet, NodeId};
 use crate::findings::Finding;
 use crate::schedule::Operation;
 use crate::subject::{AnyAdapter, AnyInput, Driver, Shown};
+use crate::trace::Source;
+use crate::world::script::HAS_TESTS;
 use crate::world::{Arrival, Checked, ClientRequest, Host, NEVER, Observer, Simulator};
 
 type Step<'a> = &'a mut dyn FnMut(&mut dyn Driver, &mut dyn AnyAdapter, u64);
@@ -41,7 +43,27 @@ impl<O: Observer> Simulator<O> {
         let result = self.end_step(adapter, node, local_ns);
         self.leave_node(node);
         self.cluster.running = running;
+        self.notice_wakes_by(adapter, node);
         if self.unfinished.has_exited { result.and_then(|()| self.exit(adapter, node)) } else { result }
+    }
+
+    /// Called after code of `node` has run. The hosts of a `Test` may share a channel, so it may have woken another.
+    #[inline(always)]
+    pub(super) fn notice_wakes_by(&mut self, adapter: &dyn AnyAdapter, node: NodeId) {
+        if HAS_TESTS && self.script.is_some() {
+            self.advance_alarms(adapter, self.cluster.running.difference(self.paused).without(node));
+        }
+    }
+
+    #[inline(never)]
+    fn advance_alarms(&mut self, adapter: &dyn AnyAdapter, nodes: HostSet) {
+        for node in nodes.iter() {
+            let alarm_ns = self.alarm_ns(node, self.deadline_ns(adapter, node));
+            if alarm_ns < self.alarms.at_ns[node.index()] {
+                self.alarms.set(node, alarm_ns);
+                self.trace.leads_to(Source::Alarm(node));
+            }
+        }
     }
 
     /// The deadline of `node` on its own clock. `None` also if the node is down.
@@ -133,13 +155,19 @@ impl<O: Observer> Simulator<O> {
     /// Sets when the node is woken next. Returns whether that is another time than before.
     #[inline(always)]
     fn set_alarm_of(&mut self, node: NodeId, deadline_ns: Option<u64>) -> bool {
+        self.alarms.set(node, self.alarm_ns(node, deadline_ns))
+    }
+
+    /// When `node` notices this deadline.
+    #[inline(always)]
+    fn alarm_ns(&self, node: NodeId, deadline_ns: Option<u64>) -> u64 {
         let alarm_ns = deadline_ns.map_or(NEVER, |deadline| self.cluster.clocks[node].world_ns(deadline));
         // A deadline that has passed is due now.
         let mut alarm_ns = alarm_ns.max(self.cluster.now_ns);
         if let Some(taped) = &self.taped {
             alarm_ns = taped.alarm_ns(node, self.cluster.now_ns, alarm_ns);
         }
-        self.alarms.set(node, alarm_ns)
+        alarm_ns
     }
 
     /// Starts a node from what its disk holds.
