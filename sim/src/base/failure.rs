@@ -20,6 +20,10 @@ pub(crate) const RUNAWAY: &str = "runaway";
 /// What a program reports in place of a checker if it dials again and again.
 pub(crate) const NO_BACKOFF: &str = "runaway: no backoff";
 
+/// What reports call the first task of a `Program`, and that of a host of a `Test`.
+pub(crate) const RUN_OF_PROGRAM: &str = "Program::run";
+pub(crate) const MAIN_TASK: &str = "the main task";
+
 /// A checker's name and the property it holds a run to.
 #[derive(Clone, Copy, Debug)]
 pub struct About {
@@ -88,10 +92,11 @@ impl Failure {
     }
 
     /// True if the failure has this signature, or had it when its check was still a call of `Outputs::stop`, or
-    /// before crashes named their cause.
+    /// before crashes named their cause, or before the main task of a host had its own name.
     pub(crate) fn has_signature(&self, signature: &str) -> bool {
         let reason = self.signature.strip_prefix(&self.checker).and_then(|rest| rest.strip_prefix(": n#: "));
         self.signature == signature
+            || self.signature.replace(MAIN_TASK, RUN_OF_PROGRAM) == signature
             || reason.is_some() && reason == signature.strip_prefix("crash: n# stops: ")
             || self.signature_by_last_line().is_some_and(|old| old.trim_end() == signature.trim_end())
     }
@@ -104,11 +109,24 @@ impl Failure {
         Some(format!("{head}: {}{}", without_numbers(last), remark.unwrap_or_default()))
     }
 
+    /// True if a host or a client of a `Test` has panicked. Mostly an assertion has failed, and to its author a crash
+    /// is a fault that the test injects. The checker and the kind are promised, so only reports tell the two apart.
+    fn is_panic_of_host(&self) -> bool {
+        let host = self.detail.split_once(": panic: ").map(|(host, _)| host);
+        self.kind == FailureKind::Crash && host.is_some_and(|host| host != "panic" && !host.contains(' '))
+    }
+
+    /// The checker as reports name it.
+    pub(crate) fn checker_in_words(&self) -> &str {
+        if self.is_panic_of_host() { "assertion" } else { &self.checker }
+    }
+
     /// The kind as reports name it.
     pub(crate) fn kind_in_words(&self) -> String {
         match self.checker.as_str() {
             LIMIT => "no fault of the server".to_owned(),
             UNDECIDED => "unknown".to_owned(),
+            _ if self.is_panic_of_host() => "panic".to_owned(),
             _ => self.kind.to_string(),
         }
     }
@@ -121,7 +139,8 @@ impl Failure {
 
     /// The checker, the kind and the detail. The detail begins on a line of its own if the first line would be too long.
     pub(crate) fn with_detail(&self, spaces: usize) -> String {
-        let (head, detail) = (format!("{} ({}):", self.checker, self.kind_in_words()), self.indented_detail(spaces));
+        let (head, detail) =
+            (format!("{} ({}):", self.checker_in_words(), self.kind_in_words()), self.indented_detail(spaces));
         let first = detail.lines().next().unwrap_or_default();
         match spaces + head.chars().count() + 1 + first.chars().count() <= WIDTH {
             true => format!("{head} {detail}"),

@@ -99,7 +99,7 @@ fn what_happens(cause: Cause) -> String {
         }
         Cause::SleepsForEver => format!("{}. It does so in an endless loop.", describe(Refused::Sleep)),
         Cause::Exit => "calls `process::exit`, which would end all tests without a result. To stop a node, return an \
-                        error from `Program::run`, or call `stop`."
+                        error from its main function, or call `stop`."
             .to_owned(),
         Cause::Abort => "aborts the process.".to_owned(),
         Cause::Fault => "overflows its stack, or makes an invalid access to memory.".to_owned(),

@@ -201,6 +201,11 @@ impl Names {
         IN_USE.try_with(|used| used.replace(self)).unwrap_or_default()
     }
 
+    /// True if this thread prints nodes by names.
+    pub(crate) fn are_in_use() -> bool {
+        IN_USE.with_borrow(|used| !used.all().is_empty())
+    }
+
     /// `None` if `node` has no name.
     pub(super) fn write(node: NodeId, f: &mut fmt::Formatter<'_>) -> Option<fmt::Result> {
         IN_USE.try_with(|used| used.borrow().all().get(node.index()).map(|name| f.write_str(name))).ok()?

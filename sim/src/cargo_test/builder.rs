@@ -3,7 +3,7 @@
 use std::cell::RefCell;
 use std::fmt;
 use std::net::IpAddr;
-use std::panic::AssertUnwindSafe;
+use std::panic::{AssertUnwindSafe, Location};
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,7 +14,7 @@ use super::check::{check, first_failure, first_half};
 use super::tapes::check_tape;
 use crate::base::{Environment, Failure, FailureKind, HostSet, MAX_HOSTS, Names, NodeId};
 use crate::plan::{HostRole, Nemesis};
-use crate::program::hosts::{Code, Either};
+use crate::program::hosts::{AddedCode, Code, Either};
 use crate::program::map::{AnyError, MapAnswer, MapCommand};
 use crate::program::script::{Error, Faults};
 use crate::program::{Node, Process};
@@ -72,7 +72,7 @@ const SHORTEST_WITH_SCRIPTS_NS: u64 = 10_000_000;
 pub struct Test {
     names: Vec<String>,
     roles: Vec<HostRole>,
-    code: Vec<Code>,
+    code: Vec<AddedCode>,
     workload: Option<Code>,
     /// `None` if the workload is that of puts and gets.
     rules: Option<Rules>,
@@ -161,7 +161,7 @@ impl Test {
         });
         for (name, code) in hosts {
             self.names.push(name);
-            self.code.push(code);
+            self.code.push((code, Location::caller()));
         }
         self
     }
@@ -420,12 +420,12 @@ impl Test {
 
     fn system(&self, scenario: &'static str) -> System {
         let with = |is_meant: fn(&Code) -> bool| -> HostSet {
-            (0..).map(NodeId).zip(&self.code).filter(|(_, code)| is_meant(code)).map(|(node, _)| node).collect()
+            (0..).map(NodeId).zip(&self.code).filter(|(_, (code, _))| is_meant(code)).map(|(node, _)| node).collect()
         };
         let clients = with(|code| matches!(code, Code::Client(_)));
         let conditions = with(|code| matches!(code, Code::Condition(..)));
         let mut code = self.code.clone();
-        for code in &mut code {
+        for (code, _) in &mut code {
             if let Code::Condition(_, pause) = code {
                 *pause = self.timeout;
             }

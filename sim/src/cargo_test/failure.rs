@@ -32,7 +32,7 @@ fn shrunk(scenario: &AnyScenario, seed: u64, failure: &Failure, next: &str) -> O
         "\n{} fails with seed {seed:#x} ({}).\nLooking for a short run that fails in the same way, for up to {} s.\n\
          {next}",
         scenario.subject().name,
-        failure.checker,
+        failure.checker_in_words(),
         SHRINK_TIME.as_secs()
     );
     let may_go_on = has_time();

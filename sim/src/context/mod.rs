@@ -43,8 +43,20 @@ pub(crate) struct RunContext {
     pub(crate) values: Vec<(usize, RunValue)>,
     /// What the current event has to add to a timeline. `None` unless the run is recorded.
     remarks: Option<Vec<Remark>>,
-    /// What the tasks of a stalled run wait for. Empty unless the run is recorded.
+    pub(crate) stall: Stall,
+}
+
+/// What the tasks of a stalled run wait for. Empty unless the run is recorded.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Stall {
+    /// The lines of the report.
     pub(crate) waits: Vec<String>,
+    /// The number of polls so far, on all nodes.
+    pub(crate) polls: u64,
+    /// The number of the last poll of each task that waits.
+    pub(crate) last_polls: Vec<u64>,
+    /// The `last_polls` of the same run, if it is made again to take backtraces in them.
+    pub(crate) traced_polls: Vec<u64>,
 }
 
 thread_local! {

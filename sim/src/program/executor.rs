@@ -636,6 +636,7 @@ impl Executor {
         let Some((mut task, waker)) = slots.borrow_mut()[place].take() else { return };
         let origin = slots.borrow()[place].origin;
         busy::count_poll(origin, 1);
+        waits::begin_poll();
         let is_done = tokio::poll_task(origin, task.as_mut(), &mut Context::from_waker(&waker)).is_ready();
         waits::end_poll(&format_args!("slot {place}"), origin, is_done);
         if is_done {

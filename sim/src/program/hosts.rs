@@ -42,6 +42,9 @@ pub(crate) enum Code {
     Workload(Arc<dyn Start<Node<System>>>),
 }
 
+/// With the call that has added it to the test.
+pub(crate) type AddedCode = (Code, &'static std::panic::Location<'static>);
+
 /// Why the condition of a host does not hold.
 #[derive(Debug, Default)]
 #[non_exhaustive]
@@ -92,8 +95,10 @@ impl Program for System {
 
     async fn run(node: Node<Self>) -> Result<(), String> {
         let system = node.settings().clone();
-        let all: &Vec<Code> = system.0.code.0.downcast_ref().expect("a test has made the system");
-        match &all[node.id().index()] {
+        let all: &Vec<AddedCode> = system.0.code.0.downcast_ref().expect("a test has made the system");
+        let (code, added_at) = &all[node.id().index()];
+        node.executor().waits().added_at.set((!matches!(code, Code::Workload(_))).then_some(*added_at));
+        match code {
             _ if RunContext::process(node.id()).is_stopped => Ok(()),
             Code::Host(host, number) => host.start(*number).await.map_err(|error| error.text),
             Code::Client(script) => {

@@ -270,6 +270,7 @@ mod calls;
 mod clients;
 mod executor;
 mod exit;
+mod frames;
 #[cfg(all(feature = "io", feature = "tokio"))]
 pub(crate) mod hosts;
 mod inbox;

@@ -2,6 +2,8 @@
 
 use std::panic::Location;
 
+use crate::base::Names;
+use crate::base::failure::{MAIN_TASK, RUN_OF_PROGRAM};
 use crate::base::panics::on_any_machine;
 use crate::base::sorting::sort_by_key;
 use crate::compat::static_name;
@@ -18,7 +20,7 @@ pub(super) fn describe(origins: &[Origin]) -> Vec<String> {
         origins.iter().map(|origin| origin.map(|at| (on_any_machine(at.file()), at.line()))).collect();
     sort_by_key(&mut lines, Clone::clone);
     let describe_group = |tasks: &[Option<(String, u32)>]| match (&tasks[0], tasks.len()) {
-        (None, _) => "Program::run".to_owned(),
+        (None, _) => if Names::are_in_use() { MAIN_TASK } else { RUN_OF_PROGRAM }.to_owned(),
         (Some((file, line)), 1) => format!("the task spawned at {file}:{line}"),
         (Some((file, line)), count) => format!("{count} tasks spawned at {file}:{line}"),
     };

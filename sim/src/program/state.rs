@@ -217,8 +217,7 @@ impl NodeState {
     ///
     /// What they wait for goes to the notes of the run, because a failure must be the same whether or not its run is recorded.
     pub(super) fn waiting_tasks(&self) -> Vec<String> {
-        let (node, waits) = (self.executor.node(), self.executor.waits().describe());
-        RunContext::with(|context| context.waits.extend(waits.iter().map(|line| format!("{node}, {line}"))));
+        self.executor.waits().report(self.executor.node());
         let mut tasks = self.executor.waiting_tasks();
         if let (Some(last), Some(error)) = (tasks.last_mut(), &*self.last_error.borrow()) {
             *last = format!("{last}. Its last command that failed has the error: {error}");

@@ -1,4 +1,4 @@
-//! Recorded runs with the log lines of their nodes.
+//! Recorded runs with the log lines of their nodes, and with the places at which stalled tasks wait.
 
 use super::AnyWorld;
 use crate::base::logs::Route;
@@ -16,12 +16,27 @@ impl AnyWorld {
 
     /// Makes and records the whole run, which has not begun. The records have log lines, unless those change the run: only
     /// then are their arguments evaluated.
+    ///
+    /// Backtraces are slow. So a stalled run is made once more, with backtraces only in the last poll of each task.
     pub(crate) fn finished_for_timeline(self) -> Self {
+        let mut world = self.finished_with_log_lines();
+        if !world.waits().is_empty() {
+            let mut traced = self.recorded();
+            traced.stall_mut().traced_polls.clone_from(&world.stall_mut().last_polls);
+            let mut traced = traced.finished();
+            if traced.trace_hash() == world.trace_hash() {
+                std::mem::swap(world.stall_mut(), traced.stall_mut());
+            }
+        }
+        world
+    }
+
+    fn finished_with_log_lines(&self) -> Self {
         let mut logged = self.clone().recorded_with_log_lines().finished();
         if !logged.trace_mut().has_logged() || !self.subject().platform.distrusts_log_lines {
             return logged;
         }
-        let mut plain = self.recorded().finished();
+        let mut plain = self.clone().recorded().finished();
         if (plain.trace_hash(), plain.failure()) == (logged.trace_hash(), logged.failure()) {
             return logged;
         }

@@ -262,8 +262,8 @@ fn report_text(
     original: &Original<'_>,
     replay_tape: Option<&str>,
 ) -> String {
-    let Failure { checker, event, virtual_ms, signature, .. } = &shrunk.failure;
-    let kind = shrunk.failure.kind_in_words();
+    let Failure { event, virtual_ms, signature, .. } = &shrunk.failure;
+    let (checker, kind) = (shrunk.failure.checker_in_words(), shrunk.failure.kind_in_words());
     let Tape { scenario, plan, .. } = &shrunk.tape;
     let Original { seed, is_changed, replay, .. } = original;
     let run = format!("{}seed {seed:#x}", if *is_changed { "changed from " } else { "" });

@@ -372,6 +372,13 @@ impl Network {
         }
     }
 
+    /// True if sockets wait on `port`, but none of them for other machines.
+    #[cfg(all(feature = "io", feature = "logs"))]
+    pub(crate) fn has_only_loopback(&self, port: u16) -> bool {
+        let mut bound = self.sockets.values().filter(|socket| socket.address.port() == port).peekable();
+        bound.peek().is_some() && bound.all(|socket| socket.address.ip().is_loopback())
+    }
+
     #[cfg(feature = "io")]
     pub(crate) fn is_udp(&self, id: SocketId) -> bool {
         self.sockets[&id].is_udp()

@@ -8,6 +8,7 @@ mod tasks;
 #[cfg(feature = "io")]
 mod threads;
 mod timers;
+mod wakers;
 mod watcher;
 mod workers;
 mod writes;
@@ -25,6 +26,7 @@ use super::origin::{Census, Origin};
 use super::{busy, waits};
 use crate::base::panics::tokio_tasks::{begin_poll, end_poll, has_task_ended, repeat_swallowed_panic};
 use crate::base::{IS_HERMETIC, NodeId};
+use crate::context::RunContext;
 use holds::{Holds, Polled, Unit};
 #[cfg_attr(not(feature = "io"), allow(unused_imports))]
 pub(super) use holds::{are_own_tasks_held, operation, release_all, without_stops};
@@ -82,6 +84,9 @@ impl Runtime {
     /// polls its branches, and the order in which the receivers of a `watch` channel are woken.
     pub(super) fn new(now_ns: u64, seed: u64, is_on_one_thread: bool) -> Self {
         let _aside = first_use_aside();
+        if RunContext::with(|context| !context.stall.traced_polls.is_empty()) {
+            wakers::watch();
+        }
         let tasks = LiveTasks::default();
         let workers = if IS_HERMETIC && !is_on_one_thread { WORKERS } else { 0 };
         let worker = |number| Worker::new(build(seed.wrapping_add(number as u64 + 1), &tasks, Some(number)));
@@ -247,6 +252,7 @@ fn build(seed: u64, tasks: &LiveTasks, worker: Option<usize>) -> LocalRuntime {
         .rng_seed(RngSeed::from_bytes(&seed.to_le_bytes()))
         .on_before_task_poll(|task| {
             begin_poll();
+            waits::begin_poll();
             holds::begin_poll(Unit::Task(task.id()), Some(task.spawned_at()));
         })
         .on_after_task_poll(count_poll)
@@ -297,6 +303,12 @@ pub(super) fn poll_task(
         let _budget = coop::poll_proceed(&mut Context::from_waker(Waker::noop()));
         let result = match holds::begin_poll(Unit::OwnTasks, origin) {
             Polled::Skipped => Poll::Pending,
+            // Nothing wakes the task after this poll, so any waker will do.
+            _ if waits::is_traced()
+                && let Some(waker) = wakers::watched() =>
+            {
+                task.as_mut().poll(&mut Context::from_waker(waker))
+            }
             _ => task.as_mut().poll(context),
         };
         check_subscriber();

@@ -23,6 +23,7 @@ use tracing_core::span::{Attributes, Current, Id, Record};
 use tracing_core::subscriber::NoSubscriber;
 use tracing_core::{Event, Interest, LevelFilter, Metadata, Subscriber};
 
+use super::wakers;
 use crate::base::IS_HERMETIC;
 use crate::base::panics::tokio_tasks::leave_span_of_task;
 use crate::program::{busy, waits};
@@ -233,7 +234,11 @@ impl Watcher {
 impl Subscriber for Watcher {
     /// For everything else, the answer of the other subscriber counts.
     fn register_callsite(&self, metadata: &'static Metadata<'static>) -> Interest {
-        if Self::is_task(metadata) || Self::is_poll(metadata) || Self::is_operation(metadata) {
+        if Self::is_task(metadata)
+            || Self::is_poll(metadata)
+            || Self::is_operation(metadata)
+            || wakers::is_event(metadata)
+        {
             return Interest::sometimes();
         }
         if Self::is_timer(metadata) { Interest::always() } else { Interest::never() }
@@ -252,7 +257,10 @@ impl Subscriber for Watcher {
         if Self::is_operation(metadata) {
             super::holds::begin_operation();
         }
-        Self::is_timer(metadata) || waits::is_on() && Self::is_poll(metadata) || Self::other().enabled(metadata)
+        Self::is_timer(metadata)
+            || waits::is_on() && Self::is_poll(metadata)
+            || waits::is_traced() && wakers::is_event(metadata)
+            || Self::other().enabled(metadata)
     }
 
     fn event(&self, event: &Event<'_>) {
@@ -267,7 +275,11 @@ impl Subscriber for Watcher {
             event.record(&mut poll);
             poll.what.filter(|_| !poll.is_ready).inspect(|what| waits::note(&|| (*what).to_owned()));
         }
-        if !is_timer && !is_poll || other.enabled(metadata) {
+        let is_waker = wakers::is_event(metadata);
+        if is_waker {
+            event.record(&mut wakers::Clones);
+        }
+        if !is_timer && !is_poll && !is_waker || other.enabled(metadata) {
             other.event(event);
         }
     }

@@ -9,7 +9,7 @@ use crate::base::panics::print_backtrace;
 use crate::base::pulse::Progress;
 use crate::base::{Choice, catch_panic, ignore_panic};
 use crate::base::{Doing, IS_HERMETIC, MAX_HOSTS, NodeId, Pulse, Scope};
-use crate::context::RunContext;
+use crate::context::{RunContext, Stall};
 use crate::findings::Finding;
 use crate::subject::{AnyAdapter, AnySettings, Setup, SubjectInfo};
 use crate::world::{Observer, Simulator};
@@ -89,7 +89,11 @@ impl<O: Observer> Simulator<O> {
 
     /// What the tasks of a stalled run wait for. Empty unless the run is recorded.
     pub(crate) fn waits(&self) -> &[String] {
-        &self.context.waits
+        &self.context.stall.waits
+    }
+
+    pub(crate) fn stall_mut(&mut self) -> &mut Stall {
+        &mut self.context.stall
     }
 
     /// Called before `node` starts: it gets a new machine.

@@ -3,7 +3,7 @@
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, SocketAddrV4, SocketAddrV6};
 
-use crate::base::{HostSet, NodeId};
+use crate::base::{HostSet, Names, NodeId};
 use crate::program::io::sockets::address_of;
 use crate::program::io::{NEEDS_TCP, Running};
 
@@ -36,7 +36,7 @@ fn look_up(host: &str) -> io::Result<Vec<IpAddr>> {
     match named.filter(|node| node.0 < io.nodes).or_else(|| NodeId::all(io.nodes).find(by_id)) {
         Some(node) => Ok(vec![address_of(node).into()]),
         None if name == "localhost" => Ok(vec![Ipv4Addr::LOCALHOST.into(), Ipv6Addr::LOCALHOST.into()]),
-        None if NodeId(0).to_string() != "n1" => {
+        None if Names::are_in_use() => {
             Err(io::Error::other(format!("no host is named {host:?}. The names are {:?}", HostSet::all(io.nodes))))
         }
         None => Err(io::Error::other(format!(
