@@ -1,4 +1,4 @@
-# Runs .ci/run for every change, and .ci/semver once a week.
+# Runs .ci/run for every change, and .ci/semver and .ci/newest once a week.
 name: CI
 
 on:
@@ -56,3 +56,14 @@ jobs:
           fetch-depth: 0
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: .ci/semver
+
+  newest:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    # The newest stable Rust, since the feature `hermetic` relies on internals of the standard library.
+    container: rust:latest
+    steps:
+      - uses: actions/checkout@v4
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: .ci/newest
