@@ -135,7 +135,7 @@ fn page(
 
 /// What went wrong, and which rule that breaks.
 fn violation(subject: &SubjectInfo, failure: &Failure) -> String {
-    let Failure { checker, event, virtual_ms, .. } = failure;
+    let (checker, Failure { event, virtual_ms, .. }) = (failure.checker_in_words(), failure);
     let (kind, detail) = (failure.kind_in_words(), failure.indented_detail(2));
     let rule = checkers::rule_of(subject, failure);
     let rule = rule.map_or(String::new(), |rule| format!("  {}\n", wrapped(&format!("The rule: {rule}."), 2)));

@@ -14,8 +14,10 @@ pub(crate) struct ProcessFaults {
     pub(crate) file_delay: Option<(u64, u64)>,
     /// The bytes by which files can still grow. `None` unless the disk is full.
     pub(crate) room_bytes: Option<u64>,
-    /// The `after` and `is_partial` of an [append that is to fail](crate::schedule::Effect::FailAppend).
-    pub(crate) failing_append: Option<(u32, bool)>,
+    /// One bit for each of the next appends to files, the lowest first: 1 if it fails.
+    pub(crate) failing_appends: u64,
+    /// Those of them that first write half of their bytes.
+    pub(crate) partial_appends: u64,
     /// The number of faults in force that make `accept` fail.
     pub(crate) accept_faults: u32,
     /// `Some` until the process has taken it.

@@ -224,7 +224,12 @@
 //!
 //! - A task can be stopped at the operations that spend tokio's [budget](https://docs.rs/tokio/1/tokio/task/coop/), which include
 //!   locks, channels and timers, and at the sockets, files, timers and inboxes of this crate. With the feature `hermetic`, a
-//!   task is stopped before it asks for a lock. Without it, the task has the lock already.
+//!   task is stopped before it asks for a lock, or when it has just got it. Without it, it always has the lock.
+//! - With `hermetic`, a task of `tokio::spawn` may be held before it starts: one for each poll, and two at once. Such a
+//!   hold ends early if a timer of the node is due. It also holds some of the tasks that have started late before.
+//! - With `hermetic`, a task may be held just after it has written to a socket. The write then returns `Pending`
+//!   although its bytes have left. No future of tokio or of this crate can complete before it. If the task drops the
+//!   write all the same, as when it is aborted, no real run is like this one, and it passes whatever follows.
 //! - [`Program::run`] and the tasks of [`Node::spawn`] are held all together, so they never interrupt each other. Once
 //!   one of them has spawned a task into a `LocalSet`, they are held only before a poll.
 //! - tokio goes on polling a held task of `tokio::spawn`, without any budget. So a future that needs none can still complete,

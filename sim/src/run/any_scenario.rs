@@ -249,7 +249,7 @@ impl RunSource {
         if may_end_early {
             hasten(&mut plan, &mut choice);
         }
-        if may_have_errors {
+        if cfg!(feature = "io") && may_have_errors {
             self.add_aimed_errors(&mut plan, may_end_early, &mut choice);
         }
         let client_hosts = plan.subject().client_hosts;
@@ -298,7 +298,7 @@ impl RunSource {
         let may_burst =
             may_be_short && plan.settings.layout().is_some() && client_hosts > 0 && !self.subject.has_scripts;
         let held = self.holds_tasks(plan).then(|| NodeSet::all(servers));
-        if may_burst && make_burst_run(plan, held, timeout_ns, choice) {
+        if cfg!(feature = "io") && may_burst && make_burst_run(plan, held, timeout_ns, choice) {
             self.add_sync_crashes(plan, choice);
         } else if held.is_some() {
             // A plan that no nemesis has drawn keeps its network and its clients.

@@ -157,6 +157,7 @@ impl Injection {
                 wrong("a clogged link must have room for at least 1 message; use a partition to drop all of them")
             }
             Effect::Hold { room: 0, .. } => wrong("a hold must have room for at least 1 message"),
+            Effect::FailAppend { after: after @ 64.., .. } => Err(format!("after is {after}, and must be below 64")),
             Effect::HoldThreads { one_in: 0, .. } => wrong("one_in is 0, and must be at least 1"),
             Effect::CrashTogether { apart_ns: time_ns, .. }
             | Effect::SlowDisk { extra_ns: time_ns }

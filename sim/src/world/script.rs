@@ -156,7 +156,7 @@ impl<O: Observer> Simulator<O> {
             // The other faults of the plan end by themselves.
             self.links.calm(self.cluster.all());
             self.ambushes.clear();
-            self.change_processes(self.cluster.all(), &|faults| faults.failing_append = None);
+            self.change_processes(self.cluster.all(), &|faults| faults.failing_appends = 0);
         }
         self.follow_scripts(adapter);
         true

@@ -262,7 +262,7 @@ fn failures(text: &mut String, reporter: &Reporter<'_>, tally: &Tally, groups: &
     );
     for group in groups.iter().take(MOST_EXAMPLES) {
         let failure = &group.failure;
-        let Failure { checker, event, virtual_ms, .. } = failure;
+        let (checker, Failure { event, virtual_ms, .. }) = (failure.checker_in_words(), failure);
         let (kind, detail) = (failure.kind_in_words(), failure.indented_detail(4));
         let _ = writeln!(
             text,

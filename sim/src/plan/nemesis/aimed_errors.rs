@@ -5,7 +5,9 @@ use crate::plan::{Plan, TimedFault};
 use crate::schedule::{Aim, Effect, Entry, FaultClass, Injection, MOST_KINDS, Moment, MomentTrigger, WriteError};
 
 /// In how many of a million plans each class has such errors.
-const AIMED_PPM: u32 = 200_000;
+const AIMED_PPM: u32 = 250_000;
+/// A sync that takes no time is over before the error that it triggers.
+const SHORTEST_SYNC_NS: u64 = 10_000;
 
 /// What is needed to draw them.
 pub(crate) struct AimedErrors<'a> {
@@ -26,6 +28,9 @@ impl AimedErrors<'_> {
             let is_possible = if class.needs_sockets() { self.data_kind.is_some() } else { self.has_files };
             if !is_possible || !self.classes.contains(&class) || !choice.chance_ppm(AIMED_PPM) {
                 continue;
+            }
+            if class == IoError && plan.disk.write_ns.1 == 0 {
+                plan.disk.write_ns = (SHORTEST_SYNC_NS, SHORTEST_SYNC_NS);
             }
             for _ in 0..*choice.pick(&[1, 2, 4]) {
                 let is_early = self.may_end_early || choice.chance_ppm(250_000);

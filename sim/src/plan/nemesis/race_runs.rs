@@ -48,7 +48,7 @@ pub(crate) fn make_race_run<Settings>(
 
 /// Turns some plans into runs in which up to 64 clients call at the same instant, twice. Returns true if it does.
 ///
-/// Tasks take no time, so calls pile up only behind one that waits. That is why tasks of the `held` nodes are held then.
+/// Tasks take no time, and calls pile up only behind one that waits. So tasks of the `held` nodes are held then.
 pub(crate) fn make_burst_run<Settings>(
     plan: &mut Plan<Settings>,
     held: Option<NodeSet>,

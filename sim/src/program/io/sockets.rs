@@ -83,7 +83,11 @@ impl Sockets {
     pub(super) fn receive(&mut self, packet: Packet, now_ns: u64) {
         #[cfg(feature = "logs")]
         if waits::is_on() && self.network.has_only_loopback(packet.to.port()) {
-            log::warn!(target: "net", "port {} is bound to loopback (127.0.0.1), which other hosts do not reach: bind it to 0.0.0.0", packet.to.port());
+            log::warn!(
+                target: "net",
+                "port {} is bound to loopback (127.0.0.1), which other hosts do not reach: bind it to 0.0.0.0",
+                packet.to.port()
+            );
         }
         self.network.deliver(packet, now_ns);
         if self.wake() {

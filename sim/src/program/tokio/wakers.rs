@@ -1,6 +1,6 @@
 //! Finds where a task waits for a future that tells nobody, such as a channel or a `Notify`.
 //!
-//! Such a future keeps a clone of its waker, and the wakers of tokio's tasks report each clone in an event of `tracing`.
+//! Such a future keeps a clone of its waker, and the wakers of tokio's tasks report each clone through `tracing`.
 //! These events are frequent, so they stay off until a run of this process has stalled.
 
 use std::fmt::Debug;

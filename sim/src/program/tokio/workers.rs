@@ -5,7 +5,7 @@
 //! late task is diverted to another runtime, a *worker*, which is then held as a whole. The task stays there.
 //!
 //! No hook follows a spawn, so the worker stays current until the next spawn or the end of the poll. Timers may thus
-//! belong to any worker, and all clocks must agree. They start from `Instant::now`, so this needs the feature `hermetic`.
+//! belong to any worker, and all clocks must agree. They start from `Instant::now`, so this needs `hermetic`.
 
 use std::cell::{Cell, RefCell};
 use std::future::pending;

@@ -120,7 +120,10 @@ impl<O: Observer> Simulator<O> {
                 self.counts[FaultClass::AcceptError] += 1;
             }
             Effect::FailAppend { after, is_partial } => {
-                RunContext::change_process(node, |faults| faults.failing_append = Some((after, is_partial)));
+                RunContext::change_process(node, |faults| {
+                    faults.failing_appends |= 1 << after;
+                    faults.partial_appends |= u64::from(is_partial) << after;
+                });
             }
             Effect::FailWrites { error, .. } => _ = self.hosts[node].failing.get_or_insert((number, error)),
             Effect::FillDisk { room_bytes } => {

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use super::{Metadata, OpenOptions};
 use crate::base::NodeId;
-use crate::context::RunContext;
+use crate::context::{ProcessFaults, RunContext};
 use crate::os::{FileKind, FileSystem};
 use crate::program::io::drive::note;
 use crate::program::io::fs::absolute;
@@ -168,21 +168,29 @@ impl File {
 }
 
 /// How many of `wanted` bytes can be written on `node`, if the first `overwritten` ones need no room.
-fn take_room(node: NodeId, overwritten: u64, wanted: usize) -> usize {
+fn take_room(node: NodeId, overwritten: u64, mut wanted: usize) -> usize {
     let faults = RunContext::process(node);
-    let wanted = match faults.failing_append.filter(|_| wanted as u64 > overwritten) {
-        None => wanted,
-        Some((after, is_partial)) => {
-            let fitting = if is_partial { (overwritten as usize).midpoint(wanted) } else { overwritten as usize };
-            let (count, next) = if after > 0 { (wanted, (after - 1, is_partial)) } else { (fitting, (0, false)) };
-            RunContext::change_process(node, |faults| faults.failing_append = (count > 0).then_some(next));
-            count
-        }
-    };
+    if faults.failing_appends != 0 && wanted as u64 > overwritten {
+        RunContext::change_process(node, |faults| wanted = count_append(faults, overwritten as usize, wanted));
+    }
     let Some(room) = faults.room_bytes else { return wanted };
     let count = (wanted as u64).min(overwritten.saturating_add(room));
     RunContext::change_process(node, |faults| faults.room_bytes = Some(room - count.saturating_sub(overwritten)));
     count as usize
+}
+
+/// Counts a write that makes a file longer, and returns how many of its bytes fit.
+/// After a short write, the next one fails.
+fn count_append(faults: &mut ProcessFaults, overwritten: usize, wanted: usize) -> usize {
+    let ProcessFaults { failing_appends: failing, partial_appends: partial, .. } = faults;
+    let count = match (*failing & 1, *partial & 1) {
+        (0, _) => wanted,
+        (_, 0) => overwritten,
+        _ => overwritten.midpoint(wanted),
+    };
+    let is_short = (1..wanted).contains(&count);
+    (*failing, *partial) = if is_short { (*failing, *partial & !1) } else { (*failing >> 1, *partial >> 1) };
+    count
 }
 
 fn check_mode(is_open: bool, mode: &str) -> io::Result<()> {
