@@ -5,6 +5,7 @@ mod case;
 
 // ---- The standard library, hangs and panics ----
 
+mod assumptions;
 mod endings;
 #[cfg(feature = "hermetic")]
 mod hermetic;
@@ -15,6 +16,8 @@ mod scripted;
 
 mod busy_tasks;
 mod log_lines;
+#[cfg(feature = "hermetic")]
+mod orders;
 mod races;
 mod timers;
 
@@ -36,7 +39,10 @@ mod udp;
 // ---- Tests from the builder. docs/scripts.md quotes some of them ----
 
 mod first_test;
+mod load;
+mod reports;
 mod scripts;
+mod shared_state;
 mod store;
 mod systems;
 mod tapes;

@@ -58,7 +58,11 @@ fn a_script_that_hangs_or_returns_an_error_fails() {
         TcpStream::connect("db:3000").await?;
         std::future::pending().await
     });
-    failure_of(&hangs, 1, &["the script of {app} does not end", "Test::within", "app, Program::run: something inside"]);
+    failure_of(
+        &hangs,
+        1,
+        &["the script of {app} does not end", "Test::within", "app, the main task: something inside"],
+    );
     failure_of(
         &with_db(async |_| {
             sleep(2 * SECOND).await;
@@ -106,6 +110,44 @@ fn a_one_way_partition_lets_a_datagram_through_and_a_hold_keeps_it() {
         Ok(())
     };
     Test::new().host("echo", echo).client("app", script).check(20);
+}
+
+#[test]
+fn a_script_sets_the_latency_and_the_loss_of_one_link() {
+    let echo = async |_| -> io::Result<()> {
+        let socket = sim::net::UdpSocket::bind("0.0.0.0:7").await?;
+        loop {
+            let (_, from) = socket.recv_from(&mut []).await?;
+            socket.send_to(&[], from).await?;
+        }
+    };
+    let script = async |faults: Faults| {
+        let socket = sim::net::UdpSocket::bind("0.0.0.0:0").await?;
+        let seconds_to = async |host| {
+            let began = Instant::now();
+            socket.send_to(&[], (host, 7)).await.unwrap();
+            timeout(10 * SECOND, socket.recv(&mut [])).await.ok().map(|_| began.elapsed().as_secs())
+        };
+        faults.set_latency("app", "echo-1", 2 * SECOND);
+        assert_eq!((seconds_to("echo-1").await, seconds_to("echo-2").await), (Some(4), Some(0)));
+        faults.set_loss("echo-1", "app", 100);
+        assert_eq!((seconds_to("echo-1").await, seconds_to("echo-2").await), (None, Some(0)));
+        faults.set_loss("app", "echo-1", 30);
+        let mut replies = 0;
+        for _ in 0..100 {
+            replies += u32::from(seconds_to("echo-1").await == Some(4));
+        }
+        assert!((30..68).contains(&replies), "{replies} replies, and 49 are expected");
+        faults.heal();
+        assert_eq!(seconds_to("echo-1").await, Some(0));
+        Ok(())
+    };
+    Test::new().hosts("echo", 2, echo).client("app", script).within(2_000 * SECOND).check(10);
+    let too_much = with_db(async |faults| {
+        faults.set_loss("app", "db", 101);
+        Ok(())
+    });
+    assert!(too_much.expect_failure(1).detail.contains("a loss of 101 %: it must be from 0 to 100"));
 }
 
 #[test]
