@@ -67,7 +67,7 @@ fn segments(tracee: Tracee) -> Vec<(Region, u64)> {
         } else if let (Some((region, stored)), Some((name, value))) = (segments.last_mut(), line.split_once(':')) {
             match name {
                 "Anonymous" | "Swap" if value.trim() != "0 kB" => {
-                    *stored = region.addresses.end - region.addresses.start
+                    *stored = region.addresses.end - region.addresses.start;
                 }
                 // This is the last line. Sanitizers exclude their terabytes of shadow memory with `dd`.
                 "VmFlags" if value.contains(" dd") || !value.contains(" rd") => *stored = 0,

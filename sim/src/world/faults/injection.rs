@@ -201,7 +201,7 @@ impl<O: Observer> Simulator<O> {
             Effect::Pause => self.resume(adapter, node, number),
             Effect::FailAccepts => {
                 RunContext::change_process(node, |faults| {
-                    faults.accept_faults = faults.accept_faults.saturating_sub(1)
+                    faults.accept_faults = faults.accept_faults.saturating_sub(1);
                 });
             }
             Effect::FreezeClock => self.restart_clock(adapter, node),
