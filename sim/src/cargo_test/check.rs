@@ -96,6 +96,8 @@ fn run(scenario: &AnyScenario, seeds: u64) -> Result<CampaignReport, String> {
             return Err(format!("{name} in the scenario {}: {problem}", scenario.name));
         }
         let _ = writeln!(io::stderr(), "\nWarning: {name}: {problem}.");
+    } else {
+        warn_of_open_verdicts(scenario, &report);
     }
     if let Some(by_priority) = by_priority(scenario)
         && let Some((seed, failure)) = first_failure(&by_priority, first_half(seeds)).map_err(in_plan)?
@@ -115,12 +117,25 @@ fn run(scenario: &AnyScenario, seeds: u64) -> Result<CampaignReport, String> {
 fn run_one(scenario: &AnyScenario, seed: u64, environment: &Environment) -> Result<CampaignReport, String> {
     let mut report = CampaignReport::default();
     report.add(replay::run(scenario, seed, environment)?);
+    warn_of_open_verdicts(scenario, &report);
     if let Some(by_priority) = by_priority(scenario).filter(|scenario| allows_any_order(scenario, seed)) {
         println!("---- Seed {seed:#x} passes in the order of time. It now runs under random priorities.");
         replay::run(&by_priority, seed, environment)?;
     }
     println!("{} in the scenario {}: seed {seed:#x} passes.", scenario.subject().name, scenario.name);
     Ok(report)
+}
+
+fn warn_of_open_verdicts(scenario: &AnyScenario, report: &CampaignReport) {
+    if report.unknown > 0 && scenario.subject().platform.is_service {
+        let warning = format!(
+            "Warning: {}: runs or keys without a verdict: {}. Their history could not be decided, or a task has \
+             dropped a write while it was held after it.",
+            scenario.subject().name,
+            report.unknown
+        );
+        let _ = writeln!(io::stderr(), "\n{}", wrapped(&warning, 0));
+    }
 }
 
 /// The scenario under random priorities. `None` if a test makes no such further runs.

@@ -71,7 +71,7 @@ impl<O: Observer> Simulator<O> {
             marks,
             operations: self.history.operations(),
             repeats: self.history.repeats(),
-            keys_left_open: self.is_undecided.into(),
+            keys_left_open: (self.is_undecided || self.machines.is_unreal).into(),
         }
     }
 }

@@ -45,6 +45,7 @@ mod scripts;
 mod shared_state;
 mod store;
 mod systems;
+#[cfg(feature = "hermetic")]
 mod tapes;
 
 // ---- Liveness ----
