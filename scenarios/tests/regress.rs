@@ -33,7 +33,7 @@ fn write_fixed(file: &Path, variations: Value) {
 fn a_bug_that_has_moved_fails_in_the_same_variation_on_any_number_of_threads() {
     let here = folder("regress-moved");
     assert!(
-        run(&here, "raft-sim shrink 38 --subject kvstore-go --out a", 1).contains("variations of the run fail too.")
+        run(&here, "raft-sim shrink 0 --subject kvstore-go --out a", 1).contains("variations of the run fail too.")
     );
     assert!(run(&here, "raft-sim regress a", 1).contains("1 tape: 0 passed, 1 failed"));
     let mut tape = read(&here.join("a/tape.json"));

@@ -142,7 +142,9 @@ fn campaigns_of_other_protocols_and_scenarios_share_a_folder_without_harm() {
     for entry in fs::read_dir(here.join("all")).expect("a folder") {
         let path = entry.expect("an entry").path();
         if path.is_dir() {
-            let tape = fs::read_to_string(path.join("tape.json")).expect("a tape");
+            let tape =
+                fs::read_to_string(path.join("tape.json")).or_else(|_| fs::read_to_string(path.join("original.json")));
+            let tape = tape.expect("a tape");
             let name = path.file_name().expect("a name").to_string_lossy().into_owned();
             let scenario = if name.contains("-elections-") { "elections" } else { "swarm" };
             assert!(tape.contains(&format!("\"scenario\": \"{scenario}\"")), "{name}: {tape}");

@@ -315,7 +315,7 @@ impl Triage {
             count => format!("Earlier failures whose example still FAILED: {count}.\n\n"),
         };
         text += "Distinct failures (# stands for any number):\n";
-        for DistinctFailure { signature, state, shrunk, folder, original, doubt, .. } in &self.ways {
+        for DistinctFailure { signature, state, shrunk, folder, doubt, .. } in &self.ways {
             let state = if self.compares { format!("{:<9}  ", state.name()) } else { String::new() };
             let _ = writeln!(text, "  {state}{signature}");
             for remark in shrunk.iter().chain(doubt) {
@@ -323,8 +323,6 @@ impl Triage {
             }
             if let Some(folder) = folder {
                 let _ = writeln!(text, "    {}/", folder.display());
-            } else if let Some(tape) = original {
-                let _ = writeln!(text, "    {}", tape.display());
             }
         }
         if self.ways.iter().any(|way| way.folder.is_some()) {
@@ -332,6 +330,11 @@ impl Triage {
             text += &format!("Each folder has a report, a test that replays the shrunk run, and its tape:\n  {replay}");
         }
         text.truncate(text.trim_end().len());
+        // After a blank line, since the list of `--no-shrink` is a file for `--known` as it is.
+        let mut heading = "\n\nThe tapes of the failures that are not shrunk:";
+        for tape in self.ways.iter().filter(|way| way.folder.is_none()).filter_map(|way| way.original.as_ref()) {
+            let _ = write!(text, "{}\n  {}", std::mem::take(&mut heading), tape.display());
+        }
         text
     }
 }
