@@ -206,7 +206,7 @@ fn a_program_may_rely_on_a_cancelled_write_having_sent_nothing() {
 
 #[test]
 fn a_run_that_drops_a_held_write_is_counted_as_without_a_verdict() {
-    let test = with_echo(|mut stream| async move {
+    let [test, _] = with_echo(|mut stream| async move {
         tokio::select! {
             biased;
             result = stream.write_u8(1) => result?,
