@@ -254,6 +254,7 @@ fn the_keys_of_a_hash_map_are_a_thread_local_variable_that_can_be_replaced() {
 
 #[cfg(feature = "hermetic")]
 #[test]
+#[allow(clippy::disallowed_methods, reason = "with `hermetic`, the clock of the standard library is virtual")]
 fn the_standard_library_reads_clocks_and_waits_through_the_c_library() {
     const SECOND: Duration = Duration::from_secs(1);
     let waits: [(&str, fn()); 3] = [

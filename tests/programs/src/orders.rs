@@ -57,6 +57,7 @@ fn the_tape_of_a_late_start_has_one_hold_and_needs_it() {
 }
 
 #[test]
+#[allow(clippy::disallowed_methods, reason = "with `hermetic`, the clock of the standard library is virtual")]
 fn late_tasks_have_the_clock_and_the_timers_of_their_host() {
     let nap = async |length| {
         let began = Instant::now();

@@ -41,7 +41,7 @@ fn the_tape_of_a_race_fails_after_further_locks_and_passes_after_the_fix() {
     let panic = catch_unwind(|| booking(0, false).check(200)).expect_err("the race is found");
     let text = panic.downcast_ref::<String>().expect("a text");
     let folder = text.lines().find_map(|line| line.strip_prefix("files:")).expect("a folder").trim();
-    let folder = std::path::Path::new(&std::env::var("PWD").unwrap_or_default()).join(folder);
+    let folder = std::path::Path::new(&std::env::var_os("PWD").unwrap_or_default()).join(folder);
     let tape = std::fs::read_to_string(folder.join("tape.json")).expect("a tape");
     for times in [0, 1, 2, 5] {
         assert!(catch_unwind(|| booking(times, false).check_tape(&tape)).is_err(), "{times}");
