@@ -6,7 +6,7 @@ use super::{RawSettings, TapeError, Written, label, parse};
 
 /// The most variations that a tape may record, and that one search tries.
 pub(crate) const MOST_VARIATIONS: u64 = 1_000_000;
-/// A bug that is still there passes in at most one of so many searches, even if it has become half as frequent.
+/// The level of the test. Its result is doubled, since a change may have made the bug rarer.
 const FALSE_PASS_ONE_IN: u128 = 100;
 
 /// How often the variations of a tape failed while its bug was there. A variation is the run of the tape with other

@@ -17,7 +17,7 @@ const EVENTS_OF_FEW: u64 = 1_000_000;
 const ENOUGH_FAILURES: u64 = 10;
 /// By default, counting may cost so many times the cheap runs, and once more for each failure.
 const COUNTING_EFFORT: u64 = 3;
-/// By default, a search may make so many times the counted runs. That suffices if four of those have failed.
+/// By default, a search may make so many times the counted runs.
 const SEARCH_EFFORT: u64 = 6;
 
 /// How variations are run.
