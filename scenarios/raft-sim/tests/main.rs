@@ -1,6 +1,7 @@
-//! The tests that need the installed program as a process of its own: those of the tools that debug real servers.
+//! The tests that need the installed program as a process of its own: campaigns of real servers, and their tools.
 #![cfg(all(target_os = "linux", target_arch = "x86_64"))]
 
+mod campaigns;
 mod debugger;
 mod doctor;
 mod project;

@@ -24,7 +24,7 @@ const PREFIX: &str = "RAFT_SIM_";
 pub(crate) const TAPE: &str = "RAFT_SIM_TAPE";
 /// The seconds of real time that one step may take. Only the watchdog reads it.
 pub(super) const WATCHDOG: &str = "RAFT_SIM_WATCHDOG";
-/// With the value 1, a test shrinks the run of `RAFT_SIM_SEED` too.
+/// With the value 1, a test or `fuzz` shrinks the run of `RAFT_SIM_SEED` too.
 pub(crate) const SHRINK: &str = "RAFT_SIM_SHRINK";
 const KNOWN: [&str; 7] =
     ["RAFT_SIM_SEED", "RAFT_SIM_SEEDS", "RAFT_SIM_ARTIFACTS", SHRINK, TAPE, WATCHDOG, logs::VARIABLE];
@@ -81,6 +81,11 @@ impl Environment {
     pub fn run_folder(&self, subject: &str, scenario: &str, seed: u64) -> PathBuf {
         let all = self.artifacts.as_deref().unwrap_or(Path::new("target/raft-sim"));
         all.join(run_name(subject, scenario, seed))
+    }
+
+    /// The seed of `RAFT_SIM_SEED`, unless `RAFT_SIM_SHRINK` asks to shrink its run.
+    pub(crate) fn only_replayed(&self) -> Option<u64> {
+        self.seed.filter(|_| std::env::var_os(SHRINK).is_none_or(|value| value != "1"))
     }
 
     /// The seeds to run. `usual` are the ones that run if no variable is set.

@@ -4,18 +4,21 @@ use std::cell::RefCell;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// The interest of one thread in the results of others. Once it is lost, it must discard them, since they depend on timing.
+/// The interest of one thread in the results of others. Once it is lost, they depend on timing.
 #[derive(Clone, Default)]
 pub(crate) struct Interest(Arc<AtomicBool>);
 
 thread_local! {
-    static SERVED: RefCell<Option<Interest>> = const { RefCell::new(None) };
+    static SERVED: RefCell<Vec<Interest>> = const { RefCell::new(Vec::new()) };
 }
 
 impl Interest {
-    /// Says that this thread works for it from now on.
+    /// The limit with which such a run ends.
+    pub(crate) const LOST: &str = "nobody waits for this run";
+
+    /// Says that this thread works for it from now on. Its runs end when any interest that it serves is lost.
     pub(crate) fn serve(&self) {
-        SERVED.set(Some(self.clone()));
+        SERVED.with_borrow_mut(|served| served.push(self.clone()));
     }
 
     pub(crate) fn lose(&self) {
@@ -28,6 +31,6 @@ impl Interest {
 
     /// True if nobody waits for what this thread does.
     pub(crate) fn is_lost_here() -> bool {
-        SERVED.try_with(|served| served.borrow().as_ref().is_some_and(Self::is_lost)).unwrap_or(false)
+        SERVED.try_with(|served| served.borrow().iter().any(Self::is_lost)).unwrap_or(false)
     }
 }

@@ -5,12 +5,12 @@ use std::ops::Range;
 
 use super::failure::failure_text;
 use super::replay;
-use crate::base::environment::SHRINK;
 use crate::base::{Environment, Failure, IS_HERMETIC, wrapped};
 use crate::cargo_test;
 use crate::report::active_checkers::ActiveCheckers;
 use crate::run::{
-    AnyScenario, Campaign, CampaignReport, Scenario, check_faults, never_met_by, unsupported_faults, unused_features,
+    AnyScenario, Campaign, CampaignReport, Scenario, check_faults, never_met_by, unsupported_faults, untested,
+    unused_features,
 };
 use crate::schedule::{Engine, Pct, PlanError};
 use crate::subject::Subject;
@@ -59,7 +59,7 @@ fn run(scenario: &AnyScenario, seeds: u64) -> Result<CampaignReport, String> {
     if seeds.is_empty() {
         return Err(format!("{}: no seed is run, so nothing is tested", scenario.name));
     }
-    if let Some(seed) = environment.seed.filter(|_| std::env::var_os(SHRINK).is_none_or(|value| value != "1")) {
+    if let Some(seed) = environment.only_replayed() {
         return run_one(scenario, seed, &environment);
     }
     // What one seed lacks says nothing about the scenario.
@@ -79,6 +79,9 @@ fn run(scenario: &AnyScenario, seeds: u64) -> Result<CampaignReport, String> {
     let mut checkers = ActiveCheckers::of(scenario, seeds.clone()).map_err(in_plan)?;
     for feature in unused_features(scenario, &report).into_iter().filter(|_| !is_replay) {
         checkers.hints.push(format!("in {} runs it never happened that {feature}, so that is not tested", report.runs));
+    }
+    if !is_replay {
+        checkers.hints.append(&mut untested(scenario, &report));
     }
     for warning in checkers.warnings() {
         // Unlike `eprintln`, this is shown for a test that passes.

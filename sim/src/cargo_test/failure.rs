@@ -11,7 +11,7 @@ use crate::report::nearby::{Search, counts_in_words};
 use crate::run::AnyScenario;
 use crate::schedule::Engine;
 use crate::shrink::folder::{
-    ORIGINAL_TAPE, Original, PAGE, page_of_seed, record_variations, summary_of, timeline_of, warnings_of, write_run,
+    ORIGINAL_TAPE, Original, PAGE, original_page, record_variations, summary_of, timeline_of, warnings_of, write_run,
 };
 use crate::shrink::{Shrinking, Shrunk, shrink_any_seed};
 use crate::subject::AnySettings;
@@ -85,6 +85,7 @@ pub(super) fn failure_text(scenario: &AnyScenario, seed: u64, failure: &Failure,
     let folder = cargo_test::run_folder(environment, scenario.subject().name, &scenario.folder_label(), seed);
     let mut more = format!("\n{}", save_original(scenario, seed, failure, &folder));
     if let Some((shrunk, is_out_of_time)) = shrunk(scenario, seed, failure, &format!("replay: {replay}{more}")) {
+        let whole = scenario.record(seed).ok();
         if let Ok((world, _)) = shrunk.tape.record() {
             let detail = wrapped(shrunk.failure.detail.lines().next().unwrap_or_default(), 2);
             let mut summary = wrapped(&summary_of(&shrunk), 2);
@@ -97,11 +98,11 @@ pub(super) fn failure_text(scenario: &AnyScenario, seed: u64, failure: &Failure,
             text += &format!("A run that fails in the same way:\n\n  {detail}\n  {summary}\n\n");
             text += &warnings_of(&shrunk.tape, &shrunk.failure);
             text += &timeline_of(&world, &shrunk.failure);
-            if let Ok((whole, _)) = scenario.record(seed) {
+            if let Some((whole, _)) = &whole {
                 text += &lines_only_in(whole.records(), world.records());
             }
         }
-        let page = page_of_seed(scenario, seed, &replay);
+        let page = whole.and_then(|run| original_page(run, &scenario.label(), &replay));
         let written = write_run(&folder, &shrunk, &Original { seed, is_changed: false, replay: &replay, page }, None);
         let count = |()| record_variations(&folder, &shrunk.tape, Search { may_go_on: &has_time(), ..Search::USUAL });
         more = match written.and_then(count) {

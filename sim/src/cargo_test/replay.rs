@@ -9,7 +9,7 @@ use super::failure::{headline, replay_command, save_original};
 use crate::base::Environment;
 use crate::base::environment::SHRINK;
 use crate::cargo_test;
-use crate::run::{AnyScenario, RunReport, is_sampled};
+use crate::run::{AnyScenario, RunReport};
 use crate::shrink::folder::{ORIGINAL_PAGE, original_page, timeline_of};
 
 /// Returns the report of a clean run, or the text of the failing test.
@@ -18,7 +18,8 @@ pub(super) fn run(scenario: &AnyScenario, seed: u64, environment: &Environment) 
     let mut world = scenario.world(seed).map_err(in_plan)?.recorded_with_log_lines().finished();
     let mut report = RunReport::of(&world, seed);
     // Log lines, and statics that draw entropy on first use, may have hidden the failure that a campaign has.
-    let may_differ = is_sampled(seed) || world.has_drawn() || world.trace_mut().has_logged();
+    let has_logged = scenario.subject().platform.distrusts_log_lines && world.trace_mut().has_logged();
+    let may_differ = scenario.is_sampled(seed) || world.has_drawn() || has_logged;
     if report.failure.is_none() && may_differ || world.within_limits().is_err() {
         println!("---- The run of seed {seed:#x} ends here. It is now repeated, to check its result.");
         report = scenario.run(seed).map_err(in_plan)?;

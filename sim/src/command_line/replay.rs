@@ -1,6 +1,5 @@
 //! `replay`: runs one seed or tape again, and shows what happened.
 
-use std::cell::Cell;
 use std::fmt::Write;
 use std::fs;
 use std::path::Path;
@@ -43,10 +42,12 @@ pub(super) fn of_seed(session: &Session, args: &ReplayArgs, found: Found, seed: 
         return show_part(session, args, &run, seed, scenario.world(seed));
     }
     // As in a campaign: a run that fails is made twice, and reported if it does not repeat itself.
-    let report =
-        scenario.run_once(seed).and_then(|first| muted(scenario.subject(), || scenario.check_repeatable(first)));
+    let (world, first) = recorded_at_once(scenario.subject(), args, &|| scenario.record(seed)).unzip();
+    let report = first
+        .map_or_else(|| scenario.run_once(seed), Ok)
+        .and_then(|first| muted(scenario.subject(), || scenario.check_repeatable(first)));
     let report = report.map_err(|problem| problem.to_string())?;
-    show(session, args, &run, &report, || muted(scenario.subject(), || scenario.record(seed)))
+    show(session, args, &run, &report, world, || muted(scenario.subject(), || scenario.record(seed)))
 }
 
 pub(super) fn of_tape(session: &Session, subject: &SubjectInfo, args: &ReplayArgs, file: &TapeFile<'_>) -> Outcome {
@@ -58,10 +59,17 @@ pub(super) fn of_tape(session: &Session, subject: &SubjectInfo, args: &ReplayArg
         return show_part(session, args, &run, tape.seed, tape.world());
     }
     let in_tape = |problem| format!("{path}: {problem}");
-    let report = tape.run_once().and_then(|first| muted(subject, || tape.check_repeatable(first))).map_err(in_tape)?;
+    let recorded = recorded_at_once(subject, args, &|| tape.record());
+    // `run_once` refuses a tape of which nothing happens.
+    let (world, first) = recorded.filter(|(world, _)| !world.ignores_tape()).unzip();
+    let report = first
+        .map_or_else(|| tape.run_once(), Ok)
+        .and_then(|first| muted(subject, || tape.check_repeatable(first)))
+        .map_err(in_tape)?;
     let doubts = match report.failure {
         Some(_) => Doubts::default(),
         // Only the cheap variations. The whole search is for `regress`.
+        None if let Some(world) = &world => Doubts::after(world, &tape, None, Search::USUAL).map_err(in_tape)?,
         None => muted(subject, || Doubts::of(&tape, None, Search::USUAL)).map_err(in_tape)?,
     };
     if let Some(nearby) = &doubts.results.nearby {
@@ -80,11 +88,28 @@ pub(super) fn of_tape(session: &Session, subject: &SubjectInfo, args: &ReplayArg
         let _ = writeln!(expects, "the tape has {decisions}, such as delays, which override the settings below");
     }
     let run = Run { scenario: &tape.scenario, about: &expects, argument, doubts: &doubts };
-    let outcome = show(session, args, &run, &report, || muted(subject, || tape.record()));
+    let outcome = show(session, args, &run, &report, world, || muted(subject, || tape.record()));
     if report.failure.is_none() && tape.expects_failure() && outcome.is_ok() {
         tell(&format!("A clean run does not show a fix. To check one: {} regress {}", session.command, run.argument));
     }
     outcome
+}
+
+/// A run and its report.
+type Recorded = Result<(AnyWorld, RunReport), PlanError>;
+
+/// Records a slow run the first time that it is made, which saves a run. `None` for other runs, if no record is needed,
+/// or if the run is too long for one.
+fn recorded_at_once(
+    subject: &SubjectInfo,
+    args: &ReplayArgs,
+    record: &dyn Fn() -> Recorded,
+) -> Option<(AnyWorld, RunReport)> {
+    (subject.platform.is_slow && needs_record(args)).then(record)?.ok()
+}
+
+fn needs_record(args: &ReplayArgs) -> bool {
+    !args.json || args.html.is_some() || args.history.is_some()
 }
 
 /// What the text says of a run beside its report.
@@ -132,9 +157,8 @@ fn show_part(
         args.disks.as_deref().map_or(Ok(()), export)
     })?;
     world.within_limits().map_err(|problem| problem.to_string())?;
-    let (report, world) = (RunReport::of(&world, seed), Cell::new(Some(world)));
-    // Only a run that does not repeat itself is recorded a second time.
-    show(session, args, run, &report, || Ok((world.take().expect("it is shown once"), report.clone())))
+    let report = RunReport::of(&world, seed);
+    show(session, args, run, &report, Some(world), || unreachable!("only a run that was repeated can diverge"))
 }
 
 /// Prints the run, and writes its page if the user has asked for one. `record` makes the run once more, with a record of every event.
@@ -143,7 +167,8 @@ fn show(
     args: &ReplayArgs,
     run: &Run<'_>,
     report: &RunReport,
-    record: impl Fn() -> Result<(AnyWorld, RunReport), PlanError>,
+    recorded: Option<AnyWorld>,
+    record: impl Fn() -> Recorded,
 ) -> Outcome {
     let beside = args.beside.as_deref().map(run_in_page).transpose()?;
     let record = || record().map(|(world, _)| world).map_err(|problem| problem.to_string());
@@ -151,7 +176,7 @@ fn show(
     let mut problems = Vec::new();
     if args.json {
         problems.extend(print_json(&Document::new(session, run, report)).err());
-        if args.html.is_none() && args.history.is_none() {
+        if !needs_record(args) {
             return exit::conclude(code, &problems);
         }
     }
@@ -172,10 +197,10 @@ fn show(
         }
         return exit::conclude(code, &problems);
     }
-    if report.totals.events > SLOW_TO_RECORD {
+    if report.totals.events > SLOW_TO_RECORD && recorded.is_none() {
         tell(&format!("recording {}; --json shows the result at once", counted(report.totals.events, "event")));
     }
-    let world = record()?;
+    let world = recorded.map_or_else(record, Ok)?;
     if !args.json {
         problems.extend(print(text(session, args, run, &world, report)?.trim_end()).err());
     }

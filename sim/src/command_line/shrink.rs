@@ -62,7 +62,12 @@ pub(super) fn of_tape(
 ) -> Outcome {
     let tape = file.tape(subject, &session.files)?.without(&args.target.off(subject)?);
     // This refuses a tape of which nothing happens.
-    tape.run().map_err(|problem| format!("{}: {problem}", file.path.display()))?;
+    let in_tape = |problem| format!("{}: {problem}", file.path.display());
+    if tape.decisions.values.is_empty() {
+        tape.world().map_err(in_tape)?;
+    } else {
+        tape.run_once().map_err(in_tape)?;
+    }
     let scenario = scenarios.iter().find(|scenario| scenario.name == tape.scenario_name());
     let sizes = scenario.map_or(Sizes::default(), Sizes::of);
     let replay = session.replay_tape(&args.seed_or_tape) + &session.option_of(subject);
@@ -103,7 +108,8 @@ fn shrink_and_show(
     }
     let tape = &shrunk.tape;
     let (seed, page) = of_seed.map_or((tape.seed, None), |of_seed| (of_seed.seed, (of_seed.page)()));
-    let scenario = of_seed.map_or(&tape.scenario, |of_seed| &of_seed.scenario);
+    let of_tape = tape.plan.settings.folder_label(&tape.scenario);
+    let scenario = of_seed.map_or(&of_tape, |of_seed| &of_seed.scenario);
     let usual = session.environment.run_folder(shrunk.tape.subject().name, scenario, seed);
     let folder = match &args.out {
         Some(folder) => folder.clone(),

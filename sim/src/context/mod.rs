@@ -44,6 +44,9 @@ pub(crate) struct RunContext {
     /// What the current event has to add to a timeline. `None` unless the run is recorded.
     remarks: Option<Vec<Remark>>,
     pub(crate) stall: Stall,
+    /// The requests that real servers have got.
+    #[cfg(feature = "os")]
+    pub(crate) demand: u64,
 }
 
 /// What the tasks of a stalled run wait for. Empty unless the run is recorded.

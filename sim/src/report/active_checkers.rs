@@ -210,6 +210,8 @@ pub(crate) struct ActiveCheckers {
     pub(crate) without_progress: Option<String>,
     /// How a Raft can promise to end its requests, if it has not.
     pub(crate) to_end_requests: Option<String>,
+    /// What the distinct workloads are checked for. `None` stands for the commands of the subject itself.
+    pub(crate) workloads: Vec<Option<String>>,
 }
 
 /// With fewer requests than this, all may be lost by chance.
@@ -226,12 +228,24 @@ impl ActiveCheckers {
         let (mut asked, mut answered, mut has_fault_points) = (0, 0, false);
         let (mut shows_members, mut changes_members) = (false, false);
         let (sample, compared) = subject.platform.sample;
+        let (mut workloads, mut with_workload, mut last_seed) = (Vec::new(), None, 0);
         for (place, seed) in seeds.by_ref().take(sample).enumerate() {
             if place < compared && unrepeatable.is_none() {
                 unrepeatable = second_run::warning(scenario, seed)?;
             }
             let mut world = AnyWorld::new(scenario.plan(seed).schedule(&[])?, seed)?;
+            // The workload of real servers is in their settings, and may differ from seed to seed.
+            let rules = world.subject().workload.map(|rules| rules.to_string());
+            if !workloads.contains(&rules) {
+                with_workload = with_workload.or(rules.as_ref().map(|_| seed));
+                workloads.push(rules);
+            }
+            last_seed = seed;
             world.with_nodes(|world, adapter| {
+                if subject.platform.is_slow {
+                    look_at(world, adapter, seed, &mut shown);
+                    return Ok(());
+                }
                 world.finish(adapter);
                 look_at(world, adapter, seed, &mut shown);
                 if hints.is_empty() && world.failure().is_none() {
@@ -259,11 +273,7 @@ impl ActiveCheckers {
         if scenario.source.has_long_runs() && others.any(|seed| is_long(&scenario.plan(seed).lower(0))) {
             shown.push(Part::LongRuns);
         }
-        let unanswered = (asked >= FEW_REQUESTS && answered == 0).then(|| {
-            let how = (subject.name_in_hints)("Outputs::respond")
-                .map_or(String::new(), |name| format!(". A node answers with {name}"));
-            format!("of {asked} requests of clients, none was carried out, so there were no answers to judge{how}")
-        });
+        let unanswered = unanswered(subject, (asked, answered));
         let tests_nothing = unanswered.is_some() && !shown.contains(&Part::State) && !shown.contains(&Part::Invariant);
         // A Raft shows what it has decided by its log, and needs no invariant of its own.
         let has_log = shown.contains(&Part::State);
@@ -287,8 +297,7 @@ impl ActiveCheckers {
         let missing =
             |checker| NEEDS.iter().find(|(part, checkers)| !shown.contains(part) && checkers.contains(&checker));
         let mut idle: LiteMap<Part, Vec<&'static str>> = LiteMap::new();
-        // The workload of real servers is in their settings.
-        let settings = scenario.plan(0).settings;
+        let settings = scenario.plan(with_workload.unwrap_or(last_seed)).settings;
         let (mut active, is_test) = (Vec::new(), settings.layout().is_some());
         for checker in all_of(&settings.subject).map(|about| about.name).filter(|name| !off.contains(name)) {
             match missing(checker).map(|(part, _)| part) {
@@ -321,6 +330,7 @@ impl ActiveCheckers {
             hints,
             unrepeatable,
             is_raft: has_log,
+            workloads,
             without_progress,
         })
     }
@@ -374,6 +384,15 @@ impl ActiveCheckers {
         }
         text
     }
+}
+
+/// The warning for runs in which clients have `asked` enough, and nothing was `answered`.
+pub(crate) fn unanswered(subject: &SubjectInfo, (asked, answered): (usize, usize)) -> Option<String> {
+    (asked >= FEW_REQUESTS && answered == 0).then(|| {
+        let how = (subject.name_in_hints)("Outputs::respond")
+            .map_or(String::new(), |name| format!(". A node answers with {name}"));
+        format!("of {asked} requests of clients, none was carried out, so there were no answers to judge{how}")
+    })
 }
 
 fn why_progress_is_unchecked(scenario: &AnyScenario, is_raft: bool, off: &[&str]) -> String {
@@ -557,6 +576,7 @@ mod tests {
             is_raft: true,
             without_progress: None,
             to_end_requests: None,
+            workloads: Vec::new(),
         };
         let text = checkers.text();
         assert!(text.starts_with("1 of 11 ") && text.contains("Switched off: applied."), "{text}");

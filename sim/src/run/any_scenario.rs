@@ -187,8 +187,14 @@ impl AnyScenario {
     }
 
     /// Like [`label`](Self::label), for the folder of a failing run. The same seed is another run under random priorities.
-    pub(crate) fn folder_label(&self) -> String {
+    pub(crate) fn engine_label(&self) -> String {
         self.label() + if self.source.engine == Engine::Time { "" } else { "-pct" }
+    }
+
+    /// The same with the name of a cluster file, for the folder that all campaigns share.
+    pub(crate) fn folder_label(&self) -> String {
+        let label = self.engine_label();
+        if self.subject().platform.has_kernel { self.plan(0).settings.folder_label(&label) } else { label }
     }
 
     pub(crate) fn subject(&self) -> &SubjectInfo {

@@ -61,6 +61,25 @@ pub(crate) fn unused_features(scenario: &AnyScenario, report: &CampaignReport) -
     unused.filter(|name| scenario.source.declared_features.contains(name)).collect()
 }
 
+/// The warnings for the [expected](crate::subject::Deployment::expected) features that no run of `report` has had.
+pub(crate) fn untested(scenario: &AnyScenario, report: &CampaignReport) -> Vec<String> {
+    let (subject, mut warnings) = (scenario.subject(), Vec::new());
+    // Servers that never start miss everything.
+    if cfg!(feature = "os")
+        && subject.platform.has_kernel
+        && report.totals.operations > 0
+        && let Some(deployment) = &scenario.plan(0).settings.deployment
+    {
+        for (name, warning) in deployment.expected {
+            let feature = subject.features.iter().position(|known| known == name);
+            if feature.is_some_and(|feature| report.totals.features.of(feature) == 0) {
+                warnings.push((*warning).to_owned());
+            }
+        }
+    }
+    warnings
+}
+
 /// True if faults of this class could strike nothing in any of the runs, because the protocol has no disk or no messages.
 fn is_pointless(class: FaultClass, totals: &Totals) -> bool {
     use FaultClass::{Clog, Duplication, Loss, Reordering, StaleReplay, SwizzleClog, UnevenLatency};

@@ -20,7 +20,9 @@ pub(crate) mod world;
 pub(crate) use self::any_scenario::AnyScenario;
 pub(crate) use self::any_world::AnyWorld;
 pub(crate) use self::campaign::{Campaign, CampaignReport, Totals};
-pub(crate) use self::goals::{NOT_AVAILABLE, check_faults, never_met_by, unsupported_faults, unused_features};
+pub(crate) use self::goals::{
+    NOT_AVAILABLE, check_faults, never_met_by, unsupported_faults, untested, unused_features,
+};
 pub(crate) use self::scenario::Scenario;
 
 use std::sync::Arc;
@@ -161,7 +163,8 @@ pub fn record_tape<S: Subject>(tape: &Tape<S::Settings>) -> Result<(World<S>, Ru
 /// Where the plan of the scenario makes no sense.
 pub fn run_seed<S: Subject>(scenario: &Scenario<S>, seed: u64) -> Result<RunReport, PlanError> {
     let _single = SingleRun::begin();
-    scenario.erased().run(seed)
+    let scenario = scenario.erased();
+    repeated(scenario.run_once(seed)?, seed.is_multiple_of(SAMPLE), &|| scenario.world(seed))
 }
 
 /// Runs `seed` like [`run_seed`], but only once, and keeps a record of every event, which [`World::records`] returns.
@@ -191,11 +194,12 @@ fn finish_with_report<S: Subject>(any: AnyWorld, plan: Plan<S::Settings>, seed: 
 /// One in this many runs is repeated even if it did not fail, to check that the seed gives the same run again.
 const SAMPLE: u64 = 64;
 
-pub(crate) fn is_sampled(seed: u64) -> bool {
-    seed.is_multiple_of(SAMPLE)
-}
-
 impl AnyScenario {
+    /// True if campaigns and replays repeat the run of `seed` even if it is clean.
+    pub(crate) fn is_sampled(&self, seed: u64) -> bool {
+        seed % SAMPLE == self.subject().platform.first_repeated
+    }
+
     /// The run of `seed`, before its first event.
     pub(crate) fn world(&self, seed: u64) -> Result<AnyWorld, PlanError> {
         AnyWorld::new(self.schedule(seed)?, seed)
@@ -219,7 +223,7 @@ impl AnyScenario {
     /// differ.
     pub(crate) fn check_repeatable(&self, report: RunReport) -> Result<RunReport, PlanError> {
         let seed = report.seed;
-        repeated(report, is_sampled(seed), &|| self.world(seed))
+        repeated(report, self.is_sampled(seed), &|| self.world(seed))
     }
 }
 

@@ -27,7 +27,9 @@ pub(super) fn repeated(first: RunReport, is_sampled: bool, world: NewWorld<'_>) 
     // A computation that is too long is stopped by real time, so its stack may differ.
     let is_same_limit = matches!((&first.failure, &second.failure), (Some(first), Some(second))
         if first.checker == LIMIT && first.signature == second.signature);
-    if second == first || (grows || is_same_limit) && second.trace_hash == first.trace_hash {
+    // A run that was stopped differs for that reason.
+    if second == first || Interest::is_lost_here() || (grows || is_same_limit) && second.trace_hash == first.trace_hash
+    {
         return Ok(first);
     }
     // A static that is initialised on first use may draw entropy or keys for a hash map, and so change what its node
@@ -44,6 +46,9 @@ pub(super) fn repeated(first: RunReport, is_sampled: bool, world: NewWorld<'_>) 
     }
     let _names = again.schedule().settings.names().enter();
     let (mut failure, divergence) = divergence(world)?;
+    if Interest::is_lost_here() {
+        return Ok(first);
+    }
     if again.schedule().settings.layout().is_some() {
         failure.detail = failure
             .detail

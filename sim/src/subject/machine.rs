@@ -117,8 +117,10 @@ pub struct Deployment {
     pub has_checks: bool,
     /// The processes that a kill or a pause can hit [one by one](Fault::on_role): the name of each, and its machines.
     pub roles: Vec<(String, Vec<NodeId>)>,
-    /// The name of the file that describes the cluster, for the titles of reports.
+    /// The name of the file that describes the cluster, for the titles and the folders of reports.
     pub file: Option<String>,
+    /// Some of the subject's features, each with the warning for a campaign in which no run has it.
+    pub expected: &'static [(&'static str, &'static str)],
 }
 
 /// What a [`Machine`] is told.

@@ -14,6 +14,9 @@ mod options;
 mod output;
 mod platform;
 pub(crate) mod replayed;
+#[cfg(feature = "os")]
+#[doc(hidden)]
+pub mod servers;
 pub(crate) mod synchronous;
 pub(crate) mod system;
 mod within;

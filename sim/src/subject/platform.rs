@@ -48,7 +48,10 @@ pub(crate) struct Platform {
     #[cfg_attr(not(feature = "command-line"), expect(dead_code))]
     pub(crate) seeds: Option<u64>,
     /// The number of runs that find out what the subject shows, and how many of them are compared with a second run.
+    /// Of slow runs, only the plans are read.
     pub(crate) sample: (usize, usize),
+    /// The first seed that a campaign repeats even if it is clean. A slow one has some verdicts before that.
+    pub(crate) first_repeated: u64,
     /// After the faults, a condition must stay true for the bound divided by this number.
     pub(crate) stable_part: u64,
     /// True if recovery is checked at length: with rounds of requests, goals from the time of the faults, and sometimes
@@ -89,6 +92,7 @@ impl Platform {
         needs_all_features: false,
         seeds: None,
         sample: (20, 3),
+        first_repeated: 0,
         stable_part: 4,
         has_long_recovery: true,
         reads_all_keys: false,
@@ -108,7 +112,7 @@ impl Platform {
     #[cfg(all(feature = "io", feature = "tokio"))]
     pub(crate) const SCRIPTED_SERVICES: Self = Self { has_other_orders: false, shrinks_steps: false, ..Self::SERVICES };
 
-    /// Their runs take about a second. All show the same parts, and their trace hashes cover the contents of messages.
+    /// Their runs take about a second. Their trace hashes cover the contents of messages.
     pub(crate) const MACHINES: Self = Self {
         own_faults: faults_of_machines,
         ends_own_faults: true,
@@ -127,7 +131,8 @@ impl Platform {
         is_slow: true,
         needs_all_features: true,
         seeds: Some(100),
-        sample: (1, 0),
+        sample: (64, 0),
+        first_repeated: 7,
         stable_part: 40,
         has_long_recovery: false,
         reads_all_keys: true,

@@ -14,7 +14,12 @@ impl<O: Observer> Simulator<O> {
         let (settings, caller) = (&self.cluster.schedule.settings, Caller::current());
         // A set-up makes runs of its own, and a thread can make only one at a time.
         let _outside = Scope::outside();
+        #[cfg(feature = "os")]
+        #[allow(clippy::disallowed_methods, reason = "only the summary of a campaign has this time")]
+        let began = std::time::Instant::now();
         let prepared = std::thread::scope(|threads| threads.spawn(|| (caller.enter(), settings.prepare()).1).join());
+        #[cfg(feature = "os")]
+        crate::subject::servers::spend(crate::subject::servers::SET_UP, began.elapsed());
         let failure = prepared.unwrap_or_else(|panic| std::panic::resume_unwind(panic)).err();
         self.failure = failure.map(Failed::in_set_up);
         self.failure.is_none()

@@ -24,7 +24,7 @@ fn check_adds_runs_under_random_priorities_only_for_an_ordinary_subject() {
         sim::check(&ordinary(&plan), 2);
         (runs_of_machine, plan.settings.take_runs())
     });
-    assert_eq!(without_order.0, with_order.0);
+    assert_eq!((without_order.0, with_order.0), (2, 2));
     assert!(without_order.1 > with_order.1, "{without_order:?}, {with_order:?}");
 }
 

@@ -73,8 +73,10 @@ fn fuzz_runs_100_seeds_of_a_machine_instead_of_the_default_of_the_program() {
 }
 
 #[test]
-fn one_more_run_finds_the_checkers_of_a_machine() {
-    assert_eq!(runs("--subject machine --seeds 1..5"), 4 + 1);
+fn a_clean_seed_of_a_machine_runs_once_unless_it_is_in_the_sample() {
+    assert_eq!(runs("--subject machine --count 7"), 7);
+    assert_eq!(runs("--subject machine --count 72"), 72 + 2);
+    assert!(printed("replay 0 --subject machine".split(' ')).contains("runs: 1\n"));
     // All four seeds are sampled, and three of them are recorded twice to compare their events.
     assert!(runs("--subject ordinary --seeds 1..5") >= 4 + 4 + 3 * 2);
 }

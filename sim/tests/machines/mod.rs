@@ -18,7 +18,7 @@ use self::fake::{Behaviour, Fake, Settings};
 const MS: u64 = 1_000_000;
 const FAULTS_END_NS: u64 = 100 * MS;
 const CRASH_AT_NS: u64 = 60 * MS;
-/// A campaign runs seed 0 twice. It runs this seed once, unless the run fails.
+/// `run_seed` runs seed 0 twice. It runs this seed once, unless the run fails.
 const SEED: u64 = 1;
 
 /// One node, one client and no faults.

@@ -86,6 +86,8 @@ impl Description {
     pub(crate) fn check(&self) -> Result<(), String> {
         within("nodes", self.nodes, 1..=MOST_SERVERS)?;
         within("cpus", self.cpus, 1..=64)?;
+        self.storm_after.map_or(Ok(()), |count| within("storm_after", count, 100..=1_000_000_000))?;
+        super::goals::check(&self.goal)?;
         time_within("timeout", self.timeout, 10 * MS..=60_000 * MS)?;
         for (key, time) in [("ready_within", self.ready_within), ("longest_computation", self.longest_computation)] {
             time.map_or(Ok(()), |time| time_within(key, time, 10 * MS..=HOUR))?;

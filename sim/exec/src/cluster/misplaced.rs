@@ -10,7 +10,7 @@ use toml::de::{DeTable, DeValue};
 
 use super::faults::Planned;
 use super::parse::DERIVED;
-use super::{Description, Faults, OwnCheck, OwnOperation, Role, Workload};
+use super::{Description, Faults, Goal, OwnCheck, OwnOperation, Role, Workload};
 
 /// The tables that take any key.
 const OPEN_TABLES: [&str; 2] = ["env", "files"];
@@ -40,6 +40,7 @@ fn search(table: &DeTable<'_>, name: &str, text: &str, found: &mut Vec<Misplaced
         ("role", "below [[role]]", keys_of::<Role>()),
         ("operation", "below [[operation]]", keys_of::<OwnOperation>()),
         ("check", "below [[check]]", keys_of::<OwnCheck>()),
+        ("goal", "below [[goal]]", keys_of::<Goal>()),
         ("faults.planned", "in a planned fault", keys_of::<Planned>()),
     ];
     let is_open = name.rsplit('.').next().is_some_and(|last| OPEN_TABLES.contains(&last));

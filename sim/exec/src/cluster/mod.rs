@@ -3,6 +3,7 @@
 mod checkout;
 mod checks;
 mod faults;
+mod goals;
 mod misplaced;
 mod origin;
 mod parse;
@@ -24,6 +25,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 use sim::NodeId;
 
 pub(crate) use self::faults::Faults;
+pub(crate) use self::goals::Goal;
 pub(crate) use self::roles::Role;
 pub(crate) use self::start::{FIRST_START_ONE_IN, FirstStarts, Start};
 pub(crate) use self::template::{Machine, fill, split};
@@ -81,6 +83,9 @@ pub(crate) struct Description {
     pub(crate) kill_after: Option<Span>,
     /// The real CPU time that a thread may use between two system calls.
     pub(crate) longest_computation: Option<Span>,
+    /// So many needless messages from one server to another are a storm.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) storm_after: Option<u32>,
     /// What a node runs after a rolling upgrade.
     pub(crate) upgrade: Option<String>,
     /// Further arguments, by the id of the node.
@@ -113,6 +118,8 @@ pub(crate) struct Description {
     pub(crate) operation: Vec<OwnOperation>,
     #[serde(default)]
     pub(crate) check: Vec<OwnCheck>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) goal: Vec<Goal>,
     #[serde(default)]
     pub(crate) faults: Faults,
 

@@ -10,7 +10,9 @@
 //! | Sockets | `sockets.rs`, `unix.rs`, `rights.rs` (passing descriptors), `socket_options.rs`, `option_table.rs`, `packet_info.rs`, `interfaces.rs` |
 //! | Clocks, and other facts about the machine | `time.rs`, `facts.rs`, `proc.rs` |
 //! | Stacks and debuggers | `threads.rs`, `observer.rs`, `inspection.rs` |
+//! | The summary of a campaign | `accounting.rs` |
 
+mod accounting;
 mod aio;
 mod backlog;
 mod calls;
@@ -53,6 +55,7 @@ use sim::Choice;
 use sim::choices::Choices;
 use sim::os::{FileSystem, Network, PendingSync};
 
+pub(crate) use self::accounting::read_stopwatch;
 pub(crate) use self::moved::Moved;
 pub(crate) use self::paths::{DATA, SDK_OUTPUT, VOLATILE, WRITABLE, is_below};
 pub(crate) use self::processes::{Ending, JobEnd};
@@ -106,6 +109,8 @@ pub(crate) enum Notice {
     Refused { job: Id, what: String },
     /// A sync of `path` has begun. [`Kernel::end_sync`] must follow.
     Sync { path: String },
+    /// A server has changed a name below [`DATA`]. `made` is the path from there, unless it was removed.
+    DataName { job: Id, made: Option<String>, held_data: bool },
 }
 
 /// What waits for a sync.

@@ -75,7 +75,9 @@ impl Kernel {
         let has = |flag| flags & flag != 0;
         Ok(match self.disk.find(path, !has(libc::O_NOFOLLOW)) {
             Ok(_) if has(libc::O_CREAT) && has(libc::O_EXCL) => return Err(Errno::EEXIST.into()),
-            Err(ErrorKind::NotFound) if has(libc::O_CREAT) => self.disk.create_file(path, self.masked(call, mode))?,
+            Err(ErrorKind::NotFound) if has(libc::O_CREAT) => {
+                self.disk.create_file(path, self.masked(call, mode)).inspect(|_| self.note_name(call, path, false))?
+            }
             found => found?,
         })
     }
@@ -102,7 +104,9 @@ impl Kernel {
     pub(super) fn make_directory(&mut self, call: &Call, name: Name, mode: u64) -> Answer {
         match self.locate(call, name, false)? {
             Place::Disk(path) => {
-                self.disk.create_directory(&path, self.masked(call, mode)).map_err(Error::from).and(OK)
+                self.disk.create_directory(&path, self.masked(call, mode))?;
+                self.note_name(call, &path, false);
+                OK
             }
             Place::Real(path) if fs::symlink_metadata(self.hardware.moved.real(&path)).is_err() => {
                 Err(Errno::EROFS.into())
@@ -114,30 +118,38 @@ impl Kernel {
     pub(super) fn remove(&mut self, call: &Call, name: Name, is_directory: bool) -> Answer {
         let path = self.path_to_change(call, name)?;
         let has_bytes = self.disk.find(&path, false).is_ok_and(|inode| self.disk.metadata(inode).length > 0);
+        let held_data = self.holds_data(&path);
         self.disk.remove(&path, is_directory)?;
+        self.note_name(call, &path, held_data);
         self.sites.has_cut = has_bytes && !is_directory;
         OK
     }
 
     pub(super) fn rename(&mut self, call: &Call, [from, to]: [Name; 2], flags: u32) -> Answer {
         let (from, to) = (self.path_to_change(call, from)?, self.path_to_change(call, to)?);
+        let held_data = self.holds_data(&to);
         match flags {
             libc::RENAME_NOREPLACE if self.disk.find(&to, false).is_ok() => return Err(Errno::EEXIST.into()),
             0 | libc::RENAME_NOREPLACE => self.disk.rename(&from, &to)?,
             libc::RENAME_EXCHANGE => return Err(super::calls::unsupported("RENAME_EXCHANGE")),
             _ => return Err(Errno::EINVAL.into()),
         }
+        self.note_name(call, &to, held_data);
         OK
     }
 
     pub(super) fn link(&mut self, call: &Call, [from, to]: [Name; 2]) -> Answer {
         let inode = self.disk.find(&self.path_to_change(call, from)?, false)?;
-        self.disk.link(inode, &self.path_to_change(call, to)?)?;
+        let to = self.path_to_change(call, to)?;
+        self.disk.link(inode, &to)?;
+        self.note_name(call, &to, false);
         OK
     }
 
     pub(super) fn make_symlink(&mut self, call: &Call, name: Name) -> Answer {
-        self.disk.create_symlink(&self.path_to_change(call, name)?, &read_path(call, call.arguments[0])?)?;
+        let path = self.path_to_change(call, name)?;
+        self.disk.create_symlink(&path, &read_path(call, call.arguments[0])?)?;
+        self.note_name(call, &path, false);
         OK
     }
 

@@ -57,10 +57,12 @@ impl Kernel {
     }
 
     pub(super) fn run_observed(&self, id: Id, signal: i32) -> Result<Option<Stop>, Limit> {
-        match observer() {
+        let stop = match observer() {
             Some(observer) => observer.borrow_mut().run(self, id, signal),
             None => self.run_thread(id, signal),
-        }
+        };
+        self.account_turn(id);
+        stop
     }
 
     /// See [`host::run`].

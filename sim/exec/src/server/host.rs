@@ -10,11 +10,14 @@ use sim::{Choice, Input, NodeId, Outputs, Response};
 use super::assertions::{self, ASSERTIONS};
 use super::clients::Clients;
 use super::commands::Commands;
+use super::coverage::Coverage;
 use super::drive::{Drive, Sync, given_files};
 use super::leader::LeaderProbe;
 use super::operations::Operations;
 use super::output::Output;
+use super::profile::{self, Profile};
 use super::service::{Change, Service};
+use super::storms::Storms;
 use super::{BOOT_NS, Feature, Message, Server};
 use crate::cluster::{Cluster, Machine, Protocol, Role, Start};
 use crate::kernel::{Holds, Id, JobEnd, Kernel, Limit, Notice};
@@ -91,6 +94,9 @@ pub(super) struct Host {
     disk_faults: Vec<Fault>,
     client_output: Output,
     announce_at_ns: Option<u64>,
+    pub(super) coverage: Coverage,
+    pub(super) profile: Profile,
+    pub(super) storms: Storms,
 }
 
 impl Host {
@@ -111,6 +117,9 @@ impl Host {
             leader: LeaderProbe::default(),
             seed,
             announce_at_ns: place.cluster.0.moves.then_some(0),
+            coverage: Coverage::new(machine.cluster, boots),
+            profile: Profile::default(),
+            storms: Storms::default(),
             place,
             kernel,
             phase,
@@ -255,24 +264,31 @@ impl Host {
         input: Input<Server>,
         out: &mut dyn Outputs<Server>,
     ) -> Result<(), Stop> {
+        if let Input::Receive { from, message } = &input {
+            self.watch_for_storm([*from, self.place.node], message, out);
+        }
         self.take_input(input, out)?;
         self.do_what_is_due(out)?;
         self.kernel.run(now_ns)?;
         for notice in std::mem::take(&mut self.kernel.notices) {
+            self.note_coverage(&notice);
             self.take_notice(notice, out)?;
         }
+        self.note_work_of_commands();
         self.services.iter_mut().try_for_each(|service| service.check_for_report(self.kernel.now_ns()))?;
         self.clients.advance(self.place.machine(), self.first_job(), &mut self.kernel)?;
+        profile::note_replies(&self.clients.ended);
         self.clients.respond(self.place.machine(), self.kernel.now_ns(), out)?;
         for packet in self.kernel.take_packets() {
             // Packets for other addresses are lost.
             if packet.is_broadcast() {
-                let others = (0..self.place.addresses.len() as u8).map(NodeId).filter(|node| *node != self.place.node);
-                others.for_each(|node| out.send(node, Message::Packet(packet.clone())));
+                let own = self.place.node;
+                let others = (0..self.place.addresses.len() as u8).map(NodeId).filter(|node| *node != own);
+                others.for_each(|node| self.send(node, Message::Packet(packet.clone()), out));
             } else if let [10, 0, _, id @ 1..=255] = packet.to.ip().octets()
                 && usize::from(id) <= self.place.addresses.len()
             {
-                out.send(NodeId(id - 1), Message::Packet(packet));
+                self.send(NodeId(id - 1), Message::Packet(packet), out);
             }
         }
         self.follow_shutdown(out)
@@ -302,6 +318,8 @@ impl Host {
                 out.respond(id, Response::NotLeader { leader: (asked.len() == 1).then_some(asked[0]) });
             }
             Input::Request { id, command } => {
+                sim::subject::servers::add_demand();
+                profile::note_request();
                 self.clients.begin((Some(id), command), self.place.machine(), self.first_job(), &mut self.kernel)?;
             }
             Input::Written => self.end_sync(0),
@@ -318,6 +336,8 @@ impl Host {
                 (Change::Killed, _) => out.exercised(Feature::ForcedKill as u8),
                 (Change::Started, Some(job)) => {
                     self.drive.0.borrow_mut().note_start(&service.role.name);
+                    let is_restart = self.coverage.note_start(&service.role.name, now_ns);
+                    self.profile.note_start(machine.node, now_ns, is_restart);
                     if machine.cluster.workload.protocol == Protocol::Maelstrom {
                         self.kernel.feed(job, &self.clients.maelstrom.init(machine));
                     }
@@ -407,6 +427,7 @@ impl Host {
             Notice::Assertion { line } => {
                 assertions::take(&line).unwrap_or_else(|problem| out.violate(ASSERTIONS.name, problem));
             }
+            Notice::DataName { .. } => {}
             Notice::Refused { job, what } => {
                 role_of(job).inspect(|role| self.drive.0.borrow_mut().note_refusal(role, &what));
                 self.output_of(job).into_iter().for_each(|output| output.add_refusal(what.clone()));
@@ -462,7 +483,7 @@ impl Host {
         match maelstrom.take(line, machine, ended) {
             Printed::Handled => {}
             Printed::ForNode(node) if node == self.place.node => self.feed_server(line),
-            Printed::ForNode(node) => out.send(node, Message::Line(line.to_owned())),
+            Printed::ForNode(node) => self.send(node, Message::Line(line.to_owned()), out),
             Printed::ForService(name) if name.strip_prefix('n').is_some_and(|number| number.parse::<u8>().is_ok()) => {
                 let known: Vec<String> = machine.servers().map(|node| machine.cluster.name(node)).collect();
                 return Err(Stop::Failure(format!(

@@ -6,19 +6,23 @@
 //! | Its processes | `service.rs` (one for each role), `commands.rs` (set-up, probes and checks), `operations.rs`, `leader.rs`, `output.rs`, `causes/` (of crashes), `assertions.rs` |
 //! | Requests | `clients.rs` |
 //! | Before and after the faults | `set_up.rs`, `health.rs` |
+//! | What a campaign has tested, and what it has cost | `coverage.rs`, `profile.rs`, `storms.rs` |
 
 mod assertions;
 mod causes;
 mod clients;
 mod commands;
+mod coverage;
 mod drive;
 mod health;
 mod host;
 mod leader;
 mod operations;
 mod output;
+mod profile;
 mod service;
 mod set_up;
+mod storms;
 
 use std::fmt;
 use std::net::Ipv4Addr;
@@ -137,6 +141,7 @@ impl Server {
     }
 
     fn try_step(&mut self, now_ns: u64, input: Input<Self>, out: &mut dyn Outputs<Self>) -> Result<(), Stop> {
+        let timed = profile::Step::begin();
         if let Some((place, seed)) = self.unstarted.take() {
             self.host = Some(self.boot(place, seed)?);
         }
@@ -149,6 +154,7 @@ impl Server {
             host.begin()?;
         }
         host.step(now_ns, input, out)?;
+        timed.end(host);
         if host.phase == Phase::Stopped {
             host.kernel.sync_all()?;
             self.halt();
@@ -205,8 +211,9 @@ impl Subject for Server {
         [syn, data, ack, fin, reset, datagram, "Line", "Address", "Stopped"]
     };
 
-    /// A server that starts too slowly meets no fault while it has data, so a campaign must have the first. The second is only counted.
-    const FEATURES: &'static [&'static str] = &["write_before_the_faults_end", "killed_after_stop_signal"];
+    /// A server that starts too slowly meets no fault while it has data, so a campaign must have the first. The others are only counted.
+    const FEATURES: &'static [&'static str] =
+        &["write_before_the_faults_end", "killed_after_stop_signal", coverage::RESTART, coverage::DROPPED_FILE];
 
     const MACHINE: Option<Machine<Self>> = Some(
         Machine::new(
@@ -216,7 +223,7 @@ impl Subject for Server {
             },
             drive::export,
         )
-        .with_deployment(Cluster::deployment, set_up::prepare, |server| server.begins = true)
+        .with_deployment(coverage::deployment, set_up::prepare, |server| server.begins = true)
         .with_tapes(Cluster::for_tape)
         .with_awaited_call(|server| server.host.as_mut()?.kernel.sites.made.take()),
     );

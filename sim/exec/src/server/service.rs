@@ -69,6 +69,10 @@ impl Service {
             .any(|fault| matches!(fault, Fault::ProcessCrash { .. } | Fault::Upgrade { .. } | Fault::BitRot { .. }))
     }
 
+    pub(super) fn is_stopping(&self) -> bool {
+        self.stopping_since_ns.is_some()
+    }
+
     fn signal(&self) -> Signal {
         self.role.stop_signal().unwrap_or(Signal::SIGTERM)
     }

@@ -25,7 +25,8 @@ pub(in crate::command_line) struct FuzzArgs {
     /// Range of seeds to run; B is not included
     #[arg(long, value_name = "A..B", value_parser = parse_seeds)]
     pub(super) seeds: Option<Range<u64>>,
-    /// Start no new seed after this time (90s, 5m, 1h)
+    /// Start no new seed after this time (90s, 5m, 1h). With real servers, it replaces the default of --count, and a
+    /// run that goes on for much longer is stopped
     #[arg(long, value_name = "TIME", value_parser = parse_time)]
     pub(super) time: Option<Duration>,
     /// Stop at the first seed that fails

@@ -82,7 +82,7 @@ pub(super) fn add(out: &Path, scenario: &AnyScenario, tapes: &[AnyTape]) -> Resu
 pub(super) fn write(out: &Path, scenario: &AnyScenario, tapes: &[AnyTape], room: usize) -> Result<(), String> {
     let folder = out.join(FOLDER);
     fs::create_dir_all(&folder).map_err(at(&folder))?;
-    let prefix = file_name(&format!("{}-{}", scenario.subject().name, scenario.folder_label())) + "-";
+    let prefix = file_name(&format!("{}-{}", scenario.subject().name, scenario.engine_label())) + "-";
     let mut old = json_files(&folder)?;
     for tape in tapes {
         let text = tape.to_json();

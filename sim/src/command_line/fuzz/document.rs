@@ -43,6 +43,9 @@ pub(super) struct Document<'a> {
     /// How often real servers have ended, by cause.
     #[serde(skip_serializing_if = "Map::is_empty")]
     exits: Map<String, Value>,
+    #[cfg(feature = "os")]
+    #[serde(flatten)]
+    of_servers: Map<String, Value>,
     never_met: Vec<&'a str>,
     states: States,
     missing: &'a [Missing],
@@ -127,6 +130,8 @@ impl<'a> Document<'a> {
                 .iter()
                 .map(|(cause, count)| (cause.clone(), (*count).into()))
                 .collect(),
+            #[cfg(feature = "os")]
+            of_servers: super::servers::keys(tally),
             never_met: never_met_by(scenario, report),
             states: States {
                 distinct: tally.coverage.distinct(),

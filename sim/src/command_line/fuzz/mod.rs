@@ -3,7 +3,7 @@
 //! | What | Files |
 //! |---|---|
 //! | Arguments | `args.rs`, `known.rs`, `shard_number.rs` |
-//! | Running | `running.rs` runs seeds, `tally.rs` has their results |
+//! | Running | `running.rs` runs seeds, `tally.rs` has their results. `servers/` adds to both for real servers |
 //! | Campaigns that outlive a process | `shard.rs`, `merge.rs`, `forever.rs`; their files: `checkpoint.rs`, `corpus_folder.rs` |
 //! | Failures | `triage.rs` lists the distinct ones, `shrinking.rs` writes their folders |
 //! | Reports | `report.rs` makes them: `summary.rs` (text), `document.rs` (JSON), `page.rs` (HTML) |
@@ -18,6 +18,8 @@ mod merge;
 mod page;
 mod report;
 mod running;
+#[cfg(feature = "os")]
+mod servers;
 mod shard;
 mod shard_number;
 mod shrinking;
@@ -39,13 +41,16 @@ use super::protocol::{Found, Outcome};
 use super::session::Session;
 
 pub(super) fn run(session: &Session, args: &FuzzArgs, found: Found) -> Outcome {
-    let (started, seeds) = (Instant::now(), seeds_of(session, args)?);
+    let (started, seeds) = (Instant::now(), seeds_of(session, args, &found)?);
     // No seed repeats a run that guidance has changed.
     let options = (!args.guided).then(|| session.options(&args.target, &args.engine));
     let _called = options.map(|options| super::again::runs_seeds(session.command.clone(), options));
     let sample = sample_of(args, &found);
     let mut reporter = Reporter::new(session, &args.report, (&args.target, &args.engine), found, seeds, sample)?;
     reporter.is_guided = args.guided;
+    let is_replay =
+        session.environment.only_replayed().is_some() && args.seeds.is_none() && args.count.is_none() && !args.forever;
+    reporter.shrinks &= !is_replay || args.report.shrink_time.is_some();
     let fuzzer = Fuzzer { args, reporter, started };
     match (&args.report.out, args.shard) {
         (Some(out), Some(shard)) => shard::run(&fuzzer, identity_of(&fuzzer), shard, out),
@@ -55,7 +60,7 @@ pub(super) fn run(session: &Session, args: &FuzzArgs, found: Found) -> Outcome {
 }
 
 fn sample_of(args: &FuzzArgs, found: &Found) -> Sample {
-    // The page in `--out` always lists the checkers, and the whole sample of a real server is one seed.
+    // The page in `--out` always lists the checkers, and the sample of a real server needs no run.
     let may_wait =
         args.report.out.is_none() && args.time.is_none() && found.scenario.subject().platform.has_further_runs;
     if args.fail_fast && may_wait { Sample::FirstSeed } else { Sample::Whole(args.time) }
@@ -95,13 +100,15 @@ fn identity_of(Fuzzer { args, reporter, .. }: &Fuzzer<'_>) -> Identity {
 }
 
 /// The seeds to run: those of the command line, those of the environment, or the usual ones.
-fn seeds_of(session: &Session, args: &FuzzArgs) -> Result<Range<u64>, String> {
+fn seeds_of(session: &Session, args: &FuzzArgs, found: &Found) -> Result<Range<u64>, String> {
+    // The few seeds that real servers have by default would leave most of the time unused. Shards divide a fixed range.
+    let fills_time = args.time.is_some() && args.shard.is_none() && found.scenario.subject().platform.is_slow;
     let seeds = match (&args.seeds, args.count) {
         (Some(seeds), _) => seeds.clone(),
         (None, Some(0)) => return Err("--count: 0 runs would test nothing; it must be at least 1".to_owned()),
         (None, Some(count)) => 0..count,
         (None, None) if args.forever => 0..u64::MAX,
-        (None, None) if args.budget_events.is_some() => session.environment.seeds_or(0..u64::MAX),
+        (None, None) if args.budget_events.is_some() || fills_time => session.environment.seeds_or(0..u64::MAX),
         (None, None) => session.environment.seeds_or(0..session.default_count),
     };
     if seeds.is_empty() {

@@ -25,7 +25,8 @@ article.fixed{border-color:var(--line)}pre{overflow-wrap:anywhere}
 
 /// The page as HTML.
 pub(super) fn campaign_page(reporter: &Reporter<'_>, tally: &Tally, triage: &Triage) -> String {
-    let (Reporter { session, scenario, checkers, missing, .. }, report) = (reporter, &tally.report);
+    let (Reporter { session, scenario, missing, .. }, report) = (reporter, &tally.report);
+    let checkers = reporter.checkers(tally);
     let title = escaped(&scenario.plan(0).settings.title(&scenario.label()));
     let commits =
         if checkers.is_raft { format!(", {}", counted(report.totals.commits, "commit")) } else { String::new() };
@@ -49,6 +50,12 @@ pub(super) fn campaign_page(reporter: &Reporter<'_>, tally: &Tally, triage: &Tri
     let _ = writeln!(page, "<p>States: {}.</p>", states(tally, reporter.is_guided));
     if !missing.is_empty() {
         let _ = writeln!(page, "<pre class=\"never\">{}</pre>", missing_shards(missing));
+    }
+    #[cfg(feature = "os")]
+    if !tally.costs.is_empty() {
+        let mut rows = super::summary::unfinished(tally);
+        super::servers::rows(&mut rows, tally);
+        let _ = writeln!(page, "<pre>{}</pre>", escaped(&rows));
     }
     add_failures(&mut page, triage, triage.compares);
     if !triage.known.is_empty() {

@@ -22,9 +22,9 @@ use crate::command_line::output::{print, print_json, warn};
 use crate::command_line::progress::Progress;
 use crate::command_line::protocol::{Found, Outcome};
 use crate::command_line::session::Session;
-use crate::report::active_checkers::ActiveCheckers;
+use crate::report::active_checkers::{ActiveCheckers, unanswered};
 use crate::report::adapter_hints::hints_at;
-use crate::run::{AnyScenario, check_faults, never_met_by};
+use crate::run::{AnyScenario, check_faults, never_met_by, untested};
 use crate::shrink::folder::ORIGINAL_TAPE;
 
 /// Everything that a report needs besides the results.
@@ -39,7 +39,9 @@ pub(super) struct Reporter<'a> {
     /// The seeds that the campaign is meant to run.
     pub(super) seeds: Range<u64>,
     pub(super) known: Known,
-    pub(super) checkers: ActiveCheckers,
+    /// As the sample before the campaign shows them.
+    checkers: ActiveCheckers,
+    pub(super) shrinks: bool,
     pub(super) is_guided: bool,
     /// The shards that have not run all their seeds.
     pub(super) missing: Vec<Missing>,
@@ -81,8 +83,10 @@ impl<'a> Reporter<'a> {
             check_faults(&scenario)?;
         }
         let checkers = match sample {
-            Sample::Whole(time) => find_checkers(&scenario, seeds.clone(), time)?,
-            Sample::FirstSeed => find_checkers(&scenario, seeds.start..seeds.start + 1, None)?,
+            Sample::Whole(time) if !scenario.subject().platform.is_slow => {
+                find_checkers(&scenario, seeds.clone(), time)?
+            }
+            _ => find_checkers(&scenario, seeds.start..seeds.start + 1, None)?,
         };
         if matches!(sample, Sample::Whole(_)) {
             warn_beside_json(args, &checkers);
@@ -97,6 +101,7 @@ impl<'a> Reporter<'a> {
             seeds,
             known,
             checkers,
+            shrinks: !args.no_shrink,
             is_guided: false,
             missing: Vec::new(),
             other_builds: Vec::new(),
@@ -118,6 +123,21 @@ impl<'a> Reporter<'a> {
         }
         warn_beside_json(self.args, &self.checkers);
         Ok(())
+    }
+
+    /// The checkers that have judged the runs of `tally`, and the warnings about those runs.
+    pub(super) fn checkers(&self, tally: &Tally) -> ActiveCheckers {
+        let (scenario, mut checkers) = (&self.scenario, self.checkers.clone());
+        if cfg!(feature = "os") && scenario.subject().platform.is_slow && tally.seed_count() > 0 {
+            checkers = ActiveCheckers::of(scenario, tally.seeds.iter().cloned().flatten()).unwrap_or(checkers);
+            checkers.unanswered = unanswered(scenario.subject(), tally.requests);
+            checkers.tests_nothing = checkers.unanswered.is_some();
+            // The shards of early versions have counted neither requests nor the expected features.
+            if tally.requests.0 > 0 {
+                checkers.hints.append(&mut untested(scenario, &tally.report));
+            }
+        }
+        checkers
     }
 
     /// How often the user has pressed Ctrl-C.
@@ -143,10 +163,11 @@ impl<'a> Reporter<'a> {
 
     /// The folder for a run of `seed`. `suffix` follows the name of the scenario.
     pub(super) fn folder_of_seed(&self, seed: u64, suffix: &str) -> PathBuf {
-        let label = self.scenario.folder_label() + suffix;
+        let name = self.scenario.subject().name;
         match &self.args.out {
-            Some(out) => out.join(run_name(self.scenario.subject().name, &label, seed)),
-            None => self.session.environment.run_folder(self.scenario.subject().name, &label, seed),
+            // Scripts and earlier campaigns know these folders, so they lack the name of a cluster file.
+            Some(out) => out.join(run_name(name, &(self.scenario.engine_label() + suffix), seed)),
+            None => self.session.environment.run_folder(name, &(self.scenario.folder_label() + suffix), seed),
         }
     }
 
@@ -185,9 +206,13 @@ impl<'a> Reporter<'a> {
         let was_interrupted = self.interrupts() > 0;
         let found: Vec<_> = tally.groups().into_iter().map(|group| &group.failure).collect();
         self.known.warnings(&found).iter().for_each(|warning| warn(warning));
+        let checkers = self.checkers(tally);
+        if self.scenario.subject().platform.is_slow {
+            warn_beside_json(self.args, &checkers);
+        }
         if !self.args.json {
             // Shrinking takes a while, and nobody should wait for the results of the campaign until then.
-            problems.extend(print(&summary::text(self, tally)).err());
+            problems.extend(print(&summary::text(self, tally, &checkers)).err());
         }
         let triage = self.write_files_until(tally, earlier, 1 + u8::from(was_interrupted));
         if self.args.json {
@@ -197,7 +222,8 @@ impl<'a> Reporter<'a> {
         }
         problems.extend(triage.problems);
         let is_incomplete = !never_met_by(&self.scenario, &tally.report).is_empty()
-            || self.checkers.tests_nothing && self.seeds.end - self.seeds.start > 1
+            || tally.has_only_unfinished()
+            || checkers.tests_nothing && self.seeds.end - self.seeds.start > 1
             || !self.missing.is_empty();
         let failures = self.known_and_others(tally).1.into_iter().map(|group| &group.failure);
         let code = match exit::code(failures.chain(&triage.unfixed)) {

@@ -24,6 +24,9 @@ pub(super) type WriteCorpus<'a> = &'a dyn Fn(&Tally, &Path) -> Result<(), String
 /// Called after each seed, and once more at the end, when its last argument is true. An error ends the campaign.
 pub(super) type Watch<'a> = &'a mut dyn FnMut(&mut Tally, WriteCorpus<'_>, bool) -> Result<(), String>;
 
+/// Adds the run of the next seed. Returns false if no more are wanted.
+pub(super) type Take<'a> = &'a mut dyn FnMut(&mut Tally, RunReport, Vec<State>) -> Result<bool, String>;
+
 /// A call of `fuzz`.
 pub(super) struct Fuzzer<'a> {
     pub(super) args: &'a FuzzArgs,
@@ -73,13 +76,21 @@ impl Fuzzer<'_> {
             true => threads.in_small_parts(),
             false => threads,
         };
-        let seeds = tally.next_seed()..end;
-        let take = |run: Result<_, PlanError>| {
-            let (report, states) = run.map_err(|problem| problem.to_string())?;
+        let take: Take<'_> = &mut |tally, report, states| {
             self.add(tally, report, states);
             tally.end_seed();
             watch(tally, &write_corpus, false)
                 .map(|()| if is_slow { self.wants_more(tally) } else { self.may_go_on(tally) })
+        };
+        #[cfg(feature = "os")]
+        if is_slow {
+            self.run_servers(threads, tally, end, take)?;
+            return watch(tally, &write_corpus, true);
+        }
+        let seeds = tally.next_seed()..end;
+        let take = |run: Result<_, PlanError>| {
+            let (report, states) = run.map_err(|problem| problem.to_string())?;
+            take(tally, report, states)
         };
         threads.in_order(seeds, |seed| states::of_any_seed(scenario, seed), take)?;
         watch(tally, &write_corpus, true)

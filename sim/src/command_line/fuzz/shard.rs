@@ -48,10 +48,14 @@ pub(super) fn run(fuzzer: &Fuzzer<'_>, identity: Identity, shard: Shard, out: &P
     }
     let (done, left, failed) = (tally.seed_count(), seeds.end - tally.next_seed(), tally.failed(|_| true));
     if fuzzer.args.report.json {
-        print_json(&serde_json::json!({
+        let mut document = serde_json::json!({
             "shard": shard, "seeds": seeds, "seeds_done": done, "seeds_stored_before": stored, "seeds_left": left,
             "failed_runs": failed, "folder": folder.to_string_lossy(),
-        }))?;
+        });
+        if cfg!(feature = "os") && !tally.unfinished.is_empty() {
+            document["unfinished"] = tally.unfinished.clone().into();
+        }
+        print_json(&document)?;
     } else {
         let before = if stored == 0 { String::new() } else { format!(" ({} before this start)", grouped(stored)) };
         let next = match left {
@@ -62,6 +66,7 @@ pub(super) fn run(fuzzer: &Fuzzer<'_>, identity: Identity, shard: Shard, out: &P
             ),
             _ => format!("INCOMPLETE: {} left. The same command continues.", counted(left, "seed")),
         };
+        let next = super::summary::unfinished(&tally) + &next;
         let (done, wall, failed) = (grouped(done), readable(tally.wall), counted(failed, "run"));
         print(&format!("Shard {shard}, seeds {seeds:?}: {done} done{before} in {wall}, {failed} failed.\n{next}"))?;
     }

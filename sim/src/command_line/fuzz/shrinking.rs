@@ -37,7 +37,7 @@ pub(super) fn write_folders(
             Err(problem) => problems = vec![format!("a run was not saved: {problem}")],
         }
     }
-    if reporter.args.no_shrink {
+    if !reporter.shrinks {
         return problems;
     }
     let (started, total) = (Instant::now(), reporter.args.shrink_time.unwrap_or(DEFAULT_SHRINK_TIME));

@@ -8,6 +8,7 @@ use crate::base::{Failure, wrapped};
 use crate::command_line::engine;
 use crate::command_line::numbers::{average, counted, grouped, per_second, readable};
 use crate::command_line::output::hex;
+use crate::report::active_checkers::ActiveCheckers;
 use crate::run::campaign::Mark;
 use crate::run::{AnyScenario, CampaignReport, Totals, never_met_by, unsupported_faults};
 use crate::subject::SubjectInfo;
@@ -16,7 +17,7 @@ use crate::subject::SubjectInfo;
 const MOST_EXAMPLES: usize = 10;
 
 /// The whole summary: what was run, what was counted, and what failed.
-pub(super) fn text(reporter: &Reporter<'_>, tally: &Tally) -> String {
+pub(super) fn text(reporter: &Reporter<'_>, tally: &Tally, checkers: &ActiveCheckers) -> String {
     let (Reporter { session, scenario, note, .. }, report) = (reporter, &tally.report);
     let about = if scenario.about.is_empty() { String::new() } else { format!(" ({})", scenario.about) };
     let title = format!("{}: {}{about}", session.title, scenario.plan(0).settings.title(scenario.name));
@@ -37,7 +38,7 @@ pub(super) fn text(reporter: &Reporter<'_>, tally: &Tally) -> String {
         let changed = counted(report.runs.saturating_sub(tally.seed_count()), "more run");
         row(&mut text, "guidance", &format!("{changed} from the corpus"));
     }
-    total_rows(&mut text, reporter, tally);
+    total_rows(&mut text, reporter, tally, checkers);
     row(&mut text, "states", &states(tally, reporter.is_guided));
     if let Some(promise) = engine::promise(scenario.engine(), report) {
         row(&mut text, "engine", &promise);
@@ -46,18 +47,20 @@ pub(super) fn text(reporter: &Reporter<'_>, tally: &Tally) -> String {
     for (place, (cause, count)) in report.totals.features.exits.0.iter().enumerate() {
         row(&mut text, if place == 0 { "exits" } else { "" }, &format!("{}: {cause}", counted(*count, "time")));
     }
+    #[cfg(feature = "os")]
+    super::servers::rows(&mut text, tally);
     row(&mut text, "trace hash", &hex(report.trace_hash));
     text.push('\n');
-    conclusion(&mut text, reporter, tally);
+    conclusion(&mut text, reporter, tally, checkers);
     text
 }
 
-fn row(text: &mut String, label: &str, value: &str) {
+pub(super) fn row(text: &mut String, label: &str, value: &str) {
     let _ = writeln!(text, "  {label:<11} {}", wrapped(value, 14));
 }
 
 /// The rows with totals over all runs.
-fn total_rows(text: &mut String, reporter: &Reporter<'_>, tally: &Tally) {
+fn total_rows(text: &mut String, reporter: &Reporter<'_>, tally: &Tally, checkers: &ActiveCheckers) {
     let (CampaignReport { runs, totals, .. }, wall) = (&tally.report, tally.wall);
     let virtual_time = readable(tally.virtual_time);
     let factor = (tally.virtual_time.as_nanos() / wall.as_nanos().max(1)) as u64;
@@ -67,7 +70,7 @@ fn total_rows(text: &mut String, reporter: &Reporter<'_>, tally: &Tally) {
     let speed = grouped(per_second(totals.events, wall));
     row(text, "events", &format!("{events}, including {deliveries} delivered messages; {speed} a second"));
     let with_average = |total| format!("{}, {} a run", grouped(total), average(total, *runs));
-    let (checkers, subject) = (&reporter.checkers, reporter.scenario.subject());
+    let subject = reporter.scenario.subject();
     if checkers.is_raft {
         row(text, "elections", &with_average(totals.elections));
     }
@@ -84,14 +87,21 @@ fn total_rows(text: &mut String, reporter: &Reporter<'_>, tally: &Tally) {
     }
     let operations = counted(totals.operations, "client operation");
     let (retried, unchecked) = (grouped(totals.repeats), counted(totals.keys_left_open, "key"));
-    let histories = match reporter.scenario.plan(0).subject().workload {
-        Some(rules) => {
+    let histories = match &checkers.workloads[..] {
+        [Some(rules)] => {
             format!("{operations}, checked for {rules}; {} without a verdict", counted(totals.keys_left_open, "run"))
         }
-        None => format!("{operations}, {retried} of them retried; {unchecked} too costly to check"),
+        several @ [_, _, ..] if cfg!(feature = "os") => {
+            let rules: Vec<_> = several.iter().map(|rules| rules.as_deref().unwrap_or("linearizability")).collect();
+            let (rules, open) = (rules.join("; or "), grouped(totals.keys_left_open));
+            format!("{operations}, checked for {rules}; {open} runs or keys without a verdict")
+        }
+        _ => format!("{operations}, {retried} of them retried; {unchecked} too costly to check"),
     };
     row(text, "histories", &histories);
     let named = &totals.features.named.0;
+    #[cfg(feature = "os")]
+    let named: Vec<_> = named.iter().filter(|(name, _)| !name.starts_with(crate::subject::servers::GOAL)).collect();
     if !named.is_empty() {
         let met = named.iter().filter(|(_, count)| *count > 0).count();
         row(
@@ -136,8 +146,8 @@ pub(super) fn marks(subject: &SubjectInfo, totals: &Totals) -> impl Iterator<Ite
 }
 
 /// Whether the campaign failed, and what the user can do next.
-fn conclusion(text: &mut String, reporter: &Reporter<'_>, tally: &Tally) {
-    let (Reporter { session, scenario, checkers, options, missing, .. }, report) = (reporter, &tally.report);
+fn conclusion(text: &mut String, reporter: &Reporter<'_>, tally: &Tally, checkers: &ActiveCheckers) {
+    let (Reporter { session, scenario, options, missing, .. }, report) = (reporter, &tally.report);
     let (known, others) = reporter.known_and_others(tally);
     if !missing.is_empty() {
         let _ = writeln!(text, "{}\n", missing_shards(missing));
@@ -150,6 +160,7 @@ fn conclusion(text: &mut String, reporter: &Reporter<'_>, tally: &Tally) {
             counted(reporter.other_builds.len() as u64, "shard")
         );
     }
+    *text += &unfinished(tally);
     let never_met = never_met_by(scenario, report);
     // Runs that fail before their first event miss everything.
     if !never_met.is_empty() && (report.totals.events > 0 || others.is_empty()) {
@@ -169,6 +180,10 @@ fn conclusion(text: &mut String, reporter: &Reporter<'_>, tally: &Tally) {
         for hint in checkers.warnings() {
             let _ = write!(text, "\n\n{}", wrapped(&format!("Warning: {hint}."), 0));
         }
+        return;
+    }
+    if tally.has_only_unfinished() {
+        *text += "INCOMPLETE: no run has finished. Raise --time.";
         return;
     }
     if report.runs == 0 {
@@ -193,7 +208,10 @@ fn conclusion(text: &mut String, reporter: &Reporter<'_>, tally: &Tally) {
     let next = tally.next_seed();
     let guided = if reporter.is_guided { " --guided" } else { "" };
     let campaign_options = format!("{options}{guided}{}", reporter.args.known.options());
-    let verdict = match (known.is_empty(), never_met.is_empty() && checkers.unanswered.is_none()) {
+    let verdict = match (
+        known.is_empty(),
+        never_met.is_empty() && checkers.unanswered.is_none() && tally.unfinished.is_empty(),
+    ) {
         (true, true) => "Nothing was violated",
         (true, false) => "No run failed",
         (false, _) => "No other run failed",
@@ -208,6 +226,17 @@ fn conclusion(text: &mut String, reporter: &Reporter<'_>, tally: &Tally) {
         next.saturating_add(tally.seed_count().max(1)),
         session.replay(tally.first_seed(), options)
     );
+}
+
+/// A paragraph on the seeds that `--time` has stopped. Empty if there are none.
+pub(super) fn unfinished(tally: &Tally) -> String {
+    if !cfg!(feature = "os") || tally.unfinished.is_empty() {
+        return String::new();
+    }
+    let seeds: Vec<_> = tally.unfinished.iter().map(|seed| format!("{seed:#x}")).collect();
+    let (count, seeds) = (counted(seeds.len() as u64, "seed"), seeds.join(", "));
+    wrapped(&format!("UNFINISHED: --time has stopped {count}: {seeds}."), 0)
+        + "\nThe history up to there has no violation. `replay` runs a seed to its end.\n\n"
 }
 
 /// The known failures, each with the number of runs that it ended.

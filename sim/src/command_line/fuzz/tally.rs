@@ -38,6 +38,17 @@ pub(super) struct Tally {
     /// The number of failing runs for whose signature [there was no room](Keep::Examples).
     pub(super) unlisted: u64,
     pub(super) coverage: Coverage,
+    /// The seeds of real servers that `--time` has stopped, and whose history so far had no violation.
+    #[cfg_attr(feature = "os", serde(default, skip_serializing_if = "Vec::is_empty"))]
+    #[cfg_attr(not(feature = "os"), serde(skip))]
+    pub(super) unfinished: Vec<u64>,
+    /// How many requests the clients of real servers have made, and how many were carried out.
+    #[cfg_attr(feature = "os", serde(default))]
+    #[cfg_attr(not(feature = "os"), serde(skip))]
+    pub(super) requests: (usize, usize),
+    #[cfg(feature = "os")]
+    #[serde(default, skip_serializing_if = "super::servers::Costs::is_empty")]
+    pub(super) costs: super::servers::Costs,
     #[serde(skip)]
     pub(super) keep: Keep,
     #[serde(skip)]
@@ -121,6 +132,10 @@ impl Tally {
     /// Adds the results of later seeds, which were kept with [`Keep::Everything`].
     pub(super) fn append(&mut self, later: Self) {
         let Self { report, seeds, wall, virtual_time, groups, coverage, details, .. } = later;
+        #[cfg(feature = "os")]
+        self.costs.add(later.costs);
+        self.add_requests(later.requests);
+        self.unfinished.extend_from_slice(&later.unfinished);
         let events_before = self.report.totals.events;
         details.hashes.into_iter().for_each(|hash| self.report.count_run(hash));
         let shifted = |run: FailingRun| FailingRun { events_until: events_before + run.events_until, ..run };
@@ -133,6 +148,15 @@ impl Tally {
         self.virtual_time += virtual_time;
         groups.into_values().for_each(|group| self.add_group(group));
         self.coverage.merge(&coverage);
+    }
+
+    pub(super) fn add_requests(&mut self, (asked, answered): (usize, usize)) {
+        self.requests = (self.requests.0 + asked, self.requests.1 + answered);
+    }
+
+    /// True if there were runs, and `--time` has stopped them all.
+    pub(super) fn has_only_unfinished(&self) -> bool {
+        self.report.runs > 0 && self.report.runs == self.unfinished.len() as u64
     }
 
     pub(super) fn is_endless(&self) -> bool {

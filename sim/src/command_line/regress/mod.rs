@@ -162,8 +162,10 @@ fn show_nearby(session: &Session, tape: &AnyTape, nearby: &Nearby) -> String {
     let (world, moved) = muted(tape.subject(), || (nearby.record(), nearby.tape(tape)));
     let timeline = world.map(|world| timeline_of(&world, &nearby.failure)).unwrap_or_default();
     let saved = moved.and_then(|moved| {
-        let file =
-            session.environment.run_folder(tape.subject().name, &tape.scenario, moved.seed).join("variation.json");
+        let file = session
+            .environment
+            .run_folder(tape.subject().name, &tape.plan.settings.folder_label(&tape.scenario), moved.seed)
+            .join("variation.json");
         replace(&file, &moved.to_json()).inspect_err(|problem| warn(problem)).ok()?;
         Some(replay_line(session, tape, &file.to_string_lossy()))
     });

@@ -108,6 +108,12 @@ impl Packet {
         }
     }
 
+    /// The bytes that it carries for a program.
+    #[must_use]
+    pub fn payload(&self) -> &[u8] {
+        &self.bytes
+    }
+
     /// True for a datagram that is for all machines.
     #[must_use]
     pub fn is_broadcast(&self) -> bool {

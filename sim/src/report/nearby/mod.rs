@@ -39,10 +39,19 @@ pub(crate) struct Nearby {
 impl Doubts {
     /// Runs `tape` and its variations. `recorded` are the counts in its file.
     pub(crate) fn of(tape: &AnyTape, recorded: Option<Variations>, search: Search<'_>) -> Result<Self, PlanError> {
-        let world = tape.world()?.finished();
+        Self::after(&tape.world()?.finished(), tape, recorded, search)
+    }
+
+    /// The same if the run of `tape` is made already.
+    pub(crate) fn after(
+        world: &AnyWorld,
+        tape: &AnyTape,
+        recorded: Option<Variations>,
+        search: Search<'_>,
+    ) -> Result<Self, PlanError> {
         world.within_limits()?;
         if world.failure().is_some() {
-            let own_failure = tape.check_repeatable(RunReport::of(&world, tape.seed))?.failure;
+            let own_failure = tape.check_repeatable(RunReport::of(world, tape.seed))?.failure;
             return Ok(Self { own_failure, ..Self::default() });
         }
         Ok(Self { own_failure: None, unused: world.unused_decisions(), recorded, results: search.find(tape, recorded) })

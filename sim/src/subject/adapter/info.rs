@@ -266,6 +266,15 @@ impl AnySettings {
         }
     }
 
+    /// `scenario` as in the folder of a run. All cluster files have one scenario, so the file's name replaces that.
+    pub(crate) fn folder_label(&self, scenario: &str) -> String {
+        let file = self.deployment.as_ref().and_then(|deployment| deployment.file.as_ref());
+        match file.zip(scenario.strip_prefix(self.subject.name)) {
+            Some((file, options)) => file.strip_suffix(".toml").unwrap_or(file).to_owned() + options,
+            None => scenario.to_owned(),
+        }
+    }
+
     /// `None` unless the hosts have names and roles.
     pub(crate) fn layout(&self) -> Option<&Arc<Layout>> {
         Layout::of(self.as_any())

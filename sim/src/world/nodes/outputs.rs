@@ -180,10 +180,8 @@ impl<O: Observer> Driver for Simulator<O> {
             self.end_wait_for_call(Some((node, words)));
         }
         self.show_progress();
-        // A run with a remark may be the set-up, which later runs need.
-        let is_shared = || self.cluster.schedule.settings.deployment.as_ref().is_some_and(|one| !one.remark.is_empty());
-        let is_unwanted = Interest::is_lost_here() && !is_shared();
-        if let Some(limit) = limit.or_else(|| is_unwanted.then(|| "nobody waits for this run".to_owned())) {
+        // This never ends the set-up, which later runs need: it has a thread of its own.
+        if let Some(limit) = limit.or_else(|| Interest::is_lost_here().then(|| Interest::LOST.to_owned())) {
             self.complaints().stopped = Some(Finding::MeetsLimit { node, limit }.boxed());
         }
     }

@@ -1,0 +1,114 @@
+//! What a campaign of real servers says that it has tested, and which runs it saves.
+
+use std::fs;
+
+use crate::project::{Project, assert_has};
+
+const LIGHT: &str = "faults = { runs = 'light', classes = [], duration = '400ms' }";
+const KILL: &str = "faults = { runs = 'light', classes = [], duration = '600ms', \
+    planned = [{ class = 'process_crash', at = '300ms', for = '10ms', nodes = [1] }] }";
+
+fn project() -> Option<Project> {
+    Project::new("cc -pthread", "chatty.c")
+}
+
+/// Writes `chatty.toml`. Clients ask only the first of its two servers.
+fn describe(project: &Project, habit: &str, more: &str) {
+    let text = format!(
+        "nodes = 2\ncommand = './server {{id}} {habit}'\ntimeout = '100ms'\n{more}\n[workload]\nprotocol = 'http'\n\
+         port = 8000\nget = 'GET /{{key}}'\nput = 'PUT /{{key}}/{{value}}'\nnodes = [1]"
+    );
+    fs::write(project.folder.join("chatty.toml"), text).expect("the folder is writable");
+}
+
+fn fuzz(project: &Project, options: &str, code: i32) -> String {
+    project.run(&format!("./raft-sim fuzz --cluster chatty.toml --jobs 1 --no-shrink {options}"), code)
+}
+
+#[test]
+fn goals_count_runs_without_the_set_up_and_survive_shards() {
+    let Some(project) = project() else { return };
+    let goals = "ready = true\nfirst_starts = 'none'\ngoal = [{ name = 'compaction', log = 'compacted' }, \
+        { name = 'empty', log = 'is empty' }, { name = 'probe', file = 'pr*' }, { name = 'renamed', file = 'values' }]";
+    describe(&project, "compact", &format!("{KILL}\n{goals}"));
+    for shard in 0..2 {
+        fuzz(&project, &format!("--count 2 --shard {shard}/2 --out shards"), 0);
+    }
+    for text in [fuzz(&project, "--count 2", 6), project.run("./raft-sim merge shards", 6)] {
+        assert_has(&text, "server restart… 2\n…file replaced or removed…2 of 2 runs: compaction…0 of 2 runs: empty");
+        assert_has(&text, "2 of 2 runs: probe…2 of 2 runs: renamed…CPU time…never occurred: the goal \"empty\".");
+        assert!(!text.contains("Warning") && !text.contains("set-up 0%"), "{text}");
+    }
+    assert_has(&project.run("./raft-sim merge shards --json", 6), "\"cpu_ms\"…\"idle\"…\"goals\"…\"compaction\": 2");
+}
+
+#[test]
+fn a_campaign_warns_if_no_server_restarts_or_drops_more_than_a_temporary_file() {
+    let Some(project) = project() else { return };
+    describe(&project, "plain", LIGHT);
+    assert_has(&fuzz(&project, "--count 2", 0), "Warning: no server was restarted…Warning: no server replaced");
+    describe(&project, "plain", KILL);
+    let text = fuzz(&project, "--count 2 --json", 0);
+    assert_has(&text, "warning: no server replaced…\"server_restart\": 2…\"repeated_runs\": 0");
+    assert!(!text.contains("was restarted"), "{text}");
+}
+
+#[test]
+fn a_failure_is_confirmed_once_and_a_known_one_never() {
+    let Some(project) = project() else { return };
+    describe(&project, "exit", LIGHT);
+    assert_has(&fuzz(&project, "--count 4 --json --out first", 4), "\"repeated_runs\": 1,…\"failed_runs\": 4");
+    assert_has(&fuzz(&project, "--count 4 --json --known first", 6), "\"repeated_runs\": 0,…\"known_failures\": 4");
+}
+
+#[test]
+fn a_limit_of_time_replaces_the_default_number_of_seeds() {
+    let Some(project) = project() else { return };
+    describe(&project, "exit", LIGHT);
+    assert_has(&fuzz(&project, "--time 1h --enough 101", 4), "101 from 0x0 on");
+}
+
+#[test]
+fn one_seed_is_shrunk_only_on_request_into_a_folder_with_the_name_of_its_file() {
+    let Some(project) = project() else { return };
+    describe(&project, "exit", LIGHT);
+    let folder = project.folder.join("target/raft-sim/cluster-chatty-0x1");
+    for shrinks in [0, 1] {
+        project.run(&format!("env RAFT_SIM_SEED=1 RAFT_SIM_SHRINK={shrinks} ./raft-sim fuzz --cluster chatty.toml"), 4);
+        assert_eq!(folder.join("tape.json").exists(), shrinks == 1);
+    }
+    let tape = fs::read_to_string(folder.join("original.json")).unwrap();
+    assert!(!tape.contains("\"goal\"") && !tape.contains("storm_after"), "{tape}");
+}
+
+#[test]
+fn a_storm_ends_with_who_sends_what() {
+    let Some(project) = project() else { return };
+    describe(&project, "storm", &format!("storm_after = 300\n{LIGHT}"));
+    let text = fuzz(&project, "--count 1", 3);
+    assert_has(&text, "runaway…a storm of messages…n1 to n2:7000: …Datagram, such as again?");
+    assert_has(&text, "n2:7000 to n1: …Datagram, such as no");
+}
+
+#[test]
+fn transfers_heartbeats_and_bursts_are_no_storm() {
+    let Some(project) = project() else { return };
+    let dense = "faults = { runs = 'dense', classes = [], requests = 400 }";
+    for (habit, faults) in [("transfer", LIGHT), ("heartbeat", LIGHT), ("replicate", dense)] {
+        describe(&project, habit, &format!("storm_after = 300\n{faults}"));
+        fuzz(&project, "--count 1", 0);
+    }
+}
+
+#[test]
+fn a_run_that_outlasts_the_time_is_unfinished_unless_its_history_is_wrong() {
+    let Some(project) = project() else { return };
+    describe(&project, "crawl", LIGHT);
+    let stopped = "UNFINISHED: --time has stopped 1 seed: 0x1.";
+    assert_has(&fuzz(&project, "--seeds 1..2 --time 0s --shard 0/1 --out shards", 0), stopped);
+    assert_has(&project.run("./raft-sim merge shards", 6), &format!("{stopped}…no run has finished"));
+    assert_has(&project.run("./raft-sim merge shards --json", 6), "\"unfinished\": [\n    1\n…\"failed_runs\": 0");
+    describe(&project, "lie-crawl", LIGHT);
+    let text = fuzz(&project, "--seeds 1..2 --time 0s --json", 1);
+    assert_has(&text, "\"repeated_runs\": 0,…\"unfinished\": []…linearizability");
+}

@@ -1,0 +1,76 @@
+//! Counts what the servers of a machine have done, so that a campaign can say what it has not tested.
+
+use std::collections::BTreeMap;
+
+use sim::count_feature;
+use sim::subject::Deployment;
+use sim::subject::servers::note_goal;
+
+use super::host::Host;
+use crate::cluster::{Cluster, Description, Goal};
+use crate::kernel::Notice;
+
+pub(super) const RESTART: &str = "server_restart";
+pub(super) const DROPPED_FILE: &str = "file_replaced_or_removed";
+
+/// These features, each with the warning for a campaign that lacks it.
+const EXPECTED: &[(&str, &str)] = &[
+    (RESTART, "no server was restarted, so recovery after a crash was not tested"),
+    (
+        DROPPED_FILE,
+        "no server replaced or removed a data file, so snapshots and compaction were probably not tested. If the server \
+         has thresholds for them, lower those",
+    ),
+];
+
+/// The deployment of `cluster`, with the features that its campaigns should have.
+pub(super) fn deployment(cluster: &Cluster) -> Deployment {
+    let mut deployment = cluster.deployment();
+    deployment.expected = EXPECTED;
+    deployment
+}
+
+pub(super) struct Coverage {
+    /// When each role has last started since the boot, on the machine's monotonic clock.
+    started_ns: BTreeMap<String, u64>,
+    is_first_boot: bool,
+}
+
+impl Coverage {
+    pub(super) fn new(cluster: &Description, boots: u32) -> Self {
+        cluster.goal.iter().for_each(|goal| note_goal(false, &goal.name));
+        Self { started_ns: BTreeMap::new(), is_first_boot: boots == 1 }
+    }
+
+    /// Called when a server starts. Returns true if that is a restart.
+    pub(super) fn note_start(&mut self, role: &str, now_ns: u64) -> bool {
+        let is_restart = self.started_ns.insert(role.to_owned(), now_ns).is_some() || !self.is_first_boot;
+        count_feature(is_restart, RESTART);
+        is_restart
+    }
+}
+
+impl Host {
+    /// Called with each notice of the kernel.
+    pub(super) fn note_coverage(&self, notice: &Notice) {
+        let (Notice::Line { job, .. } | Notice::DataName { job, .. }) = notice else { return };
+        // The usual set-up is a run of its own, but a first start includes it.
+        let service = self.services.iter().find(|service| service.job == Some(*job));
+        let Some(service) = service.filter(|_| !self.is_in_first_start()) else { return };
+        let cluster = &self.place.cluster.0;
+        let meet = |is_met: &dyn Fn(&Goal) -> bool| {
+            cluster.goal.iter().filter(|goal| is_met(goal)).for_each(|goal| note_goal(true, &goal.name));
+        };
+        match notice {
+            Notice::Line { text, .. } => meet(&|goal| goal.is_met_by_line(text)),
+            Notice::DataName { made, held_data, .. } => {
+                made.iter().for_each(|path| meet(&|goal| goal.is_met_by_path(path)));
+                // A server that starts or shuts down removes lock files, and files that only probe the disk.
+                let started_ns = self.coverage.started_ns[&service.role.name];
+                let is_at_work = self.kernel.now_ns() > started_ns + cluster.timeout.0 && !service.is_stopping();
+                count_feature(*held_data && is_at_work, DROPPED_FILE);
+            }
+            _ => {}
+        }
+    }
+}

@@ -1,0 +1,87 @@
+//! What only a campaign of real servers has. `running.rs` makes its runs, and this file reports on them.
+
+mod running;
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value};
+
+use super::summary::row;
+use super::tally::Tally;
+use crate::command_line::numbers::{counted, grouped};
+use crate::subject::servers::{FINAL_RECOVERY, FIRST_BOOT, GOAL, IDLE, LOAD, OTHER_PROGRAMS, RESTARTS, SET_UP};
+
+/// The time of the runs that check whether a seed repeats itself.
+const REPEATS: &str = "repeats";
+/// The time between the steps of machines, mostly for checkers and for ending processes.
+const OTHER: &str = "other";
+/// These add up to the time of all runs.
+const PARTS: [&str; 8] = [SET_UP, FIRST_BOOT, RESTARTS, IDLE, LOAD, FINAL_RECOVERY, REPEATS, OTHER];
+
+/// What the runs have cost. It depends on real time, and so is no part of their reports.
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct Costs {
+    /// Microseconds, by part.
+    spent_us: BTreeMap<String, u64>,
+    repeated_runs: u64,
+}
+
+impl Costs {
+    pub(super) fn add(&mut self, other: Self) {
+        other.spent_us.into_iter().for_each(|(part, us)| *self.spent_us.entry(part).or_default() += us);
+        self.repeated_runs += other.repeated_runs;
+    }
+
+    /// True for other subjects, and for the results of early versions.
+    pub(super) fn is_empty(&self) -> bool {
+        self.spent_us.is_empty()
+    }
+
+    fn us(&self, part: &str) -> u64 {
+        self.spent_us.get(part).copied().unwrap_or(0)
+    }
+
+    fn total_us(&self) -> u64 {
+        PARTS.iter().map(|part| self.us(part)).sum()
+    }
+}
+
+/// The name of each goal, and the number of runs that have met it.
+fn goals(tally: &Tally) -> impl Iterator<Item = (&str, u64)> {
+    let named = tally.report.totals.features.named.0.iter();
+    named.filter_map(|(name, runs)| Some((name.strip_prefix(GOAL)?.strip_suffix('"')?, *runs)))
+}
+
+/// Adds the rows of the summary.
+pub(super) fn rows(text: &mut String, tally: &Tally) {
+    for (place, (name, runs)) in goals(tally).enumerate() {
+        let value = format!("{} of {}: {name}", grouped(runs), counted(tally.report.runs, "run"));
+        row(text, if place == 0 { "goals" } else { "" }, &value);
+    }
+    let (costs, total_us) = (&tally.costs, tally.costs.total_us());
+    if total_us == 0 {
+        return;
+    }
+    let percent = |part| (100 * costs.us(part) + total_us / 2) / total_us;
+    let share =
+        |part| format!("{} {}%", str::replace(part, '_', if part == SET_UP { "-" } else { " " }), percent(part));
+    row(text, "CPU time", &PARTS.map(share).join(", "));
+    if costs.us(OTHER_PROGRAMS) > 0 {
+        row(text, "", &format!("client programs and commands took {}% of all", percent(OTHER_PROGRAMS)));
+    }
+}
+
+/// The keys of the JSON document.
+pub(super) fn keys(tally: &Tally) -> Map<String, Value> {
+    let (mut keys, costs) = (Map::new(), &tally.costs);
+    if !costs.is_empty() {
+        let times = PARTS.into_iter().chain([OTHER_PROGRAMS]).map(|part| (part, costs.us(part) / 1_000));
+        keys.insert("cpu_ms".to_owned(), times.collect());
+        keys.insert("goals".to_owned(), goals(tally).collect());
+        keys.insert("repeated_runs".to_owned(), costs.repeated_runs.into());
+        keys.insert("unfinished".to_owned(), tally.unfinished.clone().into());
+    }
+    keys
+}

@@ -1,0 +1,108 @@
+//! Runs the seeds of real servers: as few of them twice as possible, and none for long after `--time`.
+
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::sync::{Mutex, PoisonError};
+use std::time::{Duration, Instant};
+
+use super::{Costs, OTHER, REPEATS};
+use crate::base::{Interest, Threads};
+use crate::command_line::fuzz::report::Reporter;
+use crate::command_line::fuzz::running::{Fuzzer, Take};
+use crate::command_line::fuzz::tally::Tally;
+use crate::coverage::states::{self, State};
+use crate::findings::Finding;
+use crate::run::RunReport;
+use crate::schedule::PlanError;
+use crate::subject::servers::SPENT;
+
+/// How long the runs that have begun may go on after `time`.
+fn grace(time: Duration) -> Duration {
+    (time / 10).max(Duration::from_secs(30)).min(time.saturating_mul(10)).max(Duration::from_secs(2))
+}
+
+/// What the threads of a campaign share.
+struct Runner<'a> {
+    reporter: &'a Reporter<'a>,
+    /// It is lost when the grace is over.
+    interest: Interest,
+    /// The signatures of the failures that a second run has confirmed.
+    confirmed: Mutex<Vec<String>>,
+}
+
+struct Run {
+    report: RunReport,
+    states: Vec<State>,
+    is_unfinished: bool,
+    /// How many requests clients have made, and how many were carried out.
+    requests: (usize, usize),
+    costs: Costs,
+}
+
+impl Fuzzer<'_> {
+    /// Runs the seeds from the next one of `tally` up to `end`.
+    pub(in crate::command_line::fuzz) fn run_servers(
+        &self,
+        threads: Threads,
+        tally: &mut Tally,
+        end: u64,
+        take: Take<'_>,
+    ) -> Result<(), String> {
+        let confirmed = Mutex::new(tally.groups().iter().map(|group| group.failure.signature.clone()).collect());
+        let runner = &Runner { reporter: &self.reporter, interest: Interest::default(), confirmed };
+        let seeds = tally.next_seed()..end;
+        let take = |run: Result<Run, PlanError>| {
+            let Run { report, states, is_unfinished, requests, costs } = run.map_err(|problem| problem.to_string())?;
+            tally.costs.add(costs);
+            tally.add_requests(requests);
+            tally.unfinished.extend(is_unfinished.then_some(report.seed));
+            take(tally, report, states)
+        };
+        std::thread::scope(|scope| {
+            let (_running, ended) = mpsc::channel::<()>();
+            if let Some(time) = self.args.time {
+                let left = time.saturating_sub(self.started.elapsed()).saturating_add(grace(time));
+                scope.spawn(move || {
+                    if ended.recv_timeout(left) == Err(RecvTimeoutError::Timeout) {
+                        runner.interest.lose();
+                    }
+                });
+            }
+            threads.in_order(seeds, |seed| runner.run(seed), take)
+        })
+    }
+}
+
+impl Runner<'_> {
+    fn run(&self, seed: u64) -> Result<Run, PlanError> {
+        self.interest.serve();
+        SPENT.take();
+        let (began, mut costs) = (Instant::now(), Costs::default());
+        let mut world = self.reporter.scenario.world(seed)?;
+        let (mut report, visits) = world.with_nodes(|world, adapter| states::finish(world, adapter, seed));
+        costs.spent_us.extend(SPENT.take().0);
+        let first_us = began.elapsed().as_micros() as u64;
+        costs.spent_us.insert(OTHER.to_owned(), first_us.saturating_sub(costs.total_us()));
+        // A violation in the history so far has replaced this finding.
+        let is_unfinished =
+            matches!(world.finding(), Some(Finding::MeetsLimit { limit, .. }) if limit == Interest::LOST);
+        if is_unfinished {
+            // Real time has decided where it ends, so its hash says nothing.
+            (report.failure, report.trace_hash) = (None, 0);
+        } else if self.needs_second_run(&report) {
+            report = self.reporter.scenario.check_repeatable(report)?;
+            let signature = report.failure.as_ref().map(|failure| failure.signature.clone());
+            self.confirmed.lock().unwrap_or_else(PoisonError::into_inner).extend(signature);
+            costs.spent_us.insert(REPEATS.to_owned(), began.elapsed().as_micros() as u64 - first_us);
+            costs.repeated_runs = 1;
+        }
+        let states = visits.iter().map(|visit| visit.state).collect();
+        Ok(Run { report, states, is_unfinished, requests: world.history().asked_and_answered(), costs })
+    }
+
+    fn needs_second_run(&self, RunReport { seed, failure, .. }: &RunReport) -> bool {
+        let Reporter { scenario, known, seeds, .. } = self.reporter;
+        let confirmed = self.confirmed.lock().unwrap_or_else(PoisonError::into_inner);
+        let is_new = failure.as_ref().is_some_and(|it| !known.has(it) && !confirmed.contains(&it.signature));
+        (is_new || scenario.is_sampled(*seed) && *seed != seeds.start) && !Interest::is_lost_here()
+    }
+}
