@@ -67,7 +67,9 @@ pub(super) fn rows(text: &mut String, tally: &Tally) {
     let percent = |part| (100 * costs.us(part) + total_us / 2) / total_us;
     let share =
         |part| format!("{} {}%", str::replace(part, '_', if part == SET_UP { "-" } else { " " }), percent(part));
-    row(text, "CPU time", &PARTS.map(share).join(", "));
+    let shares = PARTS.map(share);
+    row(text, "CPU time", &(shares[..6].join(", ") + ","));
+    row(text, "", &shares[6..].join(", "));
     if costs.us(OTHER_PROGRAMS) > 0 {
         row(text, "", &format!("client programs and commands took {}% of all", percent(OTHER_PROGRAMS)));
     }
