@@ -1,14 +1,21 @@
 //! What follows a failing `Test`: the replay of its seed, and the test of its tape.
 
+use std::collections::BTreeMap;
+use std::future::ready;
 use std::panic::catch_unwind;
 use std::process::Command;
 use std::sync::Arc;
 
-use sim::Test;
 use sim::net::{TcpListener, TcpStream};
+use sim::run::run_plan;
 use sim::script::Error;
+use sim::{Tape, Test};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, mpsc};
+
+use crate::store::{ask, serve_requests};
+
+type Hosts = sim::program::Process<sim::script::System>;
 
 /// Grants a seat to the first client. Each handler first takes a lock that has nothing to do with it, so many `times`.
 async fn serve(times: u8, is_fixed: bool) -> Result<(), Error> {
@@ -36,17 +43,91 @@ fn booking(times: u8, is_fixed: bool) -> Test {
     })
 }
 
-#[test]
-fn the_tape_of_a_race_fails_after_further_locks_and_passes_after_the_fix() {
-    let panic = catch_unwind(|| booking(0, false).check(200)).expect_err("the race is found");
+fn shrunk_tape(test: fn() -> Test) -> String {
+    let panic = catch_unwind(|| test().check(200)).expect_err("the race is found");
     let text = panic.downcast_ref::<String>().expect("a text");
     let folder = text.lines().find_map(|line| line.strip_prefix("files:")).expect("a folder").trim();
     let folder = std::path::Path::new(&std::env::var_os("PWD").unwrap_or_default()).join(folder);
-    let tape = std::fs::read_to_string(folder.join("tape.json")).expect("a tape");
+    std::fs::read_to_string(folder.join("tape.json")).expect("a tape")
+}
+
+#[test]
+fn the_tape_of_a_race_fails_after_further_locks_and_passes_after_the_fix() {
+    let tape = shrunk_tape(|| booking(0, false));
     for times in [0, 1, 2, 5] {
         assert!(catch_unwind(|| booking(times, false).check_tape(&tape)).is_err(), "{times}");
     }
     booking(1, true).check_tape(&tape);
+}
+
+/// A store that acknowledges a write once it is in a queue. Each call begins with so many needless `round_trips`.
+fn queueing(round_trips: u8) -> Test {
+    let serve = async || {
+        let values = Arc::new(std::sync::Mutex::new(BTreeMap::new()));
+        let (written, (queue, mut writes)) = (Arc::clone(&values), mpsc::unbounded_channel());
+        tokio::spawn(async move {
+            while let Some((key, value)) = writes.recv().await {
+                written.lock().unwrap().insert(key, value);
+            }
+        });
+        serve_requests(move |request| {
+            if let Some((key, value)) = request.split_once('=') {
+                queue.send((key.to_owned(), value.to_owned())).unwrap();
+            }
+            ready(Ok(values.lock().unwrap().get(&request).cloned().unwrap_or_default()))
+        })
+        .await
+    };
+    let call = async move |request: String| {
+        for _ in 0..round_trips {
+            ask("db", "hello").await?;
+        }
+        ask("db", &request).await
+    };
+    Test::new().host("db", serve).workload(
+        || (),
+        async move |(), key, value| call(format!("{key}={value}")).await.map(drop),
+        async move |(), key| call(key).await.map(|value| Some(value).filter(|value| !value.is_empty())),
+    )
+}
+
+#[test]
+fn the_tape_of_a_race_under_a_workload_fails_after_further_round_trips() {
+    let tape = shrunk_tape(|| queueing(0));
+    for round_trips in [1, 2] {
+        let panic = catch_unwind(|| queueing(round_trips).check_tape(&tape)).expect_err("the bug is still there");
+        assert!(panic.downcast_ref::<String>().expect("a text").contains("the bug has only moved"));
+    }
+}
+
+#[test]
+#[ignore = "the next test starts it"]
+fn plays_a_tape_that_drops_a_held_write() {
+    let test = Test::new().host("db", || serve(0, true)).client("app", async |_| {
+        let mut stream = TcpStream::connect("db:80").await?;
+        tokio::select! {
+            biased;
+            result = stream.write_u8(1) => result?,
+            () = ready(()) => {}
+        }
+        Ok(())
+    });
+    let scenario = test.scenario("hosts");
+    let is_undecided = |seed: &u64| run_plan::<Hosts>(&scenario.plan(*seed), *seed).unwrap().totals.keys_left_open > 0;
+    let seed = (0..200).find(is_undecided).expect("a write is held");
+    let (plan, expects) = (scenario.plan(seed), "crash: app stops".to_owned());
+    let tape = Tape { scenario: "hosts".into(), seed, expects, plan, decisions: Default::default() };
+    test.check_tape(&tape.write::<Hosts>());
+}
+
+#[test]
+fn a_variation_without_a_verdict_is_not_counted_as_clean() {
+    let mut test = Command::new(std::env::current_exe().expect("this program"));
+    test.args(["--exact", "--ignored", "--nocapture", "tapes::plays_a_tape_that_drops_a_held_write"]);
+    let text = String::from_utf8(test.output().expect("it starts").stdout).expect("text");
+    let number_before = |words| text.split_once(words)?.0.rsplit(' ').next()?.parse::<u64>().ok();
+    let counts = number_before(" variations failed now").zip(number_before(" more had no verdict"));
+    assert_eq!(counts.map(|(clean, undecided)| clean + undecided), Some(1_000), "{text}");
 }
 
 #[test]

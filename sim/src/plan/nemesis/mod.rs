@@ -29,7 +29,7 @@ pub(crate) use holds::add_holds;
 pub(crate) use long_runs::lengthen;
 use operations::{draw_members, draw_operations};
 pub(crate) use pace::Pace;
-pub(crate) use race_runs::{make_burst_run, make_race_run};
+pub(crate) use race_runs::{draw_place, make_burst_run, make_race_run};
 pub(crate) use roles::{HostRole, hasten, spread};
 pub(crate) use stragglers::add_straggler;
 pub(crate) use surroundings::fit_latencies;

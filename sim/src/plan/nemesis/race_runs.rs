@@ -86,7 +86,7 @@ fn make_short_and_fast<Settings>(plan: &mut Plan<Settings>, duration_ns: u64, lo
 }
 
 /// The polls of a step in which a task may be stopped, and the number of operations before that.
-fn draw_place(choice: &mut Choice) -> (u64, u8) {
+pub(crate) fn draw_place(choice: &mut Choice) -> (u64, u8) {
     let (skipped, bound) = (*choice.pick(&[0, 0, 1, 2]), *choice.pick(&[5, 5, 5, 5, 12]));
     (u64::MAX << skipped, choice.below(bound) as u8)
 }

@@ -3,6 +3,7 @@
 //! A tape names exact times, and numbers its messages and writes. After a small change of the protocol it may miss its
 //! bug, which is still there. So variations of its run are tried too. They depend on the tape alone.
 
+mod fresh_load;
 mod search;
 mod variation;
 
@@ -65,11 +66,15 @@ impl Doubts {
     /// How often variations failed when the tape was made, and how often now.
     pub(crate) fn evidence(&self) -> String {
         let Variations { tried, failed } = self.results.counts;
-        match self.recorded {
+        let counts = match self.recorded {
             Some(then) => {
                 format!("{} of {} variations failed then, and {failed} of {tried} now", then.failed, then.tried)
             }
             None => format!("{failed} of {tried} variations failed now"),
+        };
+        match self.results.undecided {
+            0 => counts,
+            undecided => format!("{counts}; {undecided} more had no verdict"),
         }
     }
 

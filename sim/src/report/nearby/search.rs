@@ -33,12 +33,14 @@ pub(crate) struct Search<'a> {
 /// The results of some variations.
 #[derive(Default)]
 pub(crate) struct Results {
-    /// Without those that failed in another way, which may have hidden the bug.
+    /// Without those that failed in another way or had no verdict, which may have hidden the bug.
     pub(crate) counts: Variations,
     /// The first one that failed as the tape expects.
     pub(crate) nearby: Option<Nearby>,
     /// The distinct signatures of the other failures.
     pub(crate) others: Vec<String>,
+    /// The number of those without a verdict.
+    pub(super) undecided: u64,
     runs: u64,
     events: u64,
 }
@@ -110,6 +112,8 @@ struct Attempt {
     variation: Variation,
     events: u64,
     failure: Option<Failure>,
+    /// True if the run, or a part of its history, was not checked.
+    is_undecided: bool,
 }
 
 /// `None` if the variation is no valid run: a time may have grown beyond what a plan allows.
@@ -122,15 +126,17 @@ fn attempt(tape: &AnyTape, number: u64) -> Option<Attempt> {
         allows_loss || variation.withholds_nothing()
     };
     let failure = world.failure().filter(is_fair).cloned();
-    Some(Attempt { variation, events: world.events() + tape.decisions.values.len() as u64, failure })
+    let is_undecided = world.totals().keys_left_open > 0;
+    Some(Attempt { variation, events: world.events() + tape.decisions.values.len() as u64, failure, is_undecided })
 }
 
 impl Results {
     fn add(&mut self, tape: &AnyTape, attempt: Option<Attempt>) {
         self.runs += 1;
-        let Some(Attempt { variation, events, failure }) = attempt else { return };
+        let Some(Attempt { variation, events, failure, is_undecided }) = attempt else { return };
         self.events += events;
         match failure {
+            None if is_undecided => self.undecided += 1,
             None => self.counts.tried += 1,
             Some(failure) if failure.has_signature(&tape.expects) => {
                 self.counts.tried += 1;

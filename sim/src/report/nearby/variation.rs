@@ -1,10 +1,12 @@
 //! Draws a run near a tape. Each change undoes one way in which a small change of a protocol can miss a tape.
 //!
-//! A variation adds no fault to the plan, and leaves the healed phase to the seed.
+//! A variation adds no fault to the plan, apart from repeating its holds of tasks. It leaves the healed phase to the
+//! seed.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use super::fresh_load;
 use crate::base::{Choice, Choices, NodeId, in_ms};
 use crate::run::AnyWorld;
 use crate::schedule::decisions::Message;
@@ -17,6 +19,8 @@ const MS: u64 = 1_000_000;
 const SHORT_NS: u64 = 256 * MS;
 /// Pauses, and runs whose times are multiplied, may be this long even if the tape is much shorter.
 const LONG_NS: u64 = 8_000 * MS;
+/// Where a fresh load suits a tape, one in so many variations has it. It costs many times the events of another.
+const FRESH_LOAD_ONE_IN: u64 = 4;
 
 /// A run near a tape.
 pub(super) struct Variation {
@@ -49,50 +53,79 @@ impl Variation {
             run.vary_real_servers(number, choice);
             return Ok(run);
         }
-        // The more a run is changed, the more it can make up for, and the likelier it loses the bug.
-        let ppm = *choice.pick(&[150_000, 300_000, 500_000]);
-        // Most pauses are short, because long ones cost many events.
-        let most_ns = if choice.chance_ppm(250_000) { run.schedule.duration_ns.max(LONG_NS) } else { SHORT_NS };
-        let pause_ns = draw_size(choice, most_ns / 256, most_ns);
-        if choice.chance_ppm(ppm) {
-            run.change_pace(choice);
-        }
-        for _ in 0..2 {
-            if choice.chance_ppm(ppm) {
-                let mut instants = run.instants();
-                instants.push(run.schedule.duration_ns);
-                run.pause(*choice.pick(&instants), pause_ns);
-            }
-        }
-        if choice.chance_ppm(500_000) {
-            run.pause(0, pause_ns);
-        }
-        run.lengthen(2 * pause_ns);
-        for series in [Series::Deadlines, Series::Writes, Series::Messages] {
-            if choice.chance_ppm(ppm) {
-                run.renumber(series, choice);
-            }
-        }
-        if choice.chance_ppm(ppm) {
-            run.repeat_disk_decisions();
-        }
-        if choice.chance_ppm(ppm) {
-            run.renumber_fault_points(choice.within((1, 3)));
-        }
-        if choice.chance_ppm(ppm / 2) {
-            run.change_values(choice);
-        }
-        if choice.chance_ppm(ppm) || tape.decisions.values.is_empty() {
-            run.reseed(number, choice);
-        }
-        run.loosen(choice);
-        if choice.chance_ppm(850_000) {
-            run.move_holds(choice);
+        if fresh_load::suits(&run.schedule) && number.is_multiple_of(FRESH_LOAD_ONE_IN) {
+            run.vary_load(number, choice);
+        } else {
+            run.vary_decisions(number, choice);
         }
         if run.schedule.recovery.is_some() {
             run.leeway.heals_ns = run.schedule.duration_ns;
         }
         Ok(run)
+    }
+
+    /// Keeps only the plan of the tape, and gives it a [fresh load](fresh_load).
+    fn vary_load(&mut self, number: u64, choice: &mut Choice) {
+        self.forget_decisions();
+        self.reseed(number, choice);
+        let load_ns = fresh_load::hurry(&mut self.schedule, &mut self.changes);
+        // Requests must come before a fault, and after it.
+        let before_ns = choice.within((0, load_ns));
+        self.pause(0, before_ns);
+        self.lengthen(load_ns - before_ns);
+        if choice.chance_ppm(500_000) {
+            self.move_holds(choice);
+        }
+        fresh_load::repeat_holds(&mut self.schedule, choice, &mut self.changes);
+    }
+
+    fn forget_decisions(&mut self) {
+        (self.decisions.otherwise, self.decisions.values) = (Otherwise::Seed, BTreeMap::new());
+        self.changes.push("the seed takes the place of all decisions".to_owned());
+    }
+
+    fn vary_decisions(&mut self, number: u64, choice: &mut Choice) {
+        let has_decisions = !self.decisions.values.is_empty();
+        // The more a run is changed, the more it can make up for, and the likelier it loses the bug.
+        let ppm = *choice.pick(&[150_000, 300_000, 500_000]);
+        // Most pauses are short, because long ones cost many events.
+        let most_ns = if choice.chance_ppm(250_000) { self.schedule.duration_ns.max(LONG_NS) } else { SHORT_NS };
+        let pause_ns = draw_size(choice, most_ns / 256, most_ns);
+        if choice.chance_ppm(ppm) {
+            self.change_pace(choice);
+        }
+        for _ in 0..2 {
+            if choice.chance_ppm(ppm) {
+                let mut instants = self.instants();
+                instants.push(self.schedule.duration_ns);
+                self.pause(*choice.pick(&instants), pause_ns);
+            }
+        }
+        if choice.chance_ppm(500_000) {
+            self.pause(0, pause_ns);
+        }
+        self.lengthen(2 * pause_ns);
+        for series in [Series::Deadlines, Series::Writes, Series::Messages] {
+            if choice.chance_ppm(ppm) {
+                self.renumber(series, choice);
+            }
+        }
+        if choice.chance_ppm(ppm) {
+            self.repeat_disk_decisions();
+        }
+        if choice.chance_ppm(ppm) {
+            self.renumber_fault_points(choice.within((1, 3)));
+        }
+        if choice.chance_ppm(ppm / 2) {
+            self.change_values(choice);
+        }
+        if choice.chance_ppm(ppm) || !has_decisions {
+            self.reseed(number, choice);
+        }
+        self.loosen(choice);
+        if choice.chance_ppm(850_000) {
+            self.move_holds(choice);
+        }
     }
 
     /// Any change to a real server may change all its timing and entropy. So each variation has another seed, or the
@@ -315,14 +348,13 @@ impl Variation {
 
     /// Lets happen what the tape does not name, since the protocol may now need it to get as far as before.
     fn loosen(&mut self, choice: &mut Choice) {
-        let Decisions { otherwise, values, .. } = &mut self.decisions;
-        if *otherwise != Otherwise::Nothing {
+        if self.decisions.otherwise != Otherwise::Nothing {
             return;
         }
-        if choice.chance_ppm(50_000) {
-            (*otherwise, *values) = (Otherwise::Seed, BTreeMap::new());
-            return self.changes.push("the seed takes the place of all decisions".to_owned());
+        if choice.chance_ppm(50_000) && !fresh_load::suits(&self.schedule) {
+            return self.forget_decisions();
         }
+        let values = &mut self.decisions.values;
         let is_message = |decision: &&Decision| series_of(**decision) == Some(Series::Messages);
         let named = values.keys().filter(is_message).fold(0, |kinds, named| kinds | Leeway::bit(owner_of(*named).1));
         self.leeway.kinds = *choice.pick(&[0, !named, u64::MAX]);
