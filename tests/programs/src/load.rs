@@ -95,6 +95,24 @@ fn accept_fails_for_a_while_and_the_connection_waits() {
 }
 
 #[test]
+fn accept_may_fail_for_longer_than_the_timeout() {
+    let serve = async || -> io::Result<()> {
+        let listener = TcpListener::bind("0.0.0.0:80").await?;
+        for _ in 0..50 {
+            while listener.accept().await.is_ok() {}
+            sleep(Duration::from_millis(10)).await;
+        }
+        panic!("all slots have leaked");
+    };
+    let test = Test::new().host("db", serve).faults(only(&[FaultClass::AcceptError])).client("app", async |_| {
+        TcpStream::connect("db:80").await?;
+        sleep(Duration::from_secs(1)).await;
+        Ok(())
+    });
+    assert!(test.expect_failure(400).detail.contains("all slots have leaked"));
+}
+
+#[test]
 fn the_classes_for_sockets_change_no_plan_of_a_program_without_sockets() {
     let plans = |classes: &[FaultClass]| {
         let scenario = case_under(only(classes), "no-sockets", |_: Tokio| std::future::pending()).with_buggify();

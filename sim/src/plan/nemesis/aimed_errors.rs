@@ -2,7 +2,9 @@
 
 use crate::base::{Choice, HostSet, NodeId};
 use crate::plan::{Plan, TimedFault};
-use crate::schedule::{Aim, Effect, Entry, FaultClass, Injection, MOST_KINDS, Moment, MomentTrigger, WriteError};
+use crate::schedule::{
+    Aim, Effect, Entry, FaultClass, Injection, LONGEST_NS, MOST_KINDS, Moment, MomentTrigger, WriteError,
+};
 
 /// In how many of a million plans each class has such errors.
 const AIMED_PPM: u32 = 250_000;
@@ -67,7 +69,11 @@ impl AimedErrors<'_> {
                 let effect = Effect::FailAppend { after: skipped, is_partial: choice.chance_ppm(500_000) };
                 return Entry::Now(Injection::new(all, effect, 0));
             }
-            FaultClass::AcceptError => Injection::new(all, Effect::FailAccepts, self.timeout_ns >> choice.below(6)),
+            // A loop that pauses after each error needs long to use up what it leaks.
+            FaultClass::AcceptError => {
+                let longest_ns = self.timeout_ns.saturating_mul(4).min(LONGEST_NS);
+                Injection::new(all, Effect::FailAccepts, longest_ns >> choice.below(8))
+            }
             _ => Injection::new(
                 HostSet::only(NodeId(choice.below(plan.nodes.into()) as u8)),
                 Effect::ResetConnections,
