@@ -109,16 +109,21 @@ impl Failure {
         Some(format!("{head}: {}{}", without_numbers(last), remark.unwrap_or_default()))
     }
 
-    /// True if a host or a client of a `Test` has panicked. Mostly an assertion has failed, and to its author a crash
-    /// is a fault that the test injects. The checker and the kind are promised, so only reports tell the two apart.
-    fn is_panic_of_host(&self) -> bool {
-        let host = self.detail.split_once(": panic: ").map(|(host, _)| host);
-        self.kind == FailureKind::Crash && host.is_some_and(|host| host != "panic" && !host.contains(' '))
+    /// The words for the checker and the kind, if a script of a `Test` has returned an error or a host has panicked.
+    /// Mostly a check has failed, and to its author a crash is a fault that the test injects. The fields are promised,
+    /// so only the text tells these failures from crashes.
+    fn words_in_test(&self) -> Option<(&'static str, &'static str)> {
+        match self.detail.split_once(": panic: ") {
+            _ if self.kind != FailureKind::Crash => None,
+            _ if self.detail.starts_with("the script of ") => Some(("script", "error")),
+            Some((host, _)) if host != "panic" && !host.contains(' ') => Some(("assertion", "panic")),
+            _ => None,
+        }
     }
 
     /// The checker as reports name it.
     pub(crate) fn checker_in_words(&self) -> &str {
-        if self.is_panic_of_host() { "assertion" } else { &self.checker }
+        self.words_in_test().map_or(&self.checker, |(checker, _)| checker)
     }
 
     /// The kind as reports name it.
@@ -126,8 +131,7 @@ impl Failure {
         match self.checker.as_str() {
             LIMIT => "no fault of the server".to_owned(),
             UNDECIDED => "unknown".to_owned(),
-            _ if self.is_panic_of_host() => "panic".to_owned(),
-            _ => self.kind.to_string(),
+            _ => self.words_in_test().map_or_else(|| self.kind.to_string(), |(_, kind)| kind.to_owned()),
         }
     }
 

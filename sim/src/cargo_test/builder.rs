@@ -343,12 +343,17 @@ impl Test {
     /// Makes the runs of [`check`](Self::check) until one fails, and returns its failure. It shrinks nothing and writes
     /// no files. The environment does not change the seeds.
     ///
+    /// `checker` is the name in reports: `assertion` for a panic, and `script` for the error of a script. Both have the
+    /// kind and the signature of a crash, by which tapes know them.
+    ///
     /// # Panics
     /// If all runs pass, or if a run does not repeat itself.
     #[track_caller]
     pub fn expect_failure(&self, seeds: u64) -> Failure {
         match self.find_failure(seeds) {
-            Ok(Some((_, failure))) if failure.kind != FailureKind::Divergence => failure,
+            Ok(Some((_, failure))) if failure.kind != FailureKind::Divergence => {
+                Failure { checker: failure.checker_in_words().to_owned(), ..failure }
+            }
             Ok(Some((seed, failure))) => panic!("seed {seed:#x} has no verdict: {}", failure.with_detail(2)),
             Ok(None) => panic!("the test is expected to fail, but all {seeds} seeds pass"),
             Err(problem) => panic!("{problem}"),

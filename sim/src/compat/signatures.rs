@@ -206,6 +206,7 @@ pub(super) const SIGNATURES: &[(Code, &str)] = &[
     (Panics, "{message}"),
     (HostPanics, "{node}: {message}"),
     (Stops, "{node} stops: {reason}"),
+    (ScriptStops, "{node} stops: {reason}"),
     (CannotStart, "{node} cannot start: {reason}"),
     (UsesRealMachine, "{node} {what}"),
     (SubjectUsesRealMachine, "a function of the subject {what}"),

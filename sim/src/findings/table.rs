@@ -450,6 +450,7 @@ findings! {
         Panics { message: Foreign } "{message}",
         HostPanics { node: Host, message: Foreign } "{node}: {message}",
         Stops { node: Host, reason: Foreign } "{node} stops: {reason}",
+        ScriptStops { node: Host, reason: Foreign } "the script of {node} stops: {reason}",
         CannotStart { node: Host, reason: Foreign } "{node} cannot start: {reason}",
         UsesRealMachine { node: Host, what: Foreign } "{node} {what}",
         SubjectUsesRealMachine { what: Foreign } "a function of the subject {what}",

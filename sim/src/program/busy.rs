@@ -193,14 +193,14 @@ impl Busy {
     }
 
     #[inline]
-    pub(super) fn end_step(&self, now_ns: u64) {
+    pub(super) fn end_step(&self, node: NodeId, now_ns: u64) {
         if is_spent() || self.next_tick_ns().is_some() {
-            self.update(now_ns);
+            self.update(node, now_ns);
         }
     }
 
     #[cold]
-    fn update(&self, now_ns: u64) {
+    fn update(&self, node: NodeId, now_ns: u64) {
         let mut state = self.state.get();
         if BUDGET.get().is_large_tick {
             state.polls += Budget::LARGE_TICK.polls;
@@ -217,7 +217,7 @@ impl Busy {
         if is_busy() {
             self.note_spinning();
             if busy_ns >= WARNS_AFTER_NS {
-                warn_once(&self.spinning.borrow());
+                warn_once(node, &self.spinning.borrow());
             }
         }
         let usual_ns = pause_ns(busy_ns).min(LONGEST_TICK_NS.max(busy_ns / TICKS_IN_WAIT / MS * MS));
@@ -246,13 +246,13 @@ impl Busy {
 }
 
 /// Names the tasks that keep a node busy, once in a process. That is no failure yet: they may be polling for a message.
-fn warn_once(spinning: &[Origin]) {
+fn warn_once(node: NodeId, spinning: &[Origin]) {
     static WARNED: Once = Once::new();
     WARNED.call_once(|| {
         // Unlike `eprintln`, this is shown while a test still runs.
         let _ = writeln!(
             io::stderr(),
-            "warning: a node has been busy for a second without rest, which makes runs slow. Look for a loop around \
+            "warning: {node} has been busy for a second without rest, which makes runs slow. Look for a loop around \
              `yield_now`, `sleep(0)` or a closed channel in: {}. A scenario that checks liveness fails only if the \
              node is busy when the faults end, and never rests again. A loop that starts later is not checked.",
             origin::describe(spinning).join(", ")
@@ -276,7 +276,7 @@ pub(super) fn run_ahead(node: NodeId, run: &mut dyn FnMut(u64, Budget) -> bool) 
                 "the tasks of {node} never come to rest: {}\n\
                  They yield, wake each other or await futures that are always ready, and no task waits for a timer or a \
                  message that could end this. Look for a loop around `yield_now`, `sleep(0)` or a closed channel.",
-                origin::describe(&POLLED.take()).join(", ")
+                origin::describe_for_signature(&POLLED.take()).join(", ")
             ));
         }
         let passes_ns = pause_ns(ahead_ns);

@@ -5,6 +5,9 @@ use std::rc::Rc;
 
 use super::{Node, Program, Request};
 
+/// The tasks that are spawned in this file carry out commands.
+pub(super) const FILE: &str = file!();
+
 impl<P: Program> Node<P> {
     /// Carries out the commands of the simulator's clients, each in a task of its own. It never returns.
     ///

@@ -540,7 +540,7 @@ impl Executor {
             }
             None => _ = poll_tasks(),
         }
-        self.0.busy.end_step(self.now_ns());
+        self.0.busy.end_step(self.0.node, self.now_ns());
     }
 
     /// True if the last step has ended before its tasks came to rest.

@@ -14,8 +14,22 @@ pub(super) type Origin = Option<&'static Location<'static>>;
 /// The words for tasks in a [`Census`].
 pub(super) const TASKS: &str = "tasks spawned";
 
-/// Describes tasks by their origins: one entry for each line of source code, sorted by file and line.
+/// Describes tasks by their origins: one entry for each line of source code, sorted by file and line. The calls of a
+/// workload come last. They are spawned in this crate, so their line would tell a user nothing.
 pub(super) fn describe(origins: &[Origin]) -> Vec<String> {
+    let mut others = origins.to_vec();
+    others.retain(|origin| origin.is_none_or(|at| at.file() != super::clients::FILE));
+    let mut entries = describe_for_signature(&others);
+    match origins.len() - others.len() {
+        0 => {}
+        1 => entries.push("a call of the workload".to_owned()),
+        calls => entries.push(format!("{calls} calls of the workload")),
+    }
+    entries
+}
+
+/// Like [`describe`], with a line for every task, as the signatures in stored tapes have it.
+pub(super) fn describe_for_signature(origins: &[Origin]) -> Vec<String> {
     let mut lines: Vec<_> =
         origins.iter().map(|origin| origin.map(|at| (on_any_machine(at.file()), at.line()))).collect();
     sort_by_key(&mut lines, Clone::clone);

@@ -72,7 +72,32 @@ fn a_failed_assertion_is_called_so_and_keeps_its_signature() {
         Ok(())
     });
     assert!(!failure_of(&test, 1, &["assertion (panic): app: panic: assertion"]).contains("crash"));
-    assert!(test.expect_failure(1).signature.starts_with("crash: app: panic: assertion"));
+    let failure = test.expect_failure(1);
+    assert_eq!(failure.checker, "assertion");
+    assert!(failure.signature.starts_with("crash: app: panic: assertion"));
+}
+
+#[test]
+fn the_error_of_a_script_is_called_so_and_keeps_its_signature() {
+    let test = Test::new().client("app", async |_| Err("it gives up")?);
+    assert!(!failure_of(&test, 1, &["script (error): the script of app stops: it gives up"]).contains("crash"));
+    let failure = test.expect_failure(1);
+    assert_eq!(failure.checker, "script");
+    assert!(failure.signature.starts_with("crash: app stops: it gives up, at "));
+}
+
+#[test]
+fn a_stalled_call_of_the_workload_has_no_line_of_the_simulator() {
+    let db = async || {
+        let _listener = TcpListener::bind("0.0.0.0:80").await?;
+        pending::<std::io::Result<()>>().await
+    };
+    let test = Test::new().host("db", db).workload(
+        || (),
+        async |(), _, _| read_reply().await.map(drop),
+        async |(), _| read_reply().await.map(|_| None),
+    );
+    assert!(!failure_of(&test, 1, &["of the workload: bytes from db", &place("read")]).contains("clients.rs"));
 }
 
 #[test]

@@ -174,6 +174,7 @@ fn a_crash_undoes_a_rename_that_a_kill_keeps() {
         std::fs::read_to_string(called_in.join(folder).join(name)).unwrap()
     };
     assert!(read("test.rs").contains("my_test().check_tape(") && read("run.html").contains(r#""names":["db","app"]"#));
+    assert!(read("run.html").contains(r#""kind":"panic","checker":"assertion""#));
     assert!(panic_of(|| test(false, true).check_tape(&read("tape.json"))).contains("left: \"\""));
     test(true, true).check_tape(&read("tape.json"));
     let other = Test::new().client("other", async |_| Ok(()));

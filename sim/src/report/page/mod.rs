@@ -78,11 +78,15 @@ struct Data<'a> {
     load: Option<Load<'a>>,
 }
 
-/// The failure of the run, and the rule that it breaks.
+/// The failure of the run in the words of reports, and the rule that it breaks.
 #[derive(Serialize)]
 struct Violated<'a> {
-    #[serde(flatten)]
-    failure: &'a Failure,
+    kind: String,
+    checker: &'a str,
+    signature: &'a str,
+    detail: &'a str,
+    event: u64,
+    virtual_ms: u64,
     rule: &'static str,
     /// Where the rule can be read, or nothing.
     reference: &'static str,
@@ -125,7 +129,12 @@ fn page_of(world: &AnyWorld, failure: Option<&Failure>, title: Title<'_>, kept: 
             .map(NodeId::index)
             .collect(),
         failure: failure.map(|failure| Violated {
-            failure,
+            kind: failure.kind_in_words(),
+            checker: failure.checker_in_words(),
+            signature: &failure.signature,
+            detail: &failure.detail,
+            event: failure.event,
+            virtual_ms: failure.virtual_ms,
             rule: checkers::rule_of(world.subject(), failure).unwrap_or_default(),
             reference: references::of(&failure.checker),
         }),

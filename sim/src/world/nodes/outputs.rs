@@ -148,7 +148,9 @@ impl<O: Observer> Driver for Simulator<O> {
             return;
         }
         self.observer.stopped(&self.cluster, node);
-        self.complaints().stopped = Some(Finding::Stops { node, reason }.boxed());
+        let is_script = self.cluster.schedule.settings.layout().is_some_and(|layout| layout.clients.contains(node));
+        let finding = if is_script { Finding::ScriptStops { node, reason } } else { Finding::Stops { node, reason } };
+        self.complaints().stopped = Some(finding.boxed());
     }
 
     fn violate(&mut self, node: NodeId, checker: &'static str, problem: &str) {
