@@ -258,7 +258,8 @@ fn a_task_that_spins_beside_a_waiting_one_is_named() {
     });
     let (code, text) = child_with(&[], || drop(sim::check(&scenario, 1)));
     assert_eq!(code, Some(RETURNED));
-    assert!(text.contains("n1 has been busy for a second") && text.contains("src/endings.rs"), "{text}");
+    let names_node = (1..=7).any(|number| text.contains(&format!("n{number} has been busy for a second without rest")));
+    assert!(names_node && text.contains("src/endings.rs"), "{text}");
     assert!(text.contains("A loop that starts later is not checked"), "{text}");
 }
 

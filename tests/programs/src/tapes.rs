@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::future::ready;
+use std::io;
 use std::panic::catch_unwind;
 use std::process::Command;
 use std::sync::Arc;
@@ -10,10 +11,8 @@ use sim::net::{TcpListener, TcpStream};
 use sim::run::run_plan;
 use sim::script::Error;
 use sim::{Tape, Test};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::sync::{Mutex, mpsc};
-
-use crate::store::{ask, serve_requests};
 
 type Hosts = sim::program::Process<sim::script::System>;
 
@@ -60,31 +59,43 @@ fn the_tape_of_a_race_fails_after_further_locks_and_passes_after_the_fix() {
     booking(1, true).check_tape(&tape);
 }
 
-/// A store that acknowledges a write once it is in a queue. Each call begins with so many needless `round_trips`.
-fn queueing(round_trips: u8) -> Test {
-    let serve = async || {
-        let values = Arc::new(std::sync::Mutex::new(BTreeMap::new()));
-        let (written, (queue, mut writes)) = (Arc::clone(&values), mpsc::unbounded_channel());
-        tokio::spawn(async move {
-            while let Some((key, value)) = writes.recv().await {
-                written.lock().unwrap().insert(key, value);
-            }
-        });
-        serve_requests(move |request| {
-            if let Some((key, value)) = request.split_once('=') {
-                queue.send((key.to_owned(), value.to_owned())).unwrap();
-            }
-            ready(Ok(values.lock().unwrap().get(&request).cloned().unwrap_or_default()))
-        })
-        .await
-    };
-    let call = async move |request: String| {
-        for _ in 0..round_trips {
-            ask("db", "hello").await?;
+/// A store that acknowledges a write once it is in a queue. Requests and replies are lines.
+async fn serve_from_queue() -> io::Result<()> {
+    let values = Arc::new(std::sync::Mutex::new(BTreeMap::<String, String>::new()));
+    let (written, (queue, mut writes)) = (Arc::clone(&values), mpsc::channel(8));
+    tokio::spawn(async move {
+        while let Some((key, value)) = writes.recv().await {
+            written.lock().unwrap().insert(key, value);
         }
-        ask("db", &request).await
+    });
+    let listener = TcpListener::bind("0.0.0.0:80").await?;
+    loop {
+        let mut lines = BufReader::new(listener.accept().await?.0).lines();
+        let (values, queue) = (Arc::clone(&values), queue.clone());
+        tokio::spawn(async move {
+            while let Some(request) = lines.next_line().await? {
+                if let Some((key, value)) = request.split_once('=') {
+                    queue.send((key.to_owned(), value.to_owned())).await.unwrap();
+                }
+                let reply = values.lock().unwrap().get(&request).cloned().unwrap_or_default() + "\n";
+                lines.get_mut().write_all(reply.as_bytes()).await?;
+            }
+            io::Result::Ok(())
+        });
+    }
+}
+
+/// Each call begins with so many needless `round_trips`.
+fn queueing(round_trips: usize) -> Test {
+    let call = async move |request: String| {
+        let (mut lines, mut reply) = (BufReader::new(TcpStream::connect("db:80").await?).lines(), String::new());
+        for line in std::iter::repeat_n("hello", round_trips).chain([request.as_str()]) {
+            lines.get_mut().write_all(format!("{line}\n").as_bytes()).await?;
+            reply = lines.next_line().await?.ok_or(io::ErrorKind::UnexpectedEof)?;
+        }
+        io::Result::Ok(reply)
     };
-    Test::new().host("db", serve).workload(
+    Test::new().host("db", serve_from_queue).workload(
         || (),
         async move |(), key, value| call(format!("{key}={value}")).await.map(drop),
         async move |(), key| call(key).await.map(|value| Some(value).filter(|value| !value.is_empty())),
