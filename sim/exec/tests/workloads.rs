@@ -6,7 +6,7 @@ use sim::run::run_seed;
 use sim_exec::Server;
 
 use crate::c_program::CProgram;
-use crate::servers::{assert_clean, assert_found, assert_never_passes, edited};
+use crate::servers::{assert_clean, assert_found, assert_never_passes, edited, folder, run_command};
 
 const CALLS: &str = "tests/servers/calls.toml";
 const SET: &str = "kind = \"set\"";
@@ -144,4 +144,19 @@ fn an_assertion_that_stdio_would_buffer_fails_the_run() {
     }
     let failure = CProgram::compile("simulated/asserting.c").simulate_once("", "", 1).failure;
     assert!(failure.starts_with("assertions: n1: the assertion \"buffered\" is false"), "{failure}");
+}
+
+#[test]
+fn a_tape_that_ends_before_the_final_reads_can_show_a_fix() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    let plan = edited(CALLS, &[]).plan(1);
+    let plan = sim::plan::Plan { faults: Vec::new(), heal: None, duration_ns: 1_000_000, ..plan };
+    let (scenario, expects) = ("cluster".to_owned(), "workload: stale".to_owned());
+    let tape = sim::tape::Tape { scenario, seed: 1, expects, plan, decisions: Default::default() };
+    let mut json: serde_json::Value = serde_json::from_str(&tape.write::<Server>()).expect("a tape is JSON");
+    (json["version"], json["variations"]) = (2.into(), serde_json::json!({"tried": 10, "failed": 10}));
+    std::fs::write(folder().join("tape.json"), json.to_string()).expect("the folder is writable");
+    assert_eq!(run_command("regress @tape.json --budget 6 --jobs 1"), std::process::ExitCode::SUCCESS);
 }

@@ -24,6 +24,11 @@ impl<O: Observer> Simulator<O> {
         self.taped.as_ref().map_or_else(Vec::new, |taped| taped.unused())
     }
 
+    /// True if the run has done what a real one cannot, so that it reports no failure.
+    pub(crate) fn is_unreal(&self) -> bool {
+        self.machines.is_unreal
+    }
+
     pub(crate) fn trace_hash(&self) -> u64 {
         self.trace.hash()
     }

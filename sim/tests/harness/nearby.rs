@@ -215,6 +215,20 @@ fn a_passing_test_warns_only_if_its_tape_no_longer_fits() {
 }
 
 #[test]
+fn a_tape_that_expects_other_words_passes() {
+    let tape = Tape { expects: "linearizability: older words".to_owned(), ..tapes(1).remove(0) };
+    let counts = r#""version": 2, "variations": {"tried": 10, "failed": 10}"#;
+    VERSION.set((Change::SleepsFirst(30), false));
+    sim::check_tape::<Subject>(&tape.write::<Subject>().replacen(r#""version": 1"#, counts, 1));
+}
+
+#[test]
+fn the_expected_failure_in_other_words_shows_no_fix() {
+    let text = warnings("a_tape_that_expects_other_words_passes");
+    assert!(text.split_whitespace().collect::<Vec<_>>().join(" ").contains("may be the same bug"), "{text}");
+}
+
+#[test]
 fn tapes_with_a_misspelled_expectation_pass() {
     let tape = tapes(1).remove(0);
     let expecting = |expects: String| Tape { expects, ..tape.clone() };

@@ -23,6 +23,9 @@ use crate::schedule::PlanError;
 use crate::shrink::folder::timeline_of;
 use crate::tape::{AnyTape, MOST_VARIATIONS, Variations};
 
+/// So many other failures of variations are named.
+const MOST_OTHERS: usize = 4;
+
 #[derive(Args, Debug)]
 pub(super) struct RegressArgs {
     /// Tapes, or folders that are searched for tapes
@@ -133,7 +136,12 @@ fn check(session: &Session, case: &Case<'_>, search: Search<'_>) -> Result<Check
     } else if let Some(weakness) = doubts.weakness(tape) {
         let command = session.regress(&path) + &session.option_of(tape.subject());
         let mut advice = format!("Count failing variations with the code that has the bug:\n  {command} --record");
-        if let Some(needed) = recorded.and_then(Variations::needed) {
+        if let Some(then) = recorded {
+            let _ = write!(advice, " --budget {}", MOST_VARIATIONS.min(100 + 5 * then.tried));
+        }
+        if doubts.has_similar_failure(tape) {
+            "To see such a run, put its signature into `expects` of the tape.".clone_into(&mut advice);
+        } else if let Some(needed) = recorded.and_then(Variations::needed) {
             let _ =
                 write!(advice, "\nOr try more of them now:\n  {command} --budget {}", MOST_VARIATIONS.min(2 * needed));
         }
@@ -145,7 +153,7 @@ fn check(session: &Session, case: &Case<'_>, search: Search<'_>) -> Result<Check
     };
     if doubts.failure().is_none() {
         doubts.misfit(tape).inspect(|misfit| warn(&format!("{path}: {misfit}")));
-        if let Some(other) = doubts.results.others.first() {
+        for other in doubts.results.others.iter().take(MOST_OTHERS) {
             let _ = write!(details, "\nVariations with another failure were not counted, such as: {}", one_line(other));
         }
     }

@@ -78,10 +78,18 @@ impl Doubts {
         }
     }
 
+    /// True if a variation has failed the expected checker with another signature, as after a renamed function.
+    pub(crate) fn has_similar_failure(&self, tape: &AnyTape) -> bool {
+        self.results.others.iter().any(|other| other.split(':').next() == tape.expects.split(':').next())
+    }
+
     /// Why clean runs do not show that the bug is gone. `None` if they do, or if a run has failed.
     pub(crate) fn weakness(&self, tape: &AnyTape) -> Option<String> {
         let reason = match self.recorded.map(Variations::needed) {
             _ if self.failure().is_some() || !tape.expects_failure() => return None,
+            _ if self.has_similar_failure(tape) => {
+                "other variations fail the same check in other words, which may be the same bug".to_owned()
+            }
             Some(Some(needed)) if self.results.counts.tried >= needed => return None,
             Some(Some(needed)) => format!("it takes {needed} clean variations"),
             Some(None) => "too few variations failed with the bug".to_owned(),

@@ -126,7 +126,10 @@ fn attempt(tape: &AnyTape, number: u64) -> Option<Attempt> {
         allows_loss || variation.withholds_nothing()
     };
     let failure = world.failure().filter(is_fair).cloned();
-    let is_undecided = world.totals().keys_left_open > 0;
+    // A tape without a recovery phase has no final reads, so many workloads never give it a whole verdict. Its bug has
+    // shown without them.
+    let lacks_final_reads = world.schedule().recovery.is_none() && world.subject().workload.is_some();
+    let is_undecided = world.is_unreal() || !lacks_final_reads && world.totals().keys_left_open > 0;
     Some(Attempt { variation, events: world.events() + tape.decisions.values.len() as u64, failure, is_undecided })
 }
 
