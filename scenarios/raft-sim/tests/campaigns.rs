@@ -54,6 +54,15 @@ fn a_campaign_warns_if_no_server_restarts_or_drops_more_than_a_temporary_file() 
 }
 
 #[test]
+fn a_campaign_names_the_choices_that_no_run_had() {
+    let Some(project) = project() else { return };
+    describe(&project, "plain", &format!("{LIGHT}\nenv.SIZE = '{{size}}'\nchoices.size = [0, 1, 2, 3, 4, 5, 6, 7]"));
+    let text = fuzz(&project, "--count 3", 0);
+    assert_eq!(text.matches(": size = ").count(), 7, "{text}");
+    assert!((4..7).contains(&text.matches("NOT TESTED: size = ").count()), "{text}");
+}
+
+#[test]
 fn a_failure_is_confirmed_once_and_a_known_one_never() {
     let Some(project) = project() else { return };
     describe(&project, "exit", LIGHT);

@@ -6,9 +6,9 @@ use sim::faults::Moment;
 use sim::os::Packet;
 use sim::{Scenario, Subject};
 
-use crate::cluster::Protocol;
+use crate::Server;
+use crate::cluster::{Protocol, Suite};
 use crate::host::{Limit, Sandbox};
-use crate::{Cluster, Server};
 
 /// The scenario of a cluster file, for [`sim::check`] and for campaigns. Its runs are checked as its workload says, and for liveness.
 ///
@@ -16,13 +16,16 @@ use crate::{Cluster, Server};
 /// One line that says what is wrong in the file, or what this machine must allow.
 pub fn scenario(file: impl AsRef<Path>) -> Result<Scenario<Server>, String> {
     let file = file.as_ref();
-    let cluster = Cluster::read(file).map_err(|problem| format!("{}: {problem}", file.display()))?;
+    let suite = Suite::read(file).map_err(|problem| format!("{}: {problem}", file.display()))?;
     Sandbox::new().map_err(|Limit(problem)| problem)?;
-    let (classes, recovery) = (cluster.0.expected_classes(), cluster.0.faults.recovery());
-    let is_maelstrom = cluster.0.workload.protocol == Protocol::Maelstrom;
+    let (mut classes, recovery) = (Vec::new(), suite.0[0].0.faults.recovery());
+    for class in suite.0.iter().flat_map(|cluster| cluster.0.expected_classes()) {
+        classes.extend(Some(class).filter(|class| !classes.contains(class)));
+    }
     let line = Packet::KINDS.len() as u8;
     let mut scenario = Scenario::new("cluster", "the real servers of a cluster file", &classes, move |choice| {
-        let mut plan = cluster.draw_plan(line, choice);
+        let mut plan = suite.draw(choice).draw_plan(line, choice);
+        let is_maelstrom = plan.settings.0.workload.protocol == Protocol::Maelstrom;
         // Maelstrom's nodes send only lines.
         for trigger in plan.faults.iter_mut().filter_map(|timed| timed.trigger.as_mut()).filter(|_| is_maelstrom) {
             if let Moment::Sent { kind } = &mut trigger.moment {
@@ -57,7 +60,9 @@ pub fn add_to(program: sim::command_line::Program) -> sim::command_line::Program
         |files| {
             let file = files.get(Server::NAME).ok_or("--subject: cluster needs --cluster FILE")?;
             let scenario = scenario(file)?;
-            let note = note_on(&scenario.plan(0).settings.0);
+            // One workload with client machines is enough.
+            let settings = (0..64).map(|seed| scenario.plan(seed).settings.0).max_by_key(|one| one.workload.machines);
+            let note = settings.as_deref().map(note_on).unwrap_or_default();
             Ok([scenario].into_iter().collect::<sim::command_line::Scenarios<Server>>().with_note(note))
         },
     );

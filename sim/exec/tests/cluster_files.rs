@@ -317,3 +317,25 @@ fn the_keys_for_dense_runs_are_checked() {
         (at_top("leader = 'no-such-program'"), "leader: "),
     ]);
 }
+
+#[test]
+fn mistakes_in_a_suite_are_named() {
+    let choosing = |lines: &str| replaced("1000", "{size}") + "[choices]\n" + lines;
+    let second =
+        |lines: &str| replaced("[workload]", "[[workload]]\nname = 'a'") + "[[workload]]\nprotocol = 'redis'\n" + lines;
+    assert_refused(&[
+        (choosing("size = []"), "choices.size: it needs 1 to 64 alternatives"),
+        (choosing("size = [1, '{port}']"), "command: there is no placeholder {port}"),
+        (choosing("size = [1, '{size}']"), "choices.size: an alternative cannot contain the choice {size}"),
+        (choosing("size = [1]\nother = [1, 2]"), "choices.other: no command, variable or file has the placeholder"),
+        (choosing("size = [1]\nid = [1]"), "choices: the placeholder {id} is taken"),
+        (choosing("size-2 = [1]"), "choices: the name \"size-2\" may have only letters and _"),
+        (replaced("sleep", "{tool}") + "[choices]\ntool = ['sleep', 'absent']", "command: absent is not in PATH"),
+        (second("port = 1"), "workload.name: in a file with several workloads, each needs a name"),
+        (second("port = 1\nname = 'A'"), "workload.name: \"A\" is taken"),
+        (second("name = 'b'"), "workload.port: this protocol needs it (in the workload b)"),
+        (in_workload("[[check]]\ncommand = 'true'\nworkloads = ['b']"), "check.workloads: no workload has the name"),
+        (in_workload("delete = 'DEL k'"), "workload.delete: it lacks {key}"),
+        (in_workload("delete = 'DEL {key}'\npromises = ['eventual']"), "workload.operations: delete needs a linear"),
+    ]);
+}

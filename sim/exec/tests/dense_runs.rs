@@ -74,6 +74,22 @@ fn dense_plans_are_valid_and_keep_to_their_file() {
 }
 
 #[test]
+fn with_the_default_classes_many_runs_have_few_kinds_of_faults() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    let (scenario, mut focused, mut only_kills) = (deployed("plain", 3, "", "runs = 'dense'"), 0, 0);
+    for plan in (0..300).map(|seed| scenario.plan(seed)) {
+        let variant = |timed: &TimedFault| format!("{:?}", timed.fault).split([' ', '(']).next().map(str::to_owned);
+        let mut kinds: BTreeSet<String> = plan.faults.iter().filter_map(variant).collect();
+        kinds.retain(|kind| !["Burst", "AtCall", "Step", "HoldThreads", "ReorderingPause"].contains(&kind.as_str()));
+        focused += u32::from(kinds.len() <= 2);
+        only_kills += u32::from(kinds.iter().eq(["ProcessCrash"]));
+    }
+    assert!((220..285).contains(&focused) && only_kills >= 8, "{focused}, {only_kills}");
+}
+
+#[test]
 fn clients_are_busy_in_bursts() {
     if !sim_exec::is_available() {
         return;
@@ -219,7 +235,9 @@ fn bursts_grow_with_the_number_of_requests() {
         return;
     }
     let bursts_ns = |line: &str| {
-        let scenario = deployed("plain", 3, "", &format!("runs = 'dense'\n{line}"));
+        // With a planned fault, no wait is skipped, so bursts last as long as they say.
+        let planned = "planned = [{ class = 'pause', at = '1ms', for = '1ms' }]";
+        let scenario = deployed("plain", 3, "", &format!("runs = 'dense'\n{planned}\n{line}"));
         let faults = (0..20).flat_map(|seed| scenario.plan(seed).faults);
         faults.filter(|timed| matches!(timed.fault, Fault::Burst { .. })).map(|timed| timed.fault.lasts_ns()).sum()
     };

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::Fault;
 use super::groups::has_none;
 use crate::base::HostSet;
-use crate::schedule::{Effect, Injection, MomentTrigger};
+use crate::schedule::{Effect, Injection, Milestone, MomentTrigger};
 
 /// A fault with hosts, a role, an effect and a length. [`Fault::on_role`] and shrinking make one.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -55,6 +55,13 @@ impl StepFault {
 }
 
 impl Fault {
+    /// Nothing breaks. If real servers reach the milestone `at` within `for_ns`, the plan skips the rest of that time:
+    /// later faults and bursts, and the ends of those in force, come earlier. It replaces any earlier fast-forward.
+    #[must_use]
+    pub fn fast_forward(at: Milestone, for_ns: u64) -> Self {
+        Self::Step(StepFault::new(Injection::new(HostSet::NONE, Effect::FastForward { at }, for_ns), None))
+    }
+
     /// The same kill or pause of real servers, for one process of each machine, or with `None` for all of them. `role`
     /// is an index into the [roles](crate::subject::Deployment::roles) of the cluster. Other faults stay as they are.
     ///

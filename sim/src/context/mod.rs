@@ -24,6 +24,7 @@ pub use self::fault_points::{buggify, knob};
 pub(crate) use self::orders::{LinkSetting, Order};
 pub(crate) use self::processes::{ProcessFaults, Signal, TaskHold};
 pub(crate) use self::remarks::{Remark, RemarkKind};
+use crate::schedule::Milestone;
 
 /// A `World` holds these, and must stay `UnwindSafe`.
 type RunValue = Arc<AssertUnwindSafe<Box<dyn Any + Send + Sync>>>;
@@ -39,14 +40,14 @@ pub(crate) struct RunContext {
     orders: VecDeque<Order>,
     /// What scripts have set for links, the oldest first. Unlike an order, it counts for the messages of the same step.
     pub(crate) link_settings: Vec<LinkSetting>,
-    /// The values that a test has made for this run, each with the address of its `PerRun`.
+    /// The values that a test has made for this run, each with the address of its `PerRun`. Those that machines share
+    /// have 0.
     pub(crate) values: Vec<(usize, RunValue)>,
     /// What the current event has to add to a timeline. `None` unless the run is recorded.
     remarks: Option<Vec<Remark>>,
     pub(crate) stall: Stall,
-    /// The requests that real servers have got.
-    #[cfg(feature = "os")]
-    pub(crate) demand: u64,
+    /// What machines are to report, with the number of the entry that waits for it. `None` once they have.
+    pub(crate) milestone: Option<(usize, Milestone)>,
 }
 
 /// What the tasks of a stalled run wait for. Empty unless the run is recorded.

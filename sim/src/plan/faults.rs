@@ -4,4 +4,4 @@
 //! classes, such as the loss of messages, have no `Fault`: they are properties of the network, the disks or the clocks.
 
 pub use crate::compat::{Fault, GroupFault, StepFault, TimedFault, Trigger};
-pub use crate::schedule::{Aim, Calls, FaultClass, FaultCounts, Moment, Shape, WriteError};
+pub use crate::schedule::{Aim, Calls, FaultClass, FaultCounts, Milestone, Moment, Shape, WriteError};

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::Moment;
+use super::{Milestone, Moment};
 use crate::base::{HostSet, MAX_HOSTS, MAX_NODES, NodeId, sort_by_key};
 
 /// What an [`Injection`](super::Injection) does to its hosts. The variants of the public `Fault` explain the details.
@@ -135,12 +135,20 @@ pub(crate) enum Effect {
     },
     /// The memory and the disk of each node must level off in this run.
     MeasureGrowth,
+    /// The plan skips the rest of its length when the cluster reaches the milestone.
+    FastForward {
+        at: Milestone,
+    },
 }
 
 impl Effect {
     /// False if nothing breaks.
     pub(crate) fn is_fault(&self) -> bool {
-        !matches!(self, Self::Reseed { .. } | Self::MeasureGrowth)
+        !matches!(self, Self::Reseed { .. } | Self::MeasureGrowth | Self::FastForward { .. })
+    }
+
+    pub(crate) fn is_fast_forward(&self) -> bool {
+        matches!(self, Self::FastForward { .. })
     }
 
     /// False if it is about the whole cluster, or has its own list of links.
@@ -170,17 +178,18 @@ impl Effect {
 
     /// False if it has no end in time, so that its length means nothing.
     pub(crate) fn has_length(&self) -> bool {
-        self.is_fault()
-            && !matches!(
-                self,
-                Self::StepClock { .. }
-                    | Self::FaultPoints { .. }
-                    | Self::HoldTasks { .. }
-                    | Self::DelayFiles { .. }
-                    | Self::FailAppend { .. }
-                    | Self::ResetConnections
-                    | Self::Wipe { .. }
-            )
+        !matches!(
+            self,
+            Self::Reseed { .. }
+                | Self::MeasureGrowth
+                | Self::StepClock { .. }
+                | Self::FaultPoints { .. }
+                | Self::HoldTasks { .. }
+                | Self::DelayFiles { .. }
+                | Self::FailAppend { .. }
+                | Self::ResetConnections
+                | Self::Wipe { .. }
+        )
     }
 }
 

@@ -44,7 +44,7 @@ pub(crate) use self::recovery::{OutsideState, RecoveryPhase, is_timely};
 pub(crate) use self::step::{Action, Burst, Entry, Step};
 pub(crate) use self::surroundings::Background;
 pub use self::surroundings::{Clients, DiskPlan, Network};
-pub use self::triggers::{Aim, Calls, Moment};
+pub use self::triggers::{Aim, Calls, Milestone, Moment};
 pub(crate) use self::triggers::{CallTrigger, MOST_KINDS, MomentTrigger};
 pub(crate) use self::words::{ProcessRole, Wording, clocks_in_words};
 

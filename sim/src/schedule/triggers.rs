@@ -109,3 +109,21 @@ pub enum Calls {
     /// Those that empty, shorten or remove a file. Its old contents are then gone, and the new ones are not yet there.
     Cuts,
 }
+
+/// What ends a [fast-forward](crate::faults::Fault::fast_forward) of real servers. Only what happens after its
+/// beginning counts.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum Milestone {
+    /// The call for which a [`Fault::AtCall`](crate::faults::Fault::AtCall) waits.
+    Call,
+    /// A server begins a sync. In a cluster without a leader, that is mostly the start of an election.
+    Sync,
+    /// A new write is acknowledged.
+    Write,
+    /// Half of the servers have renamed, shortened or removed a file.
+    Compaction,
+    /// A new write is acknowledged, and each server that must serve requests has served a new one.
+    Recovery,
+}

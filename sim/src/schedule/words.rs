@@ -1,8 +1,8 @@
 //! Describes faults, their triggers and the surroundings of a run in words, for timelines and explanations.
 
 use super::{
-    Aim, Burst, CallTrigger, Calls, Clients, DiskPlan, Effect, Entry, Injection, Moment, MomentTrigger, Network,
-    WriteError, class_of,
+    Aim, Burst, CallTrigger, Calls, Clients, DiskPlan, Effect, Entry, Injection, Milestone, Moment, MomentTrigger,
+    Network, WriteError, class_of,
 };
 use crate::base::{HostSet, NodeId, in_ms};
 
@@ -134,6 +134,7 @@ impl Injection {
             }
             Effect::FreezeClock => [format!("clocks of {hosts} stopped"), lasting],
             Effect::Reseed { .. } => ["other random numbers from here on".to_owned(), String::new()],
+            Effect::FastForward { at } => [format!("a wait that ends early after {}", at.in_words()), lasting],
             Effect::MeasureGrowth => ["memory and disks must level off".to_owned(), String::new()],
         }
     }
@@ -170,6 +171,18 @@ impl Entry {
             }
         };
         format!("at {at_ms} ms  {words}")
+    }
+}
+
+impl Milestone {
+    pub(crate) fn in_words(self) -> &'static str {
+        match self {
+            Self::Call => "the awaited call",
+            Self::Sync => "a sync",
+            Self::Write => "an acknowledged write",
+            Self::Compaction => "a compaction",
+            Self::Recovery => "a recovery",
+        }
     }
 }
 

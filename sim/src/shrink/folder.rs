@@ -15,7 +15,7 @@ use crate::report::nearby::Search;
 use crate::report::notes::notes_on;
 use crate::report::page::{SMALL_PAGE_BYTES, Title, excerpt_page, run_page};
 use crate::report::story::Story;
-use crate::run::{AnyScenario, AnyWorld, RunReport};
+use crate::run::{AnyWorld, RunReport};
 use crate::schedule::{Otherwise, PlanError};
 use crate::subject::{AnyAdapter, AnySettings, Subject};
 use crate::tape::{AnyTape, Tape, Variations};
@@ -110,16 +110,17 @@ pub(crate) struct Original<'a> {
     pub(crate) is_changed: bool,
     /// The command that repeats it.
     pub(crate) replay: &'a str,
-    /// The run as a page, from [`page_of_seed`].
+    /// The run as a page, from [`original_page`].
     pub(crate) page: Option<String>,
 }
 
 /// The run of `seed` as a page. `None` if it has too many events. `replay` is the command that repeats it.
-pub(crate) fn page_of_seed(scenario: &AnyScenario, seed: u64, replay: &str) -> Option<String> {
+#[cfg(feature = "command-line")]
+pub(crate) fn page_of_seed(scenario: &crate::run::AnyScenario, seed: u64, replay: &str) -> Option<String> {
     original_page(scenario.record(seed).ok()?, &scenario.label(), replay)
 }
 
-/// Like [`page_of_seed`], for any recorded run.
+/// The same for any recorded run.
 pub(crate) fn original_page((world, report): (AnyWorld, RunReport), scenario: &str, replay: &str) -> Option<String> {
     let title = title_of(&world, scenario, report.seed);
     let title = Title { title: &title, replay, note: "before shrinking", ..Title::default() };

@@ -31,7 +31,11 @@ pub(super) fn shrink(tries: &mut Tries<'_>, failing: FailingRun) -> FailingRun {
     let failing = match failing.code.is_some_and(|code| code.is_failure_to_recover() || code == Code::NoBackoff) {
         _ if !failing.schedule.subject().platform.shrinks_steps => {
             let failing = rounds::shrink(tries, failing);
-            plans::shrink(tries, failing)
+            // Such a plan fits itself to other timing, as a regression test needs. So it keeps its load and its waits.
+            match failing.schedule.has(Effect::is_fast_forward) {
+                true => plans::remove_background(tries, failing),
+                false => plans::shrink(tries, failing),
+            }
         }
         true => plans::shrink(tries, failing),
         false => shrink_steps(tries, failing),

@@ -48,11 +48,17 @@ fn fix_times(tries: &mut Tries<'_>, failing: FailingRun) -> FailingRun {
     try_change(tries, failing, &|schedule| schedule.steps.clone_from(&recorded.steps))
 }
 
-/// Removes the faults that last for the whole run, and clients. Simplifies the settings.
-fn simplify(tries: &mut Tries<'_>, mut failing: FailingRun) -> FailingRun {
+/// Removes the faults that last for the whole run.
+pub(super) fn remove_background(tries: &mut Tries<'_>, mut failing: FailingRun) -> FailingRun {
     for background in Background::FAULTS {
         failing = try_change(tries, failing, &|schedule| schedule.remove(background));
     }
+    failing
+}
+
+/// Removes those faults, and clients. Simplifies the settings.
+fn simplify(tries: &mut Tries<'_>, mut failing: FailingRun) -> FailingRun {
+    failing = remove_background(tries, failing);
     failing = remove_small_knobs(tries, failing);
     for most in [1, 2] {
         failing = try_change(tries, failing, &|schedule| keep_clients(schedule, most));

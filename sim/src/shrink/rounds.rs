@@ -9,7 +9,7 @@
 
 use super::tries::{Candidate, FailingRun, Tries};
 use crate::base::{Choices, FailureKind, sort_by_key};
-use crate::schedule::{Action, Burst, CallTrigger, Calls, Schedule, Step};
+use crate::schedule::{Action, Burst, CallTrigger, Calls, Effect, Schedule, Step};
 use crate::subject::AnySchedule;
 
 const MS: u64 = 1_000_000;
@@ -22,12 +22,18 @@ const FEW: u64 = 2;
 const LONGER: u64 = 3;
 /// A try with load alone is eight times as long as the bursts that it replaces. So it counts as eight tries of an effort.
 const MORE_LOAD: u64 = 8;
+/// So many seeds are tried without a fault, or with simpler settings.
+const SEEDS_OF_A_CHANGE: u64 = 3;
 
 pub(super) fn shrink(tries: &mut Tries<'_>, mut failing: FailingRun) -> FailingRun {
     failing = end_at_failure(tries, failing);
     for effort in EFFORTS {
         while let Some(shorter) = try_few_rounds(tries, &failing, effort).or_else(|| remove_rounds(tries, &failing)) {
             failing = end_at_failure(tries, shorter);
+        }
+        if cfg!(feature = "os") && failing.schedule.settings.deployment.is_some() {
+            failing = remove_single_faults(tries, failing);
+            failing = simplify_settings(tries, failing);
         }
         if failing.schedule.fault_count() <= FEW {
             break;
@@ -42,18 +48,72 @@ pub(super) fn shrink(tries: &mut Tries<'_>, mut failing: FailingRun) -> FailingR
 
 /// The time of the plan at which the run has gone wrong. A history is checked only later.
 fn failure_ns(failing: &FailingRun) -> u64 {
-    ((failing.failure.virtual_ms + 1) * MS).saturating_sub(failing.recording.origin_ns).max(1)
+    let at_ns = (failing.failure.virtual_ms + 1) * MS;
+    let skipped_ns = failing.recording.skips.iter().rfind(|skip| skip.0 < at_ns).map_or(0, |skip| skip.1);
+    (at_ns + skipped_ns).saturating_sub(failing.recording.origin_ns).max(1)
 }
 
 /// Leaves out what comes after the failure. That changes nothing before it.
 fn end_at_failure(tries: &mut Tries<'_>, failing: FailingRun) -> FailingRun {
-    let duration_ns = failure_ns(&failing);
-    if failing.failure.kind == FailureKind::Liveness || duration_ns >= failing.schedule.duration_ns {
+    let mut duration_ns = failure_ns(&failing);
+    // With other timing, the failure may come after any of the waits of its round.
+    if failing.schedule.has(Effect::is_fast_forward) {
+        duration_ns = borders(&failing.schedule).into_iter().find(|at_ns| *at_ns >= duration_ns).unwrap_or(duration_ns);
+    }
+    if failing.failure.kind == FailureKind::Liveness || failure_ns(&failing) >= failing.schedule.duration_ns {
         return failing;
     }
     let mut schedule = Schedule { duration_ns, recovery: None, ..failing.schedule.clone() };
     schedule.retain_times(&|at_ns| at_ns < duration_ns);
     tries.first(vec![Candidate::new(schedule, failing.decisions.clone())]).unwrap_or(failing)
+}
+
+/// Tries `schedule` with the seed that there is, and then with a few others.
+fn try_with_seeds(tries: &mut Tries<'_>, failing: &FailingRun, mut schedule: AnySchedule) -> Option<FailingRun> {
+    // With other timing, the failure may need the rest of its round.
+    schedule.duration_ns = end_of_faults(&schedule, schedule.duration_ns);
+    let (seeds, same) = (Choices::new(tries.seed()), Candidate::new(schedule, failing.decisions.clone()));
+    let mut candidates = vec![same.clone()];
+    for number in 1..SEEDS_OF_A_CHANGE {
+        candidates.push(same.clone().with_seed(seeds.rerolled(tries.made() + number).seed()));
+    }
+    tries.first(candidates).map(|failing| end_at_failure(tries, failing))
+}
+
+/// Removes single rounds from the last to the first, and then single faults of the rounds whose load is needed. Only
+/// for plans that skip ahead: the others have a later pass.
+fn remove_single_faults(tries: &mut Tries<'_>, mut failing: FailingRun) -> FailingRun {
+    if !failing.schedule.has(Effect::is_fast_forward) {
+        return failing;
+    }
+    for round in (0..borders(&failing.schedule).len() - 1).rev() {
+        let borders = borders(&failing.schedule);
+        if let Some(&[from_ns, until_ns]) = borders.get(round..round + 2).filter(|_| borders.len() > 2) {
+            failing = try_with_seeds(tries, &failing, without(&failing.schedule, from_ns, until_ns)).unwrap_or(failing);
+        }
+    }
+    for place in (0..failing.schedule.fault_count()).rev() {
+        let (mut schedule, mut places) = (failing.schedule.clone(), 0..);
+        schedule.steps.retain_mut(|step| {
+            step.retain_faults(&mut |fault| !fault.effect.is_fault() || places.next() != Some(place))
+        });
+        if place < failing.schedule.fault_count() {
+            failing = try_with_seeds(tries, &failing, schedule).unwrap_or(failing);
+        }
+    }
+    failing
+}
+
+/// Takes back what the seed has chosen for a deployment, as far as the failure allows.
+fn simplify_settings(tries: &mut Tries<'_>, mut failing: FailingRun) -> FailingRun {
+    let mut place = 0;
+    while let Some(settings) = failing.schedule.settings.simpler().into_iter().nth(place) {
+        match try_with_seeds(tries, &failing, Schedule { settings, ..failing.schedule.clone() }) {
+            Some(simpler) => failing = simpler,
+            None => place += 1,
+        }
+    }
+    failing
 }
 
 /// Finds the first round after which no fault is needed. The run stays the same up to there, so its race is kept.

@@ -121,6 +121,10 @@ pub struct Deployment {
     pub file: Option<String>,
     /// Some of the subject's features, each with the warning for a campaign in which no run has it.
     pub expected: &'static [(&'static str, &'static str)],
+    /// What the seed has chosen among the alternatives of that file, in words. Each failure ends with it.
+    pub choices: Vec<String>,
+    /// All that any seed can have among its `choices`. A campaign counts the runs with each.
+    pub alternatives: Vec<String>,
 }
 
 /// What a [`Machine`] is told.

@@ -1,9 +1,12 @@
 //! What the machines of `sim-exec` tell a campaign, and each other.
 
 use std::cell::RefCell;
+use std::panic::AssertUnwindSafe;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use crate::context::{Named, RunContext};
+use crate::schedule::Milestone;
 
 // The parts of a campaign's time, as `--json` and checkpoints name them.
 pub(crate) const SET_UP: &str = "set_up";
@@ -35,13 +38,22 @@ pub fn note_goal(is_met: bool, name: &str) {
     super::sometimes_named(is_met && !was_met, &name);
 }
 
-/// Counts a request to the servers.
-pub fn add_demand() {
-    RunContext::with(|context| context.demand += 1);
+/// Calls `action` with the value of this type that all machines of the current run share.
+pub fn with_shared<T: Default + Send + 'static, R>(action: impl FnOnce(&mut T) -> R) -> R {
+    let shared = RunContext::with(|context| {
+        let known = context.values.iter().position(|(_, value)| value.0.is::<Mutex<T>>());
+        if known.is_none() {
+            context.values.push((0, Arc::new(AssertUnwindSafe(Box::new(Mutex::<T>::default())))));
+        }
+        Arc::clone(&context.values[known.unwrap_or(context.values.len() - 1)].1)
+    });
+    let value: &Mutex<T> = shared.0.downcast_ref().expect("it was found by its type");
+    action(&mut value.lock().unwrap_or_else(PoisonError::into_inner))
 }
 
-/// The requests that all machines of this run have [counted](add_demand).
-#[must_use]
-pub fn demand() -> u64 {
-    RunContext::with(|context| context.demand)
+/// If the plan waits for a milestone, calls `is_reached` with a number for that wait, and with the milestone.
+pub fn check_milestone(is_reached: impl FnOnce(usize, Milestone) -> bool) {
+    if RunContext::with(|context| context.milestone).is_some_and(|(wait, milestone)| is_reached(wait, milestone)) {
+        RunContext::with(|context| context.milestone = None);
+    }
 }

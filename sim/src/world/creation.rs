@@ -57,6 +57,7 @@ impl<O: Observer> Simulator<O> {
             causes_of_exits: Vec::new(),
             ambushes: Ambushes::default(),
             awaited_call: None,
+            fast_forward: Default::default(),
             damage_budget: DamageBudget::default(),
             write_ns: schedule.disk.write_ns,
             slowed_by_ns: 0,

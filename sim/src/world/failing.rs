@@ -34,8 +34,13 @@ impl<O: Observer> Simulator<O> {
     /// Ends the run with `finding`, which shows in `event`. It replaces any earlier failure.
     #[cold]
     pub(super) fn fail_at(&mut self, finding: Finding, event: u64, at_ns: u64) {
-        let remark = self.cluster.schedule.settings.deployment.as_ref().map_or("", |deployment| deployment.remark);
-        let failure = Failure::of(&finding, remark, event, at_ns);
+        let deployment = self.cluster.schedule.settings.deployment.as_deref();
+        let mut failure = Failure::of(&finding, deployment.map_or("", |deployment| deployment.remark), event, at_ns);
+        if let Some(choices) =
+            deployment.map(|deployment| deployment.choices.join("; ")).filter(|text| !text.is_empty())
+        {
+            failure.detail = format!("{}\nthe run has {choices}", failure.detail.trim_end());
+        }
         self.trace.note_finding(&failure.signature, &finding);
         self.failure = Some(Box::new(Failed { finding: Some(finding), failure }));
     }

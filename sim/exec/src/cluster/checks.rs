@@ -66,8 +66,8 @@ fn check_command(key: &str, command: &str) -> Result<(), String> {
     placeholders(key, command, &[&Machine::NAMES, own].concat(), &[])
 }
 
-/// Checks the names of hosts or of roles.
-fn check_names<'a>(key: &str, names: impl Iterator<Item = &'a String>) -> Result<(), String> {
+/// Checks the names of hosts, roles, workloads or operations.
+pub(super) fn check_names<'a>(key: &str, names: impl Iterator<Item = &'a String>) -> Result<(), String> {
     let mut known = vec!["localhost".to_owned()];
     for name in names {
         let is_plain = name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte));
@@ -85,13 +85,14 @@ fn check_names<'a>(key: &str, names: impl Iterator<Item = &'a String>) -> Result
 impl Description {
     pub(crate) fn check(&self) -> Result<(), String> {
         within("nodes", self.nodes, 1..=MOST_SERVERS)?;
-        within("cpus", self.cpus, 1..=64)?;
         self.storm_after.map_or(Ok(()), |count| within("storm_after", count, 100..=1_000_000_000))?;
         super::goals::check(&self.goal)?;
+        within("cpus", self.cpus(), 1..=64)?;
         time_within("timeout", self.timeout, 10 * MS..=60_000 * MS)?;
         for (key, time) in [("ready_within", self.ready_within), ("longest_computation", self.longest_computation)] {
             time.map_or(Ok(()), |time| time_within(key, time, 10 * MS..=HOUR))?;
         }
+        self.check_choices()?;
         self.commands().iter().try_for_each(|(key, command)| check_command(key, command))?;
         self.check_top()?;
         for role in self.roles() {
@@ -102,6 +103,7 @@ impl Description {
         }
         self.workload.check()?;
         check_ids("workload.nodes", self.workload.nodes.as_ref(), self.nodes)?;
+        check_names("operation.name", self.operation.iter().filter_map(|operation| operation.name.as_ref()))?;
         for operation in &self.operation {
             check_ids("operation.nodes", operation.nodes.as_ref(), self.nodes)?;
             for (key, time) in [("operation.every", operation.every), ("operation.within", operation.within)] {
@@ -157,18 +159,25 @@ impl Description {
     /// `prefix` is the beginning of the keys of `role`.
     fn check_role(&self, prefix: &str, role: &Role) -> Result<(), String> {
         check_ids(&format!("{prefix}nodes"), role.nodes.as_ref(), self.nodes)?;
-        role.extra.values().try_for_each(|arguments| check_command(&format!("{prefix}extra"), arguments))?;
-        role.bootstrap.iter().try_for_each(|arguments| check_command(&format!("{prefix}bootstrap"), arguments))?;
+        let extra = role.extra.values().map(|arguments| ("extra", arguments));
+        for (key, arguments) in extra.chain(role.bootstrap.iter().map(|arguments| ("bootstrap", arguments))) {
+            // A choice may leave no arguments.
+            let mut forms =
+                self.forms_of(arguments).into_iter().filter(|form| form == arguments || !form.trim().is_empty());
+            forms.try_for_each(|form| check_command(&format!("{prefix}{key}"), &form))?;
+        }
         if let Some(id) = role.extra.keys().find(|id| !(1..=self.nodes).any(|node| node.to_string() == **id)) {
             return Err(format!("{prefix}extra: {id:?} is not the id of a node; they are 1 to {}", self.nodes));
         }
         let peer = role.peer.as_ref().unwrap_or(&self.peer);
         placeholders(&format!("{prefix}peer"), peer, &Machine::NAMES[..6], &[])?;
         for (name, value) in &role.env {
-            if name.is_empty() || name.contains(['=', '\0']) || value.contains('\0') {
-                return Err(format!("{prefix}env: {name:?} cannot be set"));
+            for value in self.forms_of(value) {
+                if name.is_empty() || name.contains(['=', '\0']) || value.contains('\0') {
+                    return Err(format!("{prefix}env: {name:?} cannot be set"));
+                }
+                placeholders(&format!("{prefix}env.{name}"), &value, &Machine::NAMES, &[])?;
             }
-            placeholders(&format!("{prefix}env.{name}"), value, &Machine::NAMES, &[])?;
         }
         if role.stop_signal().is_none_or(|signal| [libc::SIGSTOP, libc::SIGTSTP].contains(&(signal as i32))) {
             let name = role.stop_signal.as_deref().unwrap_or_default();
@@ -189,7 +198,7 @@ impl Description {
             text.contains("{address}")
                 || peer.contains("{address}") && (text.contains("{peers}") || text.contains("{others}"))
         };
-        match files.iter().find(|(_, text)| self.moves && has_address(text)) {
+        match files.iter().find(|(_, text)| self.moves && self.forms_of(text).iter().any(|text| has_address(text))) {
             Some((path, _)) => {
                 Err(format!("{key}: {path:?} would keep an old address when a machine moves; use {{name}}"))
             }
@@ -223,6 +232,7 @@ impl Workload {
             ("get", self.get.is_some(), has_templates, false),
             ("put", self.put.is_some(), has_templates, false),
             ("cas", self.cas.is_some(), has_templates, false),
+            ("delete", self.delete.is_some(), has_templates, false),
             ("refusals", !self.refusals.is_empty(), has_templates, false),
             ("value_at", self.value_at.is_some(), is_http, false),
             ("swapped_at", self.swapped_at.is_some(), is_http, false),
@@ -266,6 +276,12 @@ impl Workload {
             {
                 "operations: cas needs a linearizable register"
             }
+            "register" if self.calls().is_some() && self.operations().contains(&Operation::Delete) => {
+                "operations: delete needs a linearizable register"
+            }
+            "register" if self.protocol == Protocol::Maelstrom && self.operations().contains(&Operation::Delete) => {
+                "operations: Maelstrom's lin-kv has no delete"
+            }
             "register" => return Ok(()),
             _ if self.protocol != Protocol::Program => "kind: only a register can do without protocol = \"program\"",
             _ if self.operations.is_some() => "operations: only a register has them",
@@ -281,6 +297,7 @@ impl Workload {
     fn check_template(&self, operation: Operation) -> Result<(), String> {
         let (key, names) = match operation {
             Operation::Get => ("workload.get", &["key"][..]),
+            Operation::Delete => ("workload.delete", &["key"][..]),
             Operation::Put => ("workload.put", &["key", "value"][..]),
             Operation::Cas => ("workload.cas", &["key", "value", "expected"][..]),
         };

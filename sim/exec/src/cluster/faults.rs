@@ -11,7 +11,7 @@ use sim::{Choice, FaultClass, Nemesis, NodeId};
 
 use super::checks::{HOUR, check_ids, time_within, within};
 use super::rounds::{self, Runs};
-use super::{Cluster, Description, Protocol, Span, Start};
+use super::{Cluster, Description, Protocol, Span, Start, focus};
 
 /// The largest time of a plan.
 const LONGEST_STEP_NS: u64 = 1_000_000_000_000_000;
@@ -85,12 +85,12 @@ pub(crate) struct Faults {
     /// The time before the first fault.
     warm_up: Option<Span>,
     /// The time from then until the faults end.
-    duration: Option<Span>,
+    pub(super) duration: Option<Span>,
     /// The bound of the checker `liveness`.
     recovery: Option<Span>,
     /// Faults that every run has.
     #[serde(default)]
-    planned: Vec<Planned>,
+    pub(super) planned: Vec<Planned>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -296,7 +296,11 @@ impl Cluster {
         let own = &mut Choices::new(choice.clone().below(u64::MAX)).plan();
         let is_dense = faults.runs().is_dense(own);
         let (settings, machines) = (self.draw_start(choice), self.0.machines());
-        let (classes, clients) = (self.0.fault_classes(), u64::from(workload.clients()));
+        let (mut classes, clients) = (self.0.fault_classes(), u64::from(workload.clients()));
+        let is_upgrade = |class: &FaultClass| *class == FaultClass::RollingUpgrade && self.0.has_upgrade();
+        if let Some(few) = (is_dense && classes.len() > FEW_CLASSES).then(|| focus::draw(&classes, own)).flatten() {
+            classes.retain(|class| few.contains(class) || is_upgrade(class));
+        }
         let usual = if is_dense && settings.0.start != Start::First {
             rounds::DURATION_IN_TIMEOUTS
         } else {
@@ -304,9 +308,7 @@ impl Cluster {
         };
         let length = faults.duration.map_or(usual, |time| time.0.div_ceil(*timeout_ns));
         // With a few classes, swarm testing would leave many runs without any fault. An upgrade is always a target.
-        let is_target = |class: &FaultClass| {
-            classes.len() <= FEW_CLASSES || *class == FaultClass::RollingUpgrade && self.0.has_upgrade()
-        };
+        let is_target = |class: &FaultClass| classes.len() <= FEW_CLASSES || is_upgrade(class);
         let about = classes.iter().copied().filter(is_target).collect();
         let nemesis = Nemesis {
             about,
@@ -339,7 +341,7 @@ impl Cluster {
             }
         }
         if is_dense {
-            rounds::make_dense(&mut plan, warm_up_ns, faults.duration.is_some(), own);
+            rounds::make_dense(&mut plan, warm_up_ns, own);
         }
 
         let drawn = choice.below(self.0.nodes.into());

@@ -62,6 +62,10 @@ fn search(table: &DeTable<'_>, name: &str, text: &str, found: &mut Vec<Misplaced
                 advice: format!("{key} is {here}, but has its meaning only {place}{otherwise}"),
             });
         }
+        // A choice may have any name. One that is misplaced is refused, since nothing uses it.
+        if name.is_empty() && key == "choices" {
+            continue;
+        }
         let inner = if name.is_empty() { key.to_owned() } else { format!("{name}.{key}") };
         let values = match value.get_ref() {
             DeValue::Array(values) => values.as_ref(),

@@ -2,7 +2,10 @@
 
 mod checkout;
 mod checks;
+mod choices;
+mod dense_settings;
 mod faults;
+mod focus;
 mod goals;
 mod misplaced;
 mod origin;
@@ -11,12 +14,12 @@ mod programs;
 mod roles;
 mod rounds;
 mod start;
+mod suite;
 mod template;
 mod workload;
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -28,18 +31,18 @@ pub(crate) use self::faults::Faults;
 pub(crate) use self::goals::Goal;
 pub(crate) use self::roles::Role;
 pub(crate) use self::start::{FIRST_START_ONE_IN, FirstStarts, Start};
-pub(crate) use self::template::{Machine, fill, split};
+pub(crate) use self::suite::Suite;
+pub(crate) use self::template::{Machine, fill, short_command, split};
 pub(crate) use self::workload::{Operation, Protocol, ServedBy, Workload};
 
+use self::choices::{Alternative, Alternatives};
 use self::origin::Origin;
 use self::programs::Program;
 use self::start::Ready;
 use crate::kernel::Moved;
 
-/// A larger file is refused.
-const MOST_BYTES: u64 = 1 << 20;
 /// Grows when a release changes a default of cluster files. A tape keeps the defaults that it was made with.
-const MODEL: u32 = 2;
+const MODEL: u32 = 3;
 
 /// The settings of a run of real servers: the contents of a cluster file, and the hashes of the programs that it names.
 #[derive(Clone, Serialize, Deserialize)]
@@ -49,7 +52,7 @@ pub struct Cluster(pub(crate) Arc<Description>);
 /// Reports show this.
 impl fmt::Debug for Cluster {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let commands: Vec<String> = self.0.roles().into_iter().map(|role| role.command).collect();
+        let commands: Vec<String> = self.0.roles().iter().map(|role| self.0.with_choices(&role.command)).collect();
         f.write_str(&commands.join("; ").split_whitespace().collect::<Vec<_>>().join(" "))
     }
 }
@@ -103,8 +106,9 @@ pub(crate) struct Description {
     pub(crate) files: BTreeMap<String, String>,
     #[serde(default)]
     pub(crate) share: Vec<String>,
-    #[serde(default = "default_cpus")]
-    pub(crate) cpus: u8,
+    /// By default, two or what the seed of a dense run chooses.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    cpus: Option<u8>,
     #[serde(default)]
     pub(crate) file_system: FileSystemKind,
     /// True if a machine has a new address after each power failure.
@@ -113,6 +117,8 @@ pub(crate) struct Description {
     /// True if a server that ends by itself is started again.
     #[serde(default)]
     pub(crate) may_exit: bool,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    choices: Alternatives,
     pub(crate) workload: Workload,
     #[serde(default)]
     pub(crate) operation: Vec<OwnOperation>,
@@ -137,9 +143,18 @@ pub(crate) struct Description {
     pub(crate) model: u32,
     #[serde(default)]
     pub(crate) start: Start,
+    /// The choices in which the seed has not taken the usual alternative.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    chosen: BTreeMap<String, Alternative>,
+    /// The waits of processes may end so much later than they are due.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) timer_slack: Option<Span>,
     /// Early tapes lack it.
     #[serde(default)]
     origin: Origin,
+    /// All that a seed can choose from the whole file, in words.
+    #[serde(skip)]
+    alternatives: Vec<String>,
     /// For a tape in another checkout. All paths above are those that processes see.
     #[serde(skip)]
     pub(crate) moved: Moved,
@@ -154,10 +169,6 @@ fn first_model() -> u32 {
 
 fn default_peer() -> String {
     "{address}".to_owned()
-}
-
-fn default_cpus() -> u8 {
-    2
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
@@ -181,6 +192,21 @@ pub(crate) struct OwnOperation {
     pub(crate) every: Option<Span>,
     /// It is killed after this time.
     pub(crate) within: Option<Span>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    name: Option<String>,
+    /// True if only half of the runs have it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    optional: bool,
+    /// The names of the workloads whose runs have it. By default, all.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    workloads: Option<Vec<String>>,
+}
+
+impl OwnOperation {
+    /// What reports call it.
+    pub(crate) fn title(&self) -> String {
+        self.name.clone().unwrap_or_else(|| short_command(&self.command))
+    }
 }
 
 /// A command that must succeed once the cluster has recovered.
@@ -190,9 +216,16 @@ pub(crate) struct OwnCheck {
     pub(crate) command: String,
     /// The ids of the servers that run it. By default, all.
     pub(crate) nodes: Option<Vec<u8>>,
+    /// The names of the workloads whose runs have it. By default, all.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    workloads: Option<Vec<String>>,
 }
 
 impl Description {
+    pub(crate) fn cpus(&self) -> u8 {
+        self.cpus.unwrap_or(2)
+    }
+
     /// True if `node` is a server, and among these `ids` if there are any.
     pub(crate) fn runs_on(&self, ids: Option<&Vec<u8>>, node: NodeId) -> bool {
         !self.is_client(node) && ids.is_none_or(|ids| ids.contains(&(node.0 + 1)))
@@ -229,25 +262,5 @@ impl Visitor<'_> for SpanVisitor {
 impl From<Span> for String {
     fn from(span: Span) -> Self {
         humantime::format_duration(Duration::from_nanos(span.0)).to_string()
-    }
-}
-
-impl Cluster {
-    /// Reads and checks a cluster file. An error is one line, without the name of the file.
-    pub(crate) fn read(path: &Path) -> Result<Self, String> {
-        let metadata = std::fs::metadata(path).map_err(|error| error.to_string())?;
-        if !metadata.is_file() || metadata.len() > MOST_BYTES {
-            return Err(format!("a cluster file is a regular file of at most {} MiB", MOST_BYTES >> 20));
-        }
-        let text = std::fs::read_to_string(path).map_err(|error| error.to_string())?;
-        let (mut description, warnings) = parse::parse(&text)?;
-        warnings.iter().for_each(|warning| eprintln!("warning: {}: {warning}", path.display()));
-        let file = std::fs::canonicalize(path).map_err(|error| error.to_string())?;
-        description.dir = file.parent().and_then(Path::to_str).ok_or("its path is not UTF-8")?.to_owned();
-        description.model = MODEL;
-        description.check()?;
-        description.find_programs()?;
-        description.origin = Origin::of(&file, &description);
-        Ok(Self(Arc::new(description)))
     }
 }

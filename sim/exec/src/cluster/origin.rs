@@ -81,12 +81,12 @@ fn fingerprint(path: &str) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::{Moved, Path};
-    use crate::Cluster;
+    use crate::cluster::Suite;
 
     #[test]
     fn another_library_and_another_processor_are_named() {
-        let cluster = Cluster::read(Path::new("../../examples/real-servers/redis.toml")).expect("Redis is in PATH");
-        let mut origin = cluster.0.origin.clone();
+        let suite = Suite::read(Path::new("../../examples/real-servers/redis.toml")).expect("Redis is in PATH");
+        let mut origin = suite.0[0].0.origin.clone();
         assert_eq!(origin.changes(&Moved::default()), [""; 0]);
         origin.libraries.iter_mut().find(|(path, _)| path.contains("libc.so")).expect("it needs libc").1.clear();
         origin.processor = Some("Z80".to_owned());

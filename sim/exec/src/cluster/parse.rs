@@ -19,11 +19,13 @@ const CHOICES: [&str; 9] = [
 ];
 
 /// The fields of [`Description`] that a tape has, and a file has not.
-pub(super) const DERIVED: [&str; 6] = ["dir", "origin", "programs", "path", "model", "start"];
+pub(super) const DERIVED: [&str; 8] = ["chosen", "timer_slack", "dir", "origin", "programs", "path", "model", "start"];
 
-/// Returns the description, and warnings. An error is one line. It begins with the number of the line or with the key,
-/// if there is one.
-pub(super) fn parse(text: &str) -> Result<(Description, Vec<String>), String> {
+const MOST_WORKLOADS: usize = 32;
+
+/// Returns a description for each workload, and warnings. An error is one line. It begins with the number of the line
+/// or with the key, if there is one.
+pub(super) fn parse(text: &str) -> Result<(Vec<Description>, Vec<String>), String> {
     let text = text.trim_start_matches('\u{feff}').replace("\r\n", "\n");
     let line_at = |offset: usize| text.bytes().take(offset).filter(|byte| *byte == b'\n').count() + 1;
     let line_of = |error: &Error| error.span().filter(|span| span.end > 0).map(|span| line_at(span.start));
@@ -41,8 +43,18 @@ pub(super) fn parse(text: &str) -> Result<(Description, Vec<String>), String> {
         lowercase_choices(key.get_ref(), value.get_mut());
     }
     let mut advice = misplaced.iter().map(|key| format!("line {}: {}", line_at(key.offset), key.advice));
-    match Description::deserialize(Deserializer::from(table)) {
-        Ok(description) => Ok((description, advice.collect())),
+    let mut tables = vec![table.clone()];
+    if let Some(workloads) = table.get_ref().get("workload").and_then(|value| value.get_ref().as_array()) {
+        if !(1..=MOST_WORKLOADS).contains(&workloads.len()) {
+            return Err(format!("workload: there are {}, and a file has 1 to {MOST_WORKLOADS}", workloads.len()));
+        }
+        tables.resize(workloads.len(), table.clone());
+        for (table, workload) in tables.iter_mut().zip(workloads) {
+            table.get_mut().get_mut("workload").into_iter().for_each(|value| value.clone_from(workload));
+        }
+    }
+    match tables.into_iter().map(|table| Description::deserialize(Deserializer::from(table))).collect() {
+        Ok(descriptions) => Ok((descriptions, advice.collect())),
         Err(error) => Err(describe(&error) + &advice.next().map_or(String::new(), |advice| format!(". In {advice}"))),
     }
 }

@@ -26,8 +26,17 @@ pub(super) struct Program {
 }
 
 impl Description {
-    /// All commands, each with its key.
-    pub(super) fn commands(&self) -> Vec<(String, &String)> {
+    /// All commands with all alternatives, each with its key.
+    pub(super) fn commands(&self) -> Vec<(String, String)> {
+        let mut all = Vec::new();
+        for (key, template) in self.command_templates() {
+            all.extend(self.forms_of(template).into_iter().map(|command| (key.clone(), command)));
+        }
+        all
+    }
+
+    /// The same as the file has them.
+    pub(super) fn command_templates(&self) -> Vec<(String, &String)> {
         let mut all = Vec::new();
         let mut add = |prefix: &str, key: &str, commands: &mut dyn Iterator<Item = _>| {
             all.extend(commands.map(|command| (format!("{prefix}{key}"), command)));
@@ -55,7 +64,7 @@ impl Description {
     pub(super) fn find_programs(&mut self) -> Result<(), String> {
         let mut programs = BTreeMap::new();
         for (key, command) in self.commands() {
-            for (place, word) in split(command)?.into_iter().enumerate() {
+            for (place, word) in split(&command)?.into_iter().enumerate() {
                 let path = match place {
                     0 => self.search(&word).and_then(runnable).map_err(|problem| format!("{key}: {problem}"))?,
                     _ if word.starts_with("{dir}/") && Path::new(&self.with_dir(&word)).is_file() => {

@@ -1,6 +1,5 @@
 //! How a run begins: from empty disks, or from those that the set-up has saved.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -68,10 +67,10 @@ impl Description {
 
 impl Cluster {
     pub(crate) fn with_start(&self, start: Start) -> Self {
-        Self(Arc::new(Description { start, ..Description::clone(&self.0) }))
+        self.changed(|cluster| cluster.start = start)
     }
 
-    /// The same settings without what the seed of a dense run chooses, so that all seeds share one set-up.
+    /// The same settings without what a seed chooses for its clients and operations, so that seeds share a set-up.
     pub(crate) fn for_set_up(&self) -> Self {
         let workload = Workload {
             clients: Some(self.0.workload.machines.max(3).into()),
@@ -79,9 +78,16 @@ impl Cluster {
             hot_keys: None,
             value_bytes: 0,
             read_percent: None,
+            operations: None,
             ..self.0.workload.clone()
         };
-        Self(Arc::new(Description { workload, ..Description::clone(&self.0) }))
+        let servers = self.changed(|cluster| {
+            (cluster.workload.command, cluster.operation, cluster.check) = (None, Vec::new(), Vec::new());
+        });
+        servers.changed(|cluster| {
+            cluster.chosen.retain(|name, _| servers.0.uses_choice(name));
+            (cluster.workload, cluster.timer_slack) = (workload, None);
+        })
     }
 
     /// The same settings for one seed.
@@ -106,6 +112,8 @@ impl Cluster {
         let machines_of = |role: &Role| (0..cluster.nodes).map(NodeId).filter(|node| role.has(*node)).collect();
         deployment.roles = cluster.role.iter().map(|role| (role.name.clone(), machines_of(role))).collect();
         deployment.file.clone_from(&cluster.origin.file);
+        deployment.choices = cluster.choices_in_words();
+        deployment.alternatives.clone_from(&cluster.alternatives);
         deployment.client_hosts = cluster.client_machines();
         (deployment.workload, deployment.has_checks) = (cluster.workload.calls(), !cluster.check.is_empty());
         deployment.ready_within =

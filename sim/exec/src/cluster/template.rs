@@ -15,6 +15,11 @@ pub(crate) fn split(command: &str) -> Result<Vec<String>, String> {
     shlex::split(command).ok_or_else(|| "a quotation mark is not closed".to_owned())
 }
 
+/// The beginning of a command, on one line and in quotes.
+pub(crate) fn short_command(command: &str) -> String {
+    format!("`{:.60}`", command.split_whitespace().collect::<Vec<_>>().join(" "))
+}
+
 /// Replaces each `{name}` for which `value` has a text. All other braces stay, as those of JSON must.
 pub(crate) fn fill(template: &str, value: &mut dyn FnMut(&str) -> Option<String>) -> String {
     let mut parts = template.split('{');
@@ -68,7 +73,7 @@ impl<'a> Machine<'a> {
     pub(super) const NAMES: [&'static str; 8] = ["id", "name", "address", "data", "dir", "nodes", "peers", "others"];
 
     pub(crate) fn fill(self, template: &str) -> String {
-        fill(template, &mut |name| match name {
+        fill(&self.cluster.with_choices(template), &mut |name| match name {
             "peers" | "others" => {
                 let nodes = self.servers().filter(|node| name == "peers" || *node != self.node);
                 let peer = self.role.and_then(|role| role.peer.as_ref()).unwrap_or(&self.cluster.peer);
@@ -94,7 +99,7 @@ impl<'a> Machine<'a> {
 
     /// The words of a command, with the path of its program, and its environment.
     pub(crate) fn command(self, command: &str) -> Result<(Vec<String>, Vec<String>), String> {
-        let words = split(command)?;
+        let words = split(&self.cluster.with_choices(command))?;
         let (first, arguments) = words.split_first().ok_or("a command is empty")?;
         let program = self.cluster.program(first)?;
         let env = self.role.map_or(&self.cluster.env, |role| &role.env);

@@ -6,6 +6,9 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Workload {
+    /// Tells it from the other workloads of its file.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) name: Option<String>,
     /// The name of one of `sim`'s workloads. By default, `register`.
     pub(crate) kind: Option<String>,
     /// The names of its guarantees.
@@ -25,6 +28,8 @@ pub(crate) struct Workload {
     pub(crate) get: Option<String>,
     pub(crate) put: Option<String>,
     pub(crate) cas: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) delete: Option<String>,
     /// JSON pointers into the body of a reply.
     pub(crate) value_at: Option<String>,
     pub(crate) swapped_at: Option<String>,
@@ -77,6 +82,7 @@ pub(crate) enum Operation {
     Get,
     Put,
     Cas,
+    Delete,
 }
 
 /// The nodes that must carry out requests after the faults.
@@ -115,13 +121,18 @@ impl Workload {
     }
 
     pub(crate) fn operations(&self) -> &[Operation] {
-        match &self.operations {
-            Some(operations) => operations,
-            None if self.cas.is_some() || self.protocol == Protocol::Maelstrom => {
-                &[Operation::Get, Operation::Put, Operation::Cas]
-            }
-            None => &[Operation::Get, Operation::Put],
+        use Operation::{Cas, Delete, Get, Put};
+        match (&self.operations, self.cas.is_some() || self.protocol == Protocol::Maelstrom, self.delete.is_some()) {
+            (Some(operations), ..) => operations,
+            (None, true, true) => &[Get, Put, Cas, Delete],
+            (None, true, false) => &[Get, Put, Cas],
+            (None, false, true) => &[Get, Put, Delete],
+            (None, false, false) => &[Get, Put],
         }
+    }
+
+    pub(super) fn switch_off(&mut self, operation: Operation) {
+        self.operations = Some(self.operations().iter().copied().filter(|other| *other != operation).collect());
     }
 
     pub(crate) fn is_refusal(&self, reply: &str) -> bool {
@@ -134,6 +145,7 @@ impl Workload {
             Operation::Get => self.get.as_deref().or(is_redis.then_some("GET {key}")),
             Operation::Put => self.put.as_deref().or(is_redis.then_some("SET {key} {value}")),
             Operation::Cas => self.cas.as_deref(),
+            Operation::Delete => self.delete.as_deref().or(is_redis.then_some("DEL {key}")),
         }
     }
 }

@@ -88,6 +88,8 @@ pub(crate) struct Hardware {
     /// The number of machines with servers. Their addresses end with 1 and the following numbers.
     pub(crate) servers: u8,
     pub(crate) cpus: u8,
+    /// Waits may end so much later than they are due.
+    pub(crate) timer_slack_ns: u64,
     /// Real paths that are visible although they are below a [writable](WRITABLE) directory.
     pub(crate) shared: Vec<String>,
     pub(crate) moved: Moved,

@@ -277,7 +277,8 @@ impl Kernel {
                 self.note_call(&call);
             }
             Ok(Outcome::Real) => self.keeps_turn = true,
-            Ok(Outcome::Waits(wait)) => {
+            Ok(Outcome::Waits(mut wait)) => {
+                wait.until_ns = self.with_slack(wait.until_ns);
                 if matches!(wait.on, On::Sync { .. }) {
                     self.note_call(&call);
                 }

@@ -36,6 +36,8 @@ pub(crate) struct Sites {
     line: Option<(u64, String)>,
     /// True if the current call has made a file shorter, or has removed one that is not empty.
     pub(super) has_cut: bool,
+    /// True if a server has done that, or has renamed a file, since this was last reset.
+    pub(crate) has_tidied: bool,
 }
 
 /// See [`Fault::HoldThreads`](sim::faults::Fault::HoldThreads).
@@ -116,6 +118,7 @@ impl Kernel {
         let (address, depth) = (thread.registers.rip, thread.registers.rsp % STACK_UNIT);
         let is_server = self.job_of(call.process).is_some_and(|job| job.role.is_some());
         let Some(about) = is_server.then(|| self.about(call, line)).flatten() else { return };
+        self.sites.has_tidied |= has_cut || verb == RENAMES;
         let kind = match &about {
             About::File(file) => self.kind_of_file(*file),
             About::Name(path) => kind_of(path),
@@ -208,6 +211,7 @@ impl Kernel {
 }
 
 const WRITES: &str = "writes to";
+const RENAMES: &str = "renames";
 const SYNCS: &str = "begins to sync";
 
 /// `None` for the calls that have no site.
@@ -225,7 +229,7 @@ fn verb_of(call: &Call) -> Option<&'static str> {
         open | openat if flags & libc::O_CREAT != 0 => "opens or creates",
         mkdir | mkdirat => "creates",
         unlink | unlinkat | rmdir => "removes",
-        rename | renameat | renameat2 => "renames",
+        rename | renameat | renameat2 => RENAMES,
         link | linkat => "links",
         _ => return None,
     })

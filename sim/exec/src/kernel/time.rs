@@ -97,6 +97,16 @@ impl Kernel {
         self.now_ns.wrapping_add(self.wall_offset_ns)
     }
 
+    /// When a wait ends that is due at `until_ns`. With slack, it ends later by at most its own length, at a round
+    /// time. Nearby timers then fire together, and a runtime that rounds its timeouts down need not wait again.
+    pub(super) fn with_slack(&self, until_ns: u64) -> u64 {
+        let half_ns = until_ns.saturating_sub(self.now_ns).min(self.hardware.timer_slack_ns) / 2;
+        if half_ns < NAP_NS {
+            return until_ns;
+        }
+        until_ns.saturating_add(NAP_NS).checked_next_multiple_of(1 << half_ns.ilog2()).unwrap_or(NEVER)
+    }
+
     /// Sets the wall clock forward, or back if `by_ns` is negative.
     pub(crate) fn step_wall_clock(&mut self, by_ns: i64) {
         self.wall_offset_ns = self.wall_offset_ns.wrapping_add_signed(by_ns);

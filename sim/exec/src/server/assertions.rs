@@ -6,15 +6,18 @@ use serde_json::value::RawValue;
 use sim::checkers::About;
 use sim::subject::sometimes_named;
 
+use super::equal_values::Statement;
+
 pub(super) const ASSERTIONS: About = About {
     name: "assertions",
-    property: "each `always` assertion of a process holds, and no `unreachable` one is reached",
+    property: "each `always` assertion of a process holds, no `unreachable` one is reached, and `equal` values agree",
 };
 
 /// Other lines are events, guidance, and the version of the SDK.
 #[derive(Deserialize)]
 struct Line {
     antithesis_assert: Option<Assertion>,
+    equal: Option<Statement>,
 }
 
 #[derive(Deserialize)]
@@ -43,11 +46,12 @@ enum Kind {
     Reachability,
 }
 
-/// Takes a line of the file. An error is the violation of [`ASSERTIONS`].
-pub(super) fn take(line: &str) -> Result<(), String> {
+/// Takes a line of the file of `host`. An error is the violation of [`ASSERTIONS`].
+pub(super) fn take(line: &str, host: &str) -> Result<(), String> {
     let plain = |text: &str| format!("{:.200}", text.replace(char::is_control, " "));
     let assertion = match serde_json::from_str(&with_quoted_floats(line)) {
-        Ok(Line { antithesis_assert }) => antithesis_assert,
+        Ok(Line { equal: Some(statement), .. }) => return statement.check(host),
+        Ok(Line { antithesis_assert, .. }) => antithesis_assert,
         // A process that is killed may leave half a line.
         Err(error) if error.is_eof() => None,
         Err(error) => return Err(format!("a line of sdk.jsonl is malformed\n{error}: {}", plain(line))),
@@ -107,7 +111,9 @@ fn with_quoted_floats(mut line: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::take;
+    fn take(line: &str) -> Result<(), String> {
+        super::take(line, "n1")
+    }
 
     fn always(members: &str) -> Result<(), String> {
         let head = r#""assert_type": "always", "message": "m", "hit": true, "must_hit": false"#;

@@ -7,6 +7,7 @@ use sim::workload::{self, Action, Call, Event};
 use sim::{Choice, NodeId, Outputs, Response};
 
 use super::host::Stop;
+use super::milestones::{self, Fact};
 use super::{Feature, Server};
 use crate::cluster::{Machine, Protocol, ServedBy};
 use crate::kernel::{Id, Kernel, Limit};
@@ -98,13 +99,17 @@ impl Clients {
         let (cluster, now_ns) = (machine.cluster, kernel.now_ns());
         let server = match id.filter(|_| cluster.is_client(machine.node)) {
             Some(id) => {
-                let server = self.choose_server(machine, id);
+                // A watch stays with its server while the writes of its client fail over. In early tapes, it moved too.
+                let call = asked.call().filter(|_| !self.is_healed && cluster.model >= 3);
+                let watched = call.and_then(|call| self.programs.watched_server(call));
+                let server = watched.unwrap_or_else(|| self.choose_server(machine, id));
                 log::info!(target: "client", "asks {}", cluster.name(server));
                 sim::subject::note_asked_server(&|| cluster.name(server));
                 server
             }
             None => machine.node,
         };
+        id.inspect(|id| milestones::note(Fact::Asked { id: *id, server }, machine));
         let until_ns = now_ns + PATIENCE_IN_TIMEOUTS * cluster.timeout.0;
         let request = Request { id, asked, server, until_ns, note: None };
         let why = match cluster.workload.protocol {
@@ -182,7 +187,9 @@ impl Clients {
             self.choose_next_server(machine, (id, request.server), result.is_ok() && !moves_on);
             match result {
                 Ok(answer) => {
-                    if has_written(&request.asked, &answer) && !self.is_healed {
+                    let has_written = has_written(&request.asked, &answer);
+                    milestones::note(Fact::Served { id, server: request.server, has_written }, machine);
+                    if has_written && !self.is_healed {
                         out.exercised(Feature::Write as u8);
                     }
                     out.respond(id, Response::Done { answer, index: None });

@@ -6,8 +6,8 @@ use std::collections::VecDeque;
 
 use log::Level;
 
-use super::output::{Output, short_command};
-use crate::cluster::{Machine, Role, Start};
+use super::output::Output;
+use crate::cluster::{Machine, Role, Start, short_command};
 use crate::kernel::{Ending, Id, Kernel, Limit};
 
 /// The pause after a failure is a quarter of a timeout at first, and doubles. For a probe it does so at most this often.

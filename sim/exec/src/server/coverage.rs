@@ -18,8 +18,8 @@ const EXPECTED: &[(&str, &str)] = &[
     (RESTART, "no server was restarted, so recovery after a crash was not tested"),
     (
         DROPPED_FILE,
-        "no server replaced or removed a data file, so snapshots and compaction were probably not tested. If the server \
-         has thresholds for them, lower those",
+        "no server replaced or removed a data file, except while it started or stopped. So snapshots and compaction \
+         were probably not tested. If the server has thresholds for them, lower those",
     ),
 ];
 

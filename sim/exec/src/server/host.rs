@@ -3,7 +3,7 @@
 use std::net::Ipv4Addr;
 use std::ops::Range;
 
-use sim::faults::{Fault, WriteError};
+use sim::faults::{Calls, Fault, WriteError};
 use sim::subject::MachineEvent;
 use sim::{Choice, Input, NodeId, Outputs, Response};
 
@@ -13,11 +13,12 @@ use super::commands::Commands;
 use super::coverage::Coverage;
 use super::drive::{Drive, Sync, given_files};
 use super::leader::LeaderProbe;
+use super::milestones::{self, Fact};
 use super::operations::Operations;
 use super::output::Output;
 use super::profile::{self, Profile};
 use super::service::{Change, Service};
-use super::storms::Storms;
+use super::storms::{Storms, add_demand};
 use super::{BOOT_NS, Feature, Message, Server};
 use crate::cluster::{Cluster, Machine, Protocol, Role, Start};
 use crate::kernel::{Holds, Id, JobEnd, Kernel, Limit, Notice};
@@ -182,7 +183,9 @@ impl Host {
             }
             MachineEvent::Begins(fault @ Fault::FailWrites { .. }) => self.disk_faults.push(fault),
             MachineEvent::Begins(Fault::AtCall { calls, nth, .. }) => {
-                self.operations.hasten(self.kernel.now_ns(), self.place.cluster.0.timeout.0);
+                if !self.aims_operations_at(calls) {
+                    self.operations.hasten(self.kernel.now_ns(), self.place.cluster.0.timeout.0);
+                }
                 self.leader.await_call((calls, nth), self.place.machine(), &mut self.kernel)?;
             }
             MachineEvent::Begins(Fault::HoldThreads { one_in, longest_ns, .. }) => {
@@ -269,7 +272,7 @@ impl Host {
         }
         self.take_input(input, out)?;
         self.do_what_is_due(out)?;
-        self.kernel.run(now_ns)?;
+        self.run_processes(now_ns)?;
         for notice in std::mem::take(&mut self.kernel.notices) {
             self.note_coverage(&notice);
             self.take_notice(notice, out)?;
@@ -292,6 +295,23 @@ impl Host {
             }
         }
         self.follow_shutdown(out)
+    }
+
+    /// True if operations wait for such a call, as the faults of its round do. In early tapes, they never did.
+    fn aims_operations_at(&self, calls: Calls) -> bool {
+        matches!(calls, Calls::Rare(_)) && self.place.cluster.0.model >= 3
+    }
+
+    fn run_processes(&mut self, now_ns: u64) -> Result<(), Limit> {
+        let (cluster, awaited) = (&self.place.cluster.0, self.kernel.sites.awaited);
+        self.kernel.run(now_ns)?;
+        if self.kernel.sites.made.is_some() && awaited.is_some_and(|(calls, _)| self.aims_operations_at(calls)) {
+            self.operations.hasten(self.kernel.now_ns(), cluster.timeout.0);
+        }
+        if std::mem::take(&mut self.kernel.sites.has_tidied) {
+            milestones::note(Fact::Tidies, self.place.machine());
+        }
+        Ok(())
     }
 
     fn take_input(&mut self, input: Input<Server>, out: &mut dyn Outputs<Server>) -> Result<(), Limit> {
@@ -318,7 +338,7 @@ impl Host {
                 out.respond(id, Response::NotLeader { leader: (asked.len() == 1).then_some(asked[0]) });
             }
             Input::Request { id, command } => {
-                sim::subject::servers::add_demand();
+                add_demand();
                 profile::note_request();
                 self.clients.begin((Some(id), command), self.place.machine(), self.first_job(), &mut self.kernel)?;
             }
@@ -414,6 +434,7 @@ impl Host {
         match notice {
             Notice::Sync { path } => {
                 log::debug!(target: "machine", "syncs {path}");
+                milestones::note(Fact::Syncs, self.place.machine());
                 out.write(Sync(path));
             }
             Notice::Line { job, is_error, text } => {
@@ -425,7 +446,8 @@ impl Host {
                 }
             }
             Notice::Assertion { line } => {
-                assertions::take(&line).unwrap_or_else(|problem| out.violate(ASSERTIONS.name, problem));
+                assertions::take(&line, &self.place.name())
+                    .unwrap_or_else(|problem| out.violate(ASSERTIONS.name, problem));
             }
             Notice::DataName { .. } => {}
             Notice::Refused { job, what } => {

@@ -5,6 +5,7 @@
 //! | A machine that is up, and what it keeps when it is down | `host.rs`, `drive.rs` |
 //! | Its processes | `service.rs` (one for each role), `commands.rs` (set-up, probes and checks), `operations.rs`, `leader.rs`, `output.rs`, `causes/` (of crashes), `assertions.rs` |
 //! | Requests | `clients.rs` |
+//! | What all machines of a run share | `equal_values.rs`, `milestones.rs` |
 //! | Before and after the faults | `set_up.rs`, `health.rs` |
 //! | What a campaign has tested, and what it has cost | `coverage.rs`, `profile.rs`, `storms.rs` |
 
@@ -14,9 +15,11 @@ mod clients;
 mod commands;
 mod coverage;
 mod drive;
+mod equal_values;
 mod health;
 mod host;
 mod leader;
+mod milestones;
 mod operations;
 mod output;
 mod profile;
@@ -129,7 +132,8 @@ impl Server {
             boots: self.drive.0.borrow().boots,
             address: place.machine().address_of(place.node),
             servers: cluster.nodes,
-            cpus: cluster.cpus,
+            cpus: cluster.cpus(),
+            timer_slack_ns: cluster.timer_slack.map_or(0, |time| time.0),
             shared: cluster.shared_paths(),
             moved: cluster.moved.clone(),
             longest_computation_ns: cluster.longest_computation.map_or(LONGEST_COMPUTATION_NS, |time| time.0),
@@ -211,7 +215,8 @@ impl Subject for Server {
         [syn, data, ack, fin, reset, datagram, "Line", "Address", "Stopped"]
     };
 
-    /// A server that starts too slowly meets no fault while it has data, so a campaign must have the first. The others are only counted.
+    /// A server that starts too slowly meets no fault while it has data, so a campaign must have the first. The others
+    /// are only counted.
     const FEATURES: &'static [&'static str] =
         &["write_before_the_faults_end", "killed_after_stop_signal", coverage::RESTART, coverage::DROPPED_FILE];
 
@@ -304,6 +309,10 @@ impl Subject for Server {
 
     fn draw_command(cluster: &Cluster, client: u16, number: u32, choice: &mut Choice) -> Asked {
         Asked::Register(Command::draw(&cluster.0.workload, client, number, choice))
+    }
+
+    fn simpler_settings(cluster: &Cluster) -> Vec<Cluster> {
+        cluster.simpler()
     }
 
     fn command_digest(asked: &Asked) -> u64 {

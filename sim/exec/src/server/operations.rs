@@ -4,7 +4,6 @@ use sim::Choice;
 use sim::choices::Choices;
 use sim::subject::sometimes_named;
 
-use super::output::short_command;
 use crate::cluster::{Machine, OwnOperation};
 use crate::kernel::{Ending, Id, Kernel, Limit};
 
@@ -17,6 +16,7 @@ const HASTENED_IN_TIMEOUTS: u64 = 4;
 /// Times are on the machine's monotonic clock.
 struct Operation {
     command: String,
+    title: String,
     every_ns: u64,
     within_ns: u64,
     job: Option<Id>,
@@ -37,6 +37,7 @@ impl Operations {
         let own = cluster.operation.iter().filter(|own| cluster.runs_on(own.nodes.as_ref(), machine.node));
         let operation = |own: &OwnOperation| Operation {
             command: own.command.clone(),
+            title: own.title(),
             every_ns: own.every.map_or(EVERY_IN_TIMEOUTS * timeout_ns, |time| time.0),
             within_ns: own.within.map_or(WITHIN_IN_TIMEOUTS * timeout_ns, |time| time.0),
             job: None,
@@ -52,7 +53,8 @@ impl Operations {
         }
     }
 
-    /// Called when a round of faults begins. An operation that is due soon may start now, so that it meets the faults and the load.
+    /// Called when a round of faults begins, and when a server begins rare work. An operation that is due soon may
+    /// start now, so that it meets that.
     pub(super) fn hasten(&mut self, now_ns: u64, timeout_ns: u64) {
         let Some(choice) = &mut self.choice else { return };
         let waiting = self.all.iter_mut().filter(|operation| operation.job.is_none());
@@ -72,7 +74,7 @@ impl Operations {
     /// Faults may make an operation fail, but a campaign in which it never succeeds has not tested it.
     fn schedule(&mut self, place: usize, has_succeeded: bool, now_ns: u64) {
         let operation = &mut self.all[place];
-        sometimes_named(has_succeeded, &format!("a success of the operation {}", short_command(&operation.command)));
+        sometimes_named(has_succeeded, &format!("a success of the operation {}", operation.title));
         operation.job = None;
         operation.due_ns = self.choice.as_mut().map(|choice| now_ns + choice.within((0, 2 * operation.every_ns)));
     }
@@ -85,7 +87,7 @@ impl Operations {
             match operation.job {
                 _ if operation.due_ns.is_none_or(|due_ns| due_ns > now_ns) => {}
                 Some(job) => {
-                    log::info!(target: "machine", "the operation {} is killed", short_command(&operation.command));
+                    log::info!(target: "machine", "the operation {} is killed", operation.title);
                     kernel.signal_job(job, libc::SIGKILL)?;
                     self.schedule(place, false, now_ns);
                 }
@@ -104,7 +106,7 @@ impl Operations {
     /// Called when any job has ended.
     pub(super) fn ended(&mut self, job: Id, ending: Ending, now_ns: u64) {
         if let Some(place) = self.all.iter().position(|operation| operation.job == Some(job)) {
-            log::info!(target: "machine", "the operation {} has ended {ending}", short_command(&self.all[place].command));
+            log::info!(target: "machine", "the operation {} has ended {ending}", self.all[place].title);
             self.schedule(place, ending == Ending::Code(0), now_ns);
         }
     }
@@ -116,7 +118,7 @@ impl Operations {
     /// Names an operation that still runs.
     pub(super) fn problem(&self) -> Option<String> {
         let running = self.all.iter().find(|operation| operation.job.is_some())?;
-        Some(format!("the operation {} has not ended", short_command(&running.command)))
+        Some(format!("the operation {} has not ended", running.title))
     }
 
     pub(super) fn deadline_ns(&self) -> Option<u64> {

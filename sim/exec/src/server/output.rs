@@ -117,11 +117,6 @@ impl Output {
     }
 }
 
-/// The beginning of a command, on one line and in quotes.
-pub(super) fn short_command(command: &str) -> String {
-    format!("`{:.60}`", command.split_whitespace().collect::<Vec<_>>().join(" "))
-}
-
 fn quoted<'a>(lines: impl Iterator<Item = &'a Line>) -> String {
     lines.flat_map(|line| ["\n| ", &line.text]).collect()
 }

@@ -4,9 +4,10 @@ use std::cell::Cell;
 use std::time::Duration;
 
 use sim::NodeId;
-use sim::subject::servers::{FINAL_RECOVERY, FIRST_BOOT, IDLE, LOAD, RESTARTS, demand, spend};
+use sim::subject::servers::{FINAL_RECOVERY, FIRST_BOOT, IDLE, LOAD, RESTARTS, spend};
 
 use super::host::{Host, Phase};
+use super::storms::demand;
 use crate::kernel::read_stopwatch;
 use crate::workload::{Ended, Reply};
 

@@ -2,7 +2,6 @@
 //!
 //! It depends only on the settings. So each process makes it once, also for a tape.
 
-use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use sim::NodeId;
@@ -14,6 +13,8 @@ use crate::cluster::{Cluster, Start};
 
 /// Wall clocks show this much more at the start of a seed than at the end of the set-up.
 const PAUSE_NS: u64 = 60_000_000_000;
+/// Each combination of choices has its own set-up. So many are kept: more than there are runs that start at once.
+const MOST_KEPT: usize = 256;
 
 /// What each server has kept, and then what a client machine starts with.
 type Disks = Arc<[Kept]>;
@@ -32,10 +33,18 @@ pub(super) fn saved_disk(cluster: &Cluster, node: NodeId) -> Option<Kept> {
 /// Makes the set-up, unless this process has. Other threads wait for that.
 fn saved_disks(cluster: &Cluster) -> Result<Disks, Failure> {
     type Cell = Arc<OnceLock<Result<Disks, Failure>>>;
-    static KNOWN: Mutex<BTreeMap<String, Cell>> = Mutex::new(BTreeMap::new());
+    /// By their settings. The one that was used last is at the end.
+    static KNOWN: Mutex<Vec<(String, Cell)>> = Mutex::new(Vec::new());
     let cluster = &cluster.for_set_up();
     let settings = serde_json::to_string(cluster).expect("settings are plain data") + &cluster.0.moved.real;
-    let cell = Arc::clone(KNOWN.lock().unwrap_or_else(PoisonError::into_inner).entry(settings).or_default());
+    let mut known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
+    let place = known.iter().position(|(other, _)| *other == settings);
+    let cell = place.map(|place| known.remove(place).1).unwrap_or_default();
+    known.push((settings, Arc::clone(&cell)));
+    if known.len() > MOST_KEPT {
+        known.remove(0);
+    }
+    drop(known);
     cell.get_or_init(|| set_up(cluster)).clone()
 }
 

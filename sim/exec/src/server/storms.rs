@@ -6,7 +6,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use sim::subject::servers::{add_demand, demand};
+use sim::subject::servers::with_shared;
 use sim::{NodeId, Outputs, Subject};
 
 use super::host::Host;
@@ -29,6 +29,18 @@ const SHOWN_FLOWS: usize = 4;
 const SHOWN_BYTES: usize = 72;
 /// Ports from here on are chosen by the kernel, anew for each connection.
 const FIRST_EPHEMERAL_PORT: u16 = 32_768;
+
+/// The requests that the servers of a run have got.
+#[derive(Default)]
+struct Demand(u64);
+
+pub(super) fn add_demand() {
+    with_shared(|demand: &mut Demand| demand.0 += 1);
+}
+
+pub(super) fn demand() -> u64 {
+    with_shared(|demand: &mut Demand| demand.0)
+}
 
 #[derive(Default)]
 pub(super) struct Storms {

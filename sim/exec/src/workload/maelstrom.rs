@@ -68,6 +68,7 @@ impl Maelstrom {
             _ if !self.is_ready => return None,
             Operation::Get => json!({"type": "read", "key": command.key}),
             Operation::Put => json!({"type": "write", "key": command.key, "value": command.value}),
+            Operation::Delete => unreachable!("a cluster file with it is refused"),
             Operation::Cas => {
                 json!({"type": "cas", "key": command.key, "from": command.expected(), "to": command.value})
             }

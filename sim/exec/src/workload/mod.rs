@@ -31,6 +31,8 @@ const VALUES_OF_A_CLIENT: u64 = 10_000_000;
 const COLD_READS_PPM: u32 = 10_000;
 /// The share of first requests that write such a key. Any request must be able to read any key, since the final reads are drawn too.
 const COLD_WRITES_PPM: u32 = 900_000;
+/// The share of deletes that go to such a key. It then shows whether deleted data comes back.
+const COLD_DELETES_PPM: u32 = 60_000;
 
 /// What a client asks for.
 #[derive(Clone)]
@@ -117,6 +119,10 @@ impl Command {
         let (operation, key) = match u64::from(workload.keys).saturating_sub(keys).min(workload.clients().into()) {
             0 => (operation, key),
             cold if choice.chance_ppm(COLD_READS_PPM) => (Operation::Get, keys + choice.below(cold)),
+            // The first of them is never deleted.
+            cold @ 2.. if operation == Operation::Delete && choice.chance_ppm(COLD_DELETES_PPM) => {
+                (operation, keys + choice.within((1, cold - 1)))
+            }
             cold if number == 0 && writes.contains(&Operation::Put) && choice.chance_ppm(COLD_WRITES_PPM) => {
                 (Operation::Put, keys + u64::from(client) % cold)
             }
@@ -135,6 +141,7 @@ impl Command {
         let verb = match self.operation {
             Operation::Get => Verb::Get,
             Operation::Put => Verb::Put(new),
+            Operation::Delete => Verb::Delete,
             Operation::Cas => Verb::CompareAndSet { expected: Some(expected), new },
         };
         Access { key: self.key.into(), verb }
@@ -187,6 +194,7 @@ impl fmt::Debug for Command {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.operation {
             Operation::Get => write!(f, "Get k{}", self.key),
+            Operation::Delete => write!(f, "Delete k{}", self.key),
             Operation::Put => write!(f, "Put k{} = {}", self.key, name_of(self.value)),
             Operation::Cas => {
                 write!(f, "Cas k{} from {} to {}", self.key, name_of(self.expected()), name_of(self.value))

@@ -76,6 +76,11 @@ impl Programs {
         Ok(true)
     }
 
+    /// The server of the watch that `call` would continue, if its copy runs regardless of other calls.
+    pub(crate) fn watched_server(&self, call: &Call) -> Option<NodeId> {
+        self.copies.get(&self.watches.continued_by(call)?).filter(|copy| copy.user == User::All)?.server
+    }
+
     fn choose_copy(
         &mut self,
         request: &Request,
@@ -194,6 +199,7 @@ fn members_of(command: Command, workload: &Workload) -> String {
     let text = |name| command.text_of(name, workload);
     let call = match command.operation {
         Operation::Get => json!({"f": "get", "key": text("key")}),
+        Operation::Delete => json!({"f": "delete", "key": text("key")}),
         Operation::Put => json!({"f": "put", "key": text("key"), "value": text("value")}),
         Operation::Cas => json!({"f": "cas", "key": text("key"), "expected": text("expected"), "value": text("value")}),
     };

@@ -64,7 +64,7 @@ fn answer(line: &str, rest: &[u8], command: Command, workload: &Workload) -> Opt
         (Operation::Get, Some(value)) => Reply::Done(Answer::found(value, workload)),
         (Operation::Put, None) => Reply::Error { text: "the reply to a write is nil".to_owned(), is_definite: false },
         (Operation::Cas, None | Some(b"0")) => Reply::Done(Answer::Mismatch),
-        (Operation::Put | Operation::Cas, Some(_)) => Reply::Done(Answer::Written),
+        (Operation::Put | Operation::Cas, Some(_)) | (Operation::Delete, _) => Reply::Done(Answer::Written),
     };
     Some((reply, rest.is_empty()))
 }

@@ -64,6 +64,12 @@ impl Watches {
         self.watches.insert(call.client, Watch { poll: Some((request.clone(), until_ns)), ..watch });
     }
 
+    /// The copy with the watch that `call` would continue, if there is one.
+    pub(super) fn continued_by(&self, call: &Call) -> Option<Id> {
+        let watch = self.watches.get(&call.client).filter(|watch| watch.is_confirmed && !watch.has_ended())?;
+        (call.action == Action::Poll { from: watch.resumes_at }).then_some(watch.job)
+    }
+
     /// Takes a line for the watch `id`. It is ignored if there is none any more.
     pub(super) fn take(&mut self, id: u64, result: &Value, line: &str) -> Result<(), String> {
         let Some(watch) = self.watches.values_mut().find(|watch| watch.id == id && watch.end.is_none()) else {

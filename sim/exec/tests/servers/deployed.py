@@ -28,6 +28,12 @@ def carry_out(method, key, body):
         return f"307 Elsewhere\r\nLocation: http://n1:80/{key}", ""
     if method == "GET":
         return ("200 OK", open(key).read()) if os.path.exists(key) else ("404 Absent", "")
+    if method == "DELETE":
+        if not os.path.exists(key):
+            return "404 Absent", ""
+        if "keeps-deleted" not in HABITS:
+            os.remove(key)
+        return "200 OK", ""
     if "read-only-later" in HABITS and IS_RESTART:
         return "503 Refused", ""
     if not os.path.lexists("first"):

@@ -164,10 +164,19 @@ fn conclusion(text: &mut String, reporter: &Reporter<'_>, tally: &Tally, checker
     let never_met = never_met_by(scenario, report);
     // Runs that fail before their first event miss everything.
     if !never_met.is_empty() && (report.totals.events > 0 || others.is_empty()) {
+        let advice = match scenario.subject().platform.has_kernel {
+            true => {
+                "Run more seeds, or lower the server's thresholds. To see why a command fails, replay a seed\nwith \
+                --trace full."
+            }
+            false => {
+                "The scenario names them, but its runs say nothing about them. Either the protocol does not \
+                support them,\nor a change has disabled them."
+            }
+        };
         let _ = writeln!(
             text,
-            "INCOMPLETE: in {}, these never occurred: {}.\nThe scenario names them, but its runs say nothing about \
-             them. Either the protocol does not support them,\nor a change has disabled them.\n",
+            "INCOMPLETE: in {}, these never occurred: {}.\n{advice}\n",
             counted(report.runs, "run"),
             never_met.join(", ")
         );
@@ -295,10 +304,13 @@ fn failures(text: &mut String, reporter: &Reporter<'_>, tally: &Tally, groups: &
         let (kind, detail) = (failure.kind_in_words(), failure.indented_detail(4));
         let _ = writeln!(
             text,
-            "  {checker} ({kind}), {}\n    {detail}\n    after event {event}, at {virtual_ms} ms: {}\n",
+            "  {checker} ({kind}), {}\n    {detail}\n    after event {event}, at {virtual_ms} ms: {}",
             counted(group.runs, "run"),
             reporter.replay_of(group)
         );
+        #[cfg(feature = "os")]
+        super::servers::other_seeds(text, tally, group);
+        text.push('\n');
     }
     if groups.len() > MOST_EXAMPLES {
         let _ = writeln!(text, "  and {}", counted((groups.len() - MOST_EXAMPLES) as u64, "more distinct failure"));

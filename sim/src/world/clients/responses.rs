@@ -154,7 +154,7 @@ impl<O: Observer> Simulator<O> {
             let state = &mut self.clients[usize::from(client)];
             let mut think_ns = state.choice.within(think_ns) * state.backoff(self.cluster.subject.is_paced);
             if !self.cluster.schedule.bursts.is_empty() {
-                let now_ns = self.cluster.now_ns - self.origin_ns.unwrap_or(0);
+                let now_ns = self.cluster.now_ns - self.origin_ns.unwrap_or(0) + self.fast_forward.skipped_ns();
                 think_ns = state.pause_ns(&self.cluster.schedule.bursts, now_ns, think_ns);
             }
             if self.history.workload.is_some() {

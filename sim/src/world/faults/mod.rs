@@ -5,6 +5,7 @@ pub(crate) mod budget;
 pub(crate) mod calls;
 pub(crate) mod clocks;
 pub(crate) mod damage;
+pub(crate) mod fast_forward;
 pub(crate) mod injection;
 pub(crate) mod outages;
 pub(crate) mod processes;

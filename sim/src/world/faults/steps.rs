@@ -2,7 +2,7 @@
 //! entry.
 
 use crate::schedule::{Effect, Entry, FaultClass, Injection};
-use crate::subject::AnyAdapter;
+use crate::subject::{AnyAdapter, AnySchedule};
 use crate::trace::{ShownFault, Source, What};
 use crate::world::{Checked, Event, Observer, Owner, Simulator};
 
@@ -40,6 +40,10 @@ impl<O: Observer> Simulator<O> {
     /// Injects a fault, and schedules its end.
     fn inject_entry(&mut self, adapter: &mut dyn AnyAdapter, number: usize) -> Checked {
         let Some(&fault) = self.entries[number].fault() else { return Ok(()) };
+        if let Effect::FastForward { at } = fault.effect {
+            self.await_milestone(number, at, fault.for_ns);
+            return Ok(());
+        }
         // Timelines show each call of a fault point that returns true, and each task that is held. Often there is none.
         if self.trace.is_recording() && !matches!(fault.effect, Effect::FaultPoints { .. } | Effect::HoldTasks { .. }) {
             self.note_fault(number, fault);
@@ -61,7 +65,7 @@ impl<O: Observer> Simulator<O> {
     #[cold]
     fn note_fault(&mut self, number: usize, fault: Injection) {
         let wording = self.cluster.schedule.settings.wording();
-        let what = || What::Fault { number, says: fault.in_words(wording) };
+        let what = || What::Fault { number, says: words_of(&fault, &self.cluster.schedule) };
         self.trace.note(self.cluster.now_ns, None, Source::Fault(number), what);
         self.trace
             .note_details(|details| details.fault = Some(Box::new(ShownFault { fault, title: fault.title(wording) })));
@@ -81,7 +85,7 @@ impl<O: Observer> Simulator<O> {
             return Ok(());
         };
         self.note_large_change();
-        let ends = || What::FaultEnds { number, says: fault.in_words(self.cluster.schedule.settings.wording()) };
+        let ends = || What::FaultEnds { number, says: words_of(&fault, &self.cluster.schedule) };
         self.trace.note(self.cluster.now_ns, None, Source::Fault(number), ends);
         if let Some(taped) = &mut self.taped
             && !matches!(fault.effect, Effect::Wipe { .. })
@@ -90,4 +94,9 @@ impl<O: Observer> Simulator<O> {
         }
         self.undo(adapter, Owner::Entry(number), &fault)
     }
+}
+
+fn words_of(fault: &Injection, schedule: &AnySchedule) -> String {
+    let may_end_early = fault.lasts_ns() > 0 && schedule.has(Effect::is_fast_forward);
+    fault.in_words(schedule.settings.wording()) + if may_end_early { " (it may end early)" } else { "" }
 }

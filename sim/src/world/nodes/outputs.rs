@@ -174,6 +174,9 @@ impl<O: Observer> Driver for Simulator<O> {
 
     fn machine_stepped(&mut self, node: NodeId, digest: u64, limit: Option<String>, call: Option<(u32, String)>) {
         self.trace.fold(digest);
+        if cfg!(feature = "os") {
+            self.skip_if_reached(call.is_some() && self.awaited_call.is_some());
+        }
         if let Some((kind, words)) = call {
             if let (Some(taped), Some(number)) = (&mut self.taped, self.awaited_call) {
                 let is_wait = |entry: &&Entry| matches!(entry, Entry::Wait(..));

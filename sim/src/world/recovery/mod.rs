@@ -60,6 +60,8 @@ pub(crate) struct Recovery {
     lasts_whole_bound: bool,
     /// True until machines are told to run their own checks, if they have any.
     has_checks_left: bool,
+    /// True from then on. The condition has already stayed true, so the run ends with the checks.
+    is_in_checks: bool,
     /// How often the end of the run was put off.
     delays: u8,
     restless: Restless,
@@ -128,8 +130,8 @@ impl<O: Observer> Simulator<O> {
         nodes: HostSet,
         probes: Option<Probes>,
     ) {
-        let usual_ns =
-            (TIMEOUTS_IN_BOUND * heal.election_timeout_ns.1).saturating_add(self.cluster.schedule.duration_ns);
+        let faults_ns = self.cluster.schedule.duration_ns.saturating_sub(self.fast_forward.skipped_ns());
+        let usual_ns = (TIMEOUTS_IN_BOUND * heal.election_timeout_ns.1).saturating_add(faults_ns);
         let is_set = heal.catch_up_ns > 0 && !self.heals_as_raft();
         let bound_ns = if is_set { heal.catch_up_ns } else { usual_ns.saturating_add(heal.catch_up_ns) };
         let is_drawn = self.choices.of_node(Kind::HealIdle, NodeId(0)).chance_ppm(WHOLE_BOUND_PPM);
@@ -153,6 +155,7 @@ impl<O: Observer> Simulator<O> {
                 .deployment
                 .as_ref()
                 .is_some_and(|deployment| deployment.has_checks),
+            is_in_checks: false,
             delays: 0,
             silent: HostSet::default(),
             rounds: None,
@@ -194,8 +197,11 @@ impl<O: Observer> Simulator<O> {
         match &recovery.problem {
             None if !was_true => {
                 let from_ns = if recovery.lasts_whole_bound { recovery.deadline_ns.max(now_ns) } else { now_ns };
-                let stable_ns =
-                    if subject.has_eventually { recovery.bound_ns / subject.platform.stable_part } else { 0 };
+                let stable_ns = if subject.has_eventually && !recovery.is_in_checks {
+                    recovery.bound_ns / subject.platform.stable_part
+                } else {
+                    0
+                };
                 self.ends_ns = from_ns.saturating_add(stable_ns + round_trip_ns + 1);
                 if subject.has_eventually {
                     self.trace.turning_point(|| "CONDITION true".to_owned());
@@ -269,6 +275,7 @@ impl<O: Observer> Simulator<O> {
         let Some(recovery) = self.recovery.as_mut().filter(|recovery| recovery.has_checks_left) else { return false };
         let (nodes, now_ns) = (recovery.nodes, self.cluster.now_ns);
         (recovery.has_checks_left, recovery.problem) = (false, Some(Finding::ChecksNotBegun {}));
+        recovery.is_in_checks = true;
         self.restart_bound(0);
         self.trace.events += 1;
         self.trace.fold(now_ns);

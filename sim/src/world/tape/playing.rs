@@ -42,7 +42,8 @@ impl<O: Observer> Simulator<O> {
     /// What the run did, if it was taped.
     pub(crate) fn take_recording(&mut self) -> Recording {
         let recording = self.taped.as_mut().map(|taped| taped.recorder.take()).unwrap_or_default();
-        Recording { origin_ns: self.origin_ns.unwrap_or(self.cluster.now_ns), ..recording }
+        let skips = self.fast_forward.skips.clone();
+        Recording { origin_ns: self.origin_ns.unwrap_or(self.cluster.now_ns), skips, ..recording }
     }
 
     /// Wakes each client when the tape first has it ask for something.

@@ -16,6 +16,8 @@ pub(crate) struct Recording {
     pub(crate) jitter: Jitter,
     /// The times of the plan count from here, and those of the steps from the start of the run.
     pub(crate) origin_ns: u64,
+    /// When the plan has skipped ahead, and how far in all until then.
+    pub(crate) skips: Vec<(u64, u64)>,
     /// Of the steps that wait for a call, the place of the last whose call has come. Also the kind of that call.
     pub(crate) last_call: Option<(usize, u32)>,
 }

@@ -163,6 +163,7 @@ fn interpret(status: u16, body: &[u8], operation: Operation, workload: &Workload
         (_, 200..300) => answer(body, operation, workload)
             .map_or_else(|problem| Reply::invalid(problem, &text, workload), Reply::Done),
         (Operation::Get, 404) if !workload.is_refusal(&text) => Reply::Done(Answer::Found(None)),
+        (Operation::Delete, 404) if !workload.is_refusal(&text) => Reply::Done(Answer::Written),
         (Operation::Cas, 404 | 409 | 412) if !workload.is_refusal(&text) => Reply::Done(Answer::Mismatch),
         _ => Reply::error(text, workload),
     }
@@ -190,7 +191,7 @@ fn answer(body: &[u8], operation: Operation, workload: &Workload) -> Result<Answ
             }
             Ok(Answer::found(&value, workload))
         }
-        Operation::Put => Ok(Answer::Written),
+        Operation::Put | Operation::Delete => Ok(Answer::Written),
         Operation::Cas => match workload.swapped_at.as_deref().map(field).transpose()? {
             None => Ok(Answer::Written),
             Some(swapped) if swapped == true || swapped == 1 => Ok(Answer::Written),

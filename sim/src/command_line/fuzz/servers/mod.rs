@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use super::summary::row;
-use super::tally::Tally;
+use super::tally::{Group, Tally};
 use crate::command_line::numbers::{counted, grouped};
 use crate::subject::servers::{FINAL_RECOVERY, FIRST_BOOT, GOAL, IDLE, LOAD, OTHER_PROGRAMS, RESTARTS, SET_UP};
 
@@ -18,19 +18,24 @@ const REPEATS: &str = "repeats";
 const OTHER: &str = "other";
 /// These add up to the time of all runs.
 const PARTS: [&str; 8] = [SET_UP, FIRST_BOOT, RESTARTS, IDLE, LOAD, FINAL_RECOVERY, REPEATS, OTHER];
+/// So many further seeds of a failure are named.
+const MOST_SEEDS: usize = 8;
 
-/// What the runs have cost. It depends on real time, and so is no part of their reports.
+/// What the runs have cost, and what they have tried. It has real times, and so is no part of their reports.
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(super) struct Costs {
     /// Microseconds, by part.
     spent_us: BTreeMap<String, u64>,
     repeated_runs: u64,
+    /// The number of runs with each alternative of the cluster file.
+    choices: BTreeMap<String, u64>,
 }
 
 impl Costs {
     pub(super) fn add(&mut self, other: Self) {
         other.spent_us.into_iter().for_each(|(part, us)| *self.spent_us.entry(part).or_default() += us);
+        other.choices.into_iter().for_each(|(name, runs)| *self.choices.entry(name).or_default() += runs);
         self.repeated_runs += other.repeated_runs;
     }
 
@@ -60,6 +65,10 @@ pub(super) fn rows(text: &mut String, tally: &Tally) {
         let value = format!("{} of {}: {name}", grouped(runs), counted(tally.report.runs, "run"));
         row(text, if place == 0 { "goals" } else { "" }, &value);
     }
+    for (place, (name, runs)) in tally.costs.choices.iter().enumerate() {
+        let runs = if *runs == 0 { "NOT TESTED".to_owned() } else { counted(*runs, "run") };
+        row(text, if place == 0 { "choices" } else { "" }, &format!("{runs}: {name}"));
+    }
     let (costs, total_us) = (&tally.costs, tally.costs.total_us());
     if total_us == 0 {
         return;
@@ -75,12 +84,23 @@ pub(super) fn rows(text: &mut String, tally: &Tally) {
     }
 }
 
+/// Adds a line with further seeds of `group`. Clients see only symptoms, so these runs may have other causes.
+pub(super) fn other_seeds(text: &mut String, tally: &Tally, group: &Group) {
+    let alike = tally.details.failing.iter().filter(|run| run.failure.signature == group.failure.signature);
+    let others = alike.filter(|run| run.seed != group.seed).take(MOST_SEEDS);
+    let seeds: Vec<String> = others.map(|run| format!("{:#x}", run.seed)).collect();
+    if !seeds.is_empty() && !tally.costs.is_empty() {
+        *text += &format!("    other seeds, whose cause may differ: {}\n", seeds.join(", "));
+    }
+}
+
 /// The keys of the JSON document.
 pub(super) fn keys(tally: &Tally) -> Map<String, Value> {
     let (mut keys, costs) = (Map::new(), &tally.costs);
     if !costs.is_empty() {
         let times = PARTS.into_iter().chain([OTHER_PROGRAMS]).map(|part| (part, costs.us(part) / 1_000));
         keys.insert("cpu_ms".to_owned(), times.collect());
+        keys.insert("choices".to_owned(), costs.choices.iter().map(|(name, runs)| (name.as_str(), *runs)).collect());
         keys.insert("goals".to_owned(), goals(tally).collect());
         keys.insert("repeated_runs".to_owned(), costs.repeated_runs.into());
         keys.insert("unfinished".to_owned(), tally.unfinished.clone().into());

@@ -82,6 +82,10 @@ impl Runner<'_> {
         costs.spent_us.extend(SPENT.take().0);
         let first_us = began.elapsed().as_micros() as u64;
         costs.spent_us.insert(OTHER.to_owned(), first_us.saturating_sub(costs.total_us()));
+        if let Some(deployment) = &world.schedule().settings.deployment {
+            let count = |name: &String| (name.clone(), u64::from(deployment.choices.contains(name)));
+            costs.choices.extend(deployment.alternatives.iter().map(count));
+        }
         // A violation in the history so far has replaced this finding.
         let is_unfinished =
             matches!(world.finding(), Some(Finding::MeetsLimit { limit, .. }) if limit == Interest::LOST);

@@ -1,0 +1,57 @@
+//! What the seed of a dense run chooses for its clients and machines, where the file leaves that open.
+
+use std::sync::Arc;
+
+use sim::faults::Fault;
+use sim::plan::Plan;
+use sim::{Choice, FaultClass};
+
+use super::{Cluster, Description, Operation, Protocol, Span, Workload};
+
+/// A number from `least` to `most`, each order of magnitude equally likely.
+pub(super) fn draw_size(choice: &mut Choice, least: u64, most: u64) -> u64 {
+    let most = most.max(least);
+    let from = least << choice.below(u64::from((most / least).ilog2()) + 1);
+    choice.within((from, most.min(2 * from)))
+}
+
+/// The settings for a dense run with the faults of `plan`.
+pub(super) fn draw_settings(plan: &Plan<Cluster>, choice: &mut Choice) -> Cluster {
+    // One processor and late timers save many system calls. But pauses look for races, which need two processors.
+    let has_pauses = plan.faults.iter().any(|timed| matches!(timed.fault, Fault::Pause { .. }));
+    draw_workload(&plan.settings.0, choice).changed(|cluster| {
+        cluster.cpus = cluster.cpus.or((choice.below(4) > 0 && !has_pauses).then_some(1));
+        // A late timer is a short pause, so the file must allow those.
+        let may_pause = cluster.fault_classes().contains(&FaultClass::Pause);
+        cluster.timer_slack = (choice.below(4) > 0 && may_pause).then_some(Span(cluster.timeout.0 / 50));
+    })
+}
+
+/// True if each open request needs its own copy of a client program.
+pub(super) fn needs_many_processes(workload: &Workload) -> bool {
+    workload.protocol == Protocol::Program && !workload.concurrent
+}
+
+/// Chooses the number of clients, how many keys they share, their operations, and the length of values.
+fn draw_workload(cluster: &Description, choice: &mut Choice) -> Cluster {
+    let mut workload = cluster.workload.clone();
+    let most = if needs_many_processes(&workload) { 8 } else { 24 };
+    let clients = choice.within((workload.clients().into(), most.max(workload.clients().into()))) as u16;
+    workload.clients.get_or_insert(clients);
+    let keys = draw_size(choice, 1, workload.keys.into()) as u16;
+    match workload.calls() {
+        Some(_) => workload.keys = keys,
+        None => workload.hot_keys = workload.hot_keys.or(Some(keys)),
+    }
+    let read_percent = *choice.pick(&[20, 50, 80, 80]);
+    workload.read_percent = workload.read_percent.or(workload.calls().is_none().then_some(read_percent));
+    for operation in [Operation::Cas, Operation::Delete] {
+        if workload.calls().is_none() && workload.operations().contains(&operation) && choice.below(2) == 0 {
+            workload.switch_off(operation);
+        }
+    }
+    if let Some(most) = workload.most_value_bytes {
+        workload.value_bytes = most.min(draw_size(choice, workload.value_bytes.max(16).into(), most.into()) as u32);
+    }
+    Cluster(Arc::new(Description { workload, ..cluster.clone() }))
+}

@@ -1,0 +1,43 @@
+//! Chooses the few fault classes of a dense run. Most bugs need one or two, and any other class only takes their time.
+
+use sim::{Choice, FaultClass};
+
+/// One in so many dense runs has a random subset of all classes instead.
+const UNFOCUSED_ONE_IN: u64 = 6;
+
+/// How often a class is chosen, compared with the others. It is 0 for those that only accompany other faults.
+fn weight(class: FaultClass) -> usize {
+    match class {
+        FaultClass::Pause => 20,
+        FaultClass::Crash | FaultClass::ProcessCrash => 16,
+        FaultClass::Isolation | FaultClass::RollingUpgrade => 12,
+        // A file has `bit_rot` only if it asks for it.
+        FaultClass::IoError | FaultClass::BitRot => 8,
+        FaultClass::Partition | FaultClass::ShuffledRestart => 6,
+        FaultClass::Loss
+        | FaultClass::Duplication
+        | FaultClass::Reordering
+        | FaultClass::StaleReplay
+        | FaultClass::UnevenLatency
+        | FaultClass::ClockDrift
+        | FaultClass::Ambush => 0,
+        _ => 1,
+    }
+}
+
+/// One or two of `classes`. `None` for a run that has no focus.
+pub(super) fn draw(classes: &[FaultClass], choice: &mut Choice) -> Option<Vec<FaultClass>> {
+    let weighted: Vec<FaultClass> = classes.iter().flat_map(|class| vec![*class; weight(*class)]).collect();
+    if weighted.is_empty() || choice.below(UNFOCUSED_ONE_IN) == 0 {
+        return None;
+    }
+    let mut few = vec![*choice.pick(&weighted)];
+    // The page cache hides what a failed sync has lost, until the power fails.
+    if few == [FaultClass::IoError] && classes.contains(&FaultClass::Crash) {
+        few.push(FaultClass::Crash);
+    } else if choice.below(3) > 0 {
+        few.push(*choice.pick(&weighted));
+    }
+    few.dedup();
+    Some(few)
+}

@@ -1,0 +1,78 @@
+//! A whole cluster file. Each run has one of its workloads, and so does each tape.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+use std::sync::Arc;
+
+use sim::Choice;
+
+use super::checks::check_names;
+use super::origin::Origin;
+use super::{Cluster, Description, MODEL, parse};
+
+/// A larger file is refused.
+const MOST_BYTES: u64 = 1 << 20;
+
+/// The settings with each workload. There is at least one.
+pub(crate) struct Suite(pub(crate) Vec<Cluster>);
+
+impl Suite {
+    /// Reads and checks a cluster file. An error is one line, without the name of the file.
+    pub(crate) fn read(path: &Path) -> Result<Self, String> {
+        let metadata = std::fs::metadata(path).map_err(|error| error.to_string())?;
+        if !metadata.is_file() || metadata.len() > MOST_BYTES {
+            return Err(format!("a cluster file is a regular file of at most {} MiB", MOST_BYTES >> 20));
+        }
+        let text = std::fs::read_to_string(path).map_err(|error| error.to_string())?;
+        let (mut all, warnings) = parse::parse(&text)?;
+        warnings.iter().for_each(|warning| eprintln!("warning: {}: {warning}", path.display()));
+        let file = std::fs::canonicalize(path).map_err(|error| error.to_string())?;
+        let dir = file.parent().and_then(Path::to_str).ok_or("its path is not UTF-8")?;
+        assign_commands(&mut all)?;
+        for cluster in &mut all {
+            (cluster.dir, cluster.model) = (dir.to_owned(), MODEL);
+            let checked = cluster.check().and_then(|()| cluster.find_programs());
+            checked.map_err(|problem| match &cluster.workload.name {
+                Some(name) if problem.starts_with("workload") => format!("{problem} (in the workload {name})"),
+                _ => problem,
+            })?;
+            cluster.origin = Origin::of(&file, cluster);
+        }
+        if let Some(name) = all[0].choices.keys().find(|name| !all.iter().any(|cluster| cluster.uses_choice(name))) {
+            return Err(format!("choices.{name}: no command, variable or file has the placeholder {{{name}}}"));
+        }
+        let alternatives: BTreeSet<String> = all.iter().flat_map(Description::alternatives_in_words).collect();
+        all.iter_mut().for_each(|cluster| cluster.alternatives.extend(alternatives.clone()));
+        Ok(Self(all.into_iter().map(|cluster| Cluster(Arc::new(cluster))).collect()))
+    }
+
+    /// The settings of one seed.
+    pub(crate) fn draw(&self, choice: &mut Choice) -> Cluster {
+        if let [only] = &self.0[..] { only } else { choice.pick(&self.0) }.draw_choices(choice)
+    }
+}
+
+/// Leaves each workload the operations and checks that are meant for it.
+fn assign_commands(all: &mut [Description]) -> Result<(), String> {
+    let names: Vec<String> = all.iter().filter_map(|cluster| cluster.workload.name.clone()).collect();
+    if all.len() > 1 && names.len() < all.len() {
+        return Err("workload.name: in a file with several workloads, each needs a name".to_owned());
+    }
+    check_names("workload.name", names.iter())?;
+    let has = |list: &[String], name: &str| list.iter().any(|other| other.eq_ignore_ascii_case(name));
+    let of_operations = all[0].operation.iter().map(|operation| ("operation", &operation.workloads));
+    for (key, list) in of_operations.chain(all[0].check.iter().map(|check| ("check", &check.workloads))) {
+        if list.as_ref().is_some_and(Vec::is_empty) {
+            return Err(format!("{key}.workloads: the list is empty"));
+        }
+        if let Some(name) = list.iter().flatten().find(|name| !has(&names, name)) {
+            return Err(format!("{key}.workloads: no workload has the name {name:?}"));
+        }
+    }
+    for Description { workload, operation, check, .. } in all {
+        let name = workload.name.as_deref().unwrap_or_default();
+        operation.retain_mut(|operation| operation.workloads.take().is_none_or(|list| has(&list, name)));
+        check.retain_mut(|check| check.workloads.take().is_none_or(|list| has(&list, name)));
+    }
+    Ok(())
+}

@@ -1,0 +1,52 @@
+//! Plans that skip ahead at a milestone.
+
+use sim::faults::{Calls, Fault, Milestone, TimedFault};
+use sim::plan::{Clients, Plan};
+use sim::run::{World, finish};
+use sim::subject::NodeSet;
+use sim::trace::What;
+use sim_exec::Server;
+
+use crate::servers::edited;
+
+const MS: u64 = 1_000_000;
+
+/// A pause of `nodes` and a wait for `milestone` begin at 200 ms, and are planned for a second. Returns for how many
+/// ms the pause lasts. n1 has the data, and n2 redirects to it.
+fn paused_ms(servers: u8, nodes: NodeSet, milestone: Milestone) -> u64 {
+    let faults = [
+        Fault::Pause { nodes, for_ns: 1_000 * MS },
+        Fault::fast_forward(milestone, 1_000 * MS),
+        Fault::AtCall { calls: Calls::Syncs, nth: 1, for_ns: 1_000 * MS },
+    ];
+    let faults = faults.map(|fault| TimedFault::at(200 * MS, fault)).to_vec();
+    let clients = Clients::Closed { count: 2, think_ns: (20 * MS, 30 * MS), timeout_ns: 20 * MS };
+    let plan = edited(
+        "tests/servers/deployed.toml",
+        &[("nodes = 1", &format!("nodes = {servers}")), ("port = 80", "port = 80\nnodes = [1, 2]")],
+    )
+    .plan(1);
+    let mut plan = Plan { faults, clients, duration_ns: 1_300 * MS, heal: None, ..plan };
+    (plan.network.latency_ns, plan.disk.write_ns) = ((MS, MS), (1_000, 1_000));
+    let mut world = World::<Server>::recording(plan, 1).expect("the plan is valid");
+    finish(&mut world);
+    assert_eq!(world.failure(), None);
+    let end = world.records().iter().find(|record| matches!(record.what, What::FaultEnds { .. })).expect("it ends");
+    assert_eq!(world.now_ns(), end.at_ns + 100 * MS, "the rest of the plan keeps its length");
+    end.at_ns / MS - 200
+}
+
+#[test]
+fn a_fault_ends_early_only_if_the_milestone_is_reached() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    let [n1, n2, n3] = [1, 2, 4].map(NodeSet);
+    for milestone in [Milestone::Call, Milestone::Sync, Milestone::Write, Milestone::Compaction] {
+        assert!(paused_ms(2, n2, milestone) < 600, "{milestone:?}");
+        assert_eq!(paused_ms(2, n1, milestone), 1_000, "{milestone:?}");
+    }
+    // Clients do not ask n3.
+    assert!(paused_ms(3, n3, Milestone::Recovery) < 600);
+    assert_eq!(paused_ms(2, n2, Milestone::Recovery), 1_000);
+}

@@ -1,0 +1,58 @@
+//! Lets the plan skip ahead once a cluster of machines has reached a [`Milestone`]. Idle time is as costly there as
+//! load, and no plan knows how long an election or a recovery takes.
+//!
+//! Only the plan skips: its later faults and bursts, and the ends of those in force, come earlier. No clock changes.
+
+use crate::base::in_ms;
+use crate::context::RunContext;
+use crate::schedule::Milestone;
+use crate::world::{Event, Observer, Simulator};
+
+/// Times are in ns since the start of the run.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct FastForward {
+    /// What the latest step of this kind waits for, and until when.
+    awaited: Option<(Milestone, u64)>,
+    /// When the plan has skipped ahead, and how far in all until then.
+    pub(crate) skips: Vec<(u64, u64)>,
+}
+
+impl FastForward {
+    /// How far the plan is ahead of the run.
+    pub(crate) fn skipped_ns(&self) -> u64 {
+        self.skips.last().map_or(0, |(_, ns)| *ns)
+    }
+}
+
+impl<O: Observer> Simulator<O> {
+    /// `number` is that of the entry.
+    pub(super) fn await_milestone(&mut self, number: usize, milestone: Milestone, for_ns: u64) {
+        self.fast_forward.awaited = Some((milestone, self.cluster.now_ns.saturating_add(for_ns)));
+        RunContext::with(|context| context.milestone = Some((number, milestone)));
+    }
+
+    /// Called after each step of a machine. `has_called` is true if it has made the call that a fault waits for.
+    #[inline]
+    pub(crate) fn skip_if_reached(&mut self, has_called: bool) {
+        let is_reached = |(milestone, _): &mut (Milestone, u64)| match milestone {
+            Milestone::Call => has_called,
+            _ => RunContext::with(|context| context.milestone.is_none()),
+        };
+        let Some((milestone, until_ns)) = self.fast_forward.awaited.take_if(is_reached) else { return };
+        let now_ns = self.cluster.now_ns;
+        if until_ns <= now_ns || self.is_healed() {
+            return;
+        }
+        let (by_ns, mut events) = (until_ns - now_ns, Vec::new());
+        self.queue.drain(|at_ns, event| events.push((at_ns, event)));
+        for (at_ns, event) in events {
+            use Event::{ClientWakes, FaultEnds, FaultStarts, NodeRestarts};
+            let is_planned =
+                matches!(event, FaultStarts { .. } | FaultEnds { .. } | NodeRestarts { .. } | ClientWakes { .. });
+            self.queue.push(if is_planned { at_ns.max(until_ns) - by_ns } else { at_ns }, event);
+        }
+        self.ends_ns = self.ends_ns.max(until_ns + 1) - by_ns;
+        self.fast_forward.skips.push((now_ns, self.fast_forward.skipped_ns() + by_ns));
+        self.trace.remark(|| format!("the plan skips {}, after {}", in_ms(by_ns), milestone.in_words()));
+    }
+}
