@@ -5,8 +5,11 @@ import sys
 
 import psycopg2
 
-PUT = "INSERT INTO kv VALUES (%(key)s, %(value)s) ON CONFLICT (k) DO UPDATE SET v = excluded.v"
-GET = "SELECT (SELECT v FROM kv WHERE k = %(key)s)"
+STATEMENTS = {
+    "get": "SELECT (SELECT v FROM kv WHERE k = %(key)s)",
+    "put": "INSERT INTO kv VALUES (%(key)s, %(value)s) ON CONFLICT (k) DO UPDATE SET v = excluded.v",
+    "delete": "DELETE FROM kv WHERE k = %(key)s",
+}
 
 cursor = None
 for line in sys.stdin:
@@ -16,7 +19,7 @@ for line in sys.stdin:
             connection = psycopg2.connect(host=sys.argv[1], user="postgres")
             connection.autocommit = True
             cursor = connection.cursor()
-        cursor.execute(PUT if call["f"] == "put" else GET, call)
+        cursor.execute(STATEMENTS[call["f"]], call)
         result = {"type": "ok", "value": cursor.fetchall()[0][0] if call["f"] == "get" else None}
     except psycopg2.Error as error:
         # Without a connection, nothing was sent. Otherwise a write may still take effect.

@@ -1,8 +1,6 @@
 """A log in etcd: an entry is a key that is written and then deleted. Usage: etcd_log.py SERVER [OPTION...]
 
---deletions  the position of an entry is the revision of its deletion, and not that of its write
 --compact    some appends compact the history up to their deletion
---progress   some watches ask for a progress notification
 --slow       in the first 30 s, most appends fail on purpose, and add to Raft's log but not to the revision
 """
 
@@ -39,10 +37,8 @@ def tell(call: dict[str, Any], **line: Any) -> None:
 
 
 def watch(call: dict[str, Any]) -> None:
-    filters = ["NOPUT" if "--deletions" in sys.argv else "NODELETE"]
-    create = {"key": "AA==", "range_end": "AA==", "start_revision": max(call["from"], 1), "filters": filters}
-    further: list[dict[str, Any]] = [{"progress_request": {}}] if has("--progress", call) else []
-    for line in post("watch", {"create_request": create}, *further):
+    create = {"key": "AA==", "range_end": "AA==", "start_revision": max(call["from"], 1), "filters": ["NODELETE"]}
+    for line in post("watch", {"create_request": create}):
         result = json.loads(line)["result"]
         for event in result.get("events", []):
             tell(call, type="event", position=event["kv"]["mod_revision"], value=b64decode(event["kv"]["key"]).decode())
@@ -51,10 +47,8 @@ def watch(call: dict[str, Any]) -> None:
         if "canceled" in result or call["id"] in cancelled:
             break
         if "created" in result:
-            asks = ", which asks for a notice of progress" if further else ""
-            tell(call, type="ok", note=f"a watch from revision {create['start_revision']}{asks}")
-        elif result.get("watch_id") == "-1":
-            tell(call, type="event", progress=result["header"]["revision"])
+            future = "the future " if call["from"] > int(result["header"]["revision"]) + 1 else ""
+            tell(call, type="ok", note=f"a watch from {future}revision {create['start_revision']}")
     tell(call, type="fail")
 
 
@@ -66,7 +60,7 @@ def append(call: dict[str, Any]) -> None:
     written, deleted = revision("kv/put", key), revision("kv/deleterange", key)
     compacts = ", and then a compaction up to there" if has("--compact", call) else ""
     note = f"a put at revision {written}, a delete at {deleted}{compacts}"
-    tell(call, type="ok", position=deleted if "--deletions" in sys.argv else written, note=note)
+    tell(call, type="ok", position=written, note=note)
     if compacts:
         post("kv/compaction", {"revision": deleted}).read()
 

@@ -14,6 +14,7 @@ import subprocess
 import sys
 import time
 import tomllib
+from collections.abc import Iterator
 from dataclasses import asdict, dataclass, field
 from pathlib import Path
 from typing import Any
@@ -21,9 +22,10 @@ from typing import Any
 HERE = Path(__file__).resolve().parent
 # As deep as this folder, so that the paths in the cluster files lead to the same clients.
 WORK = HERE.parent.parent / "target" / "published"
+SUITES = "../../examples/real-servers"
 DEBIAN = ["etcd-server", "nats-server", "python3-psycopg2", "python3-pymysql"]
 # Progress is saved after each such time.
-SLICE_SECONDS = 180
+SLICE_SECONDS = 300
 SEEDS = 1_000_000
 
 
@@ -34,7 +36,8 @@ class Campaign:
     next_seed: int
     seconds: float = 0
     operations: int = 0
-    hit: dict[str, Any] | None = None
+    # By finding.
+    hits: dict[str, dict[str, Any]] = field(default_factory=dict)
     other_failures: list[dict[str, Any]] = field(default_factory=list)
 
 
@@ -64,11 +67,13 @@ def path_with(package: str) -> str:
     return ":".join(folders)
 
 
-def write_file(name: str, label: str, replacements: list[list[str]]) -> Path:
-    text = (HERE / f"{name}.toml").read_text()
+def write_file(source: Path, label: str, replacements: list[list[str]]) -> Path:
+    text = source.read_text()
+    if source.parent != HERE:
+        text = text.replace("{dir}", f"{{dir}}/{SUITES}")
+    if replacements and not any(old in text for old, _ in replacements):
+        sys.exit(f"error: {source.name} does not have the text {replacements[0][0]}, which its control replaces")
     for old, new in replacements:
-        if old not in text:
-            sys.exit(f"error: {name}.toml does not have the text {old}, which its control replaces")
         text = text.replace(old, new)
     file = WORK / f"{label}.toml"
     file.write_text(text)
@@ -85,48 +90,66 @@ def shrink(file: Path, seed: int, environment: dict[str, str], seconds: int) -> 
     return (out / "report.txt").read_text() if (out / "report.txt").exists() else result.stderr
 
 
-def search(file: Path, finding: dict[str, Any], first_seed: int, limit: float, shrink_seconds: int) -> Campaign:
-    """Goes on until a failure shows the finding, or `limit` seconds are used."""
+def has_symptom(detail: str, finding: dict[str, Any]) -> bool:
+    is_doubtful = "unless" in finding and re.search(finding["unless"], detail)
+    return bool(re.search(finding["shows"], detail)) and not is_doubtful
+
+
+def search(file: Path, findings: dict[str, Any], first_seed: int, limit: float, shrink_seconds: int) -> Campaign:
+    """Goes on until each of the findings has a hit, or `limit` seconds are used. They must have the same server."""
     saved = file.with_suffix(f".{first_seed}.json")
     campaign = Campaign(**json.loads(saved.read_text())) if saved.exists() else Campaign(first_seed)
-    while campaign.hit is None and campaign.seconds < limit:
-        environment = {**os.environ, "PATH": path_with(finding.get("conda", ""))}
+    while findings.keys() - campaign.hits.keys() and campaign.seconds < limit:
+        environment = {**os.environ, "PATH": path_with(next(iter(findings.values())).get("conda", ""))}
         seeds = f"{campaign.next_seed}..{campaign.next_seed + SEEDS}"
         seconds = min(SLICE_SECONDS, int(limit - campaign.seconds) + 1)
         command = [need("raft-sim"), "fuzz", "--cluster", str(file), "--seeds", seeds, "--time", f"{seconds}s"]
-        command += ["--jobs", "1", "--fail-fast", "--no-shrink", "--json"]
+        command += ["--jobs", "1", "--no-shrink", "--json", *(["--fail-fast"] if len(findings) == 1 else [])]
         started = time.monotonic()
         result = subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
         if not result.stdout:
             sys.exit(f"error: raft-sim cannot run {file}:\n{result.stderr}")
         summary = json.loads(result.stdout)
-        campaign.seconds += time.monotonic() - started
+        before, used = campaign.seconds, time.monotonic() - started
+        campaign.seconds += used
         campaign.next_seed += summary["seeds"]
         campaign.operations += summary["operations"]
         for failure in summary["failures"]:
             if "(in the set-up)" in failure["signature"]:
                 sys.exit(f"error: the servers of {file} do not start: {failure['detail']}")
-            if re.search(finding["shows"], failure["detail"]):
-                failure["report"] = shrink(file, failure["seed"], environment, shrink_seconds)
-                if re.search(finding.get("story", ""), failure["report"]):
-                    campaign.hit = failure
-                    continue
-            campaign.other_failures.append(failure)
+            failure["seconds"] = before + used * failure["events_until"] / max(summary["events"], 1)
+            for name, finding in findings.items():
+                if name not in campaign.hits and has_symptom(failure["detail"], finding):
+                    if "report" not in failure:
+                        failure["report"] = shrink(file, failure["seed"], environment, shrink_seconds)
+                    if re.search(finding.get("story", ""), failure["report"]):
+                        campaign.hits[name] = failure
+                        break
+            else:
+                campaign.other_failures.append(failure)
         saved.with_suffix(".new").write_text(json.dumps(asdict(campaign), indent=2))
         saved.with_suffix(".new").replace(saved)
     return campaign
 
 
-def in_words(campaign: Campaign, first_seed: int) -> str:
-    result = f"hit in seed {campaign.hit['seed']}" if campaign.hit else "no hit"
-    others = f", {len(campaign.other_failures)} with another failure" if campaign.other_failures else ""
-    return f"{result} after {campaign.seconds:.0f} s ({campaign.next_seed - first_seed} seeds{others})"
+def in_words(campaign: Campaign, name: str) -> str:
+    hit = campaign.hits.get(name)
+    return f"seed {hit['seed']} after {hit['seconds']:.0f} s" if hit else f"no hit in {campaign.seconds:.0f} s"
 
 
-def faults_left(campaign: Campaign) -> str:
-    report = campaign.hit.get("report", "") if campaign.hit else ""
+def faults_left(report: str) -> str:
     count = re.search(r"(?:try to|tries to|shrink it:) (\d+ faults?)", report)
     return count[1] if count else ""
+
+
+def searches(name: str, wanted: dict[str, Any]) -> Iterator[tuple[Path, str, dict[str, Any]]]:
+    """The campaigns that may find a finding: the file of each, its label, and all findings that share it."""
+    server = wanted[name].get("suite"), wanted[name].get("conda")
+    if server[0]:
+        sharing = {other: it for other, it in wanted.items() if (it.get("suite"), it.get("conda")) == server}
+        yield HERE / SUITES / f"{server[0]}-suite.toml", "-".join(["suite", *sharing]), sharing
+    if (HERE / f"{name}.toml").exists():
+        yield HERE / f"{name}.toml", name, {name: wanted[name]}
 
 
 def main() -> int:
@@ -134,7 +157,8 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("names", nargs="*", metavar="FINDING", help=f"by default all: {', '.join(findings)}")
     parser.add_argument("--first-seed", type=int, default=SEEDS)
-    parser.add_argument("--minutes", type=float, default=15, help="the limit for each campaign")
+    parser.add_argument("--minutes", type=float, default=15, help="the limit for a campaign with one finding")
+    parser.add_argument("--shared-minutes", type=float, default=60, help="the same for several findings")
     parser.add_argument("--shrink-seconds", type=int, default=300, help="the limit for shrinking each hit")
     arguments = parser.parse_args()
     for name in set(arguments.names) - set(findings):
@@ -143,17 +167,23 @@ def main() -> int:
     WORK.mkdir(parents=True, exist_ok=True)
 
     first_seed, shrink_seconds, are_all_found = arguments.first_seed, arguments.shrink_seconds, True
-    print("| Finding | Campaign | Shrunk to | Control |\n|---|---|---|---|", flush=True)
-    for name in arguments.names or findings:
-        finding, control = findings[name], findings[name]["control"]
-        campaign = search(write_file(name, name, []), finding, first_seed, 60 * arguments.minutes, shrink_seconds)
-        checked = None
-        if campaign.hit:
-            file = write_file(name, f"{name}-control", control.get("replace", []))
-            checked = search(file, {**finding, **control}, first_seed, campaign.seconds, shrink_seconds)
-        are_all_found &= checked is not None and checked.hit is None
-        words = in_words(checked, first_seed) if checked else "not run"
-        print(f"| {name} | {in_words(campaign, first_seed)} | {faults_left(campaign)} | {words} |", flush=True)
+    wanted = {name: findings[name] for name in arguments.names or findings}
+    print("| Finding | File | Campaign | Shrunk to | Control |\n|---|---|---|---|---|", flush=True)
+    for name, finding in wanted.items():
+        for source, label, sought in searches(name, wanted):
+            limit = 60 * (arguments.minutes if len(sought) == 1 else arguments.shared_minutes)
+            campaign = search(write_file(source, label, []), sought, first_seed, limit, shrink_seconds)
+            row = f"| {name} | {source.name} | {in_words(campaign, name)} |"
+            if hit := campaign.hits.get(name):
+                control = finding["control"]
+                file = write_file(source, f"{name}-control-{source.stem}", control.get("replace", []))
+                checked = search(file, {name: {**finding, **control}}, first_seed, hit["seconds"], shrink_seconds)
+                print(f"{row} {faults_left(hit['report'])} | {in_words(checked, name)} |", flush=True)
+                are_all_found &= not checked.hits
+                break
+            print(f"{row} | not run |", flush=True)
+        else:
+            are_all_found = False
     return 0 if are_all_found else 1
 
 
