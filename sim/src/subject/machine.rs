@@ -113,6 +113,8 @@ pub struct Deployment {
     pub remark: &'static str,
     /// Takes the place of [`Subject::WORKLOAD`], which only converts commands and answers.
     pub workload: Option<Workload>,
+    /// True if the polls of a log are watches. Some clients then keep theirs for long, or wait far ahead of the log.
+    pub has_watches: bool,
     /// True if machines are to be told [`MachineEvent::Recovered`].
     pub has_checks: bool,
     /// The processes that a kill or a pause can hit [one by one](Fault::on_role): the name of each, and its machines.

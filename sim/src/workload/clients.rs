@@ -76,7 +76,7 @@ impl Clients {
             Kind::Set if is_read && choice.chance_ppm(500_000) => Action::Read,
             Kind::Set => Action::Add { value },
             Kind::Log if is_read => {
-                Action::Poll { from: self.draw_position(state.map_or(0, |state| state.position), choice) }
+                Action::Poll { from: self.draw_position(client, state.map_or(0, |state| state.position), choice) }
             }
             Kind::Log => Action::Append { value },
             Kind::Queue if is_read => Action::Dequeue,
@@ -91,8 +91,17 @@ impl Clients {
     }
 
     /// Mostly a reader continues at `position`. Sometimes it goes back, or waits for a position that does not exist yet.
-    fn draw_position(&self, position: u64, choice: &mut Choice) -> u64 {
+    fn draw_position(&self, client: u16, position: u64, choice: &mut Choice) -> u64 {
+        // After the faults, calls must succeed, and a server may refuse to watch beyond the end of its log.
+        if self.rules.has_watches && (self.final_reads.is_some() || self.postponed.is_some()) {
+            return position.min(self.log_end);
+        }
+        // A watch is state in a server, and must last long to meet a fault. So two clients in three keep theirs. One of
+        // those moves far ahead soon after the log has reached it.
+        let habit = if self.rules.has_watches { client % 3 } else { 0 };
         match choice.below(16) {
+            0..4 if habit == 2 && position <= self.log_end => self.log_end.saturating_add(4 << choice.below(7)),
+            _ if habit > 0 => position,
             0 => choice.within((0, position)),
             1 => position.saturating_sub(choice.within((1, 4))),
             2 => self.log_end.saturating_add(choice.within((0, 3))),
@@ -298,6 +307,24 @@ mod tests {
         clients.began(&Call { client: 0, number: 0, action, is_final: false }, NodeId(0), NOW);
         clients.begin_final_reads(1);
         clients
+    }
+
+    #[test]
+    fn only_with_watches_do_some_readers_stay_and_others_wait_far_ahead() {
+        for (has_watches, expected) in [(false, [3, 3, 3]), (true, [3, 0, 256])] {
+            let clients = Clients::new(Rules { has_watches, ..Rules::new(Kind::Log) });
+            let mut choice = Choices::new(0).plan();
+            let furthest = |client| (0..500).map(|_| clients.draw_position(client, 0, &mut choice)).fold(0, u64::max);
+            assert_eq!([0, 1, 2].map(furthest), expected);
+        }
+    }
+
+    #[test]
+    fn after_the_faults_no_watch_begins_beyond_the_log() {
+        let mut clients = Clients::new(Rules { has_watches: true, ..Rules::new(Kind::Log) });
+        clients.begin_final_reads(1);
+        let mut choice = Choices::new(0).plan();
+        assert!((0..100).all(|client| clients.draw_position(client, 9, &mut choice) == 0));
     }
 
     #[test]

@@ -139,11 +139,13 @@ pub(crate) struct Rules {
     /// A bit for each guarantee that the user has named.
     pub(super) named: u32,
     pub(super) keys: u16,
+    /// See [`Deployment::has_watches`](crate::subject::Deployment::has_watches).
+    pub(crate) has_watches: bool,
 }
 
 impl Rules {
     pub(crate) const fn new(kind: Kind) -> Self {
-        Self { kind, named: 0, keys: 3 }
+        Self { kind, named: 0, keys: 3, has_watches: false }
     }
 
     pub(super) const fn with(self, guarantee: Guarantee) -> Self {

@@ -42,7 +42,7 @@ use self::start::Ready;
 use crate::kernel::Moved;
 
 /// Grows when a release changes a default of cluster files. A tape keeps the defaults that it was made with.
-const MODEL: u32 = 3;
+const MODEL: u32 = 4;
 
 /// The settings of a run of real servers: the contents of a cluster file, and the hashes of the programs that it names.
 #[derive(Clone, Serialize, Deserialize)]

@@ -116,6 +116,7 @@ impl Cluster {
         deployment.alternatives.clone_from(&cluster.alternatives);
         deployment.client_hosts = cluster.client_machines();
         (deployment.workload, deployment.has_checks) = (cluster.workload.calls(), !cluster.check.is_empty());
+        deployment.has_watches = cluster.workload.watch && cluster.model >= 4;
         deployment.ready_within =
             (cluster.start != Start::Timed).then(|| Duration::from_nanos(cluster.ready_within_ns()));
         deployment.remark = match cluster.start {

@@ -240,8 +240,9 @@ impl AnySettings {
     fn of_value(subject: &SubjectInfo, value: Arc<dyn Value>) -> Self {
         let mut subject = Layout::of(&*value).map_or(subject, |layout| &layout.subject).clone();
         let deployment = (subject.deployment)(&*value).map(Arc::new);
-        if let Some(Deployment { client_hosts, workload, .. }) = deployment.as_deref() {
+        if let Some(Deployment { client_hosts, workload, has_watches, .. }) = deployment.as_deref() {
             (subject.client_hosts, subject.workload) = (*client_hosts, workload.map(|workload| workload.rules));
+            subject.workload.iter_mut().for_each(|rules| rules.has_watches = *has_watches);
         }
         Self { subject: Arc::new(subject), value: AssertUnwindSafe(value), deployment }
     }
