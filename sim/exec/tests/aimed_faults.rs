@@ -59,6 +59,32 @@ fn a_fault_strikes_the_node_that_makes_the_awaited_call() {
 }
 
 #[test]
+fn a_drawn_isolation_cuts_off_the_caller_and_no_client() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    let edits = [("classes = []", "classes = ['isolation']\nduration = '2s'"), ("port = 1", "port = 1\nmachines = 1")];
+    let scenario = edited("tests/servers/aimed.toml", &edits);
+    let aim = Fault::AtCall { calls: Calls::Sends, nth: 20, for_ns: 2_000 * MS };
+    for plan in (0..4).map(|seed| scenario.plan(seed)) {
+        let wait = plan.faults.iter().position(|timed| matches!(timed.fault, Fault::AtCall { .. })).expect("a round");
+        let cut = plan.faults[wait + 1].fault;
+        let text = timeline_of(plan, 500 * MS, &[aim, cut]).split_whitespace().collect::<Vec<_>>().join(" ");
+        assert!(text.contains("n1 unheard by {n3}, n2 unheard by {n3}, n3 unheard by {n1 n2}"), "{cut:?}");
+    }
+}
+
+#[test]
+fn a_fault_can_wait_for_a_line() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    let aim = Fault::AtCall { calls: Calls::Lines, nth: 2, for_ns: 2_000 * MS };
+    let text = run("listens", &[aim, Fault::Crash { nodes: N1, down_ns: 5_000 * MS }]);
+    assert_eq!(after(&text, "CALL: "), ["n1 prints \"hears 2\""]);
+}
+
+#[test]
 fn the_removal_of_a_file_that_is_not_empty_is_a_cut() {
     if !sim_exec::is_available() {
         return;

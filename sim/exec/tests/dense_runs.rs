@@ -19,7 +19,7 @@ use crate::stories::assert_in_order;
 const MS: u64 = 1_000_000;
 
 /// `deployed.py` with these habits, on so many nodes, and with further lines in `[workload]` and in `[faults]`.
-fn deployed(habits: &str, nodes: u8, workload: &str, faults: &str) -> Scenario<Server> {
+pub(crate) fn deployed(habits: &str, nodes: u8, workload: &str, faults: &str) -> Scenario<Server> {
     let edits = [
         ("py plain", format!("py {habits}")),
         ("nodes = 1", format!("nodes = {nodes}")),

@@ -16,6 +16,7 @@ mod file_model;
 mod isolation;
 mod machine_faults;
 mod network_model;
+mod patterns;
 mod servers;
 mod socket_sequences;
 mod stories;

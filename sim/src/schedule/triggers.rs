@@ -108,6 +108,8 @@ pub enum Calls {
     OfKind(u32),
     /// Those that empty, shorten or remove a file. Its old contents are then gone, and the new ones are not yet there.
     Cuts,
+    /// Those that print a line. A server mostly does that when a task begins or ends.
+    Lines,
 }
 
 /// What ends a [fast-forward](crate::faults::Fault::fast_forward) of real servers. Only what happens after its

@@ -195,6 +195,7 @@ impl CallTrigger {
             Calls::Sends => "sends of a server to the others".to_owned(),
             Calls::Syncs => "syncs of a server".to_owned(),
             Calls::Cuts => "calls that cut or remove a file".to_owned(),
+            Calls::Lines => "lines that a server prints".to_owned(),
             Calls::OfLeader => "calls of the leader".to_owned(),
         };
         format!("an aim at number {} of the {calls}, for up to {}", self.nth, ms(self.for_ns))

@@ -211,8 +211,10 @@ fn tied_to_call(failing: &FailingRun, from_ns: u64, variant: u64) -> Option<AnyS
     let ((wait, kind), mut schedule) = (failing.recording.last_call?, failing.schedule.clone());
     let Step { at_ns, action } = schedule.steps.iter_mut().filter(|step| step.waits_for_call()).nth(wait)?;
     // The other aims choose a node, such as the leader.
-    let Action::OnCall(CallTrigger { calls: calls @ (Calls::Rare(_) | Calls::Cuts | Calls::All), nth, for_ns }, _) =
-        action
+    let Action::OnCall(
+        CallTrigger { calls: calls @ (Calls::Rare(_) | Calls::Cuts | Calls::Lines | Calls::All), nth, for_ns },
+        _,
+    ) = action
     else {
         return None;
     };

@@ -19,7 +19,12 @@ pub(super) fn draw_size(choice: &mut Choice, least: u64, most: u64) -> u64 {
 pub(super) fn draw_settings(plan: &Plan<Cluster>, choice: &mut Choice) -> Cluster {
     // One processor and late timers save many system calls. But pauses look for races, which need two processors.
     let has_pauses = plan.faults.iter().any(|timed| matches!(timed.fault, Fault::Pause { .. }));
+    let has_failing_writes = plan.faults.iter().any(|timed| matches!(timed.fault, Fault::FailWrites { .. }));
     draw_workload(&plan.settings.0, choice).changed(|cluster| {
+        // The next small record would write the page of a failed one again.
+        if let Some(most) = cluster.workload.most_value_bytes.filter(|_| has_failing_writes && choice.below(4) > 0) {
+            cluster.workload.value_bytes = most;
+        }
         cluster.cpus = cluster.cpus.or((choice.below(4) > 0 && !has_pauses).then_some(1));
         // A late timer is a short pause, so the file must allow those.
         let may_pause = cluster.fault_classes().contains(&FaultClass::Pause);
@@ -40,6 +45,8 @@ fn draw_workload(cluster: &Description, choice: &mut Choice) -> Cluster {
     workload.clients.get_or_insert(clients);
     let keys = draw_size(choice, 1, workload.keys.into()) as u16;
     match workload.calls() {
+        // On few keys, most transactions abort, and those that commit form no cycle.
+        Some(_) if workload.kind() == "list-append" => workload.keys -= keys - 1,
         Some(_) => workload.keys = keys,
         None => workload.hot_keys = workload.hot_keys.or(Some(keys)),
     }

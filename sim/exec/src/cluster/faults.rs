@@ -298,7 +298,9 @@ impl Cluster {
         let (settings, machines) = (self.draw_start(choice), self.0.machines());
         let (mut classes, clients) = (self.0.fault_classes(), u64::from(workload.clients()));
         let is_upgrade = |class: &FaultClass| *class == FaultClass::RollingUpgrade && self.0.has_upgrade();
-        if let Some(few) = (is_dense && classes.len() > FEW_CLASSES).then(|| focus::draw(&classes, own)).flatten() {
+        if let Some(few) =
+            (is_dense && classes.len() > FEW_CLASSES).then(|| focus::draw(&classes, self.0.nodes, own)).flatten()
+        {
             classes.retain(|class| few.contains(class) || is_upgrade(class));
         }
         let usual = if is_dense && settings.0.start != Start::First {

@@ -4,13 +4,18 @@ use sim::{Choice, FaultClass};
 
 /// One in so many dense runs has a random subset of all classes instead.
 const UNFOCUSED_ONE_IN: u64 = 6;
+const RESTARTS: [FaultClass; 4] =
+    [FaultClass::Crash, FaultClass::ProcessCrash, FaultClass::RollingUpgrade, FaultClass::ShuffledRestart];
 
 /// How often a class is chosen, compared with the others. It is 0 for those that only accompany other faults.
-fn weight(class: FaultClass) -> usize {
+fn weight(class: FaultClass, servers: u8) -> usize {
     match class {
-        FaultClass::Pause => 20,
+        // A single server has no peers to lose. Pauses, which look for races, get that share.
+        FaultClass::Isolation | FaultClass::Partition if servers == 1 => 1,
+        FaultClass::Pause if servers == 1 => 48,
+        FaultClass::Pause | FaultClass::Isolation => 24,
         FaultClass::Crash | FaultClass::ProcessCrash => 16,
-        FaultClass::Isolation | FaultClass::RollingUpgrade => 12,
+        FaultClass::RollingUpgrade => 12,
         // A file has `bit_rot` only if it asks for it.
         FaultClass::IoError | FaultClass::BitRot => 8,
         FaultClass::Partition | FaultClass::ShuffledRestart => 6,
@@ -26,8 +31,9 @@ fn weight(class: FaultClass) -> usize {
 }
 
 /// One or two of `classes`. `None` for a run that has no focus.
-pub(super) fn draw(classes: &[FaultClass], choice: &mut Choice) -> Option<Vec<FaultClass>> {
-    let weighted: Vec<FaultClass> = classes.iter().flat_map(|class| vec![*class; weight(*class)]).collect();
+pub(super) fn draw(classes: &[FaultClass], servers: u8, choice: &mut Choice) -> Option<Vec<FaultClass>> {
+    let mut weighted: Vec<FaultClass> =
+        classes.iter().flat_map(|class| vec![*class; weight(*class, servers)]).collect();
     if weighted.is_empty() || choice.below(UNFOCUSED_ONE_IN) == 0 {
         return None;
     }
@@ -35,9 +41,10 @@ pub(super) fn draw(classes: &[FaultClass], choice: &mut Choice) -> Option<Vec<Fa
     // The page cache hides what a failed sync has lost, until the power fails.
     if few == [FaultClass::IoError] && classes.contains(&FaultClass::Crash) {
         few.push(FaultClass::Crash);
-    } else if choice.below(3) > 0 {
-        few.push(*choice.pick(&weighted));
+    } else if choice.below(2) == 0 {
+        // Two ways to restart a server test little more than one.
+        weighted.retain(|class| *class != few[0] && !(RESTARTS.contains(class) && RESTARTS.contains(&few[0])));
+        few.extend((!weighted.is_empty()).then(|| *choice.pick(&weighted)));
     }
-    few.dedup();
     Some(few)
 }

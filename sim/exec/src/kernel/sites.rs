@@ -134,6 +134,7 @@ impl Kernel {
             Calls::Sends => verb == WRITES && matches!(about, About::Socket(Some(_))),
             Calls::OfKind(kind) => kind == site as u32,
             Calls::Syncs => verb == SYNCS,
+            Calls::Lines => matches!(about, About::Line(..)),
             Calls::Cuts => has_cut,
             _ => true,
         });
