@@ -1,19 +1,16 @@
 """A log in etcd: an entry is a key that is written and then deleted. Usage: etcd_log.py SERVER [OPTION...]
 
 --compact    some appends compact the history up to their deletion
---slow       in the first 30 s, most appends fail on purpose, and add to Raft's log but not to the revision
 """
 
 import json
 import os
 import sys
 import threading
-import time
 from base64 import b64decode, b64encode
 from http.client import HTTPConnection, HTTPException, HTTPResponse
 from typing import Any
 
-STARTED = time.monotonic()
 cancelled: set[int] = set()
 
 
@@ -54,9 +51,6 @@ def watch(call: dict[str, Any]) -> None:
 
 def append(call: dict[str, Any]) -> None:
     key = {"key": b64encode(str(call["value"]).encode()).decode()}
-    if "--slow" in sys.argv and call["value"] % 24 != 1 and time.monotonic() - STARTED < 30:
-        revision("kv/deleterange", key)
-        return tell(call, type="fail")
     written, deleted = revision("kv/put", key), revision("kv/deleterange", key)
     compacts = ", and then a compaction up to there" if has("--compact", call) else ""
     note = f"a put at revision {written}, a delete at {deleted}{compacts}"
