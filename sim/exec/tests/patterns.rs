@@ -19,7 +19,7 @@ fn assert_planned(fit: fn(&TimedFault, &TimedFault) -> bool) {
         all.retain(|timed| !matches!(timed.fault, Fault::Burst { .. } | Fault::Step(_)));
         all.windows(3).any(|near| fit(&near[0], &near[1]) || fit(&near[0], &near[2]))
     };
-    assert_eq!((0..500).filter(has_pair).take(5).count(), 5);
+    assert_eq!((0..3_000).filter(has_pair).take(30).count(), 30);
 }
 
 fn is_during(first: &TimedFault, second: &TimedFault) -> bool {
