@@ -1,4 +1,4 @@
-//! The patterns of dense runs: with the default faults, enough plans must have each.
+//! With the default faults, enough dense plans must have the patterns lag, election, together and quiet.
 
 use sim::faults::{Calls, Fault, Shape, TimedFault, WriteError};
 use sim::subject::NodeSet;
