@@ -270,3 +270,19 @@ fn dense_seeds_share_one_set_up_whatever_their_workload() {
     ];
     assert_clean(&edited("tests/servers/deployed.toml", &edits));
 }
+
+#[test]
+fn a_slow_disk_does_not_multiply_the_requests_that_fail_at_once() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    let scenario = deployed("plain", 1, "", "runs = 'dense'");
+    for plan in (0..200).map(|seed| scenario.plan(seed)) {
+        let pauses = plan.faults.iter().filter_map(|timed| match timed.fault {
+            Fault::Burst { think_ns, .. } => Some(think_ns),
+            _ => None,
+        });
+        let (shortest_ns, write_ns) = (pauses.min().expect("the plan has a burst"), plan.disk.write_ns.1);
+        assert!(write_ns / shortest_ns <= 8, "a write takes {write_ns} ns, and a pause {shortest_ns} ns");
+    }
+}

@@ -3,6 +3,7 @@
 use sim::Choice;
 use sim::faults::{Calls, Fault};
 
+use super::ELECTION_IN_TIMEOUTS;
 use crate::cluster::Description;
 use crate::cluster::dense_settings::draw_size;
 
@@ -36,8 +37,8 @@ impl Aim {
             (Self::FirstStart, 0..=3) => (Calls::Syncs, draw_size(choice, 1, 32), long_ns),
             (Self::FirstStart, _) => (Calls::Rare(1), draw_size(choice, 1, 256), long_ns),
             // A candidate asks for votes, and then announces that it has won.
-            (Self::Election, 0..=6) => (Calls::Sends, choice.within((3, 6)), 4 * timeout_ns),
-            (Self::Election, _) => (rare, choice.within((3, 12)), 4 * timeout_ns),
+            (Self::Election, 0..=6) => (Calls::Sends, choice.within((3, 6)), ELECTION_IN_TIMEOUTS * timeout_ns),
+            (Self::Election, _) => (rare, choice.within((3, 12)), ELECTION_IN_TIMEOUTS * timeout_ns),
             (Self::Recovery, _) => (rare, draw_size(choice, 1, 31), timeout_ns),
             (Self::Background, 0..=5) => (Calls::Lines, choice.within((1, 4)), 3 * timeout_ns),
             (Self::Background, _) => (Calls::Syncs, draw_size(choice, 4, 31), 2 * timeout_ns),

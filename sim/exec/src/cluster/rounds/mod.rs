@@ -93,7 +93,8 @@ pub(super) fn make_dense(plan: &mut Plan<Cluster>, from_ns: u64, choice: &mut Ch
         timeout_ns: draw_size(choice, least_ns, 2 * timeout_ns - 1),
     };
 
-    let think_ns = latency_ns << choice.below(4);
+    // A burst lasts as long as its writes take. Only this pause limits the requests that fail at once, or need no disk.
+    let think_ns = (latency_ns << choice.below(4)).max(write_ns / 2);
     let requests = cluster.faults.requests.map_or(REQUESTS, u64::from);
     // Short bursts leave time for more faults. Long ones fill logs and files.
     let most_requests = if choice.below(8) == 0 { draw_size(choice, 16, 256) } else { draw_size(choice, 2, 8) };

@@ -46,14 +46,14 @@ pub(super) fn servers(cluster: &Description) -> NodeSet {
 
 /// The same fault on other servers, if it can have these `victims`.
 pub(super) fn hitting(mut fault: Fault, victims: NodeSet, cluster: &Description) -> Fault {
-    use Fault::{Crash, CrashTogether, Cut, FailWrites, Partition, Pause, ProcessCrash, ReorderingPause, Upgrade};
+    use Fault::{Crash, CrashTogether, Cut, FailWrites, Partition, Pause, ProcessCrash, Upgrade};
     let others = servers(cluster).difference(victims);
     match &mut fault {
         Crash { nodes, .. } | CrashTogether { nodes, .. } | ProcessCrash { nodes, .. } | FailWrites { nodes, .. } => {
             *nodes = victims;
         }
         _ if others.is_empty() => {}
-        Pause { nodes, .. } | ReorderingPause { nodes, .. } => *nodes = victims,
+        Pause { nodes, .. } => *nodes = victims,
         _ if victims.len() > 1 => {}
         Upgrade { nodes, .. } | Partition { side: nodes, .. } => *nodes = victims,
         // Client machines reach both sides, so that they can see stale data.
