@@ -42,6 +42,23 @@ struct Client {
     lock: Option<(u64, u8)>,
 }
 
+/// How a client moves in the log. A watch must last long to meet a fault, so two clients in three keep theirs.
+#[derive(Clone, Copy, PartialEq)]
+enum Reader {
+    /// It sometimes jumps back, or to the end.
+    Wanders,
+    /// It never jumps.
+    Follows,
+    /// It moves far ahead soon after the log has reached it.
+    WaitsAhead,
+}
+
+impl Reader {
+    fn of(client: u16) -> Self {
+        [Self::Wanders, Self::Follows, Self::WaitsAhead][usize::from(client % 3)]
+    }
+}
+
 impl Clients {
     pub(crate) fn new(rules: Rules) -> Self {
         let (history, clients) = Default::default();
@@ -96,12 +113,12 @@ impl Clients {
         if self.rules.has_watches && (self.final_reads.is_some() || self.postponed.is_some()) {
             return position.min(self.log_end);
         }
-        // A watch is state in a server, and must last long to meet a fault. So two clients in three keep theirs. One of
-        // those moves far ahead soon after the log has reached it.
-        let habit = if self.rules.has_watches { client % 3 } else { 0 };
+        let reader = if self.rules.has_watches { Reader::of(client) } else { Reader::Wanders };
         match choice.below(16) {
-            0..4 if habit == 2 && position <= self.log_end => self.log_end.saturating_add(4 << choice.below(7)),
-            _ if habit > 0 => position,
+            0..4 if reader == Reader::WaitsAhead && position <= self.log_end => {
+                self.log_end.saturating_add(4 << choice.below(7))
+            }
+            _ if reader != Reader::Wanders => position,
             0 => choice.within((0, position)),
             1 => position.saturating_sub(choice.within((1, 4))),
             2 => self.log_end.saturating_add(choice.within((0, 3))),
