@@ -35,6 +35,9 @@ pub(super) fn shrink(tries: &mut Tries<'_>, mut failing: FailingRun) -> FailingR
 fn try_change(tries: &mut Tries<'_>, failing: FailingRun, change: &dyn Fn(&mut AnySchedule)) -> FailingRun {
     let mut schedule = failing.schedule.clone();
     change(&mut schedule);
+    if schedule == failing.schedule {
+        return failing;
+    }
     tries.first(vec![Candidate::new(schedule, failing.decisions.clone())]).unwrap_or(failing)
 }
 

@@ -44,6 +44,14 @@ fn the_shrunk_plan_of_a_machine_ends_at_the_failure_and_has_no_needless_fault() 
 }
 
 #[test]
+fn a_change_that_leaves_the_plan_as_it_is_costs_no_run() {
+    let plain = plan(Behaviour::StopsAtRequest(1));
+    let mut lossy = plain.clone();
+    lossy.network.loss_ppm = 1;
+    assert_eq!(shrunk(&machine(&plain)).tries + 1, shrunk(&machine(&lossy)).tries);
+}
+
+#[test]
 fn a_slow_candidate_ends_when_the_time_for_shrinking_is_over() {
     let plan = plan_with_crash(Behaviour::StopsOrCrawls);
     let plan = Plan {

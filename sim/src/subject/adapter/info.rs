@@ -358,6 +358,13 @@ impl Clone for AnySettings {
     }
 }
 
+/// Settings are equal only to their clones, since a subject's own type need not be comparable.
+impl PartialEq for AnySettings {
+    fn eq(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.value, &other.value)
+    }
+}
+
 impl Debug for AnySettings {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.value.0.fmt(f)
