@@ -13,14 +13,13 @@ use crate::schedule::{Action, Burst, CallTrigger, Calls, Effect, Schedule, Step}
 use crate::subject::AnySchedule;
 
 const MS: u64 = 1_000_000;
-/// The numbers of tries with other seeds. After each, rounds are removed with the seed that there is. Only the later
-/// efforts aim at one kind of call.
+/// The numbers of tries with other seeds. After each, rounds are removed with the seed that there is.
 const EFFORTS: [u64; 3] = [15, 63, 511];
 /// A plan with so many faults is short enough, and gets only the first of these efforts.
 const FEW: u64 = 2;
 /// An aim at one kind of call waits so many times longer.
 const LONGER: u64 = 3;
-/// A try with load alone is eight times as long as the bursts that it replaces. So it counts as eight tries of an effort.
+/// A try with more load has bursts that are so many times as long. With load alone, it counts as so many tries.
 const MORE_LOAD: u64 = 8;
 /// So many seeds are tried without a fault, or with simpler settings.
 const SEEDS_OF_A_CHANGE: u64 = 3;
@@ -28,7 +27,7 @@ const SEEDS_OF_A_CHANGE: u64 = 3;
 pub(super) fn shrink(tries: &mut Tries<'_>, mut failing: FailingRun) -> FailingRun {
     failing = end_at_failure(tries, failing);
     for effort in EFFORTS {
-        while let Some(shorter) = try_few_rounds(tries, &failing, effort).or_else(|| remove_rounds(tries, &failing)) {
+        while let Some(shorter) = try_fewer_rounds(tries, &failing, effort) {
             failing = end_at_failure(tries, shorter);
         }
         if cfg!(feature = "os") && failing.schedule.settings.deployment.is_some() {
@@ -168,15 +167,25 @@ fn without(schedule: &AnySchedule, from_ns: u64, until_ns: u64) -> AnySchedule {
     schedule
 }
 
+/// The first effort changes the aim of a round only as its last resort.
+fn try_fewer_rounds(tries: &mut Tries<'_>, failing: &FailingRun, effort: u64) -> Option<FailingRun> {
+    let is_first = effort == EFFORTS[0];
+    let shorter = try_rounds_alone(tries, failing, effort, !is_first).or_else(|| remove_rounds(tries, failing));
+    if shorter.is_none() && is_first && failing.schedule.fault_count() > FEW {
+        return try_rounds_alone(tries, failing, effort, true);
+    }
+    shorter
+}
+
 /// Tries 1, 2, 4 or more rounds in a row, mostly the last ones, with another seed each time.
-/// Twice as many rounds get half as many tries.
-fn try_few_rounds(tries: &mut Tries<'_>, failing: &FailingRun, effort: u64) -> Option<FailingRun> {
+/// Twice as many rounds get half as many tries. With `ties`, most tries are [tied to a call](tied_to_call).
+fn try_rounds_alone(tries: &mut Tries<'_>, failing: &FailingRun, effort: u64, ties: bool) -> Option<FailingRun> {
     let (schedule, borders) = (&failing.schedule, borders(&failing.schedule));
     let (rounds, seeds, made) = (borders.len() - 1, Choices::new(tries.seed()), tries.made());
     let candidate = |number: u64| {
         let size = Some(1 << number.trailing_zeros()).filter(|size| *size < rounds)?;
         let variant = number >> (size.ilog2() + 1);
-        let tied = tied_to_call(failing, borders[rounds - 1], variant).filter(|_| effort > EFFORTS[0]);
+        let tied = tied_to_call(failing, borders[rounds - 1], variant).filter(|_| ties);
         let whole = tied.as_ref().unwrap_or(schedule);
         // What shows only after the faults may also come from other rounds.
         let later =
@@ -205,8 +214,9 @@ fn try_load_alone(tries: &mut Tries<'_>, failing: &FailingRun, effort: u64) -> O
     tries.first((1..=effort.div_ceil(MORE_LOAD)).map(candidate).collect())
 }
 
-/// The plan in which the last round, from `from_ns` on, waits longer, and for the kind of call at which it has struck. In every other
-/// `variant` it has no bursts, since requests may repair the damage. `None` for one variant in three, which stays as it is.
+/// The plan in which the last round, from `from_ns` on, waits longer, and for the kind of call at which it has struck.
+/// Its burst is longer too, since that call may need the requests of earlier rounds. In every other `variant` it has
+/// no bursts, since requests may repair the damage. `None` for one variant in three, which stays as it is.
 fn tied_to_call(failing: &FailingRun, from_ns: u64, variant: u64) -> Option<AnySchedule> {
     let ((wait, kind), mut schedule) = (failing.recording.last_call?, failing.schedule.clone());
     let Step { at_ns, action } = schedule.steps.iter_mut().filter(|step| step.waits_for_call()).nth(wait)?;
@@ -226,6 +236,8 @@ fn tied_to_call(failing: &FailingRun, from_ns: u64, variant: u64) -> Option<AnyS
     (*calls, *nth, *for_ns) = (Calls::OfKind(kind), 1 + (variant / 6 % 3) as u32, for_ns.saturating_add(more_ns));
     if variant % 2 == 1 {
         schedule.bursts.retain(|burst| burst.at_ns < from_ns);
+    } else if let Some(burst) = schedule.bursts.iter_mut().find(|burst| burst.at_ns == from_ns) {
+        burst.for_ns = burst.for_ns.saturating_mul(MORE_LOAD);
     }
     Some(schedule)
 }
