@@ -149,6 +149,9 @@ pub(crate) struct Description {
     /// The waits of processes may end so much later than they are due.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) timer_slack: Option<Span>,
+    /// While the faults last, a server's thread needs this time for each read from its disk.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) read_time: Option<Span>,
     /// Early tapes lack it.
     #[serde(default)]
     origin: Origin,

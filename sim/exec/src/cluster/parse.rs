@@ -19,7 +19,8 @@ const CHOICES: [&str; 9] = [
 ];
 
 /// The fields of [`Description`] that a tape has, and a file has not.
-pub(super) const DERIVED: [&str; 8] = ["chosen", "timer_slack", "dir", "origin", "programs", "path", "model", "start"];
+pub(super) const DERIVED: [&str; 9] =
+    ["chosen", "timer_slack", "read_time", "dir", "origin", "programs", "path", "model", "start"];
 
 const MOST_WORKLOADS: usize = 32;
 

@@ -86,7 +86,7 @@ impl Cluster {
         });
         servers.changed(|cluster| {
             cluster.chosen.retain(|name, _| servers.0.uses_choice(name));
-            (cluster.workload, cluster.timer_slack) = (workload, None);
+            (cluster.workload, cluster.timer_slack, cluster.read_time) = (workload, None, None);
         })
     }
 

@@ -32,6 +32,8 @@ pub(crate) struct Sites {
     /// The site of the awaited call and the call in words, once it is made. The turn of the machine ends with it.
     pub(crate) made: Option<(u32, String)>,
     pub(crate) holds: Option<Holds>,
+    /// A thread is held for so long after each read from the disk.
+    pub(crate) read_ns: Option<u64>,
     /// The kind and the beginning of the line that the current call has printed.
     line: Option<(u64, String)>,
     /// True if the current call has made a file shorter, or has removed one that is not empty.
@@ -104,7 +106,7 @@ impl Kernel {
 
     /// Lets all threads go on that are held, and holds no more.
     pub(crate) fn release_threads(&mut self) {
-        self.sites.holds = None;
+        (self.sites.holds, self.sites.read_ns) = (None, None);
         self.threads.values_mut().for_each(|thread| thread.held_until_ns = 0);
     }
 
@@ -127,6 +129,9 @@ impl Kernel {
         };
         let site = hash([call.number.id() as u64, address, depth, kind]);
         let seen = count(&mut self.sites.counts, site);
+        if let (Some(read_ns), READS, About::File(_)) = (self.sites.read_ns, verb, &about) {
+            self.thread(call.thread).held_until_ns = self.now_ns + read_ns;
+        }
         self.maybe_hold(call, site, &|kernel| kernel.in_words(verb, &about));
         let Some((calls, left)) = &mut self.sites.awaited else { return };
         *left -= u32::from(match *calls {
@@ -211,6 +216,7 @@ impl Kernel {
     }
 }
 
+const READS: &str = "reads from";
 const WRITES: &str = "writes to";
 const RENAMES: &str = "renames";
 const SYNCS: &str = "begins to sync";
@@ -221,7 +227,7 @@ fn verb_of(call: &Call) -> Option<&'static str> {
     use Sysno::*;
     let flags = call.arguments[if call.number == open { 1 } else { 2 }] as i32;
     Some(match call.number {
-        read | readv | pread64 | preadv | preadv2 | recvfrom | recvmsg | recvmmsg => "reads from",
+        read | readv | pread64 | preadv | preadv2 | recvfrom | recvmsg | recvmmsg => READS,
         write | writev | pwrite64 | pwritev | pwritev2 | sendto | sendmsg | sendmmsg | sendfile => WRITES,
         fsync | fdatasync => SYNCS,
         ftruncate | fallocate => "resizes",

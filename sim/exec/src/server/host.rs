@@ -131,9 +131,15 @@ impl Host {
         };
         host.follow_commands();
         if phase == Phase::Running {
-            host.operations.begin(seed, host.kernel.now_ns());
+            host.begin_faults();
         }
         host
+    }
+
+    /// Begins what lasts as long as the faults do.
+    fn begin_faults(&mut self) {
+        self.operations.begin(self.seed, self.kernel.now_ns());
+        self.kernel.sites.read_ns = self.place.cluster.0.read_time.map(|time| time.0);
     }
 
     pub(super) fn is_in_first_start(&self) -> bool {
@@ -155,11 +161,11 @@ impl Host {
 
     /// Called when the cluster is ready.
     pub(super) fn begin(&mut self) -> Result<(), Limit> {
-        let cluster = &self.place.cluster.0;
         (self.phase, self.clients.probe) = (Phase::Running, None);
-        if cluster.start != Start::SetUp {
-            self.operations.begin(self.seed, self.kernel.now_ns());
+        if self.place.cluster.0.start != Start::SetUp {
+            self.begin_faults();
         }
+        let cluster = &self.place.cluster.0;
         if cluster.workload.machines > 0 || cluster.start == Start::SetUp {
             self.clients.disconnect(&mut self.kernel)?;
         }

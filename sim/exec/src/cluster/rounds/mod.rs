@@ -21,7 +21,7 @@ use self::aims::Aim;
 use self::outages::{hitting, length_of, parts_servers, servers, stops_servers};
 use self::patterns::Pattern;
 use super::dense_settings::{draw_settings, draw_size, needs_many_processes};
-use super::{Cluster, Description, Start};
+use super::{Cluster, Description, Span, Start};
 
 pub(super) const DURATION_IN_TIMEOUTS: u64 = 64;
 /// The default of the key `requests`. With another number, each burst grows or shrinks in proportion.
@@ -32,6 +32,8 @@ const BYTES: u64 = 32 << 20;
 const SHORTEST_NS: u64 = 20_000;
 /// About how long the system calls for one request take. With the shortest latencies, they keep a server busy all the time.
 const WORK_NS: u64 = 40_000;
+/// About what an SSD needs for a page.
+const LONGEST_READ_NS: u64 = 100_000;
 /// Threads are held for as long as so many holds, or requests, take one after the other.
 const HOLDS_IN_A_ROW: u64 = 12;
 /// While a round waits for the cluster, all clients together make about so many requests in a timeout.
@@ -84,6 +86,9 @@ pub(super) fn make_dense(plan: &mut Plan<Cluster>, from_ns: u64, choice: &mut Ch
     let network = if choice.below(4) == 0 { plan.network } else { Network::default() };
     plan.network = Network { latency_ns: (latency_ns / 4, latency_ns), ..network };
     (plan.links, plan.disk.write_ns) = (Vec::new(), (write_ns / 4, write_ns));
+    // Otherwise a scan of a whole file ends before the next request comes. Like late timers, these are short pauses.
+    let read_time = cluster.timer_slack.map(|_| Span((write_ns / 8).min(LONGEST_READ_NS)));
+    plan.settings = plan.settings.changed(|cluster| cluster.read_time = read_time);
     let rest_ns = timeout_ns * u64::from(count);
     // Patient clients soon all wait for the one server that does not answer.
     let least_ns = timeout_ns / if needs_many_processes(&cluster.workload) { 4 } else { 16 };
