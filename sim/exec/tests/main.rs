@@ -9,6 +9,7 @@ mod crashes;
 mod dense_runs;
 mod deployments;
 mod determinism;
+mod disks;
 mod examples;
 mod ext4;
 mod fast_forwards;

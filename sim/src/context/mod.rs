@@ -48,6 +48,8 @@ pub(crate) struct RunContext {
     pub(crate) stall: Stall,
     /// What machines are to report, with the number of the entry that waits for it. `None` once they have.
     pub(crate) milestone: Option<(usize, Milestone)>,
+    /// True once a power failure of a machine has lost a write whose sync had failed.
+    pub(crate) has_lost_failed_sync: bool,
 }
 
 /// What the tasks of a stalled run wait for. Empty unless the run is recorded.

@@ -38,6 +38,11 @@ pub fn note_goal(is_met: bool, name: &str) {
     super::sometimes_named(is_met && !was_met, &name);
 }
 
+/// Tells shrinking that a power failure has lost a write whose sync had failed.
+pub fn note_lost_failed_sync() {
+    RunContext::with(|context| context.has_lost_failed_sync = true);
+}
+
 /// Calls `action` with the value of this type that all machines of the current run share.
 pub fn with_shared<T: Default + Send + 'static, R>(action: impl FnOnce(&mut T) -> R) -> R {
     let shared = RunContext::with(|context| {

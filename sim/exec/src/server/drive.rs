@@ -11,6 +11,7 @@ use std::{fmt, fs, io};
 
 use log::Level;
 use sim::os::{FileKind, FileSystem};
+use sim::subject::servers::note_lost_failed_sync;
 use sim::{Choice, Disk};
 
 use super::host::Place;
@@ -99,6 +100,7 @@ pub(super) fn fail_power(disk: &mut FileSystem, has_failed_sync: bool, choice: &
         let Some((_, bytes)) = dropped.iter().find(|(other, _)| other == path) else { continue };
         let (start, end) = (bytes.start.max(lost.start), bytes.end.min(lost.end));
         if start < end {
+            note_lost_failed_sync();
             log::error!(target: "disk", "the power failure has lost writes whose sync had failed, in {path}, between bytes {start} and {end}");
         }
     }

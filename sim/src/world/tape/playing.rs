@@ -42,8 +42,8 @@ impl<O: Observer> Simulator<O> {
     /// What the run did, if it was taped.
     pub(crate) fn take_recording(&mut self) -> Recording {
         let recording = self.taped.as_mut().map(|taped| taped.recorder.take()).unwrap_or_default();
-        let skips = self.fast_forward.skips.clone();
-        Recording { origin_ns: self.origin_ns.unwrap_or(self.cluster.now_ns), skips, ..recording }
+        let (skips, has_lost_failed_sync) = (self.fast_forward.skips.clone(), self.context.has_lost_failed_sync);
+        Recording { origin_ns: self.origin_ns.unwrap_or(self.cluster.now_ns), skips, has_lost_failed_sync, ..recording }
     }
 
     /// Wakes each client when the tape first has it ask for something.

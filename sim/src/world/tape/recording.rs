@@ -1,6 +1,6 @@
 //! What a run did, step by step, each with its cause.
 
-use std::collections::BTreeMap;
+use litemap::LiteMap;
 
 use crate::base::NodeId;
 use crate::schedule::{Injection, Jitter, Operation};
@@ -20,6 +20,8 @@ pub(crate) struct Recording {
     pub(crate) skips: Vec<(u64, u64)>,
     /// Of the steps that wait for a call, the place of the last whose call has come. Also the kind of that call.
     pub(crate) last_call: Option<(usize, u32)>,
+    /// True if a power failure of a machine has lost a write whose sync had failed.
+    pub(crate) has_lost_failed_sync: bool,
 }
 
 /// One thing that happened, in most cases to a node.
@@ -96,13 +98,15 @@ impl Step {
 impl Recording {
     /// For each write that completed, the time when it did. The key is the step that started it, and its index among
     /// the writes of that step.
-    pub(crate) fn done_writes(&self) -> BTreeMap<(usize, usize), u64> {
+    pub(crate) fn done_writes(&self) -> LiteMap<(usize, usize), u64> {
         let done = self.steps.iter().filter_map(|step| match step.cause {
             Cause::Written { step: parent, write } => Some(((parent, write), step.at_ns)),
             _ => None,
         });
-        let mut times = BTreeMap::new();
-        times.extend(done);
+        let mut times = LiteMap::new();
+        for (write, at_ns) in done {
+            times.insert(write, at_ns);
+        }
         times
     }
 }

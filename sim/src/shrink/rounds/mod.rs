@@ -7,6 +7,8 @@
 //!
 //! A round begins with each step that waits for a call.
 
+mod failed_syncs;
+
 use super::tries::{Candidate, FailingRun, Tries};
 use crate::base::{Choices, FailureKind, sort_by_key};
 use crate::schedule::{Action, Burst, CallTrigger, Calls, Effect, Schedule, Step};
@@ -26,6 +28,9 @@ const SEEDS_OF_A_CHANGE: u64 = 3;
 
 pub(super) fn shrink(tries: &mut Tries<'_>, mut failing: FailingRun) -> FailingRun {
     failing = end_at_failure(tries, failing);
+    if cfg!(feature = "os") && failing.recording.has_lost_failed_sync && failing.schedule.fault_count() > FEW {
+        failing = failed_syncs::try_pairs(tries, &failing).map_or(failing, |pair| end_at_failure(tries, pair));
+    }
     for effort in EFFORTS {
         while let Some(shorter) = try_fewer_rounds(tries, &failing, effort) {
             failing = end_at_failure(tries, shorter);
