@@ -44,10 +44,12 @@ pub(crate) use self::json_path::path_of;
 pub(crate) use self::membership::Membership;
 pub(crate) use self::node::{MAX_NODES, NodeId, NodeSet, PerNode};
 pub(crate) use self::panics::{catch_panic, ignore_panic};
-pub(crate) use self::parallel::Threads;
+pub(crate) use self::parallel::{Threads, boxed};
 pub(crate) use self::pulse::{Doing, Pulse, Scope};
 pub(crate) use self::queue::Queue;
 pub use self::request::RequestId;
+#[cfg(feature = "command-line")]
+pub(crate) use self::sorting::map_of;
 pub(crate) use self::sorting::sort_by_key;
 pub(crate) use self::text_file::without_mark;
 pub(crate) use self::wrapping::{WIDTH, wrapped};

@@ -15,6 +15,11 @@ const PARTS: u64 = 32;
 
 type Made = Box<dyn Any + Send>;
 
+/// The standard library compiles the start of a thread again for each type of `work`. This gives all the same type.
+pub(crate) fn boxed<'a>(work: impl FnOnce() + Send + 'a) -> Box<dyn FnOnce() + Send + 'a> {
+    Box::new(work)
+}
+
 /// How seeds are spread over threads.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Threads {
@@ -80,7 +85,7 @@ impl Threads {
         std::thread::scope(|threads| {
             for _ in 0..self.jobs {
                 let (sender, make) = (sender.clone(), &make);
-                threads.spawn(move || {
+                threads.spawn(boxed(move || {
                     while let Some(part) = next_part() {
                         on_named_thread(&part, &|| {
                             let _called = caller.enter();
@@ -91,7 +96,7 @@ impl Threads {
                             }
                         });
                     }
-                });
+                }));
             }
             drop(sender);
             // The results from the seed `expected` on, as far as they are there.
@@ -120,7 +125,7 @@ fn on_named_thread(seeds: &Range<u64>, make: &(dyn Fn() + Sync)) {
     };
     std::thread::scope(|threads| {
         // If no thread can be started, run the seeds on this one.
-        if std::thread::Builder::new().name(name).spawn_scoped(threads, make).is_err() {
+        if std::thread::Builder::new().name(name).spawn_scoped(threads, boxed(make)).is_err() {
             make();
         }
     });

@@ -18,6 +18,14 @@ pub(crate) fn sort_by_key<T, Key: Ord>(items: &mut [T], key: impl Fn(&T) -> Key)
     }
 }
 
+/// Like `collect`, which would compile a sort for a `BTreeMap` or an object of JSON.
+#[cfg(feature = "command-line")]
+pub(crate) fn map_of<Map: Default + Extend<Entry>, Entry>(entries: impl Iterator<Item = Entry>) -> Map {
+    let mut map = Map::default();
+    map.extend(entries);
+    map
+}
+
 fn sorted_places(count: usize, compare: &dyn Fn(usize, usize) -> Ordering) -> Vec<usize> {
     let mut places: Vec<usize> = (0..count).collect();
     places.sort_by(|one, other| compare(*one, *other));

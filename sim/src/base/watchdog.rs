@@ -15,6 +15,7 @@ use sim_system::{Activity, Ending, ThreadId, exit_at_once, is_debugged, watch_en
 use super::caller::Host;
 use super::environment::{WATCHDOG, parse_seconds};
 use super::fatal::{self, Cause};
+use super::parallel::boxed;
 use super::pulse::{Doing, Progress, Pulse};
 
 const DEFAULT_LIMIT_S: u64 = 10;
@@ -41,7 +42,7 @@ pub(super) fn start() {
         // Tests and the command line refuse a wrong value.
         let limit_s = std::env::var(WATCHDOG).ok().and_then(|value| parse_seconds(&value).ok());
         let watcher = thread::Builder::new().name("watchdog".to_owned());
-        if let Ok(watcher) = watcher.spawn(move || watch(limit_s.unwrap_or(DEFAULT_LIMIT_S))) {
+        if let Ok(watcher) = watcher.spawn(boxed(move || watch(limit_s.unwrap_or(DEFAULT_LIMIT_S)))) {
             THREAD.get_or_init(|| watcher.thread().clone());
         }
         watch_endings(on_ending);

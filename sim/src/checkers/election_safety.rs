@@ -9,7 +9,6 @@
 //! entry of the term and nothing is committed in it. If it crashes in that time, it has never led the term. Later, its
 //! vote must be durable: after a crash it could otherwise lead the term once more, with other entries.
 
-use std::collections::BTreeMap;
 use std::hash::{Hash, Hasher};
 
 use litemap::LiteMap;
@@ -30,7 +29,7 @@ pub(super) const ABOUT: &[About] =
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct ElectionSafety {
     /// By term: its leader.
-    leaders: BTreeMap<u64, NodeId>,
+    leaders: LiteMap<u64, NodeId>,
     /// By term: the candidates, each with the voters whose votes for it are durable.
     votes: LiteMap<u64, Vec<(NodeId, NodeSet)>>,
     /// The terms that a sole voter leads while its vote is not durable, and this voter.

@@ -5,6 +5,8 @@
 
 use std::collections::BTreeMap;
 
+use litemap::LiteMap;
+
 use super::About;
 use super::log_matching::LogMatching;
 use crate::base::NodeId;
@@ -24,7 +26,7 @@ pub struct LeaderCompleteness {
     /// By term: the last index that was committed in this term or in an earlier one.
     committed: BTreeMap<u64, u64>,
     /// By term: its leader, and the index and the term of the last entry in the leader's log at its election.
-    leaders: BTreeMap<u64, (NodeId, (u64, u64))>,
+    leaders: LiteMap<u64, (NodeId, (u64, u64))>,
     /// The latest term that has a leader.
     latest_leader: u64,
 }
@@ -74,7 +76,8 @@ impl LeaderCompleteness {
         for known in self.committed.range_mut(term..).map(|(_, known)| known) {
             *known = (*known).max(index);
         }
-        for (&later, &(node, end)) in self.leaders.range(term + 1..) {
+        let (Ok(first) | Err(first)) = self.leaders.find_index(&(term + 1));
+        for (&later, &(node, end)) in (first..).map_while(|place| self.leaders.get_indexed(place)) {
             if !logs.holds(end, (index, entry.term)) {
                 return Err(Finding::CommittedWithoutLeader { index, term, node, later }.boxed());
             }

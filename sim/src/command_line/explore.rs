@@ -8,6 +8,7 @@ use std::time::Instant;
 use serde::Serialize;
 
 use super::exit;
+use super::interrupts::on_ctrl_c;
 use super::numbers::{average, counted, grouped, readable};
 use super::output::{print, print_json, warn};
 use super::progress::Progress;
@@ -163,7 +164,7 @@ pub(super) fn run(
         warn(&format!("interrupted: all runs of up to {} are clean", counted(depth.into(), "event")));
         std::process::exit(130);
     };
-    ctrlc::set_handler(interrupted).map_err(|error| format!("cannot handle Ctrl-C: {error}"))?;
+    on_ctrl_c(interrupted)?;
     let mut watch = |depth: u32, states| {
         SEARCHED.store(depth.saturating_sub(1), Ordering::Relaxed);
         let (depth, states) = (counted(depth.into(), "event"), counted(states, "distinct state"));

@@ -16,15 +16,18 @@ pub(super) fn count_ctrl_c() -> Result<&'static AtomicU8, String> {
     if IS_WATCHED.load(Ordering::Relaxed) {
         return Ok(&COUNT);
     }
-    ctrlc::set_handler(|| {
+    on_ctrl_c(|| {
         if COUNT.fetch_add(1, Ordering::Relaxed) >= 2 {
             std::process::exit(130);
         }
-    })
-    .map_err(|error| format!("cannot handle Ctrl-C: {error}"))?;
+    })?;
     IS_WATCHED.store(true, Ordering::Relaxed);
     handle_termination()?;
     Ok(&COUNT)
+}
+
+pub(super) fn on_ctrl_c(handler: fn()) -> Result<(), String> {
+    ctrlc::set_handler(handler).map_err(|error| format!("cannot handle Ctrl-C: {error}"))
 }
 
 /// Lets Ctrl-C and SIGTERM end process 1, as they end every other process. Called before any command runs.
@@ -59,7 +62,7 @@ fn handle_termination() -> Result<(), String> {
         }
         signal_hook::low_level::exit(128 + signal);
     };
-    thread::Builder::new().name("signals".to_owned()).spawn(wait).map(drop).map_err(problem)
+    thread::Builder::new().name("signals".to_owned()).spawn(crate::base::boxed(wait)).map(drop).map_err(problem)
 }
 
 #[cfg(not(unix))]

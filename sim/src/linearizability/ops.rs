@@ -170,7 +170,7 @@ impl<'a, State: Clone + Ord> Interner<'a, State> {
 
     pub(super) fn id(&mut self, state: State) -> u32 {
         if self.ids.is_empty() {
-            self.ids = self.states.iter().cloned().zip(0..).collect();
+            self.ids.extend(self.states.iter().cloned().zip(0..));
         }
         *self.ids.entry(state).or_insert_with_key(|state| {
             self.states.push(state.clone());

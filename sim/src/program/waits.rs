@@ -1,8 +1,9 @@
 //! What each task waits for, as far as the simulator knows. Only recorded runs keep this, for the report of a stall.
 
 use std::cell::{Cell, RefCell};
-use std::collections::BTreeMap;
 use std::fmt::Display;
+
+use litemap::LiteMap;
 
 use super::Executor;
 use super::frames::Frames;
@@ -26,7 +27,7 @@ thread_local! {
 /// The waits of the tasks of one node.
 #[derive(Default)]
 pub(super) struct Waits {
-    by_task: RefCell<BTreeMap<String, Wait>>,
+    by_task: RefCell<LiteMap<String, Wait>>,
     /// The call that has added this host to its `Test`.
     pub(super) added_at: Cell<Origin>,
 }

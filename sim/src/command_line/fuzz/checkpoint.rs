@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 use std::fs::{self, File, TryLockError};
-use std::io::{BufReader, Read, Seek, SeekFrom, Write};
+use std::io::{BufRead, BufReader, Read, Seek, SeekFrom, Write};
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -158,8 +158,9 @@ impl Progress<Tally> {
 fn read_details(path: &Path, bytes: u64, tally: &mut Tally) -> Result<(), String> {
     let lines = BufReader::new(File::open(path).map_err(at(path))?.take(bytes));
     let mut check = CampaignReport::default();
-    for line in serde_json::Deserializer::from_reader(lines).into_iter() {
-        let Details { hashes, failing } = line.map_err(at(path))?;
+    for (number, line) in (1..).zip(lines.lines()) {
+        let details = serde_json::from_str(&line.map_err(at(path))?);
+        let Details { hashes, failing } = details.map_err(|error| at(path)(format!("record {number}: {error}")))?;
         hashes.iter().for_each(|hash| check.count_run(*hash));
         tally.details.hashes.extend(hashes);
         tally.details.failing.extend(failing);

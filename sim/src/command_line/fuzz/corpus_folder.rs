@@ -1,9 +1,9 @@
 //! The corpus of a campaign on disk: one tape for each run, in the folder `corpus` of `--out`.
 
-use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use crate::base::sort_by_key;
 use crate::base::{Fingerprint, file_name};
 use crate::command_line::files::{at, replace};
 use crate::command_line::protocol::Files;
@@ -53,16 +53,17 @@ fn read_folder(folder: &Path, scenario: &AnyScenario) -> Result<Tapes, String> {
     Ok(tapes)
 }
 
-/// The JSON files in `folder` that are not hidden.
-fn json_files(folder: &Path) -> Result<BTreeSet<PathBuf>, String> {
-    let mut files = BTreeSet::new();
+/// The JSON files in `folder` that are not hidden, in the order of their names.
+fn json_files(folder: &Path) -> Result<Vec<PathBuf>, String> {
+    let mut files = Vec::new();
     for entry in fs::read_dir(folder).map_err(at(folder))? {
         let entry = entry.map_err(at(folder))?;
         let name = entry.file_name().to_string_lossy().to_lowercase();
         if name.ends_with(".json") && !name.starts_with('.') {
-            files.insert(entry.path());
+            files.push(entry.path());
         }
     }
+    sort_by_key(&mut files, Clone::clone);
     Ok(files)
 }
 
@@ -87,8 +88,9 @@ pub(super) fn write(out: &Path, scenario: &AnyScenario, tapes: &[AnyTape], room:
     for tape in tapes {
         let text = tape.to_json();
         let path = folder.join(format!("{prefix}{:016x}.json", Fingerprint::of(&text)));
-        if !old.remove(&path) {
-            replace(&path, &text)?;
+        match old.binary_search(&path) {
+            Ok(place) => drop(old.remove(place)),
+            Err(_) => replace(&path, &text)?,
         }
     }
     let is_own = |path: &&PathBuf| {

@@ -7,7 +7,7 @@ use super::report::{Missing, Reporter};
 use super::summary;
 use super::tally::{FailingRun, Group, Tally};
 use super::triage::{DistinctFailure, Triage};
-use crate::base::Failure;
+use crate::base::{Failure, map_of};
 use crate::command_line::output::hex;
 use crate::run::never_met_by;
 
@@ -109,27 +109,17 @@ impl<'a> Document<'a> {
             repeats: report.totals.repeats,
             keys_left_open: report.totals.keys_left_open,
             unknown: report.unknown,
-            faults: scenario
-                .faults
-                .iter()
-                .map(|class| (class.name().to_owned(), report.totals.faults[*class].into()))
-                .collect(),
-            features: (0..)
-                .zip(subject.features)
-                .filter(|(_, name)| !subject.marks.contains(name))
-                .map(|(feature, name)| ((*name).to_owned(), report.totals.features.of(feature).into()))
-                .collect(),
-            marks: summary::marks(subject, &report.totals)
-                .map(|(name, count)| (name.to_owned(), count.into()))
-                .collect(),
-            exits: report
-                .totals
-                .features
-                .exits
-                .0
-                .iter()
-                .map(|(cause, count)| (cause.clone(), (*count).into()))
-                .collect(),
+            faults: map_of(
+                scenario.faults.iter().map(|class| (class.name().to_owned(), report.totals.faults[*class].into())),
+            ),
+            features: map_of(
+                (0..)
+                    .zip(subject.features)
+                    .filter(|(_, name)| !subject.marks.contains(name))
+                    .map(|(feature, name)| ((*name).to_owned(), report.totals.features.of(feature).into())),
+            ),
+            marks: map_of(summary::marks(subject, &report.totals).map(|(name, count)| (name.to_owned(), count.into()))),
+            exits: map_of(report.totals.features.exits.0.iter().map(|(cause, count)| (cause.clone(), (*count).into()))),
             #[cfg(feature = "os")]
             of_servers: super::servers::keys(tally),
             never_met: never_met_by(scenario, report),

@@ -39,6 +39,7 @@ use self::tally::Tally;
 use self::triage::Triage;
 use super::protocol::{Found, Outcome};
 use super::session::Session;
+use crate::base::map_of;
 
 pub(super) fn run(session: &Session, args: &FuzzArgs, found: Found) -> Outcome {
     let (started, seeds) = (Instant::now(), seeds_of(session, args, &found)?);
@@ -90,7 +91,7 @@ fn identity_of(Fuzzer { args, reporter, .. }: &Fuzzer<'_>) -> Identity {
         scenario: reporter.scenario.name.to_owned(),
         without: args.target.without.clone(),
         engine: reporter.scenario.engine(),
-        files: reporter.session.files.0.iter().map(|(option, path)| ((*option).to_owned(), path.clone())).collect(),
+        files: map_of(reporter.session.files.0.iter().map(|(option, path)| ((*option).to_owned(), path.clone()))),
         is_guided: args.guided,
         seeds: reporter.seeds.clone(),
         shard: args.shard,

@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use super::explore::{Exploration, Verdict};
 use crate::base::logs::Route;
-use crate::base::{Failure, NodeId, Seen};
+use crate::base::{Failure, NodeId, Seen, boxed};
 use crate::checkers::Checkers;
 use crate::coverage::states::State;
 use crate::schedule::PlanError;
@@ -162,7 +162,7 @@ impl Search<'_> {
         };
         std::thread::scope(|threads| {
             for _ in 1..jobs.min(parts.len()) {
-                threads.spawn(work);
+                threads.spawn(boxed(work));
             }
             work();
         });

@@ -21,6 +21,7 @@ use super::story::Story;
 use crate::base::{Failure, NodeId};
 use crate::checkers;
 use crate::run::AnyWorld;
+use crate::subject::RequestId;
 use crate::trace::{Puzzle, Record, Slice};
 
 /// The page, with [`PLACE`] where the data belongs.
@@ -116,7 +117,7 @@ fn page_of(world: &AnyWorld, failure: Option<&Failure>, title: Title<'_>, kept: 
     let names = world.schedule().settings.names();
     let _names = names.enter();
     let mut keys = BTreeMap::new();
-    keys.extend(history.ops().iter().map(|op| ((op.client, op.number), op.access.key)));
+    keys.extend(history.ops().iter().map(|op| (RequestId { client: op.client, number: op.number }, op.access.key)));
     let slice = failure.map_or(Slice::default(), |failure| Slice::of(records, failure));
     let event_of = |record: &Record| Event::of(record, &keys);
     let puzzle = failure.and_then(|failure| history.puzzle_of(failure));

@@ -8,6 +8,8 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
+use litemap::LiteMap;
+
 use super::service::{Goal, ResponseKind};
 use crate::base::sort_by_key;
 use crate::subject::{AnyAdapter, Command, RequestId};
@@ -29,7 +31,7 @@ pub(crate) struct EarlierRequests {
     /// The requests for a key that were not carried out.
     unserved: BTreeMap<RequestId, Target>,
     /// Since the last success: 1 for each request that is open, and 2 for each that was refused or given up.
-    failures: BTreeMap<Target, u32>,
+    failures: LiteMap<Target, u32>,
     /// The keys that requests may have changed, in order. Only if all are
     /// [read](crate::subject::Platform::reads_all_keys).
     written: Vec<u64>,

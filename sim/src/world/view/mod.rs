@@ -12,7 +12,6 @@ mod links;
 mod quorums;
 mod vote_request;
 
-use std::collections::BTreeMap;
 use std::hash::{Hash, Hasher};
 
 pub use acknowledgements::Acknowledgements;
@@ -23,6 +22,8 @@ pub use links::LogLinks;
 
 pub(crate) use links::Link;
 pub(crate) use vote_request::{OpenVotes, VoteRequest};
+
+use litemap::LiteMap;
 
 use super::facts::Change;
 use crate::base::{Choice, Clock, HostSet, MAX_NODES, Membership, NodeId, PerHost, PerNode};
@@ -146,7 +147,7 @@ pub(crate) struct View {
     /// The configurations that logs hold.
     pub(crate) configurations: Configurations,
     /// By term, the first node that was seen to lead it.
-    pub(crate) leaders: BTreeMap<u64, NodeId>,
+    pub(crate) leaders: LiteMap<u64, NodeId>,
     /// The latest term that has had a leader.
     pub(crate) latest_led: u64,
     /// Whether the subject says what its messages promise ([`Subject::claim`](crate::Subject::claim)).
@@ -258,7 +259,7 @@ impl View {
             committed: CommittedLog::default(),
             links: LogLinks::default(),
             configurations: Configurations::new(size.into()),
-            leaders: BTreeMap::new(),
+            leaders: LiteMap::new(),
             latest_led: 0,
             makes_promises: false,
             shows_followers: false,
@@ -299,8 +300,8 @@ impl View {
         view.seen = Observation::default();
         let log = std::mem::take(&mut view.log);
         let Some(durable_term) = durable_term else { return };
-        let is_lost = |(term, leader): (&u64, &NodeId)| (*leader == node).then_some(*term);
-        let lost: Vec<u64> = self.leaders.range(durable_term + 1..).filter_map(is_lost).collect();
+        let is_lost = |(term, leader): (&u64, &NodeId)| (*term > durable_term && *leader == node).then_some(*term);
+        let lost: Vec<u64> = self.leaders.iter().filter_map(is_lost).collect();
         if lost.is_empty() {
             return;
         }

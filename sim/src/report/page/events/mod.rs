@@ -10,6 +10,7 @@ use serde::Serialize;
 use crate::base::NodeId;
 use crate::base::logs::Lines;
 use crate::schedule::{Effect, Injection};
+use crate::subject::RequestId;
 use crate::subject::Role;
 use crate::trace::{Change, Message, Record, Request, What};
 
@@ -113,8 +114,8 @@ fn is_false(value: &bool) -> bool {
 }
 
 impl Event {
-    /// `keys` has the key of each request, by client and number.
-    pub(super) fn of(record: &Record, keys: &BTreeMap<(u16, u32), u64>) -> Self {
+    /// `keys` has the key of each request.
+    pub(super) fn of(record: &Record, keys: &BTreeMap<RequestId, u64>) -> Self {
         let mut event = Self {
             at: record.at_ns,
             words: record.happening(),
@@ -138,7 +139,7 @@ impl Event {
             ..Self::default()
         };
         event.add_what(&record.what);
-        event.key = event.request.and_then(|request| keys.get(&request).copied());
+        event.key = event.request.and_then(|(client, number)| keys.get(&RequestId { client, number }).copied());
         if let Some(shown) = &record.details.fault {
             event.add_fault(&shown.fault);
         } else if matches!(record.what, What::Fault { .. }) {
