@@ -3,8 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::base::sort_by_key;
-use crate::base::{Fingerprint, file_name};
+use crate::base::{Fingerprint, file_name, sort_by_key};
 use crate::command_line::files::{at, replace};
 use crate::command_line::protocol::Files;
 use crate::command_line::tape_file::TapeFile;

@@ -10,8 +10,7 @@ use serde::Serialize;
 use crate::base::NodeId;
 use crate::base::logs::Lines;
 use crate::schedule::{Effect, Injection};
-use crate::subject::RequestId;
-use crate::subject::Role;
+use crate::subject::{RequestId, Role};
 use crate::trace::{Change, Message, Record, Request, What};
 
 /// An event. Nodes and clients are given by index, from 0.
