@@ -194,14 +194,16 @@ impl Log<'_> {
         }
     }
 
-    /// Follows each reader. Returns the ranges of `entries` that readers have skipped: the first, the end, and the poll.
+    /// Follows each reader. Returns the skipped ranges of `entries` that may be lost: the first, the end, and the poll.
     fn check_readers(&mut self) -> Vec<Row> {
         let Self { history, rules, writes, fates, entries, report } = self;
-        // For each entry, the next one that some reader has got. The others are reported as lost.
-        let mut next_read = vec![entries.len(); entries.len() + 1];
+        // Without final reads, an entry that nobody has got may still be in the log.
+        let shows_losses = history.last_final_read().is_some();
+        // For each entry, the next one that does not count as lost if a reader skips it.
+        let mut next_kept = vec![entries.len(); entries.len() + 1];
         for (place, (_, value, _)) in entries.iter().enumerate().rev() {
             let is_read = writes.find(*value).is_some_and(|place| fates[place].is_read);
-            next_read[place] = if is_read { place } else { next_read[place + 1] };
+            next_kept[place] = if is_read || !shows_losses { place } else { next_kept[place + 1] };
         }
         let mut skipped = Vec::new();
         for (index, mut from, events) in polls(history) {
@@ -232,7 +234,7 @@ impl Log<'_> {
                 };
                 if let Some((anomaly, end, what, position)) = passed {
                     let range = index::place(entries, from)..index::place(entries, end);
-                    if let Some(&(missed, value, shown_by)) = entries[..range.end].get(next_read[range.start]) {
+                    if let Some(&(missed, value, shown_by)) = entries[..range.end].get(next_kept[range.start]) {
                         let case = || {
                             let (reader, value, other) = (name(), history.value(value), history.name(shown_by));
                             format!(
@@ -242,7 +244,9 @@ impl Log<'_> {
                         };
                         report.note(anomaly, index, &case);
                     }
-                    skipped.extend((!range.is_empty()).then_some((range.start as u64, range.end as u64, index)));
+                    if shows_losses && !range.is_empty() {
+                        skipped.push((range.start as u64, range.end as u64, index));
+                    }
                 }
                 from = event.resumes_at(from);
             }

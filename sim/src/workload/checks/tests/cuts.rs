@@ -1,10 +1,12 @@
-//! A run that stops early checks its history so far. That must not blame a correct system.
+//! A run that stops early checks its history so far. That must not blame a correct system. Nor may it call a value
+//! lost, unless every read must show the latest state.
 
 use proptest::prelude::*;
 
 use super::{Random, draw, lines, lists, locks, logs, queues, registers, rules, sets};
 use crate::base::property::property;
 use crate::workload::Guarantee::*;
+use crate::workload::report::LOST;
 use crate::workload::{Guarantee, History, Kind, Op};
 
 /// What a run has recorded up to the moment `now`, without the marks of final reads.
@@ -19,12 +21,15 @@ fn check_cuts(seed: u64, kind: Kind, fills: &[fn(&mut Random)], levels: &[&[Guar
         let ends = history.ops.iter().filter_map(|op| Some(op.end.as_ref()?.0.order));
         let moments = ends.chain(history.ops.iter().map(|op| op.called.order));
         let cuts: Vec<History> = moments.map(|now| cut(&history, now)).collect();
-        for rules in
-            levels.iter().map(|level| rules(kind, level)).filter(|rules| history.check(*rules).findings.is_empty())
-        {
+        for rules in levels.iter().map(|level| rules(kind, level)) {
+            let is_wrong = !history.check(rules).findings.is_empty();
+            if is_wrong && rules.has(Linearizable) {
+                continue;
+            }
             for cut in &cuts {
                 let report = cut.check(rules);
-                prop_assert!(report.findings.is_empty(), "{rules}\n{}{}", report.text(9), lines(cut));
+                let is_justified = if is_wrong { report.count(LOST) == 0 } else { report.findings.is_empty() };
+                prop_assert!(is_justified, "{rules}\n{}{}", report.text(9), lines(cut));
             }
         }
     }

@@ -211,12 +211,9 @@ fn anomalies(guarantees: &[Guarantee], fill: fn(&mut Random)) -> String {
 
 #[test]
 fn logs_agree_with_a_search_for_positions() {
-    assert_eq!(
-        anomalies(&[], fill),
-        "backwards conflict duplicated false-progress gap lost reordered truncated unexpected"
-    );
+    assert_eq!(anomalies(&[], fill), "backwards conflict duplicated false-progress gap reordered truncated unexpected");
     assert!(!anomalies(&[Truncation], fill).contains("truncated"));
-    assert_eq!(anomalies(&[AtLeastOnce], fill), "conflict false-progress gap lost reordered truncated unexpected");
+    assert_eq!(anomalies(&[AtLeastOnce], fill), "conflict false-progress gap reordered truncated unexpected");
 }
 
 #[test]
