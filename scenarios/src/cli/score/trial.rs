@@ -134,6 +134,9 @@ impl Trial {
     fn shrink(&self, program: &Path, seed: u64, folder: &Path) -> Result<Shrunk, String> {
         let mut shrink = self.command(program, "shrink");
         shrink.arg(seed.to_string()).arg("--out").arg(folder);
+        // This is the default for shrinking. As an option, it also limits the counting of variations, which can take
+        // minutes and is not part of the score.
+        shrink.args(["--shrink-time", "30s"]);
         answer_of(&mut shrink)
     }
 
