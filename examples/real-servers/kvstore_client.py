@@ -1,4 +1,4 @@
-"""A set, a log, a queue, lists and a lock, made of kvstore's strings. Usage: kvstore_client.py SERVER"""
+"""A set, a log, a queue, lists and a lock, made of kvstore's strings. Usage: kvstore_client.py SERVER [--fill]"""
 
 import json
 import socket
@@ -18,10 +18,11 @@ for place, key in ipairs(KEYS) do
 end
 return results
 """
-DEQUEUE = """
+CONFIRM = """
 local queue = redis.call('GET', KEYS[1]) or ''
-redis.call('SET', KEYS[1], queue:sub(ARGV[1] + 1))
-return queue:sub(1, ARGV[1])
+if queue:sub(1, #ARGV[1]) == ARGV[1] then
+    redis.call('SET', KEYS[1], queue:sub(#ARGV[1] + 1))
+end
 """
 # A request may arrive after its release, and would then keep the lock for ever.
 ACQUIRE = """
@@ -34,6 +35,7 @@ class Connection:
     def __init__(self) -> None:
         self.socket = socket.create_connection((sys.argv[1], 9000), timeout=1)
         self.replies = self.socket.makefile("rb")
+        self.is_broken = False
 
     def ask(self, *commands: list[Any]) -> Any:
         """Sends all commands at once, and returns the reply to the last."""
@@ -90,7 +92,13 @@ def perform(server: Connection, call: dict[str, Any]) -> dict[str, Any]:
             entries = enumerate(values(server.ask(["GET", "values"])), start=1)
             return {"value": [{"position": at, "value": value} for at, value in entries if at >= call["from"]]}
         case "dequeue":
-            first = server.ask(["EVAL", DEQUEUE, 1, "values", WIDTH])
+            # Read before removing. Otherwise each lost reply would excuse a lost message.
+            first = server.ask(["GETRANGE", "values", 0, WIDTH - 1])
+            try:
+                if first:
+                    server.ask(["EVAL", CONFIRM, 1, "values", first])
+            except OSError:
+                server.is_broken = True
             return {"value": int(first) if first else None}
         case "txn":
             return {"value": transact(server, call["value"], as_script=call["id"] % 2 == 0)}
@@ -105,12 +113,22 @@ def perform(server: Connection, call: dict[str, Any]) -> dict[str, Any]:
     return {}
 
 
-connection = None
+if "--fill" in sys.argv:
+    filled = Connection()
+    for _ in range(5):
+        filled.ask(["SET", "ballast", "x" * 500_000])
+    sys.exit()
+
+connection: Connection | None = None
 for line in sys.stdin:
+    request = json.loads(line)
+    if connection and connection.is_broken:
+        connection = None
     try:
         connection = connection or Connection()
-        result = {"type": "ok", **perform(connection, json.loads(line))}
+        result = {"type": "ok", **perform(connection, request)}
     except OSError as error:
-        # Without a connection, nothing was sent. Otherwise the call may still take effect.
-        connection, result = None, {"type": "fail" if connection is None else "info", "error": str(error)}
+        # Without a connection, nothing was sent, and a dequeue has only read. Any other call may still take effect.
+        has_failed = connection is None or request["f"] == "dequeue"
+        connection, result = None, {"type": "fail" if has_failed else "info", "error": str(error)}
     print(json.dumps(result), flush=True)
