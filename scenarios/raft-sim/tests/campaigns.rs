@@ -54,6 +54,49 @@ fn a_campaign_warns_if_no_server_restarts_or_drops_more_than_a_temporary_file() 
 }
 
 #[test]
+fn a_campaign_warns_of_an_operation_that_always_fails() {
+    let Some(project) = project() else { return };
+    for (method, warns) in [("TYPO", true), ("DELETE", false)] {
+        describe(&project, "plain", LIGHT);
+        let file = project.folder.join("chatty.toml");
+        let text = fs::read_to_string(&file).unwrap();
+        fs::write(file, format!("{text}\ndelete = '{method} /{{key}}/0'")).unwrap();
+        let text = fuzz(&project, "--count 2 --without liveness", 0);
+        assert_eq!(text.contains("Warning: no delete succeeded"), warns, "{text}");
+        assert!(!text.contains("compare-and-set"), "{text}");
+    }
+}
+
+/// A queue in the client itself. The reply with its first message is lost.
+const QUEUE: &str = "
+import json, sys
+queue, outcomes = [], ['info']
+for call in map(json.loads, sys.stdin):
+    result = {'id': call['id'], 'type': 'ok', 'value': None}
+    if call['f'] == 'enqueue':
+        queue.append(call['value'])
+    if call['f'] == 'dequeue' and queue:
+        result.update(value=queue.pop(0), type=outcomes.pop() if outcomes else 'ok')
+    print(json.dumps(result), flush=True)
+";
+
+#[test]
+fn a_campaign_without_any_verdict_is_incomplete() {
+    let Some(project) = project() else { return };
+    let text = format!(
+        "nodes = 1\ncommand = './server 1 plain'\ntimeout = '100ms'\n{LIGHT}\n[[workload]]\nname = 'jobs'\n\
+         kind = 'queue'\nprotocol = 'program'\ncommand = '/usr/bin/python3 {{dir}}/jobs.py'\nconcurrent = true"
+    );
+    fs::write(project.folder.join("chatty.toml"), text).unwrap();
+    fs::write(project.folder.join("jobs.py"), QUEUE).unwrap();
+    assert_has(&fuzz(&project, "--count 2", 6), "the workload jobs (2 without a verdict)…no run has a verdict");
+    assert_has(&fuzz(&project, "--count 1", 0), "Warning: runs or keys without a verdict: 1.");
+    assert_has(&project.run("./raft-sim replay 0 --cluster chatty.toml", 0), "history has no verdict");
+    fs::write(project.folder.join("jobs.py"), QUEUE.replace("'info'", "")).unwrap();
+    assert!(!fuzz(&project, "--count 2", 0).contains("may hide"));
+}
+
+#[test]
 fn a_campaign_names_the_choices_that_no_run_had() {
     let Some(project) = project() else { return };
     describe(&project, "plain", &format!("{LIGHT}\nenv.SIZE = '{{size}}'\nchoices.size = [0, 1, 2, 3, 4, 5, 6, 7]"));

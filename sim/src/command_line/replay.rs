@@ -338,10 +338,13 @@ fn verdict(
         let _ = writeln!(text, "The files of the servers are in {}.", folder.display());
     }
     let Some(failure) = &report.failure else {
+        let is_open = report.totals.keys_left_open > 0;
         if let Some(until) = args.until {
-            let is_open = report.totals.keys_left_open > 0;
             let doubt = if is_open { " A part of the clients' history has no verdict at that time." } else { "" };
             return format!("{text}Nothing was violated up to {} ms.{doubt}", until.as_millis());
+        }
+        if is_open {
+            text += "A part of the clients' history has no verdict, and so may hide a violation.\n";
         }
         return text
             + "Nothing was violated. If this run has failed before, the program has changed since: its source,\n\

@@ -70,9 +70,12 @@ pub(crate) fn untested(scenario: &AnyScenario, report: &CampaignReport) -> Vec<S
         && report.totals.operations > 0
         && let Some(deployment) = &scenario.plan(0).settings.deployment
     {
-        for (name, warning) in deployment.expected {
-            let feature = subject.features.iter().position(|known| known == name);
-            if feature.is_some_and(|feature| report.totals.features.of(feature) == 0) {
+        let is_missing = |name: &str| {
+            let feature = subject.features.iter().position(|known| *known == name);
+            feature.is_some_and(|feature| report.totals.features.of(feature) == 0)
+        };
+        for (name, needed, warning) in deployment.expected {
+            if is_missing(name) && !needed.is_some_and(is_missing) {
                 warnings.push((*warning).to_owned());
             }
         }

@@ -121,8 +121,9 @@ pub struct Deployment {
     pub roles: Vec<(String, Vec<NodeId>)>,
     /// The name of the file that describes the cluster, for the titles and the folders of reports.
     pub file: Option<String>,
-    /// Some of the subject's features, each with the warning for a campaign in which no run has it.
-    pub expected: &'static [(&'static str, &'static str)],
+    /// Some of the subject's features, each with the warning for a campaign in which no run has it. Between them
+    /// may stand another feature, without which the first is not expected.
+    pub expected: &'static [(&'static str, Option<&'static str>, &'static str)],
     /// What the seed has chosen among the alternatives of that file, in words. Each failure ends with it.
     pub choices: Vec<String>,
     /// All that any seed can have among its `choices`. A campaign counts the runs with each.

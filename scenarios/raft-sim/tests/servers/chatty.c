@@ -65,6 +65,10 @@ int main(int count, char **words) {
         long length = 0, more = 1, key = 0, value = 0;
         while (!strstr(text, "\r\n\r\n") && (more = read(client, text + length, 1023 - length)) > 0) length += more;
         if (has("exit")) return 3;
+        if (!strncmp(text, "TYPO", 4)) {
+            dprintf(client, "HTTP/1.1 501 X\r\nConnection: close\r\n\r\n"), close(client);
+            continue;
+        }
         if (more > 0 && sscanf(text, "%*s /k%ld/%ld", &key, &value) == 2) {
             values[key] = value;
             if (has("compact")) save("new"), rename("new", "values"), dprintf(2, "has compacted\n");

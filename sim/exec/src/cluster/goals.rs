@@ -27,7 +27,7 @@ impl Goal {
 
     fn problem(&self) -> Option<&'static str> {
         let is_line = |text: &str| !text.trim().is_empty() && !text.contains('\n');
-        let is_relative = |path: &str| path.split('/').all(|name| !["", ".", ".."].contains(&name));
+        let is_relative = |path: &str| path.split('/').all(|name| !["", ".", "..", "{data}"].contains(&name));
         match (&self.log, &self.file) {
             _ if !is_line(&self.name) => Some("its name must be one line of text"),
             (Some(text), None) => (!is_line(text)).then_some("log must be one line of text"),
@@ -78,6 +78,7 @@ mod tests {
             ("log = 'x'\nfile = 'y'", "it needs exactly one"),
             ("log = ''", "log must be"),
             ("file = '/data/x'", "file must be"),
+            ("file = '{data}/x'", "file must be"),
             ("file = '../x'", "file must be"),
             ("file = 'x'", "another goal"),
         ] {

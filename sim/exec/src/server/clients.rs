@@ -8,7 +8,7 @@ use sim::{Choice, NodeId, Outputs, Response};
 
 use super::host::Stop;
 use super::milestones::{self, Fact};
-use super::{Feature, Server};
+use super::{Feature, Server, coverage};
 use crate::cluster::{Machine, Protocol, ServedBy};
 use crate::kernel::{Id, Kernel, Limit};
 use crate::workload::{Answer, Asked, Connections, Ended, Maelstrom, Programs, Reply, Request};
@@ -175,6 +175,7 @@ impl Clients {
                 self.end_probe(machine, (result.is_ok(), has_replied), now_ns);
                 continue;
             };
+            coverage::note_request(&request.asked, result.as_ref().ok());
             if let Some(note) = &request.note {
                 log::info!(target: "client", "note of c{} #{}: {note}", u32::from(id.client) + 1, id.number + 1);
                 sim::subject::note_on_request(id, note);

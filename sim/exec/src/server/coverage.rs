@@ -7,21 +7,40 @@ use sim::subject::Deployment;
 use sim::subject::servers::note_goal;
 
 use super::host::Host;
-use crate::cluster::{Cluster, Description, Goal};
+use crate::cluster::{Cluster, Description, Goal, Operation};
 use crate::kernel::Notice;
+use crate::workload::{Answer, Asked};
 
 pub(super) const RESTART: &str = "server_restart";
 pub(super) const DROPPED_FILE: &str = "file_replaced_or_removed";
+pub(super) const CAS_TRIED: &str = "cas_tried";
+pub(super) const CAS_DONE: &str = "cas_done";
+pub(super) const DELETE_TRIED: &str = "delete_tried";
+pub(super) const DELETE_DONE: &str = "delete_done";
 
-/// These features, each with the warning for a campaign that lacks it.
-const EXPECTED: &[(&str, &str)] = &[
-    (RESTART, "no server was restarted, so recovery after a crash was not tested"),
+/// See [`Deployment::expected`].
+const EXPECTED: &[(&str, Option<&str>, &str)] = &[
+    (RESTART, None, "no server was restarted, so recovery after a crash was not tested"),
     (
         DROPPED_FILE,
-        "no server replaced or removed a data file, except while it started or stopped. So snapshots and compaction \
-         were probably not tested. If the server has thresholds for them, lower those",
+        None,
+        "no server replaced or removed a data file, except while it started or stopped. So the removal of old logs and \
+         snapshots was probably not tested. If the server has thresholds for snapshots, lower them",
     ),
+    (CAS_DONE, Some(CAS_TRIED), "no compare-and-set changed a value. To see the replies, replay with --trace full"),
+    (DELETE_DONE, Some(DELETE_TRIED), "no delete succeeded. To see the replies, replay with --trace full"),
 ];
+
+/// Called when the request of a client has ended. One that always fails would fit any history.
+pub(super) fn note_request(asked: &Asked, answer: Option<&Answer>) {
+    let (tried, done) = match asked.on_register().map(|command| command.operation) {
+        Some(Operation::Cas) => (CAS_TRIED, CAS_DONE),
+        Some(Operation::Delete) => (DELETE_TRIED, DELETE_DONE),
+        _ => return,
+    };
+    count_feature(true, tried);
+    count_feature(matches!(answer, Some(Answer::Written)), done);
+}
 
 /// The deployment of `cluster`, with the features that its campaigns should have.
 pub(super) fn deployment(cluster: &Cluster) -> Deployment {

@@ -217,8 +217,16 @@ impl Subject for Server {
 
     /// A server that starts too slowly meets no fault while it has data, so a campaign must have the first. The others
     /// are only counted.
-    const FEATURES: &'static [&'static str] =
-        &["write_before_the_faults_end", "killed_after_stop_signal", coverage::RESTART, coverage::DROPPED_FILE];
+    const FEATURES: &'static [&'static str] = &[
+        "write_before_the_faults_end",
+        "killed_after_stop_signal",
+        coverage::RESTART,
+        coverage::DROPPED_FILE,
+        coverage::CAS_TRIED,
+        coverage::CAS_DONE,
+        coverage::DELETE_TRIED,
+        coverage::DELETE_DONE,
+    ];
 
     const MACHINE: Option<Machine<Self>> = Some(
         Machine::new(

@@ -137,6 +137,13 @@ impl<'a> Reporter<'a> {
                 checkers.hints.append(&mut untested(scenario, &tally.report));
             }
         }
+        let unknown = tally.report.unknown;
+        if unknown > 0 && (scenario.subject().platform.is_slow || scenario.subject().workload.is_some()) {
+            checkers.hints.push(format!(
+                "runs or keys without a verdict: {unknown}. Their histories show too little, or are too costly to \
+                 check, and so may hide a violation"
+            ));
+        }
         checkers
     }
 
@@ -223,6 +230,7 @@ impl<'a> Reporter<'a> {
         problems.extend(triage.problems);
         let is_incomplete = !never_met_by(&self.scenario, &tally.report).is_empty()
             || tally.has_only_unfinished()
+            || tally.has_no_verdict(&checkers)
             || checkers.tests_nothing && self.seeds.end - self.seeds.start > 1
             || !self.missing.is_empty();
         let failures = self.known_and_others(tally).1.into_iter().map(|group| &group.failure);

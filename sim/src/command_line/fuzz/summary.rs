@@ -26,7 +26,9 @@ pub(super) fn text(reporter: &Reporter<'_>, tally: &Tally, checkers: &ActiveChec
         let _ = writeln!(text, "{note}");
     }
     let (least, most) = report.nodes.unwrap_or_default();
-    let nodes = if least == most { counted(least.into(), "node") } else { format!("{least} to {most} nodes") };
+    // The machines of clients are counted too.
+    let noun = if scenario.subject().platform.has_kernel { "machine" } else { "node" };
+    let nodes = if least == most { counted(least.into(), noun) } else { format!("{least} to {most} {noun}s") };
     let interrupted = if reporter.interrupts() > 0 { ", then interrupted" } else { "" };
     let first = tally.first_seed();
     row(
@@ -193,6 +195,11 @@ fn conclusion(text: &mut String, reporter: &Reporter<'_>, tally: &Tally, checker
     }
     if tally.has_only_unfinished() {
         *text += "INCOMPLETE: no run has finished. Raise --time.";
+        return;
+    }
+    if tally.has_no_verdict(checkers) {
+        *text += "INCOMPLETE: no run has a verdict on its history. To see why, replay a seed with --history FILE,\n\
+                  and give that file to `raft-sim check`.";
         return;
     }
     if report.runs == 0 {

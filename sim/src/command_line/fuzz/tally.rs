@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::base::{Failure, sort_by_key};
 use crate::coverage::states::{Coverage, State};
+use crate::report::active_checkers::ActiveCheckers;
 use crate::run::{CampaignReport, RunReport};
 
 /// What a campaign remembers of single runs.
@@ -157,6 +158,12 @@ impl Tally {
     /// True if there were runs, and `--time` has stopped them all.
     pub(super) fn has_only_unfinished(&self) -> bool {
         self.report.runs > 0 && self.report.runs == self.unfinished.len() as u64
+    }
+
+    /// True if none of several runs has a verdict on its workload. Without a workload, keys are counted and not runs.
+    pub(super) fn has_no_verdict(&self, checkers: &ActiveCheckers) -> bool {
+        let has_workloads = !checkers.workloads.is_empty() && checkers.workloads.iter().all(Option::is_some);
+        has_workloads && self.report.runs > 1 && self.report.unknown >= self.report.runs
     }
 
     pub(super) fn is_endless(&self) -> bool {

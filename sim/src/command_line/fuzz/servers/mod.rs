@@ -30,12 +30,15 @@ pub(super) struct Costs {
     repeated_runs: u64,
     /// The number of runs with each alternative of the cluster file.
     choices: BTreeMap<String, u64>,
+    /// The same for the runs whose history, or a key of it, has no verdict.
+    undecided: BTreeMap<String, u64>,
 }
 
 impl Costs {
     pub(super) fn add(&mut self, other: Self) {
         other.spent_us.into_iter().for_each(|(part, us)| *self.spent_us.entry(part).or_default() += us);
         other.choices.into_iter().for_each(|(name, runs)| *self.choices.entry(name).or_default() += runs);
+        other.undecided.into_iter().for_each(|(name, runs)| *self.undecided.entry(name).or_default() += runs);
         self.repeated_runs += other.repeated_runs;
     }
 
@@ -67,7 +70,8 @@ pub(super) fn rows(text: &mut String, tally: &Tally) {
     }
     for (place, (name, runs)) in tally.costs.choices.iter().enumerate() {
         let runs = if *runs == 0 { "NOT TESTED".to_owned() } else { counted(*runs, "run") };
-        row(text, if place == 0 { "choices" } else { "" }, &format!("{runs}: {name}"));
+        let open = tally.costs.undecided.get(name).map(|runs| format!(" ({} without a verdict)", grouped(*runs)));
+        row(text, if place == 0 { "choices" } else { "" }, &format!("{runs}: {name}{}", open.unwrap_or_default()));
     }
     let (costs, total_us) = (&tally.costs, tally.costs.total_us());
     if total_us == 0 {

@@ -85,6 +85,9 @@ impl Runner<'_> {
         if let Some(deployment) = &world.schedule().settings.deployment {
             let count = |name: &String| (name.clone(), u64::from(deployment.choices.contains(name)));
             costs.choices.extend(deployment.alternatives.iter().map(count));
+            if report.totals.keys_left_open > 0 {
+                costs.undecided.extend(deployment.choices.iter().map(count));
+            }
         }
         // A violation in the history so far has replaced this finding.
         let is_unfinished =
