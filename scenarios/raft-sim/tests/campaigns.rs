@@ -114,9 +114,11 @@ fn a_failure_is_confirmed_once_and_a_known_one_never() {
 }
 
 #[test]
-fn a_limit_of_time_replaces_the_default_number_of_seeds() {
+fn a_limit_of_time_replaces_the_default_number_of_seeds_if_some_request_is_served() {
     let Some(project) = project() else { return };
     describe(&project, "exit", LIGHT);
+    assert_has(&fuzz(&project, "--time 1h --enough 101", 4), "100 from 0x0 on");
+    describe(&project, "tire", LIGHT);
     assert_has(&fuzz(&project, "--time 1h --enough 101", 4), "101 from 0x0 on");
 }
 

@@ -64,7 +64,7 @@ int main(int count, char **words) {
         int client = accept(listener, 0, 0);
         long length = 0, more = 1, key = 0, value = 0;
         while (!strstr(text, "\r\n\r\n") && (more = read(client, text + length, 1023 - length)) > 0) length += more;
-        if (has("exit")) return 3;
+        if (has("exit") || (has("tire") && ++requests > 2)) return 3;
         if (!strncmp(text, "TYPO", 4)) {
             dprintf(client, "HTTP/1.1 501 X\r\nConnection: close\r\n\r\n"), close(client);
             continue;

@@ -79,8 +79,9 @@ impl Fuzzer<'_> {
         let take: Take<'_> = &mut |tally, report, states| {
             self.add(tally, report, states);
             tally.end_seed();
-            watch(tally, &write_corpus, false)
-                .map(|()| if is_slow { self.wants_more(tally) } else { self.may_go_on(tally) })
+            watch(tally, &write_corpus, false).map(|()| {
+                if is_slow { self.wants_more(tally) && !self.is_futile(tally) } else { self.may_go_on(tally) }
+            })
         };
         #[cfg(feature = "os")]
         if is_slow {
@@ -145,6 +146,13 @@ impl Fuzzer<'_> {
 
     fn may_go_on(&self, tally: &Tally) -> bool {
         self.args.time.is_none_or(|time| self.started.elapsed() < time) && self.wants_more(tally)
+    }
+
+    /// True if a campaign without a last seed has had the default number, and its real servers have served no request.
+    fn is_futile(&self, tally: &Tally) -> bool {
+        let Self { args, reporter, .. } = self;
+        let is_open = reporter.seeds.end == u64::MAX && !args.forever;
+        is_open && tally.requests.1 == 0 && tally.report.runs >= reporter.session.default_count
     }
 
     /// False after Ctrl-C, or if the campaign has used up the failing runs or the events that it may have.
