@@ -121,8 +121,8 @@ pub struct Deployment {
     pub roles: Vec<(String, Vec<NodeId>)>,
     /// The name of the file that describes the cluster, for the titles and the folders of reports.
     pub file: Option<String>,
-    /// Some of the subject's features, each with the warning for a campaign in which no run has it. Between them
-    /// may stand another feature, without which the first is not expected.
+    /// Each entry is `(feature, condition, warning)`. A campaign prints the warning if no run has the feature. If the
+    /// condition names another feature, it does so only if some run has that one.
     pub expected: &'static [(&'static str, Option<&'static str>, &'static str)],
     /// What the seed has chosen among the alternatives of that file, in words. Each failure ends with it.
     pub choices: Vec<String>,
