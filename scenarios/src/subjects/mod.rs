@@ -60,6 +60,17 @@ impl FromStr for SubjectName {
     }
 }
 
+/// The names of `COUNT` coverage goals, without the sentences that define them.
+const fn names<const COUNT: usize>(definitions: &[(&'static str, &'static str)]) -> [&'static str; COUNT] {
+    let mut all = [""; COUNT];
+    let mut place = 0;
+    while place < COUNT {
+        all[place] = definitions[place].0;
+        place += 1;
+    }
+    all
+}
+
 /// Evaluates an expression with the type of the named subject: `with_subject!(name, S => run::<S>(arguments))`.
 #[macro_export]
 macro_rules! with_subject {

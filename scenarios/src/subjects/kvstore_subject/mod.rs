@@ -98,9 +98,9 @@ const EMPTY_WHEN_IDLE: [&str; WORK_IN_PROGRESS.len() + 11] = joined(
     ],
 );
 
-/// The names of `first`, and then those of `second`. They are `COUNT` together.
-const fn joined<const COUNT: usize>(first: &[&'static str], second: &[&'static str]) -> [&'static str; COUNT] {
-    let mut all = [""; COUNT];
+/// The items of `first`, and then those of `second`. They are `COUNT` together.
+const fn joined<T: Copy, const COUNT: usize>(first: &[T], second: &[T]) -> [T; COUNT] {
+    let mut all = [first[0]; COUNT];
     let (start, end) = all.split_at_mut(first.len());
     start.copy_from_slice(first);
     end.copy_from_slice(second);
@@ -108,39 +108,44 @@ const fn joined<const COUNT: usize>(first: &[&'static str], second: &[&'static s
 }
 
 macro_rules! features {
-    ($($feature:ident $name:literal,)*) => {
+    ($($feature:ident $name:literal $about:literal,)*) => {
         #[derive(Clone, Copy)]
         enum Feature {
             $($feature,)*
         }
 
         impl Feature {
-            const NAMES: &'static [&'static str] = &[$($name),*];
+            const DEFINITIONS: &'static [(&'static str, &'static str)] = &[$(($name, $about)),*];
         }
     };
 }
 
 features! {
-    SnapshotTaken "snapshots_taken",
-    SnapshotInstalled "snapshots_installed",
-    TornTail "torn_tails",
-    ManySegments "segments_of_the_past",
-    SessionUsed "commands_in_sessions",
-    SessionExpired "sessions_expired",
-    MembershipChange "membership_changes",
-    LostLog "lost_logs",
-    ClusterNamed "clusters_named",
-    AddressChanged "addresses_changed",
-    Restore "restores",
-    Forwarded "forwarded_messages",
-    Transaction "transactions",
-    WatchConflict "watch_conflicts",
-    KeyExpired "keys_expired",
-    WrongClock "steps_with_wrong_clocks",
-    TimeSetBack "times_set_back",
-    Greeting "greetings",
-    FullDisk "writes_refused_for_space",
+    SnapshotTaken "snapshots_taken" "a server takes a snapshot",
+    SnapshotInstalled "snapshots_installed" "a follower installs a snapshot from its leader",
+    TornTail "torn_tails" "a server starts from a log whose last write is torn",
+    ManySegments "segments_of_the_past" "a server starts from a log of more than one segment file",
+    SessionUsed "commands_in_sessions" "a client sends a command in a session, so that a retry takes effect only once",
+    SessionExpired "sessions_expired" "a client is told that its session has expired",
+    MembershipChange "membership_changes" "a membership change that an operator has asked for succeeds",
+    LostLog "lost_logs" "a server learns that it has lost entries that it acknowledged, and stops",
+    ClusterNamed "clusters_named" "a server learns the id of its cluster from the log",
+    AddressChanged "addresses_changed" "a server applies a change to the addresses of the members",
+    Restore "restores" "a backup of a server's disk is restored to a new cluster, with the same data",
+    Forwarded "forwarded_messages"
+        "a server sends a message that forwards requests to the leader, or that answers them",
+    Transaction "transactions" "a client's Redis commands, such as a transaction or a Lua script, are answered",
+    WatchConflict "watch_conflicts" "a transaction is aborted because a key that it watches has changed",
+    KeyExpired "keys_expired" "a key reaches the end of its time to live",
+    WrongClock "steps_with_wrong_clocks" "a server handles an event while its wall clock is wrong",
+    TimeSetBack "times_set_back" "the replicated time, by which keys and sessions expire, is set back",
+    Greeting "greetings" "a server checks the identity of a peer, as in the handshake of a connection",
+    FullDisk "writes_refused_for_space" "a write is refused because a disk is full",
 }
+
+/// The features, and then the limits.
+const DEFINITIONS: [(&str, &str); Feature::DEFINITIONS.len() + limits::DEFINITIONS.len()] =
+    joined(Feature::DEFINITIONS, limits::DEFINITIONS);
 
 /// [`KvstoreServer`] with the settings and commands of released versions, in which the number of keys and the election
 /// timeout imply the [`Mode`]. It ignores the `mode` of a tape.
@@ -204,10 +209,10 @@ impl Subject for KvstoreServer {
 
     const NAME: &'static str = "kvstore";
     const MESSAGE_KINDS: &'static [&'static str] = &MESSAGE_KINDS;
-    const FEATURES: &'static [&'static str] =
-        &joined::<{ Feature::NAMES.len() + limits::NAMES.len() }>(Feature::NAMES, limits::NAMES);
-    const MARKS: &'static [&'static str] = limits::NAMES;
-    const OPTIONS: Options = Options::new().empty_when_idle(&EMPTY_WHEN_IDLE).keeps_next_above_match();
+    const FEATURES: &'static [&'static str] = &super::names::<{ DEFINITIONS.len() }>(&DEFINITIONS);
+    const MARKS: &'static [&'static str] = &super::names::<{ limits::DEFINITIONS.len() }>(limits::DEFINITIONS);
+    const OPTIONS: Options =
+        Options::new().empty_when_idle(&EMPTY_WHEN_IDLE).keeps_next_above_match().defining(&DEFINITIONS);
     const LEADS_ONLY_BY_DURABLE_VOTES: bool = true;
     const CHECKERS: &'static [About] = checkers::ALL;
     const ENDS_REQUESTS: bool = true;

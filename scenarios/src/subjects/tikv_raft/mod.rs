@@ -85,6 +85,18 @@ struct Durable {
     has_received_snapshot: bool,
 }
 
+/// The features. The driver counts each by its place here.
+const DEFINITIONS: &[(&str, &str)] = &[
+    ("pre_votes", "a server sends a PreVote request"),
+    ("transfers", "a leader sends TimeoutNow to transfer its leadership"),
+    ("membership_changes", "a leader applies a configuration that is not joint"),
+    ("joint_configurations", "a leader applies a joint configuration"),
+    ("snapshots_taken", "a server takes a snapshot"),
+    ("snapshots_sent", "a leader sends a snapshot"),
+    ("snapshots_installed", "a follower installs a snapshot from its leader"),
+    ("read_index_reads", "a server answers a read once it has applied the read index (ReadIndex)"),
+];
+
 impl Subject for TikvRaft {
     type Settings = Settings;
     type Message = Message;
@@ -110,17 +122,9 @@ impl Subject for TikvRaft {
         "other",
     ];
     const CHECKERS: &'static [About] = &[LEADER_DUTIES, STRANDED_REQUESTS, LATER_TERMS, MEMBERS_SERVE, SPLIT_VOTES];
-    const OPTIONS: Options = Options::new().empty_when_idle(&WORK_IN_PROGRESS).keeps_next_above_match();
-    const FEATURES: &'static [&'static str] = &[
-        "pre_votes",
-        "transfers",
-        "membership_changes",
-        "joint_configurations",
-        "snapshots_taken",
-        "snapshots_sent",
-        "snapshots_installed",
-        "read_index_reads",
-    ];
+    const OPTIONS: Options =
+        Options::new().empty_when_idle(&WORK_IN_PROGRESS).keeps_next_above_match().defining(DEFINITIONS);
+    const FEATURES: &'static [&'static str] = &super::names::<{ DEFINITIONS.len() }>(DEFINITIONS);
 
     fn start(mut setup: Setup<'_, Settings>, disk: &Store) -> Result<Self, String> {
         let Settings { tick_ms, election_ticks: (shortest, longest), heartbeat_ticks, .. } = *setup.settings;

@@ -11,12 +11,25 @@ use crate::cluster::{Cluster, Description, Goal, Operation};
 use crate::kernel::Notice;
 use crate::workload::{Answer, Asked};
 
+pub(super) const WRITE: &str = "write_before_the_faults_end";
+pub(super) const FORCED_KILL: &str = "killed_after_stop_signal";
 pub(super) const RESTART: &str = "server_restart";
 pub(super) const DROPPED_FILE: &str = "file_replaced_or_removed";
 pub(super) const CAS_TRIED: &str = "cas_tried";
 pub(super) const CAS_DONE: &str = "cas_done";
 pub(super) const DELETE_TRIED: &str = "delete_tried";
 pub(super) const DELETE_DONE: &str = "delete_done";
+
+pub(super) const DEFINITIONS: &[(&str, &str)] = &[
+    (WRITE, "a client's write succeeds before the faults end"),
+    (FORCED_KILL, "a server does not exit in time after its stop signal, and is killed"),
+    (RESTART, "a server starts again"),
+    (DROPPED_FILE, "a server replaces or removes a data file, other than while it starts or stops"),
+    (CAS_TRIED, "a compare-and-set of a client ends, with any result"),
+    (CAS_DONE, "a compare-and-set changes a value"),
+    (DELETE_TRIED, "a delete of a client ends, with any result"),
+    (DELETE_DONE, "a delete succeeds"),
+];
 
 /// See [`Deployment::expected`].
 const EXPECTED: &[(&str, Option<&str>, &str)] = &[

@@ -38,7 +38,7 @@ use sim::linearizability::{Access, Outcome};
 use sim::os::Packet;
 use sim::subject::{Condition, Machine, MachineEvent};
 use sim::workload::Workload;
-use sim::{Choice, Input, NodeId, Outputs, Setup, Subject};
+use sim::{Choice, Input, NodeId, Options, Outputs, Setup, Subject};
 
 use self::drive::Drive;
 use self::host::{Host, Phase, Place, Stop};
@@ -218,8 +218,8 @@ impl Subject for Server {
     /// A server that starts too slowly meets no fault while it has data, so a campaign must have the first. The others
     /// are only counted.
     const FEATURES: &'static [&'static str] = &[
-        "write_before_the_faults_end",
-        "killed_after_stop_signal",
+        coverage::WRITE,
+        coverage::FORCED_KILL,
         coverage::RESTART,
         coverage::DROPPED_FILE,
         coverage::CAS_TRIED,
@@ -227,6 +227,7 @@ impl Subject for Server {
         coverage::DELETE_TRIED,
         coverage::DELETE_DONE,
     ];
+    const OPTIONS: Options = Options::new().defining(coverage::DEFINITIONS);
 
     const MACHINE: Option<Machine<Self>> = Some(
         Machine::new(

@@ -16,18 +16,20 @@ use crate::kv::Command;
 
 macro_rules! features {
     (
-        features { $($(#[$doc:meta])* $feature:ident $name:literal,)* }
-        marks { $($(#[$mark_doc:meta])* $mark:ident $mark_name:literal,)* }
+        features { $($feature:ident $name:literal $about:literal,)* }
+        marks { $($mark:ident $mark_name:literal $mark_about:literal,)* }
     ) => {
         #[derive(Clone, Copy, PartialEq, Debug)]
         pub(super) enum Feature {
-            $($(#[$doc])* $feature,)*
-            $($(#[$mark_doc])* $mark,)*
+            $($feature,)*
+            $($mark,)*
         }
 
         impl Feature {
             pub(super) const NAMES: &'static [&'static str] = &[$($name,)* $($mark_name),*];
             pub(super) const MARKS: &'static [&'static str] = &[$($mark_name),*];
+            pub(super) const DEFINITIONS: &'static [(&'static str, &'static str)] =
+                &[$(($name, $about),)* $(($mark_name, $mark_about)),*];
 
             /// Counts the feature if it `is_used`, where there are no [`Outputs`] to tell.
             pub(super) fn count_if(self, is_used: bool) {
@@ -41,117 +43,84 @@ macro_rules! features {
 
 features! {
     features {
-        /// A server asked for pre-votes.
-        PreVote "pre_votes",
-        /// A leader stepped down because it did not hear from a quorum.
-        StepDown "step_downs",
-        /// A leader asked another server to take over, because an operator wanted it.
-        Transfer "transfers",
-        /// A leader stepped down because the target of such a transfer campaigned as it was asked to.
-        TransferDone "transfers_done",
-        /// A leader with a stalled disk asked another to take over.
-        SlowDiskHandover "slow_disk_handovers",
-        /// A change of membership that an operator requested was committed.
-        MembershipChange "membership_changes",
-        /// A joint configuration came into force on a leader.
-        JointConfiguration "joint_configurations",
-        /// A configuration was rolled back, because its log entry was replaced.
-        MembershipRolledBack "memberships_rolled_back",
-        /// A leader promoted a learner that had caught up.
-        Promotion "promotions",
-        /// A server refused a candidate only because of its lower priority.
-        PriorityRefusal "priority_refusals",
-        /// The application took a snapshot.
-        SnapshotTaken "snapshots_taken",
-        /// The last chunk of a snapshot was sent.
-        SnapshotSent "snapshots_sent",
-        /// A state machine was restored from a snapshot of the leader.
-        SnapshotInstalled "snapshots_installed",
-        /// A read was served after a round of heartbeats.
-        ReadIndexRead "read_index_reads",
-        /// A read was served by a leader's lease.
-        LeaseRead "lease_reads",
-        /// A follower served a read with its leader's help.
-        ForwardedRead "forwarded_reads",
-        /// The core gave up a read.
-        LostRead "lost_reads",
-        /// A leader refused a proposal because too much was uncommitted.
-        Backpressure "backpressure",
-        /// A server learned that it had lost acknowledged entries, and stopped.
-        LostLog "lost_logs",
-        /// The term of a [shadow](super::shadow) reached a limit such as 2^32.
-        LargeTerm "large_terms",
-        /// The last index of a shadow reached such a limit.
-        LargeIndex "large_indexes",
-        /// A shadow got an append whose round had reached such a limit.
-        LargeRound "large_rounds",
-        /// The clock of a shadow reached such a limit.
-        LargeTime "large_times",
-        /// A node drew other election timeouts than those of the cluster.
-        OwnTimeouts "own_timeouts",
-        /// A node drew another heartbeat interval.
-        OwnHeartbeats "own_heartbeats",
-        /// A node drew no leases in a cluster that has them.
-        OwnLeases "own_leases",
-        /// A node drew another bound for the drift of clocks.
-        OwnDriftBound "own_drift_bounds",
-        /// A node drew other limits for sending snapshots.
-        OwnSnapshotLimits "own_snapshot_limits",
-        /// A node drew another number of trailing entries.
-        OwnTrailingEntries "own_trailing_entries",
-        /// A server started with its limits for appends at the largest value.
-        LargestLimits "largest_limits",
-        /// A server started with a priority above 1.
-        HighPriority "high_priorities",
-        /// A server started with learners in its `Config`.
-        FirstLearners "first_learners",
-        /// The driver answered a load of a snapshot before an earlier one that was still open.
-        ReorderedLoad "reordered_loads",
-        /// The driver dropped open loads, because its server led no more.
-        DroppedLoad "dropped_loads",
-        /// The driver answered a load of an earlier term, while its server sent the same snapshot again.
-        LoadOfEarlierTerm "loads_of_earlier_terms",
-        /// The driver reported a snapshot after more entries had been applied, and later than it could have.
-        LateSnapshotReport "late_snapshot_reports",
-        /// A state machine was restored from a snapshot of the leader that has no bytes.
-        EmptySnapshot "empty_snapshots",
-        /// One `Persisted` covered several writes.
-        JoinedWriteReport "joined_write_reports",
-        /// A command was sent alone, because it was larger than the limit of an append that holds several others.
-        LargeCommand "large_commands",
-        /// The driver gave the core a `ProposeAll` without proposals.
-        EmptyBatch "empty_batches",
-        /// Two open proposals had the same id.
-        SharedId "shared_ids",
-        /// An operator asked to promote a learner once it has caught up.
-        LearnerToPromote "learners_to_promote",
-        /// The driver deleted a snapshot as soon as the core allowed it.
-        DeletedSnapshot "deleted_snapshots",
-        /// The disk kept entries that the core needed no more, so that a restart finds an earlier base.
-        EarlierBase "earlier_bases",
-        /// A server started without trailing entries that its disk had.
-        LaterBase "later_bases",
-        /// A server started with a state machine that was ahead of its snapshot.
-        RememberedState "remembered_states",
-        /// A server's clock began at 0 again at a restart.
-        NewClockOrigin "new_clock_origins",
+        PreVote "pre_votes" "a server begins a round of PreVote",
+        StepDown "step_downs" "a leader steps down because it has not heard from a quorum (CheckQuorum)",
+        Transfer "transfers" "a leader sends TimeoutNow, because an operator has asked for a leadership transfer",
+        TransferDone "transfers_done" "a leader steps down because the target of its transfer campaigns",
+        SlowDiskHandover "slow_disk_handovers" "a leader whose disk is stalled asks another server to take over",
+        MembershipChange "membership_changes" "a membership change that an operator has asked for is committed",
+        JointConfiguration "joint_configurations" "a leader enters a joint configuration",
+        MembershipRolledBack "memberships_rolled_back"
+            "a server returns to an earlier configuration, because the entry of the later one is overwritten",
+        Promotion "promotions" "a leader promotes a learner that has caught up",
+        PriorityRefusal "priority_refusals"
+            "a server refuses a vote or pre-vote only because the candidate has a lower priority",
+        SnapshotTaken "snapshots_taken" "a server takes a snapshot",
+        SnapshotSent "snapshots_sent" "a leader sends the last chunk of a snapshot",
+        SnapshotInstalled "snapshots_installed" "a follower installs a snapshot from its leader",
+        ReadIndexRead "read_index_reads" "a leader serves a read after a round of heartbeats (ReadIndex)",
+        LeaseRead "lease_reads" "a leader serves a read under its lease, without a round of heartbeats",
+        ForwardedRead "forwarded_reads" "a follower serves a read, with a read index from its leader",
+        LostRead "lost_reads" "a server gives up a read that it has accepted",
+        Backpressure "backpressure" "a leader refuses a proposal because too much of its log is uncommitted",
+        LostLog "lost_logs" "a server learns that it has lost entries that it acknowledged, and stops",
+        LargeTerm "large_terms"
+            "the term reaches a boundary such as 2^32, in a copy of a server that tests for overflows",
+        LargeIndex "large_indexes"
+            "the log index reaches a boundary such as 2^32, in a copy of a server that tests for overflows",
+        LargeRound "large_rounds"
+            "the heartbeat counter reaches a boundary such as 2^32, in a copy of a server that tests for overflows",
+        LargeTime "large_times"
+            "the clock reaches a boundary such as 2^32, in a copy of a server that tests for overflows",
+        OwnTimeouts "own_timeouts" "a server starts with other election timeouts than the cluster's",
+        OwnHeartbeats "own_heartbeats" "a server starts with another heartbeat interval than the cluster's",
+        OwnLeases "own_leases" "a server starts without leases in a cluster that uses them",
+        OwnDriftBound "own_drift_bounds"
+            "a server starts with another limit on clock drift for its leases than the cluster's",
+        OwnSnapshotLimits "own_snapshot_limits"
+            "a server starts with other limits for sending snapshots than the cluster's",
+        OwnTrailingEntries "own_trailing_entries"
+            "a server is set to keep another number of entries after compaction than the cluster",
+        LargestLimits "largest_limits"
+            "a server starts with its limits for AppendEntries at the largest possible value",
+        HighPriority "high_priorities" "a server starts with an election priority above 1",
+        FirstLearners "first_learners" "a server starts with learners in its initial configuration",
+        ReorderedLoad "reordered_loads"
+            "the application reads snapshot chunks for a leader in another order than requested",
+        DroppedLoad "dropped_loads"
+            "the application drops pending reads of snapshot chunks, because its server is deposed",
+        LoadOfEarlierTerm "loads_of_earlier_terms"
+            "a read of a snapshot chunk from an earlier term completes while that snapshot is sent again",
+        LateSnapshotReport "late_snapshot_reports"
+            "the application reports a snapshot late, after it has applied further entries",
+        EmptySnapshot "empty_snapshots" "a follower installs a snapshot of zero bytes",
+        JoinedWriteReport "joined_write_reports" "the application reports several writes as durable at once",
+        LargeCommand "large_commands" "a leader sends an entry that alone exceeds the size limit of AppendEntries",
+        EmptyBatch "empty_batches" "the application proposes a batch without any command",
+        SharedId "shared_ids" "the application gives a proposal the id of another one that is still pending",
+        LearnerToPromote "learners_to_promote" "an operator asks a leader to promote a learner once it has caught up",
+        DeletedSnapshot "deleted_snapshots" "the application deletes an old snapshot as soon as Raft allows it",
+        EarlierBase "earlier_bases"
+            "a disk keeps entries that Raft has compacted, so a restart would find a longer log",
+        LaterBase "later_bases" "a server restarts without the stored entries that its snapshot covers",
+        RememberedState "remembered_states"
+            "a server restarts with a durable state machine that is ahead of its snapshot",
+        NewClockOrigin "new_clock_origins" "a server restarts with a monotonic clock that begins at 0 again",
     }
     // These are too rare to be expected in every 2,000 runs.
     marks {
-        /// A candidate learned that another server has won the election of its term.
-        EqualTermYield "equal_term_yield",
-        /// A follower refused an append, and its hint skipped entries of a later term.
-        HintSkipsTerm "hint_skips_term",
-        /// The leader then skipped entries of its own that the follower cannot have.
-        LeaderSkipsTerm "leader_skips_term",
-        /// A vote was refused only because the candidate's log is shorter, with the same last term.
-        ShorterLogRefused "shorter_log_refused",
-        /// A vote was refused only because the candidate's log has an earlier last term. It is at least as long.
-        OlderLogRefused "older_log_refused",
-        /// A leader was deposed before it could answer a read.
-        ReadLostAtStepDown "read_lost_at_step_down",
-        /// A server started after a torn write that had only truncated its log.
-        BareTruncation "bare_truncation",
+        EqualTermYield "equal_term_yield" "a candidate learns that another server has won the election of its term",
+        HintSkipsTerm "hint_skips_term"
+            "a follower rejects AppendEntries with a hint that skips its entries of a later term",
+        LeaderSkipsTerm "leader_skips_term"
+            "a leader backs up further than a follower's hint, past entries that the follower cannot have",
+        ShorterLogRefused "shorter_log_refused"
+            "a vote is refused only because the candidate's log is shorter, with the same last term",
+        OlderLogRefused "older_log_refused"
+            "a vote is refused only because the candidate's log, though no shorter, ends in an earlier term",
+        ReadLostAtStepDown "read_lost_at_step_down" "a leader is deposed before it can answer a read",
+        BareTruncation "bare_truncation"
+            "a server restarts after a torn write that truncated its log but appended nothing",
     }
 }
 

@@ -152,8 +152,11 @@ impl Subject for RaftCore {
     const PROGRESSES_UNDER_LOAD: bool = true;
     const HAS_LIMITS: bool = true;
     const CHECKERS: &'static [About] = audit::CHECKERS;
-    const OPTIONS: Options =
-        Options::new().empty_when_idle(leftovers::EMPTY_WHEN_IDLE).outpaces_stale_voters().keeps_next_above_match();
+    const OPTIONS: Options = Options::new()
+        .empty_when_idle(leftovers::EMPTY_WHEN_IDLE)
+        .outpaces_stale_voters()
+        .keeps_next_above_match()
+        .defining(Feature::DEFINITIONS);
     const LEADS_ONLY_BY_DURABLE_VOTES: bool = true;
 
     fn start(setup: Setup<'_, Settings>, disk: &RaftDisk) -> Result<Self, String> {
