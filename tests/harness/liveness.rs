@@ -73,18 +73,26 @@ fn sound_servers_recover_from_any_fault_that_lasts() {
 
 #[test]
 fn a_core_in_which_nobody_campaigns_fails() {
-    assert_no_liveness(Flaw::Sleeps, &[all_down()], "no node of the core leads");
+    assert_no_liveness(Flaw::Sleeps, &[all_down()], "no node of the healthy quorum leads");
 }
 
 /// Each of them has a vote, and some have all committed entries, so nothing but a bug explains that none is elected.
 #[test]
 fn a_core_in_which_servers_vote_only_for_themselves_fails_without_excuse() {
-    assert_no_liveness(Flaw::IgnoresCandidates, &[all_down()], "no node of the core leads; nothing excuses it");
+    assert_no_liveness(
+        Flaw::IgnoresCandidates,
+        &[all_down()],
+        "no node of the healthy quorum leads; nothing excuses it",
+    );
 }
 
 #[test]
 fn a_core_that_answers_no_client_fails() {
-    assert_no_liveness(Flaw::IgnoresClients, &[], "no write that was asked for since the heal was answered");
+    assert_no_liveness(
+        Flaw::IgnoresClients,
+        &[],
+        "no write that was asked for since the end of the faults was answered",
+    );
 }
 
 /// By its deadline, the run would have 36 million events.
@@ -112,7 +120,7 @@ fn a_core_that_lost_a_request_long_before_and_never_answered_it_fails() {
 
 #[test]
 fn a_core_whose_leader_refuses_to_read_fails() {
-    assert_no_liveness(Flaw::RefusesReads, &[], "leads the settled core, and refused");
+    assert_no_liveness(Flaw::RefusesReads, &[], "which has settled, and refused");
 }
 
 #[test]
@@ -145,7 +153,7 @@ fn a_server_whose_disk_hangs_for_good_does_not_keep_the_core_from_recovering() {
 
 #[test]
 fn a_core_whose_leader_refuses_to_write_once_it_has_settled_fails() {
-    assert_no_liveness(Flaw::RefusesSecondWrite, &[], "leads the settled core, and refused");
+    assert_no_liveness(Flaw::RefusesSecondWrite, &[], "which has settled, and refused");
 }
 
 /// A leader may be too busy for a moment, for example when a learner has just become a voter.

@@ -190,7 +190,7 @@ mod tests {
     fn each_tape_shows_its_bug() {
         assert_failures(&[
             ("stale-replication", "log_matching: "),
-            ("demoted-leader", "liveness: no node of the core leads"),
+            ("demoted-leader", "liveness: no node of the healthy quorum leads"),
             ("closed-channel", "replication channel closed"),
             ("redirected-write", "has no effect, and it is committed"),
             ("stale-read", "linearizable_reads: "),

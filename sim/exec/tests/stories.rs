@@ -49,7 +49,7 @@ fn the_story_of_a_failed_check_has_the_operation_and_the_power_failure() {
     assert!(!report.contains("last news"), "{report}");
     let last_row = "the run fails in liveness: the cluster does not recover from the faults: on n1, the command `sh -c";
     for part in ["/sh -c true", "FAULT power failure of {n1}", "n1: the command `sh -c", last_row] {
-        assert_in_order(&report, &["the story", part]);
+        assert_in_order(&report, &["failure summary", part]);
     }
     assert!(!report.contains("promise"), "{report}");
 }
@@ -79,7 +79,7 @@ fn in_a_story_each_read_of_a_transaction_has_its_list() {
         return;
     }
     let report = forgetful(&[("kind = \"set\"", "kind = 'list-append'")]);
-    let story = report.split("FAILED").find(|part| part.contains("the story")).expect("the report has a story");
+    let story = report.split("FAILED").find(|part| part.contains("failure summary")).expect("the report has a story");
     assert_in_order(story, &["✗", ": Transaction ", "read k", " [", "─▶ done", "(timeline.txt"]);
 }
 
@@ -91,8 +91,11 @@ fn the_story_says_how_a_value_is_damaged() {
     let edits = [("py plain", "py cuts-values"), ("port = 80", "port = 80\nvalue_bytes = 50")];
     let scenario = edited("tests/servers/deployed.toml", &edits);
     let report = report_of(&scenario, assert_found(&scenario, "linearizability").0);
-    let story =
-        ["the story", "a read finds a value of 30 bytes that no client wrote. It begins like <", ">, which has 50"];
+    let story = [
+        "failure summary",
+        "a read finds a value of 30 bytes that no client wrote. It begins like <",
+        ">, which has 50",
+    ];
     assert_in_order(&report, &story);
 }
 
@@ -127,7 +130,7 @@ fn the_story_of_an_anomaly_has_no_fault_that_came_after_it() {
     let faults = "[faults]\nclasses = []\nwarm_up = '0s'\nduration = '2s'\nplanned = [\
         { class = 'crash', at = '500ms', for = '10ms' }, { class = 'clock_forward', at = '1900ms', for = '1s' }]\n[workload]";
     let report = forgetful(&[("kind = \"set\"", "kind = 'log'"), ("[workload]", faults)]);
-    assert_in_order(&report, &["One fault strikes", "FAULT power failure", "✗"]);
+    assert_in_order(&report, &["One fault is injected", "FAULT power failure", "✗"]);
 }
 
 #[test]

@@ -17,7 +17,7 @@ export function storyView(rows, choose) {
     element('span', {}, kind === 'failure' ? `✗ ${text}` : text));
   const hasLines = rows.some(({ kind }) => kind === 'line');
   return [
-    element('h2', {}, 'The story, with times in ms'),
+    element('h2', {}, 'Failure summary, with times in ms'),
     element('ol', {}, ...rows.map(line)),
     hasLines ? element('p', { class: 'faint' }, 'Log lines are shown if their kind did not occur earlier.') : '',
   ];

@@ -122,7 +122,7 @@ fn run_one(scenario: &AnyScenario, seed: u64, environment: &Environment) -> Resu
     report.add(replay::run(scenario, seed, environment)?);
     warn_of_open_verdicts(scenario, &report);
     if let Some(by_priority) = by_priority(scenario).filter(|scenario| allows_any_order(scenario, seed)) {
-        println!("---- Seed {seed:#x} passes in the order of time. It now runs under random priorities.");
+        println!("---- Seed {seed:#x} passes in the order of time. It now runs under PCT.");
         replay::run(&by_priority, seed, environment)?;
     }
     println!("{} in the scenario {}: seed {seed:#x} passes.", scenario.subject().name, scenario.name);

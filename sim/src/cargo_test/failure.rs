@@ -63,7 +63,7 @@ pub(super) fn save_original(scenario: &AnyScenario, seed: u64, failure: &Failure
 
 /// The first paragraphs of a failing test.
 pub(super) fn headline(scenario: &AnyScenario, seed: u64, failure: &Failure) -> String {
-    let order = if scenario.engine() == Engine::Time { "" } else { " under random priorities" };
+    let order = if scenario.engine() == Engine::Time { "" } else { " under PCT" };
     let mut text = format!(
         "\nscenario {} of {} fails with seed {seed:#x}{order}\n\n  {}\n  after event {}, at {} ms of virtual time\n\n",
         scenario.name,
@@ -73,7 +73,7 @@ pub(super) fn headline(scenario: &AnyScenario, seed: u64, failure: &Failure) -> 
         failure.virtual_ms
     );
     if scenario.engine() != Engine::Time {
-        text += "Random priorities let nodes notice their deadlines at any time. If your protocol relies on clocks,\n\
+        text += "PCT reorders events, so a timer can fire at any time. If your protocol relies on clocks,\n\
                  as leases do, return true from `trusts_clocks`. Its seeds are then run in the order of time only.\n\n";
     }
     text

@@ -51,7 +51,7 @@ macro_rules! inner {
             fn try_from(fault: Fault) -> Result<Self, Self::Error> {
                 match fault {
                     $(Fault::$variant { $($field),* } => Ok(Self::$variant { $($field),* }),)*
-                    _ => Err("this fault names no set of nodes, so it cannot strike groups"),
+                    _ => Err("this fault names no set of nodes, so it cannot hit groups"),
                 }
             }
         }

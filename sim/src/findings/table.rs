@@ -285,7 +285,7 @@ findings! {
         VotesDuringLease { voter: Host, candidate: Host, term: Term, leader: Host }
             "{voter} gives {candidate} its vote in term {term}, and {leader} still holds a lease on its word",
         LeaseTooLong { leader: Host, voter: Host }
-            "{leader}'s lease lasts longer than the silence of {voter} that it rests on",
+            "{leader}'s lease lasts longer than the leader stickiness of {voter} that it rests on",
     }
     Safety "stranded_requests" {
         StrandedRead { node: Host } "{node}: it has no timer left, but a read that it has forwarded has no outcome",
@@ -298,10 +298,9 @@ findings! {
         ImpossibleOutcome { verb: Name, outcome: Name }
             "{verb} cannot be answered with {outcome}: Subject::access and outcome contradict each other",
         NoOrder { key: Number, id: Request, order: Lines, calls: Calls }
-            "key {key}: client {id.client}'s request {id.number} got an answer that fits no order of what clients \
-             saw{order}",
+            "key {key}: the answer to client {id.client}'s request {id.number} is not linearizable{order}",
         NoOrderInModel { id: Request, order: Lines, calls: Calls }
-            "client {id.client}'s request {id.number} got an answer that fits no order in the subject's model{order}",
+            "the answer to client {id.client}'s request {id.number} is not linearizable in the subject's model{order}",
     }
     Safety "exactly_once" {
         OtherOutcome { id: Request, verb: Name, now: Name, before: Name }
@@ -339,14 +338,15 @@ findings! {
     Liveness "liveness" {
         NoProgress { problem: Part, verdict: Part, livelock: Lines } "{problem}; {verdict}{livelock}",
         Unsettled { leader: Host, term: Term, problem: Part }
-            "the core settled under {leader} in term {term}, and did not stay so: {problem}",
-        NoLeader {} "no node of the core leads",
+            "the healthy quorum settled under {leader} in term {term}, and did not stay so: {problem}",
+        NoLeader {} "no node of the healthy quorum leads",
         OtherLeader { leader: Host, term: Term, before: Host, before_term: Term }
             "{leader} leads term {term} after {before} in term {before_term}",
         OtherTerm { leader: Host, term: Term, node: Host, own: Term }
             "{leader} leads term {term}, and {node} is in term {own}",
         NoRead { leader: Host } "{leader} leads, and no read was answered while nobody wrote",
-        NoWrite { leader: Host } "{leader} leads, and no write that was asked for since the heal was answered",
+        NoWrite { leader: Host }
+            "{leader} leads, and no write that was asked for since the end of the faults was answered",
         EndlessChange { leader: Host } "{leader} leads, and a change of membership does not end",
         WriteNotCommitted { leader: Host, committed: Index, write: Index }
             "{leader} leads and has committed up to {committed}, and an answered write stands at {write}",
@@ -364,18 +364,19 @@ findings! {
             "{node} was to get a vote, and {leader} leaves it a learner while clients write all the time",
         OpenTransfer { to: Host } "{to} does not lead yet",
         FailedTransfer { to: Host, leader: Host }
-            "{to} was to be given the leadership of the settled core, and {leader} leads it",
+            "{to} was to be given the leadership after the healthy quorum had settled, and {leader} leads it",
         UnansweredFinalRequest { node: Host, id: Request }
-            "{node} was given request {id.number} after the core had settled, and never answered it",
+            "{node} was given request {id.number} after the healthy quorum had settled, and never answered it",
         RefusedFinalWrite { node: Host, id: Request }
-            "{node} leads the settled core, and refused request {id.number}, a write",
+            "{node} leads the healthy quorum, which has settled, and refused request {id.number}, a write",
         RefusedFinalRead { node: Host, id: Request }
-            "{node} leads the settled core, and refused request {id.number}, a read",
+            "{node} leads the healthy quorum, which has settled, and refused request {id.number}, a read",
         UnendedRequest { node: Host, id: Request }
-            "{node} has neither answered request {id.number} of client {id.client} nor given it up, and the core has \
-             long settled",
+            "{node} has neither answered request {id.number} of client {id.client} nor given it up, and the healthy \
+             quorum has long settled",
         UnendedOperation { node: Host }
-            "{node} has not said what became of an operation that it was asked for, and the core has long settled",
+            "{node} has not said what became of an operation that it was asked for, and the healthy quorum has long \
+             settled",
         ExcusedNoQuorum { healed: Hosts, membership: Members }
             "the faults explain it: {healed} is no quorum of {membership}",
         ExcusedLostCommits { healed: Hosts } "the faults explain it: nobody of {healed} has all that is committed",
@@ -389,7 +390,7 @@ findings! {
     Liveness "members_serve" {
         MemberDoesNotServe { role: Name, node: Host, attempts: Number, requests: Name, client: Number }
             "the {role} {node} has neither carried out nor redirected any of {attempts} {requests} of client {client}, \
-             and the core has settled",
+             and the healthy quorum has settled",
         NeverApplied { node: Host, applied: Index, index: Index }
             "{node} has applied up to {applied}, and entry {index} has long been committed",
     }
@@ -399,15 +400,16 @@ findings! {
     }
     Liveness "changes_end" {
         UnfinishedChange { node: Host, goal: Members, index: Index, leader: Host, now: Members }
-            "{node} has accepted the change to {goal} at index {index}, but {leader} leads the settled core with {now}",
+            "{node} has accepted the change to {goal} at index {index}, but the healthy quorum has settled under \
+             {leader} with {now}",
     }
     Liveness "split_votes" {
         SplitVotes { healed: Hosts, terms: Number }
-            "the core {healed} has begun more than {terms} terms in a row without a leader",
+            "the healthy quorum {healed} has begun more than {terms} terms in a row without a leader",
     }
     Liveness "leftovers" {
         Leftovers { node: Host, size: Number, name: Name }
-            "{node} still has {size} {name}, and the core has long been idle",
+            "{node} still has {size} {name}, and the healthy quorum has long been idle",
     }
 
     // ---- The healed phase of any protocol, and scripts ----
@@ -437,7 +439,7 @@ findings! {
         TooManyEvents { events: Number, ms: Number, waiting: Number, messages: Lines }
             "{events} events in {ms} ms, with {waiting} more to come{messages}",
         StuckTimer { node: Host, times: Number, ms: Number }
-            "{node} is woken {times} times at {ms} ms, by a deadline that it leaves as it is",
+            "{node} is woken {times} times at {ms} ms, by a timer whose deadline it leaves as it is",
         NoBackoff { node: Host, more: Lines } "{node}: it connects again and again without a pause{more}",
         OwnRunaway { node: Host, problem: Foreign } "{node}: {problem}",
     }

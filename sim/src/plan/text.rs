@@ -37,7 +37,7 @@ impl Plan<&dyn Debug> {
             text += &row(name, &part.words(self, &[]));
         }
         if let Engine::Pct(Pct { depth, events }) = self.engine {
-            text += &row("order", &format!("random priorities, depth {depth}, {events} events"));
+            text += &row("order", &format!("PCT, depth {depth}, {events} events"));
         }
         text + &row("recovery", if self.heal.is_some() { "follows the faults" } else { "not tested" })
     }

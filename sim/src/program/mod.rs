@@ -89,7 +89,7 @@
 //! ```text
 //! scenario crashes of register fails with seed 0x6
 //!
-//!   linearizability (safety): key 0: client 1's request 28 got an answer that fits no order of what clients saw
+//!   linearizability (safety): key 0: the answer to client 1's request 28 is not linearizable
 //!
 //! A run that fails in the same way:
 //!

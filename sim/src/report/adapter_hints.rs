@@ -112,7 +112,7 @@ fn unreported_log_change(world: &AnyWorld, adapter: &dyn AnyAdapter) -> Option<S
             .find(|index| subject.log_entry(*index).is_some_and(|entry| entry != log[*index as usize - 1]))?;
         Some(format!(
             "entry {changed} in the log of {node} has changed, but Observation::log_changed_from did not say so, so that \
-             the checkers judge an old log"
+             the checkers see an old log"
         ))
     })
 }

@@ -108,7 +108,8 @@ impl Story {
     }
 
     pub(crate) fn text(&self) -> String {
-        let mut text = format!("{:>12}  the story (| marks a kind of log line that did not occur earlier)\n", "ms");
+        let mut text =
+            format!("{:>12}  failure summary (| marks a kind of log line that did not occur earlier)\n", "ms");
         for Row { at_ns, kind, text: words, .. } in &self.0 {
             let (mark, bar) =
                 (if *kind == Kind::Failure { '✗' } else { ' ' }, if *kind == Kind::Line { "| " } else { "" });
@@ -124,9 +125,9 @@ fn setting(world: &AnyWorld, failure: &Failure, records: &[Record]) -> String {
     let promise = world.history().broken_promise(failure);
     let promise = promise.map_or(String::new(), |promise| format!(" The promise to clients is: {promise}."));
     let faults = match records.iter().filter(|record| is_fault(record)).count() {
-        0 => "No fault strikes".to_owned(),
-        1 => "One fault strikes".to_owned(),
-        count @ ..=MOST_FAULTS => format!("{count} faults strike"),
+        0 => "No fault is injected".to_owned(),
+        1 => "One fault is injected".to_owned(),
+        count @ ..=MOST_FAULTS => format!("{count} faults are injected"),
         count => format!("Of {count} faults, the nearest {MOST_FAULTS} are shown"),
     };
     format!("{faults}.{promise}")

@@ -33,7 +33,7 @@ pub const FILES: &[(&str, &str)] = &[
         "what its clients asked for on which key, when it came to a node, when it was answered and how, one a line",
     ),
     ("test.rs", "a test that plays the tape, ready to be pasted"),
-    (PAGE, "the shrunk run as a page, which every browser opens"),
+    (PAGE, "the shrunk run as an HTML report, which every browser opens"),
 ];
 
 /// The file with the shrunk run as a tape.

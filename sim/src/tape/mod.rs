@@ -270,7 +270,7 @@ impl AnyTape {
         let jitter = written.jitter.unwrap_or(if is_scripted { Jitter::Least } else { Jitter::Seed });
         if jitter == Jitter::Least && written.plan.heal.is_some() {
             return wrong(
-                "jitter: \"least\" is for runs without a healed phase, and plan.heal says there is one".to_owned(),
+                "jitter: \"least\" is for runs without a recovery phase, and plan.heal says there is one".to_owned(),
             );
         }
         let mut values = BTreeMap::new();

@@ -66,7 +66,7 @@ fn steps_of(nodes: u8, records: &[Record], record: &Record) -> Vec<String> {
     steps.extend(happened);
     let timer = matches!(record.what, What::Timer);
     if timer && record.changes.is_empty() {
-        steps.extend(record.node.map(|node| note(node, "deadline")));
+        steps.extend(record.node.map(|node| note(node, "timer fires")));
     }
     for change in &record.changes {
         let words = change.to_string();
@@ -75,7 +75,7 @@ fn steps_of(nodes: u8, records: &[Record], record: &Record) -> Vec<String> {
                 // The note is beside the node, so it need not name the node.
                 let short = words.strip_prefix(&format!("{node}: ")).or(words.strip_prefix(&format!("{node} ")));
                 let short = short.unwrap_or(&words);
-                note(node, &if timer { format!("deadline, {short}") } else { short.to_owned() })
+                note(node, &if timer { format!("timer fires, {short}") } else { short.to_owned() })
             }
             None => over_all(nodes, &words),
         });

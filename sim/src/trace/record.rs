@@ -462,7 +462,7 @@ impl fmt::Display for What {
             Self::Held(Message { from, to, says, .. }) => write!(f, "{from} ──┤ {to}  {says}  (held)"),
             Self::Waits { says: STALLED_WRITE } => f.write_str("disk is stalled, a write waits"),
             Self::Waits { says } => write!(f, "stands still, {says} waits"),
-            Self::Timer => f.write_str("deadline"),
+            Self::Timer => f.write_str("timer fires"),
             Self::Written => f.write_str("write is durable"),
             Self::WriteFails { error } => write!(f, "write fails ({error})"),
             Self::StaleWrite => f.write_str("write was interrupted by the crash"),

@@ -29,7 +29,7 @@ fn a_vote_by_a_server_that_no_lease_rests_on_is_accepted() {
 #[test]
 fn a_lease_that_outlasts_the_silence_that_it_rests_on_is_rejected() {
     let vouchers = NodeSet::default().with(N2).with(N3);
-    let words = &["n1's lease lasts longer than the silence of n3"];
+    let words = &["n1's lease lasts longer than the leader stickiness of n3"];
     assert_rejected(outlasts(N1, N3, vouchers), NAME, words);
     outlasts(N1, N4, vouchers).expect("it does not rest on n4");
     outlasts(N1, N3, NodeSet::default()).expect("it is over by then");

@@ -63,7 +63,7 @@ fn a_violation_comes_with_its_run_in_words() {
     assert_eq!((failure.kind, failure.event), (FailureKind::Crash, 4));
     assert!(failure.detail.contains("the game is lost"), "{}", failure.detail);
     let words: Vec<String> = steps.iter().map(|record| record.what.to_string()).collect();
-    assert_eq!(words, ["deadline", "deadline", "n3 ──▶ n1  2", "n2 ──▶ n1  1"]);
+    assert_eq!(words, ["timer fires", "timer fires", "n3 ──▶ n1  2", "n2 ──▶ n1  1"]);
 }
 
 #[test]

@@ -36,7 +36,7 @@ fn changing_with_logs(configurations: [&[Membership]; 5], logs: [&[u64]; 5], out
 /// What the trace says of the core since the heal.
 fn cores(world: &World<Idle>) -> Vec<String> {
     let remarks = since_healed(world).flat_map(|record| &record.changes).filter_map(|change| match change {
-        Change::Remark { says } => says.strip_prefix("the core is ").map(str::to_owned),
+        Change::Remark { says } => says.strip_prefix("the healthy quorum is ").map(str::to_owned),
         _ => None,
     });
     remarks.collect()

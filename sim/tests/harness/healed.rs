@@ -51,6 +51,6 @@ pub(crate) fn healed<S: Subject>(plan: Plan<S::Settings>, seed: u64) -> (World<S
     let mut world = World::<S>::recording(plan, seed).expect("a plan that makes sense");
     sim::finish(&mut world);
     let mut changes = since_healed(&world).next().expect("it is healed").changes.iter().map(ToString::to_string);
-    let words = changes.find(|words| words.starts_with("HEALED core")).expect("a core");
+    let words = changes.find(|words| words.starts_with("RECOVERY PHASE")).expect("a core");
     (world, words)
 }

@@ -82,7 +82,7 @@ fn with_equal_timers_a_timeout_that_is_drawn_once_splits_the_vote_for_ever() {
 #[test]
 fn the_report_of_a_stall_has_the_last_message_of_each_kind_of_the_stuck_node() {
     let text = failure(Mistake::IgnoresRejections);
-    let (_, timeline) = text.split_once("SETTLED").or(text.split_once("HEALED")).expect("a timeline");
+    let (_, timeline) = text.split_once("SETTLED").or(text.split_once("RECOVERY PHASE")).expect("a timeline");
     let words = timeline.split_whitespace().collect::<Vec<_>>().join(" ");
     assert!(words.contains("AppendEntries {") && words.contains("success: false"), "{text}");
 }

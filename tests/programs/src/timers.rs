@@ -59,7 +59,7 @@ fn a_timer_of_an_hour_fires_under_random_priorities() {
         node.sleep(DAY / 24).await;
         Err("the bug in the hourly job".to_owned())
     });
-    fails_with(&scenario, 6, &["the bug in the hourly job", "under random priorities"]);
+    fails_with(&scenario, 6, &["the bug in the hourly job", "under PCT"]);
 }
 
 #[test]

@@ -107,7 +107,7 @@ fn lost_writes_and_stale_reads_are_found_without_a_map() {
 fn a_model_finds_a_command_that_is_applied_twice() {
     let case = Case { is_map: false, has_model: true, ..USUAL };
     assert_passes(case);
-    assert_found_in(case, Mistake::ClaimsSessions, "no order in the subject's model");
+    assert_found_in(case, Mistake::ClaimsSessions, "not linearizable in the subject's model");
 }
 
 #[test]

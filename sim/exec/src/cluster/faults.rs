@@ -129,7 +129,7 @@ impl Planned {
                 return Err(format!("faults.planned: there is no role {name:?}"));
             };
             if !matches!(self.class, FaultClass::ProcessCrash | FaultClass::Pause) {
-                return Err("faults.planned: only process_crash and pause can strike one role".to_owned());
+                return Err("faults.planned: only process_crash and pause can hit one role".to_owned());
             }
             if let Some(id) = self.nodes.iter().flatten().find(|id| !role.has(NodeId(**id - 1))) {
                 return Err(format!("faults.planned: the node {id} does not have the role {name}"));

@@ -252,7 +252,7 @@ pub fn any_fault(
     let nemesis = Nemesis { about: vec![class], ..Nemesis::plain(&[class]) };
     let draw = move |choice: &mut Choice| {
         let faults = nemesis.draw(choice, nodes, (), election_timeout_ns).faults;
-        faults.into_iter().next().ok_or_else(|| format!("no fault of the class {} strikes {nodes} nodes", class.name()))
+        faults.into_iter().next().ok_or_else(|| format!("no fault of the class {} can hit {nodes} nodes", class.name()))
     };
     Drawn::fallible(draw, simpler::fault)
 }

@@ -16,7 +16,14 @@ pub use explore::{Exploration, Verdict, explore, search_plan};
 
 /// The names of all engines, each with a description.
 pub const ALL: &[(&str, &str)] = &[
-    ("time", "the earliest event is next, as in a real cluster; the only one under which liveness is judged"),
-    ("pct", "random priorities, which find a bug of depth d with a probability of at least 1 in chains * events^(d-1)"),
-    ("explore", "a verb of its own: every order in which the events of a small cluster may happen, up to a depth"),
+    ("time", "the earliest event is next, as in a real cluster; the only one under which liveness is checked"),
+    (
+        "pct",
+        "probabilistic concurrency testing (PCT), which finds a bug of depth d with a probability of at least 1 in \
+         chains * events^(d-1)",
+    ),
+    (
+        "explore",
+        "a subcommand of its own: every order in which the events of a small cluster may happen, up to a depth",
+    ),
 ];

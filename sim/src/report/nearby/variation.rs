@@ -256,7 +256,7 @@ impl Variation {
         }
         self.decisions.values = values;
         let what = match series {
-            Series::Deadlines => "deadlines",
+            Series::Deadlines => "timers",
             Series::Writes => "writes",
             Series::Messages => "messages",
         };
@@ -363,9 +363,9 @@ impl Variation {
         self.leeway.deadlines = is_punctual || choice.chance_ppm(500_000);
         if is_punctual {
             values.retain(|decision, _| !matches!(decision, Decision::Timer { .. }));
-            self.changes.push("all deadlines are noticed when they are due".to_owned());
+            self.changes.push("all timers fire when they are due".to_owned());
         } else if self.leeway.deadlines {
-            self.changes.push("deadlines that the tape does not name are noticed".to_owned());
+            self.changes.push("timers that the tape does not name fire".to_owned());
         }
         if self.leeway.kinds != 0 {
             let which = if self.leeway.kinds == u64::MAX { "" } else { "of types " };

@@ -38,7 +38,7 @@ impl<O: Observer> Simulator<O> {
             (phase.membership_changes, phase.healed, phase.bystanders) = (changes, healed, bystanders);
         }
         if healed != before {
-            self.trace.remark(|| format!("the core is {healed:?} now"));
+            self.trace.remark(|| format!("the healthy quorum is {healed:?} now"));
             self.links.calm(healed.union(others).union(hung).into());
         }
         for node in self.cluster.members(broken) {

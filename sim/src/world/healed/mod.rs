@@ -78,7 +78,7 @@ impl<O: Observer> Simulator<O> {
         let healed = self.recover_healed_set(adapter, heal)?;
         let Others { words, bystanders, hung } = self.break_others(adapter, heal, healed)?;
         self.links.calm(healed.union(bystanders).union(hung).into());
-        self.trace.turning_point(|| format!("HEALED core {healed:?}{words}"));
+        self.trace.turning_point(|| format!("RECOVERY PHASE, healthy quorum {healed:?}{words}"));
         self.trace.fold(u64::from(healed.0));
         let bound_ns = self.settles_within_ns(heal, healed.union(self.learners_among(adapter, bystanders, healed)));
         let deadline_ns = self.cluster.now_ns.saturating_add(bound_ns);

@@ -108,5 +108,5 @@ fn an_exhaustive_search_finds_a_shortest_run_with_two_holders() {
     assert_eq!(failure.checker, "invariant");
     let words: Vec<String> = steps.iter().map(|record| record.what.to_string()).collect();
     let crash = "FAULT n1 crashes and loses its last 1 writes";
-    assert_eq!(words, ["deadline", crash, "FAULT ENDS n1 starts again", "n1 ──▶ n2  Number(2)", "write is durable"]);
+    assert_eq!(words, ["timer fires", crash, "FAULT ENDS n1 starts again", "n1 ──▶ n2  Number(2)", "write is durable"]);
 }

@@ -74,5 +74,5 @@ fn first_failure(is_durable: bool) -> Option<Failure> {
 fn only_a_counter_that_forgets_its_count_violates_its_model() {
     assert_eq!(first_failure(true), None);
     let detail = first_failure(false).expect("a failure").detail;
-    assert!(detail.contains("fits no order in the subject's model"), "{detail}");
+    assert!(detail.contains("is not linearizable in the subject's model"), "{detail}");
 }
