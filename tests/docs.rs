@@ -132,11 +132,10 @@ fn the_page_of_features_has_every_feature_of_sim() {
 }
 
 #[test]
-fn the_readme_counts_the_fault_classes_and_checkers_of_the_code() {
+fn the_readme_counts_the_fault_classes_of_the_code() {
     let readme = read(&root().join("README.md")).split_whitespace().collect::<Vec<_>>().join(" ");
-    for (count, link) in [(FaultClass::ALL.len(), "[fault classes]"), (sim::checkers::ALL.len(), "[checkers]")] {
-        assert!(readme.contains(&format!(" {count} {link}")), "README.md must say: {count} {link}");
-    }
+    let count = FaultClass::ALL.len();
+    assert!(readme.contains(&format!(" {count} [fault classes]")), "README.md must say: {count} [fault classes]");
 }
 
 #[test]

@@ -1,5 +1,5 @@
 //! Tests openraft 0.9 itself, with drawn settings and the simulator's log store. This program has the commands of `raft-sim`:
-//! `cargo run --release --example campaign -- fuzz --count 1000`. `docs/findings/openraft.md` has its results.
+//! `cargo run --release --example campaign -- fuzz --count 1000`. `sim/openraft/README.md` has its results.
 
 use std::error::Error;
 use std::process::ExitCode;

@@ -63,7 +63,7 @@ fn leader_and_follower_reply_as_redis_does_in_both_protocols() {
     }
     let names = "EVAL \"local all = '' for name in pairs(redis) do all = all .. ' ' .. name end return all\" 0";
     let [ours, theirs] = [cluster.ports(leader).clients, redis_port].map(|port| Client::at(port).ask(names));
-    let manual = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/redis.md")).expect("a file");
+    let manual = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/REDIS.md")).expect("a file");
     for missing in theirs.split(' ').skip(1).filter(|name| ours.split(' ').all(|ours| ours != *name)) {
         assert!(manual.contains(&format!("`redis.{missing}`")), "the differences lack redis.{missing}");
     }

@@ -1,5 +1,5 @@
-//! Seeded sequences of socket calls have the results that were recorded on Linux. `docs/sockets.md` says how to record
-//! more.
+//! Seeded sequences of socket calls have the results that were recorded on Linux. `socket_sequences/README.md` says how
+//! to record more.
 
 use crate::c_program::{CProgram, SOURCES};
 

@@ -1,4 +1,4 @@
-//! A small interface for a Raft without I/O. `docs/raft.md` builds one step by step.
+//! A small interface for a Raft without I/O. `docs/tutorial.md` connects one step by step.
 //!
 //! 1. Implement [`Log`] and [`Disk`] for what your Raft stores.
 //! 2. Implement [`Raft`] for one server. Its [`Rules`] declare its features.

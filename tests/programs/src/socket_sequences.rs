@@ -1,5 +1,5 @@
-//! `sim::net` gives the results that were recorded on Linux for seeded sequences of calls. `docs/sockets.md` says how
-//! to record more.
+//! `sim::net` gives the results that were recorded on Linux for seeded sequences of calls.
+//! `sim/exec/tests/socket_sequences/README.md` says how to record more.
 
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};

@@ -1,4 +1,4 @@
-// Draws sequences of socket calls from seeds, makes the calls, and prints each with its result: see docs/sockets.md.
+// Draws sequences of socket calls from seeds, makes the calls, and prints each with its result: see README.md.
 // Usage: program FIRST COUNT
 //
 // A line is `SOCKET CALL ARGUMENTS = RESULT`. No call blocks, and each has its whole effect before the next one. A line
