@@ -162,9 +162,19 @@ fn directories_with_scripts_and_a_password_open_whole() {
 }
 
 #[test]
-fn a_stored_backup_is_restored_whole() {
+fn directories_with_pipelined_scripts_and_their_deadlines_open_whole() {
+    opens_whole("format4-c365e2cb");
+}
+
+#[test]
+fn stored_backups_are_restored_whole() {
+    backup_is_restored_whole("format4");
+    backup_is_restored_whole("format4-c365e2cb");
+}
+
+fn backup_is_restored_whole(archive: &str) {
     let mut cluster = Cluster::without_proxies(&[1], Timing::USUAL, &["--insecure"]);
-    unpack_into(&cluster, "format4");
+    unpack_into(&cluster, archive);
     fs::remove_dir_all(cluster.data(1)).expect("a directory");
     let (is_done, text) = restore(&cluster.directory.join("backup"), 1, &cluster.data(1));
     assert!(is_done, "{text}");
