@@ -19,6 +19,7 @@ pub struct Options {
     pub(crate) outpaces_stale_voters: bool,
     pub(crate) keeps_next_above_match: bool,
     pub(crate) catches_up_when_idle: bool,
+    pub(crate) definitions: &'static [(&'static str, &'static str)],
     // The rest are set by the rules of a `sim::raft::Raft`.
     /// False if a node may restart its election timer at any input but its deadline.
     pub(crate) has_exact_timer: bool,
@@ -43,6 +44,7 @@ impl Options {
             outpaces_stale_voters: false,
             keeps_next_above_match: false,
             catches_up_when_idle: false,
+            definitions: &[],
             has_exact_timer: true,
             has_learners: true,
             changes_one_member: false,
@@ -112,6 +114,17 @@ impl Options {
     #[must_use]
     pub const fn catches_up_when_idle(self) -> Self {
         Self { catches_up_when_idle: true, ..self }
+    }
+
+    /// Says what the [coverage goals](crate::Subject::FEATURES) of a protocol count. Each pair has the name of a goal,
+    /// and the sentence that the command `list` shows for it.
+    ///
+    /// ```
+    /// const OPTIONS: sim::Options = sim::Options::new().defining(&[("retries", "a client sent a request again")]);
+    /// ```
+    #[must_use]
+    pub const fn defining(self, goals: &'static [(&'static str, &'static str)]) -> Self {
+        Self { definitions: goals, ..self }
     }
 }
 
