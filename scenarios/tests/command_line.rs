@@ -311,7 +311,7 @@ fn the_summary_says_what_was_done_and_nothing_else_is_printed_into_a_pipe() {
     let output = output("fuzz --count 20");
     let text = String::from_utf8(output.stdout).expect("text");
     assert!(output.stderr.is_empty(), "progress belongs on a terminal");
-    for word in ["20 from 0x0", "elections", "commits", "crash", "Nothing was violated", "Next"] {
+    for word in ["20 from 0x0", "election safety", "crashes", "Nothing was violated", "Next"] {
         assert!(text.contains(word), "{word}: {text}");
     }
 }

@@ -9,10 +9,12 @@ mod command_line;
 mod compatibility;
 mod known_failures;
 mod long_campaigns;
+mod narrowing;
 mod readme;
 mod regress;
 mod results;
 mod shell;
 #[cfg(target_os = "linux")]
 mod signals;
+mod summary;
 mod tapes;

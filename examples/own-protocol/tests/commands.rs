@@ -28,7 +28,7 @@ fn a_clean_campaign_says_which_checkers_judged_and_what_the_others_need() {
     let here = folder("clean");
     let (code, text) = run(PROTOCOL, "fuzz --count 100", &here);
     assert!(code == Some(0) && text.contains("Nothing was violated"), "{text}");
-    assert!(text.contains("checkers judged these runs") && text.contains("Subject::access and outcome"), "{text}");
+    assert!(text.contains("checkers were active") && text.contains("Subject::access and outcome"), "{text}");
     assert!(!text.contains("observe") && !text.contains("elections"), "it is no Raft: {text}");
     for line in ["replay 7", "explain 7", "list", "explore --depth 4"] {
         let (code, text) = run(PROTOCOL, line, &here);

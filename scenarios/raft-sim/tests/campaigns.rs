@@ -34,8 +34,8 @@ fn goals_count_runs_without_the_set_up_and_survive_shards() {
     for shard in 0..2 {
         fuzz(&project, &format!("--count 2 --shard {shard}/2 --out shards"), 0);
     }
-    for text in [fuzz(&project, "--count 2", 6), project.run("./raft-sim merge shards", 6)] {
-        assert_has(&text, "server restart… 2\n…file replaced or removed…2 of 2 runs: compaction…0 of 2 runs: empty");
+    for text in [fuzz(&project, "--count 2 --verbose", 6), project.run("./raft-sim merge shards --verbose", 6)] {
+        assert_has(&text, "server_restart… 2\n…file_replaced_or_removed…2 of 2 runs: compaction…0 of 2 runs: empty");
         assert_has(&text, "2 of 2 runs: probe…2 of 2 runs: renamed…CPU time…never occurred: the goal \"empty\".");
         assert!(!text.contains("Warning") && !text.contains("set-up 0%"), "{text}");
     }

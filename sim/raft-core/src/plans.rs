@@ -42,7 +42,7 @@ pub fn scenario<A: Application>(nemesis: Nemesis) -> Scenario<Node<A>> {
     }
     let draw = move |choice: &mut Choice| {
         let settings = Settings::draw(choice).fitted::<A>();
-        let mut plan = with_settings::<A>(nemesis.clone(), settings).plan(choice.below(u64::MAX));
+        let mut plan = sim::__private::draw_within(&with_settings::<A>(nemesis.clone(), settings), choice);
         let configs: Vec<Config> = plan.settings.configs::<A>().take(plan.nodes.into()).collect();
         bound_drift(&mut plan, &configs);
         fit_recovery(&mut plan, &configs, A::SNAPSHOT_BYTES);

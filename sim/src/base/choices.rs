@@ -72,6 +72,17 @@ pub struct Choice {
     small_by: u32,
     /// Can change the protocol's own random numbers from some event on. Used to find out what else could have happened.
     turn: Option<Turn>,
+    /// In the stream of a plan: what a nemesis must not draw, since the user has chosen it.
+    pub(crate) fixed: Fixed,
+}
+
+/// What `--nodes` and `--faults` fix in the plans of a scenario.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub(crate) struct Fixed {
+    /// The size of each cluster, with its client hosts.
+    pub(crate) nodes: Option<u8>,
+    /// The only classes of faults, with a bit for each.
+    pub(crate) class_bits: Option<u64>,
 }
 
 /// Shared by all nodes of a world: from the moment when it is set, it changes every random number that a protocol draws
@@ -113,7 +124,7 @@ impl Choice {
         let mut stream = ChaCha8Rng::from_seed(key);
         let place = place.iter().fold(kind as u64, |id, part| id << 16 | u64::from(*part));
         stream.set_stream(place);
-        Self { stream, small_by: 0, turn: None }
+        Self { stream, small_by: 0, turn: None, fixed: Fixed::default() }
     }
 
     /// The current position in the stream, for [`at_position`](Self::at_position).

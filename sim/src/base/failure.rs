@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::wrapping::{WIDTH, wrapped};
+use super::wrapping::{WIDTH, wrapped_within};
 
 /// Stands for the checker in a failure that is no fault of the subject: the simulator cannot run it.
 pub(crate) const LIMIT: &str = "simulator_limit";
@@ -135,18 +135,24 @@ impl Failure {
         }
     }
 
-    /// The detail in lines that fit the width of reports. The second and later lines are indented by `spaces`.
-    pub(crate) fn indented_detail(&self, spaces: usize) -> String {
-        let lines: Vec<String> = self.detail.trim_end().lines().map(|line| wrapped(line, spaces)).collect();
+    /// The detail in lines of `width` columns. The second and later lines are indented by `spaces`.
+    pub(crate) fn indented_detail(&self, spaces: usize, width: usize) -> String {
+        let lines: Vec<String> =
+            self.detail.trim_end().lines().map(|line| wrapped_within(line, spaces, width)).collect();
         lines.join(&format!("\n{:spaces$}", ""))
     }
 
     /// The checker, the kind and the detail. The detail begins on a line of its own if the first line would be too long.
     pub(crate) fn with_detail(&self, spaces: usize) -> String {
+        self.with_detail_within(spaces, WIDTH)
+    }
+
+    /// Like [`with_detail`](Self::with_detail), in lines of `width` columns.
+    pub(crate) fn with_detail_within(&self, spaces: usize, width: usize) -> String {
         let (head, detail) =
-            (format!("{} ({}):", self.checker_in_words(), self.kind_in_words()), self.indented_detail(spaces));
+            (format!("{} ({}):", self.checker_in_words(), self.kind_in_words()), self.indented_detail(spaces, width));
         let first = detail.lines().next().unwrap_or_default();
-        match spaces + head.chars().count() + 1 + first.chars().count() <= WIDTH {
+        match spaces + head.chars().count() + 1 + first.chars().count() <= width {
             true => format!("{head} {detail}"),
             false => format!("{head}\n{:spaces$}{detail}", ""),
         }

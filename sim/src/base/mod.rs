@@ -31,7 +31,7 @@ pub(crate) mod wrapping;
 // What the files of this layer and of higher ones import.
 pub(crate) use self::blocks::Blocks;
 pub(crate) use self::caller::Caller;
-pub(crate) use self::choices::{Choice, Choices, Kind, LazyChoice, Turn};
+pub(crate) use self::choices::{Choice, Choices, Fixed, Kind, LazyChoice, Turn};
 pub(crate) use self::clock::{Clock, in_ms};
 pub(crate) use self::environment::{Environment, WITHOUT, file_name, parse_seed, run_name};
 pub(crate) use self::escaping::{one_line, quoted};
@@ -52,4 +52,4 @@ pub use self::request::RequestId;
 pub(crate) use self::sorting::map_of;
 pub(crate) use self::sorting::sort_by_key;
 pub(crate) use self::text_file::without_mark;
-pub(crate) use self::wrapping::{WIDTH, wrapped};
+pub(crate) use self::wrapping::{SCREEN_WIDTH, WIDTH, wrapped, wrapped_within};

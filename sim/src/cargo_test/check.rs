@@ -26,7 +26,7 @@ use crate::subject::Subject;
 /// does not include these runs. Real servers and scripts have no such runs.
 ///
 /// If nothing checked that the protocol makes [progress](Scenario::with_liveness), the first line of output says so.
-/// A test that passes prints which checkers judged its runs, and what the subject would have to show for the others. It
+/// A test that passes prints which checkers were active, and what the subject would have to show for the others. It
 /// also names faults of the scenario that never happened because the subject does not support them. To see that, run `cargo test -- --show-output`.
 /// Warnings are always shown.
 ///
@@ -112,7 +112,7 @@ fn run(scenario: &AnyScenario, seeds: u64) -> Result<CampaignReport, String> {
     if let Some(why) = checkers.without_progress.take() {
         println!("{name}: progress was not checked.\n{}", wrapped(&format!("{why}."), 0));
     }
-    println!("{name}: {}{unsupported}{UNCONTROLLED}", checkers.summary());
+    println!("{name}: {}{unsupported}{UNCONTROLLED}", checkers.summary(true));
     Ok(report)
 }
 

@@ -8,6 +8,7 @@ use clap::{Args as ClapArgs, Parser, Subcommand, ValueEnum};
 use super::engine::EngineArgs;
 use super::explore::ExploreArgs;
 use super::fuzz::{FuzzArgs, MergeArgs};
+use super::narrowing::Narrowing;
 use super::regress::RegressArgs;
 use crate::base::one_line;
 use crate::checkers::{all_of, to_switch_off};
@@ -81,7 +82,7 @@ pub(super) enum Verb {
     Explore(ExploreArgs),
     /// Say why a seed fails: which faults it needs, when the failure became likely, and what led to it
     Explain(ExplainArgs),
-    /// List the scenarios, subjects, fault classes, coverage goals, checkers and engines
+    /// List and define the scenarios, subjects, fault classes, counters, checkers and engines
     List(ListArgs),
 }
 
@@ -97,9 +98,16 @@ pub(super) struct Target {
     /// Disable this checker, so that runs continue past its failures. Can be repeated; `list` shows all
     #[arg(long, value_name = "CHECKER")]
     pub(super) without: Vec<String>,
+    #[command(flatten)]
+    pub(super) narrowing: Narrowing,
 }
 
 impl Target {
+    /// Refuses the options that would have no effect on a tape.
+    pub(super) fn check_for_tape(&self) -> Result<(), String> {
+        self.narrowing.given().map_or(Ok(()), |option| Err(not_with_a_tape(option)))
+    }
+
     /// The checkers that are switched off.
     pub(super) fn off(&self, subject: &SubjectInfo) -> Result<Vec<&'static str>, String> {
         let names: Vec<&str> = self.without.iter().map(String::as_str).collect();
@@ -108,6 +116,11 @@ impl Target {
         }
         to_switch_off(subject, &names).map_err(|error| format!("--without: {}", error.problem))
     }
+}
+
+/// The error for an `option` that is given together with a tape.
+pub(super) fn not_with_a_tape(option: &str) -> String {
+    format!("--{option} cannot be used with a tape, which has its own settings")
 }
 
 #[derive(ClapArgs, Debug)]
@@ -133,7 +146,7 @@ pub(super) struct ReplayArgs {
     pub(super) html: Option<PathBuf>,
     /// Compare the run with the one in this HTML report, and mark the first difference. The other run may come from
     /// another version of the program
-    #[arg(long, value_name = "PAGE", requires = "html")]
+    #[arg(long, value_name = "REPORT", requires = "html")]
     pub(super) beside: Option<PathBuf>,
     /// Write the history of client operations to this file, as JSON that `check` reads
     #[arg(long, value_name = "FILE")]

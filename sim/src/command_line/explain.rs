@@ -8,7 +8,7 @@ use serde::Serialize;
 use super::args::ExplainArgs;
 use super::exit;
 use super::numbers::counted;
-use super::output::{print, print_json};
+use super::output::{print, print_json, width};
 use super::progress::Progress;
 use super::protocol::{Found, Outcome};
 use super::session::Session;
@@ -21,7 +21,7 @@ use crate::shrink::explain::{Explanation, Necessity, Share, TurningPoint, Turns,
 use crate::shrink::{Shrinking, Sizes, shrink_tape_to};
 use crate::subject::SubjectInfo;
 use crate::tape::{AnyTape, Tape};
-use crate::trace::{Length, Record, Slice, legend, timeline};
+use crate::trace::{Length, Record, Slice, with_legend};
 
 pub(super) fn of_seed(session: &Session, args: &ExplainArgs, found: Found, seed: u64) -> Outcome {
     let scenario = found.scenario.under(args.engine.engine()?);
@@ -123,12 +123,8 @@ fn page(
     if !is_scripted && let Some(story) = shortest_run(run) {
         text += &format!("\n{story}\nIn the run of this seed, {events} led to the failure:\n  {} --slice", run.replay);
     } else {
-        let lines = timeline(plan.nodes, records, slice, Length::Slice);
-        text += &format!(
-            "\nThe {events} that led to the failure\n{}{lines}\nThe whole run: {}",
-            legend(records),
-            run.replay
-        );
+        let lines = with_legend(plan.nodes, records, slice, Length::Slice, width());
+        text += &format!("\nThe {events} that led to the failure\n{lines}\nThe whole run: {}", run.replay);
     }
     text
 }
@@ -136,7 +132,7 @@ fn page(
 /// What went wrong, and which rule that breaks.
 fn violation(subject: &SubjectInfo, failure: &Failure) -> String {
     let (checker, Failure { event, virtual_ms, .. }) = (failure.checker_in_words(), failure);
-    let (kind, detail) = (failure.kind_in_words(), failure.indented_detail(2));
+    let (kind, detail) = (failure.kind_in_words(), failure.indented_detail(2, width()));
     let rule = checkers::rule_of(subject, failure);
     let rule = rule.map_or(String::new(), |rule| format!("  {}\n", wrapped(&format!("The rule: {rule}."), 2)));
     format!("{checker} ({kind}), after event {event}, at {virtual_ms} ms:\n  {detail}\n{rule}")
@@ -244,10 +240,10 @@ fn shortest_run(run: &Run) -> Option<String> {
     }
     let (world, _) = shrunk.tape.record().ok()?;
     let slice = Slice::of(world.records(), &shrunk.failure);
-    let lines = timeline(shrunk.tape.plan.nodes, world.records(), &slice, Length::Page);
+    let lines = with_legend(shrunk.tape.plan.nodes, world.records(), &slice, Length::Page, width());
     let end = if shrunk.is_done { ", and fails only if all of them happen" } else { "" };
-    let ((before, steps), legend) = (shrunk.steps, legend(world.records()));
-    Some(format!("The shortest failing run found: it has {steps} of {before} steps{end}\n{legend}{lines}"))
+    let (before, steps) = shrunk.steps;
+    Some(format!("The shortest failing run found: it has {steps} of {before} steps{end}\n{lines}"))
 }
 
 /// What `explain --json` prints.

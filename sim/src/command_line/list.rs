@@ -6,9 +6,10 @@ use std::process::ExitCode;
 use serde::Serialize;
 
 use super::args::ListArgs;
+use super::fuzz::{DEFINITIONS, family_of};
 use super::output::{print, print_json};
 use super::protocol::{AnyProtocol, Outcome};
-use crate::base::wrapped;
+use crate::base::{SCREEN_WIDTH, wrapped_within};
 use crate::checkers;
 use crate::coverage::engine;
 use crate::run::AnyScenario;
@@ -20,6 +21,7 @@ struct Document {
     scenarios: Vec<Named>,
     subjects: Vec<Named>,
     faults: Vec<Named>,
+    counters: Vec<Named>,
     features: Vec<Named>,
     marks: Vec<Named>,
     checkers: Vec<Named>,
@@ -54,6 +56,7 @@ pub(super) fn run(args: &ListArgs, protocols: &[AnyProtocol]) -> Outcome {
         scenarios: scenarios.iter().map(|scenario| named(scenario.name, scenario.about)).collect(),
         subjects: protocols.iter().map(subject).collect(),
         faults: FaultClass::ALL.iter().map(|class| named(class.name(), class.about())).collect(),
+        counters: counters(),
         features: protocols.iter().flat_map(features).collect(),
         marks: marks(protocols),
         checkers: all_checkers(protocols),
@@ -63,14 +66,15 @@ pub(super) fn run(args: &ListArgs, protocols: &[AnyProtocol]) -> Outcome {
     if args.json {
         print_json(&document)?;
     } else {
-        let Document { scenarios, subjects, faults, features, marks, checkers, engines } = &document;
+        let Document { scenarios, subjects, faults, counters, features, marks, checkers, engines } = &document;
         let mut text = String::new();
         for (title, rows) in [
             ("Scenarios", scenarios),
             ("Subjects", subjects),
-            ("Fault classes", faults),
-            ("Features of the subjects; 2,000 runs of a scenario named here must meet each", features),
-            ("Marks: rare states, counted in every run", marks),
+            ("Fault classes, for --faults", faults),
+            ("Counters of a summary", counters),
+            ("Coverage goals; 2,000 runs of a scenario named here must reach each", features),
+            ("Rare states, counted in every run", marks),
             ("Checkers", checkers),
             ("Engines", engines),
         ] {
@@ -80,13 +84,40 @@ pub(super) fn run(args: &ListArgs, protocols: &[AnyProtocol]) -> Outcome {
             let _ = writeln!(text, "{title}");
             for Named { name, about } in rows {
                 let default = if *name == default { " (default)" } else { "" };
-                let _ = writeln!(text, "  {name:<23} {}", wrapped(&format!("{about}{default}"), 26));
+                // A longer name gets a line of its own.
+                let gap = if name.len() > 23 { format!("\n{:25}", "") } else { String::new() };
+                let _ = writeln!(
+                    text,
+                    "  {name:<23}{gap} {}",
+                    wrapped_within(&format!("{about}{default}"), 26, SCREEN_WIDTH)
+                );
             }
             text.push('\n');
         }
         print(text.trim_end())?;
     }
     Ok(ExitCode::SUCCESS)
+}
+
+/// The sums of faults, and the other counters that every protocol has.
+fn counters() -> Vec<Named> {
+    let mut all: Vec<Named> = Vec::new();
+    for (class, name) in FaultClass::ALL.iter().filter_map(|class| Some((class.name(), family_of(*class)?))) {
+        match all.iter_mut().find(|family| family.name == name) {
+            Some(family) => family.about += &format!(", {class}"),
+            None => all.push(Named { name, about: format!("faults that took effect, of the classes: {class}") }),
+        }
+    }
+    all.extend(DEFINITIONS.iter().map(|(name, about)| Named { name, about: (*about).to_owned() }));
+    all
+}
+
+/// A coverage goal of `protocol`, with its definition if it has one. `place` says where it is counted.
+fn defined(protocol: &AnyProtocol, name: &'static str, place: String) -> Named {
+    match protocol.subject.options.definitions.iter().find(|(defined, _)| *defined == name) {
+        Some((_, definition)) => Named { name, about: format!("{definition} ({place})") },
+        None => Named { name, about: place },
+    }
 }
 
 /// The scenarios of all protocols. One that several have is named once.
@@ -114,7 +145,9 @@ fn features(protocol: &AnyProtocol) -> Vec<Named> {
     let expected_by = |feature: &'static str| {
         let expecting = scenarios.iter().filter(|scenario| scenario.features.contains(&feature));
         let names = expecting.map(|scenario| scenario.name).collect::<Vec<_>>().join(", ");
-        Named { name: feature, about: format!("{} in {names}", protocol.name()) }
+        let place =
+            if names.is_empty() { protocol.name().to_owned() } else { format!("{} in {names}", protocol.name()) };
+        defined(protocol, feature, place)
     };
     protocol
         .subject
@@ -130,7 +163,7 @@ fn features(protocol: &AnyProtocol) -> Vec<Named> {
 fn marks(protocols: &[AnyProtocol]) -> Vec<Named> {
     let generic = Mark::ALL.iter().map(|mark| Named { name: mark.name(), about: mark.about().to_owned() });
     let own = protocols.iter().flat_map(|protocol| {
-        protocol.subject.marks.iter().map(|name| Named { name, about: format!("{} only", protocol.name()) })
+        protocol.subject.marks.iter().map(|name| defined(protocol, name, format!("{} only", protocol.name())))
     });
     generic.chain(own).collect()
 }

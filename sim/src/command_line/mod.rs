@@ -32,6 +32,7 @@ mod files;
 mod fuzz;
 mod interrupts;
 mod list;
+mod narrowing;
 pub mod numbers;
 mod output;
 mod program;

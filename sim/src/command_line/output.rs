@@ -4,10 +4,12 @@ use std::borrow::Cow;
 use std::io::{self, IsTerminal, Write};
 use std::process::ExitCode;
 
+use clap::error::ContextKind;
 use serde::Serialize;
 use sim_system::Muted;
 
 use super::exit;
+use crate::base::WIDTH;
 use crate::subject::SubjectInfo;
 
 /// Prints `text` to standard output. If the reader has closed the pipe, as `head` does, that is no error.
@@ -24,6 +26,11 @@ pub fn print(text: &str) -> Result<(), String> {
         Err(error) if error.kind() != io::ErrorKind::BrokenPipe => Err(format!("standard output: {error}")),
         _ => Ok(()),
     }
+}
+
+/// The number of columns for timelines: those of the terminal, if it is narrower than usual.
+pub(super) fn width() -> usize {
+    terminal_size::terminal_size_of(io::stdout()).map_or(WIDTH, |(columns, _)| usize::from(columns.0).clamp(40, WIDTH))
 }
 
 /// Marks what matters most, for a terminal: failures, the events that led to one, and faults.
@@ -78,14 +85,18 @@ pub(super) fn tell(news: &str) {
     let _ = writeln!(io::stderr(), "{clear}{news}");
 }
 
-/// The first paragraph of clap's error message, which says what is wrong, as one line. The rest repeats parts of
-/// `--help`.
+/// The first paragraph of clap's error message, which says what is wrong, and what the user may have meant, as one
+/// line. The rest repeats parts of `--help`.
 #[must_use]
 pub fn usage_error(error: &clap::Error) -> String {
     let text = error.to_string();
     let lines: Vec<&str> = text.lines().take_while(|line| !line.is_empty()).map(str::trim).collect();
     let line = lines.join(" ").replace("invalid digit found in string", "this is not a whole number");
-    format!("{} (see --help)", line.trim_start_matches("error: "))
+    let similar = [ContextKind::SuggestedArg, ContextKind::SuggestedSubcommand, ContextKind::SuggestedValue];
+    let tip =
+        similar.into_iter().find_map(|kind| error.get(kind)).map(ToString::to_string).filter(|tip| !tip.is_empty());
+    let tip = tip.map_or(String::new(), |names| format!("; did you mean {}?", names.replace(", ", " or ")));
+    format!("{}{tip} (see --help)", line.trim_start_matches("error: "))
 }
 
 /// Ends a command: prints the line of an error, and returns the exit code for `main`.

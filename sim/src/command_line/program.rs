@@ -21,6 +21,10 @@ use crate::subject::Subject;
 /// The commands that take the options of a scenario: its name, its protocol, its files.
 const WITH_SCENARIO: [&str; 4] = ["fuzz", "replay", "shrink", "explain"];
 
+/// The names of the options that these commands have got after a release, each with its id.
+const LATER_OPTIONS: [(&str, &str); 3] =
+    [("nodes", "fixed_nodes"), ("faults", "fixed_faults"), ("verbose", "all_counters")];
+
 /// A program that tests one or more protocols. [`command_line`](super::command_line) is the short way to one.
 ///
 /// The first protocol is the default one. With several, users choose with `--subject`.
@@ -288,6 +292,7 @@ impl Program {
                     with_scenario(&args.target, &|session, found| shrink::of_seed(session, args, found, seed))
                 }
                 SeedOrTape::Tape(file) => {
+                    args.target.check_for_tape()?;
                     let one = self.find_for(&file, arguments)?;
                     // The tape of real servers contains their cluster file.
                     let scenarios =
@@ -299,9 +304,11 @@ impl Program {
                 SeedOrTape::Seed(seed) => {
                     with_scenario(&args.target, &|session, found| explain::of_seed(session, args, found, seed))
                 }
-                SeedOrTape::Tape(file) => self
-                    .find_for(&file, arguments)
-                    .and_then(|one| explain::of_tape(&session(one), one.subject, args, &file)),
+                SeedOrTape::Tape(file) => {
+                    args.target.check_for_tape()?;
+                    let one = self.find_for(&file, arguments)?;
+                    explain::of_tape(&session(one), one.subject, args, &file)
+                }
             },
             Verb::Regress(args) => {
                 let (paths, mut cases) = (regress::tapes_in(&args.paths)?, Vec::new());
@@ -343,7 +350,10 @@ impl Program {
         let is_first = self.protocols.first().is_some_and(|first| first.name() == protocol.name());
         let is_chosen_by_file = self.files.iter().any(|option| option.subject == Some(protocol.name()));
         let scenarios = self.protocols.iter().flat_map(AnyProtocol::scenarios);
+        let by_file = self.files.iter().filter_map(|option| option.subject);
+        let selectors = (self.protocols.len() > 1).then_some("subject").into_iter().chain(["scenario"]).chain(by_file);
         Session {
+            selectors: selectors.map(|name| format!("--{name}")).collect(),
             title: format!("{} {}", self.name, self.version),
             version: self.version,
             command: command_of_this_process(self.cargo_options, self.alias),
@@ -406,6 +416,12 @@ impl Program {
         let default = self.protocols.first().and_then(|protocol| protocol.scenarios().into_iter().next());
         verb = verb.mut_arg("scenario", |arg| with_default(arg, default.map_or("", |scenario| scenario.name)));
         for option in &self.files {
+            // A program may have had an option before `sim` got one of the same name. That of `sim` makes room.
+            if let Some((_, id)) = LATER_OPTIONS.iter().find(|(name, _)| *name == option.name)
+                && verb.get_arguments().any(|arg| arg.get_id() == id)
+            {
+                verb = verb.mut_arg(id, |arg| arg.long(*id).hide(true));
+            }
             verb = verb.arg(option.arg());
         }
         self.with_subject(verb)

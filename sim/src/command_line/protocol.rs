@@ -147,7 +147,7 @@ impl AnyScenarios {
 }
 
 impl AnyProtocol {
-    /// Finds the scenario that the user has named, and switches off the checkers of `--without`.
+    /// Finds the scenario that the user has named, narrows it, and switches off the checkers of `--without`.
     pub(super) fn find(&self, session: &Session, target: &Target) -> Result<Found, String> {
         let AnyScenarios { all, note } = (self.scenarios)(&session.files)?;
         let known = || all.iter().map(|scenario| scenario.name).collect::<Vec<_>>().join(", ");
@@ -165,6 +165,7 @@ impl AnyProtocol {
                 })?
             }
         };
+        let scenario = target.narrowing.apply(scenario)?;
         Ok(Found { scenario: scenario.without(&target.off(self.subject)?), note })
     }
 

@@ -11,11 +11,11 @@ use super::again::path_argument;
 use super::args::{ReplayArgs, TraceFormat};
 use super::exit;
 use super::numbers::{counted, grouped};
-use super::output::{hex, muted, print, print_json, tell, warn};
+use super::output::{hex, muted, print, print_json, tell, warn, width};
 use super::protocol::{Found, Outcome};
 use super::session::Session;
 use super::tape_file::TapeFile;
-use crate::base::{Failure, text_file, wrapped};
+use crate::base::{Failure, text_file, wrapped_within};
 use crate::report::nearby::{Doubts, Search};
 use crate::report::page::{Title, data_of, run_page};
 use crate::report::story::Story;
@@ -23,7 +23,7 @@ use crate::run::{AnyWorld, RunReport};
 use crate::schedule::PlanError;
 use crate::shrink::folder::{export_disks, timeline_of, title_of};
 use crate::subject::SubjectInfo;
-use crate::trace::{Divergence, Length, MOST_ON_A_PAGE, Named, Record, Slice, mermaid, perfetto, shiviz, timeline};
+use crate::trace::{Divergence, Length, MOST_ON_A_PAGE, Named, Record, Slice, mermaid, perfetto, shiviz, with_legend};
 use crate::world::length::MOST_RECORDED;
 
 /// Recording more events than this takes seconds or minutes.
@@ -37,6 +37,7 @@ pub(super) fn of_seed(session: &Session, args: &ReplayArgs, found: Found, seed: 
         about: &note,
         argument: format!("{seed:#x}{}", session.options(&args.target, &args.engine)),
         doubts: &Doubts::default(),
+        is_seed: true,
     };
     if args.until.is_some() || args.disks.is_some() {
         return show_part(session, args, &run, seed, scenario.world(seed));
@@ -55,7 +56,7 @@ pub(super) fn of_tape(session: &Session, subject: &SubjectInfo, args: &ReplayArg
     let path = file.path.to_string_lossy();
     let argument = path_argument(&path) + &session.option_of(subject);
     if args.until.is_some() || args.disks.is_some() {
-        let run = Run { scenario: &tape.scenario, about: "", argument, doubts: &Doubts::default() };
+        let run = Run { scenario: &tape.scenario, about: "", argument, doubts: &Doubts::default(), is_seed: false };
         return show_part(session, args, &run, tape.seed, tape.world());
     }
     let in_tape = |problem| format!("{path}: {problem}");
@@ -82,12 +83,12 @@ pub(super) fn of_tape(session: &Session, subject: &SubjectInfo, args: &ReplayArg
         warn(&format!("{path}: {misfit}"));
     }
     let expects = format!("replayed from a tape, which expects this result: {}", tape.expects);
-    let mut expects = wrapped(&expects, 2) + "\n";
+    let mut expects = wrapped_within(&expects, 2, width()) + "\n";
     if !tape.decisions.values.is_empty() {
         let decisions = counted(tape.decisions.values.len() as u64, "decision");
         let _ = writeln!(expects, "the tape has {decisions}, such as delays, which override the settings below");
     }
-    let run = Run { scenario: &tape.scenario, about: &expects, argument, doubts: &doubts };
+    let run = Run { scenario: &tape.scenario, about: &expects, argument, doubts: &doubts, is_seed: false };
     let outcome = show(session, args, &run, &report, world, || muted(subject, || tape.record()));
     if report.failure.is_none() && tape.expects_failure() && outcome.is_ok() {
         tell(&format!("A clean run does not show a fix. To check one: {} regress {}", session.command, run.argument));
@@ -121,6 +122,8 @@ struct Run<'a> {
     argument: String,
     /// Why a clean run of a tape may mean little.
     doubts: &'a Doubts,
+    /// False for a tape, which needs no options.
+    is_seed: bool,
 }
 
 /// Makes the run of `world` once, up to `--until`. Writes its disks to `--disks`, and prints it.
@@ -250,7 +253,8 @@ fn text(
             let marked = if story.is_some() { &Slice::default() } else { &slice };
             let (head, verdict) =
                 (head(session, run, world, report), verdict(session, args, run, world, report, marked));
-            let events = story.map_or_else(|| timeline(nodes, records, &slice, length), |story| story.text());
+            let events =
+                story.map_or_else(|| with_legend(nodes, records, &slice, length, width()), |story| story.text());
             format!("{head}\n{events}\n{verdict}")
         }
         TraceFormat::Json => json_lines(records, &slice, args.slice)?,
@@ -284,7 +288,7 @@ fn page(
 fn run_in_page(file: &Path) -> Result<Value, String> {
     let page = text_file::read(file).map_err(|error| format!("--beside: {}: {error}", file.display()))?;
     data_of(&page).ok_or_else(|| {
-        format!("--beside: {}: this is no page of a run, as --html writes it, with all events", file.display())
+        format!("--beside: {}: this is no HTML report of a run, as --html writes it, with all events", file.display())
     })
 }
 
@@ -296,16 +300,14 @@ fn head(session: &Session, run: &Run<'_>, world: &AnyWorld, report: &RunReport) 
         (true, false) => ", then a phase in which all nodes work normally",
         (false, _) => "",
     };
+    let (nodes, faults) = (counted(plan.nodes.into(), "node"), counted(plan.fault_count(), "planned fault"));
     format!(
-        "{}: {}, seed {:#x}\n{about}\
-         {} for {} ms, {}{heal}\n{}",
+        "{}: {}, seed {:#x}\n{about}{}\n{}",
         session.title,
         plan.settings.title(scenario),
         report.seed,
-        counted(plan.nodes.into(), "node"),
-        plan.duration_ns / 1_000_000,
-        counted(plan.fault_count(), "planned fault"),
-        plan.surroundings_in_words()
+        wrapped_within(&format!("{nodes} for {} ms, {faults}{heal}", plan.duration_ns / 1_000_000), 0, width()),
+        plan.surroundings_in_words(width())
     )
 }
 
@@ -346,19 +348,27 @@ fn verdict(
         if is_open {
             text += "A part of the clients' history has no verdict, and so may hide a violation.\n";
         }
+        let advice = format!(
+            "Nothing was violated. If you expected a failure, use the same options as the campaign that had it, such \
+             as {}. Other code, cargo features or profiles can also give another run.",
+            session.selectors.join(" or ")
+        );
         return text
-            + "Nothing was violated. If this run has failed before, the program has changed since: its source,\n\
-               its features, or its profile.";
+            + &if run.is_seed { wrapped_within(&advice, 0, width()) } else { "Nothing was violated.".to_owned() };
     };
     let Failure { event, virtual_ms, .. } = failure;
-    let _ = write!(text, "FAILED: {}\n        after event {event}, at {virtual_ms} ms", failure.with_detail(8));
+    let _ = write!(
+        text,
+        "FAILED: {}\n        after event {event}, at {virtual_ms} ms",
+        failure.with_detail_within(8, width())
+    );
     if let Some(divergence) = report.divergence.as_deref() {
         text += &both_sides(divergence);
         return text;
     }
     if !slice.is_empty() {
         let events = counted(slice.len() as u64, "event");
-        let _ = write!(text, "; * marks the {events} that led to it (--slice shows only these)");
+        let _ = write!(text, "\n        * marks the {events} that led to it (--slice shows only these)");
     }
     // Real servers have thousands of operations.
     if world.subject().platform.is_users_code

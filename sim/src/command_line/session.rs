@@ -21,6 +21,8 @@ pub(super) struct Session {
     pub(super) files: Files,
     /// The subject, if the user must name it to get the same one again.
     pub(super) named_subject: Option<&'static str>,
+    /// The options by which this program chooses a protocol or a scenario, such as `--subject`.
+    pub(super) selectors: Vec<String>,
     /// The scenario that is taken if the user names none.
     pub(super) default_scenario: &'static str,
     /// The number of seeds that `fuzz` runs if the user names none.
@@ -35,8 +37,7 @@ impl Session {
         self.scenarios.contains(&name)
     }
 
-    /// The options that choose the same protocol, scenario, files, checkers and engine again. Empty, or with a space at
-    /// the front.
+    /// The options that choose the same runs again. Empty, or with a space at the front.
     pub(super) fn options(&self, target: &Target, engine: &EngineArgs) -> String {
         let mut options = String::new();
         if let Some(subject) = self.named_subject {
@@ -51,7 +52,7 @@ impl Session {
         for checker in &target.without {
             options += &format!(" --without {checker}");
         }
-        options + &engine.options()
+        options + &target.narrowing.options() + &engine.options()
     }
 
     /// The option that says where the programs of a tape of `subject` are. Empty, or with a space at the front.

@@ -8,11 +8,11 @@ use serde::Serialize;
 use super::args::ShrinkArgs;
 use super::exit;
 use super::interrupts::count_ctrl_c;
-use super::output::{print, print_json, tell, warn};
+use super::output::{print, print_json, tell, warn, width};
 use super::protocol::{Found, Outcome};
 use super::session::{Session, processors};
 use super::tape_file::TapeFile;
-use crate::base::{Failure, wrapped};
+use crate::base::{Failure, wrapped_within};
 use crate::report::nearby::{Search, counts_in_words, is_enough};
 use crate::report::story::Story;
 use crate::run::AnyScenario;
@@ -20,7 +20,7 @@ use crate::shrink::folder::{Original, TAPE, page_of_seed, record_variations, sum
 use crate::shrink::{Shrinking, Shrunk, Sizes, shrink_any_seed, shrink_tape_to};
 use crate::subject::{AnySettings, SubjectInfo};
 use crate::tape::Variations;
-use crate::trace::{Length, Slice, timeline};
+use crate::trace::{Length, Slice, with_legend};
 
 const DEFAULT_TIME: Duration = Duration::from_secs(30);
 
@@ -158,7 +158,7 @@ fn shrink_and_show(
         let records = world.records();
         let slice = Slice::of(records, &shrunk.failure);
         let lines = Story::of(&world, &shrunk.failure)
-            .map_or_else(|| timeline(tape.plan.nodes, records, &slice, Length::Page), |story| story.text());
+            .map_or_else(|| with_legend(tape.plan.nodes, records, &slice, Length::Page, width()), |story| story.text());
         let saved = match written {
             Err(_) => "This run was not saved.".to_owned(),
             Ok(counts) => format!(
@@ -173,8 +173,8 @@ fn shrink_and_show(
                 }
             ),
         };
-        let summary = wrapped(&summary_of(&shrunk), 0);
-        print(&format!("{lines}\nFAILED: {}\n{summary}\n\n{saved}", shrunk.failure.with_detail(8)))
+        let summary = wrapped_within(&summary_of(&shrunk), 0, width());
+        print(&format!("{lines}\nFAILED: {}\n{summary}\n\n{saved}", shrunk.failure.with_detail_within(8, width())))
     };
     exit::conclude(exit::code(std::iter::once(&shrunk.failure)), printed.err().as_slice())
 }

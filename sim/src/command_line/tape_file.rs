@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use super::args::ReplayArgs;
+use super::args::{ReplayArgs, not_with_a_tape};
 use super::output::warn;
 use super::protocol::Files;
 use crate::base::{parse_seed, text_file};
@@ -41,8 +41,8 @@ impl<'a> SeedOrTape<'a> {
         let of_target =
             args.target.scenario.as_ref().map(|_| "scenario").or(args.target.subject.as_ref().map(|_| "subject"));
         match of_target.or(files.0.iter().map(|(name, _)| *name).find(|name| *name != file.subject)) {
-            Some(option) => Err(format!("--{option} cannot be used with a tape, which has its own settings")),
-            None => Ok(run),
+            Some(option) => Err(not_with_a_tape(option)),
+            None => args.target.check_for_tape().map(|()| run),
         }
     }
 }

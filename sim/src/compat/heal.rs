@@ -8,9 +8,9 @@ use crate::schedule::{LONGEST_NS, OperationClass, OutsideState, RecoveryPhase};
 /// The phase after the faults. This describes it for a Raft. Any other protocol has the phase only if `outside` contains
 /// [`Outside::Recovered`].
 ///
-/// One quorum from which a leader can be elected, the healed set, works normally from here
-/// on. (Reports call it "the core".) All other nodes stay broken. The healed set must then make progress, or the run
-/// fails in the checker `liveness`.
+/// One quorum from which a leader can be elected, the healed set, works normally from here on. Reports call it the
+/// healthy quorum. All other nodes stay broken. The healed set must then make progress, or the run fails in the checker
+/// `liveness`.
 ///
 /// The healed set must recover within a bound: 20 longest election timeouts, plus the time that the plan's network and
 /// disks need for messages and writes under way and for the entries that nodes of the healed set lack. It has recovered

@@ -5,6 +5,7 @@
 
 #[doc(hidden)]
 pub mod faults;
+mod narrowing;
 pub(crate) mod nemesis;
 pub(crate) mod parts;
 pub(crate) mod text;

@@ -4,12 +4,13 @@ use std::fmt::{self, Debug};
 
 use super::Plan;
 use super::parts::Part;
-use crate::base::wrapped;
+use crate::base::{WIDTH, wrapped_within};
 use crate::schedule::{Engine, Pct, Schedule, clocks_in_words};
 
 impl<Settings: Debug> Schedule<Settings> {
     /// The settings, network, disks, clocks and clients, as rows of a table.
-    pub(crate) fn surroundings_in_words(&self) -> String {
+    pub(crate) fn surroundings_in_words(&self, width: usize) -> String {
+        let row = |name, words: &str| row_within(name, words, width);
         [
             row("settings", &format!("{:?}", self.settings)),
             row("messages", &self.network.in_words()),
@@ -28,7 +29,7 @@ impl Plan<&dyn Debug> {
         if self.members.len() != usize::from(self.nodes) {
             text += &row("members", &self.members.to_string());
         }
-        text += &self.clone().lower(0).surroundings_in_words();
+        text += &self.clone().lower(0).surroundings_in_words(WIDTH);
         let links = (!self.links.is_empty()).then_some(("links", Part::UnevenLatency));
         let faults = self.faults.iter().map(|fault| ("fault", Part::Fault(fault.clone())));
         let operations = self.operations.iter().map(|operation| ("operation", Part::Operation(*operation)));
@@ -94,5 +95,9 @@ impl Plan<&dyn Debug> {
 }
 
 fn row(name: &str, words: &str) -> String {
-    format!("  {name:<10}{}\n", wrapped(words, 12))
+    row_within(name, words, WIDTH)
+}
+
+fn row_within(name: &str, words: &str, width: usize) -> String {
+    format!("  {name:<10}{}\n", wrapped_within(words, 12, width))
 }

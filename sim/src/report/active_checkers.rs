@@ -8,7 +8,7 @@ use std::fmt::Write;
 use litemap::LiteMap;
 
 use super::adapter_hints::{hints_at, hints_in};
-use crate::base::{Choices, GROWTH, NodeId, PerNode, WIDTH, wrapped};
+use crate::base::{Choices, GROWTH, NodeId, PerNode, SCREEN_WIDTH, wrapped_within};
 use crate::checkers::{
     CHANGES_END, HUNG_DISKS, LATER_TERMS, LEADER_DUTIES, MEMBERS_SERVE, SPLIT_VOTES, STRANDED_REQUESTS, all_of,
 };
@@ -342,24 +342,25 @@ impl ActiveCheckers {
 
     /// The [summary](Self::summary), and the warnings.
     #[cfg(any(feature = "command-line", test))]
-    pub(crate) fn text(&self) -> String {
-        let warnings = self.warnings().map(|hint| format!("\n{}", wrapped(&format!("Warning: {hint}."), 0)));
-        self.summary() + &warnings.collect::<String>()
+    pub(crate) fn text(&self, has_names: bool) -> String {
+        let warnings = self.warnings().map(|hint| line(&format!("Warning: {hint}.")));
+        self.summary(has_names) + &warnings.collect::<String>()
     }
 
-    /// The checkers in words: those that judged, and what the others would need.
-    pub(crate) fn summary(&self) -> String {
+    /// The checkers in words: how many were active, with their names if `has_names`, and what the others would need.
+    pub(crate) fn summary(&self, has_names: bool) -> String {
         let Self { active, off, idle, .. } = self;
         let all = active.len() + off.len() + idle.iter().map(|(_, checkers)| checkers.len()).sum::<usize>();
         let mut text = match active.len() {
-            some if some == all => format!("all {all} checkers judged these runs."),
-            some => {
-                let names = wrapped(&active.join(", "), 2);
-                format!("{some} of {all} checkers judged these runs:\n  {names}.")
-            }
+            some if some == all => format!("all {all} checkers were active"),
+            some => format!("{some} of {all} checkers were active"),
+        };
+        text += &match has_names {
+            true => format!(":\n  {}", wrapped_within(&(active.join(", ") + "."), 2, SCREEN_WIDTH)),
+            false => ".".to_owned(),
         };
         if !off.is_empty() {
-            let _ = write!(text, " Switched off: {}.", off.join(", "));
+            text += &line(&format!("Switched off: {}.", off.join(", ")));
         }
         if !idle.is_empty() {
             text += "\nThe others need more from the subject:";
@@ -367,7 +368,7 @@ impl ActiveCheckers {
         for (how, checkers) in idle {
             let mut line = format!("  {how:<30}");
             for checker in checkers {
-                if line.len() + checker.len() + 2 > WIDTH {
+                if line.len() + checker.len() + 2 > SCREEN_WIDTH {
                     let _ = write!(text, "\n{}", line.trim_end());
                     line = format!("  {:<30}", "");
                 }
@@ -377,13 +378,18 @@ impl ActiveCheckers {
             let _ = write!(text, "\n{line}");
         }
         if let Some(name) = &self.to_end_requests {
-            let _ = write!(text, "\nWith {name}, liveness also finds requests and operations that never end.");
+            text += &line(&format!("With {name}, liveness also finds requests and operations that never end."));
         }
         if let Some(why) = &self.without_progress {
-            let _ = write!(text, "\n{}", wrapped(&format!("Progress was not checked. {why}."), 0));
+            text += &line(&format!("Progress was not checked. {why}."));
         }
         text
     }
+}
+
+/// `words` from a new line on, wrapped for the screen.
+fn line(words: &str) -> String {
+    format!("\n{}", wrapped_within(words, 0, SCREEN_WIDTH))
 }
 
 /// The warning for runs in which clients have `asked` enough, and nothing was `answered`.
@@ -391,7 +397,7 @@ pub(crate) fn unanswered(subject: &SubjectInfo, (asked, answered): (usize, usize
     (asked >= FEW_REQUESTS && answered == 0).then(|| {
         let how = (subject.name_in_hints)("Outputs::respond")
             .map_or(String::new(), |name| format!(". A node answers with {name}"));
-        format!("of {asked} requests of clients, none was carried out, so there were no answers to judge{how}")
+        format!("of {asked} requests of clients, none was carried out, so there were no replies to check{how}")
     })
 }
 
@@ -400,7 +406,7 @@ fn why_progress_is_unchecked(scenario: &AnyScenario, is_raft: bool, off: &[&str]
     let switch_on = "Use `Scenario::standard`, or call `with_liveness` on the scenario";
     match scenario.source.liveness.0 || scenario.subject().has_conditions() {
         _ if off.contains(&"liveness") => "The checker `liveness` is switched off".to_owned(),
-        _ if scenario.engine() != Engine::Time => "Random priorities can delay any event for ever".to_owned(),
+        _ if scenario.engine() != Engine::Time => "PCT can delay any event for ever".to_owned(),
         true if is_raft => {
             "The timeouts of the scenario are too short or too close together for its network".to_owned()
         }
@@ -563,7 +569,7 @@ mod tests {
     }
 
     #[test]
-    fn the_text_says_what_the_others_need_in_lines_of_at_most_100_columns() {
+    fn the_text_says_what_the_others_need_in_lines_of_at_most_80_columns() {
         let many = vec!["a_checker_with_a_name"; 9];
         let checkers = ActiveCheckers {
             active: vec!["runaway"],
@@ -578,8 +584,8 @@ mod tests {
             to_end_requests: None,
             workloads: Vec::new(),
         };
-        let text = checkers.text();
+        let text = checkers.text(true);
         assert!(text.starts_with("1 of 11 ") && text.contains("Switched off: applied."), "{text}");
-        assert!(text.lines().all(|line| line.len() <= 100) && text.lines().count() == 6, "{text}");
+        assert!(text.lines().all(|line| line.len() <= 80) && text.lines().count() == 9, "{text}");
     }
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::any_world::AnyWorld;
-use crate::base::{Choice, Choices, HostSet, IS_HERMETIC, NodeSet, WITHOUT};
+use crate::base::{Choice, Choices, Fixed, HostSet, IS_HERMETIC, NodeSet, WITHOUT};
 use crate::checkers::to_switch_off;
 use crate::compat::single_nodes;
 use crate::plan::{
@@ -44,7 +44,8 @@ pub(crate) struct RunSource {
     /// One in so many plans is [long](crate::Scenario::with_long_runs), or none if this is 0.
     pub(crate) long_one_in: u64,
     /// The classes of faults that the scenario was made with.
-    faults: Vec<FaultClass>,
+    pub(crate) faults: Vec<FaultClass>,
+    pub(crate) fixed: Fixed,
     /// True if even a short campaign must exercise all features.
     pub(crate) needs_all_features: bool,
     /// Features that a passing test warns of, if no run has used them.
@@ -84,6 +85,7 @@ impl AnyScenario {
                 has_fault_points: None,
                 long_one_in: 0,
                 faults: faults.to_vec(),
+                fixed: Fixed::default(),
                 needs_all_features: subject.platform.needs_all_features,
                 declared_features: Vec::new(),
                 with_copies: None,
@@ -186,9 +188,18 @@ impl AnyScenario {
         self.name.to_owned() + &off.collect::<String>()
     }
 
-    /// Like [`label`](Self::label), for the folder of a failing run. The same seed is another run under random priorities.
+    /// Like [`label`](Self::label), for the folder of a failing run. The same seed is another run under random
+    /// priorities, and with `--nodes` or `--faults`.
     pub(crate) fn engine_label(&self) -> String {
-        self.label() + if self.source.engine == Engine::Time { "" } else { "-pct" }
+        let mut label = self.label();
+        if let Some(nodes) = self.source.fixed.nodes {
+            label += &format!("-{nodes}-nodes");
+        }
+        if let Some(classes) = self.source.fixed.classes() {
+            label += if classes.is_empty() { "-no-faults" } else { "-faults" };
+            label.extend(classes.iter().flat_map(|class| ["-", class.name()]));
+        }
+        label + if self.source.engine == Engine::Time { "" } else { "-pct" }
     }
 
     /// The same with the name of a cluster file, for the folder that all campaigns share.
@@ -209,6 +220,12 @@ impl AnyScenario {
         self.source.plan(seed)
     }
 
+    /// A plan for a scenario that draws its own with this one, from `choice`.
+    pub(crate) fn draw_within(mut self, choice: &mut Choice) -> AnyPlan {
+        self.source.fixed = choice.fixed;
+        self.plan(choice.below(u64::MAX))
+    }
+
     pub(crate) fn schedule(&self, seed: u64) -> Result<AnySchedule, PlanError> {
         let off = self.off()?;
         self.plan(seed).schedule(off)
@@ -225,6 +242,7 @@ impl RunSource {
 
     pub(crate) fn plan(&self, seed: u64) -> AnyPlan {
         let mut choice = Choices::new(seed).plan();
+        choice.fixed = self.fixed;
         let mut plan = self.usual_plan(&mut choice);
         // Long runs are rare and costly. So chance does not decide how many a campaign has.
         let is_long = self.has_long_runs() && seed % self.long_one_in == self.long_one_in - 1;
@@ -257,6 +275,9 @@ impl RunSource {
         }
         if cfg!(feature = "io") && may_have_errors {
             self.add_aimed_errors(&mut plan, may_end_early, &mut choice);
+        }
+        if let Some(classes) = self.fixed.classes() {
+            plan.keep_only(&classes);
         }
         let client_hosts = plan.subject().client_hosts;
         let hosts = HostSet::all(plan.nodes).difference(HostSet::all(plan.nodes.saturating_sub(client_hosts)));

@@ -4,6 +4,7 @@
 
 use super::any_scenario::AnyScenario;
 use super::campaign::CampaignReport;
+use crate::base::Fixed;
 use crate::compat::static_name;
 use crate::schedule::{Action, Effect, FaultClass, FaultCounts, Schedule, WriteError, class_of};
 use crate::subject::{AnySchedule, Subject};
@@ -42,8 +43,10 @@ pub(crate) fn never_met_by<'a>(scenario: &AnyScenario, report: &'a CampaignRepor
         Some(mark) => totals.marks[*mark],
         None => exercised(name),
     };
-    let features = scenario.features.iter().copied().filter(|name| is_needed(name) && exercised(name) == 0);
-    let marks: &[_] = if report.runs < RUNS_THAT_REACH_ALL { &[] } else { &scenario.marks };
+    // The goals of a scenario may need the nodes or the faults that the user has left out.
+    let is_whole = scenario.source.fixed == Fixed::default();
+    let features = scenario.features.iter().copied().filter(|name| is_whole && is_needed(name) && exercised(name) == 0);
+    let marks: &[_] = if report.runs < RUNS_THAT_REACH_ALL || !is_whole { &[] } else { &scenario.marks };
     let named = totals
         .features
         .named

@@ -5,6 +5,7 @@ use std::ops::{Index, IndexMut};
 use serde::{Deserialize, Serialize};
 
 use super::Shape;
+use crate::base::Fixed;
 
 /// The class of faults in which a pattern of cuts is counted.
 pub(crate) fn class_of(shape: Shape) -> FaultClass {
@@ -85,7 +86,7 @@ classes! {
     LyingSync "lying_sync" "a disk lies about what is durable, and a crash shows it: the node is gone (outside Raft's contract)",
     BitRot "bit_rot" "a record on a disk is corrupted, which shows at the next start (outside Raft's contract)",
     LostLog "lost_log" "a node starts again without entries that it had acknowledged (outside Raft's contract)",
-    Ambush "ambush" "a write, a message, a commit or an election triggers a fault",
+    Ambush "ambush" "a triggered fault: a write, a message, a commit or an election sets off a fault of another class",
     ReorderedWrites "reordered_writes" "a write completes before an earlier one, if the subject allows that",
     ProcessCrash "process_crash" "a process is killed while it writes: its next start finds the write in the page cache, and a power failure loses it",
     ConnectionReset "connection_reset" "the established connections of a host are reset at both ends (only with sim::net)",
@@ -145,6 +146,14 @@ impl FaultClass {
             Ring => 4,
             _ => 1,
         }
+    }
+}
+
+impl Fixed {
+    /// The only classes of faults. `None` if the user has not chosen any.
+    pub(crate) fn classes(self) -> Option<Vec<FaultClass>> {
+        let bits = self.class_bits?;
+        Some(FaultClass::ALL.iter().copied().filter(|class| bits >> *class as u8 & 1 == 1).collect())
     }
 }
 

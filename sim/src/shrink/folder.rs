@@ -7,7 +7,7 @@ use std::path::Path;
 use serde::Serialize;
 
 use super::Shrunk;
-use crate::base::{Failure, NodeId, one_line, wrapped};
+use crate::base::{Failure, NodeId, WIDTH, one_line, wrapped};
 use crate::plan::Plan;
 use crate::plan::parts::Part;
 use crate::report::adapter_hints::hints_at;
@@ -19,7 +19,7 @@ use crate::run::{AnyWorld, RunReport};
 use crate::schedule::{Otherwise, PlanError};
 use crate::subject::{AnyAdapter, AnySettings, Subject};
 use crate::tape::{AnyTape, Tape, Variations};
-use crate::trace::{Length, Named, Slice, legend, timeline};
+use crate::trace::{Length, Named, Slice, with_legend};
 
 /// The files in the folder of a failing run, each with a description.
 pub const FILES: &[(&str, &str)] = &[
@@ -268,7 +268,7 @@ fn report_text(
     let Tape { scenario, plan, .. } = &shrunk.tape;
     let Original { seed, is_changed, replay, .. } = original;
     let run = format!("{}seed {seed:#x}", if *is_changed { "changed from " } else { "" });
-    let detail = shrunk.failure.indented_detail(2);
+    let detail = shrunk.failure.indented_detail(2, WIDTH);
     let nodes = match (shrunk.tape.subject().platform.server, plan.nodes - shrunk.tape.subject().client_hosts) {
         (Some(server), 1) => format!("1 {server}"),
         (Some(server), servers) => format!("{servers} {server}s"),
@@ -324,9 +324,7 @@ pub(crate) fn timeline_of(world: &AnyWorld, failure: &Failure) -> String {
 
 fn timeline_in(world: &AnyWorld, failure: &Failure, length: Length) -> String {
     let records = world.records();
-    legend(records).to_owned()
-        + &timeline(world.schedule().nodes, records, &Slice::of(records, failure), length)
-        + &notes_on(world)
+    with_legend(world.schedule().nodes, records, &Slice::of(records, failure), length, WIDTH) + &notes_on(world)
 }
 
 /// Each item as one line of JSON.

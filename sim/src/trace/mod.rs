@@ -6,6 +6,7 @@
 mod causes;
 pub(crate) mod current;
 pub(crate) mod divergence;
+pub(crate) mod evidence;
 #[doc(hidden)]
 pub mod history;
 mod log_lines;
@@ -39,7 +40,9 @@ pub use record::{Change, Message, Record, Request, Sent, StateChange, What};
 pub(crate) use record::{Details, LogDetails, STALLED_WRITE, ShownFault};
 pub use shiviz::{SHIVIZ_PARSER, shiviz};
 pub use slice::Slice;
+#[cfg(feature = "proptest")]
 pub(crate) use timeline::legend;
+pub(crate) use timeline::with_legend;
 pub use timeline::{Length, MOST_ON_A_PAGE, timeline};
 
 use causes::Causes;

@@ -4,13 +4,15 @@ use std::fmt::Write;
 
 use super::log_lines::{MOST_SHOWN, Selection};
 use super::{Change, Record, Slice, What, names_in};
-use crate::base::{MAX_NODES, NodeId, WIDTH, one_line, wrapped};
+use crate::base::{MAX_NODES, NodeId, WIDTH, one_line, wrapped_within};
 use crate::subject::Role;
 
 /// The width of the columns for the time and the number of the event.
 const HEAD: usize = 21;
 /// The width of the column of a node.
 const LANE: usize = 6;
+/// With fewer columns than this beside those of the nodes, the text of an event goes on below them.
+const LEAST_TEXT: usize = 36;
 
 /// Which events of a run a timeline contains.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -26,18 +28,33 @@ pub enum Length {
     Full,
 }
 
+/// The [`timeline`] for people, in lines of `width` columns: a legend comes first.
+pub(crate) fn with_legend(nodes: u8, records: &[Record], slice: &Slice, length: Length, width: usize) -> String {
+    legend(nodes, records, slice, width) + &timeline_within(nodes, records, slice, length, width)
+}
+
 /// How to read the timeline of these records.
-pub(crate) fn legend(records: &[Record]) -> &'static str {
-    match has_roles(records) {
-        true => {
-            "\
-(F follower, P pre-candidate, C candidate, L leader, each with its term; [ ] marks the node of the
-event, and * an event that led to the failure)
-"
-        }
-        false if !names_in(records).all().is_empty() => "(* marks an event that led to the failure)\n",
-        false => "([ ] marks the node of the event, and * an event that led to the failure)\n",
+pub(crate) fn legend(nodes: u8, records: &[Record], slice: &Slice, width: usize) -> String {
+    let mut keys = Vec::new();
+    if has_roles(records) {
+        keys.push("F follower, P pre-candidate, C candidate, L leader, each with its term; t2 is term 2");
     }
+    if lanes_of(nodes, records) > 0 {
+        keys.push("[ ] marks the node of the event");
+        if records.iter().flat_map(|record| &record.changes).any(|change| matches!(change, Change::Pauses { .. })) {
+            keys.push("= a paused node");
+        }
+    }
+    keys.push("──▶ a message arrives");
+    if !slice.is_empty() {
+        keys.push("* an event that led to the failure");
+    }
+    wrapped_within(&format!("({})", keys.join("; ")), 0, width) + "\n"
+}
+
+/// The number of columns for nodes.
+fn lanes_of(nodes: u8, records: &[Record]) -> u8 {
+    if names_in(records).all().is_empty() && usize::from(nodes) <= MAX_NODES { nodes } else { 0 }
 }
 
 /// True if the nodes show the roles of a Raft.
@@ -75,12 +92,15 @@ struct Lane {
 /// If a Raft is stuck, lists follow: the open request or operation, the last messages, and those that repeat.
 #[must_use]
 pub fn timeline(nodes: u8, records: &[Record], slice: &Slice, length: Length) -> String {
-    let names = names_in(records);
-    let _names = names.enter();
-    let nodes = if names.all().is_empty() && usize::from(nodes) <= MAX_NODES { nodes } else { 0 };
+    timeline_within(nodes, records, slice, length, WIDTH)
+}
+
+fn timeline_within(nodes: u8, records: &[Record], slice: &Slice, length: Length, width: usize) -> String {
+    let (_names, nodes) = (names_in(records).enter(), lanes_of(nodes, records));
     let mut text = format!("{:>12} {:>6}  ", "ms", "event");
     NodeId::all(nodes).for_each(|node| text += &format!("{:<LANE$}", format!(" {node}")));
-    text += " what happened => what it changed\n";
+    let heading = "what happened => what it changed";
+    text += &if text.len() + heading.len() < width { format!(" {heading}\n") } else { " what happened\n".to_owned() };
     let has_roles = has_roles(records);
     let tail = if slice.is_empty() { records.len() } else { records.len().saturating_sub(TAIL) };
     let mut lanes = vec![Lane::default(); usize::from(nodes)];
@@ -109,12 +129,12 @@ pub fn timeline(nodes: u8, records: &[Record], slice: &Slice, length: Length) ->
             continue;
         }
         write_gap(&mut text, std::mem::take(&mut skipped), length);
-        write_line(&mut text, record, &lanes, has_roles, slice.contains(record.event));
+        write_line(&mut text, record, &lanes, has_roles, slice.contains(record.event), width);
         text += &lines;
     }
     write_gap(&mut text, skipped, length);
     if let Some(why) = records.first().and_then(|start| start.details.lines.why_missing) {
-        let _ = writeln!(text, "{}", wrapped(&format!("({why})"), 0));
+        let _ = writeln!(text, "{}", wrapped_within(&format!("({why})"), 0, width));
     }
     text + &selection.note() + &slice.standstill.text(records)
 }
@@ -135,7 +155,7 @@ fn write_gap(text: &mut String, skipped: usize, length: Length) {
     }
 }
 
-fn write_line(text: &mut String, record: &Record, lanes: &[Lane], has_roles: bool, is_in_slice: bool) {
+fn write_line(text: &mut String, record: &Record, lanes: &[Lane], has_roles: bool, is_in_slice: bool, width: usize) {
     let mark = if is_in_slice { '*' } else { ' ' };
     let (ms, us) = (record.at_ns / 1_000_000, record.at_ns / 1_000 % 1_000);
     let mut row = format!("{mark}{ms:>7}.{us:03} {:>6}  ", record.event);
@@ -155,12 +175,16 @@ fn write_line(text: &mut String, record: &Record, lanes: &[Lane], has_roles: boo
         }));
     }
     let (what, changes) = (one_line(&record.happening()), effects.join("; "));
-    if !changes.is_empty() && indent + what.chars().count() + changes.chars().count() + 5 <= WIDTH {
+    if !changes.is_empty() && indent + what.chars().count() + changes.chars().count() + 5 <= width {
         row += &format!("{what}  => {changes}");
     } else {
-        row += &wrapped(&what, indent);
+        let below = if indent + LEAST_TEXT > width { HEAD + 1 } else { indent };
+        if below < indent && indent + what.chars().count() > width {
+            row = format!("{}\n{:below$}", row.trim_end(), "");
+        }
+        row += &wrapped_within(&what, below, width);
         for effect in &effects {
-            row += &format!("\n{:indent$}=> {}", "", wrapped(effect, indent + 3));
+            row += &format!("\n{:below$}=> {}", "", wrapped_within(effect, below + 3, width));
         }
     }
     *text += row.trim_end();
@@ -212,6 +236,7 @@ impl Lane {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::base::wrapped;
 
     #[test]
     fn long_texts_go_on_below_their_beginning() {

@@ -1,5 +1,6 @@
 //! Counts of what happened, in one run or in many.
 
+use super::evidence::Evidence;
 use super::marks::{Mark, MarkCounts};
 use crate::context::{Assertions, Named};
 use crate::schedule::{FaultClass, FaultCounts};
@@ -85,6 +86,7 @@ impl Totals {
         plain.into_iter().for_each(|(name, count)| visit(["total", name], count));
         FaultClass::ALL.iter().for_each(|class| visit(["fault", class.name()], &mut self.faults[*class]));
         Mark::ALL.iter().for_each(|mark| visit(["mark", mark.name()], &mut self.marks[*mark]));
+        self.features.evidence.counts().into_iter().for_each(|(name, count)| visit(["evidence", name], count));
         self.features.counts.resize(features.len(), 0);
         features.iter().zip(&mut self.features.counts).for_each(|(name, count)| visit(["feature", name], count));
     }
@@ -108,6 +110,8 @@ pub struct FeatureCounts {
     pub(crate) named: Named,
     /// How often real servers have ended, by cause.
     pub(crate) exits: Named,
+    /// It is here because [`Totals`] can get no further field.
+    pub(crate) evidence: Evidence,
 }
 
 impl FeatureCounts {
@@ -138,12 +142,14 @@ impl FeatureCounts {
             asserted,
             named: named.clone(),
             exits: exits.clone(),
+            evidence: Evidence::default(),
         };
         all.add(self);
         all
     }
 
     fn add(&mut self, other: &Self) {
+        self.evidence.add(other.evidence);
         other.named.0.iter().for_each(|(name, count)| self.named.add(name, *count));
         other.exits.0.iter().for_each(|(cause, count)| self.exits.add_cause(cause, *count));
         for feature in &other.asserted {

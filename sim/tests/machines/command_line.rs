@@ -29,6 +29,7 @@ fn child_process() {
     let Some(arguments) = env::var_os(ARGUMENTS) else { return };
     let plan = plan(Behaviour::Works);
     let program = Program::new("fake", "1").default_count(3).file_option("cluster", "The cluster file");
+    let program = program.file_option("faults", "An option that `sim` has too");
     let program = program.with(protocol::<true>(&plan)).with(protocol::<false>(&plan));
     program.run(["fake"].into_iter().chain(arguments.to_str().unwrap().lines()).map(OsString::from));
     println!("runs: {}", plan.settings.take_runs());
@@ -99,8 +100,23 @@ fn fail_fast_samples_the_first_seed_separately_only_for_an_ordinary_subject() {
 #[test]
 fn only_an_ordinary_subject_gets_advice_on_how_to_enable_more_checkers() {
     let (of_machine, of_ordinary) = (fuzz("--subject machine --count 2"), fuzz("--subject ordinary --count 2"));
-    assert!(of_machine.contains("checkers judged") && !of_machine.contains("The others need more"), "{of_machine}");
+    assert!(
+        of_machine.contains("checkers were active") && !of_machine.contains("The others need more"),
+        "{of_machine}"
+    );
     assert!(of_ordinary.contains("The others need more"), "{of_ordinary}");
+}
+
+#[test]
+fn an_option_of_the_program_comes_before_one_of_sim_with_the_same_name() {
+    let text = fuzz("--subject ordinary --count 1 --faults faults.toml");
+    assert!(text.contains("replay 0x0 --subject ordinary --faults faults.toml"), "{text}");
+}
+
+#[test]
+fn real_servers_take_their_size_from_their_cluster_file() {
+    let text = fuzz("--subject machine --nodes 3");
+    assert!(text.contains("--nodes: for real servers, set `nodes` in the cluster file"), "{text}");
 }
 
 #[test]

@@ -10,7 +10,7 @@ use proptest::test_runner::TestCaseError;
 
 use crate::base::caller::{Called, Caller, Host};
 use crate::base::environment::TAPE;
-use crate::base::{Environment, Failure, text_file, wrapped};
+use crate::base::{Environment, Failure, WIDTH, text_file, wrapped};
 use crate::cargo_test;
 use crate::plan::Plan;
 use crate::schedule::Decisions;
@@ -18,7 +18,7 @@ use crate::shrink::folder::{FILES, shrink_summary, warnings_of, write_any_folder
 use crate::shrink::{Shrinking, Sizes, shrink_tape_to};
 use crate::subject::{AnyPlan, Subject, SubjectInfo};
 use crate::tape::{AnyTape, MOST_BYTES, Tape};
-use crate::trace::{Length, Slice, timeline};
+use crate::trace::{Length, Slice, legend, timeline};
 
 /// The file with the failing case.
 const CASE: &str = "case.json";
@@ -145,8 +145,9 @@ fn failure_text(tape: &AnyTape, failure: &Failure) -> String {
     );
     text += &warnings_of(tape, failure);
     if let Ok((world, _)) = tape.record() {
-        let records = world.records();
-        let events = timeline(tape.plan.nodes, records, &Slice::of(records, failure), Length::Slice);
+        let (records, slice) = (world.records(), Slice::of(world.records(), failure));
+        text += &legend(tape.plan.nodes, records, &slice, WIDTH);
+        let events = timeline(tape.plan.nodes, records, &slice, Length::Slice);
         let lines: Vec<&str> = events.lines().collect();
         let (head, events) = lines.split_at(1.min(lines.len()));
         let left_out = events.len().saturating_sub(MOST_LINES);

@@ -91,6 +91,9 @@ pub(super) struct ReportArgs {
     pub(super) against: Option<PathBuf>,
     #[command(flatten)]
     pub(super) known: KnownArgs,
+    /// Print every counter, and the name of each active checker. `list` defines them
+    #[arg(id = "all_counters", long = "verbose")]
+    pub(super) verbose: bool,
     /// Print one JSON document instead of text
     #[arg(long)]
     pub(super) json: bool,

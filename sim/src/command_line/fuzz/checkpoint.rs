@@ -17,6 +17,7 @@ use super::shard_number::Shard;
 use super::tally::{Details, Keep, Tally};
 use crate::base::{Fingerprint, text_file};
 use crate::command_line::files::{at, replace};
+use crate::command_line::narrowing::Narrowing;
 use crate::run::{AnyScenario, CampaignReport};
 use crate::schedule::Engine;
 
@@ -27,6 +28,8 @@ const FORMAT: u32 = 1;
 const ASSERTION: &str = "assertion.";
 /// Those of their exits begin with this.
 const EXIT: &str = "exit.";
+/// Those of the evidence for Raft's properties begin with this.
+const EVIDENCE: &str = "evidence.";
 /// The time between two checkpoints.
 const INTERVAL: Duration = Duration::from_secs(10);
 
@@ -36,6 +39,8 @@ pub(super) struct Identity {
     pub(super) subject: String,
     pub(super) scenario: String,
     pub(super) without: Vec<String>,
+    #[serde(default)]
+    pub(super) narrowing: Narrowing,
     pub(super) engine: Engine,
     /// The files that the scenario is drawn from, by the name of their option.
     pub(super) files: BTreeMap<String, PathBuf>,
@@ -58,6 +63,7 @@ impl Identity {
                 ("the subject", of.subject.clone()),
                 ("the scenario", of.scenario.clone()),
                 ("--without", format!("[{}]", of.without.join(", "))),
+                ("the options", format!("[{}]", of.narrowing.options().trim_start())),
                 ("the engine", format!("{:?}", of.engine)),
                 ("guidance", if of.is_guided { "on" } else { "off" }.to_owned()),
                 ("the seeds", format!("{:?}", of.seeds)),
@@ -148,6 +154,7 @@ impl Progress<Tally> {
             totals.features.exits.add(cause, *count);
         }
         tally.report.unknown = totals.keys_left_open;
+        tally.lacks_evidence = !counts.keys().any(|name| name.starts_with(EVIDENCE));
         if campaign.shard.is_some() {
             read_details(&folder.join(RUNS), runs_bytes, &mut tally)?;
         }

@@ -3,12 +3,13 @@
 use serde::Serialize;
 use serde_json::{Map, Value};
 
+use super::counters;
 use super::report::{Missing, Reporter};
-use super::summary;
 use super::tally::{FailingRun, Group, Tally};
 use super::triage::{DistinctFailure, Triage};
 use crate::base::{Failure, map_of};
 use crate::command_line::output::hex;
+use crate::report::active_checkers::ActiveCheckers;
 use crate::run::never_met_by;
 
 /// What `fuzz --json` and `merge --json` print.
@@ -18,6 +19,8 @@ pub(super) struct Document<'a> {
     /// The checkers that were switched off.
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
     without: &'a [&'static str],
+    /// The checkers that were active.
+    checkers: &'a [&'static str],
     subject: &'a str,
     first_seed: u64,
     seeds: u64,
@@ -84,13 +87,19 @@ struct States {
 }
 
 impl<'a> Document<'a> {
-    pub(super) fn new(reporter: &'a Reporter<'_>, tally: &'a Tally, triage: &'a Triage) -> Self {
+    pub(super) fn new(
+        reporter: &'a Reporter<'_>,
+        tally: &'a Tally,
+        checkers: &'a ActiveCheckers,
+        triage: &'a Triage,
+    ) -> Self {
         let subject = reporter.scenario.subject();
         let (Reporter { session, scenario, .. }, report) = (reporter, &tally.report);
         let (least, most) = report.nodes.unwrap_or_default();
         Self {
             scenario: scenario.name,
             without: scenario.off().unwrap_or_default(),
+            checkers: &checkers.active,
             subject: subject.name,
             first_seed: tally.first_seed(),
             seeds: tally.seed_count(),
@@ -118,7 +127,9 @@ impl<'a> Document<'a> {
                     .filter(|(_, name)| !subject.marks.contains(name))
                     .map(|(feature, name)| ((*name).to_owned(), report.totals.features.of(feature).into())),
             ),
-            marks: map_of(summary::marks(subject, &report.totals).map(|(name, count)| (name.to_owned(), count.into()))),
+            marks: map_of(
+                counters::marks(subject, &report.totals).map(|(name, count)| (name.to_owned(), count.into())),
+            ),
             exits: map_of(report.totals.features.exits.0.iter().map(|(cause, count)| (cause.clone(), (*count).into()))),
             #[cfg(feature = "os")]
             of_servers: super::servers::keys(tally),

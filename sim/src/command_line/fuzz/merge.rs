@@ -81,8 +81,8 @@ impl Shards {
 
     /// What the shards have run.
     pub(in crate::command_line) fn target(&self) -> Target {
-        let Identity { subject, scenario, without, .. } = self.identity.clone();
-        Target { scenario: Some(scenario), subject: Some(subject), without }
+        let Identity { subject, scenario, without, narrowing, .. } = self.identity.clone();
+        Target { scenario: Some(scenario), subject: Some(subject), without, narrowing }
     }
 
     /// The file that the shards were given with `option`.

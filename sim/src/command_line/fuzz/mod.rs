@@ -6,16 +6,18 @@
 //! | Running | `running.rs` runs seeds, `tally.rs` has their results. `servers/` adds to both for real servers |
 //! | Campaigns that outlive a process | `shard.rs`, `merge.rs`, `forever.rs`; their files: `checkpoint.rs`, `corpus_folder.rs` |
 //! | Failures | `triage.rs` lists the distinct ones, `shrinking.rs` writes their folders |
-//! | Reports | `report.rs` makes them: `summary.rs` (text), `document.rs` (JSON), `page.rs` (HTML) |
+//! | Reports | `report.rs` makes them: `summary.rs` (text, with `counters.rs` and `properties.rs`), `document.rs` (JSON), `page.rs` (HTML) |
 
 mod args;
 mod checkpoint;
 mod corpus_folder;
+mod counters;
 mod document;
 mod forever;
 mod known;
 mod merge;
 mod page;
+mod properties;
 mod report;
 mod running;
 #[cfg(feature = "os")]
@@ -32,6 +34,7 @@ use std::time::Instant;
 
 pub(super) use self::args::{FuzzArgs, MergeArgs};
 use self::checkpoint::{Identity, hash_of_plans, hash_of_program};
+pub(super) use self::counters::{DEFINITIONS, family_of};
 pub(super) use self::merge::Shards;
 use self::report::{Reporter, Sample};
 use self::running::Fuzzer;
@@ -90,6 +93,7 @@ fn identity_of(Fuzzer { args, reporter, .. }: &Fuzzer<'_>) -> Identity {
         subject: reporter.scenario.subject().name.to_owned(),
         scenario: reporter.scenario.name.to_owned(),
         without: args.target.without.clone(),
+        narrowing: args.target.narrowing.clone(),
         engine: reporter.scenario.engine(),
         files: map_of(reporter.session.files.0.iter().map(|(option, path)| ((*option).to_owned(), path.clone()))),
         is_guided: args.guided,

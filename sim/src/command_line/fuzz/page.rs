@@ -1,10 +1,12 @@
-//! The page of a campaign: what ran, what it met, and how it failed, with links to the pages of the failing runs.
+//! The page of a campaign: its failures, what ran and what it met, with links to the pages of the failing runs.
 
 use std::fmt::Write;
 use std::path::{Path, PathBuf};
 
+use super::counters::{counts, states};
+use super::properties;
 use super::report::Reporter;
-use super::summary::{counts, missing_shards, states};
+use super::summary::missing_shards;
 use super::tally::Tally;
 use super::triage::{DistinctFailure, State, Triage};
 use crate::base::escaping::escaped;
@@ -19,6 +21,8 @@ body{max-width:1000px;margin:0 auto;padding:16px;font:14px/1.5 system-ui,sans-se
 h1{font-size:20px;margin:0}h2{font-size:16px;margin:24px 0 6px}p{margin:4px 0}.faint{color:var(--faint)}
 article{margin:10px 0;padding:8px 12px;border-left:4px solid var(--bad);background:var(--panel);overflow-wrap:anywhere}
 article.fixed{border-color:var(--line)}pre{overflow-wrap:anywhere}
+table{border-collapse:collapse;width:100%}td:last-child{overflow-wrap:anywhere}
+th,td{padding:3px 12px 3px 0;border-bottom:1px solid var(--line);text-align:left;vertical-align:top}
 .counts{display:grid;grid-template-columns:repeat(auto-fill,minmax(290px,1fr));gap:0 24px}
 .counts div{display:flex;justify-content:space-between;border-bottom:1px solid var(--line)}
 .never{color:var(--bad);font-weight:600}code,pre{font:12px ui-monospace,monospace;white-space:pre-wrap}";
@@ -33,8 +37,13 @@ pub(super) fn campaign_page(reporter: &Reporter<'_>, tally: &Tally, triage: &Tri
     let mut page = format!(
         "<!doctype html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n\
          <meta name=\"viewport\" content=\"width=device-width\">\n<title>{title}</title>\n<style>{STYLE}</style>\n</head>\n\
-         <body>\n<h1>{title}</h1>\n<p class=\"faint\">{}</p>\n<p>{} in {}: {} simulated, {}{commits}.</p>\n",
+         <body>\n<h1>{title}</h1>\n<p class=\"faint\">{}</p>\n",
         escaped(&session.title),
+    );
+    add_table(&mut page, triage);
+    let _ = writeln!(
+        page,
+        "<h2>The runs</h2>\n<p>{} in {}: {} simulated, {}{commits}.</p>",
         counted(report.runs, "run"),
         readable(tally.wall),
         readable(tally.virtual_time),
@@ -54,10 +63,17 @@ pub(super) fn campaign_page(reporter: &Reporter<'_>, tally: &Tally, triage: &Tri
     #[cfg(feature = "os")]
     if !tally.costs.is_empty() {
         let mut rows = super::summary::unfinished(tally);
-        super::servers::rows(&mut rows, tally);
+        super::servers::rows(&mut rows, tally, true);
         let _ = writeln!(page, "<pre>{}</pre>", escaped(&rows));
     }
-    add_failures(&mut page, triage, triage.compares);
+    let _ = writeln!(page, "<pre>{}</pre>", escaped(&properties::text(scenario.subject(), tally, &checkers)));
+    let folder = triage.file.as_deref().and_then(Path::parent).unwrap_or(Path::new("."));
+    if !triage.ways.is_empty() {
+        page += "<h2>The failures in detail</h2>\n";
+    }
+    for (number, way) in (1..).zip(in_order(triage)) {
+        add_failure(&mut page, (number, way), folder, triage.compares);
+    }
     if !triage.known.is_empty() {
         page += "<h2>Known failures</h2>\n";
         for DistinctFailure { signature, runs, .. } in &triage.known {
@@ -68,42 +84,63 @@ pub(super) fn campaign_page(reporter: &Reporter<'_>, tally: &Tally, triage: &Tri
         if counts.is_empty() {
             continue;
         }
-        let title = if title == "marks" { "marks (rare states)" } else { title };
         let _ = writeln!(page, "<h2>How often: {title}</h2>\n<div class=\"counts\">");
         for (name, count) in counts {
             let count = if count == 0 { "<span class=\"never\">never</span>".to_owned() } else { grouped(count) };
-            let _ = writeln!(page, "<div><span>{}</span><span>{count}</span></div>", escaped(&name.replace('_', " ")));
+            let _ = writeln!(page, "<div><span>{}</span><span>{count}</span></div>", escaped(name));
         }
         page += "</div>\n";
     }
-    let _ = writeln!(page, "<h2>Checkers</h2>\n<pre>{}</pre>\n</body>\n</html>", escaped(&checkers.text()));
+    let _ = writeln!(page, "<h2>Checkers</h2>\n<pre>{}</pre>\n</body>\n</html>", escaped(&checkers.text(true)));
     page
 }
 
-/// The distinct failures, new ones first. `compares`: with how they compare with the earlier campaign.
-fn add_failures(page: &mut String, triage: &Triage, compares: bool) {
+const STATES: [State; 5] = [State::New, State::Regressed, State::Ongoing, State::Fixed, State::Inconclusive];
+
+/// The distinct failures, new ones first.
+fn in_order(triage: &Triage) -> impl Iterator<Item = &DistinctFailure> {
+    STATES.into_iter().flat_map(|state| triage.ways.iter().filter(move |way| way.state == state))
+}
+
+/// The table of the distinct failures. Each row links to its details.
+fn add_table(page: &mut String, triage: &Triage) {
     let _ = match triage.ways.iter().filter(|way| !way.is_fixed()).count() {
         0 if triage.known.is_empty() => writeln!(page, "<h2>No failure</h2>"),
         0 => writeln!(page, "<h2>No failure except known ones</h2>"),
         open => writeln!(page, "<h2>{}</h2>", counted(open as u64, "distinct failure")),
     };
-    let states = [State::New, State::Regressed, State::Ongoing, State::Fixed, State::Inconclusive];
-    let in_state = |state: State| triage.ways.iter().filter(move |way| way.state == state);
-    if compares {
-        let counts = states.map(|state| format!("{} {}", in_state(state).count(), state.name()));
+    if triage.compares {
+        let count = |state| triage.ways.iter().filter(|way| way.state == state).count();
+        let counts = STATES.map(|state| format!("{} {}", count(state), state.name()));
         let _ = writeln!(page, "<p>Since the earlier campaign: {}.</p>", counts.join(", "));
     }
-    let folder = triage.file.as_deref().and_then(Path::parent).unwrap_or(Path::new("."));
-    states.into_iter().flat_map(in_state).for_each(|way| add_failure(page, way, folder, compares));
+    if triage.ways.is_empty() {
+        return;
+    }
+    let state = |cell: String| if triage.compares { cell } else { String::new() };
+    let heading = state("<th>State</th>".to_owned());
+    let _ = writeln!(page, "<table><tr>{heading}<th>Checker</th><th>Runs</th><th>Seed</th><th>Example</th></tr>");
+    for (number, way) in (1..).zip(in_order(triage)) {
+        let _ = writeln!(
+            page,
+            "<tr>{}<td><a href=\"#failure-{number}\">{}</a></td><td>{}</td><td>{:#x}</td><td>{}</td></tr>",
+            state(format!("<td>{}</td>", way.state.name())),
+            escaped(&way.checker),
+            grouped(way.runs),
+            way.seed,
+            escaped(way.detail.lines().next().unwrap_or_default())
+        );
+    }
+    *page += "</table>\n";
 }
 
 /// A failure, with links to its run. `compares`: with how it compares with the earlier campaign.
-fn add_failure(page: &mut String, way: &DistinctFailure, folder: &Path, compares: bool) {
+fn add_failure(page: &mut String, (number, way): (u32, &DistinctFailure), folder: &Path, compares: bool) {
     let DistinctFailure { signature, detail, runs, replay, shrunk, state, .. } = way;
     let state = if compares { format!("{}: ", state.name()) } else { String::new() };
     let _ = writeln!(
         page,
-        "<article class=\"{}\"><p><b>{state}{}</b>, {}</p><p>{}</p><p class=\"faint\">Signature: {}</p>",
+        "<article class=\"{}\" id=\"failure-{number}\"><p><b>{state}{}</b>, {}</p><p>{}</p><p class=\"faint\">Signature: {}</p>",
         way.state.name(),
         escaped(signature.split(':').next().unwrap_or_default()),
         counted(*runs, "run"),

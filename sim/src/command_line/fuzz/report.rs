@@ -125,7 +125,7 @@ impl<'a> Reporter<'a> {
         Ok(())
     }
 
-    /// The checkers that have judged the runs of `tally`, and the warnings about those runs.
+    /// The checkers that have checked the runs of `tally`, and the warnings about those runs.
     pub(super) fn checkers(&self, tally: &Tally) -> ActiveCheckers {
         let (scenario, mut checkers) = (&self.scenario, self.checkers.clone());
         if cfg!(feature = "os") && scenario.subject().platform.is_slow && tally.seed_count() > 0 {
@@ -223,7 +223,7 @@ impl<'a> Reporter<'a> {
         }
         let triage = self.write_files_until(tally, earlier, 1 + u8::from(was_interrupted));
         if self.args.json {
-            problems.extend(print_json(&Document::new(self, tally, &triage)).err());
+            problems.extend(print_json(&Document::new(self, tally, &checkers, &triage)).err());
         } else if !triage.ways.is_empty() {
             problems.extend(print(&format!("\n{}", triage.text(self.session))).err());
         }

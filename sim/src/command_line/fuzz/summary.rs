@@ -4,103 +4,74 @@ use std::fmt::Write;
 
 use super::report::{Missing, Reporter};
 use super::tally::{Group, Tally};
-use crate::base::{Failure, wrapped};
+use super::{counters, properties};
+use crate::base::{Failure, SCREEN_WIDTH, wrapped_within};
 use crate::command_line::engine;
-use crate::command_line::numbers::{average, counted, grouped, per_second, readable};
+use crate::command_line::numbers::{counted, grouped, readable};
 use crate::command_line::output::hex;
 use crate::report::active_checkers::ActiveCheckers;
-use crate::run::campaign::Mark;
-use crate::run::{AnyScenario, CampaignReport, Totals, never_met_by, unsupported_faults};
-use crate::subject::SubjectInfo;
+use crate::run::{Totals, never_met_by, unsupported_faults};
 
 /// The most distinct failures that are shown with an example.
 const MOST_EXAMPLES: usize = 10;
 
-/// The whole summary: what was run, what was counted, and what failed.
+/// The whole summary: what was run, what was checked, and what failed.
 pub(super) fn text(reporter: &Reporter<'_>, tally: &Tally, checkers: &ActiveCheckers) -> String {
-    let (Reporter { session, scenario, note, .. }, report) = (reporter, &tally.report);
-    let about = if scenario.about.is_empty() { String::new() } else { format!(" ({})", scenario.about) };
-    let title = format!("{}: {}{about}", session.title, scenario.plan(0).settings.title(scenario.name));
-    let mut text = wrapped(&title, 2) + "\n";
-    if !note.is_empty() {
-        let _ = writeln!(text, "{note}");
+    let (Reporter { session, scenario, note, args, .. }, report) = (reporter, &tally.report);
+    let mut text = format!("{}: {}", session.title, scenario.plan(0).settings.title(scenario.name));
+    if args.verbose && !scenario.about.is_empty() {
+        let _ = write!(text, " ({})", scenario.about);
     }
-    let (least, most) = report.nodes.unwrap_or_default();
-    // The machines of clients are counted too.
-    let noun = if scenario.subject().platform.has_kernel { "machine" } else { "node" };
-    let nodes = if least == most { counted(least.into(), noun) } else { format!("{least} to {most} {noun}s") };
-    let interrupted = if reporter.interrupts() > 0 { ", then interrupted" } else { "" };
-    let first = tally.first_seed();
-    row(
-        &mut text,
-        "seeds",
-        &format!("{} from {first:#x} on, clusters of {nodes}{interrupted}", grouped(tally.seed_count())),
-    );
+    text = fitted(&text, 2) + "\n";
+    for line in note.lines() {
+        let _ = writeln!(text, "{}", fitted(line, 0));
+    }
+    row(&mut text, "seeds", &seeds(reporter, tally));
     if reporter.is_guided {
         let changed = counted(report.runs.saturating_sub(tally.seed_count()), "more run");
         row(&mut text, "guidance", &format!("{changed} from the corpus"));
     }
-    total_rows(&mut text, reporter, tally, checkers);
-    row(&mut text, "states", &states(tally, reporter.is_guided));
     if let Some(promise) = engine::promise(scenario.engine(), report) {
         row(&mut text, "engine", &promise);
     }
-    count_rows(&mut text, scenario, &report.totals);
+    if args.verbose {
+        counters::total_rows(&mut text, reporter, tally, checkers);
+        row(&mut text, "states", &counters::states(tally, reporter.is_guided));
+        counters::count_rows(&mut text, scenario, &report.totals);
+    } else {
+        counters::short_rows(&mut text, scenario, &report.totals);
+    }
+    assertions(&mut text, &report.totals);
     for (place, (cause, count)) in report.totals.features.exits.0.iter().enumerate() {
         row(&mut text, if place == 0 { "exits" } else { "" }, &format!("{}: {cause}", counted(*count, "time")));
     }
     #[cfg(feature = "os")]
-    super::servers::rows(&mut text, tally);
+    super::servers::rows(&mut text, tally, args.verbose);
     row(&mut text, "trace hash", &hex(report.trace_hash));
+    text += &properties::text(scenario.subject(), tally, checkers);
     text.push('\n');
     conclusion(&mut text, reporter, tally, checkers);
     text
 }
 
-pub(super) fn row(text: &mut String, label: &str, value: &str) {
-    let _ = writeln!(text, "  {label:<11} {}", wrapped(value, 14));
+/// Which seeds were run, and on which clusters.
+fn seeds(reporter: &Reporter<'_>, tally: &Tally) -> String {
+    let (least, most) = tally.report.nodes.unwrap_or_default();
+    // The machines of clients are counted too.
+    let noun = if reporter.scenario.subject().platform.has_kernel { "machine" } else { "node" };
+    let nodes = if least == most { counted(least.into(), noun) } else { format!("{least} to {most} {noun}s") };
+    let mut text = format!("{} from {:#x} on, clusters of {nodes}", grouped(tally.seed_count()), tally.first_seed());
+    if reporter.interrupts() > 0 {
+        text += ", then interrupted";
+    }
+    if !reporter.args.verbose {
+        let _ = write!(text, "; {} simulated", readable(tally.virtual_time));
+    }
+    text
 }
 
-/// The rows with totals over all runs.
-fn total_rows(text: &mut String, reporter: &Reporter<'_>, tally: &Tally, checkers: &ActiveCheckers) {
-    let (CampaignReport { runs, totals, .. }, wall) = (&tally.report, tally.wall);
-    let virtual_time = readable(tally.virtual_time);
-    let factor = (tally.virtual_time.as_nanos() / wall.as_nanos().max(1)) as u64;
-    let speed = if factor < 2 { String::new() } else { format!(", {} times as fast", grouped(factor)) };
-    row(text, "time", &format!("{virtual_time} simulated in {}{speed}", readable(wall)));
-    let (events, deliveries) = (grouped(totals.events), grouped(totals.deliveries));
-    let speed = grouped(per_second(totals.events, wall));
-    row(text, "events", &format!("{events}, including {deliveries} delivered messages; {speed} a second"));
-    let with_average = |total| format!("{}, {} a run", grouped(total), average(total, *runs));
-    let subject = reporter.scenario.subject();
-    if checkers.is_raft {
-        row(text, "elections", &with_average(totals.elections));
-    }
-    if checkers.is_raft || subject.shows_decided {
-        row(text, "commits", &with_average(totals.commits));
-    }
-    if checkers.is_raft || checkers.without_progress.is_none() {
-        let how =
-            if checkers.is_raft { "a quorum led, committed and stayed stable" } else { "the cluster made progress" };
-        row(text, "recoveries", &format!("{}: after the faults, {how}", with_average(totals.recoveries)));
-    }
-    if !subject.has_clients {
-        return;
-    }
-    let operations = counted(totals.operations, "client operation");
-    let (retried, unchecked) = (grouped(totals.repeats), counted(totals.keys_left_open, "key"));
-    let histories = match &checkers.workloads[..] {
-        [Some(rules)] => {
-            format!("{operations}, checked for {rules}; {} without a verdict", counted(totals.keys_left_open, "run"))
-        }
-        several @ [_, _, ..] if cfg!(feature = "os") => {
-            let rules: Vec<_> = several.iter().map(|rules| rules.as_deref().unwrap_or("linearizability")).collect();
-            let (rules, open) = (rules.join("; or "), grouped(totals.keys_left_open));
-            format!("{operations}, checked for {rules}; {open} runs or keys without a verdict")
-        }
-        _ => format!("{operations}, {retried} of them retried; {unchecked} too costly to check"),
-    };
-    row(text, "histories", &histories);
+/// The row on the assertions of real servers, if they have any.
+fn assertions(text: &mut String, totals: &Totals) {
     let named = &totals.features.named.0;
     #[cfg(feature = "os")]
     let named: Vec<_> = named.iter().filter(|(name, _)| !name.starts_with(crate::subject::servers::GOAL)).collect();
@@ -114,37 +85,13 @@ fn total_rows(text: &mut String, reporter: &Reporter<'_>, tally: &Tally, checker
     }
 }
 
-/// The rows that say how often each fault, feature and rare state occurred: two to a line.
-fn count_rows(text: &mut String, scenario: &AnyScenario, totals: &Totals) {
-    for (label, counts) in counts(scenario, totals) {
-        let column = |(name, count): &(&str, u64)| format!("{:<23} {:>12}", name.replace('_', " "), grouped(*count));
-        let columns: Vec<String> = counts.iter().map(column).collect();
-        for (place, pair) in columns.chunks(2).enumerate() {
-            row(text, if place == 0 { label } else { "" }, pair.join("    ").trim_end());
-        }
-    }
+/// `words` in lines that fit the screen. The later ones begin at the column `indent`.
+pub(super) fn fitted(words: &str, indent: usize) -> String {
+    wrapped_within(words, indent, SCREEN_WIDTH)
 }
 
-/// How often each fault, feature and rare state occurred that the scenario names. Others are included if they occurred.
-pub(super) fn counts(scenario: &AnyScenario, totals: &Totals) -> [(&'static str, Vec<(&'static str, u64)>); 3] {
-    let faults = scenario.faults.iter().map(|class| (class.name(), totals.faults[*class]));
-    let features = scenario
-        .subject()
-        .features
-        .iter()
-        .enumerate()
-        .filter(|(_, name)| !scenario.subject().marks.contains(name))
-        .map(|(feature, name)| (*name, totals.features.of(feature)))
-        .filter(|(name, count)| scenario.features.contains(name) || *count > 0);
-    let marks = marks(scenario.subject(), totals).filter(|(name, count)| scenario.marks.contains(name) || *count > 0);
-    [("faults", faults.collect()), ("features", features.collect()), ("marks", marks.collect())]
-}
-
-/// How often each rare state was reached: those that any Raft has, and those of this subject.
-pub(super) fn marks(subject: &SubjectInfo, totals: &Totals) -> impl Iterator<Item = (&'static str, u64)> {
-    let of_any_raft = Mark::ALL.iter().map(|mark| (mark.name(), totals.marks[*mark]));
-    let own = subject.features.iter().copied().enumerate().filter(|(_, name)| subject.marks.contains(name));
-    of_any_raft.chain(own.map(|(feature, name)| (name, totals.features.of(feature))))
+pub(super) fn row(text: &mut String, label: &str, value: &str) {
+    let _ = writeln!(text, "  {label:<11} {}", fitted(value, 14));
 }
 
 /// Whether the campaign failed, and what the user can do next.
@@ -168,20 +115,17 @@ fn conclusion(text: &mut String, reporter: &Reporter<'_>, tally: &Tally, checker
     if !never_met.is_empty() && (report.totals.events > 0 || others.is_empty()) {
         let advice = match scenario.subject().platform.has_kernel {
             true => {
-                "Run more seeds, or lower the server's thresholds. To see why a command fails, replay a seed\nwith \
+                "Run more seeds, or lower the server's thresholds. To see why a command fails, replay a seed with \
                 --trace full."
             }
             false => {
                 "The scenario names them, but its runs say nothing about them. Either the protocol does not \
-                support them,\nor a change has disabled them."
+                support them, or a change has disabled them."
             }
         };
-        let _ = writeln!(
-            text,
-            "INCOMPLETE: in {}, these never occurred: {}.\n{advice}\n",
-            counted(report.runs, "run"),
-            never_met.join(", ")
-        );
+        let (runs, names) = (counted(report.runs, "run"), never_met.join(", "));
+        let finding = fitted(&format!("INCOMPLETE: in {runs}, these never occurred: {names}."), 0);
+        let _ = writeln!(text, "{finding}\n{}\n", fitted(advice, 0));
     }
     if !known.is_empty() {
         known_failures(text, &known);
@@ -189,7 +133,7 @@ fn conclusion(text: &mut String, reporter: &Reporter<'_>, tally: &Tally, checker
     if !others.is_empty() {
         failures(text, reporter, tally, &others);
         for hint in checkers.warnings() {
-            let _ = write!(text, "\n\n{}", wrapped(&format!("Warning: {hint}."), 0));
+            let _ = write!(text, "\n\n{}", fitted(&format!("Warning: {hint}."), 0));
         }
         return;
     }
@@ -198,8 +142,8 @@ fn conclusion(text: &mut String, reporter: &Reporter<'_>, tally: &Tally, checker
         return;
     }
     if tally.has_no_verdict(checkers) {
-        *text += "INCOMPLETE: no run has a verdict on its history. To see why, replay a seed with --history FILE,\n\
-                  and give that file to `raft-sim check`.";
+        *text += "INCOMPLETE: no run has a verdict on its history. To see why, replay a seed with\n\
+                  --history FILE, and give that file to `raft-sim check`.";
         return;
     }
     if report.runs == 0 {
@@ -217,8 +161,10 @@ fn conclusion(text: &mut String, reporter: &Reporter<'_>, tally: &Tally, checker
         );
         return;
     }
+    // The table has the main properties of a Raft, and its other checkers would fill the screen.
+    let active = checkers.text(reporter.args.verbose || !checkers.is_raft);
     if tally.is_endless() {
-        let _ = write!(text, "No new failure was found: {}\n\nThe same command continues.", checkers.text());
+        let _ = write!(text, "No new failure was found: {active}\n\nThe same command continues.");
         return;
     }
     let next = tally.next_seed();
@@ -234,9 +180,8 @@ fn conclusion(text: &mut String, reporter: &Reporter<'_>, tally: &Tally, checker
     };
     let _ = write!(
         text,
-        "{verdict}: {}{}\n\n\
+        "{verdict}: {active}{}\n\
          Next: more seeds   {} fuzz --seeds {next}..{}{campaign_options}\n      see one run  {}",
-        checkers.text(),
         if never_met.is_empty() { unsupported_faults(scenario, report) } else { String::new() },
         session.command,
         next.saturating_add(tally.seed_count().max(1)),
@@ -251,7 +196,7 @@ pub(super) fn unfinished(tally: &Tally) -> String {
     }
     let seeds: Vec<_> = tally.unfinished.iter().map(|seed| format!("{seed:#x}")).collect();
     let (count, seeds) = (counted(seeds.len() as u64, "seed"), seeds.join(", "));
-    wrapped(&format!("UNFINISHED: --time has stopped {count}: {seeds}."), 0)
+    fitted(&format!("UNFINISHED: --time has stopped {count}: {seeds}."), 0)
         + "\nThe history up to there has no violation. `replay` runs a seed to its end.\n\n"
 }
 
@@ -277,25 +222,6 @@ pub(super) fn missing_shards(missing: &[Missing]) -> String {
         + "\nUse the same options. Delete the folder of a damaged shard first."
 }
 
-/// How many abstract states were reached, and how likely more are.
-pub(super) fn states(tally: &Tally, is_guided: bool) -> String {
-    let (distinct, new) = (grouped(tally.coverage.distinct()), grouped(tally.new_in_last_tenth()));
-    let text = format!("{distinct} distinct, {new} of them new in the last tenth of the seeds");
-    // The estimate needs independent runs.
-    if is_guided {
-        return text;
-    }
-    match (tally.coverage.seeds_with_own_states().len() as u64, tally.report.runs) {
-        (0, _) => format!("{text}. No run reached a state that no other run reached"),
-        (own, runs) => format!(
-            "{text}. {} ({} %) reached a state that no other run reached: expect a new state from {} further runs",
-            counted(own, "run"),
-            average(100 * own, runs),
-            if 2 * own > runs { "most".to_owned() } else { format!("1 in {}", grouped((runs + own / 2) / own)) }
-        ),
-    }
-}
-
 /// The distinct failures, the most frequent first, each with its shortest run as an example.
 fn failures(text: &mut String, reporter: &Reporter<'_>, tally: &Tally, groups: &[&Group]) {
     let _ = writeln!(
@@ -308,7 +234,7 @@ fn failures(text: &mut String, reporter: &Reporter<'_>, tally: &Tally, groups: &
     for group in groups.iter().take(MOST_EXAMPLES) {
         let failure = &group.failure;
         let (checker, Failure { event, virtual_ms, .. }) = (failure.checker_in_words(), failure);
-        let (kind, detail) = (failure.kind_in_words(), failure.indented_detail(4));
+        let (kind, detail) = (failure.kind_in_words(), failure.indented_detail(4, SCREEN_WIDTH));
         let _ = writeln!(
             text,
             "  {checker} ({kind}), {}\n    {detail}\n    after event {event}, at {virtual_ms} ms: {}",

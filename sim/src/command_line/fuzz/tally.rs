@@ -50,6 +50,9 @@ pub(super) struct Tally {
     #[cfg(feature = "os")]
     #[serde(default, skip_serializing_if = "super::servers::Costs::is_empty")]
     pub(super) costs: super::servers::Costs,
+    /// True if a version that counted no evidence has run some of the seeds.
+    #[serde(skip)]
+    pub(super) lacks_evidence: bool,
     #[serde(skip)]
     pub(super) keep: Keep,
     #[serde(skip)]
@@ -136,6 +139,7 @@ impl Tally {
         #[cfg(feature = "os")]
         self.costs.add(later.costs);
         self.add_requests(later.requests);
+        self.lacks_evidence |= later.lacks_evidence;
         self.unfinished.extend_from_slice(&later.unfinished);
         let events_before = self.report.totals.events;
         details.hashes.into_iter().for_each(|hash| self.report.count_run(hash));

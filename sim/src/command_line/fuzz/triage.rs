@@ -12,8 +12,9 @@ use serde::{Deserialize, Serialize};
 use super::args::ReportArgs;
 use super::report::Reporter;
 use super::shrinking::{remove_example, write_folders};
+use super::summary::fitted;
 use super::tally::{Group, Tally};
-use crate::base::{Failure, file_name, sort_by_key, text_file, wrapped};
+use crate::base::{Failure, file_name, sort_by_key, text_file};
 use crate::command_line::files::{at, replace};
 use crate::command_line::output::warn;
 use crate::command_line::session::Session;
@@ -59,12 +60,12 @@ pub(super) struct Triage {
 pub(super) struct DistinctFailure {
     pub(super) signature: String,
     pub(super) state: State,
-    checker: String,
+    pub(super) checker: String,
     pub(super) detail: String,
     /// How many runs failed like this, in the last campaign in which any did.
     pub(super) runs: u64,
     /// The run of that campaign which failed after the fewest events, and the number of these events.
-    seed: u64,
+    pub(super) seed: u64,
     event: u64,
     pub(super) replay: String,
     /// The deliveries, timeouts, faults and client requests of the shrunk run.
@@ -319,7 +320,7 @@ impl Triage {
             let state = if self.compares { format!("{:<9}  ", state.name()) } else { String::new() };
             let _ = writeln!(text, "  {state}{signature}");
             for remark in shrunk.iter().chain(doubt) {
-                let _ = writeln!(text, "    {}", wrapped(remark, 4));
+                let _ = writeln!(text, "    {}", fitted(remark, 4));
             }
             if let Some(folder) = folder {
                 let _ = writeln!(text, "    {}/", folder.display());

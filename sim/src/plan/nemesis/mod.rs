@@ -172,6 +172,9 @@ impl Nemesis {
 
     /// Draws the size of the cluster.
     pub fn draw_nodes(&self, choice: &mut Choice) -> u8 {
+        if let Some(nodes) = choice.fixed.nodes {
+            return nodes;
+        }
         let total = self.nodes.iter().fold(0, |total: u64, (_, weight)| total.saturating_add(*weight));
         let mut drawn = choice.below(total);
         for &(nodes, weight) in &self.nodes {
@@ -217,6 +220,22 @@ impl Nemesis {
 
     /// Draws a plan whose faults are yet to be [spread] over its nodes.
     pub(crate) fn draw_for_groups(
+        &self,
+        choice: &mut Choice,
+        nodes: u8,
+        election_timeout_ns: (u64, u64),
+        is_paced: bool,
+    ) -> Plan<()> {
+        let Some(mut faults) = choice.fixed.classes() else {
+            return self.draw_with_own_classes(choice, nodes, election_timeout_ns, is_paced);
+        };
+        // With a few classes, swarm testing would leave many runs without any fault.
+        faults.retain(|class| self.faults.contains(class));
+        let narrowed = Self { about: faults.clone(), faults, ..self.clone() };
+        narrowed.draw_with_own_classes(choice, nodes, election_timeout_ns, is_paced)
+    }
+
+    fn draw_with_own_classes(
         &self,
         choice: &mut Choice,
         nodes: u8,

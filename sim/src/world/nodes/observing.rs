@@ -160,6 +160,8 @@ impl<O: Observer> Simulator<O> {
         }
         let has_same_log = (before.last_index, before.snapshot_index) == (now.last_index, now.snapshot_index);
         if !has_same_log || now.log_changed_from.is_some() {
+            self.features.evidence.leader_appends +=
+                u64::from(change.stays_leader() && before.last_index != now.last_index);
             self.observe_log(&change, subject)?;
         }
         if change.reconfigures && now.membership.is_some() {
@@ -186,6 +188,8 @@ impl<O: Observer> Simulator<O> {
         self.observer.role_changed(&self.cluster, change)?;
         if change.is_elected {
             let (term, view) = (change.term(), &mut self.cluster.view);
+            self.features.evidence.elections_after_commit +=
+                u64::from(view.committed.last_index() > 0 && !view.leaders.contains_key(&term));
             view.leaders.entry(term).or_insert(change.node);
             view.latest_led = view.latest_led.max(term);
         }
@@ -262,6 +266,7 @@ impl<O: Observer> Simulator<O> {
         let membership = if may_hold { subject.log_membership(index) } else { None };
         let is_operated = membership.is_some() && (self.hosts[node].operations > 0 || self.hosts[node].gets_operation);
         let appended = Appended { index, entry, previous_term, known, membership, is_operated };
+        self.features.evidence.compared_entries += u64::from(known.is_some());
         self.observer.appended(&self.cluster, change, &appended)?;
         if is_operated && known.is_none() {
             self.note_operated_entry(node, index, entry.term);
@@ -310,6 +315,7 @@ impl<O: Observer> Simulator<O> {
         let (view, first) = (&self.cluster.view, before.commit_index as usize);
         let newly_committed = view.nodes[*node].log.get(first..now.commit_index as usize).unwrap_or_default();
         let known = view.committed.known(before.commit_index, newly_committed) as u64;
+        self.features.evidence.compared_commits += known;
         let mut is_first = false;
         for index in before.commit_index + known + 1..=now.commit_index {
             let view = &self.cluster.view;

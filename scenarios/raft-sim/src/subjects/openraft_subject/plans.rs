@@ -1,6 +1,7 @@
 //! The scenarios of the subject `openraft`.
 
 use openraft::Config;
+use sim::__private::draw_within;
 use sim::command_line::Protocol;
 use sim::{
     Choice, Clients, FaultClass, Nemesis, NodeId, Operation, OperationClass, Plan, Scenario, Subject, TimedOperation,
@@ -64,7 +65,7 @@ fn idle() -> Scenario<Openraft> {
     let nemesis = Nemesis { operations: vec![OperationClass::ChangeMembership], ..Nemesis::raft() };
     let busy = scenario(name, about, nemesis, |choice| Settings { snapshots: Some((1, 0)), ..draw_settings(choice) });
     Scenario::new(name, about, &busy.faults.clone(), move |choice| {
-        let mut plan = busy.plan(choice.below(u64::MAX));
+        let mut plan = draw_within(&busy, choice);
         plan.clients = Clients::Closed { count: 1, think_ns: (1_000 * MS, 5_000 * MS), timeout_ns: 1_000 * MS };
         plan.operations = plan.operations.iter().copied().step_by(4).collect();
         for timed in &mut plan.operations {
@@ -82,7 +83,7 @@ fn promotions() -> Scenario<Openraft> {
     let nemesis = Nemesis { operations: vec![OperationClass::ChangeMembership], ..Nemesis::raft() };
     let changes = scenario(name, about, nemesis, draw_settings);
     Scenario::new(name, about, &changes.faults.clone(), move |choice| {
-        let mut plan = changes.plan(choice.below(u64::MAX));
+        let mut plan = draw_within(&changes, choice);
         let mut before = plan.members;
         for TimedOperation { at_ns, operation } in plan.operations.clone() {
             let Operation::ChangeMembership { voters, .. } = operation else { continue };

@@ -62,8 +62,8 @@ fn goals(tally: &Tally) -> impl Iterator<Item = (&str, u64)> {
     named.filter_map(|(name, runs)| Some((name.strip_prefix(GOAL)?.strip_suffix('"')?, *runs)))
 }
 
-/// Adds the rows of the summary.
-pub(super) fn rows(text: &mut String, tally: &Tally) {
+/// Adds the rows of the summary. Only a verbose one has the CPU time.
+pub(super) fn rows(text: &mut String, tally: &Tally, is_verbose: bool) {
     for (place, (name, runs)) in goals(tally).enumerate() {
         let value = format!("{} of {}: {name}", grouped(runs), counted(tally.report.runs, "run"));
         row(text, if place == 0 { "goals" } else { "" }, &value);
@@ -74,15 +74,15 @@ pub(super) fn rows(text: &mut String, tally: &Tally) {
         row(text, if place == 0 { "choices" } else { "" }, &format!("{runs}: {name}{}", open.unwrap_or_default()));
     }
     let (costs, total_us) = (&tally.costs, tally.costs.total_us());
-    if total_us == 0 {
+    if total_us == 0 || !is_verbose {
         return;
     }
     let percent = |part| (100 * costs.us(part) + total_us / 2) / total_us;
     let share =
         |part| format!("{} {}%", str::replace(part, '_', if part == SET_UP { "-" } else { " " }), percent(part));
     let shares = PARTS.map(share);
-    row(text, "CPU time", &(shares[..6].join(", ") + ","));
-    row(text, "", &shares[6..].join(", "));
+    row(text, "CPU time", &(shares[..4].join(", ") + ","));
+    row(text, "", &shares[4..].join(", "));
     if costs.us(OTHER_PROGRAMS) > 0 {
         row(text, "", &format!("client programs and commands took {}% of all", percent(OTHER_PROGRAMS)));
     }

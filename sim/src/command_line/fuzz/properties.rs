@@ -1,0 +1,92 @@
+//! The table of a summary that says which properties were checked, and how much evidence each had.
+
+use std::fmt::Write;
+
+use super::tally::Tally;
+use crate::base::{SCREEN_WIDTH, wrapped_within};
+use crate::command_line::numbers::grouped;
+use crate::report::active_checkers::ActiveCheckers;
+use crate::subject::SubjectInfo;
+
+/// The column at which the evidence begins.
+const INDENT: usize = 24;
+
+/// A row of the table.
+struct Property {
+    name: String,
+    checker: &'static str,
+    /// The number of occasions on which the property could have failed. `None` if they were not counted.
+    count: Option<u64>,
+    /// What these occasions are.
+    unit: String,
+}
+
+/// The table, with its heading. Empty if it would have no row.
+pub(super) fn text(subject: &SubjectInfo, tally: &Tally, checkers: &ActiveCheckers) -> String {
+    let properties = properties(subject, tally, checkers);
+    if properties.is_empty() {
+        return String::new();
+    }
+    let heading = if checkers.is_raft {
+        "Properties checked (the first five are Figure 3 of Raft's paper)"
+    } else {
+        "Properties checked"
+    };
+    let digits = properties.iter().filter_map(|row| row.count).map(|count| grouped(count).len()).max().unwrap_or(0);
+    let mut text = format!("{heading}, and evidence:\n");
+    for Property { name, checker, count, unit } in properties {
+        let evidence = match count {
+            _ if checkers.off.contains(&checker) => "NOT CHECKED: it is switched off".to_owned(),
+            None => "not counted by the version that ran the shards".to_owned(),
+            Some(0) => format!("NOT TESTED: no {unit}"),
+            Some(count) => format!("{:>digits$} {unit}", grouped(count)),
+        };
+        let padding = evidence.len() - evidence.trim_start().len();
+        let evidence = wrapped_within(evidence.trim_start(), INDENT + padding, SCREEN_WIDTH);
+        let _ = writeln!(text, "  {name:<0$} {1:padding$}{evidence}", INDENT - 3, "");
+    }
+    text
+}
+
+fn properties(subject: &SubjectInfo, tally: &Tally, checkers: &ActiveCheckers) -> Vec<Property> {
+    let (totals, evidence) = (&tally.report.totals, tally.report.totals.features.evidence);
+    let mut rows = Vec::new();
+    let mut add = |checker: &'static str, count: Option<u64>, unit: &str| {
+        rows.push(Property {
+            name: checker.replace('_', " ").replace("append only", "append-only"),
+            checker,
+            count,
+            unit: unit.to_owned(),
+        });
+    };
+    let is_listed = |checker| checkers.active.contains(&checker) || checkers.off.contains(&checker);
+    if checkers.is_raft {
+        let counted = |count| Some(count).filter(|_| !tally.lacks_evidence);
+        add("election_safety", Some(totals.elections), "terms with a leader");
+        add("leader_append_only", counted(evidence.leader_appends), "changes of a leader's log");
+        add("log_matching", counted(evidence.compared_entries), "entries compared between logs");
+        add("leader_completeness", counted(evidence.elections_after_commit), "leaders elected after a commit");
+        add("state_machine_safety", counted(evidence.compared_commits), "committed entries compared");
+    } else if subject.shows_decided {
+        add("decided", Some(totals.commits), "decided values");
+    }
+    let open = match totals.keys_left_open {
+        0 => String::new(),
+        count => format!("; {} runs or keys have no verdict", grouped(count)),
+    };
+    if checkers.workloads.iter().any(Option::is_some) {
+        let rules: Vec<_> =
+            checkers.workloads.iter().map(|rules| rules.as_deref().unwrap_or("linearizability")).collect();
+        add(
+            "workload",
+            Some(totals.operations),
+            &format!("client operations, checked for {}{open}", rules.join("; or ")),
+        );
+    } else if is_listed("linearizability") && subject.has_clients {
+        add("linearizability", Some(totals.operations), &format!("client operations{open}"));
+    }
+    if checkers.without_progress.is_none() && !subject.has_scripts {
+        add("liveness", Some(totals.recoveries), "recoveries after the faults");
+    }
+    rows
+}
