@@ -244,7 +244,7 @@ fn a_page_shows_a_run_beside_that_of_another_page() {
     }
     let no_page = output(&beside(&file("notes.txt", "no page")));
     assert_eq!(no_page.status.code(), Some(2));
-    assert!(String::from_utf8_lossy(&no_page.stderr).contains("notes.txt: this is no page of a run"));
+    assert!(String::from_utf8_lossy(&no_page.stderr).contains("notes.txt: this is no HTML report of a run"));
 }
 
 #[test]

@@ -382,7 +382,7 @@ mod tests {
         history.add_outcome(TWO, at(9), Outcome::Found(None)).expect("it is the first answer");
         let Judgement::Violated(violation, shown_at) = history.check_keys() else { panic!("passed") };
         assert_eq!((violation.checker(), shown_at), (NAME, at(9)));
-        assert!(violation.text().starts_with("key 7: client 3's request 4 got"), "{}", violation.text());
+        assert!(violation.text().starts_with("key 7: the answer to client 3's request 4"), "{}", violation.text());
         assert!(violation.text().contains("client 2 #1 [1, 2] put <2-1> ─▶ done"), "{}", violation.text());
         assert!(history.explanation().is_some_and(|words| words.contains("✗ client 3 #4 [3, 9] get ─▶ nothing")));
     }
