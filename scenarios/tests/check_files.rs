@@ -229,6 +229,47 @@ fn times_may_step_back_a_little_but_not_over_the_calls_of_a_client() {
     ]);
 }
 
+/// A valid history of 30 s, and then `last`, whose entries have the times `seconds`.
+fn after_slow_connection(last: &str, seconds: &[u64]) -> String {
+    let overlapping = "0 invoke :f :write :value 1; 1 invoke :f :read; 0 ok :f :write; 1 ok :value 1";
+    let times: Vec<String> = [0, 1, 2, 30].iter().chain(seconds).map(|second| format!("{second}000000001")).collect();
+    timed(&format!("{overlapping}; {last}"), &times.iter().map(|time| time.trim_start_matches('0')).collect::<Vec<_>>())
+}
+
+#[test]
+fn a_call_without_an_effect_may_have_an_early_time() {
+    let refusal = "line 5: the time goes back behind that of line 4";
+    let write = |end: &str| after_slow_connection(&format!("2 invoke :f :write :value 2{end}"), &[25, 31]);
+    let then_joined = "2 invoke :f :read; 2 fail :f :read; 2 invoke :f :read; 2 ok :value 1";
+    assert_cases(&[
+        ("register", 0, "", &write("; 2 fail :f :write")),
+        ("register", 0, "", &after_slow_connection("2 invoke :f :read; 2 fail :f :read", &[25, 25])),
+        ("register", 0, "", &after_slow_connection("2 invoke :f :read; 2 info :f :read", &[25, 31])),
+        ("register", 0, "", &after_slow_connection("2 invoke :f :read", &[25])),
+        ("register", 2, refusal, &write("; 2 ok :f :write")),
+        ("register", 2, refusal, &write("; 2 info :f :write")),
+        ("register", 2, refusal, &write("")),
+        ("register", 2, "line 7: the time goes back", &after_slow_connection(then_joined, &[5, 6, 7, 8])),
+    ]);
+}
+
+#[test]
+fn in_a_numbered_file_any_call_may_have_an_early_time_but_no_result() {
+    let numbered = |entries: String, period: usize| {
+        let entries = entries.split(';').enumerate().map(|(index, entry)| format!("{entry} :index {}", index % period));
+        entries.collect::<Vec<_>>().join(";")
+    };
+    let write = |end| after_slow_connection("2 invoke :f :write :value 2; 2 ok :f :write", &[25, end]);
+    assert_cases(&[
+        ("register", 0, "", &numbered(write(31), 6)),
+        ("register", 2, "line 6: the time goes back", &numbered(write(26), 6)),
+        // Each log has its own numbers.
+        ("register", 2, "line 5: the time goes back", &numbered(write(31), 4)),
+        // Each call was written at its end.
+        ("register", 2, "line 3: the time goes back", &numbered(timed(VALID, &["1", "10", "2", "11"]), 4)),
+    ]);
+}
+
 #[test]
 fn an_info_that_ends_no_call_is_a_remark() {
     assert_cases(&[

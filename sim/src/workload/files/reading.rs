@@ -57,7 +57,12 @@ pub(super) fn read_file(text: &str, kind: Kind, options: Options<'_>) -> Result<
     while let Some((entry, place)) = entries.next()? {
         reader.take(&entry, place).map_err(|problem| foreign::explain(text, kind, format!("{place}: {problem}")))?;
     }
-    let Reader { mut history, mut names, keys, times, processes, mut drains, open_drains, stray_info, .. } = reader;
+    let Reader { mut history, mut names, keys, mut times, processes, mut drains, open_drains, stray_info, .. } = reader;
+    for call in processes.values().filter_map(|process| process.open.as_ref()) {
+        if !history.ops[call.index].action.is_read() {
+            times.count_call(&call.begun);
+        }
+    }
     // The calls of one process are in order, whatever its clock says.
     if processes.len() > 1 {
         times.check()?;
@@ -210,10 +215,13 @@ impl Reader {
             let last_listed = entry.get("value").items().and_then(<[_]>::last).filter(|_| is_drain);
             self.open_drains.extend(is_drain.then_some(call.index));
             if last_listed.is_none_or(Datum::is_nil) {
+                if !op.action.is_read() {
+                    self.times.count_call(&call.begun);
+                }
                 return Ok(());
             }
         }
-        self.times.end(call.begun, entry, place);
+        self.times.end(&call.begun, entry, place);
         if !kind.is("ok") && !kind.is("info") {
             op.end = Some((now, Reply::Failed));
             return Ok(());

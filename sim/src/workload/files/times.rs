@@ -3,6 +3,10 @@
 //! The order of the entries decides what comes before what. Jepsen takes the time before it appends an entry, so its
 //! times step back a little. A long step back means that the file has another order, such as one client after the
 //! other.
+//!
+//! There is one exception. Jepsen takes the time of a call, connects, and only then appends the entry. So the time of a
+//! call may be early by as long as a connection takes. That is harmless if the call has had no effect, or if the file
+//! numbers its entries.
 
 use super::datum::Datum;
 use super::syntax::Place;
@@ -20,14 +24,19 @@ pub(super) struct Begun {
     time: Option<i128>,
     /// The latest time of the entries before it.
     latest: Option<(i128, Place)>,
+    /// Whether this counts depends on the outcome of the call.
+    step: Option<StepBack>,
 }
 
 /// An entry whose time is before that of an earlier one.
 #[derive(Clone, Copy)]
 struct StepBack {
+    time: i128,
     length: i128,
     entry: Place,
     earlier: Place,
+    /// True if it steps back over a whole operation.
+    is_jump: bool,
 }
 
 #[derive(Default)]
@@ -37,11 +46,17 @@ pub(super) struct Times {
     latest: Option<(i128, Place)>,
     /// The latest beginning of a call that has ended.
     latest_call: Option<i128>,
-    longest_step: Option<StepBack>,
+    /// The longest step back of a call.
+    longest_at_call: Option<StepBack>,
+    /// The longest step back of an end.
+    longest_at_end: Option<StepBack>,
     /// The first step back over a whole operation.
     jump: Option<StepBack>,
     /// True if some entry stands between a call and its end.
     has_overlap: bool,
+    last_index: Option<u64>,
+    /// True if some entry has no `index`, or none above that of the entry before it.
+    is_unnumbered: bool,
 }
 
 fn time_of(entry: &Datum<'_>) -> Option<i128> {
@@ -57,38 +72,61 @@ fn time_of(entry: &Datum<'_>) -> Option<i128> {
     }
 }
 
+fn longer(one: Option<StepBack>, other: Option<StepBack>) -> Option<StepBack> {
+    one.filter(|one| other.is_none_or(|other| one.length >= other.length)).or(other)
+}
+
 impl Times {
     pub(super) fn begin(&mut self, entry: &Datum<'_>, place: Place) -> Begun {
-        let (time, latest) = (time_of(entry), self.latest);
-        self.note(time, place, self.latest_call);
-        Begun { count: self.count, time, latest }
+        let latest = self.latest;
+        let step = self.note(entry, place, self.latest_call);
+        Begun { count: self.count, time: time_of(entry), latest, step }
     }
 
     /// Called for the entries `ok` and `fail`. The time of an `info` does not matter.
-    pub(super) fn end(&mut self, call: Begun, entry: &Datum<'_>, place: Place) {
+    pub(super) fn end(&mut self, call: &Begun, entry: &Datum<'_>, place: Place) {
         self.has_overlap |= call.count != self.count;
         self.latest_call = self.latest_call.max(call.time);
-        self.note(time_of(entry), place, call.latest.map(|(time, _)| time));
+        let step = self.note(entry, place, call.latest.map(|(time, _)| time));
+        if !entry.get("type").is("fail") {
+            self.count_call(call);
+            self.longest_at_end = longer(self.longest_at_end, step);
+            self.count_step(step);
+        }
     }
 
-    /// A `time` before `least` has stepped over a whole operation.
-    fn note(&mut self, time: Option<i128>, entry: Place, least: Option<i128>) {
+    /// Called for a call that may have had an effect, so that its place in the file matters.
+    pub(super) fn count_call(&mut self, call: &Begun) {
+        self.longest_at_call = longer(self.longest_at_call, call.step);
+        self.count_step(call.step);
+    }
+
+    fn count_step(&mut self, step: Option<StepBack>) {
+        let Some(step) = step else { return };
+        self.earliest = self.earliest.min(Some(step.time));
+        self.jump = self.jump.or(Some(step).filter(|step| step.is_jump));
+    }
+
+    /// Returns the step back of `entry`, if it has one. A time before `least` has stepped over a whole operation.
+    fn note(&mut self, entry: &Datum<'_>, place: Place, least: Option<i128>) -> Option<StepBack> {
         self.count += 1;
-        let Some(time) = time else { return };
-        self.earliest = Some(self.earliest.map_or(time, |earliest| earliest.min(time)));
+        let index = entry.get("index").number();
+        self.is_unnumbered |= index <= std::mem::replace(&mut self.last_index, index);
+        let time = time_of(entry)?;
+        self.earliest.get_or_insert(time);
         let Some((latest, earlier)) = self.latest.filter(|(latest, _)| time < *latest) else {
-            self.latest = Some((time, entry));
-            return;
+            self.latest = Some((time, place));
+            return None;
         };
-        let step = StepBack { length: latest - time, entry, earlier };
-        self.longest_step = self.longest_step.filter(|longest| longest.length >= step.length).or(Some(step));
-        self.jump = self.jump.or(Some(step).filter(|_| Some(time) < least));
+        Some(StepBack { time, length: latest - time, entry: place, earlier, is_jump: Some(time) < least })
     }
 
     /// An error names two entries that are out of order.
     pub(super) fn check(&self) -> Result<(), String> {
         let span = self.latest.zip(self.earliest).map_or(0, |((latest, _), earliest)| latest - earliest);
-        let long_step = self.longest_step.filter(|step| step.length > LONGEST_STEP.min(span / 2));
+        // Logs may be numbered after they were joined, but then the ends of their calls step back too.
+        let at_call = self.longest_at_call.filter(|_| self.is_unnumbered || !self.has_overlap);
+        let long_step = longer(at_call, self.longest_at_end).filter(|step| step.length > LONGEST_STEP.min(span / 2));
         // If each end follows its call at once, the entries were not written as they happened.
         let Some(StepBack { entry, earlier, .. }) = long_step.or(self.jump.filter(|_| !self.has_overlap)) else {
             return Ok(());
