@@ -7,7 +7,8 @@
 //! ```
 //!
 //! Each key is checked alone, since a history is linearizable if that of each key is (Herlihy and Wing 1990, locality).
-//! Which of the two methods is used depends on the operations of the key.
+//! Which of the two methods is used depends on the operations of the key. Before a search, `sources.rs` looks for a
+//! value that was never written, or was certainly overwritten.
 //!
 //! An operation without a return has an unknown outcome: it may take effect at any moment after its call, or never.
 
@@ -17,6 +18,7 @@ mod model;
 mod ops;
 mod search;
 mod seen;
+mod sources;
 mod stuck;
 mod zones;
 
@@ -119,7 +121,9 @@ fn check_key<M: Model>(
                 _ => Verdict::Unknown { keys: vec![key] },
             }
         }
-        SearchResult::NoOrder => Verdict::Violated(Box::new(first_violation(model, history, key, &places, work))),
+        SearchResult::NoOrder { misfit } => {
+            Verdict::Violated(Box::new(first_violation(model, history, key, &places, misfit, work)))
+        }
     }
 }
 
@@ -132,21 +136,28 @@ fn solve<M: Model>(
     until: (u64, u32),
     work: u64,
 ) -> SearchResult {
-    let ops = Ops::of(model, history, places, until);
+    let called = places.partition_point(|place| history[*place as usize].called <= until.0);
+    let ops = Ops::of(model, history, &places[..called], until);
     if !ops.is_register() {
-        return search::search(model, history, ops, work);
+        return match sources::first_without_source(&ops) {
+            None => search::search(model, history, ops, work),
+            misfit => SearchResult::NoOrder { misfit },
+        };
     }
     // The order itself is only needed by `first_violation`, which looks at earlier moments.
     let order = if until.0 == u64::MAX { zones::have_order(&ops).then(Vec::new) } else { zones::order(&ops) };
-    order.map_or(SearchResult::NoOrder, SearchResult::Order)
+    order.map_or(SearchResult::NoOrder { misfit: None }, SearchResult::Order)
 }
 
 /// Finds the first return that makes the history impossible. Up to any earlier moment it is linearizable.
+///
+/// `misfit` is an operation that is known to fit no order. It is usually the answer, so one search is enough.
 fn first_violation<M: Model>(
     model: &M,
     history: &[Op<M::Input, M::Output>],
     key: u64,
     places: &[u32],
+    misfit: Option<u32>,
     work: u64,
 ) -> Stuck {
     let has_returned = |place: &u32| history[*place as usize].returned.is_some();
@@ -154,11 +165,16 @@ fn first_violation<M: Model>(
         places.iter().copied().filter(has_returned).map(|place| (history[place as usize].ended(), place)).collect();
     ends.sort_unstable();
     let (mut linearized, mut good, mut bad) = (Vec::new(), 0, ends.len());
+    // The numbers of returns with the misfit, and just before it.
+    let guesses = ends.iter().position(|end| Some(end.1) == misfit).map_or([0; 2], |before| [before + 1, before]);
     while bad - good > 1 {
-        let middle = (good + bad) / 2;
-        match solve(model, history, places, ends[middle - 1], work) {
-            SearchResult::Order(order) => (linearized, good) = (order, middle),
-            SearchResult::NoOrder | SearchResult::TooMuchWork => bad = middle,
+        let middle = guesses.into_iter().find(|guess| good < *guess && *guess < bad).unwrap_or((good + bad) / 2);
+        match (solve(model, history, places, ends[middle - 1], work), misfit) {
+            (SearchResult::Order(order), _) => (linearized, good) = (order, middle),
+            (SearchResult::TooMuchWork, Some(misfit)) => {
+                return Stuck { key, linearized: Vec::new(), unplaced: misfit as usize };
+            }
+            (SearchResult::NoOrder { .. } | SearchResult::TooMuchWork, _) => bad = middle,
         }
     }
     let unplaced = ends[good].1 as usize;

@@ -29,7 +29,10 @@ pub(super) enum SearchResult {
     /// needed.
     Order(Vec<u32>),
     /// No order explains the history.
-    NoOrder,
+    NoOrder {
+        /// The index of an operation that fits no order, if that is clear without a search.
+        misfit: Option<u32>,
+    },
     /// The search used up its steps before it knew.
     TooMuchWork,
 }
@@ -146,7 +149,7 @@ impl<'a, M: Model> Search<'a, M> {
             }
             match self.go_back() {
                 Some(other) => next = other,
-                None => return SearchResult::NoOrder,
+                None => return SearchResult::NoOrder { misfit: None },
             }
         }
         SearchResult::Order(self.order())

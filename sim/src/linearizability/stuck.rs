@@ -9,6 +9,9 @@ use super::history::Op;
 ///
 /// Just before that operation returned, the history was still linearizable. With its return, it is not. For a key that was
 /// too costly to check whole, all this ignores the operations that [change nothing](super::Model::changes_nothing).
+///
+/// If an operation needs a state that no write can have left for it, the key is refuted without a search. The search
+/// for the operations before it may still give up. The order is then empty, and an earlier operation may be wrong too.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Stuck {
     /// The key.

@@ -7,4 +7,5 @@ mod agreement;
 mod large;
 mod other_models;
 mod small;
+mod sources;
 mod twin;

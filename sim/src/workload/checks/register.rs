@@ -59,8 +59,20 @@ pub(super) fn check(history: &History) -> Report {
             let fitting = &stuck.linearized[stuck.linearized.len().saturating_sub(SHOWN)..];
             let fitting = fitting.iter().filter_map(|place| indexes.get(*place));
             let lines: String = fitting.map(|index| format!("  {}\n", history.describe(*index))).collect();
-            format!("{lines}✗ {}", history.describe(indexes[stuck.unplaced]))
+            // The search for an order of the earlier operations may have given up.
+            let last_write = last_write_before(&ops, stuck.unplaced).filter(|_| stuck.linearized.is_empty());
+            let remark = last_write.and_then(|place| indexes.get(place)).map_or(String::new(), |index| {
+                format!("\n  the last write that was acknowledged before it is {}", history.describe(*index))
+            });
+            format!("{lines}✗ {}{remark}", history.describe(indexes[stuck.unplaced]))
         }),
     }
     report
+}
+
+/// Of the writes to the key of the operation at `place`, the last one that returns before its call.
+fn last_write_before(ops: &[linearizability::Op<Access, Outcome>], place: usize) -> Option<usize> {
+    let (key, called) = (ops[place].input.key, ops[place].called);
+    let writes = ops.iter().enumerate().filter(|(_, op)| op.input.key == key && !op.input.is_read());
+    writes.filter(|(_, op)| op.ended() < called).max_by_key(|(_, op)| op.ended()).map(|(place, _)| place)
 }
