@@ -242,6 +242,32 @@ fn no_level_allows_a_read_of_an_append_that_begins_later() {
 }
 
 #[test]
+fn a_value_that_nobody_wrote_is_unexpected_even_if_another_is_written_twice() {
+    for (workload, write, read, result) in [
+        ("register --promises eventual", ":f :write :value X", ":f :read", "X"),
+        ("set", ":f :add :value X", ":f :read", "[X]"),
+        ("queue", ":f :enqueue :value X", ":f :dequeue", "X"),
+        ("log", ":f :append :value X", ":f :poll :from 0", "[{:position 0 :value X}]"),
+        ("list-append", ":value [[:append 0 X]]", ":value [[:r 0 nil]]", "[[:r 0 [X]]]"),
+    ] {
+        let call = |value, end| format!("0 invoke {write}; 0 {end} {write}").replace('X', value);
+        let written = [call("1", "ok"), call("1", "ok"), call("2", "fail"), call("3", "info")].join("; ");
+        let reads = |value| format!("{written}; 1 invoke {read}; 1 ok :value {result}").replace('X', value);
+        assert_cases(&[
+            (workload, 1, "process 1 (line 9) gets 9", &reads("9")),
+            (workload, 1, "unexpected", &reads("2")),
+            (workload, 6, "unique values", &reads("1")),
+            (workload, 6, "unique values", &reads("3")),
+        ]);
+    }
+    let swap = "0 invoke :f :write :value 1; 0 ok :f :write; 0 invoke :f :cas :value [9 2]; 0 ok :f :cas";
+    assert_cases(&[
+        ("register --promises eventual", 1, "unexpected", swap),
+        ("register --promises eventual --initial 9", 6, "unique values", swap),
+    ]);
+}
+
+#[test]
 fn bad_input_names_its_line() {
     let deep = |open: &str| format!("\n{open} {}", "[".repeat(100_000) + &"]".repeat(100_000) + "}");
     for (text, problem) in [

@@ -14,6 +14,7 @@ mod sessions;
 mod set;
 #[cfg(test)]
 mod tests;
+mod unwritten;
 mod writes;
 
 use super::report::Report;
@@ -30,7 +31,11 @@ impl History {
             Kind::ListAppend => lists::check(self, rules),
             Kind::Lock => Ok(lock::check(self, rules)),
         }
-        .unwrap_or_else(Report::undecided);
+        .unwrap_or_else(|doubt| {
+            let mut report = Report::undecided(doubt);
+            unwritten::check(self, &mut report);
+            report
+        });
         if !self.ops.iter().any(Op::is_acknowledged_write) {
             let what =
                 if rules.kind == Kind::Lock { "the lock was never granted" } else { "no write was acknowledged" };
