@@ -235,6 +235,56 @@ fn stale_reads_show_no_loss_and_no_convergence_without_a_final_read() {
 }
 
 #[test]
+fn an_earlier_read_of_a_set_does_not_replace_a_last_one_that_has_failed() {
+    let added = "0 invoke :f :add :value 1; 0 ok :f :add; 0 invoke :f :add :value 2; 0 ok :f :add";
+    let doubt = "the last read, by process 2 (line 7), has not succeeded";
+    for end in ["; 2 info :f :read", "; 2 fail :f :read", ""] {
+        let after = |read| format!("{added}; 1 invoke :f :read; 1 ok :value {read}; 2 invoke :f :read{end}");
+        let during = |read| format!("{added}; 1 invoke :f :read; 2 invoke :f :read; 1 ok :value {read}{end}");
+        assert_cases(&[
+            ("set --promises eventual", 6, doubt, &after("[1]")),
+            ("set --promises eventual", 6, doubt, &after("[1 2]")),
+            ("set", 6, doubt, &after("[1 2]")),
+            ("set", 1, "stale: ", &after("[1]")),
+            ("set --promises eventual", 1, "lost: ", &during("[1]")),
+            ("set --promises eventual", 0, "", &during("[1 2]")),
+        ]);
+    }
+}
+
+#[test]
+fn an_earlier_final_read_does_not_cover_the_writes_before_one_that_has_failed() {
+    for (workload, write, read, result) in [
+        ("register --promises eventual", ":f :write :value X", ":f :read", "1"),
+        ("set --promises eventual", ":f :add :value X", ":f :read", "[1]"),
+        ("log", ":f :append :value X", ":f :poll :from 0", "[{:position 0 :value 1}]"),
+        ("list-append --promises serializable", ":value [[:append 0 X]]", ":value [[:r 0 nil]]", "[[:r 0 [1]]]"),
+    ] {
+        let [first, second] = ["1", "2"].map(|value| format!("0 invoke {write}; 0 ok {write}").replace('X', value));
+        let checked = format!("{first}; 1 invoke {read} :final true; 1 ok :value {result}");
+        let failed = format!("2 invoke {read} :final true; 2 fail {read}");
+        assert_cases(&[
+            (workload, 6, "has succeeded after the last writes", &format!("{checked}; {second}; {failed}")),
+            (workload, 0, "", &format!("{checked}; {failed}; {second}")),
+        ]);
+    }
+}
+
+#[test]
+fn an_earlier_drain_does_not_replace_one_that_has_failed() {
+    let first = "0 invoke :f :enqueue :value 1; 0 ok :f :enqueue; 0 invoke :f :dequeue; 0 ok :value 1";
+    let (second, drain) = ("0 invoke :f :enqueue :value 2; 0 ok :f :enqueue", "1 invoke :f :drain; 1 ok :value []");
+    let emptied = "1 invoke :f :dequeue :final true; 1 ok :value nil";
+    let fails = |process| format!("{process} invoke :f :drain; {process} fail :f :drain");
+    assert_cases(&[
+        ("queue", 6, "further dequeues", &format!("{first}; {second}; {drain}; {}", fails(1))),
+        ("queue", 1, "lost", &format!("{first}; {second}; {drain}; {}", fails(2))),
+        ("queue", 0, "", &format!("{first}; {drain}; {}", fails(1))),
+        ("queue", 6, "after the drain", &format!("{first}; {emptied}; {second}; {}", fails(2))),
+    ]);
+}
+
+#[test]
 fn no_level_allows_a_read_of_an_append_that_begins_later() {
     let early = "0 invoke :value [[:r 0 nil]]; 0 ok :value [[:r 0 [1]]]; 1 invoke :value [[:append 0 1]]; \
                  1 ok :value [[:append 0 1]]";

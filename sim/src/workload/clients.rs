@@ -295,7 +295,7 @@ impl Clients {
     }
 
     pub(crate) fn check(&mut self) -> Report {
-        self.final_reads.iter().for_each(|reads| reads.give_up(&mut self.history));
+        self.final_reads.iter().for_each(|reads| reads.give_up(&mut self.history, self.rules));
         self.history.check(self.rules)
     }
 
@@ -373,6 +373,33 @@ mod tests {
             assert_eq!(clients.clone().check().anomalies().collect::<Vec<_>>(), [("lost", 1)], "{rules}");
             let so_far = clients.check_so_far();
             assert!(so_far.findings.is_empty() && so_far.doubt.is_some(), "{rules}");
+        }
+    }
+
+    /// The clients of an eventual set with three nodes, after an addition of 1 and final reads with these replies.
+    fn after_final_reads(replies: &[Reply]) -> Clients {
+        let mut clients = Clients::new(Rules::new(Kind::Set).with(Guarantee::Eventual));
+        clients.began(
+            &Call { client: 0, number: 0, action: Action::Add { value: 1 }, is_final: false },
+            NodeId(0),
+            NOW,
+        );
+        clients.ended(0, 0, Reply::Done, NOW);
+        clients.begin_final_reads(3);
+        for (number, reply) in (1..).zip(replies) {
+            let now = Moment { order: 2 * u64::from(number), ns: None };
+            clients.began(&clients.draw(0, number, &mut Choices::new(0).plan()), NodeId(0), now);
+            clients.ended(0, number, reply.clone(), Moment { order: now.order + 1, ..now });
+        }
+        clients
+    }
+
+    #[test]
+    fn a_miss_shows_no_loss_if_all_nodes_fail_from_then_on() {
+        for (failures, losses) in [(6, 1), (7, 0)] {
+            let replies = [vec![Reply::Values(Vec::new())], vec![Reply::Failed; failures]].concat();
+            let report = after_final_reads(&replies).check();
+            assert!(report.findings.len() == losses && report.doubt.is_some(), "{}", report.text(1));
         }
     }
 

@@ -12,6 +12,9 @@ use super::{Action, Event, Guarantee, History, Kind, Op, Reply, Rules, Step};
 
 /// One transaction reads so many lists.
 const LISTS_IN_A_READ: usize = 8;
+/// The nodes have stopped answering if more reads in a row fail than so many for each node. Fewer may fail if only the
+/// leader answers.
+const FAILED_TURNS: usize = 2;
 
 /// What the reply to a final read means for the recovery.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -32,6 +35,7 @@ pub(super) struct FinalReads {
     place: usize,
     /// The number of complete rounds in a row, and how many are needed.
     rounds: (u8, u8),
+    nodes: u8,
     /// The reads of the last round in which something was missing, and those since then.
     missed: Vec<u32>,
     since: Vec<u32>,
@@ -77,7 +81,8 @@ impl FinalReads {
             Kind::Lock => (open_owners(history).into_iter().map(|owner| Action::Release { owner }).collect(), 1),
         };
         let credit = 4 * history.ops.len() + round.len() * usize::from(rounds);
-        Self { round, place: 0, rounds: (0, rounds), missed: Vec::new(), since: Vec::new(), last_entry: None, credit }
+        let (missed, since) = (Vec::new(), Vec::new());
+        Self { round, place: 0, rounds: (0, rounds), nodes, missed, since, last_entry: None, credit }
     }
 
     /// `None` once all is read.
@@ -154,10 +159,15 @@ impl FinalReads {
     }
 
     /// Called at the end of the run. If the reads have not seen all, the last round with a miss is the one that counts.
-    pub(super) fn give_up(&self, history: &mut History) {
+    /// But none counts if the nodes have stopped answering since, because they may have caught up.
+    pub(super) fn give_up(&self, history: &mut History, rules: Rules) {
         if self.next().is_some() && !self.missed.is_empty() {
+            let failed = history.ops.iter().rev().take_while(|op| op.reply().is_none()).filter(|op| op.is_final);
+            let has_stopped = failed.count() > FAILED_TURNS * usize::from(self.nodes);
+            // A log or a queue is read piece by piece, so all of its reads are needed.
+            let counts = !has_stopped || matches!(rules.kind, Kind::Log | Kind::Queue);
             self.since.iter().for_each(|read| history.ops[*read as usize].is_final = false);
-            self.missed.iter().for_each(|read| history.ops[*read as usize].is_final = true);
+            self.missed.iter().for_each(|read| history.ops[*read as usize].is_final = counts);
         }
     }
 

@@ -39,7 +39,12 @@ pub(super) fn check(history: &History, rules: Rules) -> Result<Report, String> {
     // Each of these may have taken a message that nobody has seen.
     let is_open = |op: &&Op| op.action == Action::Dequeue && op.called.order <= ended && op.end.is_none();
     let (open, may_lose) = (history.ops.iter().filter(is_open).count(), rules.has(Guarantee::AtMostOnce));
-    if let Some(last) = drained.filter(|_| missing.len() > open && !may_lose) {
+    // The reader was not done, and might have got the missing messages. In a run, the deadline ends the final dequeues.
+    let is_interrupted = drained.filter(|_| history.is_file).is_some_and(|last| {
+        let own = history.ops.iter().rfind(|op| op.is_final && op.origin.0 == history.op(last).origin.0);
+        own.is_some_and(|op| op.reply().is_none())
+    });
+    if let Some(last) = drained.filter(|_| missing.len() > open && !may_lose && !is_interrupted) {
         missing.iter().for_each(|place| writes.note_loss(history, *place, last, &mut report));
     }
 
@@ -65,14 +70,19 @@ pub(super) fn check(history: &History, rules: Rules) -> Result<Report, String> {
         drained.is_none() && !missing.is_empty() && !may_lose,
         "messages are missing, but no final dequeue has found the queue empty",
     );
+    report.doubt_if(
+        is_interrupted && !missing.is_empty() && !may_lose,
+        "messages are missing, and the further dequeues of the final reader have not succeeded",
+    );
     if history.is_file && !may_lose && last_drain.is_some() {
         // A run goes on for a few calls after its final dequeues, and leaves messages in the queue.
         let is_drain = last_drain.is_some_and(|op| matches!(op.reply(), Some(Reply::Values(_))));
-        let last_empty = history.ops.iter().rfind(|op| finds_empty(op)).map_or(0, |op| op.called.order);
+        let is_end = |op: &&Op| finds_empty(op) || op.is_final && op.reply().is_none();
+        let last_end = history.ops.iter().rfind(is_end).map_or(0, |op| op.called.order);
         let (due, excuses) = match is_drain {
             true => (u64::MAX, 0),
             false => {
-                (last_empty, history.ops.iter().filter(|op| op.action == Action::Dequeue && op.end.is_none()).count())
+                (last_end, history.ops.iter().filter(|op| op.action == Action::Dequeue && op.end.is_none()).count())
             }
         };
         let left =

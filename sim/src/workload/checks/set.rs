@@ -38,8 +38,13 @@ pub(super) fn check(history: &History, rules: Rules) -> Result<Report, String> {
     let began = reads.last().map_or(0, |read| history.op(read.0).called.order);
     let is_before = |op: &Op| op.reply().map_or(op.called.order, |_| op.acknowledged()) < began;
     let follows_all = history.ops.iter().filter(|op| op.is_write() && !op.has_failed()).all(is_before);
-    let is_last_final =
-        (is_unmarked && follows_all || rules.has(Guarantee::Linearizable)) && !history.ops.iter().any(|op| op.is_final);
+    // A read that begins after all successful ones was meant to be the final one.
+    let all_ended = reads.iter().map(|read| history.op(read.0).acknowledged()).max().unwrap_or(0);
+    let last_read = history.iter().rfind(|(_, op)| op.action.is_read());
+    let failed = last_read.filter(|(_, op)| is_unmarked && op.called.order > all_ended).map(|(index, _)| index);
+    let is_last_final = (is_unmarked && follows_all || rules.has(Guarantee::Linearizable))
+        && failed.is_none()
+        && !history.ops.iter().any(|op| op.is_final);
     let mut finals: Vec<u32> = reads.iter().map(|read| read.0).filter(|index| history.op(*index).is_final).collect();
     finals.extend(reads.last().map(|read| read.0).filter(|_| is_last_final));
 
@@ -88,6 +93,9 @@ pub(super) fn check(history: &History, rules: Rules) -> Result<Report, String> {
         writes.acknowledged(history)
     );
     report.doubt_if(confirmed == 0, "no element was read, so nothing was checked");
+    if let Some(read) = failed.map(|index| history.name(index)) {
+        report.doubt_if(true, &format!("the last read, by {read}, has not succeeded, so losses were not checked"));
+    }
     report.doubt_if(finals.is_empty(), "there is no final read, so losses were not checked");
     let ended = finals
         .last()

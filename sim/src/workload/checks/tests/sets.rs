@@ -66,18 +66,24 @@ fn an_eventual_set_ends_with_all_that_was_acknowledged_or_read() {
 }
 
 #[test]
-fn an_unmarked_read_is_final_only_after_all_additions() {
+fn an_unmarked_read_is_final_only_after_all_additions_and_before_no_failed_read() {
     let fill = |random: &mut Random| {
         random.is_file = true;
         fill(random);
         if random.one_in(2) {
             read_at_end(random, false);
         }
+        if random.one_in(4) {
+            let reply = random.one_in(2).then_some(Reply::Failed);
+            random.add_last_in(99, Action::Read, reply, false);
+        }
     };
     fn final_read(ops: &[Op]) -> Option<&Op> {
         let last = ops.iter().rfind(|op| op.action == Action::Read && op.reply().is_some())?;
         let is_over = |op: &Op| precedes(op, last) || op.end.is_none() && op.called.order < last.called.order;
-        ops.iter().all(|op| !op.is_write() || op.has_failed() || is_over(op)).then_some(last)
+        let reads = || ops.iter().filter(|op| op.action == Action::Read);
+        let is_replaced = reads().any(|later| reads().all(|op| op.reply().is_none() || precedes(op, later)));
+        (!is_replaced && ops.iter().all(|op| !op.is_write() || op.has_failed() || is_over(op))).then_some(last)
     }
     let rules = rules(Kind::Set, &[Eventual]);
     compare(rules, fill, &|ops| converges(ops, final_read(ops)), |_, _| false);

@@ -1,0 +1,48 @@
+//! Finds the losses that are unchecked because final reads have failed, or have an unknown outcome.
+
+use super::index::{self, Row};
+use crate::workload::report::Report;
+use crate::workload::{Action, History, Kind, Op, Rules};
+
+pub(super) fn note_doubts(history: &History, rules: Rules, report: &mut Report) {
+    if !history.ops.iter().any(|op| op.is_final) {
+        return;
+    }
+    report.doubt_if(history.last_final_read().is_none(), "no final read has succeeded, so losses were not checked");
+    // The key, 1 for a write, and the operation. A set or a log has the key 0.
+    let mut rows: Vec<Row> = Vec::new();
+    // A run draws no writes between its final reads, so only those of a file matter.
+    for (index, op) in history.iter().filter(|(_, op)| op.is_final || history.is_file && op.is_acknowledged_write()) {
+        match &op.action {
+            Action::Get { key } | Action::Put { key, .. } | Action::CompareAndSet { key, .. } => {
+                rows.push((*key, op.is_write().into(), index));
+            }
+            Action::Transaction(steps) => {
+                let steps = steps.iter().filter(|step| op.is_final || !step.is_read());
+                rows.extend(steps.map(|step| (step.key(), (!op.is_final).into(), index)));
+            }
+            Action::Add { .. } | Action::Read | Action::Append { .. } | Action::Poll { .. } => {
+                rows.push((0, op.is_write().into(), index));
+            }
+            _ => {}
+        }
+    }
+    index::sort(&mut rows);
+    for rows in index::groups(&rows) {
+        let ops = |is_write: u64| rows.iter().filter(move |row| row.1 == is_write).map(|row| history.op(row.2));
+        let Some(last) = ops(0).next_back() else { continue };
+        let of_key = || match rules.kind {
+            Kind::Register | Kind::ListAppend => format!(" of {}", history.key(rows[0].0)),
+            _ => String::new(),
+        };
+        let Some(succeeded) = ops(0).rfind(|op| op.reply().is_some()) else {
+            let doubt = format!("no final read{} has succeeded, so its losses were not checked", of_key());
+            return report.doubt_if(true, &doubt);
+        };
+        let is_between = |op: &Op| succeeded.called.order < op.called.order && op.acknowledged() < last.called.order;
+        if ops(1).any(is_between) {
+            let doubt = format!("no final read{} has succeeded after the last writes", of_key());
+            return report.doubt_if(true, &format!("{doubt}, so their loss was not checked"));
+        }
+    }
+}
