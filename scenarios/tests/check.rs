@@ -285,6 +285,41 @@ fn an_earlier_drain_does_not_replace_one_that_has_failed() {
 }
 
 #[test]
+fn a_loss_says_so_if_another_final_read_has_the_value() {
+    let entry = "[{:position 0 :value 1}]";
+    for (workload, write, read, has, lacks) in [
+        ("register --promises eventual", ":f :write :value 1", ":f :read", "1", "nil"),
+        ("set --promises eventual", ":f :add :value 1", ":f :read", "[1]", "[]"),
+        ("log", ":f :append :value 1", ":f :poll :from 0", entry, "[]"),
+        (
+            "list-append --promises serializable",
+            ":value [[:append 0 1]]",
+            ":value [[:r 0]]",
+            "[[:r 0 [1]]]",
+            "[[:r 0]]",
+        ),
+    ] {
+        let report = |is_final: bool| {
+            let entries = format!(
+                "0 invoke {write}; 0 ok {write}; 1 invoke {read} :final {is_final}; 1 ok :value {has}; \
+                 2 invoke {read} :final true; 2 ok :value {lacks}"
+            );
+            let (code, report) = check(&history(&entries), workload);
+            assert!(code == 1 && report.starts_with("lost: values that were acknowledged or read"), "{report}");
+            report
+        };
+        let remark = "a replica may be stale: process 2 (line 5) lacks it, but process 1 (line 3) has it";
+        assert!(report(true).contains(remark), "{}", report(true));
+        // A fault after the first read may have lost the value.
+        assert!(!report(false).contains("replica"), "{}", report(false));
+    }
+    let unmarked = "0 invoke :f :add :value 1; 0 ok :f :add; 1 invoke :f :read; 1 ok :value [1]; \
+                    2 invoke :f :read; 2 ok :value []";
+    assert!(check(&history(unmarked), "set --promises eventual").1.contains("a replica may be stale"));
+    assert!(!check(&history(&unmarked.replace("; 2 ", "; 1 ")), "set --promises eventual").1.contains("replica"));
+}
+
+#[test]
 fn no_level_allows_a_read_of_an_append_that_begins_later() {
     let early = "0 invoke :value [[:r 0 nil]]; 0 ok :value [[:r 0 [1]]]; 1 invoke :value [[:append 0 1]]; \
                  1 ok :value [[:append 0 1]]";

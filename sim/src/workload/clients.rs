@@ -198,6 +198,9 @@ impl Clients {
             last.filter(|op| op.end.as_ref().is_some_and(|(at, _)| at.order < now.order)).map(|op| op.session);
         let session = session.unwrap_or_else(|| self.new_session());
         self.client(call.client).last = (!call.is_final).then_some((index, node));
+        if call.is_final {
+            self.history.final_reads_began.get_or_insert(now.order);
+        }
         let (origin, action) = ((call.client.into(), call.number), call.action.clone());
         self.history.ops.push(Op { session, origin, action, is_final: call.is_final, called: now, end: None });
         index
@@ -401,6 +404,15 @@ mod tests {
             let report = after_final_reads(&replies).check();
             assert!(report.findings.len() == losses && report.doubt.is_some(), "{}", report.text(1));
         }
+    }
+
+    #[test]
+    fn a_loss_names_a_read_of_an_earlier_round_that_has_the_value() {
+        let [has, lacks] = [vec![1], Vec::new()].map(Reply::Values);
+        let text = after_final_reads(&[lacks.clone(), has, lacks.clone()]).check().text(1);
+        let remark = "a replica may be stale: client 1 #4 [6, 7] lacks it, but client 1 #3 [4, 5] has it";
+        assert!(text.starts_with("lost: ") && text.contains(remark), "{text}");
+        assert!(!after_final_reads(&[lacks.clone(), lacks]).check().text(1).contains("replica"));
     }
 
     #[test]

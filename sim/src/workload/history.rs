@@ -70,6 +70,8 @@ pub(crate) struct History {
     pub(super) shares_lines: bool,
     /// True if some entry of the file says whether it is final.
     pub(super) marks_final_reads: bool,
+    /// In a run, when the first final read began. Reads lose their mark if further rounds are needed.
+    pub(super) final_reads_began: Option<u64>,
     /// The value of each register before its first write.
     pub(super) initial: Option<u64>,
     /// True if the outcome of a drain is unknown. It may have taken any number of messages.

@@ -6,6 +6,7 @@
 use super::cycles::{self, READ_WRITE, REAL_TIME, SESSION, WRITE_READ, WRITE_WRITE};
 use super::graph::Builder;
 use super::index::{self, Row};
+use super::stale_replicas::StaleReplicas;
 use crate::workload::report::{Anomaly, DUPLICATED, LOST, Report, UNEXPECTED};
 use crate::workload::{Action, Guarantee, History, Op, Reply, Rules, Step};
 
@@ -61,6 +62,7 @@ struct Checker<'a> {
     seen: usize,
     /// The first read that has an append which begins after its end: the key, the value, and both transactions.
     early_read: Option<(u64, u64, [u32; 2])>,
+    replicas: StaleReplicas<'a>,
     report: Report,
 }
 
@@ -78,7 +80,8 @@ pub(super) fn check(history: &History, rules: Rules) -> Result<Report, String> {
     index::sort(&mut steps);
     let graph = Builder::new(history.ops.len());
     let (reasons, seen, early_read, report) = Default::default();
-    let mut checker = Checker { history, rules, graph, reasons, seen, early_read, report };
+    let replicas = StaleReplicas::of(history);
+    let mut checker = Checker { history, rules, graph, reasons, seen, early_read, replicas, report };
     for steps in index::groups(&steps) {
         checker.check_list(List::of(history, steps)?);
     }
@@ -215,8 +218,10 @@ impl Checker<'_> {
         // For each append, the transaction that has first acknowledged or read it.
         let mut witnesses: Vec<u32> = list.appends.iter().map(|append| append.op).collect();
         let ended = |op: u32| history.op(op).acknowledged();
+        let mut last_read_by = vec![None; list.appends.len()];
         for read in &list.reads {
             for place in read.list.iter().filter_map(|value| list.find(*value)) {
+                last_read_by[place] = Some(read.op);
                 if ended(read.op) < ended(witnesses[place]) && !history.op(list.appends[place].op).has_failed() {
                     witnesses[place] = read.op;
                 }
@@ -238,7 +243,8 @@ impl Checker<'_> {
             };
             self.report.note(LOST, last.op, &|| {
                 let (value, key) = (history.value(*value), history.key(list.key));
-                format!("{value} in {key}, {how} {}", history.when_and_who(witness))
+                let remark = self.replicas.remark(last.op, last_read_by[place]);
+                format!("{value} in {key}, {how} {}{remark}", history.when_and_who(witness))
             });
         }
     }

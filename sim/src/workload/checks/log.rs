@@ -3,6 +3,7 @@
 
 use super::index::{self, Row};
 use super::log_ends::Ends;
+use super::stale_replicas::StaleReplicas;
 use super::writes::Writes;
 use crate::workload::report::{Anomaly, DUPLICATED, LOST, Report, UNEXPECTED};
 use crate::workload::{Action, Event, Guarantee, History, Reply, Rules};
@@ -34,8 +35,15 @@ struct Fate {
     positions: Option<[(u64, u32); 2]>,
     /// The position that the log had reached when its append began.
     least_position: u64,
-    is_read: bool,
+    /// The last poll that has got it.
+    last_read_by: Option<u32>,
     is_read_at_end: bool,
+}
+
+impl Fate {
+    fn is_read(&self) -> bool {
+        self.last_read_by.is_some()
+    }
 }
 
 struct Log<'a> {
@@ -59,7 +67,7 @@ pub(super) fn check(history: &History, rules: Rules) -> Result<Report, String> {
     let missed_by = log.find_skipped(&skippers);
     log.check_losses(missed_by);
     let Log { writes, fates, mut report, .. } = log;
-    let read = fates.iter().filter(|fate| fate.is_read).count();
+    let read = fates.iter().filter(|fate| fate.is_read()).count();
     let duplicated = fates.iter().filter(|fate| fate.positions.is_some_and(|[first, last]| first.0 != last.0)).count();
     report.summary = format!(
         "entries: {} acknowledged, {read} read, {} lost, {duplicated} duplicated, {} unexpected",
@@ -112,7 +120,7 @@ impl Log<'_> {
             if history.op(index).action.is_read()
                 && let Some(place) = writes.read(history, value, index, report)
             {
-                fates[place].is_read = true;
+                fates[place].last_read_by = Some(index);
                 fates[place].is_read_at_end |= history.op(index).is_final;
             }
         }
@@ -202,7 +210,7 @@ impl Log<'_> {
         // For each entry, the next one that does not count as lost if a reader skips it.
         let mut next_kept = vec![entries.len(); entries.len() + 1];
         for (place, (_, value, _)) in entries.iter().enumerate().rev() {
-            let is_read = writes.find(*value).is_some_and(|place| fates[place].is_read);
+            let is_read = writes.find(*value).is_some_and(|place| fates[place].is_read());
             next_kept[place] = if is_read || !shows_losses { place } else { next_kept[place + 1] };
         }
         let mut skipped = Vec::new();
@@ -267,7 +275,7 @@ impl Log<'_> {
                 kinds.iter_mut().for_each(|longest| *longest = (end, poll).max(*longest));
             }
             let Some(place) = writes.find(*value) else { continue };
-            let ranges = longest.iter().zip([fates[place].is_read, fates[place].is_read_at_end]);
+            let ranges = longest.iter().zip([fates[place].is_read(), fates[place].is_read_at_end]);
             missed_by[place] = ranges
                 .filter(|((end, _), is_read)| at < *end && !is_read)
                 .map(|((_, poll), _)| *poll)
@@ -340,12 +348,15 @@ impl Log<'_> {
         }
 
         let last_began = history.last_final_read().map_or(u64::MAX, |last| history.op(last).called.order);
+        let replicas = StaleReplicas::of(history);
         for (place, fate) in fates.iter().enumerate() {
             let known = writes.known_since(history, place);
             let position = fate.positions.map_or_else(|| unseen(fate), |[_, last]| last.0);
-            let is_read = if position >= start { fate.is_read_at_end } else { fate.is_read };
+            let is_read = if position >= start { fate.is_read_at_end } else { fate.is_read() };
             match missed_by[place] {
-                Some(reader) if known < u64::MAX => writes.note_loss(history, place, reader, report),
+                Some(reader) if known < u64::MAX => {
+                    writes.note_loss(history, place, reader, &replicas.remark(reader, fate.last_read_by), report);
+                }
                 _ => report.is_unfinished |= known < last_began && position >= first && !is_read,
             }
         }

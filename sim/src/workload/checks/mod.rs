@@ -13,6 +13,7 @@ mod register;
 mod seen_writes;
 mod sessions;
 mod set;
+mod stale_replicas;
 #[cfg(test)]
 mod tests;
 mod unwritten;

@@ -45,7 +45,7 @@ pub(super) fn check(history: &History, rules: Rules) -> Result<Report, String> {
         own.is_some_and(|op| op.reply().is_none())
     });
     if let Some(last) = drained.filter(|_| missing.len() > open && !may_lose && !is_interrupted) {
-        missing.iter().for_each(|place| writes.note_loss(history, *place, last, &mut report));
+        missing.iter().for_each(|place| writes.note_loss(history, *place, last, "", &mut report));
     }
 
     let delivered = takers.iter().flatten().count();

@@ -8,6 +8,7 @@ use std::ops::Range;
 use super::graph::{Builder, Hop, Limit, Shape};
 use super::index::{self, Row};
 use super::seen_writes::Seen;
+use super::stale_replicas::StaleReplicas;
 use super::writes::Writes;
 use crate::workload::report::{Anomaly, LOST, Report, picture};
 use crate::workload::{Action, Guarantee, History, NIL, Reply, Rules};
@@ -313,8 +314,22 @@ impl Checker<'_> {
             };
             (node, reason)
         };
-        let text = picture(&cycle.iter().map(row).collect::<Vec<_>>())
+        let mut text = picture(&cycle.iter().map(row).collect::<Vec<_>>())
             + "\nEach value must be older than the next, which is impossible.";
+        if let Some(hop) = cycle.iter().find(|hop| hop.kind == FINAL && hop.reason == reader) {
+            text += &StaleReplicas::of(history).remark(reader, self.last_read_since(hop.from, reader));
+        }
         self.report.note(anomaly, reader, &|| text.clone());
+    }
+
+    /// The last read that returns the write `node`, which `reader` lacks, or a write that begins after that was known.
+    fn last_read_since(&self, node: u32, reader: u32) -> Option<u32> {
+        let (history, (register, stale)) = (self.history, self.targets[reader as usize]?);
+        let is_newer = |write: u32| write != INITIAL && history.op(write).called.order > self.writes[node as usize].1;
+        let has_it = |(own, read): (u32, u32)| {
+            own == register && read != stale && (read == node || is_newer(self.writes[read as usize].0))
+        };
+        let mut reads = history.iter().filter(|(_, op)| op.action.is_read()).map(|(index, _)| index);
+        reads.rfind(|index| self.targets[*index as usize].is_some_and(has_it))
     }
 }

@@ -1,6 +1,7 @@
 //! Sets, as in Jepsen's `set-full`. An element is known once it is acknowledged or read. Each read that begins later must have it.
 
 use super::index::{self, Row};
+use super::stale_replicas::StaleReplicas;
 use super::writes::Writes;
 use crate::workload::report::{Anomaly, DUPLICATED, LOST, Report, UNEXPECTED};
 use crate::workload::{Guarantee, History, Op, Reply, Rules};
@@ -70,11 +71,11 @@ pub(super) fn check(history: &History, rules: Rules) -> Result<Report, String> {
         }
     }
 
-    let (mut stale, mut confirmed) = (0, 0);
+    let (mut stale, mut confirmed, replicas) = (0, 0, StaleReplicas::of(history));
     for (place, element) in elements.iter().enumerate() {
         confirmed += usize::from(element.last_seen_by.is_some());
         if let Some(reader) = finals.get(element.first_final_miss) {
-            writes.note_loss(history, place, *reader, &mut report);
+            writes.note_loss(history, place, *reader, &replicas.remark(*reader, element.last_seen_by), &mut report);
         } else if let Some(&(reader, _)) = reads.get(element.first_miss) {
             stale += 1;
             if rules.has(Guarantee::Linearizable) {

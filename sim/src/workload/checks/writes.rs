@@ -87,9 +87,9 @@ impl Writes {
         }
     }
 
-    /// Reports the value at `place`, which the operation `reader` should have got.
-    pub(super) fn note_loss(&self, history: &History, place: usize, reader: u32, report: &mut Report) {
-        report.note(LOST, reader, &|| self.describe(history, place));
+    /// Reports the value at `place`, which the operation `reader` should have got. `remark` ends the text.
+    pub(super) fn note_loss(&self, history: &History, place: usize, reader: u32, remark: &str, report: &mut Report) {
+        report.note(LOST, reader, &|| self.describe(history, place) + remark);
     }
 
     pub(super) fn acknowledged(&self, history: &History) -> usize {
