@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 /// A tape of the workspace. The bug that it was recorded with is not in the code, so the run is clean.
 const KEPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/tapes/E3-counts-replies.json");
@@ -102,6 +102,51 @@ fn a_bad_tape_is_reported_in_one_line_with_its_field() {
     }
     let nowhere = complaint(&["replay", "--tape", text(&place("nowhere.json"))]);
     assert!(nowhere.contains("nowhere.json"), "{nowhere}");
+}
+
+/// Replays [`KEPT`] with one fault, and returns the hash of the run and the warnings.
+fn replay_with(fault: &Value) -> (Value, String) {
+    let path = place(&format!("fault-{:x}.json", sim::engine::Fingerprint::of(fault.to_string())));
+    let faults = json!([{ "at_ns": 1, "fault": fault }]);
+    fs::write(&path, edited(&fs::read_to_string(KEPT).expect("a tape"), "/plan/faults", faults)).expect("a file");
+    let output = raft_sim(&["replay", "--json", text(&path)]);
+    let warnings = String::from_utf8_lossy(&output.stderr).into_owned();
+    (serde_json::from_slice::<Value>(&output.stdout).expect(&warnings)["trace_hash"].clone(), warnings)
+}
+
+#[test]
+fn a_tape_may_name_its_nodes() {
+    let crash = |nodes: Value| replay_with(&json!({ "crash": { "nodes": nodes, "down_ns": 9 } })).0;
+    assert_eq!(crash(json!(["n1", "n3"])), crash(json!(5)));
+    assert_ne!(crash(json!(["n1", "n3"])), crash(json!(["n1"])));
+    let step = |hosts: Value| replay_with(&json!({ "step": { "hosts": hosts, "effect": "crash" } })).0;
+    assert_eq!(step(json!(["n3"])), step(json!([2])));
+}
+
+#[test]
+fn the_target_of_a_request_may_be_a_name() {
+    let read = |target: &str| {
+        let decision = format!("\"decisions\": {{\"target c1 #1\": {target},");
+        let tape = fs::read_to_string(KEPT).expect("a tape").replace("\"decisions\": {", &decision);
+        sim::Tape::read::<scenarios::subjects::raft_core_subject::RaftCore>(&tape).map(|tape| tape.decisions)
+    };
+    assert_eq!(read("\"n2\"").expect("a name"), read("2").expect("a number"));
+    assert!(read("\"c2\"").is_err_and(|error| error.to_string().contains("target c1 #1")));
+}
+
+#[test]
+fn a_fault_on_a_node_that_does_not_exist_gets_a_warning() {
+    for (fault, is_absent) in [
+        (json!({ "crash": { "nodes": 64, "down_ns": 9 } }), true),
+        (json!({ "one_way_partition": { "from": ["n1"], "to": ["n2", "n7"], "for_ns": 9 } }), true),
+        (json!({ "cut": { "shape": "link", "deaf": [["n7"], 0, 0, 0, 0, 0, 0], "for_ns": 9 } }), true),
+        (json!({ "cut": { "shape": "link", "deaf": [["n2"], 0, 0, 0, 0, 0, 0], "for_ns": 9 } }), false),
+        (json!({ "partition": { "side": ["n2"], "for_ns": 9 } }), false),
+    ] {
+        let (_, warnings) = replay_with(&fault);
+        assert_eq!(warnings.contains("plan.faults[0]: there is no n"), is_absent, "{fault}: {warnings}");
+        assert_eq!(warnings.contains("there is no n7"), is_absent, "{fault}: {warnings}");
+    }
 }
 
 #[test]

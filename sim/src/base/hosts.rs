@@ -130,7 +130,7 @@ impl fmt::Debug for HostSet {
     }
 }
 
-/// In JSON, a list of numbers as in [`NodeId`].
+/// In JSON, a list of numbers as in [`NodeId`]. Names are read too.
 impl Serialize for HostSet {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.collect_seq(self.iter())
@@ -139,10 +139,10 @@ impl Serialize for HostSet {
 
 impl<'de> Deserialize<'de> for HostSet {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let numbers = Vec::<u8>::deserialize(deserializer)?;
-        match numbers.iter().find(|number| usize::from(**number) >= MAX_HOSTS) {
-            Some(number) => Err(de::Error::custom(format!("{number} is no node: they count from 0 to 63"))),
-            None => Ok(numbers.into_iter().map(NodeId).collect()),
+        let nodes = Vec::<NodeId>::deserialize(deserializer)?;
+        match nodes.iter().find(|node| node.index() >= MAX_HOSTS) {
+            Some(NodeId(number)) => Err(de::Error::custom(format!("{number} is no node: they count from 0 to 63"))),
+            None => Ok(nodes.into_iter().collect()),
         }
     }
 }

@@ -16,6 +16,7 @@ pub(crate) mod json_path;
 pub(crate) mod logs;
 pub(crate) mod membership;
 pub(crate) mod node;
+pub(crate) mod node_names;
 pub(crate) mod panics;
 pub(crate) mod parallel;
 #[cfg(test)]

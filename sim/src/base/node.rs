@@ -6,14 +6,16 @@ use std::ops::{Index, IndexMut};
 use serde::{Deserialize, Serialize};
 
 use super::hosts::{HostSet, Names};
+use super::node_names;
 
 /// The largest number of nodes in a [`NodeSet`], and in the cluster of a Raft. Other protocols may have
 /// [`MAX_HOSTS`](crate::subject::MAX_HOSTS).
 pub const MAX_NODES: usize = 7;
 
-/// A node of the simulated cluster. The number counts from 0, and is printed from 1: `n1` is `NodeId(0)`.
+/// A node of the simulated cluster. The number counts from 0, and is printed from 1: `n1` is `NodeId(0)`. A tape
+/// may have `0` or `"n1"` for it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct NodeId(pub u8);
+pub struct NodeId(#[serde(deserialize_with = "node_names::node")] pub u8);
 
 impl NodeId {
     #[inline]
@@ -92,9 +94,9 @@ impl<T> IndexMut<NodeId> for PerNode<T> {
     }
 }
 
-/// A set of nodes: bit k stands for `NodeId(k)`.
+/// A set of nodes: bit k stands for `NodeId(k)`. A tape may have the mask `5`, or the names `["n1", "n3"]`.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, Hash)]
-pub struct NodeSet(pub u8);
+pub struct NodeSet(#[serde(deserialize_with = "node_names::set")] pub u8);
 
 impl NodeSet {
     /// All nodes of a cluster of `nodes`, at most 7. Of a larger cluster, the first seven.

@@ -53,6 +53,19 @@ impl<Settings> Plan<Settings> {
         let problem = self.faults.iter().find_map(|timed| timed.problem(self.nodes));
         problem.map_or(Ok(()), |problem| Err(PlanError { field: "faults", problem }))
     }
+
+    /// A line for each fault that names a node beyond the cluster. Released versions play such plans, so this is no
+    /// error.
+    pub(crate) fn absent_nodes(&self) -> Vec<String> {
+        let mut lines = Vec::new();
+        for (index, timed) in self.faults.iter().enumerate() {
+            let named = timed.fault.injection().map_or(HostSet::NONE, |fault| fault.named());
+            if let Some(node) = named.difference(HostSet::all(self.nodes)).first() {
+                lines.push(format!("plan.faults[{index}]: there is no {node}; the last node is n{}", self.nodes));
+            }
+        }
+        lines
+    }
 }
 
 /// The steps, the bursts and the small knobs that a plan lists as its faults.

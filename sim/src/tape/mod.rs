@@ -17,7 +17,7 @@ use serde_json::value::RawValue;
 pub(crate) use self::unknown_keys::{distance, nearest};
 pub(crate) use self::variations::MOST_VARIATIONS;
 pub use self::variations::Variations;
-use crate::base::{Choices, NodeId, WITHOUT, one_line, parse_seed, path_of, without_mark};
+use crate::base::{Choices, MAX_HOSTS, NodeId, WITHOUT, node_names, one_line, parse_seed, path_of, without_mark};
 use crate::checkers::to_switch_off;
 pub use crate::old_paths::in_tape::*;
 use crate::plan::Plan;
@@ -108,13 +108,27 @@ impl<'de> Deserialize<'de> for InOrder {
 
             fn visit_map<A: serde::de::MapAccess<'de>>(self, mut map: A) -> Result<InOrder, A::Error> {
                 let mut decisions = Vec::new();
-                while let Some(decision) = map.next_entry()? {
-                    decisions.push(decision);
+                while let Some(name) = map.next_key::<String>()? {
+                    let is_node = name.split_whitespace().next() == Some("target");
+                    let value = if is_node {
+                        target(&map.next_value()?).map_err(serde::de::Error::custom)?
+                    } else {
+                        map.next_value()?
+                    };
+                    decisions.push((name, value));
                 }
                 Ok(InOrder(decisions))
             }
         }
         deserializer.deserialize_map(Visitor)
+    }
+}
+
+/// The value of the decision `target`: a node by its name, or by its number from 1.
+fn target(value: &serde_json::Value) -> Result<u64, String> {
+    match value.as_str() {
+        Some(name) => node_names::index_of(name, MAX_HOSTS).map(|index| u64::from(index) + 1),
+        None => value.as_u64().ok_or_else(|| format!("{value} is neither the name nor the number of a node")),
     }
 }
 
@@ -344,8 +358,8 @@ fn os_model_of(subject: &SubjectInfo) -> Option<u32> {
     (subject.uses_tcp || subject.has_files || subject.platform.has_kernel).then_some(OS_MODEL)
 }
 
-/// Why the tape `json` may give another run than when it was made: it has other models, or settings that the subject
-/// ignores. Those may be left from an earlier version of the settings, so the tape can be played.
+/// Why the tape `json` may give another run than its author meant: it has other models, settings that the subject
+/// ignores, or faults on nodes that do not exist. Earlier versions may have played such a tape, so it is no error.
 pub(crate) fn warnings(subject: &SubjectInfo, json: &str) -> Vec<String> {
     let Ok(written) = parse::<Written<RawSettings<'_>>>(json) else { return Vec::new() };
     let model = os_model_of(subject).filter(|model| written.os_model != Some(*model)).map(|model| {
@@ -355,7 +369,9 @@ pub(crate) fn warnings(subject: &SubjectInfo, json: &str) -> Vec<String> {
         )
     });
     let unknown = written.plan.settings.0.iter().flat_map(|json| unknown_keys::in_settings(subject, json.get(), None));
-    model.into_iter().chain(unknown.map(|key| format!("tape: {}. It is ignored", key.describe()))).collect()
+    let unknown = unknown.map(|key| format!("tape: {}. It is ignored", key.describe()));
+    let absent = written.plan.absent_nodes().into_iter().map(|line| format!("tape: {line}"));
+    model.into_iter().chain(unknown).chain(absent).collect()
 }
 
 /// The sum of the highest request numbers of all clients.
