@@ -47,3 +47,8 @@ fn the_runtime_passes_the_tests_of_openraft() {
     assert_eq!(report.failures, []);
     assert!(report.totals.features.of(0) >= 30, "each run has three nodes or more");
 }
+
+#[test]
+fn a_generated_test_names_the_server_by_its_public_path() {
+    assert_eq!(sim::__private::name_in_tests::<sim_openraft::Server<u8>>(), "sim_openraft::Server<u8>");
+}

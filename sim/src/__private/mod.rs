@@ -11,3 +11,9 @@ use crate::subject::Subject;
 pub fn draw_within<S: Subject>(inner: &Scenario<S>, choice: &mut Choice) -> Plan<S::Settings> {
     inner.erased().draw_within(choice).typed()
 }
+
+/// The name that the `test.rs` of a failing run gives the type `S`.
+#[must_use]
+pub fn name_in_tests<S>() -> String {
+    crate::shrink::test_source::public_path(std::any::type_name::<S>())
+}

@@ -7,7 +7,8 @@ use std::path::Path;
 use serde::Serialize;
 
 use super::Shrunk;
-use crate::base::{Failure, NodeId, WIDTH, one_line, wrapped};
+use super::test_source::test_source;
+use crate::base::{Failure, NodeId, WIDTH, wrapped};
 use crate::plan::Plan;
 use crate::plan::parts::Part;
 use crate::report::adapter_hints::hints_at;
@@ -335,90 +336,4 @@ fn json_lines(all: impl IntoIterator<Item = impl Serialize>) -> String {
         text += &(serde_json::to_string(&item).unwrap_or_default() + "\n");
     }
     text
-}
-
-/// Paths that `type_name` gives, and those that other crates can write in their place.
-const PUBLIC_PATHS: [(&str, &str); 5] = [
-    ("sim::raft::node::", "sim::raft::"),
-    ("sim::subject::synchronous::", "sim::"),
-    ("sim::subject::replayed::", "sim::"),
-    ("alloc::", "std::"),
-    ("scenarios_light::", "scenarios::"),
-];
-
-/// Keywords, which name a module only after `r#`.
-const KEYWORDS: &str = "abstract as async await become box break const continue do dyn else enum extern false final fn \
-    for gen if impl in let loop macro match mod move mut override priv pub ref return static struct trait true try type \
-    typeof unsafe unsized use virtual where while yield";
-
-/// The name of a type as another crate can write it.
-fn public_path(type_name: &str) -> String {
-    let mut public = String::new();
-    for path in type_name.split_inclusive(['<', '>', ',', ' ', '(', ')', '[', '&']) {
-        let renamed = PUBLIC_PATHS.iter().find_map(|(from, to)| Some(format!("{to}{}", path.strip_prefix(from)?)));
-        for part in renamed.as_deref().unwrap_or(path).split_inclusive("::") {
-            if part.strip_suffix("::").is_some_and(|module| KEYWORDS.split(' ').any(|keyword| keyword == module)) {
-                public += "r#";
-            }
-            public += part;
-        }
-    }
-    public
-}
-
-/// The name of the test for a run of `scenario`: an identifier in snake case, whatever the scenario is called.
-fn test_name(scenario: &str, seed: u64) -> String {
-    let mut name = String::new();
-    for word in scenario.split(|c: char| !c.is_ascii_alphanumeric()).filter(|word| !word.is_empty()) {
-        name += &(word.to_ascii_lowercase() + "_");
-    }
-    let start = if name.starts_with(|c: char| c.is_ascii_lowercase()) { "" } else { "run_" };
-    format!("{start}{name}{seed:x}_stays_fixed")
-}
-
-/// The source of a test that fails as long as the bug exists. `seed` is that of the original run.
-fn test_source(tape: &AnyTape, seed: u64) -> String {
-    let subject = public_path((tape.subject().type_name)());
-    let (name, failed) = (test_name(tape.scenario_name(), seed), one_line(&tape.expects));
-    if tape.plan.settings.layout().is_some() {
-        return format!(
-            "/// It failed with {failed}\n// The tape must be beside this file. `my_test()` stands for your `sim::Test`, before its `check`.\n\
-             #[test]\nfn {name}() {{\n    my_test().check_tape(include_str!(\"tape.json\"));\n}}\n"
-        );
-    }
-    // A crate cannot name itself, so a test inside it needs another path.
-    let paths = subject.split(['<', '>', ',', ' ', '(', ')']);
-    let package = paths.filter_map(|path| Some(path.split_once("::")?.0)).find(|name| *name != "sim").unwrap_or("sim");
-    format!(
-        "/// It failed with {failed}\n// The tape must be beside this file.\n//\n\
-         // If a module in the path of the type is private, name the type as other crates do.\n\
-         // A test in `{package}` itself has `crate::` for `{package}::`. If the crate has no lib.rs, no other test can\n\
-         // use it: put both files into `src`, and add `#[cfg(test)] mod test;` to main.rs.\n\
-         #[test]\nfn {name}() {{\n    \
-         sim::check_tape::<{subject}>(include_str!(\"tape.json\"));\n}}\n"
-    )
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_pasted_test_names_types_by_paths_that_other_crates_can_use() {
-        assert_eq!(public_path("sim::subject::synchronous::Synchronous<my::Raft>"), "sim::Synchronous<my::Raft>");
-        assert_eq!(public_path("sim::subject::replayed::Replayed<my::Raft>"), "sim::Replayed<my::Raft>");
-        assert_eq!(public_path("my::node::Raft"), "my::node::Raft");
-        assert_eq!(public_path("my::type::Raft<alloc::string::String>"), "my::r#type::Raft<std::string::String>");
-        assert_eq!(public_path("my_alloc::r#gen::Raft<dyn my::Log>"), "my_alloc::r#gen::Raft<dyn my::Log>");
-        assert_eq!(public_path("scenarios_light::subjects::Raft"), "scenarios::subjects::Raft");
-    }
-
-    #[test]
-    fn the_name_of_a_pasted_test_is_an_identifier_in_snake_case() {
-        for (scenario, start) in
-            [("2pc", "run_2pc_"), ("", "run_"), ("選挙", "run_"), ("fn", "fn_"), ("A \"b\" -- c_", "a_b_c_")]
-        {
-            assert_eq!(test_name(scenario, 42), format!("{start}2a_stays_fixed"));
-        }
-    }
 }

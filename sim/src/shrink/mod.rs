@@ -19,6 +19,7 @@ mod rounds;
 mod starts;
 mod steps;
 mod streams;
+pub(crate) mod test_source;
 mod times;
 mod tries;
 

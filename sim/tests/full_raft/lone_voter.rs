@@ -11,7 +11,7 @@ const TIMEOUT: Duration = Duration::from_millis(100);
 
 /// Each write replaces all of it.
 #[derive(Clone, Default, Debug)]
-struct State {
+pub(crate) struct State {
     term: u64,
     snapshot: (u64, u64),
     values: [Option<u64>; 3],
@@ -46,7 +46,7 @@ impl Disk for State {
     }
 }
 
-struct Lone {
+pub(crate) struct Lone {
     state: State,
     /// `None` once it leads.
     campaigns_at: Option<Duration>,

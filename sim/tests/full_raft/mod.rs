@@ -2,7 +2,7 @@
 
 mod adapter;
 mod bug;
-mod lone_voter;
+pub(crate) mod lone_voter;
 mod raft;
 mod reports;
 

@@ -20,7 +20,7 @@ mod pages;
 #[expect(unused_qualifications, reason = "what is pasted names everything by its whole path")]
 mod pasted;
 mod positions;
-mod program;
+pub(crate) mod program;
 mod repeats;
 mod samples;
 mod shelves;

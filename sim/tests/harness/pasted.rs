@@ -98,3 +98,18 @@ fn a_pasted_test_fails_as_its_run_did_as_long_as_the_bug_is_there() {
     let text = panic.downcast_ref::<String>().expect("a message");
     assert!(text.contains("election_safety (safety): two leaders in term") && text.contains("LEADER"), "{text}");
 }
+
+/// This compiles only if another crate can name the types in this way.
+#[test]
+fn a_pasted_test_names_the_types_of_the_simulator_by_their_public_paths() {
+    macro_rules! assert_named {
+        ($($type:ty),*) => { $(assert_eq!(sim::__private::name_in_tests::<$type>(), stringify!($type));)* };
+    }
+    assert_named!(
+        sim::Synchronous<main::harness::pasted::Usurper>,
+        sim::Replayed<main::harness::pasted::Usurper>,
+        sim::raft::Node<main::full_raft::lone_voter::Lone>,
+        sim::program::Process<main::harness::program::Sample>,
+        std::collections::BTreeSet<u8>
+    );
+}

@@ -232,3 +232,8 @@ fn no_alarm_in_a_long_run() {
     let scenario = scenario::<App>(nemesis()).with_long_runs(2);
     assert_eq!(sim::run::run_seed(&scenario, 1).unwrap().failure, None);
 }
+
+#[test]
+fn a_generated_test_names_the_node_by_its_public_path() {
+    assert_eq!(sim::__private::name_in_tests::<sim_raft_core::Node<App>>(), "sim_raft_core::Node<adapter::app::App>");
+}
