@@ -10,6 +10,7 @@ mod compatibility;
 mod known_failures;
 mod long_campaigns;
 mod narrowing;
+mod outputs;
 mod readme;
 mod regress;
 mod results;

@@ -10,16 +10,13 @@ use crate::shell::{folder, shell, words};
 const FAILING: &str = "fuzz --subject kvstore-go --count 20 --shrink-time 200ms";
 
 #[test]
-fn a_folder_that_cannot_be_written_is_a_warning_and_the_exit_code_stays_that_of_the_failure() {
+fn a_usual_folder_that_cannot_be_written_is_a_warning_and_the_exit_code_stays_that_of_the_failure() {
     let here = folder("unwritable");
     fs::write(here.join("target"), "not a folder").expect("a file");
-    // The first campaign writes to its usual folder, which is in `target`.
-    for options in ["", " --out target/results"] {
-        let output = shell(&here, &format!("raft-sim {FAILING}{options}"));
-        let (out, err) = (words(&output.stdout), words(&output.stderr));
-        assert_eq!(output.status.code(), Some(1), "{out}{err}");
-        assert!(out.contains("runs FAILED") && err.contains("warning: ") && err.contains("target"), "{out}{err}");
-    }
+    let output = shell(&here, &format!("raft-sim {FAILING}"));
+    let (out, err) = (words(&output.stdout), words(&output.stderr));
+    assert_eq!(output.status.code(), Some(1), "{out}{err}");
+    assert!(out.contains("runs FAILED") && err.contains("warning: ") && err.contains("target"), "{out}{err}");
 }
 
 #[test]

@@ -166,3 +166,30 @@ fn a_run_that_outlasts_the_time_is_unfinished_unless_its_history_is_wrong() {
     let text = fuzz(&project, "--seeds 1..2 --time 0s --json", 1);
     assert_has(&text, "\"repeated_runs\": 0,…\"unfinished\": []…linearizability");
 }
+
+#[test]
+fn two_cluster_files_share_a_folder_even_if_they_fail_in_the_same_way() {
+    let Some(project) = project() else { return };
+    let workload = "workload = { protocol = 'redis', port = 6379 }";
+    let text = format!("nodes = 1\ncommand = 'false'\ntimeout = '100ms'\n{workload}\n{LIGHT}");
+    let fuzz = |name: &str, options: &str, code| {
+        fs::write(project.folder.join(name), &text).expect("the folder is writable");
+        project.run(&format!("./raft-sim fuzz --cluster {name} --seeds 0..1 --no-shrink --out out {options}"), code)
+    };
+    let read = |name: &str| fs::read_to_string(project.folder.join("out").join(name)).expect(name);
+    fuzz("a.toml", "", 4);
+    // As in the campaigns of early versions, only the commands name the cluster file.
+    let campaign = read("campaign.json");
+    let (head, rest) = campaign.split_once("\"files\":").expect("it names its cluster file");
+    let early = head.to_owned() + rest.split_once("],").expect("a list").1;
+    fs::write(project.folder.join("out/campaign.json"), early).expect("the folder is writable");
+    assert_has(&fuzz("b.toml", "", 4), "keeping out/campaign.json, which belongs to another campaign");
+    assert!(!fuzz("a.toml", "", 4).contains("keeping"));
+    assert_has(&fuzz("b.toml", "--against out", 4), "ongoing");
+    for (file, folder, suffix) in [("a.toml", "0x0", ""), ("b.toml", "0x0-2", "-cluster-cluster")] {
+        assert_has(&read(&format!("cluster-cluster-{folder}/original.json")), file);
+        assert_has(&read(&format!("campaign{suffix}.json")), file);
+        assert_has(&read(&format!("index{suffix}.html")), file);
+    }
+    assert_eq!(fs::read_dir(project.folder.join("out")).expect("a folder").count(), 6);
+}

@@ -49,6 +49,8 @@ fn the_log_of_calls_has_times_arguments_and_results() {
         [ms, ms - 1].iter().any(|ms| report.contains(&format!("after event {}, at {ms} ms", crash[1]))),
         "{report}"
     );
+    assert!(!project.replay("--syscalls calls", 4).contains("keeping"));
+    assert_has(&project.replay("--syscalls cluster.toml", 4), "keeping cluster.toml…writing to cluster-2.toml");
     assert_has(&project.replay("--syscalls /dev/full", 4), "warning: --syscalls: No space left");
     assert_has(&project.run("./raft-sim replay 1 --syscalls calls", 2), "--syscalls is for real servers");
 }

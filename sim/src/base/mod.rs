@@ -17,6 +17,7 @@ pub(crate) mod logs;
 pub(crate) mod membership;
 pub(crate) mod node;
 pub(crate) mod node_names;
+pub(crate) mod outputs;
 pub(crate) mod panics;
 pub(crate) mod parallel;
 #[cfg(test)]

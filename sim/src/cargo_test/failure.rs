@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::io::{self, Write};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use crate::base::{Environment, Failure, FailureKind, wrapped};
@@ -10,6 +10,7 @@ use crate::cargo_test;
 use crate::report::nearby::{Search, counts_in_words};
 use crate::run::AnyScenario;
 use crate::schedule::Engine;
+use crate::shrink::claim::Claim;
 use crate::shrink::folder::{
     ORIGINAL_TAPE, Original, PAGE, original_page, record_variations, summary_of, timeline_of, warnings_of, write_run,
 };
@@ -52,6 +53,18 @@ pub(super) fn replay_command(seed: u64) -> String {
     cargo_test::command("RAFT_SIM_SEED", &format!("{seed:#x}"), cargo_test::name().as_deref())
 }
 
+/// The folder for the files of a failing seed, and a line with a warning if it is not the usual one.
+pub(super) fn folder_of(
+    scenario: &AnyScenario,
+    seed: u64,
+    failure: &Failure,
+    environment: &Environment,
+) -> (PathBuf, String) {
+    let usual = cargo_test::run_folder(environment, scenario.subject().name, &scenario.folder_label(), seed);
+    let place = Claim::of_failure(scenario, failure).folder(&usual);
+    (place.path, cargo_test::warning_line(place.warning))
+}
+
 /// Writes the run of `seed` into `folder` as a tape. Returns a line that says where it is.
 pub(super) fn save_original(scenario: &AnyScenario, seed: u64, failure: &Failure, folder: &Path) -> String {
     let (file, json) = (folder.join(ORIGINAL_TAPE), scenario.failing_tape(seed, &failure.signature).to_json());
@@ -82,7 +95,7 @@ pub(super) fn headline(scenario: &AnyScenario, seed: u64, failure: &Failure) -> 
 /// The text of a failing test: the failure, the shortest run that fails in the same way, and what to do next.
 pub(super) fn failure_text(scenario: &AnyScenario, seed: u64, failure: &Failure, environment: &Environment) -> String {
     let (mut text, replay) = (headline(scenario, seed, failure), replay_command(seed));
-    let folder = cargo_test::run_folder(environment, scenario.subject().name, &scenario.folder_label(), seed);
+    let (folder, warning) = folder_of(scenario, seed, failure, environment);
     let mut more = format!("\n{}", save_original(scenario, seed, failure, &folder));
     if let Some((shrunk, is_out_of_time)) = shrunk(scenario, seed, failure, &format!("replay: {replay}{more}")) {
         let whole = scenario.record(seed).ok();
@@ -118,5 +131,5 @@ pub(super) fn failure_text(scenario: &AnyScenario, seed: u64, failure: &Failure,
     } else if let Ok((world, _)) = scenario.record(seed) {
         text += &timeline_of(&world, failure);
     }
-    text + &format!("\nreplay: {replay}{more}")
+    text + &format!("\n{warning}replay: {replay}{more}")
 }

@@ -69,6 +69,11 @@ pub(crate) fn run_folder(environment: &Environment, subject: &str, scenario: &st
     artifacts(environment).join(run_name(subject, scenario, seed) + &file_name(&test))
 }
 
+/// A line for the text of a failing test, or nothing.
+pub(crate) fn warning_line(warning: Option<String>) -> String {
+    warning.map_or_else(String::new, |warning| format!("warning: {warning}\n"))
+}
+
 /// The target folder of cargo. The program of the test is in it.
 fn target() -> PathBuf {
     let program = env::current_exe().unwrap_or_default();

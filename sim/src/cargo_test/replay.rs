@@ -5,7 +5,7 @@
 
 use std::fs;
 
-use super::failure::{headline, replay_command, save_original};
+use super::failure::{folder_of, headline, replay_command, save_original};
 use crate::base::Environment;
 use crate::base::environment::SHRINK;
 use crate::cargo_test;
@@ -31,7 +31,8 @@ pub(super) fn run(scenario: &AnyScenario, seed: u64, environment: &Environment) 
     let (replay, timeline) = (replay_command(seed), timeline_of(&world, failure));
     let mut text =
         headline(scenario, seed, failure) + &format!("{timeline}\nreplay: {replay}\nshrink: {SHRINK}=1 {replay}\n");
-    let folder = cargo_test::run_folder(environment, scenario.subject().name, &scenario.folder_label(), seed);
+    let (folder, warning) = folder_of(scenario, seed, failure, environment);
+    text += &warning;
     text += &save_original(scenario, seed, failure, &folder);
     let file = folder.join(ORIGINAL_PAGE);
     if original_page((world, report), &scenario.label(), &replay).is_some_and(|page| fs::write(&file, page).is_ok()) {

@@ -78,7 +78,7 @@ fn failure_text(tape: &AnyTape, failure: &Failure) -> String {
 }
 
 /// Unlike `eprintln`, this is shown for a test that passes.
-fn warn(warning: &str) {
+pub(super) fn warn(warning: &str) {
     let test = cargo_test::name().map_or_else(String::new, |name| name + ": ");
     let _ = writeln!(io::stderr(), "\n{}", wrapped(&format!("Warning: {test}{warning}."), 0));
 }

@@ -12,7 +12,8 @@ pub(super) fn at<E: Display>(path: &Path) -> impl Fn(E) -> String {
 
 /// Replaces the file at `path`. A reader finds the old content or the new one. Creates the folder if necessary.
 pub(super) fn replace(path: &Path, content: &str) -> Result<(), String> {
-    let temporary = path.with_extension("tmp");
+    // The user may have a file such as `tape.tmp`.
+    let temporary = path.with_file_name(format!(".{}.raft-sim.tmp", path.file_name().unwrap_or_default().display()));
     let write = || {
         path.parent().map_or(Ok(()), fs::create_dir_all)?;
         let mut file = File::create(&temporary)?;
@@ -20,5 +21,8 @@ pub(super) fn replace(path: &Path, content: &str) -> Result<(), String> {
         file.sync_all()?;
         fs::rename(&temporary, path)
     };
-    write().map_err(|error| format!("cannot write {}: {error}", path.display()))
+    write().map_err(|error| {
+        let _ = fs::remove_file(&temporary);
+        format!("cannot write {}: {error}", path.display())
+    })
 }

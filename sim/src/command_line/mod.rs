@@ -40,6 +40,7 @@ mod progress;
 mod protocol;
 mod regress;
 mod replay;
+mod replay_files;
 mod session;
 mod shrink;
 #[cfg(feature = "os")]

@@ -13,15 +13,17 @@ use super::exit;
 use super::numbers::{counted, grouped};
 use super::output::{hex, muted, print, print_json, tell, warn, width};
 use super::protocol::{Found, Outcome};
+use super::replay_files::ReplayFiles;
 use super::session::Session;
 use super::tape_file::TapeFile;
+use crate::base::outputs::{has_entries, new_folder};
 use crate::base::{Failure, text_file, wrapped_within};
 use crate::report::nearby::{Doubts, Search};
 use crate::report::page::{Title, data_of, run_page};
 use crate::report::story::Story;
 use crate::run::{AnyWorld, RunReport};
 use crate::schedule::PlanError;
-use crate::shrink::folder::{export_disks, timeline_of, title_of};
+use crate::shrink::folder::{export_disks, is_title_of, timeline_of, title_of};
 use crate::subject::SubjectInfo;
 use crate::trace::{Divergence, Length, MOST_ON_A_PAGE, Named, Record, Slice, mermaid, perfetto, shiviz, with_legend};
 use crate::world::length::MOST_RECORDED;
@@ -32,7 +34,9 @@ const SLOW_TO_RECORD: u64 = 250_000;
 pub(super) fn of_seed(session: &Session, args: &ReplayArgs, found: Found, seed: u64) -> Outcome {
     let scenario = found.scenario.under(args.engine.engine()?);
     let note = if found.note.is_empty() { String::new() } else { found.note + "\n" };
+    let is_own = |title: &str| is_title_of(title, &scenario.plan(seed).settings, &scenario.label(), seed);
     let run = Run {
+        files: &ReplayFiles::choose(args, None, &is_own)?,
         scenario: &scenario.label(),
         about: &note,
         argument: format!("{seed:#x}{}", session.options(&args.target, &args.engine)),
@@ -55,8 +59,11 @@ pub(super) fn of_tape(session: &Session, subject: &SubjectInfo, args: &ReplayArg
     let tape = file.tape(subject, &session.files)?.without(&args.target.off(subject)?);
     let path = file.path.to_string_lossy();
     let argument = path_argument(&path) + &session.option_of(subject);
+    let is_own = |title: &str| is_title_of(title, &tape.plan.settings, &tape.scenario, tape.seed);
+    let files = &ReplayFiles::choose(args, Some(file.path), &is_own)?;
     if args.until.is_some() || args.disks.is_some() {
-        let run = Run { scenario: &tape.scenario, about: "", argument, doubts: &Doubts::default(), is_seed: false };
+        let run =
+            Run { files, scenario: &tape.scenario, about: "", argument, doubts: &Doubts::default(), is_seed: false };
         return show_part(session, args, &run, tape.seed, tape.world());
     }
     let in_tape = |problem| format!("{path}: {problem}");
@@ -88,7 +95,7 @@ pub(super) fn of_tape(session: &Session, subject: &SubjectInfo, args: &ReplayArg
         let decisions = counted(tape.decisions.values.len() as u64, "decision");
         let _ = writeln!(expects, "the tape has {decisions}, such as delays, which override the settings below");
     }
-    let run = Run { scenario: &tape.scenario, about: &expects, argument, doubts: &doubts, is_seed: false };
+    let run = Run { files, scenario: &tape.scenario, about: &expects, argument, doubts: &doubts, is_seed: false };
     let outcome = show(session, args, &run, &report, world, || muted(subject, || tape.record()));
     if report.failure.is_none() && tape.expects_failure() && outcome.is_ok() {
         tell(&format!("A clean run does not show a fix. To check one: {} regress {}", session.command, run.argument));
@@ -113,8 +120,9 @@ fn needs_record(args: &ReplayArgs) -> bool {
     !args.json || args.html.is_some() || args.history.is_some()
 }
 
-/// What the text says of a run beside its report.
+/// What the text says of a run beside its report, and where its files go.
 struct Run<'a> {
+    files: &'a ReplayFiles,
     scenario: &'a str,
     /// Where the cluster or the run comes from: a line, or nothing.
     about: &'a str,
@@ -140,10 +148,7 @@ fn show_part(
         Some(_) if world.schedule().settings.deployment.is_none() => {
             return Err("--disks: only real servers have files; see --cluster".to_owned());
         }
-        Some(folder) if fs::read_dir(folder).is_ok_and(|mut entries| entries.next().is_some()) => {
-            return Err(at_disks(folder, &"it is not empty; name a new folder"));
-        }
-        Some(folder) => fs::create_dir_all(folder).map_err(|error| at_disks(folder, &error))?,
+        Some(folder) => new_folder("--disks", folder)?,
         None => {}
     }
     let until_ns = args.until.map_or(u128::MAX, |time| time.as_nanos());
@@ -207,12 +212,12 @@ fn show(
     if !args.json {
         problems.extend(print(text(session, args, run, &world, report)?.trim_end()).err());
     }
-    if let Some(file) = &args.history {
+    if let Some(file) = &run.files.history {
         problems.extend(
             write_history(&world, file).map_err(|error| format!("--history: {}: {error}", file.display())).err(),
         );
     }
-    if let Some(file) = &args.html {
+    if let Some(file) = &run.files.html {
         let page = page(session, run, &world, report, beside, record)?;
         problems.extend(fs::write(file, page).map_err(|error| format!("--html: {}: {error}", file.display())).err());
     }
@@ -334,9 +339,7 @@ fn verdict(
             .unwrap_or_default();
         return format!("{text}\n{}\n\n{timeline}", nearby.describe());
     }
-    if let Some(folder) =
-        args.disks.as_ref().filter(|folder| folder.read_dir().is_ok_and(|mut all| all.next().is_some()))
-    {
+    if let Some(folder) = args.disks.as_ref().filter(|folder| has_entries(folder)) {
         let _ = writeln!(text, "The files of the servers are in {}.", folder.display());
     }
     let Some(failure) = &report.failure else {

@@ -1,5 +1,6 @@
 //! `shrink`: makes a failing run as short as possible, and writes its folder.
 
+use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
@@ -12,10 +13,12 @@ use super::output::{print, print_json, tell, warn, width};
 use super::protocol::{Found, Outcome};
 use super::session::{Session, processors};
 use super::tape_file::TapeFile;
-use crate::base::{Failure, wrapped_within};
+use crate::base::outputs::check_folder;
+use crate::base::{Failure, run_name, wrapped_within};
 use crate::report::nearby::{Search, counts_in_words, is_enough};
 use crate::report::story::Story;
 use crate::run::AnyScenario;
+use crate::shrink::claim::Claim;
 use crate::shrink::folder::{Original, TAPE, page_of_seed, record_variations, summary_of, write_run};
 use crate::shrink::{Shrinking, Shrunk, Sizes, shrink_any_seed, shrink_tape_to};
 use crate::subject::{AnySettings, SubjectInfo};
@@ -43,13 +46,17 @@ struct Document<'a> {
 }
 
 pub(super) fn of_seed(session: &Session, args: &ShrinkArgs, found: Found, seed: u64) -> Outcome {
+    check_out(args)?;
     let scenario = found.scenario.under(args.engine.engine()?);
     let replay = session.replay(seed, &session.options(&args.target, &args.engine));
     let page = || page_of_seed(&scenario, seed, &replay);
-    let of_seed = OfSeed { seed, scenario: scenario.folder_label(), page: &page };
-    shrink_and_show(session, args, &replay, Some(&of_seed), |how| {
-        shrink_any_seed(&scenario, seed, how).map_err(|error| error.to_string())
-    })
+    shrink_and_show(
+        session,
+        args,
+        &replay,
+        &Start::Seed { seed, scenario: scenario.folder_label(), page: &page },
+        |how| shrink_any_seed(&scenario, seed, how).map_err(|error| error.to_string()),
+    )
 }
 
 /// `scenarios` are all scenarios of the protocol.
@@ -61,6 +68,7 @@ pub(super) fn of_tape(
     scenarios: &[AnyScenario],
 ) -> Outcome {
     let tape = file.tape(subject, &session.files)?.without(&args.target.off(subject)?);
+    check_out(args)?;
     // This refuses a tape of which nothing happens.
     let in_tape = |problem| format!("{}: {problem}", file.path.display());
     if tape.decisions.values.is_empty() {
@@ -71,18 +79,54 @@ pub(super) fn of_tape(
     let scenario = scenarios.iter().find(|scenario| scenario.name == tape.scenario_name());
     let sizes = scenario.map_or(Sizes::default(), Sizes::of);
     let replay = session.replay_tape(&args.seed_or_tape) + &session.option_of(subject);
-    shrink_and_show(session, args, &replay, None, |how| {
+    shrink_and_show(session, args, &replay, &Start::Tape { seed: tape.seed, file: file.path }, |how| {
         shrink_tape_to(tape, sizes, how).map_err(|error| error.to_string())
     })
 }
 
-/// What is known of the original run if the user has named a seed. The shrunk run may have another one.
-struct OfSeed<'a> {
-    seed: u64,
-    /// The scenario as in the name of the folder.
-    scenario: String,
-    /// Makes a page of the run.
-    page: &'a dyn Fn() -> Option<String>,
+fn check_out(args: &ShrinkArgs) -> Result<(), String> {
+    args.out.as_ref().map_or(Ok(()), |folder| check_folder("--out", folder))
+}
+
+/// What is known of the original run. The shrunk run may have another seed.
+enum Start<'a> {
+    Seed {
+        seed: u64,
+        /// The scenario as in the name of the folder.
+        scenario: String,
+        /// Makes a page of the run.
+        page: &'a dyn Fn() -> Option<String>,
+    },
+    Tape {
+        seed: u64,
+        file: &'a Path,
+    },
+}
+
+/// The folder for the `shrunk` run, whose report has `seed` and `replay`.
+fn folder_for(
+    session: &Session,
+    args: &ShrinkArgs,
+    start: &Start<'_>,
+    shrunk: &Shrunk<AnySettings>,
+    (seed, replay): (u64, &str),
+) -> PathBuf {
+    let (tape, subject) = (&shrunk.tape, shrunk.tape.subject().name);
+    let (first_seed, scenario, input) = match start {
+        Start::Seed { seed, scenario, .. } => (*seed, scenario.clone(), None),
+        Start::Tape { seed, file } => (*seed, tape.plan.settings.folder_label(&tape.scenario), Some(*file)),
+    };
+    let claim = Claim { failure: Some(&shrunk.failure), in_use: input.as_slice(), ..Claim::of_tape(tape) };
+    if let Some(out) = &args.out {
+        let claim = Claim { run: Some(([first_seed, seed], replay)), ..claim };
+        return claim.named_folder(out, &run_name(subject, &scenario, first_seed)).announce();
+    }
+    let mut usual = session.environment.run_folder(subject, &scenario, seed);
+    // The report there has the seed of the original run, which a tape does not know.
+    if input.is_some() && usual.join("report.txt").exists() {
+        usual.as_mut_os_string().push("-again");
+    }
+    claim.folder(&usual).announce()
 }
 
 /// Calls `shrink`, writes the folder, and prints the shrunk run. `replay` is the command that shows the original run.
@@ -90,7 +134,7 @@ fn shrink_and_show(
     session: &Session,
     args: &ShrinkArgs,
     replay: &str,
-    of_seed: Option<&OfSeed<'_>>,
+    start: &Start<'_>,
     shrink: impl FnOnce(&Shrinking<'_>) -> Result<Option<Shrunk<AnySettings>>, String>,
 ) -> Outcome {
     let (started, time) = (Instant::now(), args.shrink_time.unwrap_or(DEFAULT_TIME));
@@ -107,20 +151,11 @@ fn shrink_and_show(
         warn("the time ran out during further attempts: a longer --shrink-time may find a shorter run");
     }
     let tape = &shrunk.tape;
-    let (seed, page) = of_seed.map_or((tape.seed, None), |of_seed| (of_seed.seed, (of_seed.page)()));
-    let of_tape = tape.plan.settings.folder_label(&tape.scenario);
-    let scenario = of_seed.map_or(&of_tape, |of_seed| &of_seed.scenario);
-    let usual = session.environment.run_folder(shrunk.tape.subject().name, scenario, seed);
-    let folder = match &args.out {
-        Some(folder) => folder.clone(),
-        // The report there has the seed of the original run, which a tape does not know.
-        None if of_seed.is_none() && usual.join("report.txt").exists() => {
-            let mut name = usual.into_os_string();
-            name.push("-again");
-            name.into()
-        }
-        None => usual,
+    let (seed, page) = match start {
+        Start::Seed { seed, page, .. } => (*seed, page()),
+        Start::Tape { .. } => (tape.seed, None),
     };
+    let folder = folder_for(session, args, start, &shrunk, (seed, replay));
     let file = folder.join(TAPE).to_string_lossy().into_owned();
     let replay_tape = session.replay_tape(&file);
     // The shrunk run is shown even if it cannot be saved.

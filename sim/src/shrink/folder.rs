@@ -7,6 +7,7 @@ use std::path::Path;
 use serde::Serialize;
 
 use super::Shrunk;
+use super::claim::checksum;
 use super::test_source::test_source;
 use crate::base::{Failure, NodeId, WIDTH, wrapped};
 use crate::plan::Plan;
@@ -25,7 +26,7 @@ use crate::trace::{Length, Named, Slice, with_legend};
 /// The files in the folder of a failing run, each with a description.
 pub const FILES: &[(&str, &str)] = &[
     ("report.txt", "what went wrong, and how to have it again"),
-    ("report.json", "the same, for programs"),
+    (REPORT, "the same, for programs"),
     (TAPE, "the shrunk run as a tape, which people can edit"),
     ("timeline.txt", "every event of the shrunk run, in words"),
     ("trace.jsonl", "every event of the shrunk run, one a line"),
@@ -33,10 +34,14 @@ pub const FILES: &[(&str, &str)] = &[
         "history.jsonl",
         "what its clients asked for on which key, when it came to a node, when it was answered and how, one a line",
     ),
-    ("test.rs", "a test that plays the tape, ready to be pasted"),
+    (TEST, "a test that plays the tape, ready to be pasted"),
     (PAGE, "the shrunk run as an HTML report, which every browser opens"),
 ];
 
+/// The report for programs. It says which failure a folder belongs to.
+pub(super) const REPORT: &str = "report.json";
+/// The file with the test that plays the tape.
+pub(super) const TEST: &str = "test.rs";
 /// The file with the shrunk run as a tape.
 pub(crate) const TAPE: &str = "tape.json";
 /// The file with the tape of the run before it was shrunk.
@@ -46,16 +51,16 @@ pub(crate) const PAGE: &str = "run.html";
 /// The file with the run before it was shrunk, as a page. It is written where the scenario of the run is known.
 pub(crate) const ORIGINAL_PAGE: &str = "original.html";
 /// The file with all events of the shrunk run, as a page. It is written if [`PAGE`] has only an excerpt.
-const WHOLE_PAGE: &str = "whole.html";
+pub(super) const WHOLE_PAGE: &str = "whole.html";
 /// The folder with the files of real servers.
 pub(crate) const DISKS: &str = "disks";
 /// A page with more events would be slow.
 const MOST_EVENTS_ON_A_PAGE: usize = 200_000;
 
-/// All files that the folder of a failing run may have.
-#[cfg(feature = "command-line")]
+/// All files that the folder of a failing run may have. The report comes first.
 pub(crate) fn file_names() -> impl Iterator<Item = &'static str> {
-    FILES.iter().map(|(name, _)| *name).chain([ORIGINAL_TAPE, ORIGINAL_PAGE, WHOLE_PAGE])
+    let others = FILES.iter().map(|(name, _)| *name).filter(|name| *name != REPORT);
+    [REPORT].into_iter().chain(others).chain([ORIGINAL_TAPE, ORIGINAL_PAGE, WHOLE_PAGE])
 }
 
 /// The contents of `report.json`.
@@ -73,10 +78,13 @@ struct Report<'a> {
     trace_hash: String,
     replay: &'a str,
     version: &'a str,
+    /// The [`checksum`] of each other file, by which a later run sees whether somebody has edited it.
+    files: serde_json::Map<String, serde_json::Value>,
 }
 
 /// Writes everything that is known about a failing run into `folder`, and creates that folder if necessary. `replay` is
-/// the command that repeats the original run, before it was shrunk. It is printed in the report.
+/// the command that repeats the original run, before it was shrunk. It is printed in the report. Unlike commands and
+/// tests, this function replaces whatever has the name of one of its [files](FILES).
 ///
 /// The tape gets the counts of its [`Variations`], except for real servers, where counting can take minutes.
 ///
@@ -133,6 +141,14 @@ pub(crate) fn title_of(world: &AnyWorld, scenario: &str, seed: u64) -> String {
     format!("{}, seed {seed:#x}", world.schedule().settings.title(scenario))
 }
 
+/// True if `title` is that of the page of this run, also in early versions, which did not name the cluster file.
+#[cfg(feature = "command-line")]
+pub(crate) fn is_title_of(title: &str, settings: &AnySettings, scenario: &str, seed: u64) -> bool {
+    title.strip_suffix(&format!(", seed {seed:#x}")).is_some_and(|start| {
+        start == settings.title(scenario) || start == format!("{} in the scenario {scenario}", settings.subject.name)
+    })
+}
+
 /// Like [`write_folder`]. `replay_tape` is the command that repeats the shrunk run from its tape. `None` if the user has no
 /// such command, but only the test.
 pub(crate) fn write_run(
@@ -154,7 +170,6 @@ pub(crate) fn write_run(
     let (page, whole_page) = pages_of(&world, &shrunk.failure, title);
     let contents = [
         report_text(shrunk, &world, original, replay_tape),
-        report_json(shrunk, &report, original),
         shrunk.tape.to_json(),
         timeline_in(&world, &shrunk.failure, if is_long { Length::Short } else { Length::Full }),
         json_lines(world.records()[world.records().len().saturating_sub(MOST_RECORDS)..].iter().map(Named::record)),
@@ -162,9 +177,12 @@ pub(crate) fn write_run(
         test_source(&shrunk.tape, original.seed),
         page,
     ];
+    let mut files: Vec<(&str, String)> = file_names().skip(1).zip(contents).collect();
+    // The report comes first, so that a folder says whose it is even if the process is killed.
+    files.insert(0, (REPORT, report_json(shrunk, &report, original, &files)));
     let at = |path: &Path, error: &io::Error| format!("{}: {error}", path.display());
     fs::create_dir_all(folder).map_err(|error| at(folder, &error))?;
-    for ((name, _), content) in FILES.iter().zip(contents) {
+    for (name, content) in files {
         let path = folder.join(name);
         fs::write(&path, content).map_err(|error| at(&path, &error))?;
     }
@@ -299,7 +317,16 @@ pub(crate) fn warnings_of(tape: &AnyTape, failure: &Failure) -> String {
     hints.iter().map(|hint| wrapped(&format!("Warning: {hint}."), 0) + "\n\n").collect()
 }
 
-fn report_json(shrunk: &Shrunk<AnySettings>, report: &RunReport, original: &Original<'_>) -> String {
+fn report_json(
+    shrunk: &Shrunk<AnySettings>,
+    report: &RunReport,
+    original: &Original<'_>,
+    files: &[(&str, String)],
+) -> String {
+    let mut checksums = serde_json::Map::new();
+    for (name, text) in files {
+        checksums.insert((*name).to_owned(), checksum(name, text).into());
+    }
     let document = Report {
         subject: shrunk.tape.subject().name,
         scenario: shrunk.tape.scenario_name(),
@@ -313,6 +340,7 @@ fn report_json(shrunk: &Shrunk<AnySettings>, report: &RunReport, original: &Orig
         trace_hash: format!("{:016x}", report.trace_hash),
         replay: original.replay,
         version: env!("CARGO_PKG_VERSION"),
+        files: checksums,
     };
     // Plain data can always be serialised.
     serde_json::to_string_pretty(&document).unwrap_or_default() + "\n"

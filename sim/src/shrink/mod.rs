@@ -9,6 +9,7 @@
 //! If a cluster fails to [recover](crate::Scenario::with_liveness), only the plan is shrunk, and no single message is left out.
 //! So the shrunk run passes once the bug is fixed.
 
+pub(crate) mod claim;
 #[doc(hidden)]
 pub mod explain;
 pub(crate) mod folder;

@@ -99,6 +99,23 @@ fn a_pasted_test_fails_as_its_run_did_as_long_as_the_bug_is_there() {
     assert!(text.contains("election_safety (safety): two leaders in term") && text.contains("LEADER"), "{text}");
 }
 
+#[test]
+fn a_failing_test_keeps_a_file_that_the_user_has_edited() {
+    let fail = || {
+        let panic = while_flawed(|| catch_unwind(|| drop(sim::check(&scenario(), 1)))).expect_err("the bug is there");
+        let text = panic.downcast_ref::<String>().expect("a message").clone();
+        let folder = text.lines().find_map(|line| line.strip_prefix("files:  ")).expect(&text);
+        (Path::new(&std::env::var_os("PWD").unwrap_or_default()).join(folder), text.contains("warning: keeping"))
+    };
+    let (usual, _) = fail();
+    assert_eq!(fail().0, usual);
+    fs::write(usual.join("test.rs"), "mine").expect("a file");
+    let (other, has_warning) = fail();
+    let kept = fs::read_to_string(usual.join("test.rs")).expect("a file");
+    let _ = (fs::remove_dir_all(&usual), fs::remove_dir_all(&other));
+    assert!(other != usual && has_warning && kept == "mine", "{}", other.display());
+}
+
 /// This compiles only if another crate can name the types in this way.
 #[test]
 fn a_pasted_test_names_the_types_of_the_simulator_by_their_public_paths() {

@@ -186,3 +186,20 @@ fn the_plan_of_a_failing_case_is_shown_in_words() {
     assert!(plan.starts_with("a cluster of 3 for ") && plan.contains("  fault     "), "{plan}");
     assert!(plan.contains("crash of") && !plan.contains("_ns"), "{plan}");
 }
+
+#[test]
+fn a_case_keeps_another_failure_and_its_replay_keeps_the_files_beside_it() {
+    let artifacts = empty_folder("a_case_keeps_files");
+    run_failing_test(&artifacts, None);
+    let (case, tests) = (artifacts.join(FOLDER).join("case.json"), empty_folder("a_replay_keeps_files"));
+    let json = fs::read_to_string(&case).expect("a case");
+    fs::write(&case, json.replace("has restarted", "has melted")).expect("a file");
+    let (_, text) = run_failing_test(&artifacts, None);
+    assert!(text.contains("case.json, which belongs to another failure"), "{text}");
+    assert_eq!(names_in(&artifacts), [FOLDER.to_owned(), format!("{FOLDER}-2")]);
+
+    fs::write(tests.join("tape.json"), &json).expect("a file");
+    let (_, text) = run_failing_test(&artifacts, Some(&tests.join("tape.json")));
+    assert!(text.contains("tape.json, which this command also uses"), "{text}");
+    assert_eq!(fs::read_to_string(tests.join("tape.json")).expect("a tape"), json);
+}

@@ -3,6 +3,7 @@
 mod args;
 mod bugs;
 mod builds;
+mod files;
 mod progress;
 mod report;
 mod trial;
@@ -19,6 +20,7 @@ use std::time::{Duration, Instant};
 use args::Args;
 use bugs::Bug;
 use builds::{BrokenPatch, Builds};
+use files::Files;
 use progress::Progress;
 use report::{Document, Regression};
 use trial::{Outcome, Trial};
@@ -81,6 +83,7 @@ fn score(args: &Args) -> Result<ExitCode, String> {
     let earlier = args.against.as_deref().map(report::read).transpose()?;
     let (to_try, to_build) = select_bugs(args, &source, earlier.as_ref())?;
     args.engine.engine()?;
+    let files = Files::choose(args)?;
     let trial = Trial {
         seeds: args.seeds.clone(),
         budget_events: args.budget_events,
@@ -92,12 +95,12 @@ fn score(args: &Args) -> Result<ExitCode, String> {
     let jobs = args.jobs.map_or_else(processors, usize::from);
     show_progress("building the code without any bug, which takes minutes; estimates follow after the first bug");
     let builds = Builds::new(&source)?;
-    let document = try_all(&builds, to_try, &trial, jobs, args.out.as_deref())?;
-    if let Some(file) = &args.out {
-        progress::write_whole(file, &document)?;
+    let document = try_all(&builds, to_try, &trial, jobs, files.so_far.as_deref())?;
+    if let Some((out, so_far)) = files.out.as_ref().zip(files.so_far.as_ref()) {
+        progress::write_whole(out, so_far, &document)?;
     }
     let regressions = earlier.map_or_else(Vec::new, |earlier| report::regressions(&earlier, &document));
-    if let Some(file) = &args.markdown {
+    if let Some(file) = &files.markdown {
         let problem = |error| format!("--markdown: cannot write {}: {error}", file.display());
         fs::write(file, report::markdown(&document)).map_err(problem)?;
     }
@@ -140,12 +143,12 @@ fn try_all(
     bugs: Vec<Bug>,
     trial: &Trial,
     jobs: usize,
-    out: Option<&Path>,
+    so_far: Option<&Path>,
 ) -> Result<Document, String> {
     let controls = distinct_trials(trial, &bugs);
     let program = builds.without_bugs(&controls)?;
     let names: Vec<String> = bugs.iter().map(|bug| bug.name.clone()).collect();
-    let mut progress = Progress::begin(out, &program, &controls)?;
+    let mut progress = Progress::begin(so_far, &program, &controls)?;
     let mut bugs = progress.still_to_try(bugs);
     // A build is fastest after one with the same subjects. The control has all of them, so `raft-core` alone comes last.
     bugs.sort_by_key(|bug| bug.header.subject.is_none());

@@ -38,10 +38,10 @@ struct SoFar {
 }
 
 impl Progress {
-    /// Begins, or goes on where an earlier call with the same code and trials was stopped. `out` is the file for the
-    /// whole result, and `program` the program without any bug.
-    pub(super) fn begin(out: Option<&Path>, program: &Path, trials: &[Trial]) -> Result<Self, String> {
-        let file = out.map(file_until_complete);
+    /// Begins, or goes on where an earlier call with the same code and trials was stopped. `file` has the results so
+    /// far, and `program` is the program without any bug.
+    pub(super) fn begin(file: Option<&Path>, program: &Path, trials: &[Trial]) -> Result<Self, String> {
+        let file = file.map(Path::to_owned);
         let code = fs::read(program).map_err(|error| format!("{}: {error}", program.display()))?;
         let basis = hash((code, format!("{trials:?}")));
         let earlier = file.as_ref().and_then(|file| fs::read(file).ok());
@@ -121,20 +121,13 @@ impl Progress {
     }
 }
 
-/// The file for the results so far, where the whole result goes to `out`.
-fn file_until_complete(out: &Path) -> PathBuf {
-    let mut name = out.as_os_str().to_owned();
-    name.push(".part");
-    name.into()
-}
-
 /// Writes the whole result to `out`, in place of the results so far.
-pub(super) fn write_whole(out: &Path, document: &Document) -> Result<(), String> {
+pub(super) fn write_whole(out: &Path, so_far: &Path, document: &Document) -> Result<(), String> {
     let problem = |error: io::Error| format!("--out: {}: {error}", out.display());
     let text = serde_json::to_string_pretty(document).map_err(|error| problem(error.into()))?;
     fs::write(out, text + "\n").map_err(problem)?;
     // The results are safe now, and the next call notices those of other code.
-    let _ = fs::remove_file(file_until_complete(out));
+    let _ = fs::remove_file(so_far);
     Ok(())
 }
 
@@ -168,7 +161,7 @@ mod tests {
             fs::write(folder.join(name), name).expect("a file");
             folder.join(name)
         };
-        let (program, out) = (file("program"), folder.join("score.json"));
+        let (program, out) = (file("program"), folder.join("score.json.part"));
         let bug = |name: &str| Bug { name: name.into(), id: name.into(), patch: file(name), header: Header::default() };
         let left = |program: &Path, trial: &Trial| {
             let mut progress = Progress::begin(Some(&out), program, std::slice::from_ref(trial)).expect("a file");

@@ -19,6 +19,14 @@ use crate::kernel::{Id, Kernel, signal_name};
 /// So many bytes of a buffer are shown.
 const SHOWN_BYTES: u64 = 64;
 
+/// True if `text` begins as such a log does.
+pub(super) fn is_log(text: &str) -> bool {
+    let words: Vec<&str> = text.lines().next().unwrap_or_default().split_whitespace().take(5).collect();
+    let [time, event, _host, thread, _call] = words[..] else { return false };
+    let Some((ms, us)) = time.split_once('.').filter(|(_, us)| us.len() == 3) else { return false };
+    [ms, us, event, thread].iter().all(|number| number.parse::<u64>().is_ok())
+}
+
 pub(super) struct CallLog {
     /// After an error, nothing more is written.
     file: io::Result<BufWriter<File>>,

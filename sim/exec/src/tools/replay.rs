@@ -1,20 +1,21 @@
 //! The options of `replay` that look inside real servers. They share one further run.
 
 use std::cell::RefCell;
-use std::fs::{self, File};
-use std::path::PathBuf;
+use std::fs::File;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::rc::Rc;
 use std::time::Duration;
 
 use clap::{Arg, ArgMatches, Command, value_parser};
 use nix::sys::signal::Signal;
+use sim::__private::{Reason, named_file, new_folder};
 use sim::NodeId;
 use sim::command_line::print;
 use sim::command_line::stepping::{current_event, next_ns, node_mut};
 use sim::run::World;
 
-use super::call_log::CallLog;
+use super::call_log::{CallLog, is_log};
 use super::{core_file, find_run, kernels, observed, tell};
 use crate::Server;
 use crate::host::Stop;
@@ -54,7 +55,10 @@ pub(super) fn around(args: &ArgMatches, replay: &dyn Fn() -> Result<ExitCode, St
     let named = tape.as_ref().or(args.get_one("seed_or_tape")).map_or("", String::as_str);
     let without = args.get_many::<String>("without").unwrap_or_default().cloned().collect();
     let run = find_run(&format!("--{option}"), named, path("cluster").map(PathBuf::as_path), without)?;
-    let writer = Rc::new(RefCell::new(Writer::new(path("cores"), path("syscalls"))?));
+    let in_use: Vec<&Path> = ["html", "history"].into_iter().filter_map(path).map(PathBuf::as_path).collect();
+    let check = |text: &str| Reason::OtherContent.unless(is_log(text));
+    let calls = path("syscalls").map(|file| named_file("--syscalls", file, &in_use, &check)).transpose()?;
+    let writer = Rc::new(RefCell::new(Writer::new(path("cores"), calls.as_ref())?));
     let code = replay()?;
 
     let until_ns = args.get_one::<Duration>("until").map_or(u128::MAX, Duration::as_nanos);
@@ -96,12 +100,7 @@ struct Writer {
 
 impl Writer {
     fn new(cores: Option<&PathBuf>, calls: Option<&PathBuf>) -> Result<Self, String> {
-        if let Some(folder) = cores {
-            if fs::read_dir(folder).is_ok_and(|mut entries| entries.next().is_some()) {
-                return Err(format!("--cores: {}: it is not empty; name a new folder", folder.display()));
-            }
-            fs::create_dir_all(folder).map_err(|error| format!("--cores: {}: {error}", folder.display()))?;
-        }
+        cores.map_or(Ok(()), |folder| new_folder("--cores", folder))?;
         let calls = calls.map(|at| File::create(at).map_err(|error| format!("--syscalls: {}: {error}", at.display())));
         Ok(Self { cores: cores.cloned(), written: Vec::new(), calls: calls.transpose()?.map(CallLog::new) })
     }

@@ -10,14 +10,16 @@ use proptest::test_runner::TestCaseError;
 
 use crate::base::caller::{Called, Caller, Host};
 use crate::base::environment::TAPE;
-use crate::base::{Environment, Failure, WIDTH, text_file, wrapped};
+use crate::base::outputs::{Place, choose, obstacle_at};
+use crate::base::{Environment, Failure, WIDTH, run_name, text_file, wrapped};
 use crate::cargo_test;
 use crate::plan::Plan;
 use crate::schedule::Decisions;
+use crate::shrink::claim::Claim;
 use crate::shrink::folder::{FILES, shrink_summary, warnings_of, write_any_folder};
 use crate::shrink::{Shrinking, Sizes, shrink_tape_to};
 use crate::subject::{AnyPlan, Subject, SubjectInfo};
-use crate::tape::{AnyTape, MOST_BYTES, Tape};
+use crate::tape::{AnyTape, MOST_BYTES, Tape, warnings};
 use crate::trace::{Length, Slice, legend, timeline};
 
 /// The file with the failing case.
@@ -30,7 +32,7 @@ const MOST_LINES: usize = 40;
 ///
 /// A case that fails is saved as a tape, `case.json` in a folder of its own for each test. The folder is in
 /// `target/raft-sim`, or in `RAFT_SIM_ARTIFACTS` if that is set. While proptest shrinks a failure, each simpler case that
-/// fails replaces the one before, so that the simplest is left.
+/// fails replaces the one before, so that the simplest is left. A case with another failure gets a numbered folder.
 ///
 /// The error has the failure, the events that led to it, and the command that replays the saved case:
 ///
@@ -62,7 +64,9 @@ fn check_any_plan(mut plan: AnyPlan, seed: u64, caller: &Location<'_>) -> Result
     let Some(failure) = tape.run()?.failure else { return Ok(()) };
     tape.expects.clone_from(&failure.signature);
     let mut text = failure_text(&tape, &failure);
-    text += &match save(&tape, &test) {
+    let saved = save(&tape, Some(&failure), &test);
+    text += &cargo_test::warning_line(saved.as_ref().ok().and_then(|place| place.warning.clone()));
+    text += &match saved.map(|place| place.path) {
         // The tape has no code, and proptest would make the test from other inputs.
         Ok(file) if tape.plan.settings.layout().is_some() => format!(
             "\nreplay: make the test from the failing input below, and call `.check_tape(..)` with the text of {}",
@@ -79,8 +83,8 @@ fn check_any_plan(mut plan: AnyPlan, seed: u64, caller: &Location<'_>) -> Result
 
 /// Until the result is dropped, a run that ends the process is saved as `tape`. Proptest cannot do that any more.
 fn saves_before_exit(tape: AnyTape, test: Test) -> Called {
-    let replay = move |_| match save(&tape, &test) {
-        Ok(file) => test.replay_line(&file),
+    let replay = move |_| match save(&tape, None, &test) {
+        Ok(place) => test.replay_line(&place.path),
         Err(problem) => format!("none, since the case is not saved: {problem}"),
     };
     Caller::new(Host::Test, false, Box::new(replay)).enter()
@@ -120,9 +124,12 @@ impl Test {
     }
 }
 
-/// Saves a failing case, and removes the files of earlier ones.
-fn save(tape: &AnyTape, test: &Test) -> Result<PathBuf, String> {
-    let folder = test.folder(tape.subject())?;
+/// Saves a failing case, and removes the files of earlier ones with the same `failure`. Returns the place of its file.
+fn save(tape: &AnyTape, failure: Option<&Failure>, test: &Test) -> Result<Place, String> {
+    let (usual, claim) = (test.folder(tape.subject())?, Claim { failure, ..Claim::of_tape(tape) });
+    let Place { path: folder, warning } = choose(&usual, &usual, false, &|folder| {
+        obstacle_at(&folder.join(CASE), &[], &|text| claim.check_tape(text)).or_else(|| claim.obstacle_in(folder))
+    });
     let at = |path: &Path, error: &std::io::Error| format!("{}: {error}", path.display());
     fs::create_dir_all(&folder).map_err(|error| at(&folder, &error))?;
     for (name, _) in FILES {
@@ -131,7 +138,7 @@ fn save(tape: &AnyTape, test: &Test) -> Result<PathBuf, String> {
     }
     let file = folder.join(CASE);
     fs::write(&file, tape.to_json()).map_err(|error| at(&file, &error))?;
-    Ok(file)
+    Ok(Place { path: file, warning })
 }
 
 /// The failure of the run, and the events that led to it.
@@ -181,13 +188,19 @@ fn replay(subject: &SubjectInfo, file: &Path, test: &Test) -> Result<(), String>
 fn replay_once(subject: &SubjectInfo, file: &Path, test: &Test) -> Result<(), String> {
     let json = text_file::read_at_most(file, MOST_BYTES).map_err(|error| error.to_string())?;
     let tape = AnyTape::from_json(subject, &json).map_err(|error| error.to_string())?;
+    warnings(subject, &json).iter().for_each(|warning| cargo_test::tapes::warn(warning));
+    let seed = tape.seed;
     let shrunk = shrink_tape_to(tape, Sizes::default(), &Shrinking::usual()).map_err(|error| error.to_string())?;
     let Some(shrunk) = shrunk else { return Ok(()) };
-    let folder = file.parent().unwrap_or(Path::new("."));
-    let place = match write_any_folder(folder, &shrunk, &test.replay_line(file)) {
-        Ok(()) => format!("a report, and a test to paste, are in {}", folder.display()),
-        Err(problem) => format!("warning: there is no report: {problem}"),
-    };
+    let (replay, beside) = (test.replay_line(file), file.parent().filter(|folder| folder.is_dir()));
+    let (run, failure) = (Some(([seed, shrunk.tape.seed], replay.as_str())), Some(&shrunk.failure));
+    let Place { path: folder, warning } = Claim { failure, run, in_use: &[file], ..Claim::of_tape(&shrunk.tape) }
+        .named_folder(beside.unwrap_or(Path::new(".")), &run_name(subject.name, &shrunk.tape.scenario, seed));
+    let place = cargo_test::warning_line(warning)
+        + &match write_any_folder(&folder, &shrunk, &replay) {
+            Ok(()) => format!("a report, and a test to paste, are in {}", folder.display()),
+            Err(problem) => format!("warning: there is no report: {problem}"),
+        };
     Err(format!(
         "{}\n{}\n{place}\nProptest does not know that a tape was run, so the input below means nothing",
         failure_text(&shrunk.tape, &shrunk.failure),

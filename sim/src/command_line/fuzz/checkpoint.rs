@@ -209,7 +209,8 @@ impl Checkpoints {
         features: &'static [&'static str],
     ) -> Result<(Self, Earlier), String> {
         fs::create_dir_all(folder).map_err(at(folder))?;
-        let lock = File::create(folder.join("lock")).map_err(at(folder))?;
+        let lock =
+            File::options().write(true).create(true).truncate(false).open(folder.join("lock")).map_err(at(folder))?;
         // Other errors mean that the file system has no locks, as on some clusters.
         if matches!(lock.try_lock(), Err(TryLockError::WouldBlock)) {
             return Err(at(folder)("another process is using this folder"));

@@ -25,7 +25,7 @@ pub(super) fn read(out: &Path, scenario: &AnyScenario) -> Result<Tapes, String> 
 
 /// Reads what `--corpus` names: the folder of a campaign, or a folder of tapes.
 pub(super) fn read_named(folder: &Path, scenario: &AnyScenario) -> Result<Tapes, String> {
-    let is_campaign = [FOLDER, super::triage::FILE].iter().any(|name| folder.join(name).exists());
+    let is_campaign = [FOLDER, super::campaign_files::FILE].iter().any(|name| folder.join(name).exists());
     let tapes = if is_campaign { read(folder, scenario) } else { read_folder(folder, scenario) };
     match tapes.map_err(|problem| format!("--corpus: {problem}"))? {
         tapes if tapes.is_empty() => Err(format!(

@@ -17,7 +17,7 @@ const MOST_FAILURES: usize = 100;
 pub(super) fn run(fuzzer: &Fuzzer<'_>, identity: Identity, out: &Path) -> Outcome {
     let (reporter, seeds) = (&fuzzer.reporter, identity.own_seeds());
     let (mut checkpoints, earlier) = Checkpoints::open(out, identity, reporter.scenario.subject().features)?;
-    let mut triage = Triage::read_if_there(out, reporter.scenario.subject().name, reporter.scenario.name)?;
+    let mut triage = Triage::read_if_there(out, reporter)?;
     let tapes = fuzzer.first_tapes(Some(out))?;
     let mut tally = match earlier {
         Earlier::Nothing => Tally::new(seeds.start),

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use clap::Args as ClapArgs;
 
 use super::triage;
+use crate::base::outputs::is_same_file;
 use crate::base::{Failure, text_file};
 use crate::checkers;
 use crate::command_line::again::option;
@@ -28,6 +29,11 @@ impl KnownArgs {
     /// The options that name the same failures again. Empty, or with a space at the front.
     pub(super) fn options(&self) -> String {
         self.known.iter().map(|path| option("known", &path.to_string_lossy())).collect()
+    }
+
+    /// True if the file of this `campaign` is among them, or its folder.
+    pub(super) fn includes(&self, campaign: &Path) -> bool {
+        self.known.iter().any(|known| campaign.ancestors().take(2).any(|path| is_same_file(known, path)))
     }
 
     /// Reads all files.

@@ -105,7 +105,7 @@ impl Shards {
         let foreign =
             self.copies.iter().filter(|(_, copies)| copies.iter().any(|copy| copy.1.campaign.program != program));
         reporter.other_builds = foreign.map(|(index, _)| *index).collect();
-        let earlier = Triage::earlier(&args.report, &reporter.scenario)?;
+        let earlier = Triage::earlier(&reporter)?;
         let (mut tally, mut folders) = (Tally::default(), Vec::new());
         let count = shard.map_or(0, |shard| shard.count);
         for index in 0..count {

@@ -6,9 +6,11 @@
 //! | Running | `running.rs` runs seeds, `tally.rs` has their results. `servers/` adds to both for real servers |
 //! | Campaigns that outlive a process | `shard.rs`, `merge.rs`, `forever.rs`; their files: `checkpoint.rs`, `corpus_folder.rs` |
 //! | Failures | `triage.rs` lists the distinct ones, `shrinking.rs` writes their folders |
+//! | `--out` | `campaign_files.rs` names the files of a campaign |
 //! | Reports | `report.rs` makes them: `summary.rs` (text, with `counters.rs` and `properties.rs`), `document.rs` (JSON), `page.rs` (HTML) |
 
 mod args;
+mod campaign_files;
 mod checkpoint;
 mod corpus_folder;
 mod counters;
@@ -74,7 +76,7 @@ fn sample_of(args: &FuzzArgs, found: &Found) -> Sample {
 fn run_whole(mut fuzzer: Fuzzer<'_>, sample: Sample) -> Outcome {
     let Fuzzer { args, reporter, .. } = &fuzzer;
     let tapes = fuzzer.first_tapes(None)?;
-    let earlier = Triage::earlier(&args.report, &reporter.scenario)?;
+    let earlier = Triage::earlier(reporter)?;
     let (mut tally, mut problems) = (Tally::new(reporter.seeds.start), Vec::new());
     fuzzer.run(&mut tally, reporter.seeds.end, tapes, &mut |tally, write_corpus, is_over| {
         if let Some(out) = args.report.out.as_ref().filter(|_| is_over && args.guided) {

@@ -1,8 +1,9 @@
 //! The page of a campaign: its failures, what ran and what it met, with links to the pages of the failing runs.
 
 use std::fmt::Write;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
+use super::campaign_files;
 use super::counters::{counts, states};
 use super::properties;
 use super::report::Reporter;
@@ -173,15 +174,12 @@ fn link(folder: &Path, target: &Path) -> String {
     up.chain(down).collect::<Vec<String>>().join("/")
 }
 
-/// Writes the page beside the file of its campaign: `index.html` beside `campaign.json`, with the same addition to its name
-/// if there is one.
+/// Writes the page beside the file of its campaign.
 ///
 /// # Errors
 /// If the page cannot be written. The message is one line and names the file.
 pub(super) fn write_page(campaign: &Path, page: &str) -> Result<(), String> {
-    let name = campaign.file_stem().unwrap_or_default().to_string_lossy().replacen("campaign", "index", 1);
-    let path: PathBuf = campaign.with_file_name(name + ".html");
-    replace(&path, page).map_err(|problem| format!("--out: {problem}"))
+    replace(&campaign_files::page(campaign), page).map_err(|problem| format!("--out: {problem}"))
 }
 
 #[cfg(test)]

@@ -12,19 +12,21 @@ use super::page::{campaign_page, write_page};
 use super::summary;
 use super::tally::{Group, Tally};
 use super::triage::Triage;
+use crate::base::outputs::{Place, check_folder};
 use crate::base::{Fingerprint, run_name};
 use crate::command_line::args::Target;
 use crate::command_line::engine::EngineArgs;
 use crate::command_line::exit;
 use crate::command_line::files::replace;
 use crate::command_line::interrupts::count_ctrl_c;
-use crate::command_line::output::{print, print_json, warn};
+use crate::command_line::output::{print, print_json, tell, warn};
 use crate::command_line::progress::Progress;
 use crate::command_line::protocol::{Found, Outcome};
 use crate::command_line::session::Session;
 use crate::report::active_checkers::{ActiveCheckers, unanswered};
 use crate::report::adapter_hints::hints_at;
 use crate::run::{AnyScenario, check_faults, never_met_by, untested};
+use crate::shrink::claim::Claim;
 use crate::shrink::folder::ORIGINAL_TAPE;
 
 /// Everything that a report needs besides the results.
@@ -78,6 +80,7 @@ impl<'a> Reporter<'a> {
     ) -> Result<Self, String> {
         let scenario = scenario.under(engine.engine()?);
         let known = args.known.read()?;
+        args.out.as_ref().map_or(Ok(()), |folder| check_folder("--out", folder))?;
         // What one seed lacks says nothing about the scenario.
         if seeds.end.saturating_sub(seeds.start) > 1 {
             check_faults(&scenario)?;
@@ -164,12 +167,22 @@ impl<'a> Reporter<'a> {
 
     /// The folder for the example of `group`.
     pub(super) fn folder_of(&self, group: &Group) -> PathBuf {
-        let changed = group.tape.as_ref().map(|tape| format!("-guided-{:08x}", Fingerprint::of(tape) as u32));
-        self.folder_of_seed(group.seed, &changed.unwrap_or_default())
+        self.place_of(group).path
     }
 
-    /// The folder for a run of `seed`. `suffix` follows the name of the scenario.
-    pub(super) fn folder_of_seed(&self, seed: u64, suffix: &str) -> PathBuf {
+    fn place_of(&self, group: &Group) -> Place {
+        let changed = group.tape.as_ref().map(|tape| format!("-guided-{:08x}", Fingerprint::of(tape) as u32));
+        let usual = self.usual_folder(group.seed, &changed.unwrap_or_default());
+        Claim::of_failure(&self.scenario, &group.failure).folder(&usual)
+    }
+
+    /// The folder for the run of `seed`, which fails with `signature`.
+    pub(super) fn folder_of_seed(&self, seed: u64, signature: &str) -> PathBuf {
+        Claim::of_signature(&self.scenario, signature).folder(&self.usual_folder(seed, "")).path
+    }
+
+    /// The folder for a run of `seed`, if nothing is in the way. `suffix` follows the name of the scenario.
+    pub(super) fn usual_folder(&self, seed: u64, suffix: &str) -> PathBuf {
         let name = self.scenario.subject().name;
         match &self.args.out {
             // Scripts and earlier campaigns know these folders, so they lack the name of a cluster file.
@@ -181,7 +194,12 @@ impl<'a> Reporter<'a> {
     /// Writes the example of `group` as a tape, and returns its path.
     pub(super) fn save_original(&self, group: &Group) -> Result<PathBuf, String> {
         let of_seed = || self.scenario.failing_tape(group.seed, &group.failure.signature).to_json();
-        let file = self.folder_of(group).join(ORIGINAL_TAPE);
+        let Place { path: folder, warning } = self.place_of(group);
+        // A campaign saves an example several times.
+        if let Some(warning) = warning.filter(|_| !folder.exists()) {
+            tell(&format!("warning: {warning}"));
+        }
+        let file = folder.join(ORIGINAL_TAPE);
         replace(&file, &group.tape.clone().unwrap_or_else(of_seed)).map(|()| file)
     }
 

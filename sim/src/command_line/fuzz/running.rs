@@ -104,11 +104,12 @@ impl Fuzzer<'_> {
         let Some(signature) = run.failure.as_ref().filter(is_saved).map(|failure| failure.signature.clone()) else {
             return tally.add(run, states, None);
         };
-        let (seed, before) = (run.seed, tally.group(&signature).map(|group| self.reporter.folder_of(group)));
+        let (seed, before) = (run.seed, tally.group(&signature).map(|group| group.seed));
         tally.add(run, states, None);
         // The end of the campaign tries again, and reports what cannot be written.
         if tally.group(&signature).is_some_and(|group| group.seed == seed && self.reporter.save_original(group).is_ok())
-            && let Some(folder) = before.filter(|folder| !folder.join(TAPE).exists())
+            && let Some(folder) = before.map(|seed| self.reporter.folder_of_seed(seed, &signature))
+            && !folder.join(TAPE).exists()
         {
             remove_example(&folder);
         }

@@ -115,7 +115,8 @@ fn shrink(
     Ok(Some(shrunk.tape))
 }
 
-/// Removes an example that a newer one has replaced. Files that the user has added stay.
+/// Removes an example that a newer one has replaced. The folder must have no obstacle for its failure. Files that the
+/// user has added stay.
 pub(super) fn remove_example(folder: &Path) {
     // Not every example has all these files.
     file_names().for_each(|name| _ = fs::remove_file(folder.join(name)));

@@ -9,24 +9,20 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
-use super::args::ReportArgs;
+use super::campaign_files::{self, FILE};
 use super::report::Reporter;
 use super::shrinking::{remove_example, write_folders};
 use super::summary::fitted;
 use super::tally::{Group, Tally};
-use crate::base::{Failure, file_name, sort_by_key, text_file};
+use crate::base::{Failure, sort_by_key, text_file};
 use crate::command_line::files::{at, replace};
-use crate::command_line::output::warn;
 use crate::command_line::session::Session;
 use crate::report::nearby::{Doubts, Search};
 use crate::run::AnyScenario;
+use crate::shrink::claim::{Claim, cluster_of, is_same_input};
 use crate::shrink::folder::{ORIGINAL_TAPE, TAPE};
 use crate::subject::TapePaths;
 use crate::tape::{AnyTape, Variations};
-
-/// The file that `fuzz --out` writes, and `fuzz --against` reads. If the folder has the campaign of another protocol or
-/// scenario already, the name also has those of this one: `campaign-SUBJECT-SCENARIO.json`.
-pub(super) const FILE: &str = "campaign.json";
 
 /// The distinct failures of a subject in a scenario: the content of [`FILE`].
 #[derive(Serialize, Deserialize)]
@@ -35,6 +31,9 @@ pub(super) struct Triage {
     version: String,
     subject: String,
     scenario: String,
+    /// See [`files_of`]. Early versions do not write it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    files: Vec<String>,
     runs: u64,
     pub(super) ways: Vec<DistinctFailure>,
     /// The known failures that occurred (`--known`). The file lists them too, so that it can be the next `--known`.
@@ -174,7 +173,7 @@ impl Triage {
             let before = ways.find(|way| group.failure.has_signature(&way.signature));
             let state = state_after(before, true);
             // An endless campaign shrinks each example once.
-            let folder = Some(reporter.folder_of(group)).filter(|folder| is_endless && folder.join(TAPE).exists());
+            let folder = is_endless.then(|| reporter.folder_of(group)).filter(|folder| folder.join(TAPE).exists());
             let has_folder = |way: &&DistinctFailure| {
                 folder.is_some() && (way.seed, way.event) == (group.seed, group.failure.event) && way.folder.is_some()
             };
@@ -191,18 +190,23 @@ impl Triage {
         let known: Vec<_> = known.iter().map(way_of).collect();
         let mut ways: Vec<_> = others.iter().map(way_of).collect();
         let mut problems = write_folders(reporter, others.into_iter().zip(&mut ways).collect(), may_shrink);
-        let folder_of =
-            |way: &DistinctFailure| way.folder.clone().unwrap_or_else(|| reporter.folder_of_seed(way.seed, ""));
+        let folder_of = |way: &DistinctFailure| {
+            way.folder.clone().unwrap_or_else(|| reporter.folder_of_seed(way.seed, &way.signature))
+        };
+        let earlier_cluster = earlier.as_ref().and_then(|earlier| earlier.files.first()).map(PathBuf::from);
         let (mut unfixed, mut replaced) = (Vec::new(), Vec::new());
         for way in earlier.into_iter().flat_map(|earlier| earlier.ways) {
             let renamed = failures.iter().find(|failure| failure.has_signature(&way.signature));
             let signature = renamed.map_or(&way.signature, |failure| &failure.signature);
             if let Some(found) = ways.iter().chain(&known).find(|found| found.signature == *signature) {
                 let has_no_less = found.folder.is_some() || way.folder.is_none();
-                replaced.extend((is_endless && has_no_less).then(|| folder_of(&way)));
+                let is_unchanged =
+                    |old: &PathBuf| Claim::of_signature(scenario, &way.signature).obstacle_in(old).is_none();
+                replaced.extend((is_endless && has_no_less).then(|| folder_of(&way)).filter(is_unchanged));
                 continue;
             }
-            let (failure, doubt) = match check_again(reporter, &way, &folder_of(&way), may_shrink) {
+            let folder = folder_in_against(reporter, &way, earlier_cluster.clone()).unwrap_or_else(|| folder_of(&way));
+            let (failure, doubt) = match check_again(reporter, &way, &folder, may_shrink) {
                 Ok(failure) => (failure, None),
                 Err(doubt) => (None, Some(doubt).filter(|_| !way.is_fixed())),
             };
@@ -212,11 +216,11 @@ impl Triage {
         }
         replaced.retain(|old| ways.iter().chain(&known).all(|way| folder_of(way) != *old));
         replaced.iter().for_each(|old| remove_example(old));
-        let (subject, scenario) = (scenario.subject().name.to_owned(), scenario.name.to_owned());
         let mut triage = Self {
             version: session.version.to_owned(),
-            subject,
-            scenario,
+            subject: scenario.subject().name.to_owned(),
+            scenario: scenario.name.to_owned(),
+            files: files_of(reporter),
             runs: tally.report.runs,
             compares: args.against.is_some() || is_endless,
             unfixed,
@@ -226,8 +230,10 @@ impl Triage {
             file: None,
         };
         if let Some(folder) = &args.out {
-            match triage.write(folder) {
-                Ok(file) => triage.file = Some(file),
+            let place = campaign_files::to_write(folder, reporter);
+            let file = if is_update { place.path } else { place.announce() };
+            match triage.write(&file, args.known.includes(&file)) {
+                Ok(()) => triage.file = Some(file),
                 Err(problem) => problems.push(problem),
             }
         }
@@ -239,24 +245,36 @@ impl Triage {
         triage
     }
 
-    /// Reads the campaign that `--against` names, and creates the folder of `--out`. `fuzz` calls this before it runs
-    /// anything. A folder that cannot be created is only a warning, since the results are printed too.
+    /// True if it has the same subject, scenario and files as the campaign of `reporter`.
+    pub(super) fn is_of(&self, reporter: &Reporter<'_>) -> bool {
+        let (Reporter { session, scenario, .. }, own) = (reporter, files_of(reporter));
+        let has_same_files = if self.files.is_empty() {
+            // In the campaigns of early versions, only the commands name the files.
+            session.files.0.iter().filter_map(|(_, path)| path.file_name()).all(|name| {
+                let spellings = [' ', '/', '\'', '='].map(|before| format!("{before}{}", name.display()));
+                self.ways.iter().all(|way| spellings.iter().any(|name| way.replay.contains(name)))
+            })
+        } else {
+            let mut pairs = self.files.iter().zip(&own);
+            self.files.len() == own.len() && pairs.all(|(stored, own)| is_same_input(stored.as_ref(), own.as_ref()))
+        };
+        self.subject == scenario.subject().name && self.scenario == scenario.name && has_same_files
+    }
+
+    /// Reads the campaign that `--against` names. `fuzz` calls this before it runs anything.
     ///
     /// # Errors
     /// If the folder of `--against` holds no campaign of this subject and scenario. The message is one line.
-    pub(super) fn earlier(args: &ReportArgs, scenario: &AnyScenario) -> Result<Option<Self>, String> {
-        if let Some(folder) = &args.out
-            && let Err(error) = fs::create_dir_all(folder)
-        {
-            warn(&format!("--out: cannot create the folder {}: {error}", folder.display()));
-        }
-        let earlier = args.against.as_deref().map(|folder| Self::read(folder, scenario.subject().name, scenario.name));
+    pub(super) fn earlier(reporter: &Reporter<'_>) -> Result<Option<Self>, String> {
+        let file = reporter.args.against.as_deref().map(|folder| campaign_files::to_compare_with(folder, reporter));
+        let earlier = file.map(|file| Self::read(&file, &reporter.scenario));
         earlier.transpose().map_err(|problem| format!("--against: {problem}"))
     }
 
-    /// Reads the campaign in `folder`. `None` if it has none.
-    pub(super) fn read_if_there(folder: &Path, subject: &str, scenario: &str) -> Result<Option<Self>, String> {
-        let mut earlier = folder.join(FILE).exists().then(|| Self::read(folder, subject, scenario)).transpose()?;
+    /// Reads the campaign of `reporter` in `folder`. `None` if it has none.
+    pub(super) fn read_if_there(folder: &Path, reporter: &Reporter<'_>) -> Result<Option<Self>, String> {
+        let file = campaign_files::to_write(folder, reporter).path;
+        let mut earlier = file.exists().then(|| Self::read(&file, &reporter.scenario)).transpose()?;
         // The user may have moved the folder, or may name it from another place.
         for run in earlier.iter_mut().flat_map(|earlier| &mut earlier.ways).filter_map(|way| way.folder.as_mut()) {
             *run = folder.join(run.file_name().unwrap_or_default());
@@ -264,11 +282,10 @@ impl Triage {
         Ok(earlier)
     }
 
-    fn read(folder: &Path, subject: &str, scenario: &str) -> Result<Self, String> {
-        let own = own_file(folder, subject, scenario);
-        let path = if own.exists() { own } else { folder.join(FILE) };
+    fn read(path: &Path, scenario: &AnyScenario) -> Result<Self, String> {
+        let (subject, scenario) = (scenario.subject().name, scenario.name);
         let at = |problem: String| format!("{}: {problem}", path.display());
-        let text = text_file::read(&path)
+        let text = text_file::read(path)
             .map_err(|error| at(format!("{error}; name a folder that `fuzz --out` has written")))?;
         let earlier: Self = serde_json::from_str(&text).map_err(|error| at(error.to_string()))?;
         if (earlier.subject.as_str(), earlier.scenario.as_str()) != (subject, scenario) {
@@ -280,30 +297,31 @@ impl Triage {
         Ok(earlier)
     }
 
-    /// Writes the file, and returns its path.
-    fn write(&self, folder: &Path) -> Result<PathBuf, String> {
-        let usual = folder.join(FILE);
-        let is_of_another = text_file::read(&usual).is_ok_and(|text| {
-            serde_json::from_str::<Self>(&text)
-                .is_ok_and(|other| (&other.subject, &other.scenario) != (&self.subject, &self.scenario))
-        });
-        let path = if is_of_another { own_file(folder, &self.subject, &self.scenario) } else { usual };
-        let at = |path: &Path, problem: String| format!("--out: cannot write {}: {problem}", path.display());
+    /// Writes the file. If it `is_known`, it is an input of the campaign, and keeps the failures that did not occur.
+    fn write(&self, path: &Path, is_known: bool) -> Result<(), String> {
+        let mut ways = [&self.ways[..], &self.known].concat();
+        let before = is_known.then(|| serde_json::from_str::<Self>(&text_file::read(path).ok()?).ok()).flatten();
+        for way in before.into_iter().flat_map(|before| before.ways) {
+            if ways.iter().all(|other| other.signature != way.signature) {
+                ways.push(way);
+            }
+        }
         let all = Self {
             version: self.version.clone(),
             subject: self.subject.clone(),
             scenario: self.scenario.clone(),
+            files: self.files.clone(),
             runs: self.runs,
             compares: false,
             unfixed: Vec::new(),
-            ways: [&self.ways[..], &self.known].concat(),
+            ways,
             known: Vec::new(),
             problems: Vec::new(),
             file: None,
         };
-        let text = serde_json::to_string_pretty(&all).map_err(|error| at(&path, error.to_string()))?;
-        replace(&path, &(text + "\n")).map_err(|problem| format!("--out: {problem}"))?;
-        Ok(path)
+        let text =
+            serde_json::to_string_pretty(&all).map_err(|error| format!("cannot write {}: {error}", path.display()));
+        text.and_then(|text| replace(path, &(text + "\n"))).map_err(|problem| format!("--out: {problem}"))
     }
 
     /// The list of distinct failures, for people. Empty if there are none.
@@ -340,9 +358,14 @@ impl Triage {
     }
 }
 
-/// The file of a campaign in a folder that has the campaign of another protocol or scenario already.
-fn own_file(folder: &Path, subject: &str, scenario: &str) -> PathBuf {
-    folder.join(format!("campaign-{}.json", file_name(&format!("{subject}-{scenario}"))))
+/// The absolute paths of the files that the scenario is drawn from: the cluster file of real servers, or those of
+/// options such as `--conf`.
+fn files_of(Reporter { session, scenario, .. }: &Reporter<'_>) -> Vec<String> {
+    let absolute = |path: &PathBuf| std::path::absolute(path).unwrap_or_default().display().to_string();
+    match cluster_of(scenario) {
+        Some(file) => vec![absolute(&file)],
+        None => session.files.0.iter().map(|(_, path)| absolute(path)).collect(),
+    }
 }
 
 /// The signatures of the distinct failures in the text of a campaign's file, without those that are fixed.
@@ -379,6 +402,20 @@ pub(super) fn signatures(folder: &Path) -> Result<Vec<String>, String> {
     Ok(signatures)
 }
 
+/// The folder of an earlier failure in that of `--against`, which the user may have moved. `cluster` is the cluster
+/// file of that campaign.
+fn folder_in_against(reporter: &Reporter<'_>, way: &DistinctFailure, cluster: Option<PathBuf>) -> Option<PathBuf> {
+    let moved = |folder: &Path| Some(reporter.args.against.as_ref()?.join(folder.file_name()?));
+    let folder = match &way.folder {
+        Some(folder) => moved(folder)?,
+        None => {
+            let claim = Claim { cluster, ..Claim::of_signature(&reporter.scenario, &way.signature) };
+            claim.folder(&moved(&reporter.usual_folder(way.seed, ""))?).path
+        }
+    };
+    folder.exists().then_some(folder)
+}
+
 /// Looks for an earlier failure with the tape in its `folder`, or else with its seed. `None` if it is fixed.
 ///
 /// # Errors
@@ -389,9 +426,6 @@ fn check_again(
     folder: &Path,
     may_go_on: &dyn Fn() -> bool,
 ) -> Result<Option<Failure>, String> {
-    // The user may have moved the earlier campaign.
-    let moved = args.against.as_ref().map(|earlier| earlier.join(folder.file_name().unwrap_or_default()));
-    let folder = moved.as_deref().filter(|moved| moved.exists()).unwrap_or(folder);
     let file = folder.join(if way.folder.is_some() { TAPE } else { ORIGINAL_TAPE });
     let (tape, recorded) = if file.exists() {
         let paths = TapePaths { tape: None, cluster: session.files.get(scenario.subject().name) };

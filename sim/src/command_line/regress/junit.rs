@@ -1,11 +1,22 @@
 //! The results of `regress` as JUnit XML, which CI systems display.
 
 use std::fmt::Write;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use super::{Checked, Verdict, count};
 use crate::base::escaping::escaped;
+use crate::base::outputs::{Reason, named_file};
+
+/// The file for `--junit`, whose folder this creates.
+pub(super) fn choose_file(named: &Path) -> Result<PathBuf, String> {
+    named
+        .parent()
+        .map_or(Ok(()), fs::create_dir_all)
+        .map_err(|error| format!("--junit: {}: {error}", named.display()))?;
+    let is_own = |xml: &str| xml.contains("<testsuite name=\"regress\" ") && xml.matches("<testsuite ").count() == 1;
+    named_file("--junit", named, &[], &|xml| Reason::OtherContent.unless(is_own(xml)))
+}
 
 /// An inconclusive tape is an `error`. CI systems would show a `skipped` one as green.
 pub(super) fn write(file: &Path, all: &[Checked]) -> io::Result<()> {
@@ -26,6 +37,5 @@ pub(super) fn write(file: &Path, all: &[Checked]) -> io::Result<()> {
         let time = format!("{}.{:03}", wall_ms / 1_000, wall_ms % 1_000);
         let _ = writeln!(xml, "<testcase classname=\"regress\" name=\"{path}\" time=\"{time}\">{result}</testcase>");
     }
-    file.parent().map_or(Ok(()), fs::create_dir_all)?;
     fs::write(file, xml + "</testsuite>\n</testsuites>\n")
 }

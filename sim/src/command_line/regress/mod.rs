@@ -17,9 +17,11 @@ use super::numbers::counted;
 use super::output::{muted, print, print_json, warn};
 use super::protocol::Outcome;
 use super::session::{Session, processors};
+use crate::base::outputs::{choose, head_of, obstacle_at};
 use crate::base::{Failure, one_line, wrapped};
 use crate::report::nearby::{Doubts, Nearby, Search, counts_in_words, is_enough};
 use crate::schedule::PlanError;
+use crate::shrink::claim::Claim;
 use crate::shrink::folder::timeline_of;
 use crate::tape::{AnyTape, MOST_VARIATIONS, Variations};
 
@@ -89,10 +91,14 @@ pub(super) fn run(session: &Session, args: &RegressArgs, cases: &[Case<'_>]) -> 
     if let Some(file) = args.junit.as_ref().filter(|file| paths::is_json(file)) {
         return Err(format!("--junit: {} may be a tape; name a file for the XML, such as results.xml", file.display()));
     }
+    let junit = args.junit.as_deref().map(junit::choose_file).transpose()?;
+    // The tapes, and the variations that were saved.
+    let mut in_use: Vec<PathBuf> = cases.iter().map(|case| case.path.to_owned()).collect();
     let search = Search { jobs: args.jobs.map_or_else(processors, usize::from), budget: args.budget, ..Search::USUAL };
     let (mut all, mut problems) = (Vec::new(), Vec::new());
     for case in cases {
-        let mut one = check(session, case, search).map_err(|problem| format!("{}: {problem}", case.path.display()))?;
+        let mut one = check(session, case, search, &mut in_use)
+            .map_err(|problem| format!("{}: {problem}", case.path.display()))?;
         if args.record {
             problems.extend(record(case, search, &mut one).err());
         }
@@ -108,7 +114,7 @@ pub(super) fn run(session: &Session, args: &RegressArgs, cases: &[Case<'_>]) -> 
         false => print(&format!("\n{tapes}: {passed} passed, {failed} failed, {open} inconclusive")),
     };
     problems.extend(printed.err());
-    if let Some(file) = &args.junit {
+    if let Some(file) = &junit {
         problems
             .extend(junit::write(file, &all).map_err(|error| format!("--junit: {}: {error}", file.display())).err());
     }
@@ -120,7 +126,12 @@ fn count(all: &[Checked], verdict: Verdict) -> usize {
     all.iter().filter(|one| one.verdict == verdict).count()
 }
 
-fn check(session: &Session, case: &Case<'_>, search: Search<'_>) -> Result<Checked, PlanError> {
+fn check(
+    session: &Session,
+    case: &Case<'_>,
+    search: Search<'_>,
+    in_use: &mut Vec<PathBuf>,
+) -> Result<Checked, PlanError> {
     let (Case { tape, recorded, .. }, started) = (case, Instant::now());
     let path = case.path.to_string_lossy().into_owned();
     let doubts = muted(tape.subject(), || Doubts::of(tape, *recorded, search))?;
@@ -132,7 +143,7 @@ fn check(session: &Session, case: &Case<'_>, search: Search<'_>) -> Result<Check
             _ => (Verdict::Failed, "its run has a failure that the tape does not expect".to_owned(), details),
         }
     } else if let Some(nearby) = &doubts.results.nearby {
-        (Verdict::Failed, doubts.evidence(), show_nearby(session, tape, nearby))
+        (Verdict::Failed, doubts.evidence(), show_nearby(session, tape, nearby, in_use))
     } else if let Some(weakness) = doubts.weakness(tape) {
         let command = session.regress(&path) + &session.option_of(tape.subject());
         let mut advice = format!("Count failing variations with the code that has the bug:\n  {command} --record");
@@ -166,18 +177,29 @@ fn replay_line(session: &Session, tape: &AnyTape, path: &str) -> String {
 }
 
 /// Describes the variation that has failed. Saves it too, if a tape can express it.
-fn show_nearby(session: &Session, tape: &AnyTape, nearby: &Nearby) -> String {
+fn show_nearby(session: &Session, tape: &AnyTape, nearby: &Nearby, in_use: &mut Vec<PathBuf>) -> String {
     let (world, moved) = muted(tape.subject(), || (nearby.record(), nearby.tape(tape)));
     let timeline = world.map(|world| timeline_of(&world, &nearby.failure)).unwrap_or_default();
     let saved = moved.and_then(|moved| {
-        let file = session
-            .environment
-            .run_folder(tape.subject().name, &tape.plan.settings.folder_label(&tape.scenario), moved.seed)
-            .join("variation.json");
-        replace(&file, &moved.to_json()).inspect_err(|problem| warn(problem)).ok()?;
-        Some(replay_line(session, tape, &file.to_string_lossy()))
+        let file = save_variation(session, &moved, in_use).inspect_err(|problem| warn(problem)).ok()?;
+        let line = replay_line(session, tape, &file.to_string_lossy());
+        in_use.push(file);
+        Some(line)
     });
     format!("{}\n\n{timeline}\n{}", nearby.describe(), saved.unwrap_or_default())
+}
+
+/// Writes the tape of a variation that has failed, and returns its file.
+fn save_variation(session: &Session, tape: &AnyTape, in_use: &[PathBuf]) -> Result<PathBuf, String> {
+    let (scenario, json) = (tape.plan.settings.folder_label(&tape.scenario), tape.to_json());
+    let usual = session.environment.run_folder(tape.subject().name, &scenario, tape.seed).join("variation.json");
+    let (claim, in_use) = (Claim::of_tape(tape), in_use.iter().map(PathBuf::as_path).collect::<Vec<_>>());
+    // The variation that the last call has saved may be among the tapes of this one.
+    let obstacle = |file: &Path| {
+        obstacle_at(file, &in_use, &|text| claim.check_tape(text)).filter(|_| head_of(file).as_ref() != Some(&json))
+    };
+    let file = choose(&usual, &usual, true, &obstacle).announce();
+    replace(&file, &json).map(|()| file)
 }
 
 /// Counts the failing variations, and writes the tape again. Without the bug, the counts would mean nothing.

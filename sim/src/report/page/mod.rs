@@ -28,7 +28,6 @@ use crate::trace::{Puzzle, Record, Slice};
 const TEMPLATE: &str = include_str!("../../../page/dist/run.html");
 const PLACE: &str = "\"THE DATA OF THE RUN\"";
 /// What stands before the data in the template.
-#[cfg(any(test, feature = "command-line"))]
 const BEFORE_DATA: &str = "<script type=\"application/json\" id=\"data\">";
 
 /// The page of a shrunk run has fewer bytes than this.
@@ -172,6 +171,22 @@ pub(crate) fn data_of(page: &str) -> Option<Value> {
     data.remove("beside");
     let is_whole = data.get("is_excerpt") != Some(&Value::Bool(true));
     (is_whole && data.get("events")?.is_array()).then_some(data.into())
+}
+
+/// What the beginning of a page says about its run.
+#[cfg_attr(not(feature = "command-line"), expect(dead_code))]
+pub(crate) struct Heading {
+    /// See [`Title::title`].
+    pub(crate) title: String,
+    /// True if the run fails, or the one beside it does.
+    pub(crate) has_failure: bool,
+}
+
+/// `None` if `page` does not begin as the page of a run does.
+pub(crate) fn heading_of(page: &str) -> Option<Heading> {
+    let data = page.split_once(BEFORE_DATA)?.1.strip_prefix("{\"title\":")?;
+    let title = serde_json::Deserializer::from_str(data).into_iter().next()?.ok()?;
+    Some(Heading { title, has_failure: data.split("</script>").next()?.contains("\"failure\":{") })
 }
 
 #[cfg(test)]

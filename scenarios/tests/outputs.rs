@@ -1,0 +1,202 @@
+//! A command replaces only its own earlier results, and refuses an output that it cannot write before it runs anything.
+
+use std::fs;
+use std::path::Path;
+
+use serde_json::Value;
+
+use crate::shell::{folder, shell, words};
+
+const SHRINK: &str = "raft-sim shrink --subject kvstore-go --jobs 1 --shrink-time 1ms";
+const FUZZ: &str = "raft-sim fuzz --subject kvstore-go --jobs 1 --seeds 38..39";
+const REPLAY: &str = "raft-sim replay --subject kvstore-go --json";
+/// The folder of the seed 38, which has two leaders.
+const RUN: &str = "kvstore-go-swarm-0x26";
+const MINE: &str = "mine\n";
+
+/// Returns the standard error.
+#[track_caller]
+fn run(here: &Path, line: &str, code: i32) -> String {
+    let output = shell(here, line);
+    assert_eq!(output.status.code(), Some(code), "{line}: {}{}", words(&output.stdout), words(&output.stderr));
+    words(&output.stderr)
+}
+
+#[track_caller]
+fn read(file: impl AsRef<Path>) -> String {
+    fs::read_to_string(&file).unwrap_or_else(|error| panic!("{}: {error}", file.as_ref().display()))
+}
+
+fn edit(file: &Path, change: impl Fn(&mut Value)) {
+    let mut json = read(file).parse().expect("JSON");
+    change(&mut json);
+    fs::write(file, json.to_string()).expect("the folder is writable");
+}
+
+fn names_in(folder: &Path) -> Vec<String> {
+    let entries = fs::read_dir(folder).expect("a folder").map(|entry| entry.expect("an entry").file_name());
+    let mut names: Vec<String> = entries.map(|name| name.to_string_lossy().into_owned()).collect();
+    names.sort();
+    names
+}
+
+#[test]
+fn shrink_keeps_a_file_of_the_user_and_takes_the_same_other_folder_each_time() {
+    let here = folder("outputs-tests");
+    run(&here, "mkdir tests && echo mine > tests/test.rs", 0);
+    for _ in 0..2 {
+        let warnings = run(&here, &format!("{SHRINK} 38 --out tests"), 1);
+        assert!(warnings.contains(&format!("keeping tests/test.rs, which has other content; writing to tests/{RUN} ")));
+        assert_eq!(names_in(&here.join("tests")), [RUN, "test.rs"]);
+    }
+    assert_eq!(read(here.join("tests/test.rs")), MINE);
+}
+
+#[test]
+fn shrink_keeps_its_input_and_the_files_of_another_run() {
+    let here = folder("outputs-shrunk");
+    run(&here, &format!("{SHRINK} 38 --out a"), 1);
+    let tape = read(here.join("a/tape.json"));
+    assert!(run(&here, &format!("{SHRINK} 0 --out a"), 1).contains("belongs to another failure"));
+    let of_tape = "raft-sim shrink a/tape.json --jobs 1 --shrink-time 1ms --out a";
+    assert!(run(&here, of_tape, 1).contains("keeping a/tape.json, which this command also uses"));
+    assert_eq!(read(here.join("a/tape.json")), tape);
+    assert!(here.join("a/kvstore-go-swarm-0x0/tape.json").exists());
+}
+
+#[test]
+fn a_folder_is_written_again_unless_the_user_has_edited_a_file() {
+    let (here, line) = (folder("outputs-edited"), format!("{SHRINK} 38 --out a"));
+    run(&here, &line, 1);
+    run(&here, "raft-sim regress a --record --budget 2", 1);
+    assert!(!run(&here, &line, 1).contains("keeping"));
+    run(&here, "sed -i.old 's/\"loss_ppm\": /&1/' a/tape.json", 0);
+    assert!(run(&here, &line, 1).contains("keeping a/tape.json, which has other content"));
+}
+
+#[test]
+fn the_folder_of_an_early_version_is_written_again_unless_it_has_further_tests() {
+    let (here, line) = (folder("outputs-early"), format!("{SHRINK} 38 --out a"));
+    let remove_checksums = || edit(&here.join("a/report.json"), |report| report["files"] = Value::Null);
+    run(&here, &line, 1);
+    remove_checksums();
+    assert!(!run(&here, &line, 1).contains("keeping"));
+    remove_checksums();
+    run(&here, "printf '\\n#[test]\\nfn mine() {}\\n' >> a/test.rs", 0);
+    assert!(run(&here, &line, 1).contains("keeping a/test.rs"));
+}
+
+#[test]
+fn a_seed_that_now_fails_in_another_way_gets_another_folder() {
+    let (here, line) = (folder("outputs-other-failure"), format!("RAFT_SIM_ARTIFACTS=a {FUZZ} --no-shrink"));
+    let original = here.join("a").join(RUN).join("original.json");
+    run(&here, &line, 1);
+    edit(&original, |tape| tape["expects"] = "another failure".into());
+    assert!(run(&here, &line, 1).contains("belongs to another failure"));
+    run(&here, &line, 1);
+    assert_eq!(names_in(&here.join("a")), [RUN.to_owned(), format!("{RUN}-2")]);
+    assert!(read(original).contains("another failure"));
+}
+
+#[test]
+fn a_campaign_keeps_the_files_of_the_user_and_finds_its_own_again() {
+    for name in ["campaign.json", "index.html"] {
+        let here = folder("outputs-campaign");
+        run(&here, &format!("mkdir a && echo mine | tee a/{name} a/campaign-kvstore-go-swarm.tmp a/lock"), 0);
+        assert!(run(&here, &format!("{FUZZ} --no-shrink --out a"), 1).contains(&format!("keeping a/{name}")));
+        let names = names_in(&here.join("a"));
+        run(&here, &format!("{FUZZ} --no-shrink --out a --against a"), 1);
+        assert!(read(here.join("a/campaign-kvstore-go-swarm.json")).contains("\"ongoing\""));
+        assert_eq!(names_in(&here.join("a")), names);
+        run(&here, &format!("{FUZZ} --no-shrink --out a --forever"), 1);
+        for name in [name, "campaign-kvstore-go-swarm.tmp", "lock"] {
+            assert_eq!(read(here.join("a").join(name)), MINE);
+        }
+    }
+}
+
+#[test]
+fn campaigns_from_other_configuration_files_share_a_folder() {
+    let here = folder("outputs-conf");
+    for (name, is_new) in [("a", false), ("b", true), ("a", false), ("b", true)] {
+        fs::write(here.join(name), r#"{"EToutStart":150,"EToutEnd":300,"HTout":50}"#).expect("a file");
+        let warnings = run(&here, &format!("raft-sim fuzz --count 1 --conf {name} --out out"), 0);
+        assert_eq!(warnings.contains("belongs to another campaign"), is_new, "{name}: {warnings}");
+    }
+    assert_eq!(names_in(&here.join("out")).len(), 4);
+}
+
+#[test]
+fn a_campaign_keeps_the_known_failures_in_its_own_file() {
+    let here = folder("outputs-known");
+    run(&here, &format!("{FUZZ} --no-shrink --out a"), 1);
+    edit(&here.join("a/campaign.json"), |campaign| campaign["ways"][0]["signature"] = "one_vote: rare".into());
+    run(&here, &format!("{FUZZ} --no-shrink --out a --known a"), 1);
+    assert!(read(here.join("a/campaign.json")).contains("one_vote: rare"));
+}
+
+#[test]
+fn a_saved_variation_replaces_only_one_of_the_same_failure() {
+    let (here, line) = (folder("outputs-variation"), "RAFT_SIM_ARTIFACTS=saved raft-sim regress a --budget 20");
+    run(&here, &format!("{FUZZ} --no-shrink --out a"), 1);
+    // The run now ends just before its failure.
+    edit(&here.join("a").join(RUN).join("original.json"), |tape| {
+        tape["plan"]["duration_ns"] = 41_290_000_000_u64.into();
+    });
+    run(&here, line, 1);
+    assert!(!run(&here, &format!("{line} saved"), 1).contains("keeping"));
+    let saved = here.join("saved").join(&names_in(&here.join("saved"))[0]).join("variation.json");
+    edit(&saved, |tape| tape["expects"] = "another failure".into());
+    assert!(run(&here, line, 1).contains("variation-2.json"));
+    assert!(read(saved).contains("another failure"));
+}
+
+#[test]
+fn a_named_file_is_replaced_only_if_it_is_of_the_same_kind() {
+    let here = folder("outputs-files");
+    fs::write(here.join("t.json"), include_str!("../../tests/tapes/E3-counts-replies.json")).expect("a file");
+    for (name, command) in [("html", "replay t.json"), ("history", "replay t.json"), ("junit", "regress t.json")] {
+        let line = |file: &str| format!("raft-sim {command} --{name} {file}");
+        fs::write(here.join(format!("{name}.txt")), MINE).expect("a file");
+        assert!(run(&here, &line(&format!("{name}.txt")), 0).contains(&format!("writing to {name}-2.txt instead")));
+        assert!(!run(&here, &line(&format!("{name}-2.txt")), 0).contains("keeping"));
+        assert_eq!(read(here.join(format!("{name}.txt"))), MINE);
+        // A script may have made the file with `mktemp`, or may want the standard output.
+        assert!(!run(&here, &format!(": > empty; {} && test -s empty", line("empty")), 0).contains("keeping"));
+        assert!(!run(&here, &format!("{} | cat", line("/dev/stdout")), 0).contains("keeping"));
+    }
+    assert!(run(&here, "raft-sim replay t.json --history t.json", 0).contains("writing to t-2.json"));
+    assert!(run(&here, "raft-sim replay t.json --html both --history both", 0).contains("writing to both-2"));
+}
+
+#[test]
+fn a_page_keeps_another_failure_and_the_run_that_it_is_compared_with() {
+    let here = folder("outputs-pages");
+    run(&here, &format!("{REPLAY} 38 --html run.html --history run.json"), 1);
+    assert_eq!(run(&here, &format!("{REPLAY} 38 --html run.html --history run.json"), 1), "");
+    let page = read(here.join("run.html"));
+    assert!(run(&here, &format!("{REPLAY} 0 --html run.html"), 1).contains("another failure; writing to run-2.html"));
+    assert!(run(&here, &format!("{REPLAY} 38 --html run.html --beside run.html"), 1).contains("run-3.html"));
+    assert_eq!(read(here.join("run.html")), page);
+}
+
+#[test]
+fn an_output_that_cannot_be_written_is_refused_before_the_first_run() {
+    let here = folder("outputs-refused");
+    fs::write(here.join("t.json"), include_str!("../../tests/tapes/E3-counts-replies.json")).expect("a file");
+    run(&here, "raft-sim fuzz --count 1 --shard 0/1 --out shards", 0);
+    // Not even root can write below a regular file.
+    for command in [
+        "fuzz --subject kvstore-go --count 2 --out",
+        "merge shards --out",
+        "shrink 38 --subject kvstore-go --out",
+        "replay t.json --html",
+        "replay t.json --history",
+        "regress t.json --junit",
+    ] {
+        let output = shell(&here, &format!("raft-sim {command} t.json/out"));
+        let (out, err) = (words(&output.stdout), words(&output.stderr));
+        assert_eq!((output.status.code(), out.as_str(), err.lines().count()), (Some(2), "", 1), "{command}: {err}");
+        assert!(err.contains(command.rsplit(' ').next().expect("an option")) && err.contains("t.json/out"), "{err}");
+    }
+}

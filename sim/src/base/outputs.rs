@@ -1,0 +1,169 @@
+//! Chooses where a result is written, so that it replaces nothing but an earlier version of itself.
+//!
+//! All commands and tests do it in the same way: they try the usual name, then numbered ones, and take the first that
+//! has no [`Obstacle`]. Only the content of a file says whose it is. So this also works in the folders of earlier
+//! versions, and in those that the user has moved or copied.
+
+use std::fs::{self, File};
+use std::io::{self, ErrorKind, Read, Write};
+use std::path::{Path, PathBuf};
+
+use super::text_file;
+
+/// Only so much of a file is read to find out whose it is. No tape is longer.
+pub(crate) const HEAD_BYTES: usize = 64 << 20;
+
+/// Why a file must stay as it is.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Reason {
+    /// The command reads it, or writes another result to it.
+    InUse,
+    /// It is of another kind, or somebody else has written or edited it.
+    OtherContent,
+    /// It is a result of another failure.
+    OtherFailure,
+    /// It is a result of another protocol or scenario, or of one from other files.
+    OtherCampaign,
+}
+
+impl Reason {
+    /// The reason to keep a file, unless it `is_own`.
+    #[must_use]
+    pub fn unless(self, is_own: bool) -> Option<Self> {
+        (!is_own).then_some(self)
+    }
+}
+
+/// A file that is in the way of a result.
+pub(crate) struct Obstacle(pub(crate) PathBuf, pub(crate) Reason);
+
+/// Where a result goes.
+pub(crate) struct Place {
+    pub(crate) path: PathBuf,
+    /// A line for the user, if that is not the usual name.
+    pub(crate) warning: Option<String>,
+}
+
+impl Place {
+    /// Prints the warning to standard error, and returns the path.
+    pub(crate) fn announce(self) -> PathBuf {
+        // The result is written even if nobody can be told.
+        let _ = self.warning.map(|warning| writeln!(io::stderr(), "warning: {warning}"));
+        self.path
+    }
+}
+
+/// The first name without an obstacle: `usual`, then `other`, then `other` with `-2`, `-3` and so on. The number comes
+/// before the extension if it `is_file`. `obstacle` must find none where nothing exists.
+pub(crate) fn choose(usual: &Path, other: &Path, is_file: bool, obstacle: &dyn Fn(&Path) -> Option<Obstacle>) -> Place {
+    let Some(Obstacle(kept, reason)) = obstacle(usual) else { return Place { path: usual.to_owned(), warning: None } };
+    let (mut path, mut number) = (other.to_owned(), 1);
+    while path == usual || obstacle(&path).is_some() {
+        number += 1;
+        let mut name = if is_file { other.file_stem() } else { other.file_name() }.unwrap_or_default().to_owned();
+        name.push(format!("-{number}"));
+        if let Some(extension) = other.extension().filter(|_| is_file) {
+            name.push(".");
+            name.push(extension);
+        }
+        path = other.with_file_name(name);
+    }
+    let reason = match reason {
+        Reason::InUse => "this command also uses",
+        Reason::OtherContent => "has other content",
+        Reason::OtherFailure => "belongs to another failure",
+        Reason::OtherCampaign => "belongs to another campaign",
+    };
+    let warning = format!("keeping {}, which {reason}; writing to {} instead", kept.display(), path.display());
+    Place { path, warning: Some(warning) }
+}
+
+/// Why `file` must not be replaced, if so. `in_use` are the other files of the command. `check` gets the text of the
+/// file, unless it has none to lose.
+pub(crate) fn obstacle_at(file: &Path, in_use: &[&Path], check: &dyn Fn(&str) -> Option<Reason>) -> Option<Obstacle> {
+    let reason = match fs::metadata(file) {
+        _ if is_stream(file) => None,
+        _ if in_use.iter().any(|other| is_same_file(file, other)) => Some(Reason::InUse),
+        Ok(found) if found.is_dir() || found.len() > 0 => {
+            head_of(file).map_or(Some(Reason::OtherContent), |text| check(&text))
+        }
+        _ => None,
+    };
+    Some(Obstacle(file.to_owned(), reason?))
+}
+
+/// The text of a file, up to [`HEAD_BYTES`]. `None` if it cannot be read.
+pub(crate) fn head_of(file: &Path) -> Option<String> {
+    let mut bytes = Vec::new();
+    File::open(file).ok()?.take(HEAD_BYTES as u64).read_to_end(&mut bytes).ok()?;
+    Some(text_file::decode(&bytes))
+}
+
+/// True for a device, a pipe, and a descriptor that the shell has opened, which may lead to a regular file.
+fn is_stream(path: &Path) -> bool {
+    ["/dev/stdout", "/dev/stderr", "/dev/fd", "/proc/self/fd"].iter().any(|stream| path.starts_with(stream))
+        || fs::metadata(path).is_ok_and(|found| !found.is_file() && !found.is_dir())
+}
+
+/// True if both paths lead to the same file, which need not exist.
+pub(crate) fn is_same_file(one: &Path, other: &Path) -> bool {
+    let real = |path: &Path| path.canonicalize().or_else(|_| std::path::absolute(path)).ok();
+    real(one).is_some_and(|one| Some(one) == real(other))
+}
+
+/// The file for an `option` such as `--html`: the `named` one, or another, with a warning. Call it before the first
+/// run. `in_use` are the other files of the command, and `check` says why a file with this text must stay.
+///
+/// # Errors
+/// If the file cannot be written. The message is one line, with the option and the file.
+pub fn named_file(
+    option: &str,
+    named: &Path,
+    in_use: &[&Path],
+    check: &dyn Fn(&str) -> Option<Reason>,
+) -> Result<PathBuf, String> {
+    let place = choose(named, named, true, &|file| obstacle_at(file, in_use, check).filter(|_| !named.is_dir()));
+    // To open a pipe would wait for its reader, and to close it would end that reader.
+    let opened = match &place.path {
+        file if is_stream(file) => Ok(()),
+        file if file.exists() => File::options().append(true).open(file).map(drop),
+        file => try_to_create(file),
+    };
+    opened.map_err(|error| format!("{option}: {}: {error}", place.path.display()))?;
+    Ok(place.announce())
+}
+
+/// Checks that the folder of an `option` such as `--out` can be written, or created. Call it before the first run.
+///
+/// # Errors
+/// One line, with the option and the folder.
+pub(crate) fn check_folder(option: &str, folder: &Path) -> Result<(), String> {
+    let existing = folder.ancestors().find(|path| path.symlink_metadata().is_ok()).unwrap_or(Path::new("."));
+    try_to_create(&existing.join(format!(".raft-sim-{}.tmp", std::process::id())))
+        .map_err(|error| format!("{option}: cannot write to {}: {error}", folder.display()))
+}
+
+/// Creates the folder of an `option` such as `--cores`, whose files do not say whose they are.
+///
+/// # Errors
+/// If the folder is not empty, or cannot be written. The message is one line, with the option and the folder.
+pub fn new_folder(option: &str, folder: &Path) -> Result<(), String> {
+    if has_entries(folder) {
+        return Err(format!("{option}: {}: it is not empty; name a new folder", folder.display()));
+    }
+    check_folder(option, folder)?;
+    fs::create_dir_all(folder).map_err(|error| format!("{option}: {}: {error}", folder.display()))
+}
+
+pub(crate) fn has_entries(folder: &Path) -> bool {
+    fs::read_dir(folder).is_ok_and(|mut entries| entries.next().is_some())
+}
+
+fn try_to_create(file: &Path) -> io::Result<()> {
+    match File::create_new(file).map(drop) {
+        Ok(()) => fs::remove_file(file),
+        // A link to a new file, or a shard on another machine that has the same process id.
+        Err(error) if error.kind() == ErrorKind::AlreadyExists => Ok(()),
+        Err(error) => Err(error),
+    }
+}
