@@ -127,7 +127,8 @@ fn campaigns_of_other_protocols_and_scenarios_share_a_folder_without_harm() {
         let path = entry.expect("an entry").path();
         if path.extension().is_some_and(|extension| extension == "html") {
             campaigns -= 1;
-            for link in fs::read_to_string(&path).expect("a page").split("href=\"").skip(1) {
+            let page = fs::read_to_string(&path).expect("a page");
+            for link in page.split("href=\"").skip(1).filter(|link| !link.starts_with('#')) {
                 let target = link.split('"').next().expect("a link");
                 assert!(here.join("all").join(target).is_file(), "{}: {target}", path.display());
                 links += 1;

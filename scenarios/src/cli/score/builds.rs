@@ -88,14 +88,16 @@ impl Builds {
         let (package, binary) =
             if is_light { ("scenarios-light", "raft-sim-light") } else { ("scenarios", "raft-sim") };
         cargo.args(["--quiet", "--profile", "quick", "--package", package, "--bin", binary]);
-        // A patch changes a few lines: incremental compilation pays off here, even where CI has it switched off.
-        cargo.env("CARGO_INCREMENTAL", "1");
         // None of the bugs is in the subjects behind features, and these take time to build.
         cargo.arg("--no-default-features");
-        // A bug may leave unused code behind. That must not fail the build.
-        let flags = std::env::var("RUSTFLAGS").unwrap_or_default() + " --cap-lints warn";
-        cargo.env("RUSTFLAGS", flags.trim_start());
-        let output = cargo.output().map_err(|error| format!("cannot run cargo: {error}"))?;
+        let run = |cargo: &mut Command| cargo.output().map_err(|error| format!("cannot run cargo: {error}"));
+        let mut output = run(&mut cargo)?;
+        // A bug may leave unused code behind. That must not fail the build, but other flags compile every crate again.
+        if let Ok(flags) = std::env::var("RUSTFLAGS")
+            && !output.status.success()
+        {
+            output = run(cargo.env("RUSTFLAGS", flags + " --cap-lints warn"))?;
+        }
         if !output.status.success() {
             return Err(String::from_utf8_lossy(&output.stderr).into_owned());
         }
