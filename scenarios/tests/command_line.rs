@@ -436,7 +436,7 @@ fn a_run_under_pct_repeats_itself_and_states_its_probability() {
     assert_eq!(fuzz["trace_hash"], replay["trace_hash"]);
     assert_ne!(fuzz["trace_hash"], json("replay 5 --json")["trace_hash"]);
     let text = String::from_utf8(output("fuzz --engine pct --count 3").stdout).expect("text");
-    assert!(text.contains("pct, depth 3") && text.contains("at least 1 in"), "{text}");
+    assert!(text.contains("pct, depth 3") && text.contains("probability of at least 1"), "{text}");
 }
 
 #[test]
@@ -473,7 +473,7 @@ fn an_unknown_fault_of_explore_is_refused() {
 #[test]
 fn growth_counts_as_active_only_if_a_run_was_long() {
     let checkers = |seeds: &str| {
-        let report = output(&format!("fuzz --subject kvstore --jobs 1 --seeds {seeds}")).stdout;
+        let report = output(&format!("fuzz --subject kvstore --jobs 1 --verbose --seeds {seeds}")).stdout;
         let report = String::from_utf8(report).expect("text");
         let (active, idle) = report.split_once("The others need more").expect("some checkers are idle");
         (active.contains("growth"), idle.contains("more seeds, for a long run     growth"))

@@ -27,10 +27,12 @@ fn no_fault_of_another_class_is_left_in_a_plan() {
     for options in ["--count 30 --scenario swarm", "--count 1 --scenario bench"] {
         let text = words(&shell(&here, &format!("raft-sim fuzz {options} --faults loss")).stdout);
         let row = text.lines().find(|line| line.starts_with("  faults")).expect(&text);
-        // The recovery phase shuts down the servers that are no members.
-        let mut families = row["  faults".len()..].trim().split(", ").filter(|family| !family.starts_with("crashes"));
-        assert!(families.next().is_some_and(|only| only.starts_with("message faults")), "{text}");
-        assert_eq!(families.next(), None, "{text}");
+        // The recovery phase shuts down or cuts off the servers that are no members. `bench` has no such phase.
+        let is_of_recovery = |family: &&str| {
+            options.ends_with("swarm") && ["crashes", "partitions"].iter().any(|it| family.starts_with(it))
+        };
+        let families: Vec<_> = row["  faults".len()..].trim().split(", ").filter(|it| !is_of_recovery(it)).collect();
+        assert!(matches!(families[..], [only] if only.starts_with("message faults")), "{text}");
     }
     for seed in 0..10 {
         let text = words(&shell(&here, &format!("raft-sim replay {seed} --faults loss")).stdout);

@@ -22,7 +22,8 @@ fn failure(mistake: Mistake) -> String {
     let panic = panic.err().unwrap_or_else(|| panic!("{mistake:?} is not found"));
     let text = panic.downcast_ref::<String>().expect("a text").clone();
     // The command and the paths at the end are never wrapped, so that users can copy them.
-    for line in text.lines().take_while(|line| !line.starts_with("replay: ")) {
+    for line in text.lines().take_while(|line| !line.starts_with("replay: ") && !line.starts_with("warning: keeping "))
+    {
         assert!(line.chars().count() <= 100, "{mistake:?}: {line}");
     }
     text
