@@ -76,6 +76,7 @@ fn what_a_scenario_cannot_have_is_refused() {
         ("fuzz --nodes 3 --scenario bench", "sets the size of its clusters"),
         ("fuzz --faults crashes", "did you mean crash?"),
         ("fuzz --faults bit_rot", "the scenario swarm has no bit_rot"),
+        ("fuzz --faults connection_reset", "the scenario swarm has no connection_reset"),
         ("fuzz --faults ring --nodes 3", "ring needs at least 4 nodes"),
         ("fuzz --faults none,loss", "none cannot be combined with loss"),
         ("replay tape.json --nodes 3", "--nodes cannot be used with a tape"),

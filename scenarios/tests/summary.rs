@@ -38,10 +38,20 @@ fn a_summary_fits_one_screen_and_has_evidence_for_each_property_of_figure_3() {
 
 #[test]
 fn a_property_without_evidence_or_without_its_checker_is_marked() {
-    let text = printed("summary-marked", "raft-sim fuzz --count 2 --nodes 1 --faults none --without election_safety");
-    assert!(row(&text, "log matching").starts_with("NOT TESTED"), "one node has nothing to compare: {text}");
+    let text = printed("summary-marked", "raft-sim --count 2 --nodes 1 --faults crash --without election_safety");
+    for property in ["log matching", "state machine safety"] {
+        assert!(row(&text, property).starts_with("NOT TESTED"), "a restart gives one node nothing to compare: {text}");
+    }
+    assert!(row(&text, "narrowed").starts_with("--nodes 1 --faults crash: "), "{text}");
     assert!(row(&text, "election safety").starts_with("NOT CHECKED"), "{text}");
     assert!(!row(&text, "leader append-only").starts_with("NOT"), "{text}");
+}
+
+#[test]
+fn requests_without_a_reply_are_no_evidence_of_linearizability() {
+    let line = "raft-sim fuzz --count 10 --subject kvstore-go --nodes 3 --faults crash,partition --no-shrink";
+    let text = printed("summary-unanswered", line);
+    assert!(text.contains("none was carried out") && row(&text, "linearizability").starts_with("NOT TESTED"), "{text}");
 }
 
 #[test]
@@ -78,7 +88,10 @@ fn list_defines_each_counter_of_a_verbose_summary() {
     let names = counts.flat_map(|line| line[14..].split_whitespace().step_by(2));
     let labels = ["events", "elections", "commits", "recoveries", "histories", "states"];
     let names: Vec<&str> = names.chain(labels).chain(FIGURE_3).collect();
-    assert!(names.len() > 90 && without_commands(&text).all(|line| line.len() <= 80), "{text}");
+    assert!(
+        names.len() > 90 && text.contains(" NEVER") && without_commands(&text).all(|line| line.len() <= 80),
+        "{text}"
+    );
     for name in names {
         assert!(text.contains(name) && defined.iter().any(|counter| counter["name"] == name), "{name}");
     }

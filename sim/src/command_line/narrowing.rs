@@ -32,7 +32,7 @@ fn parse_class(text: &str) -> Result<String, String> {
         return Ok(name);
     }
     let is_similar =
-        |class: &&FaultClass| !name.is_empty() && (class.name().contains(&name) || name.contains(class.name()));
+        |class: &&FaultClass| name.contains(class.name()) || class.name().split('_').any(|word| word == name);
     let similar = names(FaultClass::ALL.iter().filter(is_similar));
     Err(match similar.is_empty() {
         true => "there is no such fault class; `list` shows all".to_owned(),
@@ -54,6 +54,16 @@ impl Narrowing {
     pub(super) fn options(&self) -> String {
         let nodes = self.nodes.map_or(String::new(), |nodes| format!(" --nodes {nodes}"));
         if self.faults.is_empty() { nodes } else { format!("{nodes} --faults {}", self.faults.join(",")) }
+    }
+
+    /// What a summary says of the options. `None` without them.
+    pub(super) fn remark(&self) -> Option<String> {
+        let recovery = match self.faults.is_empty() {
+            true => "",
+            false => ". A recovery phase still crashes or cuts off the servers that are no members",
+        };
+        let options = self.options();
+        self.given().map(|_| format!("{}: the rest of the scenario was NOT TESTED{recovery}", options.trim_start()))
     }
 
     /// The same scenario with only the chosen size and classes.
@@ -86,8 +96,10 @@ impl Narrowing {
     fn classes_for(&self, scenario: &AnyScenario, nodes: Option<u8>) -> Result<Option<Vec<FaultClass>>, String> {
         let is_named = |name: &str| self.faults.iter().any(|named| named == name);
         let classes: Vec<FaultClass> = FaultClass::ALL.iter().copied().filter(|class| is_named(class.name())).collect();
+        let mut own = scenario.source.faults.clone();
+        own.retain(|class| !class.needs_sockets() || scenario.subject().uses_tcp);
         for class in &classes {
-            let (name, least, own) = (class.name(), class.least_nodes(), &scenario.source.faults);
+            let (name, least) = (class.name(), class.least_nodes());
             if is_named(NONE) {
                 return Err(format!("--faults: {NONE} cannot be combined with {name}"));
             }

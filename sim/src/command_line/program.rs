@@ -222,6 +222,8 @@ impl Program {
         // Without a command, the program fuzzes.
         if arguments.len() <= 1 {
             arguments = vec![self.name.into(), "fuzz".into()];
+        } else if arguments[1].to_str().is_some_and(is_option_of_a_command) {
+            arguments.insert(1, "fuzz".into());
         }
         let _called = super::again::runs_command(command_of_this_process(self.cargo_options, self.alias), &arguments);
         let first = arguments[1].to_string_lossy();
@@ -441,6 +443,11 @@ impl Program {
         let named = |FileOption { name, .. }: &FileOption| Some((*name, matches.get_one::<PathBuf>(name)?.clone()));
         Files(self.files.iter().filter(is_taken).filter_map(named).collect())
     }
+}
+
+/// True for a long option that the program does not have without a command.
+fn is_option_of_a_command(argument: &str) -> bool {
+    argument.starts_with("--") && !matches!(argument, "--" | "--help" | "--version")
 }
 
 /// Adds the default value of an option to its help.

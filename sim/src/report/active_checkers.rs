@@ -363,7 +363,7 @@ impl ActiveCheckers {
             text += &line(&format!("Switched off: {}.", off.join(", ")));
         }
         if !idle.is_empty() {
-            text += "\nThe others need more from the subject:";
+            text += "\nThe others need more from the subject, or more seeds or nodes:";
         }
         for (how, checkers) in idle {
             let mut line = format!("  {how:<30}");

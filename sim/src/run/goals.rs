@@ -31,7 +31,11 @@ pub fn never_met<S: Subject>(scenario: &Scenario<S>, report: &CampaignReport) ->
 pub(crate) fn never_met_by<'a>(scenario: &AnyScenario, report: &'a CampaignReport) -> Vec<&'a str> {
     let totals = &report.totals;
     let is_long = report.runs >= RUNS_THAT_MEET_ALL;
-    let is_missing = |class: &&FaultClass| is_long && totals.faults[**class] == 0 && !is_pointless(**class, totals);
+    // The goals of a scenario may need the nodes or the faults that the user has left out.
+    let is_whole = scenario.source.fixed == Fixed::default();
+    let needs_faults = is_long && (is_whole || scenario.source.fixed.class_bits.is_some());
+    let is_missing =
+        |class: &&FaultClass| needs_faults && totals.faults[**class] == 0 && !is_pointless(**class, totals);
     let faults = scenario.faults.iter().filter(is_missing).map(|class| class.name());
     let feature = |name: &str| scenario.subject().features.iter().position(|known| *known == name);
     // A feature that the subject does not know counts as never exercised.
@@ -43,8 +47,6 @@ pub(crate) fn never_met_by<'a>(scenario: &AnyScenario, report: &'a CampaignRepor
         Some(mark) => totals.marks[*mark],
         None => exercised(name),
     };
-    // The goals of a scenario may need the nodes or the faults that the user has left out.
-    let is_whole = scenario.source.fixed == Fixed::default();
     let features = scenario.features.iter().copied().filter(|name| is_whole && is_needed(name) && exercised(name) == 0);
     let marks: &[_] = if report.runs < RUNS_THAT_REACH_ALL || !is_whole { &[] } else { &scenario.marks };
     let named = totals

@@ -1,4 +1,4 @@
-//! Counts how much the checkers of Raft's Figure 3 have had to compare.
+//! Counts how much the main checkers have had to compare.
 
 /// The occasions on which a run could have broken each property. Election safety has [`Totals::elections`].
 ///
@@ -7,22 +7,33 @@
 pub(crate) struct Evidence {
     /// Leader append-only: steps in which a node that was leader already changed its log.
     pub(crate) leader_appends: u64,
-    /// Log matching: entries that a node appended, and whose index and term a log had had before.
+    /// Log matching: entries that a node got for the first time, and that another log had had.
     pub(crate) compared_entries: u64,
     /// Leader completeness: elections after the first commit of their run.
     pub(crate) elections_after_commit: u64,
-    /// State machine safety: entries that a node committed, and that had been committed before.
+    /// State machine safety: entries that a node committed for the first time, after another node.
     pub(crate) compared_commits: u64,
+    /// Linearizability and workloads: requests of clients that were carried out.
+    pub(crate) answers: u64,
+}
+
+/// How far a node has ever come. What it loads or commits again after a restart is no new evidence.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Furthest {
+    /// The term and the index of its latest entry.
+    pub(crate) entry: (u64, u64),
+    pub(crate) commit_index: u64,
 }
 
 impl Evidence {
     /// Each count, with its name in the files of campaigns.
-    pub(super) fn counts(&mut self) -> [(&'static str, &mut u64); 4] {
+    pub(super) fn counts(&mut self) -> [(&'static str, &mut u64); 5] {
         [
             ("leader_appends", &mut self.leader_appends),
             ("compared_entries", &mut self.compared_entries),
             ("elections_after_commit", &mut self.elections_after_commit),
             ("compared_commits", &mut self.compared_commits),
+            ("answers", &mut self.answers),
         ]
     }
 

@@ -63,6 +63,8 @@ impl<O: Observer> Simulator<O> {
         let mut marks = MarkCounts::default();
         marks[Mark::TornWriteFound] = self.torn_writes_found;
         let has_converged = self.failure.is_none() && self.recovery.as_ref().is_some_and(|phase| phase.has_succeeded());
+        let mut features = self.features.with_assertions(&self.context.assertions);
+        features.evidence.answers = self.history.answers();
         Totals {
             events: self.trace.events,
             deliveries: self.deliveries,
@@ -72,7 +74,7 @@ impl<O: Observer> Simulator<O> {
             recoveries: (self.has_recovered() || has_converged).into(),
             faults: self.counts,
             most_chains: self.by_priority.as_ref().map_or(0, |order| order.chains()),
-            features: self.features.with_assertions(&self.context.assertions),
+            features,
             marks,
             operations: self.history.operations(),
             repeats: self.history.repeats(),

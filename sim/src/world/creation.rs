@@ -79,6 +79,7 @@ impl<O: Observer> Simulator<O> {
             trace: Trace::new(),
             counts: FaultCounts::default(),
             features: FeatureCounts::default(),
+            furthest: Default::default(),
             deliveries: 0,
             torn_writes_found: 0,
             pause_after: 0,

@@ -14,14 +14,15 @@ use crate::subject::SubjectInfo;
 pub(in crate::command_line) const DEFINITIONS: &[(&str, &str)] = &[
     ("election safety", "terms in which a node became leader"),
     ("leader append-only", "steps in which a node that was leader already changed the length of its log"),
-    ("log matching", "entries that a node appended, and whose index and term a log had had before"),
+    ("log matching", "entries that a node got for the first time, and that another log had had"),
     ("leader completeness", "leaders that were elected after the first commit of their run"),
-    ("state machine safety", "entries that a node committed, and that had been committed before"),
+    ("state machine safety", "entries that a node committed for the first time, after another node"),
+    ("linearizability", "requests of clients that were carried out and answered; the same for a workload"),
     ("events", "steps of the simulator: a message arrives, a timer fires, a write completes, or a fault begins"),
     ("elections", "terms in which a node became leader"),
     ("commits", "commands of clients that were committed, or values that were decided"),
     ("recoveries", "runs in which the cluster made progress after the faults; the evidence for liveness"),
-    ("histories", "operations of clients that were checked together; the evidence for linearizability or a workload"),
+    ("histories", "operations of clients that were checked together, with or without an answer"),
     ("states", "abstract states: a few facts about the whole cluster, without node ids or numbers"),
     ("trace hash", "a hash of all events of all runs; the same code and seeds give the same hash"),
 ];
@@ -82,7 +83,7 @@ pub(super) fn short_rows(text: &mut String, scenario: &AnyScenario, totals: &Tot
         row(
             text,
             "",
-            if has_gaps { "the others were NOT TESTED; --verbose names them" } else { "--verbose counts each" },
+            if has_gaps { "the others were NOT TESTED; --verbose marks them NEVER" } else { "--verbose counts each" },
         );
     }
 }
@@ -133,7 +134,8 @@ pub(super) fn total_rows(text: &mut String, reporter: &Reporter<'_>, tally: &Tal
 pub(super) fn count_rows(text: &mut String, scenario: &AnyScenario, totals: &Totals) {
     for (label, counts) in counts(scenario, totals) {
         let column = |(name, count): &(&str, u64)| {
-            format!("{name} {:>1$}", grouped(*count), (COLUMN - 1).saturating_sub(name.len()))
+            let count = if *count == 0 { "NEVER".to_owned() } else { grouped(*count) };
+            format!("{name} {count:>0$}", (COLUMN - 1).saturating_sub(name.len()))
         };
         let columns: Vec<String> = counts.iter().map(column).collect();
         let in_a_line = if columns.iter().all(|column| column.len() <= COLUMN) { 2 } else { 1 };

@@ -57,6 +57,9 @@ pub(super) fn campaign_page(reporter: &Reporter<'_>, tally: &Tally, triage: &Tri
     };
     let (first_seed, failed) = (tally.first_seed(), tally.failed(|_| true));
     let _ = writeln!(page, "<p>Seeds from {first_seed:#x} on{nodes}. {} failed.</p>", counted(failed, "run"));
+    if let Some(remark) = &reporter.narrowed {
+        let _ = writeln!(page, "<p>Narrowed by {}.</p>", escaped(remark));
+    }
     let _ = writeln!(page, "<p>States: {}.</p>", states(tally, reporter.is_guided));
     if !missing.is_empty() {
         let _ = writeln!(page, "<pre class=\"never\">{}</pre>", missing_shards(missing));

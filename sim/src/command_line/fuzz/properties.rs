@@ -60,8 +60,8 @@ fn properties(subject: &SubjectInfo, tally: &Tally, checkers: &ActiveCheckers) -
         });
     };
     let is_listed = |checker| checkers.active.contains(&checker) || checkers.off.contains(&checker);
+    let counted = |count| Some(count).filter(|_| !tally.lacks_evidence);
     if checkers.is_raft {
-        let counted = |count| Some(count).filter(|_| !tally.lacks_evidence);
         add("election_safety", Some(totals.elections), "terms with a leader");
         add("leader_append_only", counted(evidence.leader_appends), "changes of a leader's log");
         add("log_matching", counted(evidence.compared_entries), "entries compared between logs");
@@ -72,21 +72,21 @@ fn properties(subject: &SubjectInfo, tally: &Tally, checkers: &ActiveCheckers) -
     }
     let open = match totals.keys_left_open {
         0 => String::new(),
-        count => format!("; {} runs or keys have no verdict", grouped(count)),
+        count => format!("; runs or keys without a verdict: {}", grouped(count)),
     };
     if checkers.workloads.iter().any(Option::is_some) {
         let rules: Vec<_> =
             checkers.workloads.iter().map(|rules| rules.as_deref().unwrap_or("linearizability")).collect();
         add(
             "workload",
-            Some(totals.operations),
-            &format!("client operations, checked for {}{open}", rules.join("; or ")),
+            counted(evidence.answers),
+            &format!("replies to clients, checked for {}{open}", rules.join("; or ")),
         );
     } else if is_listed("linearizability") && subject.has_clients {
-        add("linearizability", Some(totals.operations), &format!("client operations{open}"));
+        add("linearizability", counted(evidence.answers), &format!("replies to clients{open}"));
     }
     if checkers.without_progress.is_none() && !subject.has_scripts {
-        add("liveness", Some(totals.recoveries), "recoveries after the faults");
+        add("liveness", Some(totals.recoveries), "runs that recovered after their faults");
     }
     rows
 }

@@ -36,6 +36,8 @@ pub(super) struct Reporter<'a> {
     pub(super) scenario: AnyScenario,
     /// A line about the scenario, or nothing.
     pub(super) note: String,
+    /// What `--nodes` and `--faults` have left out of it.
+    pub(super) narrowed: Option<String>,
     /// The options that choose the same runs again.
     pub(super) options: String,
     /// The seeds that the campaign is meant to run.
@@ -100,6 +102,7 @@ impl<'a> Reporter<'a> {
             args,
             scenario,
             note,
+            narrowed: target.narrowing.remark(),
             options,
             seeds,
             known,

@@ -27,6 +27,9 @@ pub(super) fn text(reporter: &Reporter<'_>, tally: &Tally, checkers: &ActiveChec
         let _ = writeln!(text, "{}", fitted(line, 0));
     }
     row(&mut text, "seeds", &seeds(reporter, tally));
+    if let Some(remark) = &reporter.narrowed {
+        row(&mut text, "narrowed", remark);
+    }
     if reporter.is_guided {
         let changed = counted(report.runs.saturating_sub(tally.seed_count()), "more run");
         row(&mut text, "guidance", &format!("{changed} from the corpus"));
@@ -118,6 +121,7 @@ fn conclusion(text: &mut String, reporter: &Reporter<'_>, tally: &Tally, checker
                 "Run more seeds, or lower the server's thresholds. To see why a command fails, replay a seed with \
                 --trace full."
             }
+            false if reporter.narrowed.is_some() => "They may need more nodes, or faults of another class.",
             false => {
                 "The scenario names them, but its runs say nothing about them. Either the protocol does not \
                 support them, or a change has disabled them."
@@ -182,7 +186,11 @@ fn conclusion(text: &mut String, reporter: &Reporter<'_>, tally: &Tally, checker
         text,
         "{verdict}: {active}{}\n\
          Next: more seeds   {} fuzz --seeds {next}..{}{campaign_options}\n      see one run  {}",
-        if never_met.is_empty() { unsupported_faults(scenario, report) } else { String::new() },
+        if never_met.is_empty() && reporter.narrowed.is_none() {
+            unsupported_faults(scenario, report)
+        } else {
+            String::new()
+        },
         session.command,
         next.saturating_add(tally.seed_count().max(1)),
         session.replay(tally.first_seed(), options)

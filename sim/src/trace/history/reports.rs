@@ -1,6 +1,7 @@
 //! What reports ask of a history. They need not know which interface the subject uses.
 
 use super::recorder::Interface;
+use super::recorder::{Entry, Output};
 use super::{History, NAME, Puzzle, puzzle};
 use crate::base::Failure;
 use crate::trace::Named;
@@ -28,6 +29,13 @@ impl History {
     pub(crate) fn operations(&self) -> u64 {
         let calls = self.calls().map_or(0, |calls| calls.ops.len() as u64);
         self.recorder.count(Interface::Keys) + self.recorder.count(Interface::Model) + calls
+    }
+
+    /// How many of these have a result.
+    pub(crate) fn answers(&self) -> u64 {
+        let has_result = |entry: &&Entry| matches!(entry.returned, Some((_, Output::Key(_) | Output::Model(_))));
+        let calls = self.calls().map_or(0, |calls| calls.ops.iter().filter(|op| op.reply().is_some()).count());
+        (self.recorder.entries().filter(has_result).count() + calls) as u64
     }
 
     /// How often clients have sent a request again.

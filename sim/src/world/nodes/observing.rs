@@ -266,7 +266,10 @@ impl<O: Observer> Simulator<O> {
         let membership = if may_hold { subject.log_membership(index) } else { None };
         let is_operated = membership.is_some() && (self.hosts[node].operations > 0 || self.hosts[node].gets_operation);
         let appended = Appended { index, entry, previous_term, known, membership, is_operated };
-        self.features.evidence.compared_entries += u64::from(known.is_some());
+        if self.furthest[node].entry < (entry.term, index) {
+            self.furthest[node].entry = (entry.term, index);
+            self.features.evidence.compared_entries += u64::from(known.is_some());
+        }
         self.observer.appended(&self.cluster, change, &appended)?;
         if is_operated && known.is_none() {
             self.note_operated_entry(node, index, entry.term);
@@ -315,7 +318,9 @@ impl<O: Observer> Simulator<O> {
         let (view, first) = (&self.cluster.view, before.commit_index as usize);
         let newly_committed = view.nodes[*node].log.get(first..now.commit_index as usize).unwrap_or_default();
         let known = view.committed.known(before.commit_index, newly_committed) as u64;
-        self.features.evidence.compared_commits += known;
+        let furthest = &mut self.furthest[*node].commit_index;
+        self.features.evidence.compared_commits += known.min((before.commit_index + known).saturating_sub(*furthest));
+        *furthest = now.commit_index.max(*furthest);
         let mut is_first = false;
         for index in before.commit_index + known + 1..=now.commit_index {
             let view = &self.cluster.view;

@@ -112,6 +112,7 @@ impl<O: SearchedObserver> Simulator<O> {
             growth: _,
             counts: _,
             features: _,
+            furthest: _,
             deliveries: _,
             torn_writes_found: _,
             write_ns: _,
