@@ -30,6 +30,9 @@ pub(super) struct Args {
     /// Folder of the project [default: the one that contains the current folder]
     #[arg(long, value_name = "DIR")]
     pub(super) source: Option<PathBuf>,
+    /// The cargo profile with which the copy of the project is built
+    #[arg(long, value_name = "NAME", default_value = "quick", value_parser = ["quick", "light"])]
+    pub(super) profile: String,
     /// Range of seeds to run for each bug; B is not included
     #[arg(long, value_name = "A..B", value_parser = parse_seeds, default_value = "0..20000")]
     pub(super) seeds: Range<u64>,

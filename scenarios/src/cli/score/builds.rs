@@ -17,6 +17,7 @@ pub(super) struct Builds {
     copy: PathBuf,
     target: PathBuf,
     programs: PathBuf,
+    profile: String,
 }
 
 /// Why there is no program with a bug.
@@ -44,11 +45,15 @@ impl BrokenPatch {
 impl Builds {
     /// Copies the project in `source` to a folder within its target folder. An existing copy is updated, file by file,
     /// so that unchanged files are not compiled again.
-    pub(super) fn new(source: &Path) -> Result<Self, String> {
+    pub(super) fn new(source: &Path, profile: &str) -> Result<Self, String> {
         let folder = std::env::var_os("CARGO_TARGET_DIR").map_or_else(|| source.join("target"), PathBuf::from);
         let folder = std::path::absolute(folder.join("score")).map_err(|error| no_current_folder(&error))?;
-        let builds =
-            Self { copy: folder.join("source"), target: folder.join("target"), programs: folder.join("programs") };
+        let builds = Self {
+            copy: folder.join("source"),
+            target: folder.join("target"),
+            programs: folder.join("programs"),
+            profile: profile.to_owned(),
+        };
         let problem = |error: io::Error| format!("cannot create a folder in {}: {error}", folder.display());
         fs::create_dir_all(&builds.copy).map_err(problem)?;
         fs::create_dir_all(&builds.programs).map_err(problem)?;
@@ -87,7 +92,7 @@ impl Builds {
         let is_light = trials.iter().all(|trial| trial.subject == SubjectName::RaftCore.name());
         let (package, binary) =
             if is_light { ("scenarios-light", "raft-sim-light") } else { ("scenarios", "raft-sim") };
-        cargo.args(["--quiet", "--profile", "quick", "--package", package, "--bin", binary]);
+        cargo.args(["--quiet", "--profile", &self.profile, "--package", package, "--bin", binary]);
         // None of the bugs is in the subjects behind features, and these take time to build.
         cargo.arg("--no-default-features");
         let run = |cargo: &mut Command| cargo.output().map_err(|error| format!("cannot run cargo: {error}"));
@@ -102,7 +107,7 @@ impl Builds {
             return Err(String::from_utf8_lossy(&output.stderr).into_owned());
         }
         let program = self.programs.join(format!("{name}{EXE_SUFFIX}"));
-        let built = self.target.join("quick").join(format!("{binary}{EXE_SUFFIX}"));
+        let built = self.target.join(&self.profile).join(format!("{binary}{EXE_SUFFIX}"));
         fs::copy(built, &program).map_err(|error| error.to_string())?;
         Ok(program)
     }

@@ -94,7 +94,7 @@ fn score(args: &Args) -> Result<ExitCode, String> {
     };
     let jobs = args.jobs.map_or_else(processors, usize::from);
     show_progress("building the code without any bug, which takes minutes; estimates follow after the first bug");
-    let builds = Builds::new(&source)?;
+    let builds = Builds::new(&source, &args.profile)?;
     let document = try_all(&builds, to_try, &trial, jobs, files.so_far.as_deref())?;
     if let Some((out, so_far)) = files.out.as_ref().zip(files.so_far.as_ref()) {
         progress::write_whole(out, so_far, &document)?;
