@@ -15,6 +15,7 @@ mod groups;
 mod heal;
 mod lowering;
 mod names;
+mod old_signatures;
 mod plan;
 mod raising;
 mod signatures;
