@@ -3,7 +3,6 @@
 use std::cell::RefCell;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use super::failure::Failure;
 
 /// A report names at most this many earlier failures.
 const MOST_FOUND: usize = 10;
@@ -25,8 +24,8 @@ pub(crate) struct Caller {
     pub(super) replay: Replay,
     /// True if it repeats a run that another process has made.
     pub(crate) is_replay: bool,
-    /// The first seed with each signature of a failure.
-    found: Mutex<Vec<(u64, Failure)>>,
+    /// The first seed with each signature of a failure, that signature, and the text of the failure.
+    found: Mutex<Vec<(u64, String, String)>>,
     /// The places of the panics whose backtraces were printed.
     traced: Mutex<Vec<String>>,
 }
@@ -60,14 +59,14 @@ impl Caller {
     }
 
     /// Keeps a failure, so that it is reported even if a later run ends the process.
-    pub(crate) fn keep(&self, seed: u64, failure: &Failure) {
+    pub(crate) fn keep(&self, seed: u64, signature: &str, text: String) {
         let mut found = self.found.lock().unwrap_or_else(PoisonError::into_inner);
-        if found.len() < MOST_FOUND && found.iter().all(|(_, known)| known.signature != failure.signature) {
-            found.push((seed, failure.clone()));
+        if found.len() < MOST_FOUND && found.iter().all(|(_, known, _)| known != signature) {
+            found.push((seed, signature.to_owned(), text));
         }
     }
 
-    pub(super) fn found(&self) -> Vec<(u64, Failure)> {
+    pub(super) fn found(&self) -> Vec<(u64, String, String)> {
         self.found.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 

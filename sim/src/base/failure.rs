@@ -4,14 +4,6 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::wrapping::{WIDTH, wrapped_within};
-
-/// Stands for the checker in a failure that is no fault of the subject: the simulator cannot run it.
-pub(crate) const LIMIT: &str = "simulator_limit";
-
-/// Stands for the checker in a run whose history has no anomaly, but is not known to be valid.
-pub(crate) const UNDECIDED: &str = "undecided";
-
 /// The checker of long runs.
 pub(crate) const GROWTH: &str = "growth";
 
@@ -89,55 +81,6 @@ impl Failure {
     pub(crate) fn new(kind: FailureKind, checker: &str, detail: String, event: u64, at_ns: u64) -> Self {
         let signature = format!("{checker}: {}", without_numbers(detail.lines().next().unwrap_or_default()));
         Self { kind, checker: checker.to_owned(), signature, detail, event, virtual_ms: at_ns / 1_000_000 }
-    }
-
-    /// The words for the checker and the kind, if a script of a `Test` has returned an error or a host has panicked.
-    /// Mostly a check has failed, and to its author a crash is a fault that the test injects. The fields are promised,
-    /// so only the text tells these failures from crashes.
-    fn words_in_test(&self) -> Option<(&'static str, &'static str)> {
-        match self.detail.split_once(": panic: ") {
-            _ if self.kind != FailureKind::Crash => None,
-            _ if self.detail.starts_with("the script of ") => Some(("script", "error")),
-            Some((host, _)) if host != "panic" && !host.contains(' ') => Some(("assertion", "panic")),
-            _ => None,
-        }
-    }
-
-    /// The checker as reports name it.
-    pub(crate) fn checker_in_words(&self) -> &str {
-        self.words_in_test().map_or(&self.checker, |(checker, _)| checker)
-    }
-
-    /// The kind as reports name it.
-    pub(crate) fn kind_in_words(&self) -> String {
-        match self.checker.as_str() {
-            LIMIT => "no fault of the server".to_owned(),
-            UNDECIDED => "unknown".to_owned(),
-            _ => self.words_in_test().map_or_else(|| self.kind.to_string(), |(_, kind)| kind.to_owned()),
-        }
-    }
-
-    /// The detail in lines of `width` columns. The second and later lines are indented by `spaces`.
-    pub(crate) fn indented_detail(&self, spaces: usize, width: usize) -> String {
-        let lines: Vec<String> =
-            self.detail.trim_end().lines().map(|line| wrapped_within(line, spaces, width)).collect();
-        lines.join(&format!("\n{:spaces$}", ""))
-    }
-
-    /// The checker, the kind and the detail. The detail begins on a line of its own if the first line would be too long.
-    pub(crate) fn with_detail(&self, spaces: usize) -> String {
-        self.with_detail_within(spaces, WIDTH)
-    }
-
-    /// Like [`with_detail`](Self::with_detail), in lines of `width` columns.
-    pub(crate) fn with_detail_within(&self, spaces: usize, width: usize) -> String {
-        let (head, detail) =
-            (format!("{} ({}):", self.checker_in_words(), self.kind_in_words()), self.indented_detail(spaces, width));
-        let first = detail.lines().next().unwrap_or_default();
-        match spaces + head.chars().count() + 1 + first.chars().count() <= width {
-            true => format!("{head} {detail}"),
-            false => format!("{head}\n{:spaces$}{detail}", ""),
-        }
     }
 }
 

@@ -61,11 +61,11 @@ fn text(Run { subject, seed, caller, panics, .. }: &Run, doing: Doing, cause: Ca
         text += &format!("  {}\n", wrapped(&line, 2));
     }
     let found = caller.found();
-    if found.iter().any(|(earlier, _)| earlier == seed) {
+    if found.iter().any(|(earlier, ..)| earlier == seed) {
         text += "\nThis may be a changed run of that seed, as shrinking tries them.\n";
     }
-    for (earlier, failure) in found {
-        let (failure, replay) = (failure.with_detail(2), (caller.replay)(earlier));
+    for (earlier, _, failure) in found {
+        let replay = (caller.replay)(earlier);
         text += &format!("\nBefore that, seed {earlier:#x} has failed:\n\n  {failure}\n");
         if earlier != *seed {
             text += &format!("  replay: {replay}\n");

@@ -13,9 +13,6 @@ thread_local! {
 }
 
 impl Interest {
-    /// The limit with which such a run ends.
-    pub(crate) const LOST: &str = "nobody waits for this run";
-
     /// Says that this thread works for it from now on. Its runs end when any interest that it serves is lost.
     pub(crate) fn serve(&self) {
         SERVED.with_borrow_mut(|served| served.push(self.clone()));

@@ -12,7 +12,9 @@ use litemap::LiteMap;
 
 use super::check::{check, first_failure, first_half};
 use super::tapes::check_tape;
-use crate::base::{Environment, Failure, FailureKind, HostSet, MAX_HOSTS, Names, NodeId};
+use crate::findings::Class;
+use crate::findings::Failed;
+use crate::base::{Environment, Failure, HostSet, MAX_HOSTS, Names, NodeId};
 use crate::plan::{HostRole, Nemesis};
 use crate::program::hosts::{AddedCode, Code, Either};
 use crate::program::map::{AnyError, MapAnswer, MapCommand};
@@ -347,12 +349,12 @@ impl Test {
     /// kind and the signature of a crash, by which tapes know them.
     ///
     /// # Panics
-    /// If all runs pass, or if a run does not repeat itself.
+    /// If all runs pass, or if a run has no verdict or does not repeat itself.
     #[track_caller]
     pub fn expect_failure(&self, seeds: u64) -> Failure {
         match self.find_failure(seeds) {
-            Ok(Some((_, failure))) if failure.kind != FailureKind::Divergence => {
-                Failure { checker: failure.checker_in_words().to_owned(), ..failure }
+            Ok(Some((_, failure))) if failure.class() < Class::Divergence => {
+                Failure { checker: failure.checker_in_words().to_owned(), ..failure.public }
             }
             Ok(Some((seed, failure))) => panic!("seed {seed:#x} has no verdict: {}", failure.with_detail(2)),
             Ok(None) => panic!("the test is expected to fail, but all {seeds} seeds pass"),
@@ -361,7 +363,7 @@ impl Test {
     }
 
     #[track_caller]
-    fn find_failure(&self, seeds: u64) -> Result<Option<(u64, Failure)>, String> {
+    fn find_failure(&self, seeds: u64) -> Result<Option<(u64, Failed)>, String> {
         let _called = super::runs_seeds(&Environment::read()?);
         let scenario = self.scenario("hosts").erased();
         for seed in 0..seeds {

@@ -5,12 +5,14 @@ use std::ops::Range;
 
 use super::failure::failure_text;
 use super::replay;
-use crate::base::{Environment, Failure, IS_HERMETIC, wrapped};
+use crate::report::conclusion::Verdict;
+use crate::report::ledger::{Ledger, open_verdicts};
+use crate::findings::Failed;
+use crate::base::{Environment, IS_HERMETIC, wrapped};
 use crate::cargo_test;
 use crate::report::active_checkers::ActiveCheckers;
 use crate::run::{
-    AnyScenario, Campaign, CampaignReport, Scenario, check_faults, never_met_by, unsupported_faults, untested,
-    unused_features,
+    AnyScenario, CampaignReport, Scenario, check_faults, unsupported_faults,
 };
 use crate::schedule::{Engine, Pct, PlanError};
 use crate::subject::Subject;
@@ -67,40 +69,22 @@ fn run(scenario: &AnyScenario, seeds: u64) -> Result<CampaignReport, String> {
     if !is_replay {
         check_faults(scenario)?;
     }
-    let campaign = Campaign { seeds: seeds.clone(), jobs: 1, fail_fast: true };
-    let report = campaign.run_any(&|seed| scenario.run(seed), &mut |_| true).map_err(in_plan)?;
-    if let Some((seed, failure)) = report.failures.first() {
-        return Err(failure_text(scenario, *seed, failure, &environment));
-    }
-    let unmet = never_met_by(scenario, &report);
-    if !unmet.is_empty() {
-        return Err(format!("{} runs of scenario {} never met {}", report.runs, scenario.name, unmet.join(", ")));
+    let mut report = CampaignReport::default();
+    for seed in seeds.clone() {
+        let run = scenario.run(seed).map_err(in_plan)?;
+        if let Some(failure) = &run.failure {
+            return Err(failure_text(scenario, seed, failure, &environment));
+        }
+        report.add(run.into_report());
     }
     let mut checkers = ActiveCheckers::of(scenario, seeds.clone()).map_err(in_plan)?;
-    for feature in unused_features(scenario, &report).into_iter().filter(|_| !is_replay) {
-        checkers.hints.push(format!("in {} runs it never happened that {feature}, so that is not tested", report.runs));
-    }
-    if !is_replay {
-        checkers.hints.append(&mut untested(scenario, &report));
-    }
-    for warning in checkers.warnings() {
-        // Unlike `eprintln`, this is shown for a test that passes.
-        let _ =
-            writeln!(io::stderr(), "\n{}", wrapped(&format!("Warning: {}: {warning}.", scenario.subject().name), 0));
-    }
-    if let Some(problem) = checkers.unanswered.as_ref().filter(|_| checkers.tests_nothing && !is_replay) {
-        return Err(format!("{} in the scenario {}: {problem}", scenario.subject().name, scenario.name));
-    }
-    if scenario.subject().workload.is_some() && report.unknown > 0 {
-        let (name, runs) = (scenario.subject().name, report.runs);
-        let problem =
-            format!("{} of {runs} runs have no verdict, since their histories show too little", report.unknown);
-        if report.unknown == runs && !is_replay {
-            return Err(format!("{name} in the scenario {}: {problem}", scenario.name));
-        }
-        let _ = writeln!(io::stderr(), "\nWarning: {name}: {problem}.");
-    } else {
-        warn_of_open_verdicts(scenario, &report);
+    let conclusion =
+        Ledger { scenario, report: &report, checkers: &checkers, failures: &[], left_out: None, unfinished: 0, has_all_counts: true, is_replay }
+            .conclude();
+    conclusion.warnings.iter().for_each(|warning| warn(scenario, warning));
+    let name = format!("{} in the scenario {}", scenario.subject().name, scenario.name);
+    if conclusion.verdict() != Verdict::Passed {
+        return Err(conclusion.gaps.iter().map(|gap| format!("{name}: {}.\n", gap.text)).collect());
     }
     if let Some(by_priority) = by_priority(scenario)
         && let Some((seed, failure)) = first_failure(&by_priority, first_half(seeds)).map_err(in_plan)?
@@ -108,7 +92,6 @@ fn run(scenario: &AnyScenario, seeds: u64) -> Result<CampaignReport, String> {
         return Err(failure_text(&by_priority, seed, &failure, &environment));
     }
     let unsupported = unsupported_faults(scenario, &report);
-    let name = format!("{} in the scenario {}", scenario.subject().name, scenario.name);
     if let Some(why) = checkers.without_progress.take() {
         println!("{name}: progress was not checked.\n{}", wrapped(&format!("{why}."), 0));
     }
@@ -119,8 +102,10 @@ fn run(scenario: &AnyScenario, seeds: u64) -> Result<CampaignReport, String> {
 /// Replays `seed` in each order of events that a campaign has.
 fn run_one(scenario: &AnyScenario, seed: u64, environment: &Environment) -> Result<CampaignReport, String> {
     let mut report = CampaignReport::default();
-    report.add(replay::run(scenario, seed, environment)?);
-    warn_of_open_verdicts(scenario, &report);
+    report.add(replay::run(scenario, seed, environment)?.into_report());
+    if report.unknown > 0 {
+ warn(scenario, &open_verdicts(scenario, report.unknown));
+}
     if let Some(by_priority) = by_priority(scenario).filter(|scenario| allows_any_order(scenario, seed)) {
         println!("---- Seed {seed:#x} passes in the order of time. It now runs under PCT.");
         replay::run(&by_priority, seed, environment)?;
@@ -129,16 +114,9 @@ fn run_one(scenario: &AnyScenario, seed: u64, environment: &Environment) -> Resu
     Ok(report)
 }
 
-fn warn_of_open_verdicts(scenario: &AnyScenario, report: &CampaignReport) {
-    if report.unknown > 0 && scenario.subject().platform.is_service {
-        let warning = format!(
-            "Warning: {}: runs or keys without a verdict: {}. Their history could not be decided, or a task has \
-             dropped a write while it was held after it.",
-            scenario.subject().name,
-            report.unknown
-        );
-        let _ = writeln!(io::stderr(), "\n{}", wrapped(&warning, 0));
-    }
+/// Unlike `eprintln`, this is shown for a test that passes.
+fn warn(scenario: &AnyScenario, warning: &str) {
+    let _ = writeln!(io::stderr(), "\n{}", wrapped(&format!("Warning: {}: {warning}.", scenario.subject().name), 0));
 }
 
 /// The scenario under random priorities. `None` if a test makes no such further runs.
@@ -167,7 +145,7 @@ pub(super) fn first_half(seeds: Range<u64>) -> Range<u64> {
 }
 
 /// The first of `seeds` that fails, of those whose plans allow any order of events.
-pub(super) fn first_failure(scenario: &AnyScenario, seeds: Range<u64>) -> Result<Option<(u64, Failure)>, PlanError> {
+pub(super) fn first_failure(scenario: &AnyScenario, seeds: Range<u64>) -> Result<Option<(u64, Failed)>, PlanError> {
     for seed in seeds.filter(|seed| allows_any_order(scenario, *seed)) {
         if let Some(failure) = scenario.run(seed)?.failure {
             return Ok(Some((seed, failure)));

@@ -5,7 +5,9 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use crate::base::{Environment, Failure, FailureKind, wrapped};
+use crate::shrink::AnyShrunk;
+use crate::findings::Failed;
+use crate::base::{Environment, FailureKind, wrapped};
 use crate::cargo_test;
 use crate::report::nearby::{Search, counts_in_words};
 use crate::run::AnyScenario;
@@ -14,8 +16,7 @@ use crate::shrink::claim::Claim;
 use crate::shrink::folder::{
     ORIGINAL_TAPE, Original, PAGE, original_page, record_variations, summary_of, timeline_of, warnings_of, write_run,
 };
-use crate::shrink::{Shrinking, Shrunk, shrink_any_seed};
-use crate::subject::AnySettings;
+use crate::shrink::{Shrinking, shrink_any_seed};
 use crate::trace::lines_only_in;
 
 /// The longest time that a failing test spends on making its run short, and then on its variations.
@@ -23,7 +24,7 @@ const SHRINK_TIME: Duration = Duration::from_secs(20);
 
 /// Makes the run of a failing seed short. That takes a while, so it first prints the failure and the `next` steps.
 /// Also returns whether the time ran out. `None` if the run cannot be shrunk, because two runs of its seed differ.
-fn shrunk(scenario: &AnyScenario, seed: u64, failure: &Failure, next: &str) -> Option<(Shrunk<AnySettings>, bool)> {
+fn shrunk(scenario: &AnyScenario, seed: u64, failure: &Failed, next: &str) -> Option<(AnyShrunk, bool)> {
     if failure.kind == FailureKind::Divergence {
         return None;
     }
@@ -57,7 +58,7 @@ pub(super) fn replay_command(seed: u64) -> String {
 pub(super) fn folder_of(
     scenario: &AnyScenario,
     seed: u64,
-    failure: &Failure,
+    failure: &Failed,
     environment: &Environment,
 ) -> (PathBuf, String) {
     let usual = cargo_test::run_folder(environment, scenario.subject().name, &scenario.folder_label(), seed);
@@ -66,7 +67,7 @@ pub(super) fn folder_of(
 }
 
 /// Writes the run of `seed` into `folder` as a tape. Returns a line that says where it is.
-pub(super) fn save_original(scenario: &AnyScenario, seed: u64, failure: &Failure, folder: &Path) -> String {
+pub(super) fn save_original(scenario: &AnyScenario, seed: u64, failure: &Failed, folder: &Path) -> String {
     let (file, json) = (folder.join(ORIGINAL_TAPE), scenario.failing_tape(seed, &failure.signature).to_json());
     match fs::create_dir_all(folder).and_then(|()| fs::write(&file, json)) {
         Ok(()) => format!("tape:   {}", cargo_test::shown(&file)),
@@ -75,16 +76,10 @@ pub(super) fn save_original(scenario: &AnyScenario, seed: u64, failure: &Failure
 }
 
 /// The first paragraphs of a failing test.
-pub(super) fn headline(scenario: &AnyScenario, seed: u64, failure: &Failure) -> String {
+pub(super) fn headline(scenario: &AnyScenario, seed: u64, failure: &Failed) -> String {
     let order = if scenario.engine() == Engine::Time { "" } else { " under PCT" };
-    let mut text = format!(
-        "\nscenario {} of {} fails with seed {seed:#x}{order}\n\n  {}\n  after event {}, at {} ms of virtual time\n\n",
-        scenario.name,
-        scenario.subject().name,
-        failure.with_detail(2),
-        failure.event,
-        failure.virtual_ms
-    );
+    let (name, subject, failure) = (scenario.name, scenario.subject().name, failure.paragraph());
+    let mut text = format!("\nscenario {name} of {subject} fails with seed {seed:#x}{order}\n\n{failure}\n\n");
     if scenario.engine() != Engine::Time {
         text += "PCT reorders events, so a timer can fire at any time. If your protocol relies on clocks,\n\
                  as leases do, return true from `trusts_clocks`. Its seeds are then run in the order of time only.\n\n";
@@ -93,7 +88,7 @@ pub(super) fn headline(scenario: &AnyScenario, seed: u64, failure: &Failure) -> 
 }
 
 /// The text of a failing test: the failure, the shortest run that fails in the same way, and what to do next.
-pub(super) fn failure_text(scenario: &AnyScenario, seed: u64, failure: &Failure, environment: &Environment) -> String {
+pub(super) fn failure_text(scenario: &AnyScenario, seed: u64, failure: &Failed, environment: &Environment) -> String {
     let (mut text, replay) = (headline(scenario, seed, failure), replay_command(seed));
     let (folder, warning) = folder_of(scenario, seed, failure, environment);
     let mut more = format!("\n{}", save_original(scenario, seed, failure, &folder));

@@ -6,17 +6,18 @@
 use std::fs;
 
 use super::failure::{folder_of, headline, replay_command, save_original};
+use crate::run::Judged;
 use crate::base::Environment;
 use crate::base::environment::SHRINK;
 use crate::cargo_test;
-use crate::run::{AnyScenario, RunReport};
+use crate::run::AnyScenario;
 use crate::shrink::folder::{ORIGINAL_PAGE, original_page, timeline_of};
 
 /// Returns the report of a clean run, or the text of the failing test.
-pub(super) fn run(scenario: &AnyScenario, seed: u64, environment: &Environment) -> Result<RunReport, String> {
+pub(super) fn run(scenario: &AnyScenario, seed: u64, environment: &Environment) -> Result<Judged, String> {
     let in_plan = |problem| format!("{}: {problem}", scenario.name);
     let mut world = scenario.world(seed).map_err(in_plan)?.recorded_with_log_lines().finished();
-    let mut report = RunReport::of(&world, seed);
+    let mut report = Judged::of(&world, seed);
     // Log lines, and statics that draw entropy on first use, may have hidden the failure that a campaign has.
     let has_logged = scenario.subject().platform.distrusts_log_lines && world.trace_mut().has_logged();
     let may_differ = scenario.is_sampled(seed) || world.has_drawn() || has_logged;

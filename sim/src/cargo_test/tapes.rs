@@ -2,7 +2,9 @@
 
 use std::io::{self, Write};
 
-use crate::base::{Failure, wrapped};
+use crate::report::conclusion::Cause;
+use crate::findings::Failed;
+use crate::base::wrapped;
 use crate::cargo_test;
 use crate::report::nearby::{Doubts, Search};
 use crate::shrink::folder::{timeline_of, warnings_of};
@@ -42,6 +44,8 @@ fn play(subject: &SubjectInfo, json: &str) -> Result<(), String> {
     let head = format!("\nthe tape of {} in the scenario {} fails\n\n", subject.name, tape.scenario);
     let recorded = Variations::read(json).map_err(|problem| problem.to_string())?;
     let doubts = Doubts::of(&tape, recorded, Search::USUAL).map_err(|problem| problem.to_string())?;
+    let conclusion = doubts.conclusion(&tape);
+    conclusion.warnings.iter().for_each(|warning| warn(warning));
     if let Some(failure) = &doubts.own_failure {
         return Err(head + &failure_text(&tape, failure));
     }
@@ -49,13 +53,10 @@ fn play(subject: &SubjectInfo, json: &str) -> Result<(), String> {
         let timeline = nearby.record().map(|world| timeline_of(&world, &nearby.failure)).unwrap_or_default();
         return Err(format!("{head}{}\n\n{timeline}", nearby.describe()));
     }
-    if let Some(misfit) = doubts.misfit(&tape) {
-        warn(&misfit);
-    }
-    match doubts.weakness(&tape) {
-        Some(weakness) if recorded.is_some() => warn(&weakness),
+    match conclusion.gaps.first() {
         // A tape from `Tape::write` has no counts, and a warning in each run of its test would not give it any.
-        Some(weakness) => println!("{weakness}."),
+        Some(gap) if gap.cause == Cause::FewVariations && recorded.is_none() => println!("{}.", gap.text),
+        Some(gap) => warn(&gap.text),
         None if tape.expects_failure() => println!("{}.", doubts.evidence()),
         None => {}
     }
@@ -63,13 +64,8 @@ fn play(subject: &SubjectInfo, json: &str) -> Result<(), String> {
 }
 
 /// Describes the `failure` of the run of `tape`.
-fn failure_text(tape: &AnyTape, failure: &Failure) -> String {
-    let mut text = format!(
-        "  {}\n  after event {}, at {} ms of virtual time\n\n",
-        failure.with_detail(2),
-        failure.event,
-        failure.virtual_ms
-    );
+fn failure_text(tape: &AnyTape, failure: &Failed) -> String {
+    let mut text = failure.paragraph() + "\n\n";
     text += &warnings_of(tape, failure);
     if let Ok((world, _)) = tape.record() {
         text += &timeline_of(&world, failure);

@@ -1,6 +1,8 @@
 //! What each checker is called, and what it holds a run to.
 
-use crate::base::{About, Failure, GROWTH};
+use crate::findings::Code;
+use crate::findings::Failed;
+use crate::base::{About, GROWTH};
 use crate::subject::SubjectInfo;
 use crate::workload;
 use crate::world::healed::{CHANGES_END, LEFTOVERS, MEMBERS_SERVE, SPLIT_VOTES};
@@ -12,10 +14,11 @@ pub(crate) fn all_of(subject: &SubjectInfo) -> impl Iterator<Item = &'static Abo
 }
 
 /// The property that `failure` violates. `None` if no checker has found it.
-pub(crate) fn rule_of(subject: &SubjectInfo, failure: &Failure) -> Option<&'static str> {
-    let property = all_of(subject).find(|about| about.name == failure.checker)?.property;
+pub(crate) fn rule_of(subject: &SubjectInfo, failure: &Failed) -> Option<&'static str> {
+    let own = subject.checkers.iter().filter(|_| failure.code == Code::OwnRule);
+    let property = own.chain(all_of(subject)).find(|about| about.name == failure.checker)?.property;
     // The rules for any protocol come first in that of `liveness`.
-    if failure.is_failure_to_recover() { property.split("; a Raft").next() } else { Some(property) }
+    if failure.code.is_failure_to_recover() { property.split("; a Raft").next() } else { Some(property) }
 }
 
 /// The properties that the simulator itself checks.

@@ -4,8 +4,9 @@ use std::process::ExitCode;
 
 use super::output::warn;
 use super::protocol::Outcome;
-use crate::base::failure::UNDECIDED;
-use crate::base::{Failure, FailureKind, LIMIT};
+use crate::base::Failure;
+use crate::findings::{Class, Failed};
+use crate::report::conclusion::Conclusion;
 
 /// Nothing failed.
 pub(super) const CLEAN: u8 = 0;
@@ -18,14 +19,25 @@ pub(super) const UNMET: u8 = 6;
 /// The code for these failures. If they are of several kinds, the gravest decides.
 #[must_use]
 pub fn code<'a>(failures: impl Iterator<Item = &'a Failure>) -> u8 {
-    let code = |failure: &Failure| match failure.kind {
-        _ if failure.checker == LIMIT || failure.checker == UNDECIDED => UNMET,
-        FailureKind::Safety => 1,
-        FailureKind::Liveness => 3,
-        FailureKind::Crash => 4,
-        FailureKind::Divergence => 5,
-    };
-    failures.map(code).min().unwrap_or(CLEAN)
+    failures.map(|failure| of_failure(&failure.clone().into())).min().unwrap_or(CLEAN)
+}
+
+pub(super) fn of_failure(failure: &Failed) -> u8 {
+    of_class(failure.class())
+}
+
+pub(super) fn of(conclusion: &Conclusion) -> u8 {
+    conclusion.gravest.map_or(if conclusion.gaps.is_empty() { CLEAN } else { UNMET }, of_class)
+}
+
+fn of_class(class: Class) -> u8 {
+    match class {
+        Class::Safety => 1,
+        Class::Liveness => 3,
+        Class::Crash => 4,
+        Class::Divergence => 5,
+        Class::Undecided | Class::Limit => UNMET,
+    }
 }
 
 /// Ends the command. If a run has failed, the exit code says so even if something could not be written. Otherwise the
@@ -43,6 +55,7 @@ pub(super) fn conclude(code: u8, problems: &[String]) -> Outcome {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::base::FailureKind;
 
     /// Users' scripts contain these numbers: see "Compatibility" in CONTRIBUTING.md.
     #[test]

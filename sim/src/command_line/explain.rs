@@ -13,9 +13,11 @@ use super::progress::Progress;
 use super::protocol::{Found, Outcome};
 use super::session::Session;
 use super::tape_file::TapeFile;
+use crate::findings::Failed;
+use crate::run::Judged;
 use crate::base::{Failure, FailureKind, wrapped};
 use crate::checkers;
-use crate::run::{AnyWorld, RunReport};
+use crate::run::AnyWorld;
 use crate::schedule::{Decision, Decisions, Otherwise, PlanError};
 use crate::shrink::explain::{Explanation, Necessity, Share, TurningPoint, Turns, explain_watched};
 use crate::shrink::{Shrinking, Sizes, shrink_tape_to};
@@ -59,8 +61,8 @@ fn show(
     session: &Session,
     args: &ExplainArgs,
     run: &Run,
-    report: &RunReport,
-    record: impl FnOnce() -> Result<(AnyWorld, RunReport), PlanError>,
+    report: &Judged,
+    record: impl FnOnce() -> Result<(AnyWorld, Judged), PlanError>,
 ) -> Outcome {
     let Some(failure) = &report.failure else {
         return show_clean(session, args);
@@ -83,7 +85,7 @@ fn show(
     } else {
         print(&page(session, run, failure, &explanation, world.records(), &slice))
     };
-    exit::conclude(exit::code([failure].into_iter()), printed.err().as_slice())
+    exit::conclude(exit::of_failure(failure), printed.err().as_slice())
 }
 
 /// Says that there is nothing to explain.
@@ -100,7 +102,7 @@ fn show_clean(session: &Session, args: &ExplainArgs) -> Outcome {
 fn page(
     session: &Session,
     run: &Run,
-    failure: &Failure,
+    failure: &Failed,
     explanation: &Explanation,
     records: &[Record],
     slice: &Slice,
@@ -130,8 +132,8 @@ fn page(
 }
 
 /// What went wrong, and which rule that breaks.
-fn violation(subject: &SubjectInfo, failure: &Failure) -> String {
-    let (checker, Failure { event, virtual_ms, .. }) = (failure.checker_in_words(), failure);
+fn violation(subject: &SubjectInfo, failure: &Failed) -> String {
+    let (checker, Failure { event, virtual_ms, .. }) = (failure.checker_in_words(), &failure.public);
     let (kind, detail) = (failure.kind_in_words(), failure.indented_detail(2, width()));
     let rule = checkers::rule_of(subject, failure);
     let rule = rule.map_or(String::new(), |rule| format!("  {}\n", wrapped(&format!("The rule: {rule}."), 2)));
@@ -199,7 +201,7 @@ fn without(without: Share, with: Share) -> String {
 }
 
 /// After which event the failure became likely, and after which it was certain.
-fn turning_points(turns: &Turns, failure: &Failure, records: &[Record]) -> String {
+fn turning_points(turns: &Turns, failure: &Failed, records: &[Record]) -> String {
     let Turns { at_the_start, likely, certain } = turns;
     let mut text = format!(
         "\nWhen the failure became likely (replayed up to an event, then re-randomised)\n  From the start, \
@@ -250,7 +252,7 @@ fn shortest_run(run: &Run) -> Option<String> {
 #[derive(Serialize)]
 struct Document<'a> {
     seed: u64,
-    failure: &'a Failure,
+    failure: &'a Failed,
     necessary: Vec<Row<'a>>,
     needless: usize,
     /// The number of re-randomised runs with everything that is needed.
@@ -292,7 +294,7 @@ impl<'a> Document<'a> {
     fn new(
         session: &Session,
         seed: u64,
-        failure: &'a Failure,
+        failure: &'a Failed,
         explanation: &'a Explanation,
         slice: &Slice,
         records: &'a [Record],

@@ -16,12 +16,14 @@ use super::protocol::{Found, Outcome};
 use super::replay_files::ReplayFiles;
 use super::session::Session;
 use super::tape_file::TapeFile;
+use crate::findings::Failed;
+use crate::run::Judged;
 use crate::base::outputs::{has_entries, new_folder};
 use crate::base::{Failure, text_file, wrapped_within};
 use crate::report::nearby::{Doubts, Search};
 use crate::report::page::{Title, data_of, run_page};
 use crate::report::story::Story;
-use crate::run::{AnyWorld, RunReport};
+use crate::run::AnyWorld;
 use crate::schedule::PlanError;
 use crate::shrink::folder::{export_disks, is_title_of, timeline_of, title_of};
 use crate::subject::SubjectInfo;
@@ -104,7 +106,7 @@ pub(super) fn of_tape(session: &Session, subject: &SubjectInfo, args: &ReplayArg
 }
 
 /// A run and its report.
-type Recorded = Result<(AnyWorld, RunReport), PlanError>;
+type Recorded = Result<(AnyWorld, Judged), PlanError>;
 
 /// Records a slow run the first time that it is made, which saves a run. `None` for other runs, if no record is needed,
 /// or if the run is too long for one.
@@ -112,7 +114,7 @@ fn recorded_at_once(
     subject: &SubjectInfo,
     args: &ReplayArgs,
     record: &dyn Fn() -> Recorded,
-) -> Option<(AnyWorld, RunReport)> {
+) -> Option<(AnyWorld, Judged)> {
     (subject.platform.is_slow && needs_record(args)).then(record)?.ok()
 }
 
@@ -165,7 +167,7 @@ fn show_part(
         args.disks.as_deref().map_or(Ok(()), export)
     })?;
     world.within_limits().map_err(|problem| problem.to_string())?;
-    let report = RunReport::of(&world, seed);
+    let report = Judged::of(&world, seed);
     show(session, args, run, &report, Some(world), || unreachable!("only a run that was repeated can diverge"))
 }
 
@@ -174,13 +176,13 @@ fn show(
     session: &Session,
     args: &ReplayArgs,
     run: &Run<'_>,
-    report: &RunReport,
+    report: &Judged,
     recorded: Option<AnyWorld>,
     record: impl Fn() -> Recorded,
 ) -> Outcome {
     let beside = args.beside.as_deref().map(run_in_page).transpose()?;
     let record = || record().map(|(world, _)| world).map_err(|problem| problem.to_string());
-    let code = exit::code(report.failure.iter());
+    let code = report.failure.as_ref().map_or(exit::CLEAN, exit::of_failure);
     let mut problems = Vec::new();
     if args.json {
         problems.extend(print_json(&Document::new(session, run, report)).err());
@@ -238,7 +240,7 @@ fn text(
     args: &ReplayArgs,
     run: &Run<'_>,
     world: &AnyWorld,
-    report: &RunReport,
+    report: &Judged,
 ) -> Result<String, String> {
     let slice = report.failure.as_ref().map_or(Slice::default(), |failure| Slice::of(world.records(), failure));
     let (nodes, records, _names) = (world.schedule().nodes, world.records(), world.schedule().settings.names().enter());
@@ -275,7 +277,7 @@ fn page(
     session: &Session,
     run: &Run<'_>,
     world: &AnyWorld,
-    report: &RunReport,
+    report: &Judged,
     mut beside: Option<Value>,
     record: impl Fn() -> Result<AnyWorld, String>,
 ) -> Result<String, String> {
@@ -298,7 +300,7 @@ fn run_in_page(file: &Path) -> Result<Value, String> {
 }
 
 /// The text before the timeline: the cluster and its plan.
-fn head(session: &Session, run: &Run<'_>, world: &AnyWorld, report: &RunReport) -> String {
+fn head(session: &Session, run: &Run<'_>, world: &AnyWorld, report: &Judged) -> String {
     let (plan, Run { scenario, about, .. }) = (world.schedule(), run);
     let heal = match (world.checks_progress(), world.heals_as_raft()) {
         (true, true) => ", then a phase in which one quorum works normally",
@@ -322,7 +324,7 @@ fn verdict(
     args: &ReplayArgs,
     run: &Run<'_>,
     world: &AnyWorld,
-    report: &RunReport,
+    report: &Judged,
     slice: &Slice,
 ) -> String {
     let mut text = counted(report.totals.events, "event");
@@ -359,7 +361,7 @@ fn verdict(
         return text
             + &if run.is_seed { wrapped_within(&advice, 0, width()) } else { "Nothing was violated.".to_owned() };
     };
-    let Failure { event, virtual_ms, .. } = failure;
+    let Failure { event, virtual_ms, .. } = failure.public;
     let _ = write!(
         text,
         "FAILED: {}\n        after event {event}, at {virtual_ms} ms",
@@ -440,17 +442,17 @@ struct Document<'a> {
     seed: u64,
     trace_hash: String,
     events: u64,
-    failure: Option<&'a Failure>,
+    failure: Option<&'a Failed>,
     #[serde(skip_serializing_if = "Option::is_none")]
     divergence: Option<&'a Divergence>,
     /// The failure that a tape expects, if its own run is clean and a run near it fails.
     #[serde(skip_serializing_if = "Option::is_none")]
-    nearby_failure: Option<&'a Failure>,
+    nearby_failure: Option<&'a Failed>,
     version: &'a str,
 }
 
 impl<'a> Document<'a> {
-    fn new(session: &Session, run: &Run<'a>, report: &'a RunReport) -> Self {
+    fn new(session: &Session, run: &Run<'a>, report: &'a Judged) -> Self {
         Self {
             scenario: run.scenario,
             nearby_failure: run.doubts.results.nearby.as_ref().map(|nearby| &nearby.failure),

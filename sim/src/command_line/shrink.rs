@@ -13,6 +13,7 @@ use super::output::{print, print_json, tell, warn, width};
 use super::protocol::{Found, Outcome};
 use super::session::{Session, processors};
 use super::tape_file::TapeFile;
+use crate::shrink::AnyShrunk;
 use crate::base::outputs::check_folder;
 use crate::base::{Failure, run_name, wrapped_within};
 use crate::report::nearby::{Search, counts_in_words, is_enough};
@@ -20,8 +21,8 @@ use crate::report::story::Story;
 use crate::run::AnyScenario;
 use crate::shrink::claim::Claim;
 use crate::shrink::folder::{Original, TAPE, page_of_seed, record_variations, summary_of, write_run};
-use crate::shrink::{Shrinking, Shrunk, Sizes, shrink_any_seed, shrink_tape_to};
-use crate::subject::{AnySettings, SubjectInfo};
+use crate::shrink::{Shrinking, Sizes, shrink_any_seed, shrink_tape_to};
+use crate::subject::SubjectInfo;
 use crate::tape::Variations;
 use crate::trace::{Length, Slice, with_legend};
 
@@ -108,7 +109,7 @@ fn folder_for(
     session: &Session,
     args: &ShrinkArgs,
     start: &Start<'_>,
-    shrunk: &Shrunk<AnySettings>,
+    shrunk: &AnyShrunk,
     (seed, replay): (u64, &str),
 ) -> PathBuf {
     let (tape, subject) = (&shrunk.tape, shrunk.tape.subject().name);
@@ -135,7 +136,7 @@ fn shrink_and_show(
     args: &ShrinkArgs,
     replay: &str,
     start: &Start<'_>,
-    shrink: impl FnOnce(&Shrinking<'_>) -> Result<Option<Shrunk<AnySettings>>, String>,
+    shrink: impl FnOnce(&Shrinking<'_>) -> Result<Option<AnyShrunk>, String>,
 ) -> Outcome {
     let (started, time) = (Instant::now(), args.shrink_time.unwrap_or(DEFAULT_TIME));
     let interrupts = count_ctrl_c()?;
@@ -211,5 +212,5 @@ fn shrink_and_show(
         let summary = wrapped_within(&summary_of(&shrunk), 0, width());
         print(&format!("{lines}\nFAILED: {}\n{summary}\n\n{saved}", shrunk.failure.with_detail_within(8, width())))
     };
-    exit::conclude(exit::code(std::iter::once(&shrunk.failure)), printed.err().as_slice())
+    exit::conclude(exit::of_failure(&shrunk.failure), printed.err().as_slice())
 }

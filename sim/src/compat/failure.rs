@@ -1,8 +1,8 @@
-//! From a finding to the `Violation` and the `Failure` that programs read.
+//! From a finding to the `Violation` and the `Failure` that programs read, and back.
 
 use super::signatures::SIGNATURES;
-use crate::base::{Failure, FailureKind, Violation};
-use crate::findings::{Class, Code, Finding};
+use crate::base::{Failure, FailureKind, NO_BACKOFF, NodeId, RUNAWAY, Violation};
+use crate::findings::{Class, Code, Failed, Finding};
 
 impl Violation {
     #[cold]
@@ -16,31 +16,66 @@ impl Violation {
     }
 }
 
-impl Failure {
+impl Finding {
+    /// What `Outputs::violate` means by a name that is none of the subject's checkers. Users implement that trait, so
+    /// it cannot take a finding.
+    pub(crate) fn of_reserved_name(name: &str, node: NodeId, problem: &str) -> Option<Self> {
+        match name {
+            NO_BACKOFF => Some(Self::NoBackoff { node, more: problem.to_owned() }),
+            RUNAWAY => Some(Self::OwnRunaway { node, problem: problem.to_owned() }),
+            _ => None,
+        }
+    }
+}
+
+impl Failed {
     /// `remark` ends its first line.
     pub(crate) fn of(finding: &Finding, remark: &str, event: u64, at_ns: u64) -> Self {
-        let kind = match finding.class() {
-            Class::Safety => FailureKind::Safety,
-            Class::Liveness => FailureKind::Liveness,
-            Class::Crash => FailureKind::Crash,
-            // No kind was promised for it. Like a run that does not repeat itself, it says nothing about the subject.
-            Class::Limit => FailureKind::Divergence,
-        };
         let with_remark = |text: String| {
             let (first, rest) = text.split_at(text.find('\n').unwrap_or(text.len()));
             [first, remark, rest].concat()
         };
-        let identity = with_remark(finding.render(&signature_of));
-        Self { detail: with_remark(finding.text()), ..Self::new(kind, finding.checker(), identity, event, at_ns) }
+        let (code, identity) = (finding.code(), with_remark(finding.render(&signature_of)));
+        let failure = Failure::new(kind_of(code), finding.checker(), identity, event, at_ns);
+        Self { code, public: Failure { detail: with_remark(finding.text()), ..failure } }
     }
+}
 
-    /// See [`Code::is_failure_to_recover`]. This is for public functions, which get no finding.
-    pub(crate) fn is_failure_to_recover(&self) -> bool {
-        let has_start = |(code, text): &(Code, &str)| {
-            let start = text.split('{').next().unwrap_or_default();
-            code.is_failure_to_recover() && self.signature.starts_with(&format!("{}: {start}", code.checker()))
+impl From<Failed> for Failure {
+    fn from(failed: Failed) -> Self {
+        failed.public
+    }
+}
+
+/// For what files and public functions have. The class is exact, since the subject's own rules all have the kind
+/// `Safety`. The code may be another one of that class.
+impl From<Failure> for Failed {
+    fn from(public: Failure) -> Self {
+        let mut of_checker = Code::all().filter(|code| kind_of(*code) == public.kind && code.checker() == public.checker);
+        let has_text = |code: &Code| match (code, signature_of(*code).split('{').next().unwrap_or_default()) {
+            (Code::ScriptStops, _) => public.detail.starts_with("the script of "),
+            (Code::HostPanics, _) => {
+                public.detail.split_once(": panic: ").is_some_and(|(host, _)| host != "panic" && !host.contains(' '))
+            }
+            (_, start) => !start.is_empty() && public.signature.starts_with(&format!("{}: {start}", public.checker)),
         };
-        SIGNATURES.iter().any(has_start)
+        let other = match public.kind {
+            FailureKind::Safety => Code::OwnRule,
+            FailureKind::Liveness => Code::NoProgress,
+            FailureKind::Crash => Code::Stops,
+            FailureKind::Divergence => Code::Diverges,
+        };
+        Self { code: of_checker.clone().find(has_text).or(of_checker.next()).unwrap_or(other), public }
+    }
+}
+
+/// Only four kinds were promised.
+fn kind_of(code: Code) -> FailureKind {
+    match code.class() {
+        Class::Safety => FailureKind::Safety,
+        Class::Liveness | Class::Undecided => FailureKind::Liveness,
+        Class::Crash => FailureKind::Crash,
+        Class::Divergence | Class::Limit => FailureKind::Divergence,
     }
 }
 
@@ -52,12 +87,11 @@ fn signature_of(code: Code) -> &'static str {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::base::NodeId;
-    use crate::findings::tests::{all_codes, unknown_fields};
+    use crate::findings::tests::unknown_fields;
 
     #[test]
     fn each_signature_names_only_the_fields_of_its_finding() {
-        for code in all_codes() {
+        for code in Code::all() {
             assert_eq!(unknown_fields(code, signature_of(code)), [""; 0], "{code:?}");
         }
     }
@@ -65,14 +99,22 @@ mod tests {
     #[test]
     fn a_signature_has_the_first_line_of_foreign_text_and_the_remark_but_no_numbers() {
         let finding = Finding::Stops { node: NodeId(2), reason: "slot 17 is gone\nsince 4 ms".to_owned() };
-        let failure = Failure::of(&finding, " (in the set-up)", 1, 0);
+        let failure = Failed::of(&finding, " (in the set-up)", 1, 0);
         assert_eq!(failure.signature, "crash: n# stops: slot # is gone (in the set-up)");
         assert_eq!(failure.detail, "n3 stops: slot 17 is gone (in the set-up)\nsince 4 ms");
     }
 
     #[test]
+    fn a_stored_failure_keeps_its_class_and_an_own_rule_is_safety_under_any_name() {
+        for code in Code::all() {
+            let class = |kind| Failed::from(Failure::new(kind, code.checker(), String::new(), 1, 0)).class();
+            assert_eq!((class(kind_of(code)), class(FailureKind::Safety)), (code.class(), Class::Safety), "{code:?}");
+        }
+    }
+
+    #[test]
     fn a_failure_to_recover_is_known_by_its_signature() {
-        let is_one = |finding| Failure::of(&finding, "", 1, 0).is_failure_to_recover();
+        let is_one = |finding| Failed::from(Failed::of(&finding, "", 1, 0).public).code.is_failure_to_recover();
         assert!(is_one(Finding::Restless { node: NodeId(0), more: String::new() }));
         assert!(is_one(Finding::BrokenAtEnd { problem: "a lock is held".to_owned() }));
         assert!(!is_one(Finding::BrokenInvariant { problem: "a lock is held".to_owned() }));

@@ -27,6 +27,6 @@ pub use self::fault::{Fault, TimedFault, Trigger};
 pub use self::groups::GroupFault;
 pub(crate) use self::groups::{Groups, single_nodes};
 pub use self::heal::{Heal, Outside};
-pub(crate) use self::names::static_name;
+pub(crate) use self::names::{split_label, static_name};
 pub use self::plan::Plan;
 pub use self::step_fault::StepFault;

@@ -9,3 +9,10 @@ pub(crate) fn static_name(name: &str) -> &'static str {
     let place = known.binary_search(&name);
     place.map(|place| known[place]).unwrap_or_else(|place| *known.insert_mut(place, name.to_owned().leak()))
 }
+
+/// The name of the scenario, and the checkers that are off. A `Tape` can get no field for them, so its `scenario` has
+/// both.
+pub(crate) fn split_label(label: &str) -> (&str, Vec<&str>) {
+    let mut parts = label.split(crate::base::WITHOUT);
+    (parts.next().unwrap_or_default(), parts.collect())
+}

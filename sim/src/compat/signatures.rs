@@ -216,5 +216,7 @@ pub(super) const SIGNATURES: &[(Code, &str)] = &[
     (UnknownSize, "Options::empty_when_idle names \"{name}\", but the sizes of {node} have no such name"),
     (ZeroDigest, "Subject::command_digest returns 0 for {command}, but 0 stands for no command"),
     (LargeRaft, "a node shows the state of a Raft in a cluster of #, but the checkers of Raft take at most # nodes"),
+    (Diverges, "{difference}"),
     (MeetsLimit, "{node}: {limit}"),
+    (Uncontrolled, "{report}"),
 ];

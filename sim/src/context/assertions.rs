@@ -11,6 +11,8 @@ pub(crate) struct Assertions {
     pub(crate) met: Vec<Option<u64>>,
     /// The same for the assertions of real servers.
     pub(crate) named: Named,
+    /// The goals of a cluster file. Each counts at most once in a run.
+    pub(crate) goals: Named,
     /// How often real servers have ended, by cause.
     pub(crate) exits: Named,
 }

@@ -1,6 +1,7 @@
 //! Findings: what a checker or the simulator has found wrong, as a code with typed fields.
 //!
-//! `table.rs` lists them. `fields.rs` has the kinds of fields, and renders their text.
+//! `table.rs` lists them. `fields.rs` has the kinds of fields, and renders their text. `failed.rs` has the form in
+//! which one leaves its run.
 
 /// Declares [`Finding`] and [`Code`] from groups of findings with one class and one checker.
 macro_rules! findings {
@@ -22,7 +23,6 @@ macro_rules! findings {
 
         /// By code.
         pub(super) const ROWS: &[Row] = &[$($(Row {
-            #[cfg(test)]
             code: Code::$code,
             name: stringify!($code),
             class: Class::$class,
@@ -42,29 +42,34 @@ macro_rules! findings {
     };
 }
 
+mod failed;
 mod fields;
 mod table;
 
+pub(crate) use self::failed::Failed;
 pub(crate) use self::fields::{Awaited, Call, Concerns};
 pub(crate) use self::table::{Code, Finding};
 
 /// The result of a rule.
 pub(crate) type Checked<T = ()> = Result<T, Box<Finding>>;
 
-/// What a finding means for its run.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+/// What a finding means for its run. The gravest comes first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(crate) enum Class {
     Safety,
     Liveness,
     /// A node has panicked or stopped, or the subject breaks its contract.
     Crash,
+    /// Two runs of one seed differ.
+    Divergence,
+    /// The history has no anomaly, but is not known to be valid.
+    Undecided,
     /// The simulator cannot go on. That says nothing about the subject.
     Limit,
 }
 
 /// What the table says about a code.
 struct Row {
-    #[cfg(test)]
     code: Code,
     name: &'static str,
     class: Class,
@@ -76,6 +81,14 @@ struct Row {
 impl Code {
     fn row(self) -> &'static Row {
         &table::ROWS[self as usize]
+    }
+
+    pub(crate) fn all() -> impl Iterator<Item = Self> + Clone {
+        table::ROWS.iter().map(|row| row.code)
+    }
+
+    pub(crate) fn class(self) -> Class {
+        self.row().class
     }
 
     pub(crate) fn name(self) -> &'static str {
@@ -133,10 +146,6 @@ impl Finding {
         if let Self::NoProgress { problem, .. } = self { problem } else { self }
     }
 
-    pub(crate) fn class(&self) -> Class {
-        self.code().row().class
-    }
-
     /// The name of the checker in reports.
     pub(crate) fn checker(&self) -> &'static str {
         if let Self::OwnRule { checker, .. } = self { checker } else { self.code().checker() }
@@ -150,11 +159,7 @@ impl Finding {
 
 #[cfg(test)]
 pub(crate) mod tests {
-    use crate::findings::{Code, table};
-
-    pub(crate) fn all_codes() -> impl Iterator<Item = Code> {
-        table::ROWS.iter().map(|row| row.code)
-    }
+    use crate::findings::Code;
 
     /// The names in braces in `text` that are no fields of `code`.
     pub(crate) fn unknown_fields(code: Code, text: &str) -> Vec<&str> {
@@ -164,7 +169,7 @@ pub(crate) mod tests {
 
     #[test]
     fn each_text_names_only_the_fields_of_its_finding() {
-        for code in all_codes() {
+        for code in Code::all() {
             assert_eq!(unknown_fields(code, code.row().text), [""; 0], "{code:?}");
         }
     }

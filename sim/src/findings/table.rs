@@ -312,7 +312,7 @@ findings! {
     Safety "workload" {
         Anomaly { report: Foreign } "{report}",
     }
-    Liveness "undecided" {
+    Undecided "undecided" {
         Undecided { report: Foreign } "{report}",
     }
 
@@ -468,7 +468,12 @@ findings! {
             "a node shows the state of a Raft in a cluster of {nodes}, but the checkers of Raft take at most {most} \
              nodes",
     }
+    Divergence "replay" {
+        Diverges { difference: Name, report: Lines } "{report}",
+    }
     Limit "simulator_limit" {
         MeetsLimit { node: Host, limit: Foreign } "{node}: {limit}",
+        Uncontrolled { report: Foreign } "{report}",
+        Abandoned { node: Host } "{node}: nobody waits for this run",
     }
 }

@@ -67,7 +67,7 @@ pub(super) enum Ask<P: Program> {
 type Change<P> = Box<dyn FnOnce(&mut <P as Program>::View)>;
 
 /// Two of the kinds of packets.
-const DATA: u8 = 1;
+pub(super) const DATA: u8 = 1;
 const DATAGRAM: u8 = 5;
 
 /// The largest number of things that a program may ask for in one step. Correct programs stay far below it.

@@ -25,6 +25,11 @@ const WAKE_NS: u64 = 50_000;
 /// The types of TCP segments. They follow those of the program's messages.
 const SEGMENT_KINDS: [&str; 5] = ["Syn", "Data", "Ack", "Fin", "Reset"];
 
+/// The type of segments with data, among all `kinds` of messages of a program that uses TCP.
+pub(crate) fn kind_of_data(kinds: &[&str]) -> Option<u8> {
+    Some(kinds.len().checked_sub(SEGMENT_KINDS.len())? as u8 + super::node::DATA)
+}
+
 /// The names of a program's `own` types of messages, then the [`SEGMENT_KINDS`], then empty names.
 const fn with_segment_kinds(own: &[&'static str]) -> [&'static str; 256] {
     let mut kinds = [""; 256];

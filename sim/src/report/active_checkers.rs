@@ -198,8 +198,8 @@ pub(crate) struct ActiveCheckers {
     pub(crate) idle: Vec<(String, Vec<&'static str>)>,
     /// Set if no client got an answer, though the subject says what its commands do.
     pub(crate) unanswered: Option<String>,
-    /// True if there was nothing else to judge either: neither the state of a Raft nor an invariant.
-    pub(crate) tests_nothing: bool,
+    /// True if there is nothing else to check: neither the state of a Raft nor an invariant.
+    pub(crate) needs_replies: bool,
     /// [Mistakes of the subject](crate::report::adapter_hints) that mislead the checkers, and doubts about its progress.
     pub(crate) hints: Vec<String>,
     /// Set if [two runs of a seed](second_run) differ.
@@ -274,7 +274,7 @@ impl ActiveCheckers {
             shown.push(Part::LongRuns);
         }
         let unanswered = unanswered(subject, (asked, answered));
-        let tests_nothing = unanswered.is_some() && !shown.contains(&Part::State) && !shown.contains(&Part::Invariant);
+        let needs_replies = subject.platform.is_slow || !shown.contains(&Part::State) && !shown.contains(&Part::Invariant);
         // A Raft shows what it has decided by its log, and needs no invariant of its own.
         let has_log = shown.contains(&Part::State);
         // Some parts of a Raft are shown before its state, while an adapter is being written.
@@ -326,25 +326,13 @@ impl ActiveCheckers {
             off,
             idle,
             unanswered,
-            tests_nothing,
+            needs_replies,
             hints,
             unrepeatable,
             is_raft: has_log,
             workloads,
             without_progress,
         })
-    }
-
-    /// All warnings about the subject, each without its final full stop.
-    pub(crate) fn warnings(&self) -> impl Iterator<Item = &String> {
-        self.unanswered.iter().chain(&self.hints).chain(&self.unrepeatable)
-    }
-
-    /// The [summary](Self::summary), and the warnings.
-    #[cfg(any(feature = "command-line", test))]
-    pub(crate) fn text(&self, has_names: bool) -> String {
-        let warnings = self.warnings().map(|hint| line(&format!("Warning: {hint}.")));
-        self.summary(has_names) + &warnings.collect::<String>()
     }
 
     /// The checkers in words: how many were active, with their names if `has_names`, and what the others would need.
@@ -576,7 +564,7 @@ mod tests {
             off: vec!["applied"],
             idle: vec![("Subject::claim".to_owned(), many)],
             unanswered: None,
-            tests_nothing: false,
+            needs_replies: false,
             hints: Vec::new(),
             unrepeatable: None,
             is_raft: true,
@@ -584,7 +572,7 @@ mod tests {
             to_end_requests: None,
             workloads: Vec::new(),
         };
-        let text = checkers.text(true);
+        let text = checkers.summary(true);
         assert!(text.starts_with("1 of 11 ") && text.contains("Switched off: applied."), "{text}");
         assert!(text.lines().all(|line| line.len() <= 80) && text.lines().count() == 9, "{text}");
     }

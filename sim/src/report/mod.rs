@@ -2,6 +2,8 @@
 
 pub(crate) mod active_checkers;
 pub(crate) mod adapter_hints;
+pub(crate) mod conclusion;
+pub(crate) mod ledger;
 pub(crate) mod nearby;
 pub(crate) mod notes;
 pub(crate) mod page;

@@ -10,13 +10,14 @@ use std::fmt::Write;
 use litemap::LiteMap;
 use serde::Serialize;
 
+use crate::findings::Code;
+use crate::findings::Failed;
 use crate::base::logs::Line;
-use crate::base::{Failure, Fingerprint, MAX_HOSTS, NodeId, one_line, sort_by_key, wrapped};
+use crate::base::{Fingerprint, MAX_HOSTS, NodeId, one_line, sort_by_key, wrapped};
 use crate::run::AnyWorld;
 use crate::schedule::{Effect, WriteError};
 use crate::subject::ShownClient;
 use crate::trace::{Record, ShownRequest, What};
-use crate::workload::CHECKER;
 
 /// How many of each a story has at most.
 const MOST_REQUESTS: usize = 5;
@@ -64,13 +65,13 @@ impl Row {
 
 impl Story {
     /// `None` unless the platform has stories. The run must be recorded.
-    pub(crate) fn of(world: &AnyWorld, failure: &Failure) -> Option<Self> {
+    pub(crate) fn of(world: &AnyWorld, failure: &Failed) -> Option<Self> {
         let (records, _names) = (world.records(), world.schedule().settings.names().enter());
         let last =
             records.get(failure.event as usize).or(records.last()).filter(|_| world.subject().platform.has_story)?;
         let requests = world.history().requests_of(failure, MOST_REQUESTS);
         // The other half of a workload's anomaly may come after the request at fault.
-        let halves = requests.iter().filter(|_| failure.checker == CHECKER.name).map(|request| request.called);
+        let halves = requests.iter().filter(|_| failure.code == Code::Anomaly).map(|request| request.called);
         let records = records.get(..=halves.fold(last.event, u64::max) as usize).unwrap_or(records);
         let servers = world.schedule().nodes - world.subject().client_hosts;
         let suspect = suspect(world, requests.first(), servers);
@@ -121,7 +122,7 @@ impl Story {
 }
 
 /// How many faults have struck, and the promise to clients that is broken, if one is.
-fn setting(world: &AnyWorld, failure: &Failure, records: &[Record]) -> String {
+fn setting(world: &AnyWorld, failure: &Failed, records: &[Record]) -> String {
     let promise = world.history().broken_promise(failure);
     let promise = promise.map_or(String::new(), |promise| format!(" The promise to clients is: {promise}."));
     let faults = match records.iter().filter(|record| is_fault(record)).count() {

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::any_world::AnyWorld;
+use crate::program::kind_of_data;
 use crate::base::{Choice, Choices, Fixed, HostSet, IS_HERMETIC, NodeSet, WITHOUT};
 use crate::checkers::to_switch_off;
 use crate::compat::single_nodes;
@@ -305,7 +306,7 @@ impl RunSource {
 
     fn add_aimed_errors(&self, plan: &mut AnyPlan, may_end_early: bool, choice: &mut Choice) {
         let SubjectInfo { message_kinds, uses_tcp, has_files, .. } = *self.subject;
-        let data_kind = message_kinds.iter().rposition(|kind| uses_tcp && *kind == "Data").map(|kind| kind as u8);
+        let data_kind = kind_of_data(message_kinds).filter(|_| uses_tcp);
         let timeout_ns = self.timeout_ns.map_or(plan.duration_ns / 10, |(_, longest_ns)| longest_ns);
         AimedErrors { classes: &self.faults, data_kind, has_files, timeout_ns, may_end_early }.add_to(plan, choice);
     }

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use super::RunReport;
+use super::{Judged, RunReport};
 use super::scenario::Scenario;
 use crate::base::{Failure, Threads};
 use crate::schedule::PlanError;
@@ -82,11 +82,11 @@ impl Campaign {
         mut watch: impl FnMut(&CampaignReport) -> bool,
     ) -> Result<CampaignReport, PlanError> {
         let scenario = scenario.erased();
-        self.run_any(&|seed| scenario.run(seed), &mut watch)
+        self.run_any(&|seed| scenario.run(seed).map(Judged::into_report), &mut watch)
     }
 
     /// Like [`run`](Self::run). `run_seed` makes the run of a seed.
-    pub(crate) fn run_any(
+    fn run_any(
         &self,
         run_seed: &(dyn Fn(u64) -> Result<RunReport, PlanError> + Sync),
         watch: &mut dyn FnMut(&CampaignReport) -> bool,

@@ -25,10 +25,10 @@ pub const RUNS_THAT_REACH_ALL: u64 = 20_000;
 ///
 /// Faults of writes are left out if no node ever writes, and faults of messages if no node ever sends one.
 pub fn never_met<S: Subject>(scenario: &Scenario<S>, report: &CampaignReport) -> Vec<&'static str> {
-    never_met_by(&scenario.erased(), report).into_iter().map(static_name).collect()
+    never_met_by(&scenario.erased(), report).iter().map(|name| static_name(name)).collect()
 }
 
-pub(crate) fn never_met_by<'a>(scenario: &AnyScenario, report: &'a CampaignReport) -> Vec<&'a str> {
+pub(crate) fn never_met_by(scenario: &AnyScenario, report: &CampaignReport) -> Vec<String> {
     let totals = &report.totals;
     let is_long = report.runs >= RUNS_THAT_MEET_ALL;
     // The goals of a scenario may need the nodes or the faults that the user has left out.
@@ -49,36 +49,30 @@ pub(crate) fn never_met_by<'a>(scenario: &AnyScenario, report: &'a CampaignRepor
     };
     let features = scenario.features.iter().copied().filter(|name| is_whole && is_needed(name) && exercised(name) == 0);
     let marks: &[_] = if report.runs < RUNS_THAT_REACH_ALL || !is_whole { &[] } else { &scenario.marks };
-    let named = totals
-        .features
-        .named
-        .0
-        .iter()
-        .filter(|(_, count)| *count == 0 && report.runs > 1)
-        .map(|(name, _)| name.as_str());
-    faults.chain(features).chain(marks.iter().copied().filter(|name| reached(name) == 0)).chain(named).collect()
+    let is_unmet = |(_, count): &&(String, u64)| *count == 0 && report.runs > 1;
+    let named = totals.features.named.0.iter().filter(is_unmet).map(|(name, _)| name.clone());
+    let goals = totals.features.goals.0.iter().filter(is_unmet).map(|(name, _)| format!("the goal \"{name}\""));
+    let marks = marks.iter().copied().filter(|name| reached(name) == 0);
+    faults.chain(features).chain(marks).map(str::to_owned).chain(named).chain(goals).collect()
 }
 
-/// The features that the subject of `scenario` declares, and that no run of `report` has used.
-pub(crate) fn unused_features(scenario: &AnyScenario, report: &CampaignReport) -> Vec<&'static str> {
-    let features = scenario.subject().features.iter().enumerate();
-    let unused = features.filter(|(feature, _)| report.totals.features.of(*feature) == 0).map(|(_, name)| *name);
-    unused.filter(|name| scenario.source.declared_features.contains(name)).collect()
-}
-
-/// The warnings for the [expected](crate::subject::Deployment::expected) features that no run of `report` has had.
-pub(crate) fn untested(scenario: &AnyScenario, report: &CampaignReport) -> Vec<String> {
+/// The warnings for the [expected](crate::subject::Deployment::expected) features that no run of `report` has had. If
+/// it `is_whole`, also for those that the subject declares.
+pub(crate) fn untested(scenario: &AnyScenario, report: &CampaignReport, is_whole: bool) -> Vec<String> {
     let (subject, mut warnings) = (scenario.subject(), Vec::new());
+    let is_missing = |name: &str| {
+        let feature = subject.features.iter().position(|known| *known == name);
+        feature.is_some_and(|feature| report.totals.features.of(feature) == 0)
+    };
+    for feature in scenario.source.declared_features.iter().filter(|name| is_whole && is_missing(name)) {
+        warnings.push(format!("in {} runs it never happened that {feature}, so that is not tested", report.runs));
+    }
     // Servers that never start miss everything.
     if cfg!(feature = "os")
         && subject.platform.has_kernel
         && report.totals.operations > 0
         && let Some(deployment) = &scenario.plan(0).settings.deployment
     {
-        let is_missing = |name: &str| {
-            let feature = subject.features.iter().position(|known| *known == name);
-            feature.is_some_and(|feature| report.totals.features.of(feature) == 0)
-        };
         for (name, needed, warning) in deployment.expected {
             if is_missing(name) && !needed.is_some_and(is_missing) {
                 warnings.push((*warning).to_owned());

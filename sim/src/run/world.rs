@@ -94,7 +94,7 @@ impl<S: Subject> World<S> {
     /// Why the run failed, if it did.
     #[must_use]
     pub fn failure(&self) -> Option<&Failure> {
-        self.any.failure()
+        self.any.failure().map(|failed| &failed.public)
     }
 
     /// The hash of everything that has happened. Equal runs have equal hashes.

@@ -6,10 +6,11 @@ use serde_json::Value;
 
 use super::folder::{DISKS, ORIGINAL_PAGE, ORIGINAL_TAPE, REPORT, TAPE, TEST, WHOLE_PAGE, file_names};
 use super::test_source::looks_generated;
+use crate::tape::split_label;
 use crate::base::outputs::{
     HEAD_BYTES, Obstacle, Place, Reason, choose, has_entries, head_of, is_same_file, obstacle_at,
 };
-use crate::base::{Failure, Fingerprint, WITHOUT, parse_seed};
+use crate::base::{Failure, Fingerprint, parse_seed};
 use crate::report::page::heading_of;
 use crate::run::AnyScenario;
 use crate::subject::{AnySettings, SubjectInfo};
@@ -108,7 +109,7 @@ impl<'a> Claim<'a> {
         };
         Reason::OtherFailure.unless(
             stored["subject"] == self.subject.name
-                && scenario.split(WITHOUT).next() == self.scenario.split(WITHOUT).next()
+                && split_label(scenario).0 == split_label(self.scenario).0
                 && (signature == self.signature || self.failure.is_some_and(|it| it.has_signature(signature))),
         )
     }

@@ -9,6 +9,9 @@ use serde::Serialize;
 use super::Shrunk;
 use super::claim::checksum;
 use super::test_source::test_source;
+use crate::shrink::AnyShrunk;
+use crate::findings::Failed;
+use crate::run::Judged;
 use crate::base::{Failure, NodeId, WIDTH, wrapped};
 use crate::plan::Plan;
 use crate::plan::parts::Part;
@@ -17,7 +20,7 @@ use crate::report::nearby::Search;
 use crate::report::notes::notes_on;
 use crate::report::page::{SMALL_PAGE_BYTES, Title, excerpt_page, run_page};
 use crate::report::story::Story;
-use crate::run::{AnyWorld, RunReport};
+use crate::run::AnyWorld;
 use crate::schedule::{Otherwise, PlanError};
 use crate::subject::{AnyAdapter, AnySettings, Subject};
 use crate::tape::{AnyTape, Tape, Variations};
@@ -69,7 +72,7 @@ struct Report<'a> {
     subject: &'a str,
     scenario: &'a str,
     seed: String,
-    failure: &'a Failure,
+    failure: &'a Failed,
     nodes: u8,
     steps_before: usize,
     steps: usize,
@@ -91,10 +94,12 @@ struct Report<'a> {
 /// # Errors
 /// Where a file cannot be written. The message names the file.
 pub fn write_folder<S: Subject>(folder: &Path, shrunk: &Shrunk<S::Settings>, replay: &str) -> Result<(), String> {
-    write_any_folder(folder, &shrunk.with_tape(AnyTape::of::<S>(&shrunk.tape)), replay)
+    let Shrunk { ref tape, ref failure, steps, tries, is_done } = *shrunk;
+    let (tape, failure) = (AnyTape::of::<S>(tape), failure.clone().into());
+    write_any_folder(folder, &AnyShrunk { tape, failure, steps, tries, is_done }, replay)
 }
 
-pub(crate) fn write_any_folder(folder: &Path, shrunk: &Shrunk<AnySettings>, replay: &str) -> Result<(), String> {
+pub(crate) fn write_any_folder(folder: &Path, shrunk: &AnyShrunk, replay: &str) -> Result<(), String> {
     write_run(folder, shrunk, &Original { seed: shrunk.tape.seed, is_changed: false, replay, page: None }, None)?;
     let may_go_on = &|| !shrunk.tape.subject().platform.is_slow;
     record_variations(folder, &shrunk.tape, Search { may_go_on, ..Search::USUAL }).map(drop)
@@ -130,7 +135,7 @@ pub(crate) fn page_of_seed(scenario: &crate::run::AnyScenario, seed: u64, replay
 }
 
 /// The same for any recorded run.
-pub(crate) fn original_page((world, report): (AnyWorld, RunReport), scenario: &str, replay: &str) -> Option<String> {
+pub(crate) fn original_page((world, report): (AnyWorld, Judged), scenario: &str, replay: &str) -> Option<String> {
     let title = title_of(&world, scenario, report.seed);
     let title = Title { title: &title, replay, note: "before shrinking", ..Title::default() };
     (world.records().len() <= MOST_EVENTS_ON_A_PAGE).then(|| run_page(&world, report.failure.as_ref(), title))
@@ -153,7 +158,7 @@ pub(crate) fn is_title_of(title: &str, settings: &AnySettings, scenario: &str, s
 /// such command, but only the test.
 pub(crate) fn write_run(
     folder: &Path,
-    shrunk: &Shrunk<AnySettings>,
+    shrunk: &AnyShrunk,
     original: &Original<'_>,
     replay_tape: Option<&str>,
 ) -> Result<(), String> {
@@ -216,7 +221,7 @@ pub(crate) fn export_disks(world: &mut AnyWorld, adapter: &mut dyn AnyAdapter, f
 }
 
 /// The contents of [`PAGE`] and [`WHOLE_PAGE`] for a shrunk run.
-fn pages_of(world: &AnyWorld, failure: &Failure, title: Title<'_>) -> (String, Option<String>) {
+fn pages_of(world: &AnyWorld, failure: &Failed, title: Title<'_>) -> (String, Option<String>) {
     if world.records().len() > MOST_EVENTS_ON_A_PAGE {
         return (excerpt_page(world, failure, title), None);
     }
@@ -230,11 +235,14 @@ fn pages_of(world: &AnyWorld, failure: &Failure, title: Title<'_>) -> (String, O
 /// One sentence on how much shorter the run became, after how many tries, and why it became no shorter.
 #[must_use]
 pub fn shrink_summary<Settings>(shrunk: &Shrunk<Settings>) -> String {
-    let (before, after) = shrunk.steps;
-    if shrunk.failure.is_failure_to_recover() {
-        return recovery_summary(shrunk.tape.plan.with_settings(()), shrunk.tries, true);
+    match Failed::from(shrunk.failure.clone()).code.is_failure_to_recover() {
+        true => recovery_summary(shrunk.tape.plan.with_settings(()), shrunk.tries, true),
+        false => steps_summary(shrunk.steps, shrunk.tries, shrunk.tape.decisions.otherwise, shrunk.is_done),
     }
-    let end = match (shrunk.tape.decisions.otherwise, shrunk.is_done) {
+}
+
+fn steps_summary((before, after): (usize, usize), tries: u64, otherwise: Otherwise, is_done: bool) -> String {
+    let end = match (otherwise, is_done) {
         (Otherwise::Seed | Otherwise::Benign, _) => {
             "single steps cannot be left out, since the failure depends on the random numbers of the seed"
         }
@@ -243,21 +251,17 @@ pub fn shrink_summary<Settings>(shrunk: &Shrunk<Settings>) -> String {
         (Otherwise::Nothing, false) => "there was no time for more",
     };
     if after >= before {
-        return format!("no shorter run of its {before} steps found in {} tries", shrunk.tries);
+        return format!("no shorter run of its {before} steps found in {tries} tries");
     }
-    format!("shrunk from {before} steps to {after} in {} tries, and {end}", shrunk.tries)
+    format!("shrunk from {before} steps to {after} in {tries} tries, and {end}")
 }
 
 /// Like [`shrink_summary`], for a run whose subject is known.
-pub(crate) fn summary_of(shrunk: &Shrunk<AnySettings>) -> String {
-    match shrunk.tape.subject().platform.shrinks_steps {
-        true => shrink_summary(shrunk),
+pub(crate) fn summary_of(&AnyShrunk { ref tape, ref failure, steps, tries, is_done }: &AnyShrunk) -> String {
+    match tape.subject().platform.shrinks_steps && !failure.code.is_failure_to_recover() {
+        true => steps_summary(steps, tries, tape.decisions.otherwise, is_done),
         // The plan of machines may begin when they are ready, so its times are not those of the report.
-        false => recovery_summary(
-            shrunk.tape.plan.with_settings(()),
-            shrunk.tries,
-            shrunk.tape.plan.settings.deployment.is_none(),
-        ),
+        false => recovery_summary(tape.plan.with_settings(()), tries, tape.plan.settings.deployment.is_none()),
     }
 }
 
@@ -277,12 +281,12 @@ fn recovery_summary(plan: Plan<()>, tries: u64, shows_time: bool) -> String {
 }
 
 fn report_text(
-    shrunk: &Shrunk<AnySettings>,
+    shrunk: &AnyShrunk,
     world: &AnyWorld,
     original: &Original<'_>,
     replay_tape: Option<&str>,
 ) -> String {
-    let Failure { event, virtual_ms, signature, .. } = &shrunk.failure;
+    let Failure { event, virtual_ms, signature, .. } = &*shrunk.failure;
     let (checker, kind) = (shrunk.failure.checker_in_words(), shrunk.failure.kind_in_words());
     let Tape { scenario, plan, .. } = &shrunk.tape;
     let Original { seed, is_changed, replay, .. } = original;
@@ -312,14 +316,14 @@ fn report_text(
 
 /// One paragraph for each mistake of the subject that may have misled the checkers in the run of `tape`, which ends in
 /// `failure`.
-pub(crate) fn warnings_of(tape: &AnyTape, failure: &Failure) -> String {
+pub(crate) fn warnings_of(tape: &AnyTape, failure: &Failed) -> String {
     let hints = tape.world().map_or_else(|_| Vec::new(), |world| hints_at(world, failure));
     hints.iter().map(|hint| wrapped(&format!("Warning: {hint}."), 0) + "\n\n").collect()
 }
 
 fn report_json(
-    shrunk: &Shrunk<AnySettings>,
-    report: &RunReport,
+    shrunk: &AnyShrunk,
+    report: &Judged,
     original: &Original<'_>,
     files: &[(&str, String)],
 ) -> String {
@@ -347,11 +351,11 @@ fn report_json(
 }
 
 /// The timeline of the run on a page: all of a short run, or the events that led to the failure. Of real servers, the story.
-pub(crate) fn timeline_of(world: &AnyWorld, failure: &Failure) -> String {
+pub(crate) fn timeline_of(world: &AnyWorld, failure: &Failed) -> String {
     Story::of(world, failure).map_or_else(|| timeline_in(world, failure, Length::Page), |story| story.text())
 }
 
-fn timeline_in(world: &AnyWorld, failure: &Failure, length: Length) -> String {
+fn timeline_in(world: &AnyWorld, failure: &Failed, length: Length) -> String {
     let records = world.records();
     with_legend(world.schedule().nodes, records, &Slice::of(records, failure), length, WIDTH) + &notes_on(world)
 }

@@ -29,12 +29,13 @@ use std::sync::Arc;
 pub(crate) use self::tries::Sizes;
 
 use self::tries::{FailingRun, Tries};
+use crate::findings::Failed;
 use crate::base::{Choices, Failure, FailureKind};
-use crate::findings::{Code, Finding};
+use crate::findings::Code;
 use crate::run;
 use crate::run::{AnyScenario, Scenario};
 use crate::schedule::{Decisions, Engine, Otherwise, PlanError};
-use crate::subject::{AnySettings, Subject};
+use crate::subject::Subject;
 use crate::tape::{AnyTape, CLEAN, Tape};
 
 pub use self::folder::{FILES, shrink_summary, write_folder};
@@ -85,10 +86,19 @@ pub struct Shrunk<Settings> {
     pub is_done: bool,
 }
 
-impl<Settings> Shrunk<Settings> {
-    /// The same result, with the same tape for another type of settings.
-    pub(crate) fn with_tape<T>(&self, tape: Tape<T>) -> Shrunk<T> {
-        Shrunk { tape, failure: self.failure.clone(), steps: self.steps, tries: self.tries, is_done: self.is_done }
+/// A [`Shrunk`] of any subject.
+pub(crate) struct AnyShrunk {
+    pub(crate) tape: AnyTape,
+    pub(crate) failure: Failed,
+    pub(crate) steps: (usize, usize),
+    pub(crate) tries: u64,
+    pub(crate) is_done: bool,
+}
+
+impl AnyShrunk {
+    fn typed<S: Subject>(self) -> Shrunk<S::Settings> {
+        let Self { tape, failure, steps, tries, is_done } = self;
+        Shrunk { tape: tape.typed::<S>(), failure: failure.public, steps, tries, is_done }
     }
 }
 
@@ -102,14 +112,14 @@ pub fn shrink_seed<S: Subject>(
     seed: u64,
     how: &Shrinking<'_>,
 ) -> Result<Option<Shrunk<S::Settings>>, PlanError> {
-    Ok(shrink_any_seed(&scenario.erased(), seed, how)?.map(|shrunk| shrunk.with_tape(shrunk.tape.typed::<S>())))
+    Ok(shrink_any_seed(&scenario.erased(), seed, how)?.map(AnyShrunk::typed::<S>))
 }
 
 pub(crate) fn shrink_any_seed(
     scenario: &AnyScenario,
     seed: u64,
     how: &Shrinking<'_>,
-) -> Result<Option<Shrunk<AnySettings>>, PlanError> {
+) -> Result<Option<AnyShrunk>, PlanError> {
     let off = scenario.off()?;
     let tape_of = |seed: u64| {
         let (name, plan, decisions) = (scenario.name.to_owned(), scenario.plan(seed), Decisions::default());
@@ -138,7 +148,7 @@ pub fn shrink_tape<S: Subject>(
     how: &Shrinking<'_>,
 ) -> Result<Option<Shrunk<S::Settings>>, PlanError> {
     let shrunk = shrink_tape_to(AnyTape::of::<S>(&tape), Sizes::default(), how)?;
-    Ok(shrunk.map(|shrunk| shrunk.with_tape(shrunk.tape.typed::<S>())))
+    Ok(shrunk.map(AnyShrunk::typed::<S>))
 }
 
 /// Like [`shrink_tape`], but the cluster may get any of these `sizes`.
@@ -146,7 +156,7 @@ pub(crate) fn shrink_tape_to(
     tape: AnyTape,
     sizes: Sizes,
     how: &Shrinking<'_>,
-) -> Result<Option<Shrunk<AnySettings>>, PlanError> {
+) -> Result<Option<AnyShrunk>, PlanError> {
     shrink_any(&tape.clone(), sizes, how, move |number| {
         let seed = Choices::new(tape.seed).rerolled(number).seed();
         Tape { seed, ..tape.clone() }
@@ -160,12 +170,12 @@ fn shrink_any(
     sizes: Sizes,
     how: &Shrinking<'_>,
     others: impl Fn(u64) -> AnyTape,
-) -> Result<Option<Shrunk<AnySettings>>, PlanError> {
+) -> Result<Option<AnyShrunk>, PlanError> {
     let Some(original) = record(tape)? else { return Ok(None) };
     let (failure, steps_before) = (original.failure.clone(), original.before_heal());
     let has_others = tape.decisions.otherwise != Otherwise::Nothing
         && failure.kind != FailureKind::Divergence
-        && original.code != Some(Code::Grows)
+        && failure.code != Code::Grows
         && tape.subject().platform.has_further_runs;
     let mut work = Work { events_left: how.most_events, runs: 0 };
     // Each try on a long run is slow, so an earlier failure is shrunk first.
@@ -179,7 +189,7 @@ fn shrink_any(
     // Handshakes alone take some steps.
     let short = if is_over_tcp { passes::READABLE } else { starts::SHORT };
     let goes_on =
-        |best: &Shrunk<AnySettings>, work: &Work| best.steps.1 > short && work.events_left > 0 && (how.may_go_on)();
+        |best: &AnyShrunk, work: &Work| best.steps.1 > short && work.events_left > 0 && (how.may_go_on)();
     let mut best = match sooner {
         Some(best) if !goes_on(&best, &work) => best,
         Some(best) => shorter(shrink_one(tape, original, sizes, how, &mut work), best),
@@ -195,11 +205,11 @@ fn shrink_any(
             }
         }
     }
-    Ok(Some(Shrunk { steps: (steps_before, best.steps.1), tries: work.runs, ..best }))
+    Ok(Some(AnyShrunk { steps: (steps_before, best.steps.1), tries: work.runs, ..best }))
 }
 
 /// The one with fewer steps, or `first` if they have as many.
-fn shorter(first: Shrunk<AnySettings>, second: Shrunk<AnySettings>) -> Shrunk<AnySettings> {
+fn shorter(first: AnyShrunk, second: AnyShrunk) -> AnyShrunk {
     if second.steps.1 < first.steps.1 { second } else { first }
 }
 
@@ -215,9 +225,7 @@ struct Work {
 fn record(tape: &AnyTape) -> Result<Option<FailingRun>, PlanError> {
     let (schedule, decisions) = (tape.schedule()?, tape.decisions.clone());
     let (mut world, report) = run::run_taped(&schedule, tape.seed, &Arc::new(decisions.clone()))?;
-    let code = world.finding().map(Finding::code);
     Ok(report.failure.map(|failure| FailingRun {
-        code,
         schedule,
         decisions,
         recording: world.take_recording(),
@@ -228,11 +236,11 @@ fn record(tape: &AnyTape) -> Result<Option<FailingRun>, PlanError> {
 /// Shrinks the run of `tape`. Returns `None` unless it fails like `failure`.
 fn shrink_other(
     tape: &AnyTape,
-    failure: &Failure,
+    failure: &Failed,
     sizes: Sizes,
     how: &Shrinking<'_>,
     work: &mut Work,
-) -> Result<Option<Shrunk<AnySettings>>, PlanError> {
+) -> Result<Option<AnyShrunk>, PlanError> {
     let failing = record(tape)?.filter(|failing| failing.failure.signature == failure.signature);
     Ok(failing.map(|failing| shrink_one(tape, failing, sizes, how, work)))
 }
@@ -244,7 +252,7 @@ fn shrink_one(
     sizes: Sizes,
     how: &Shrinking<'_>,
     work: &mut Work,
-) -> Shrunk<AnySettings> {
+) -> AnyShrunk {
     // A run that is not the same each time cannot be shrunk.
     let can_shrink = failing.failure.kind != FailureKind::Divergence;
     let how = Shrinking { most_events: work.events_left, ..*how };
@@ -252,7 +260,7 @@ fn shrink_one(
     let before = failing.before_heal();
     let failing = if can_shrink { passes::shrink(&mut tries, failing) } else { failing };
     *work = Work { events_left: tries.events_left(), runs: work.runs + tries.made() };
-    Shrunk {
+    AnyShrunk {
         steps: (before, failing.before_heal()),
         tries: tries.made(),
         is_done: !tries.are_over() && failing.decisions.otherwise == Otherwise::Nothing,
@@ -287,7 +295,7 @@ fn spell_out_any(tape: &AnyTape) -> Result<AnyTape, PlanError> {
     let (schedule, recording) = world.take_recording().keep(&schedule, |_| true);
     let (schedule, recording) = recording.in_order(&schedule);
     Ok(Tape {
-        expects: report.failure.map_or(CLEAN.to_owned(), |failure| failure.signature),
+        expects: report.failure.map_or(CLEAN.to_owned(), |failure| failure.public.signature),
         decisions: recording.decisions(&schedule),
         plan: schedule.into_plan(),
         ..tape.clone()

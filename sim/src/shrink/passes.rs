@@ -21,14 +21,14 @@ const SECOND_ORDER: &[Effects] =
 
 /// Returns the shortest run that was found.
 pub(super) fn shrink(tries: &mut Tries<'_>, failing: FailingRun) -> FailingRun {
-    if failing.code == Some(Code::Grows) {
+    if failing.failure.code == Code::Grows {
         // Growth needs a long run. It may not need the crashes.
         let mut schedule = failing.schedule.clone();
         schedule.steps.retain_mut(|step| step.retain_faults(&mut |fault| fault.effect == Effect::MeasureGrowth));
         return tries.first(vec![Candidate::new(schedule, failing.decisions.clone())]).unwrap_or(failing);
     }
     // A storm of dials needs all of its steps.
-    let failing = match failing.code.is_some_and(|code| code.is_failure_to_recover() || code == Code::NoBackoff) {
+    let failing = match failing.failure.code.is_failure_to_recover() || failing.failure.code == Code::NoBackoff {
         _ if !failing.schedule.subject().platform.shrinks_steps => {
             let failing = rounds::shrink(tries, failing);
             // Such a plan fits itself to other timing, as a regression test needs. So it keeps its load and its waits.
@@ -139,7 +139,7 @@ fn replay_recording_alone(tries: &mut Tries<'_>, failing: &FailingRun) -> Option
     candidates.push(whole(&failing.schedule, failing.decisions.jitter));
     // If disks do not show their logs, durability is checked only in plans with crashes or lost writes. The recording
     // lacks the crashes that were planned for after the failure, so lost writes must keep the check on.
-    if failing.code == Some(Code::LostInCrash) && !failing.schedule.disk.loses {
+    if failing.failure.code == Code::LostInCrash && !failing.schedule.disk.loses {
         let mut schedule = Schedule { duration_ns: failing.ends_ns(), recovery: None, ..failing.schedule.clone() };
         schedule.disk.loses = true;
         candidates.extend([Jitter::Least, failing.decisions.jitter].map(|jitter| whole(&schedule, jitter)));

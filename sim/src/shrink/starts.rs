@@ -2,7 +2,8 @@
 
 use super::tries::{Candidate, EVENTS_FOR_A_START, FailingRun, Tries};
 use super::{Shrinking, Work};
-use crate::base::{Failure, FailureKind, sort_by_key};
+use crate::findings::Failed;
+use crate::base::{FailureKind, sort_by_key};
 use crate::schedule::{PlanError, Schedule};
 use crate::tape::AnyTape;
 
@@ -24,7 +25,7 @@ const RUNS_FOR_SOONER: u64 = 50;
 
 /// Runs the tapes that `others` returns, and finds those that fail like `failure`, the shortest first.
 pub(super) fn find(
-    failure: &Failure,
+    failure: &Failed,
     work: &mut Work,
     how: &Shrinking<'_>,
     others: impl Fn(u64) -> AnyTape,
@@ -46,7 +47,7 @@ pub(super) fn find(
 
 /// If `failure` is late, looks for a tape of `others` that fails in the same way in less than half as many events.
 pub(super) fn find_sooner(
-    failure: &Failure,
+    failure: &Failed,
     work: &mut Work,
     how: &Shrinking<'_>,
     others: impl Fn(u64) -> AnyTape,
@@ -70,12 +71,12 @@ pub(super) fn find_sooner(
 }
 
 /// Runs `tape` for at most `most_events`. If it fails like `failure`, returns the number of the event.
-fn fails_like(failure: &Failure, tape: &AnyTape, most_events: u64, work: &mut Work) -> Result<Option<u64>, PlanError> {
+fn fails_like(failure: &Failed, tape: &AnyTape, most_events: u64, work: &mut Work) -> Result<Option<u64>, PlanError> {
     let mut world = tape.world()?;
     world.with_nodes(|world, adapter| world.advance(adapter, most_events));
     work.runs += 1;
     work.events_left = work.events_left.saturating_sub(world.events() + EVENTS_FOR_A_START);
-    let is_same = |other: &&Failure| other.kind == failure.kind && other.signature == failure.signature;
+    let is_same = |other: &&Failed| other.kind == failure.kind && other.signature == failure.signature;
     Ok(world.failure().filter(is_same).map(|other| other.event))
 }
 

@@ -5,8 +5,8 @@ use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
 use super::Shrinking;
+use crate::findings::Failed;
 use crate::base::{Caller, Failure, FailureKind, Interest};
-use crate::findings::{Code, Finding};
 use crate::run::{AnyScenario, run_by_timetable};
 use crate::schedule::{Decisions, RecoveryPhase};
 use crate::subject::AnySchedule;
@@ -24,9 +24,7 @@ pub(super) struct FailingRun {
     pub(super) schedule: AnySchedule,
     pub(super) decisions: Decisions,
     pub(super) recording: Recording,
-    pub(super) failure: Failure,
-    /// `None` if the set-up has failed.
-    pub(super) code: Option<Code>,
+    pub(super) failure: Failed,
 }
 
 impl FailingRun {
@@ -142,7 +140,7 @@ pub(super) struct Tries<'a> {
 
 impl<'a> Tries<'a> {
     pub(super) fn new(seed: u64, failing: &FailingRun, sizes: Sizes, how: Shrinking<'a>) -> Self {
-        let Failure { kind, signature, .. } = failing.failure.clone();
+        let Failure { kind, signature, .. } = failing.failure.public.clone();
         let (made, events_left) = (0, how.most_events);
         let heal = failing.schedule.recovery.clone();
         Self { seed, kind, signature, heal, sizes, how, made, events_left, is_over: false }
@@ -262,11 +260,11 @@ fn attempt(number: usize, candidate: Candidate, seed: u64, kind: FailureKind, si
         return Attempt { number, seed, events: 0, failing: None };
     };
     let events = report.totals.events + EVENTS_FOR_A_START;
-    let is_same = |failure: &Failure| failure.kind == kind && failure.signature == signature;
+    let is_same = |failure: &Failed| failure.kind == kind && failure.signature == signature;
     let failing = report.failure.filter(is_same).map(|failure| {
-        let (recording, code) = (world.take_recording(), world.finding().map(Finding::code));
+        let recording = world.take_recording();
         drop(world);
-        FailingRun { schedule, decisions: Arc::unwrap_or_clone(decisions), recording, failure, code }
+        FailingRun { schedule, decisions: Arc::unwrap_or_clone(decisions), recording, failure }
     });
     match failing {
         // A tape has no timetable. The run counts only if the tape of its recording fails too.

@@ -18,9 +18,6 @@ pub const FINAL_RECOVERY: &str = "final_recovery";
 /// This time is also in one of the parts above.
 pub const OTHER_PROGRAMS: &str = "clients_and_commands";
 
-/// The assertion for a goal has this name, followed by that of the goal and a quotation mark.
-pub(crate) const GOAL: &str = "the goal \"";
-
 thread_local! {
     /// Microseconds of real time, by part. They are kept outside the run, so that they can reach no report of it.
     pub(crate) static SPENT: RefCell<Named> = RefCell::default();
@@ -33,9 +30,8 @@ pub fn spend(part: &str, time: Duration) {
 
 /// Like [`sometimes_named`](super::sometimes_named), but it counts at most once in a run.
 pub fn note_goal(is_met: bool, name: &str) {
-    let name = format!("{GOAL}{name}\"");
-    let was_met = RunContext::with(|context| context.assertions.named.0.iter().any(|it| it.0 == name && it.1 > 0));
-    super::sometimes_named(is_met && !was_met, &name);
+    let was_met = RunContext::with(|context| context.assertions.goals.0.iter().any(|it| it.0 == name && it.1 > 0));
+    RunContext::with(|context| context.assertions.goals.add(name, (is_met && !was_met).into()));
 }
 
 /// Tells shrinking that a power failure has lost a write whose sync had failed.

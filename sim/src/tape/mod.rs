@@ -17,6 +17,7 @@ use serde_json::value::RawValue;
 pub(crate) use self::unknown_keys::{distance, nearest};
 pub(crate) use self::variations::MOST_VARIATIONS;
 pub use self::variations::Variations;
+pub(crate) use crate::compat::split_label;
 use crate::base::{Choices, MAX_HOSTS, NodeId, WITHOUT, node_names, one_line, parse_seed, path_of, without_mark};
 use crate::checkers::to_switch_off;
 pub use crate::old_paths::in_tape::*;
@@ -190,7 +191,7 @@ impl<Settings> Tape<Settings> {
     /// The name of the scenario, without the checkers that are switched off.
     #[must_use]
     pub fn scenario_name(&self) -> &str {
-        self.scenario.split_once(WITHOUT).map_or(&self.scenario, |(name, _)| name)
+        split_label(&self.scenario).0
     }
 
     /// Reads a tape for the subject `S`.
@@ -241,7 +242,7 @@ impl AnyTape {
 
     /// The checkers that are switched off.
     pub(crate) fn off(&self) -> Result<Vec<&'static str>, PlanError> {
-        to_switch_off(self.subject(), &self.scenario.split(WITHOUT).skip(1).collect::<Vec<_>>())
+        to_switch_off(self.subject(), &split_label(&self.scenario).1)
     }
 
     /// The schedule of its run, with the checkers that are switched off.
@@ -330,7 +331,7 @@ impl AnyTape {
 
     fn written(&self, variations: Option<Variations>) -> serde_json::Result<Written<Box<RawValue>>> {
         let (subject, decisions) = (self.subject(), self.decisions.values.iter());
-        let (scenario, off) = self.scenario.split_once(WITHOUT).unwrap_or((&self.scenario, ""));
+        let (scenario, off) = split_label(&self.scenario);
         Ok(Written {
             version: if variations.is_some() || self.plan.faults.iter().any(|timed| timed.fault.needs_format_2()) {
                 NEWEST_VERSION
@@ -340,7 +341,7 @@ impl AnyTape {
             os_model: os_model_of(subject),
             subject: subject.name.to_owned(),
             scenario: scenario.to_owned(),
-            without: off.split(WITHOUT).filter(|checker| !checker.is_empty()).map(str::to_owned).collect(),
+            without: off.into_iter().filter(|checker| !checker.is_empty()).map(str::to_owned).collect(),
             seed: format!("{:#x}", self.seed),
             expects: self.expects.clone(),
             variations,

@@ -5,7 +5,7 @@ use std::fmt;
 use serde::Serialize;
 
 use super::Record;
-use crate::base::{Failure, FailureKind, IS_HERMETIC, sort_by_key};
+use crate::base::{IS_HERMETIC, sort_by_key};
 
 /// The first difference between two runs that should have been the same.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
@@ -105,16 +105,6 @@ impl Divergence {
         }
         let difference = Difference::between(one, other);
         Some(Self { event: same as u64, difference, first: one.cloned(), second: other.cloned() })
-    }
-
-    pub(crate) fn failure(&self, ends_ns: u64) -> Failure {
-        let at_ns = self.first.as_ref().or(self.second.as_ref()).map_or(ends_ns, |record| record.at_ns);
-        let mut failure = Failure::new(FailureKind::Divergence, "replay", self.to_string(), self.event, at_ns);
-        // The number of the event differs from seed to seed, but the kind of difference is the same for the same bug.
-        failure.signature = format!("replay: {}", self.difference.name());
-        failure.detail += "\n";
-        failure.detail += USUAL_CAUSES;
-        failure
     }
 }
 

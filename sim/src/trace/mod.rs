@@ -151,9 +151,9 @@ impl Trace {
     }
 
     /// Keeps the finding of the failure with this `signature`, for its [slice](Slice).
-    pub(crate) fn note_finding(&mut self, signature: &str, finding: &Finding) {
+    pub(crate) fn note_finding(&mut self, signature: &str, finding: Finding) {
         if let Some(start) = self.recorder.as_mut().and_then(|recorder| recorder.records.first_mut()) {
-            start.details.finding = Found(Some(Box::new((signature.to_owned(), finding.clone()))));
+            start.details.finding = Found(Some(Box::new((signature.to_owned(), finding))));
         }
     }
 

@@ -108,6 +108,8 @@ pub struct FeatureCounts {
     asserted: Vec<usize>,
     /// The assertions of real servers, which are no features.
     pub(crate) named: Named,
+    /// The goals of a cluster file. Each counts at most once in a run.
+    pub(crate) goals: Named,
     /// How often real servers have ended, by cause.
     pub(crate) exits: Named,
     /// It is here because [`Totals`] can get no further field.
@@ -135,12 +137,13 @@ impl FeatureCounts {
     }
 
     /// These counts, and how often each assertion was met.
-    pub(crate) fn with_assertions(&self, Assertions { met, named, exits, .. }: &Assertions) -> Self {
+    pub(crate) fn with_assertions(&self, Assertions { met, named, goals, exits, .. }: &Assertions) -> Self {
         let asserted = (0..met.len()).filter(|feature| met[*feature].is_some()).collect();
         let mut all = Self {
             counts: met.iter().map(|count| count.unwrap_or(0)).collect(),
             asserted,
             named: named.clone(),
+goals: goals.clone(),
             exits: exits.clone(),
             evidence: Evidence::default(),
         };
@@ -151,6 +154,7 @@ impl FeatureCounts {
     fn add(&mut self, other: &Self) {
         self.evidence.add(other.evidence);
         other.named.0.iter().for_each(|(name, count)| self.named.add(name, *count));
+        other.goals.0.iter().for_each(|(name, count)| self.goals.add(name, *count));
         other.exits.0.iter().for_each(|(cause, count)| self.exits.add_cause(cause, *count));
         for feature in &other.asserted {
             if let Err(place) = self.asserted.binary_search(feature) {

@@ -1,6 +1,7 @@
 //! The checks of a run as a whole. They are made when it ends: at its time, with a failure, or because its user stops
 //! it. A slow run also gets them on its way.
 
+use crate::findings::Class;
 use crate::base::NodeId;
 use crate::subject::AnyAdapter;
 use crate::trace::history::Stamp;
@@ -58,7 +59,7 @@ impl<O: Observer> Simulator<O> {
 
     /// True if the run has violated a safety property.
     pub(crate) fn has_violation(&self) -> bool {
-        self.failure.as_ref().is_some_and(|failed| failed.is_violation())
+        self.failure.as_ref().is_some_and(|failed| failed.class() == Class::Safety)
     }
 
     fn check_nodes(&mut self, adapter: &dyn AnyAdapter) {

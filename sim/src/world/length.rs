@@ -2,7 +2,6 @@
 //! thousand events with one protocol, and a billion with another.
 
 use crate::findings::Finding;
-use crate::schedule::PlanError;
 use crate::world::{Observer, Simulator};
 
 /// The largest number of events in a run.
@@ -41,16 +40,5 @@ impl<O: Observer> Simulator<O> {
             return;
         };
         self.fail(Finding::TooLong { why });
-    }
-
-    /// Called after the run. A run that was ended for its length says nothing about the protocol.
-    ///
-    /// # Errors
-    /// If the run was ended for its length.
-    pub(crate) fn within_limits(&self) -> Result<(), PlanError> {
-        match self.finding() {
-            Some(Finding::TooLong { why }) => Err(PlanError { field: "length", problem: why.clone() }),
-            _ => Ok(()),
-        }
     }
 }

@@ -4,7 +4,7 @@ use crate::base::{Caller, HostSet, NodeId, Scope};
 use crate::findings::Finding;
 use crate::subject::{AnyAdapter, AnyInput, ConditionKind};
 use crate::trace::{Source, What};
-use crate::world::Failed;
+use crate::base::Failure;
 use crate::world::{Links, Observer, Simulator};
 
 impl<O: Observer> Simulator<O> {
@@ -21,7 +21,7 @@ impl<O: Observer> Simulator<O> {
         #[cfg(feature = "os")]
         crate::subject::servers::spend(crate::subject::servers::SET_UP, began.elapsed());
         let failure = prepared.unwrap_or_else(|panic| std::panic::resume_unwind(panic)).err();
-        self.failure = failure.map(Failed::in_set_up);
+        self.failure = failure.map(|failure| Box::new(Failure { event: 0, virtual_ms: 0, ..failure }.into()));
         self.failure.is_none()
     }
 

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 
 use proptest::test_runner::TestCaseError;
 
+use crate::findings::Failed;
 use crate::base::caller::{Called, Caller, Host};
 use crate::base::environment::TAPE;
 use crate::base::outputs::{Place, choose, obstacle_at};
@@ -16,7 +17,7 @@ use crate::cargo_test;
 use crate::plan::Plan;
 use crate::schedule::Decisions;
 use crate::shrink::claim::Claim;
-use crate::shrink::folder::{FILES, shrink_summary, warnings_of, write_any_folder};
+use crate::shrink::folder::{FILES, summary_of, warnings_of, write_any_folder};
 use crate::shrink::{Shrinking, Sizes, shrink_tape_to};
 use crate::subject::{AnyPlan, Subject, SubjectInfo};
 use crate::tape::{AnyTape, MOST_BYTES, Tape, warnings};
@@ -142,14 +143,8 @@ fn save(tape: &AnyTape, failure: Option<&Failure>, test: &Test) -> Result<Place,
 }
 
 /// The failure of the run, and the events that led to it.
-fn failure_text(tape: &AnyTape, failure: &Failure) -> String {
-    let mut text = format!(
-        "{} breaks a rule\n\n  {}\n  after event {}, at {} ms of virtual time\n\n",
-        tape.subject().name,
-        failure.with_detail(2),
-        failure.event,
-        failure.virtual_ms
-    );
+fn failure_text(tape: &AnyTape, failure: &Failed) -> String {
+    let mut text = format!("{} breaks a rule\n\n{}\n\n", tape.subject().name, failure.paragraph());
     text += &warnings_of(tape, failure);
     if let Ok((world, _)) = tape.record() {
         let (records, slice) = (world.records(), Slice::of(world.records(), failure));
@@ -193,7 +188,7 @@ fn replay_once(subject: &SubjectInfo, file: &Path, test: &Test) -> Result<(), St
     let shrunk = shrink_tape_to(tape, Sizes::default(), &Shrinking::usual()).map_err(|error| error.to_string())?;
     let Some(shrunk) = shrunk else { return Ok(()) };
     let (replay, beside) = (test.replay_line(file), file.parent().filter(|folder| folder.is_dir()));
-    let (run, failure) = (Some(([seed, shrunk.tape.seed], replay.as_str())), Some(&shrunk.failure));
+    let (run, failure) = (Some(([seed, shrunk.tape.seed], replay.as_str())), Some(&*shrunk.failure));
     let Place { path: folder, warning } = Claim { failure, run, in_use: &[file], ..Claim::of_tape(&shrunk.tape) }
         .named_folder(beside.unwrap_or(Path::new(".")), &run_name(subject.name, &shrunk.tape.scenario, seed));
     let place = cargo_test::warning_line(warning)
@@ -204,6 +199,6 @@ fn replay_once(subject: &SubjectInfo, file: &Path, test: &Test) -> Result<(), St
     Err(format!(
         "{}\n{}\n{place}\nProptest does not know that a tape was run, so the input below means nothing",
         failure_text(&shrunk.tape, &shrunk.failure),
-        wrapped(&shrink_summary(&shrunk), 0),
+        wrapped(&summary_of(&shrunk), 0),
     ))
 }

@@ -15,6 +15,7 @@ use serde::{Deserialize, Serialize};
 
 use super::shard_number::Shard;
 use super::tally::{Details, Keep, Tally};
+use crate::trace::totals::FeatureCounts;
 use crate::base::{Fingerprint, text_file};
 use crate::command_line::files::{at, replace};
 use crate::command_line::narrowing::Narrowing;
@@ -26,6 +27,8 @@ const RUNS: &str = "runs.jsonl";
 const FORMAT: u32 = 1;
 /// The counts of the assertions of real servers begin with this.
 const ASSERTION: &str = "assertion.";
+/// Those of their goals begin with this, and end with a quotation mark.
+const GOAL: &str = "assertion.the goal \"";
 /// Those of their exits begin with this.
 const EXIT: &str = "exit.";
 /// Those of the evidence for Raft's properties begin with this.
@@ -147,11 +150,14 @@ impl Progress<Tally> {
         tally.report = CampaignReport { runs, nodes, trace_hash, ..CampaignReport::default() };
         let totals = &mut tally.report.totals;
         totals.for_each_count(features, |name, count| *count = counts.get(&name.join(".")).copied().unwrap_or(0));
-        for (name, count) in counts.iter().filter_map(|(name, count)| Some((name.strip_prefix(ASSERTION)?, count))) {
-            totals.features.named.add(name, *count);
-        }
-        for (cause, count) in counts.iter().filter_map(|(name, count)| Some((name.strip_prefix(EXIT)?, count))) {
-            totals.features.exits.add(cause, *count);
+        for (key, count) in &counts {
+            if let Some(name) = key.strip_prefix(GOAL).and_then(|rest| rest.strip_suffix('"')) {
+                totals.features.goals.add(name, *count);
+            } else if let Some(name) = key.strip_prefix(ASSERTION) {
+                totals.features.named.add(name, *count);
+            } else if let Some(cause) = key.strip_prefix(EXIT) {
+                totals.features.exits.add(cause, *count);
+            }
         }
         tally.report.unknown = totals.keys_left_open;
         tally.lacks_evidence = !counts.keys().any(|name| name.starts_with(EVIDENCE));
@@ -251,11 +257,9 @@ impl Checkpoints {
         }
         let mut counts = BTreeMap::new();
         tally.report.totals.for_each_count(self.features, |name, count| _ = counts.insert(name.join("."), *count));
-        for (name, count) in &tally.report.totals.features.named.0 {
-            counts.insert(format!("{ASSERTION}{name}"), *count);
-        }
-        for (cause, count) in &tally.report.totals.features.exits.0 {
-            counts.insert(format!("{EXIT}{cause}"), *count);
+        let FeatureCounts { named, goals, exits, .. } = &tally.report.totals.features;
+        for (start, all, end) in [(ASSERTION, named, ""), (GOAL, goals, "\""), (EXIT, exits, "")] {
+            counts.extend(all.0.iter().map(|(name, count)| (format!("{start}{name}{end}"), *count)));
         }
         let CampaignReport { runs, nodes, trace_hash, .. } = tally.report;
         let (campaign, runs_bytes) = (self.identity.clone(), self.runs_bytes);

@@ -7,6 +7,7 @@ use super::counters;
 use super::report::{Missing, Reporter};
 use super::tally::{FailingRun, Group, Tally};
 use super::triage::{DistinctFailure, Triage};
+use crate::report::conclusion::{Conclusion, Verdict};
 use crate::base::{Failure, map_of};
 use crate::command_line::output::hex;
 use crate::report::active_checkers::ActiveCheckers;
@@ -15,6 +16,9 @@ use crate::run::never_met_by;
 /// What `fuzz --json` and `merge --json` print.
 #[derive(Serialize)]
 pub(super) struct Document<'a> {
+    verdict: Verdict,
+    #[serde(flatten)]
+    conclusion: &'a Conclusion,
     scenario: &'a str,
     /// The checkers that were switched off.
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
@@ -49,7 +53,7 @@ pub(super) struct Document<'a> {
     #[cfg(feature = "os")]
     #[serde(flatten)]
     of_servers: Map<String, Value>,
-    never_met: Vec<&'a str>,
+    never_met: Vec<String>,
     states: States,
     missing: &'a [Missing],
     /// The shards that another build of the program has run.
@@ -91,12 +95,15 @@ impl<'a> Document<'a> {
         reporter: &'a Reporter<'_>,
         tally: &'a Tally,
         checkers: &'a ActiveCheckers,
+        conclusion: &'a Conclusion,
         triage: &'a Triage,
     ) -> Self {
         let subject = reporter.scenario.subject();
         let (Reporter { session, scenario, .. }, report) = (reporter, &tally.report);
         let (least, most) = report.nodes.unwrap_or_default();
         Self {
+            verdict: conclusion.verdict(),
+            conclusion,
             scenario: scenario.name,
             without: scenario.off().unwrap_or_default(),
             checkers: &checkers.active,

@@ -15,6 +15,8 @@ use super::report::{Missing, Reporter, Sample};
 use super::shard_number::Shard;
 use super::tally::Tally;
 use super::triage::Triage;
+use crate::report::conclusion::{Cause, Gap};
+use crate::command_line::numbers::counted;
 use crate::base::sort_by_key;
 use crate::command_line::args::Target;
 use crate::command_line::engine::EngineArgs;
@@ -105,6 +107,13 @@ impl Shards {
         let foreign =
             self.copies.iter().filter(|(_, copies)| copies.iter().any(|copy| copy.1.campaign.program != program));
         reporter.other_builds = foreign.map(|(index, _)| *index).collect();
+        if let [first, ..] = reporter.other_builds[..] {
+            reporter.warnings.push(format!(
+                "another build of the program ran {} (the first is shard {first}). This report holds only if all \
+                 builds have the same code",
+                counted(reporter.other_builds.len() as u64, "shard")
+            ));
+        }
         let earlier = Triage::earlier(&reporter)?;
         let (mut tally, mut folders) = (Tally::default(), Vec::new());
         let count = shard.map_or(0, |shard| shard.count);
@@ -119,6 +128,7 @@ impl Shards {
                 reporter.missing.push(Missing { shard: index, seeds: left });
             }
         }
+        reporter.left_out = (!reporter.missing.is_empty()).then(|| gap_of(&reporter.missing));
         let scenario = &reporter.scenario;
         let written = match &args.report.out {
             None => Ok(()),
@@ -150,6 +160,19 @@ impl Shards {
             Some((folder.as_path(), tally.inspect_err(|problem| leave_out_damaged(problem)).ok()?))
         })
     }
+}
+
+/// Names the seeds that were not run, and the shards to run again.
+fn gap_of(missing: &[Missing]) -> Gap {
+    const MOST_LINES: usize = 10;
+    let seeds = counted(missing.iter().map(|missing| missing.seeds.end - missing.seeds.start).sum(), "seed");
+    let mut text = format!("there are no results for {seeds}:\n");
+    for Missing { shard, seeds } in missing.iter().take(MOST_LINES) {
+        text += &format!("  shard {shard} lacks the seeds {seeds:?}\n");
+    }
+    let shards = Vec::from_iter(missing.iter().map(|missing| missing.shard.to_string())).join(",");
+    text += &format!("Shards to run again: {shards}\nUse the same options. Delete the folder of a damaged shard first");
+    Gap { cause: Cause::MissingSeeds, text }
 }
 
 fn leave_out(problem: &str) {

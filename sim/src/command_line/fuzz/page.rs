@@ -7,9 +7,10 @@ use super::campaign_files;
 use super::counters::{counts, states};
 use super::properties;
 use super::report::Reporter;
-use super::summary::missing_shards;
 use super::tally::Tally;
 use super::triage::{DistinctFailure, State, Triage};
+use crate::report::active_checkers::ActiveCheckers;
+use crate::report::conclusion::Conclusion;
 use crate::base::escaping::escaped;
 use crate::command_line::files::replace;
 use crate::command_line::numbers::{counted, grouped, readable};
@@ -29,9 +30,8 @@ th,td{padding:3px 12px 3px 0;border-bottom:1px solid var(--line);text-align:left
 .never{color:var(--bad);font-weight:600}code,pre{font:12px ui-monospace,monospace;white-space:pre-wrap}";
 
 /// The page as HTML.
-pub(super) fn campaign_page(reporter: &Reporter<'_>, tally: &Tally, triage: &Triage) -> String {
-    let (Reporter { session, scenario, missing, .. }, report) = (reporter, &tally.report);
-    let checkers = reporter.checkers(tally);
+pub(super) fn campaign_page(reporter: &Reporter<'_>, tally: &Tally, checkers: &ActiveCheckers, conclusion: &Conclusion, triage: &Triage) -> String {
+    let (Reporter { session, scenario, .. }, report) = (reporter, &tally.report);
     let title = escaped(&scenario.plan(0).settings.title(&scenario.label()));
     let commits =
         if checkers.is_raft { format!(", {}", counted(report.totals.commits, "commit")) } else { String::new() };
@@ -41,7 +41,11 @@ pub(super) fn campaign_page(reporter: &Reporter<'_>, tally: &Tally, triage: &Tri
          <body>\n<h1>{title}</h1>\n<p class=\"faint\">{}</p>\n",
         escaped(&session.title),
     );
+    for gap in &conclusion.gaps {
+        let _ = writeln!(page, "<pre class=\"never\">INCOMPLETE: {}.</pre>", escaped(&gap.text));
+    }
     add_table(&mut page, triage);
+    page.extend(conclusion.warnings.iter().map(|warning| format!("<p>Warning: {}.</p>\n", escaped(warning))));
     let _ = writeln!(
         page,
         "<h2>The runs</h2>\n<p>{} in {}: {} simulated, {}{commits}.</p>",
@@ -61,16 +65,13 @@ pub(super) fn campaign_page(reporter: &Reporter<'_>, tally: &Tally, triage: &Tri
         let _ = writeln!(page, "<p>Narrowed by {}.</p>", escaped(remark));
     }
     let _ = writeln!(page, "<p>States: {}.</p>", states(tally, reporter.is_guided));
-    if !missing.is_empty() {
-        let _ = writeln!(page, "<pre class=\"never\">{}</pre>", missing_shards(missing));
-    }
     #[cfg(feature = "os")]
     if !tally.costs.is_empty() {
         let mut rows = super::summary::unfinished(tally);
         super::servers::rows(&mut rows, tally, true);
         let _ = writeln!(page, "<pre>{}</pre>", escaped(&rows));
     }
-    let _ = writeln!(page, "<pre>{}</pre>", escaped(&properties::text(scenario.subject(), tally, &checkers)));
+    let _ = writeln!(page, "<pre>{}</pre>", escaped(&properties::text(scenario.subject(), tally, checkers)));
     let folder = triage.file.as_deref().and_then(Path::parent).unwrap_or(Path::new("."));
     if !triage.ways.is_empty() {
         page += "<h2>The failures in detail</h2>\n";
@@ -95,7 +96,7 @@ pub(super) fn campaign_page(reporter: &Reporter<'_>, tally: &Tally, triage: &Tri
         }
         page += "</div>\n";
     }
-    let _ = writeln!(page, "<h2>Checkers</h2>\n<pre>{}</pre>\n</body>\n</html>", escaped(&checkers.text(true)));
+    let _ = writeln!(page, "<h2>Checkers</h2>\n<pre>{}</pre>\n</body>\n</html>", escaped(&checkers.summary(true)));
     page
 }
 

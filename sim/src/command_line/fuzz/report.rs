@@ -12,6 +12,8 @@ use super::page::{campaign_page, write_page};
 use super::summary;
 use super::tally::{Group, Tally};
 use super::triage::Triage;
+use crate::report::conclusion::{Conclusion, Gap};
+use crate::report::ledger::Ledger;
 use crate::base::outputs::{Place, check_folder};
 use crate::base::{Fingerprint, run_name};
 use crate::command_line::args::Target;
@@ -25,7 +27,7 @@ use crate::command_line::protocol::{Found, Outcome};
 use crate::command_line::session::Session;
 use crate::report::active_checkers::{ActiveCheckers, unanswered};
 use crate::report::adapter_hints::hints_at;
-use crate::run::{AnyScenario, check_faults, never_met_by, untested};
+use crate::run::{AnyScenario, check_faults};
 use crate::shrink::claim::Claim;
 use crate::shrink::folder::ORIGINAL_TAPE;
 
@@ -51,6 +53,10 @@ pub(super) struct Reporter<'a> {
     pub(super) missing: Vec<Missing>,
     /// The shards that another build of the program has run.
     pub(super) other_builds: Vec<u64>,
+    /// Why some seeds were not run.
+    pub(super) left_out: Option<Gap>,
+    /// Doubts about the shards.
+    pub(super) warnings: Vec<String>,
     interrupts: &'static AtomicU8,
 }
 
@@ -93,9 +99,6 @@ impl<'a> Reporter<'a> {
             }
             _ => find_checkers(&scenario, seeds.start..seeds.start + 1, None)?,
         };
-        if matches!(sample, Sample::Whole(_)) {
-            warn_beside_json(args, &checkers);
-        }
         let (options, interrupts) = (session.options(target, engine), count_ctrl_c()?);
         Ok(Self {
             session,
@@ -111,6 +114,8 @@ impl<'a> Reporter<'a> {
             is_guided: false,
             missing: Vec::new(),
             other_builds: Vec::new(),
+            left_out: None,
+            warnings: Vec::new(),
             interrupts,
         })
     }
@@ -118,39 +123,39 @@ impl<'a> Reporter<'a> {
     /// Runs the seeds that [`Sample::FirstSeed`] has left out, unless the report does not need them: after a failure, it
     /// does not list the checkers.
     pub(super) fn end_sample(&mut self, tally: &Tally) -> Result<(), String> {
-        let scenario = &self.scenario;
+        let (scenario, ActiveCheckers { unanswered, hints, unrepeatable, .. }) = (&self.scenario, &self.checkers);
         match self.known_and_others(tally).1.first() {
             // One run is too little for some warnings, so a whole sample must confirm them.
-            Some(Group { seed, failure, .. }) if self.checkers.warnings().next().is_none() => {
+            Some(Group { seed, failure, .. }) if unanswered.is_none() && hints.is_empty() && unrepeatable.is_none() => {
                 let world = scenario.world(*seed).map_err(|problem| problem.to_string())?;
                 self.checkers.hints = hints_at(world, failure);
             }
             _ => self.checkers = find_checkers(scenario, self.seeds.clone(), None)?,
         }
-        warn_beside_json(self.args, &self.checkers);
         Ok(())
     }
 
-    /// The checkers that have checked the runs of `tally`, and the warnings about those runs.
-    pub(super) fn checkers(&self, tally: &Tally) -> ActiveCheckers {
+    /// The checkers that have checked the runs of `tally`, and what those runs show.
+    fn judge(&self, tally: &Tally) -> (ActiveCheckers, Conclusion) {
         let (scenario, mut checkers) = (&self.scenario, self.checkers.clone());
         if cfg!(feature = "os") && scenario.subject().platform.is_slow && tally.seed_count() > 0 {
             checkers = ActiveCheckers::of(scenario, tally.seeds.iter().cloned().flatten()).unwrap_or(checkers);
             checkers.unanswered = unanswered(scenario.subject(), tally.requests);
-            checkers.tests_nothing = checkers.unanswered.is_some();
-            // The shards of early versions have counted neither requests nor the expected features.
-            if tally.requests.0 > 0 {
-                checkers.hints.append(&mut untested(scenario, &tally.report));
-            }
         }
-        let unknown = tally.report.unknown;
-        if unknown > 0 && (scenario.subject().platform.is_slow || scenario.subject().workload.is_some()) {
-            checkers.hints.push(format!(
-                "runs or keys without a verdict: {unknown}. Their histories show too little, or are too costly to \
-                 check, and so may hide a violation"
-            ));
+        let mut conclusion = Ledger {
+            scenario,
+            report: &tally.report,
+            checkers: &checkers,
+            failures: &Vec::from_iter(self.known_and_others(tally).1.iter().map(|group| &group.failure)),
+            left_out: self.left_out.clone(),
+            unfinished: tally.unfinished.len() as u64,
+            has_all_counts: !tally.lacks_evidence || tally.requests.0 > 0,
+            is_replay: self.seeds.end - self.seeds.start == 1,
         }
-        checkers
+        .conclude();
+        let found: Vec<_> = tally.groups().into_iter().map(|group| &group.failure.public).collect();
+        conclusion.warnings.extend(self.known.warnings(&found).into_iter().chain(self.warnings.clone()));
+        (checkers, conclusion)
     }
 
     /// How often the user has pressed Ctrl-C.
@@ -216,14 +221,16 @@ impl<'a> Reporter<'a> {
 
     /// Shrinks the failures, and writes their folders and the files of `--out`. `earlier` is the campaign to compare with.
     pub(super) fn write_files(&self, tally: &Tally, earlier: Option<Triage>) -> Triage {
-        self.write_files_until(tally, earlier, 1)
+        let (checkers, mut conclusion) = self.judge(tally);
+        self.write_files_until(tally, (&checkers, &mut conclusion), earlier, 1)
     }
 
-    /// Shrinking ends with Ctrl-C number `interrupts`.
-    fn write_files_until(&self, tally: &Tally, earlier: Option<Triage>, interrupts: u8) -> Triage {
+    /// Shrinking ends with Ctrl-C number `interrupts`. The conclusion gets the earlier failures that still count.
+    fn write_files_until(&self, tally: &Tally, (checkers, conclusion): (&ActiveCheckers, &mut Conclusion), earlier: Option<Triage>, interrupts: u8) -> Triage {
         let mut triage = Triage::of(self, tally, earlier, &|| self.interrupts() < interrupts);
+        triage.unfixed.iter().for_each(|failure| conclusion.add_failure(failure));
         if let Some(file) = &triage.file {
-            let written = write_page(file, &campaign_page(self, tally, &triage));
+            let written = write_page(file, &campaign_page(self, tally, checkers, conclusion, &triage));
             triage.problems.extend(written.err());
         }
         triage
@@ -232,34 +239,20 @@ impl<'a> Reporter<'a> {
     /// Ends the command. `problems` are files that could not be written.
     pub(super) fn conclude(&self, tally: &Tally, earlier: Option<Triage>, mut problems: Vec<String>) -> Outcome {
         let was_interrupted = self.interrupts() > 0;
-        let found: Vec<_> = tally.groups().into_iter().map(|group| &group.failure).collect();
-        self.known.warnings(&found).iter().for_each(|warning| warn(warning));
-        let checkers = self.checkers(tally);
-        if self.scenario.subject().platform.is_slow {
-            warn_beside_json(self.args, &checkers);
-        }
+        let (checkers, mut conclusion) = self.judge(tally);
         if !self.args.json {
             // Shrinking takes a while, and nobody should wait for the results of the campaign until then.
-            problems.extend(print(&summary::text(self, tally, &checkers)).err());
+            problems.extend(print(&summary::text(self, tally, &checkers, &conclusion)).err());
         }
-        let triage = self.write_files_until(tally, earlier, 1 + u8::from(was_interrupted));
+        let triage = self.write_files_until(tally, (&checkers, &mut conclusion), earlier, 1 + u8::from(was_interrupted));
         if self.args.json {
-            problems.extend(print_json(&Document::new(self, tally, &checkers, &triage)).err());
+            conclusion.warnings.iter().for_each(|warning| warn(warning));
+            problems.extend(print_json(&Document::new(self, tally, &checkers, &conclusion, &triage)).err());
         } else if !triage.ways.is_empty() {
             problems.extend(print(&format!("\n{}", triage.text(self.session))).err());
         }
         problems.extend(triage.problems);
-        let is_incomplete = !never_met_by(&self.scenario, &tally.report).is_empty()
-            || tally.has_only_unfinished()
-            || tally.has_no_verdict(&checkers)
-            || checkers.tests_nothing && self.seeds.end - self.seeds.start > 1
-            || !self.missing.is_empty();
-        let failures = self.known_and_others(tally).1.into_iter().map(|group| &group.failure);
-        let code = match exit::code(failures.chain(&triage.unfixed)) {
-            exit::CLEAN if is_incomplete => exit::UNMET,
-            code => code,
-        };
-        exit::conclude(code, &problems)
+        exit::conclude(exit::of(&conclusion), &problems)
     }
 }
 
@@ -273,11 +266,4 @@ fn find_checkers(scenario: &AnyScenario, seeds: Range<u64>, time: Option<Duratio
     let checkers = ActiveCheckers::of(scenario, sample);
     progress.clear();
     checkers.map_err(|problem| problem.to_string())
-}
-
-/// The text of a summary has the warnings, but its JSON does not.
-fn warn_beside_json(args: &ReportArgs, checkers: &ActiveCheckers) {
-    if args.json {
-        checkers.warnings().for_each(|warning| warn(warning));
-    }
 }

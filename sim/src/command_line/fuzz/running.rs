@@ -8,7 +8,9 @@ use super::corpus_folder::{self, Tapes};
 use super::report::Reporter;
 use super::shrinking::remove_example;
 use super::tally::{Keep, Tally};
-use crate::base::{Failure, Threads};
+use crate::findings::Failed;
+use crate::run::Judged;
+use crate::base::Threads;
 use crate::command_line::files::at;
 use crate::command_line::numbers::{counted, grouped, per_second};
 use crate::command_line::progress::Progress;
@@ -25,7 +27,7 @@ pub(super) type WriteCorpus<'a> = &'a dyn Fn(&Tally, &Path) -> Result<(), String
 pub(super) type Watch<'a> = &'a mut dyn FnMut(&mut Tally, WriteCorpus<'_>, bool) -> Result<(), String>;
 
 /// Adds the run of the next seed. Returns false if no more are wanted.
-pub(super) type Take<'a> = &'a mut dyn FnMut(&mut Tally, RunReport, Vec<State>) -> Result<bool, String>;
+pub(super) type Take<'a> = &'a mut dyn FnMut(&mut Tally, Judged, Vec<State>) -> Result<bool, String>;
 
 /// A call of `fuzz`.
 pub(super) struct Fuzzer<'a> {
@@ -99,8 +101,8 @@ impl Fuzzer<'_> {
 
     /// Adds a run. If it becomes the example of a failure, its tape is written at once, in case the process is killed.
     /// Shards and endless campaigns have checkpoints for that.
-    fn add(&self, tally: &mut Tally, run: RunReport, states: impl IntoIterator<Item = State>) {
-        let is_saved = |failure: &&Failure| tally.keep == Keep::Failures && !self.reporter.known.has(failure);
+    fn add(&self, tally: &mut Tally, run: Judged, states: impl IntoIterator<Item = State>) {
+        let is_saved = |failure: &&Failed| tally.keep == Keep::Failures && !self.reporter.known.has(failure);
         let Some(signature) = run.failure.as_ref().filter(is_saved).map(|failure| failure.signature.clone()) else {
             return tally.add(run, states, None);
         };
@@ -168,7 +170,9 @@ impl Fuzzer<'_> {
 
 fn add_guided(tally: &mut Tally, run: &AnyRun) {
     let tape = (run.is_changed && run.report.failure.is_some()).then(|| run.tape.to_json());
-    tally.add(run.report.clone(), run.states(), tape);
+    let RunReport { seed, nodes, trace_hash, totals, failure, divergence } = run.report.clone();
+    let failure = failure.map(Failed::from);
+    tally.add(Judged { seed, nodes, trace_hash, totals, failure, divergence }, run.states(), tape);
 }
 
 /// How far the campaign is, in one line. `total` is the number of its seeds, if it has an end.

@@ -2,21 +2,22 @@
 
 use std::fmt::Write;
 
-use super::report::{Missing, Reporter};
+use super::report::Reporter;
 use super::tally::{Group, Tally};
 use super::{counters, properties};
+use crate::report::conclusion::{Conclusion, Verdict};
 use crate::base::{Failure, SCREEN_WIDTH, wrapped_within};
 use crate::command_line::engine;
 use crate::command_line::numbers::{counted, grouped, readable};
 use crate::command_line::output::hex;
 use crate::report::active_checkers::ActiveCheckers;
-use crate::run::{Totals, never_met_by, unsupported_faults};
+use crate::run::{Totals, unsupported_faults};
 
 /// The most distinct failures that are shown with an example.
 const MOST_EXAMPLES: usize = 10;
 
 /// The whole summary: what was run, what was checked, and what failed.
-pub(super) fn text(reporter: &Reporter<'_>, tally: &Tally, checkers: &ActiveCheckers) -> String {
+pub(super) fn text(reporter: &Reporter<'_>, tally: &Tally, checkers: &ActiveCheckers, conclusion: &Conclusion) -> String {
     let (Reporter { session, scenario, note, args, .. }, report) = (reporter, &tally.report);
     let mut text = format!("{}: {}", session.title, scenario.plan(0).settings.title(scenario.name));
     if args.verbose && !scenario.about.is_empty() {
@@ -53,7 +54,7 @@ pub(super) fn text(reporter: &Reporter<'_>, tally: &Tally, checkers: &ActiveChec
     row(&mut text, "trace hash", &hex(report.trace_hash));
     text += &properties::text(scenario.subject(), tally, checkers);
     text.push('\n');
-    conclusion(&mut text, reporter, tally, checkers);
+    verdict(&mut text, reporter, tally, checkers, conclusion);
     text
 }
 
@@ -76,8 +77,6 @@ fn seeds(reporter: &Reporter<'_>, tally: &Tally) -> String {
 /// The row on the assertions of real servers, if they have any.
 fn assertions(text: &mut String, totals: &Totals) {
     let named = &totals.features.named.0;
-    #[cfg(feature = "os")]
-    let named: Vec<_> = named.iter().filter(|(name, _)| !name.starts_with(crate::subject::servers::GOAL)).collect();
     if !named.is_empty() {
         let met = named.iter().filter(|(_, count)| *count > 0).count();
         row(
@@ -98,75 +97,26 @@ pub(super) fn row(text: &mut String, label: &str, value: &str) {
 }
 
 /// Whether the campaign failed, and what the user can do next.
-fn conclusion(text: &mut String, reporter: &Reporter<'_>, tally: &Tally, checkers: &ActiveCheckers) {
-    let (Reporter { session, scenario, options, missing, .. }, report) = (reporter, &tally.report);
+fn verdict(text: &mut String, reporter: &Reporter<'_>, tally: &Tally, checkers: &ActiveCheckers, conclusion: &Conclusion) {
+    let (Reporter { session, scenario, options, .. }, report) = (reporter, &tally.report);
     let (known, others) = reporter.known_and_others(tally);
-    if !missing.is_empty() {
-        let _ = writeln!(text, "{}\n", missing_shards(missing));
-    }
-    if let [first, ..] = reporter.other_builds[..] {
-        let _ = writeln!(
-            text,
-            "Warning: another build of the program ran {} (the first is shard {first}).\n\
-             This report holds only if all builds have the same code.\n",
-            counted(reporter.other_builds.len() as u64, "shard")
-        );
-    }
     *text += &unfinished(tally);
-    let never_met = never_met_by(scenario, report);
-    // Runs that fail before their first event miss everything.
-    if !never_met.is_empty() && (report.totals.events > 0 || others.is_empty()) {
-        let advice = match scenario.subject().platform.has_kernel {
-            true => {
-                "Run more seeds, or lower the server's thresholds. To see why a command fails, replay a seed with \
-                --trace full."
-            }
-            false if reporter.narrowed.is_some() => "They may need more nodes, or faults of another class.",
-            false => {
-                "The scenario names them, but its runs say nothing about them. Either the protocol does not \
-                support them, or a change has disabled them."
-            }
-        };
-        let (runs, names) = (counted(report.runs, "run"), never_met.join(", "));
-        let finding = fitted(&format!("INCOMPLETE: in {runs}, these never occurred: {names}."), 0);
-        let _ = writeln!(text, "{finding}\n{}\n", fitted(advice, 0));
+    for gap in &conclusion.gaps {
+        text.extend(format!("INCOMPLETE: {}.\n\n", gap.text).lines().map(|line| fitted(line, 0) + "\n"));
     }
+    let warnings = conclusion.warnings.iter().map(|warning| format!("\n{}", fitted(&format!("Warning: {warning}."), 0)));
     if !known.is_empty() {
         known_failures(text, &known);
     }
     if !others.is_empty() {
-        failures(text, reporter, tally, &others);
-        for hint in checkers.warnings() {
-            let _ = write!(text, "\n\n{}", fitted(&format!("Warning: {hint}."), 0));
-        }
-        return;
-    }
-    if tally.has_only_unfinished() {
-        *text += "INCOMPLETE: no run has finished. Raise --time.";
-        return;
-    }
-    if tally.has_no_verdict(checkers) {
-        *text += "INCOMPLETE: no run has a verdict on its history. To see why, replay a seed with\n\
-                  --history FILE, and give that file to `raft-sim check`.";
-        return;
+        failures(text, reporter, tally, &others, conclusion.verdict());
+        return text.extend(warnings.map(|warning| format!("\n{warning}")));
     }
     if report.runs == 0 {
-        *text += "No seed was run, so nothing is known.";
-        if missing.is_empty() && !tally.is_endless() {
-            *text += " Raise --count or --time.";
-        }
-        return;
-    }
-    if !missing.is_empty() {
-        let _ = write!(
-            text,
-            "No {}run failed in the seeds that have results.",
-            if known.is_empty() { "" } else { "other " }
-        );
-        return;
+        return *text += "No seed was run, so nothing is known.";
     }
     // The table has the main properties of a Raft, and its other checkers would fill the screen.
-    let active = checkers.text(reporter.args.verbose || !checkers.is_raft);
+    let active = checkers.summary(reporter.args.verbose || !checkers.is_raft) + &warnings.collect::<String>();
     if tally.is_endless() {
         let _ = write!(text, "No new failure was found: {active}\n\nThe same command continues.");
         return;
@@ -176,7 +126,7 @@ fn conclusion(text: &mut String, reporter: &Reporter<'_>, tally: &Tally, checker
     let campaign_options = format!("{options}{guided}{}", reporter.args.known.options());
     let verdict = match (
         known.is_empty(),
-        never_met.is_empty() && checkers.unanswered.is_none() && tally.unfinished.is_empty(),
+        conclusion.gaps.is_empty() && checkers.unanswered.is_none() && tally.unfinished.is_empty(),
     ) {
         (true, true) => "Nothing was violated",
         (true, false) => "No run failed",
@@ -186,7 +136,7 @@ fn conclusion(text: &mut String, reporter: &Reporter<'_>, tally: &Tally, checker
         text,
         "{verdict}: {active}{}\n\
          Next: more seeds   {} fuzz --seeds {next}..{}{campaign_options}\n      see one run  {}",
-        if never_met.is_empty() && reporter.narrowed.is_none() {
+        if conclusion.gaps.is_empty() && reporter.narrowed.is_none() {
             unsupported_faults(scenario, report)
         } else {
             String::new()
@@ -217,31 +167,19 @@ fn known_failures(text: &mut String, known: &[&Group]) {
     text.push('\n');
 }
 
-/// Names the seeds that were not run, and the shards to run again.
-pub(super) fn missing_shards(missing: &[Missing]) -> String {
-    let seeds = counted(missing.iter().map(|missing| missing.seeds.end - missing.seeds.start).sum(), "seed");
-    let mut text = format!("INCOMPLETE: there are no results for {seeds}:\n");
-    for Missing { shard, seeds } in missing.iter().take(MOST_EXAMPLES) {
-        let _ = writeln!(text, "  shard {shard} lacks the seeds {seeds:?}");
-    }
-    let shards: Vec<String> = missing.iter().map(|missing| missing.shard.to_string()).collect();
-    text + "Shards to run again: "
-        + &shards.join(",")
-        + "\nUse the same options. Delete the folder of a damaged shard first."
-}
-
 /// The distinct failures, the most frequent first, each with its shortest run as an example.
-fn failures(text: &mut String, reporter: &Reporter<'_>, tally: &Tally, groups: &[&Group]) {
+fn failures(text: &mut String, reporter: &Reporter<'_>, tally: &Tally, groups: &[&Group], verdict: Verdict) {
+    let result = if verdict == Verdict::Failed { "FAILED" } else { "could not be checked" };
     let _ = writeln!(
         text,
-        "{} of {} FAILED, with {}:\n",
+        "{} of {} {result}, with {}:\n",
         grouped(reporter.failed(tally)),
         counted(tally.report.runs, "run"),
         counted(groups.len() as u64, "distinct failure")
     );
     for group in groups.iter().take(MOST_EXAMPLES) {
         let failure = &group.failure;
-        let (checker, Failure { event, virtual_ms, .. }) = (failure.checker_in_words(), failure);
+        let (checker, Failure { event, virtual_ms, .. }) = (failure.checker_in_words(), &failure.public);
         let (kind, detail) = (failure.kind_in_words(), failure.indented_detail(4, SCREEN_WIDTH));
         let _ = writeln!(
             text,

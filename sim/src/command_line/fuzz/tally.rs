@@ -7,10 +7,11 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::base::{Failure, sort_by_key};
+use crate::findings::Failed;
+use crate::run::Judged;
+use crate::base::sort_by_key;
 use crate::coverage::states::{Coverage, State};
-use crate::report::active_checkers::ActiveCheckers;
-use crate::run::{CampaignReport, RunReport};
+use crate::run::CampaignReport;
 
 /// What a campaign remembers of single runs.
 #[derive(Clone, Copy, PartialEq, Eq, Default)]
@@ -69,7 +70,7 @@ pub(super) struct Details {
 #[derive(Clone, Serialize, Deserialize)]
 pub(super) struct FailingRun {
     pub(super) seed: u64,
-    pub(super) failure: Failure,
+    pub(super) failure: Failed,
     /// The events of all runs up to this failure.
     pub(super) events_until: u64,
     /// True if guidance has changed the run, so that the seed alone does not repeat it.
@@ -81,7 +82,7 @@ pub(super) struct FailingRun {
 pub(super) struct Group {
     pub(super) runs: u64,
     pub(super) seed: u64,
-    pub(super) failure: Failure,
+    pub(super) failure: Failed,
     /// The text of the example's tape, if guidance has changed it.
     pub(super) tape: Option<String>,
 }
@@ -93,14 +94,14 @@ impl Tally {
     }
 
     /// Adds a run of the [next seed](Self::next_seed). `tape` is needed for a changed run that failed.
-    pub(super) fn add(&mut self, mut run: RunReport, states: impl IntoIterator<Item = State>, tape: Option<String>) {
+    pub(super) fn add(&mut self, mut run: Judged, states: impl IntoIterator<Item = State>, tape: Option<String>) {
         let (seed, failure) = (run.seed, run.failure.take());
         self.coverage.add(self.next_seed(), states);
         self.virtual_time += Duration::from_nanos(run.totals.virtual_ns);
         if self.keep == Keep::Everything {
             self.details.hashes.push(run.trace_hash);
         }
-        self.report.add(run);
+        self.report.add(run.into_report());
         let Some(failure) = failure else { return };
         if !self.is_endless() {
             let (events_until, is_changed) = (self.report.totals.events, tape.is_some());
@@ -159,17 +160,6 @@ impl Tally {
         self.requests = (self.requests.0 + asked, self.requests.1 + answered);
     }
 
-    /// True if there were runs, and `--time` has stopped them all.
-    pub(super) fn has_only_unfinished(&self) -> bool {
-        self.report.runs > 0 && self.report.runs == self.unfinished.len() as u64
-    }
-
-    /// True if none of several runs has a verdict on its workload. Without a workload, keys are counted and not runs.
-    pub(super) fn has_no_verdict(&self, checkers: &ActiveCheckers) -> bool {
-        let has_workloads = !checkers.workloads.is_empty() && checkers.workloads.iter().all(Option::is_some);
-        has_workloads && self.report.runs > 1 && self.report.unknown >= self.report.runs
-    }
-
     pub(super) fn is_endless(&self) -> bool {
         matches!(self.keep, Keep::Examples(_))
     }
@@ -194,7 +184,7 @@ impl Tally {
     }
 
     /// The number of failing runs whose failure `counts`.
-    pub(super) fn failed(&self, counts: impl Fn(&Failure) -> bool) -> u64 {
+    pub(super) fn failed(&self, counts: impl Fn(&Failed) -> bool) -> u64 {
         self.unlisted + self.groups.values().filter(|group| counts(&group.failure)).map(|group| group.runs).sum::<u64>()
     }
 
@@ -209,16 +199,16 @@ impl Tally {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::base::failure::FailureKind;
+    use crate::base::failure::{Failure, FailureKind};
     use crate::trace::totals::Totals;
 
     #[test]
     fn an_endless_campaign_keeps_a_bounded_number_of_failures_and_counts_all() {
         let mut tally = Tally { keep: Keep::Examples(2), ..Tally::new(0) };
         for (seed, checker) in (0..).zip(["a", "b", "c", "a"]) {
-            let failure = Some(Failure::new(FailureKind::Safety, checker, String::new(), 9 - seed, 0));
+            let failure = Some(Failure::new(FailureKind::Safety, checker, String::new(), 9 - seed, 0).into());
             let totals = Totals { virtual_ns: u64::MAX, ..Totals::default() };
-            tally.add(RunReport { seed, nodes: 3, trace_hash: seed, totals, failure, divergence: None }, [], None);
+            tally.add(Judged { seed, nodes: 3, trace_hash: seed, totals, failure, divergence: None }, [], None);
         }
         let groups: Vec<_> = tally.groups().iter().map(|group| (group.seed, group.runs)).collect();
         assert_eq!((groups, tally.failed(|_| true)), (vec![(0, 2), (1, 1)], 4));

@@ -14,7 +14,8 @@ use super::report::Reporter;
 use super::shrinking::{remove_example, write_folders};
 use super::summary::fitted;
 use super::tally::{Group, Tally};
-use crate::base::{Failure, sort_by_key, text_file};
+use crate::findings::Failed;
+use crate::base::{sort_by_key, text_file};
 use crate::command_line::files::{at, replace};
 use crate::command_line::session::Session;
 use crate::report::nearby::{Doubts, Search};
@@ -41,7 +42,7 @@ pub(super) struct Triage {
     pub(super) known: Vec<DistinctFailure>,
     /// The earlier failures of an endless campaign that no new run had, and whose example still fails.
     #[serde(skip)]
-    pub(super) unfixed: Vec<Failure>,
+    pub(super) unfixed: Vec<Failed>,
     /// True if reports say how each failure compares with the earlier campaign.
     #[serde(skip)]
     pub(super) compares: bool,
@@ -425,7 +426,7 @@ fn check_again(
     way: &DistinctFailure,
     folder: &Path,
     may_go_on: &dyn Fn() -> bool,
-) -> Result<Option<Failure>, String> {
+) -> Result<Option<Failed>, String> {
     let file = folder.join(if way.folder.is_some() { TAPE } else { ORIGINAL_TAPE });
     let (tape, recorded) = if file.exists() {
         let paths = TapePaths { tape: None, cluster: session.files.get(scenario.subject().name) };
@@ -440,7 +441,7 @@ fn check_again(
     match doubts.failure() {
         Some(failure) if failure.has_signature(&way.signature) => Ok(Some(failure.clone())),
         Some(other) => Err(format!("its run now ends with another failure: {}", other.signature)),
-        None => doubts.weakness(&tape).map_or(Ok(None), Err),
+        None => doubts.conclusion(&tape).gaps.pop().map_or(Ok(None), |gap| Err(gap.text)),
     }
 }
 

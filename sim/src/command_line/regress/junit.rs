@@ -27,13 +27,16 @@ pub(super) fn write(file: &Path, all: &[Checked]) -> io::Result<()> {
         count(all, Verdict::Failed),
         count(all, Verdict::Inconclusive)
     );
-    for Checked { path, verdict, summary, details, wall_ms, .. } in all {
+    for Checked { path, verdict, conclusion, summary, details, wall_ms, .. } in all {
         let (path, summary, details) = (escaped(path), escaped(summary), escaped(details));
-        let result = match verdict {
+        let mut result = match verdict {
             Verdict::Passed => format!("<system-out>{summary}{details}</system-out>"),
             Verdict::Failed => format!("<failure message=\"{summary}\">{details}</failure>"),
             Verdict::Inconclusive => format!("<error message=\"{summary}\">{details}</error>"),
         };
+        if !conclusion.warnings.is_empty() {
+            let _ = write!(result, "<system-err>{}</system-err>", escaped(&conclusion.warnings.join("\n")));
+        }
         let time = format!("{}.{:03}", wall_ms / 1_000, wall_ms % 1_000);
         let _ = writeln!(xml, "<testcase classname=\"regress\" name=\"{path}\" time=\"{time}\">{result}</testcase>");
     }

@@ -17,8 +17,10 @@ use super::numbers::counted;
 use super::output::{muted, print, print_json, warn};
 use super::protocol::Outcome;
 use super::session::{Session, processors};
+use crate::report::conclusion::{Conclusion, Verdict};
+use crate::findings::Failed;
 use crate::base::outputs::{choose, head_of, obstacle_at};
-use crate::base::{Failure, one_line, wrapped};
+use crate::base::{one_line, wrapped};
 use crate::report::nearby::{Doubts, Nearby, Search, counts_in_words, is_enough};
 use crate::schedule::PlanError;
 use crate::shrink::claim::Claim;
@@ -57,22 +59,16 @@ pub(super) struct Case<'a> {
     pub(super) recorded: Option<Variations>,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "snake_case")]
-enum Verdict {
-    Passed,
-    Failed,
-    Inconclusive,
-}
-
 /// The result for one tape.
 #[derive(Serialize)]
 struct Checked {
     path: String,
     verdict: Verdict,
+    #[serde(flatten)]
+    conclusion: Conclusion,
     /// One sentence with the reason for the verdict.
     summary: String,
-    failure: Option<Failure>,
+    failure: Option<Failed>,
     then: Option<Variations>,
     now: Variations,
     wall_ms: u64,
@@ -118,8 +114,8 @@ pub(super) fn run(session: &Session, args: &RegressArgs, cases: &[Case<'_>]) -> 
         problems
             .extend(junit::write(file, &all).map_err(|error| format!("--junit: {}: {error}", file.display())).err());
     }
-    let code = exit::code(all.iter().filter_map(|one| one.failure.as_ref()));
-    exit::conclude(if code == exit::CLEAN && open > 0 { exit::UNMET } else { code }, &problems)
+    let codes = all.iter().map(|one| exit::of(&one.conclusion));
+    exit::conclude(codes.filter(|code| *code != exit::CLEAN).min().unwrap_or(exit::CLEAN), &problems)
 }
 
 fn count(all: &[Checked], verdict: Verdict) -> usize {
@@ -135,16 +131,19 @@ fn check(
     let (Case { tape, recorded, .. }, started) = (case, Instant::now());
     let path = case.path.to_string_lossy().into_owned();
     let doubts = muted(tape.subject(), || Doubts::of(tape, *recorded, search))?;
-    let (verdict, summary, mut details) = if let Some(failure) = &doubts.own_failure {
+    let conclusion = doubts.conclusion(tape);
+    let verdict = conclusion.verdict();
+    conclusion.warnings.iter().for_each(|warning| warn(&format!("{path}: {warning}")));
+    let (summary, mut details) = if let Some(failure) = &doubts.own_failure {
         let details = format!("  {}\n\n{}", failure.with_detail(2), replay_line(session, tape, &path));
-        match exit::code([failure].into_iter()) {
-            exit::UNMET => (Verdict::Inconclusive, "its run has no verdict".to_owned(), details),
-            _ if failure.has_signature(&tape.expects) => (Verdict::Failed, "its run still fails".to_owned(), details),
-            _ => (Verdict::Failed, "its run has a failure that the tape does not expect".to_owned(), details),
+        match verdict {
+            Verdict::Inconclusive => ("its run has no verdict".to_owned(), details),
+            _ if failure.has_signature(&tape.expects) => ("its run still fails".to_owned(), details),
+            _ => ("its run has a failure that the tape does not expect".to_owned(), details),
         }
     } else if let Some(nearby) = &doubts.results.nearby {
-        (Verdict::Failed, doubts.evidence(), show_nearby(session, tape, nearby, in_use))
-    } else if let Some(weakness) = doubts.weakness(tape) {
+        (doubts.evidence(), show_nearby(session, tape, nearby, in_use))
+    } else if let Some(gap) = conclusion.gaps.first() {
         let command = session.regress(&path) + &session.option_of(tape.subject());
         let mut advice = format!("Count failing variations with the code that has the bug:\n  {command} --record");
         if let Some(then) = recorded {
@@ -156,20 +155,19 @@ fn check(
             let _ =
                 write!(advice, "\nOr try more of them now:\n  {command} --budget {}", MOST_VARIATIONS.min(2 * needed));
         }
-        (Verdict::Inconclusive, weakness, advice)
+        (gap.text.clone(), advice)
     } else if tape.expects_failure() {
-        (Verdict::Passed, doubts.evidence(), String::new())
+        (doubts.evidence(), String::new())
     } else {
-        (Verdict::Passed, "its run is clean, as the tape expects".to_owned(), String::new())
+        ("its run is clean, as the tape expects".to_owned(), String::new())
     };
     if doubts.failure().is_none() {
-        doubts.misfit(tape).inspect(|misfit| warn(&format!("{path}: {misfit}")));
         for other in doubts.results.others.iter().take(MOST_OTHERS) {
             let _ = write!(details, "\nVariations with another failure were not counted, such as: {}", one_line(other));
         }
     }
     let (failure, wall_ms) = (doubts.failure().cloned(), started.elapsed().as_millis() as u64);
-    Ok(Checked { path, verdict, summary, failure, then: *recorded, now: doubts.results.counts, wall_ms, details })
+    Ok(Checked { path, verdict, conclusion, summary, failure, then: *recorded, now: doubts.results.counts, wall_ms, details })
 }
 
 fn replay_line(session: &Session, tape: &AnyTape, path: &str) -> String {

@@ -7,7 +7,7 @@ use super::corpus::Corpus;
 use super::{GuidedRun, changes};
 use crate::base::{Choices, Fingerprint, Threads};
 use crate::coverage::states::{self, Coverage, Visit};
-use crate::run::{AnyScenario, AnyWorld, RunReport};
+use crate::run::{AnyScenario, AnyWorld, Judged};
 use crate::schedule::{Decisions, Engine, PlanError};
 use crate::subject::{AnyAdapter, AnyPlan, AnySettings};
 use crate::tape::{AnyTape, CLEAN, Tape};
@@ -90,7 +90,7 @@ impl AnyGuide {
         let (report, visits) = states::visits_of_seed(&self.scenario, seed)?;
         let plan = self.scenario.plan(seed);
         let tape = Tape { expects: expected(&report), ..self.scenario.tape(seed, plan.clone()) };
-        let mut runs = vec![GuidedRun { report, tape, is_changed: false, visits, origin: Arc::new(plan) }];
+        let mut runs = vec![GuidedRun { report: report.into_report(), tape, is_changed: false, visits, origin: Arc::new(plan) }];
         let mut choice = Choices::new(seed).guidance();
         let Some((parent, visit)) = self.corpus.pick(&mut choice) else { return Ok(runs) };
         let Tape { seed, plan, .. } = &parent.tape;
@@ -162,10 +162,10 @@ impl AnyGuide {
         if report.failure.is_some() {
             // Only what the tape repeats is a failure. Some checkers read the plan at the start of a run, so those of a
             // copy may not know that a new fault excuses a node.
-            report = RunReport { totals: report.totals, ..tape.run()? };
+            report = Judged { totals: report.totals, ..tape.run()? };
             tape.expects = expected(&report);
         }
-        Ok(GuidedRun { report, tape, is_changed: true, visits, origin: Arc::clone(origin) })
+        Ok(GuidedRun { report: report.into_report(), tape, is_changed: true, visits, origin: Arc::clone(origin) })
     }
 }
 
@@ -173,6 +173,6 @@ impl AnyGuide {
 type Watch<'w> = dyn FnMut(&AnyGuide, u64, &[AnyRun]) -> bool + 'w;
 
 /// The value of [`Tape::expects`] for this run.
-fn expected(report: &RunReport) -> String {
+fn expected(report: &Judged) -> String {
     report.failure.as_ref().map_or(CLEAN, |failure| &failure.signature).to_owned()
 }

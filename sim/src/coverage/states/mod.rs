@@ -21,6 +21,7 @@ mod coverage;
 pub use crate::world::search::abstraction::State;
 pub use coverage::Coverage;
 
+use crate::run::Judged;
 use crate::run::{AnyScenario, AnyWorld, RunReport, Scenario};
 use crate::schedule::PlanError;
 use crate::subject::{AnyAdapter, Subject};
@@ -39,22 +40,22 @@ pub(crate) struct Visit {
 /// # Errors
 /// If the plan of the scenario makes no sense.
 pub fn of_seed<S: Subject>(scenario: &Scenario<S>, seed: u64) -> Result<(RunReport, Vec<State>), PlanError> {
-    of_any_seed(&scenario.erased(), seed)
+    of_any_seed(&scenario.erased(), seed).map(|(run, states)| (run.into_report(), states))
 }
 
-pub(crate) fn of_any_seed(scenario: &AnyScenario, seed: u64) -> Result<(RunReport, Vec<State>), PlanError> {
+pub(crate) fn of_any_seed(scenario: &AnyScenario, seed: u64) -> Result<(Judged, Vec<State>), PlanError> {
     let (report, visits) = visits_of_seed(scenario, seed)?;
     Ok((report, visits.iter().map(|visit| visit.state).collect()))
 }
 
 /// Like [`of_seed`], with the moment at which each state was reached.
-pub(crate) fn visits_of_seed(scenario: &AnyScenario, seed: u64) -> Result<(RunReport, Vec<Visit>), PlanError> {
+pub(crate) fn visits_of_seed(scenario: &AnyScenario, seed: u64) -> Result<(Judged, Vec<Visit>), PlanError> {
     let (report, visits) = scenario.world(seed)?.with_nodes(|world, adapter| finish(world, adapter, seed));
     Ok((scenario.check_repeatable(report)?, visits))
 }
 
 /// Runs `world` to its end, after which its nodes may be gone. Returns its report, and the distinct states from here on.
-pub(crate) fn finish(world: &mut AnyWorld, adapter: &mut dyn AnyAdapter, seed: u64) -> (RunReport, Vec<Visit>) {
+pub(crate) fn finish(world: &mut AnyWorld, adapter: &mut dyn AnyAdapter, seed: u64) -> (Judged, Vec<Visit>) {
     let mut visits: Vec<Visit> = Vec::new();
     // A bit for each hash of a visited state. It spares most searches in `visits`.
     let mut hashes = [0_u64; 64];
@@ -68,5 +69,5 @@ pub(crate) fn finish(world: &mut AnyWorld, adapter: &mut dyn AnyAdapter, seed: u
             }
         }
     });
-    (RunReport::of(world, seed), visits)
+    (Judged::of(world, seed), visits)
 }

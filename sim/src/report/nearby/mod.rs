@@ -10,10 +10,13 @@ mod variation;
 use self::search::Results;
 pub(crate) use self::search::{Search, is_enough};
 use self::variation::Variation;
-use crate::base::{Failure, one_line};
+use super::conclusion::{Cause, Conclusion};
+use crate::findings::Failed;
+use crate::run::Judged;
+use crate::base::one_line;
 use crate::checkers::all_of;
 use crate::run::growth::counts_memory;
-use crate::run::{AnyWorld, RunReport};
+use crate::run::AnyWorld;
 use crate::schedule::{Decision, PlanError};
 use crate::tape::{AnyTape, CLEAN, Variations, distance, nearest};
 
@@ -24,7 +27,7 @@ const MOST_TYPOS: usize = 3;
 #[derive(Default)]
 pub(crate) struct Doubts {
     /// How the run of the tape itself fails. No variation is tried then.
-    pub(crate) own_failure: Option<Failure>,
+    pub(crate) own_failure: Option<Failed>,
     /// The decisions of the tape that its run does not come to.
     unused: Vec<Decision>,
     recorded: Option<Variations>,
@@ -33,7 +36,7 @@ pub(crate) struct Doubts {
 
 /// A run near a tape that fails as the tape expects.
 pub(crate) struct Nearby {
-    pub(crate) failure: Failure,
+    pub(crate) failure: Failed,
     variation: Variation,
 }
 
@@ -52,15 +55,26 @@ impl Doubts {
     ) -> Result<Self, PlanError> {
         world.within_limits()?;
         if world.failure().is_some() {
-            let own_failure = tape.check_repeatable(RunReport::of(world, tape.seed))?.failure;
+            let own_failure = tape.check_repeatable(Judged::of(world, tape.seed))?.failure;
             return Ok(Self { own_failure, ..Self::default() });
         }
         Ok(Self { own_failure: None, unused: world.unused_decisions(), recorded, results: search.find(tape, recorded) })
     }
 
     /// That of the tape's own run, or the expected one in a variation.
-    pub(crate) fn failure(&self) -> Option<&Failure> {
+    pub(crate) fn failure(&self) -> Option<&Failed> {
         self.own_failure.as_ref().or(self.results.nearby.as_ref().map(|nearby| &nearby.failure))
+    }
+
+    pub(crate) fn conclusion(&self, tape: &AnyTape) -> Conclusion {
+        let mut all = Conclusion::default();
+        if let Some(failure) = self.failure() {
+            all.add_failure(failure);
+        } else if let Some(weakness) = self.weakness(tape) {
+            all.add_gap(Cause::FewVariations, weakness);
+        }
+        all.warnings.extend(self.misfit(tape).filter(|_| self.own_failure.is_none()));
+        all
     }
 
     /// How often variations failed when the tape was made, and how often now.
@@ -83,10 +97,10 @@ impl Doubts {
         self.results.others.iter().any(|other| other.split(':').next() == tape.expects.split(':').next())
     }
 
-    /// Why clean runs do not show that the bug is gone. `None` if they do, or if a run has failed.
-    pub(crate) fn weakness(&self, tape: &AnyTape) -> Option<String> {
+    /// Why clean runs do not show that the bug is gone. `None` if they do.
+    fn weakness(&self, tape: &AnyTape) -> Option<String> {
         let reason = match self.recorded.map(Variations::needed) {
-            _ if self.failure().is_some() || !tape.expects_failure() => return None,
+            _ if !tape.expects_failure() => return None,
             _ if self.has_similar_failure(tape) => {
                 "other variations fail the same check in other words, which may be the same bug".to_owned()
             }
@@ -141,12 +155,11 @@ impl Doubts {
 impl Nearby {
     /// How the run differs from that of the tape, and how it fails.
     pub(crate) fn describe(&self) -> String {
-        let Failure { event, virtual_ms, .. } = self.failure;
         format!(
             "The run of the tape is clean, but a nearby run fails as the tape expects: the bug has only moved.\n\
-             That run differs in:\n  - {}\n\n  {}\n  after event {event}, at {virtual_ms} ms of virtual time",
+             That run differs in:\n  - {}\n\n{}",
             self.variation.changes.join("\n  - "),
-            self.failure.with_detail(2)
+            self.failure.paragraph()
         )
     }
 

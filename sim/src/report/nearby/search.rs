@@ -5,7 +5,8 @@
 
 use super::Nearby;
 use super::variation::Variation;
-use crate::base::{Failure, Threads};
+use crate::findings::Failed;
+use crate::base::Threads;
 use crate::run::AnyWorld;
 use crate::tape::{AnyTape, MOST_VARIATIONS, Variations};
 
@@ -111,7 +112,7 @@ fn is_cheap(tape: &AnyTape, runs: u64, events: u64) -> bool {
 struct Attempt {
     variation: Variation,
     events: u64,
-    failure: Option<Failure>,
+    failure: Option<Failed>,
     /// True if the run, or a part of its history, was not checked.
     is_undecided: bool,
 }
@@ -121,8 +122,8 @@ fn attempt(tape: &AnyTape, number: u64) -> Option<Attempt> {
     let variation = Variation::draw(tape, number).ok()?;
     let world = variation.world().map(AnyWorld::finished).ok()?;
     // A Raft must recover from any loss. Other protocols may rely on a message or a timer that was withheld.
-    let is_fair = |failure: &&Failure| {
-        let allows_loss = !failure.is_failure_to_recover() && (!world.is_healed() || world.heals_as_raft());
+    let is_fair = |failure: &&Failed| {
+        let allows_loss = !failure.code.is_failure_to_recover() && (!world.is_healed() || world.heals_as_raft());
         allows_loss || variation.withholds_nothing()
     };
     let failure = world.failure().filter(is_fair).cloned();
@@ -147,7 +148,7 @@ impl Results {
                 self.nearby.get_or_insert(Nearby { failure, variation });
             }
             Some(other) if self.others.contains(&other.signature) => {}
-            Some(other) => self.others.push(other.signature),
+            Some(other) => self.others.push(other.public.signature),
         }
     }
 }

@@ -182,7 +182,14 @@ impl History {
         let calls = history.iter().enumerate().filter(|(_, op)| op.input.key == stuck.key).filter_map(|(place, _)| {
             let op = &self.ops()[places[place]];
             let (what, answer) = what_and_answer(op, &names);
+            let shown = match op.returned {
+                Some((_, Outcome::Found(value))) => Some(value),
+                Some((_, Outcome::Done)) => written_by(op).map(Some),
+                _ => None,
+            };
             Some(Call {
+                written: written_by(op),
+                shown,
                 client: op.client,
                 number: op.number,
                 called: op.called?,
@@ -227,12 +234,7 @@ impl History {
     /// Finds a name for each value: the request that wrote it.
     fn names(&self, stuck: &Stuck, places: &[usize]) -> Names {
         let mut names = Names::default();
-        for op in self.ops().iter() {
-            let name = name_of_value(op);
-            if let Verb::Put(value) | Verb::CompareAndSet { new: value, .. } | Verb::Append(value) = op.access.verb {
-                names.0.insert(value, name);
-            }
-        }
+        names.0.extend(self.ops().iter().filter_map(|op| Some((written_by(op)?, name_of_value(op)))));
         let mut state = KeyValue.initial();
         for place in &stuck.linearized {
             let op = &self.ops()[places[*place]];
@@ -247,8 +249,12 @@ impl History {
     }
 }
 
-/// The name for a key without a value.
-pub(super) const NOTHING: &str = "nothing";
+fn written_by(op: &ClientOp) -> Option<Value> {
+    match op.access.verb {
+        Verb::Put(value) | Verb::CompareAndSet { new: value, .. } | Verb::Append(value) => Some(value),
+        Verb::Get | Verb::Delete => None,
+    }
+}
 
 /// The name of each value.
 #[derive(Default)]
@@ -260,7 +266,7 @@ impl Names {
     }
 
     fn of_any(&self, value: Option<Value>) -> String {
-        value.map_or_else(|| NOTHING.to_owned(), |value| self.of(value))
+        value.map_or_else(|| "nothing".to_owned(), |value| self.of(value))
     }
 }
 

@@ -2,8 +2,8 @@
 
 use serde::Serialize;
 
-use super::keys::NOTHING;
 use super::{SHOWN, Stamp};
+use crate::linearizability::Value;
 
 /// The operations on a key whose answers fit no order.
 #[derive(Debug, Serialize)]
@@ -19,20 +19,21 @@ impl Puzzle {
     /// replaced before it began.
     pub(super) fn main_calls(&self) -> Vec<&Call> {
         let Some(misfit) = self.calls.iter().find(|call| call.is_misfit) else { return Vec::new() };
-        let writer = |value: &str| self.calls.iter().find(|call| call.what.split(' ').nth(1) == Some(value));
+        let writer = |value: Option<Value>| self.calls.iter().find(|call| value.is_some() && call.written == value);
+        let read = misfit.shown.filter(|_| misfit.written.is_none());
         let ends = |call: &Call| call.returned.map_or(u64::MAX, |at| at.event);
         let earlier = || self.calls.iter().filter(|call| ends(call) < misfit.called.event);
         // From here on, the value is known to have been written. It is never written again.
-        let first = earlier().filter(|call| call.value() == Some(&misfit.answer)).min_by_key(|call| ends(call));
+        let first = earlier().filter(|call| read.is_some() && call.shown == read).min_by_key(|call| ends(call));
         let known = first.map_or(0, ends);
         let is_later = |call: &Call| call.called.event > known;
         let replaces = |call: &&Call| {
-            call.value()
-                .is_some_and(|value| value != misfit.answer && (is_later(call) || writer(value).is_some_and(is_later)))
+            call.shown
+                .is_some_and(|value| Some(value) != read && (is_later(call) || writer(value).is_some_and(is_later)))
         };
-        let mut calls = vec![Some(misfit), writer(&misfit.answer)];
-        match earlier().rfind(replaces).filter(|_| first.is_some() || misfit.answer == NOTHING) {
-            Some(witness) => calls.extend([first, Some(witness), witness.value().and_then(writer)]),
+        let mut calls = vec![Some(misfit), read.and_then(writer)];
+        match earlier().rfind(replaces).filter(|_| first.is_some() || read == Some(None)) {
+            Some(witness) => calls.extend([first, Some(witness), witness.shown.and_then(writer)]),
             None => {
                 let fitting = self.calls.iter().filter_map(|call| call.place).count();
                 calls.extend(
@@ -77,15 +78,10 @@ pub(super) struct Call {
     pub(super) place: Option<usize>,
     /// True if its answer is the one that does not fit.
     pub(super) is_misfit: bool,
-}
-
-impl Call {
-    /// The name of the value that the key had just after it. `None` if its answer does not say that.
-    fn value(&self) -> Option<&str> {
-        match (self.what.split(' ').nth(1), &*self.answer) {
-            (_, "?") => None,
-            (None, seen) if self.what == "get" => Some(seen),
-            (written, answer) => written.filter(|_| answer == "done"),
-        }
-    }
+    /// The value that it tries to write.
+    #[serde(skip)]
+    pub(super) written: Option<Value>,
+    /// What its answer shows the key to hold: a value, or nothing. For an append, the appended part.
+    #[serde(skip)]
+    pub(super) shown: Option<Option<Value>>,
 }

@@ -2,10 +2,11 @@
 
 use super::recorder::Interface;
 use super::recorder::{Entry, Output};
-use super::{History, NAME, Puzzle, puzzle};
-use crate::base::Failure;
+use super::{History, Puzzle, puzzle};
+use crate::findings::Code;
+use crate::findings::Failed;
 use crate::trace::Named;
-use crate::workload::{self, CHECKER, Op};
+use crate::workload::{self, Op};
 
 /// A request that a failure is about, by the events of its arrival and of its answer.
 pub(crate) struct ShownRequest {
@@ -59,30 +60,30 @@ impl History {
     }
 
     /// The promise to clients that `failure` has broken. `None` if it is not about the history.
-    pub(crate) fn broken_promise(&self, failure: &Failure) -> Option<String> {
+    pub(crate) fn broken_promise(&self, failure: &Failed) -> Option<String> {
         match &self.workload {
-            Some(clients) if failure.checker == CHECKER.name => Some(clients.rules.in_words()),
-            _ => (failure.checker == NAME).then(|| "linearizable".to_owned()),
+            Some(clients) if failure.code == Code::Anomaly => Some(clients.rules.in_words()),
+            _ => matches!(failure.code, Code::NoOrder | Code::NoOrderInModel).then(|| "linearizable".to_owned()),
         }
     }
 
     /// The operations on the key that `failure` is about, if it is about one.
-    pub(crate) fn puzzle_of(&self, failure: &Failure) -> Option<Puzzle> {
-        (failure.checker == NAME).then(|| self.puzzle()).flatten()
+    pub(crate) fn puzzle_of(&self, failure: &Failed) -> Option<Puzzle> {
+        (failure.code == Code::NoOrder).then(|| self.puzzle()).flatten()
     }
 
     /// The whole [explanation](Self::explanation), if `failure` is about a key.
     #[cfg(feature = "command-line")]
-    pub(crate) fn explanation_of(&self, failure: &Failure) -> Option<String> {
-        (failure.checker == NAME).then(|| self.explanation()).flatten()
+    pub(crate) fn explanation_of(&self, failure: &Failed) -> Option<String> {
+        (failure.code == Code::NoOrder).then(|| self.explanation()).flatten()
     }
 
     /// The requests that `failure` is about, the one at fault first. Of a workload, at most `most_calls`.
-    pub(crate) fn requests_of(&self, failure: &Failure, most_calls: usize) -> Vec<ShownRequest> {
+    pub(crate) fn requests_of(&self, failure: &Failed, most_calls: usize) -> Vec<ShownRequest> {
         if let Some(puzzle) = self.puzzle_of(failure) {
             return puzzle.main_calls().into_iter().map(ShownRequest::on_key).collect();
         }
-        let Some(calls) = self.calls().filter(|_| failure.checker == CHECKER.name) else { return Vec::new() };
+        let Some(calls) = self.calls().filter(|_| failure.code == Code::Anomaly) else { return Vec::new() };
         let shown = |op: &Op| ShownRequest::of_workload(calls, op);
         let is_at_fault = |call: &ShownRequest| call.answered.unwrap_or(call.called) == failure.event;
         let Some(at_fault) = calls.ops.iter().map(shown).find(is_at_fault) else { return Vec::new() };

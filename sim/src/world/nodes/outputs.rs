@@ -1,7 +1,7 @@
 //! What a node asks for in a step, carried out while it asks.
 
 use crate::base::logs::OutsideNodes;
-use crate::base::{Interest, MAX_NODES, NO_BACKOFF, NodeId, RUNAWAY};
+use crate::base::{Interest, MAX_NODES, NodeId};
 use crate::findings::Finding;
 use crate::schedule::Entry;
 use crate::subject::{
@@ -155,16 +155,16 @@ impl<O: Observer> Driver for Simulator<O> {
 
     fn violate(&mut self, node: NodeId, checker: &'static str, problem: &str) {
         let problem = problem.to_owned();
-        if checker == NO_BACKOFF {
-            self.fail(Finding::NoBackoff { node, more: problem });
-        } else if checker == RUNAWAY {
-            self.fail(Finding::OwnRunaway { node, problem });
-        } else if !self.cluster.subject.has_checker(checker) {
+        if self.cluster.subject.has_checker(checker) {
+            if !self.observer.ignores(checker) {
+                self.complaints().refused.get_or_insert_with(|| Finding::OwnRule { checker, node, problem }.boxed());
+            }
+        } else if let Some(finding) = Finding::of_reserved_name(checker, node, &problem) {
+            self.fail(finding);
+        } else {
             self.observer.stopped(&self.cluster, node);
             self.complaints().stopped =
                 Some(Finding::UnknownChecker { node, checker: checker.to_owned(), problem }.boxed());
-        } else if !self.observer.ignores(checker) {
-            self.complaints().refused.get_or_insert_with(|| Finding::OwnRule { checker, node, problem }.boxed());
         }
     }
 
@@ -186,8 +186,10 @@ impl<O: Observer> Driver for Simulator<O> {
         }
         self.show_progress();
         // This never ends the set-up, which later runs need: it has a thread of its own.
-        if let Some(limit) = limit.or_else(|| Interest::is_lost_here().then(|| Interest::LOST.to_owned())) {
+        if let Some(limit) = limit {
             self.complaints().stopped = Some(Finding::MeetsLimit { node, limit }.boxed());
+        } else if Interest::is_lost_here() {
+            self.complaints().stopped = Some(Finding::Abandoned { node }.boxed());
         }
     }
 }

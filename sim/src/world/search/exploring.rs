@@ -146,7 +146,7 @@ impl<'a, O: SearchedObserver> Position<'a, O> {
     }
 
     pub(crate) fn failure(&self) -> Option<&Failure> {
-        self.simulator.failure()
+        self.simulator.failure().map(|failed| &failed.public)
     }
 
     /// The record of every event. Empty unless the search is recorded.

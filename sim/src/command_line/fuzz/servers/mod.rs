@@ -10,7 +10,7 @@ use serde_json::{Map, Value};
 use super::summary::row;
 use super::tally::{Group, Tally};
 use crate::command_line::numbers::{counted, grouped};
-use crate::subject::servers::{FINAL_RECOVERY, FIRST_BOOT, GOAL, IDLE, LOAD, OTHER_PROGRAMS, RESTARTS, SET_UP};
+use crate::subject::servers::{FINAL_RECOVERY, FIRST_BOOT, IDLE, LOAD, OTHER_PROGRAMS, RESTARTS, SET_UP};
 
 /// The time of the runs that check whether a seed repeats itself.
 const REPEATS: &str = "repeats";
@@ -58,8 +58,7 @@ impl Costs {
 
 /// The name of each goal, and the number of runs that have met it.
 fn goals(tally: &Tally) -> impl Iterator<Item = (&str, u64)> {
-    let named = tally.report.totals.features.named.0.iter();
-    named.filter_map(|(name, runs)| Some((name.strip_prefix(GOAL)?.strip_suffix('"')?, *runs)))
+    tally.report.totals.features.goals.0.iter().map(|(name, runs)| (name.as_str(), *runs))
 }
 
 /// Adds the rows of the summary. Only a verbose one has the CPU time.

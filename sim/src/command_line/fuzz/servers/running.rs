@@ -5,13 +5,13 @@ use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use super::{Costs, OTHER, REPEATS};
+use crate::run::Judged;
 use crate::base::{Interest, Threads};
 use crate::command_line::fuzz::report::Reporter;
 use crate::command_line::fuzz::running::{Fuzzer, Take};
 use crate::command_line::fuzz::tally::Tally;
 use crate::coverage::states::{self, State};
-use crate::findings::Finding;
-use crate::run::RunReport;
+use crate::findings::Code;
 use crate::schedule::PlanError;
 use crate::subject::servers::SPENT;
 
@@ -30,7 +30,7 @@ struct Runner<'a> {
 }
 
 struct Run {
-    report: RunReport,
+    report: Judged,
     states: Vec<State>,
     is_unfinished: bool,
     /// How many requests clients have made, and how many were carried out.
@@ -91,7 +91,7 @@ impl Runner<'_> {
         }
         // A violation in the history so far has replaced this finding.
         let is_unfinished =
-            matches!(world.finding(), Some(Finding::MeetsLimit { limit, .. }) if limit == Interest::LOST);
+            world.failure().is_some_and(|failure| failure.code == Code::Abandoned);
         if is_unfinished {
             // Real time has decided where it ends, so its hash says nothing.
             (report.failure, report.trace_hash) = (None, 0);
@@ -106,7 +106,7 @@ impl Runner<'_> {
         Ok(Run { report, states, is_unfinished, requests: world.history().asked_and_answered(), costs })
     }
 
-    fn needs_second_run(&self, RunReport { seed, failure, .. }: &RunReport) -> bool {
+    fn needs_second_run(&self, Judged { seed, failure, .. }: &Judged) -> bool {
         let Reporter { scenario, known, seeds, .. } = self.reporter;
         let confirmed = self.confirmed.lock().unwrap_or_else(PoisonError::into_inner);
         let is_new = failure.as_ref().is_some_and(|it| !known.has(it) && !confirmed.contains(&it.signature));

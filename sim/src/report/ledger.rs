@@ -1,0 +1,76 @@
+//! Decides what a campaign has shown, for `check`, `fuzz` and `merge`.
+
+use super::active_checkers::ActiveCheckers;
+use super::conclusion::{Cause, Conclusion, Gap};
+use crate::base::Fixed;
+use crate::findings::Failed;
+use crate::run::{AnyScenario, CampaignReport, never_met_by, untested};
+
+/// The results of a campaign.
+pub(crate) struct Ledger<'a> {
+    pub(crate) scenario: &'a AnyScenario,
+    pub(crate) report: &'a CampaignReport,
+    pub(crate) checkers: &'a ActiveCheckers,
+    /// Without those that the user has named as known.
+    pub(crate) failures: &'a [&'a Failed],
+    /// Why some seeds were not run.
+    pub(crate) left_out: Option<Gap>,
+    /// The number of runs that a limit of time has stopped.
+    pub(crate) unfinished: u64,
+    /// False for the shards of early versions, which have not counted all features.
+    pub(crate) has_all_counts: bool,
+    /// True if the user has asked for one seed. What it lacks says nothing about the scenario.
+    pub(crate) is_replay: bool,
+}
+
+impl Ledger<'_> {
+    pub(crate) fn conclude(self) -> Conclusion {
+        let Self { scenario, report, checkers, failures, is_replay, .. } = self;
+        let mut all = Conclusion { gaps: Vec::from_iter(self.left_out), ..Conclusion::default() };
+        failures.iter().for_each(|failure| all.add_failure(failure));
+        let never_met = never_met_by(scenario, report);
+        // Runs that fail before their first event miss everything.
+        if !never_met.is_empty() && (report.totals.events > 0 || failures.is_empty()) {
+            let (runs, names) = (report.runs, never_met.join(", "));
+            all.add_gap(Cause::NeverMet, format!("{runs} runs never met {names}.\n{}", advice_for_goals(scenario)));
+        }
+        if report.runs > 0 && report.runs == self.unfinished {
+            all.add_gap(Cause::NoVerdict, "no run has finished. Raise --time".to_owned());
+        }
+        let must_test = failures.is_empty() && !is_replay;
+        // Without a workload, `unknown` counts keys and not runs.
+        if must_test && report.unknown >= report.runs.max(1) && checkers.workloads.iter().all(Option::is_some) {
+            let text = "no run has a verdict, since the histories show too little. To see why, replay a seed with \
+                --history FILE, and give that file to `raft-sim check`";
+            all.add_gap(Cause::NoVerdict, text.to_owned());
+        } else if report.unknown > 0 {
+            all.warnings.push(open_verdicts(scenario, report.unknown));
+        }
+        match checkers.unanswered.clone() {
+            Some(text) if must_test && checkers.needs_replies => all.add_gap(Cause::NothingTested, text),
+            unanswered => all.warnings.extend(unanswered),
+        }
+        all.warnings.extend(checkers.hints.iter().chain(&checkers.unrepeatable).cloned());
+if self.has_all_counts { all.warnings.extend(untested(scenario, report, must_test)); }
+        all
+    }
+}
+
+fn advice_for_goals(scenario: &AnyScenario) -> &'static str {
+    if scenario.subject().platform.has_kernel {
+        "Run more seeds, or lower the server's thresholds. To see why a command fails, replay a seed with --trace full"
+    } else if scenario.source.fixed != Fixed::default() {
+        "They may need more nodes, or faults of another class"
+    } else {
+        "The scenario names them. Either they need more seeds, the protocol lacks them, or a change has disabled them"
+    }
+}
+
+/// The warning for `count` runs or keys without a verdict.
+pub(crate) fn open_verdicts(scenario: &AnyScenario, count: u64) -> String {
+    let held = if scenario.subject().platform.is_service { ", or a held task has dropped a write" } else { "" };
+    format!(
+        "runs or keys without a verdict: {count}. Their histories show too little, or are too costly to check{held}. \
+         They may hide a violation"
+    )
+}
