@@ -411,8 +411,8 @@ fn ctrl_c_still_prints_the_summary_so_far() {
     let mut outputs = [1, 4, 16].into_iter().map(interrupt_after);
     let output = outputs.find(|output| output.status.code().is_some()).expect("a campaign that has begun");
     let text = String::from_utf8(output.stdout).expect("text");
-    assert_eq!(output.status.code(), Some(0));
-    assert!(text.contains("interrupted") && text.contains("Nothing was violated"), "{text}");
+    assert_eq!(output.status.code(), Some(6));
+    assert!(text.contains("INCOMPLETE: a signal has interrupted") && text.contains("No run failed"), "{text}");
 }
 
 #[test]

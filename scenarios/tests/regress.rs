@@ -113,3 +113,25 @@ fn a_campaign_calls_an_earlier_failure_fixed_only_with_evidence() {
         assert!(has(state), "{state}");
     }
 }
+
+#[test]
+fn a_tape_that_misses_most_of_its_decisions_is_inconclusive_in_every_format() {
+    let here = folder("regress-outdated");
+    let mut tape: Value = serde_json::from_str(FIXED).expect("JSON");
+    for (unreached, code, element) in [(1, 0, "<system-err>"), (100, 6, "<error message=\"")] {
+        (0..unreached)
+            .for_each(|more| tape["decisions"][format!("latency n1->n2 RequestVote #{}", 99 + more)] = json!(1));
+        fs::write(here.join("t.json"), tape.to_string()).expect("the folder is writable");
+        run(&here, "raft-sim regress t.json --json --junit r.xml > r.json", code);
+        assert_eq!(read(&here.join("r.json"))["tapes"][0]["gaps"][0]["cause"] == "outdated_tape", code == 6);
+        assert!(run(&here, "cat r.xml", 0).contains(&format!("{element}the tape no longer fits")));
+    }
+    (tape["decisions"], tape["plan"]["faults"]) = (json!({}), json!([]));
+    fs::write(here.join("t.json"), tape.to_string()).expect("the folder is writable");
+    assert!(run(&here, "raft-sim regress t.json", 6).contains("tests nothing"));
+}
+
+#[test]
+fn our_own_tapes_still_fit() {
+    run(&folder("regress-own"), concat!("raft-sim regress '", env!("CARGO_MANIFEST_DIR"), "/../tests/tapes'"), 0);
+}

@@ -14,7 +14,24 @@ fn sigterm_ends_a_campaign_with_its_summary_and_sighup_under_nohup_does_not() {
     );
     let output = shell(&folder("sigterm"), &line);
     let text = words(&output.stdout);
-    assert!(output.status.success() && text.contains("it went on") && text.contains("interrupted"), "{text}");
+    assert!(output.status.code() == Some(6) && text.contains("it went on") && text.contains("interrupted"), "{text}");
+}
+
+#[test]
+fn every_format_says_that_a_signal_has_cut_a_campaign_short_unless_it_is_endless() {
+    let here = folder("cut-short");
+    let stopped = |command: &str| {
+        let output = shell(&here, &format!("{command} --json & id=$!; {WAIT}; kill -TERM $id; wait $id"));
+        (output.status.code(), serde_json::from_slice::<serde_json::Value>(&output.stdout).expect("JSON"))
+    };
+    let (code, json) = stopped(&format!("{CAMPAIGN} --out a"));
+    assert!(
+        code == Some(6) && json["verdict"] == "inconclusive" && json["gaps"][0]["cause"] == "interrupted",
+        "{json}"
+    );
+    assert!(shell(&here, "grep 'INCOMPLETE: a signal' a/index.html").status.success());
+    let (code, json) = stopped("raft-sim fuzz --forever --jobs 1 --time 60s --out b");
+    assert!(code == Some(0) && json["verdict"] == "passed", "{json}");
 }
 
 #[test]

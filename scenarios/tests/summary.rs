@@ -137,3 +137,12 @@ fn a_typo_gets_a_suggestion() {
         assert!(error.contains(&format!("did you mean {meant}?")) && error.lines().count() == 1, "{error}");
     }
 }
+
+#[test]
+fn checkers_that_cannot_see_the_disk_say_so() {
+    let here = folder("checked-in-part");
+    let output = shell(&here, "raft-sim fuzz --subject kvstore-go --count 1 --no-shrink --out a --json");
+    let json: Value = serde_json::from_slice(&output.stdout).expect("JSON");
+    assert_eq!(json["checked_in_part"]["monotonic_term"][0], "Disk::term_and_vote");
+    assert!(shell(&here, "grep 'Disk::term_and_vote *monotonic_term, one_vote' a/index.html").status.success());
+}

@@ -117,6 +117,49 @@ fn a_promised_type_is_found_in_any_spelling() {
     assert_eq!(promised_in("What::Fault { number } => PlanError, // A Plan.\n    Fault(Injection),"), [""; 0]);
 }
 
+/// The lines of `code` that search the text of a failure or the target of a log line, or compare it with a constant.
+fn decisions_by_text(code: &str) -> Vec<&str> {
+    const FIELDS: [&str; 5] = [".checker", ".detail", ".signature", ".expects", "line.target"];
+    const SEARCHES: [&str; 8] =
+        [".contains(", ".starts_with(", ".ends_with(", ".strip_", ".split_once(", ".find(", ".replace(", ".as_str() {"];
+    let is_constant = |text: &str| text.starts_with(|first: char| first == '"' || first.is_ascii_uppercase());
+    let decides = |rest: &str| {
+        let compared = rest.trim_start_matches("()").trim_start_matches(".as_str()");
+        let other = compared.strip_prefix(" == ").or(compared.strip_prefix(" != "));
+        SEARCHES.iter().any(|search| rest.starts_with(search))
+            || other.is_some_and(|other| is_constant(other) && !other.starts_with("CLEAN"))
+    };
+    let lines = code.lines().take_while(|line| *line != "mod tests {");
+    lines.filter(|line| FIELDS.iter().any(|field| line.split(field).skip(1).any(decides))).collect()
+}
+
+#[test]
+fn only_compat_reads_facts_from_our_own_texts() {
+    let (mut open, mut wrong) = (vec![sources()], Vec::new());
+    while let Some(path) = open.pop() {
+        if path.is_dir() && !path.ends_with("compat") {
+            open.extend(entries(&path));
+        } else if path.extension().is_some_and(|extension| extension == "rs") {
+            let code = fs::read_to_string(&path).expect("a source file");
+            wrong.extend(decisions_by_text(&code).iter().map(|line| format!("{}: {line}", path.display())));
+        }
+    }
+    assert!(wrong.is_empty(), "use a code or a typed field in these lines:\n{}", wrong.join("\n"));
+}
+
+#[test]
+fn a_decision_by_text_is_found() {
+    for line in [
+        "failure.checker == LIMIT",
+        "match self.checker.as_str() {",
+        "self.detail.starts_with(\"the script of \")",
+        "&*line.target != \"disk\"",
+    ] {
+        assert_eq!(decisions_by_text(line), [line]);
+    }
+    assert_eq!(decisions_by_text("first.signature == second.signature\nfailure.detail.lines()"), [""; 0]);
+}
+
 #[test]
 fn every_source_file_is_in_a_layer() {
     let mut expected = [layers(), vec!["lib.rs".to_owned(), format!("{OLD_PATHS}.rs")]].concat();

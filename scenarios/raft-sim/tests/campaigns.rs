@@ -36,7 +36,7 @@ fn goals_count_runs_without_the_set_up_and_survive_shards() {
     }
     for text in [fuzz(&project, "--count 2 --verbose", 6), project.run("./raft-sim merge shards --verbose", 6)] {
         assert_has(&text, "server_restart… 2\n…file_replaced_or_removed…2 of 2 runs: compaction…0 of 2 runs: empty");
-        assert_has(&text, "2 of 2 runs: probe…2 of 2 runs: renamed…CPU time…never occurred: the goal \"empty\".");
+        assert_has(&text, "2 of 2 runs: probe…2 of 2 runs: renamed…CPU time…never met the goal \"empty\".");
         assert!(!text.contains("Warning") && !text.contains("set-up 0%"), "{text}");
     }
     assert_has(&project.run("./raft-sim merge shards --json", 6), "\"cpu_ms\"…\"idle\"…\"goals\"…\"compaction\": 2");

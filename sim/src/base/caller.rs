@@ -3,7 +3,6 @@
 use std::cell::RefCell;
 use std::sync::{Arc, Mutex, PoisonError};
 
-
 /// A report names at most this many earlier failures.
 const MOST_FOUND: usize = 10;
 

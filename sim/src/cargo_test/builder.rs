@@ -12,9 +12,9 @@ use litemap::LiteMap;
 
 use super::check::{check, first_failure, first_half};
 use super::tapes::check_tape;
+use crate::base::{Environment, Failure, HostSet, MAX_HOSTS, Names, NodeId};
 use crate::findings::Class;
 use crate::findings::Failed;
-use crate::base::{Environment, Failure, HostSet, MAX_HOSTS, Names, NodeId};
 use crate::plan::{HostRole, Nemesis};
 use crate::program::hosts::{AddedCode, Code, Either};
 use crate::program::map::{AnyError, MapAnswer, MapCommand};

@@ -5,15 +5,13 @@ use std::ops::Range;
 
 use super::failure::failure_text;
 use super::replay;
-use crate::report::conclusion::Verdict;
-use crate::report::ledger::{Ledger, open_verdicts};
-use crate::findings::Failed;
 use crate::base::{Environment, IS_HERMETIC, wrapped};
 use crate::cargo_test;
+use crate::findings::Failed;
 use crate::report::active_checkers::ActiveCheckers;
-use crate::run::{
-    AnyScenario, CampaignReport, Scenario, check_faults, unsupported_faults,
-};
+use crate::report::conclusion::Verdict;
+use crate::report::ledger::{Ledger, open_verdicts};
+use crate::run::{AnyScenario, CampaignReport, Scenario, check_faults, unsupported_faults};
 use crate::schedule::{Engine, Pct, PlanError};
 use crate::subject::Subject;
 
@@ -36,7 +34,7 @@ use crate::subject::Subject;
 /// This is how the test fails:
 ///
 /// - a run fails;
-/// - `seeds` is 0;
+/// - `seeds` is 0, no run has an event, or none of several runs of a Raft elects a leader;
 /// - the subject has an [invariant](Subject::invariant) that is never asked, or shows what it has
 ///   [decided](Subject::decided), and is never asked;
 /// - no client gets an answer, though the subject says what its commands do ([`Subject::access`]), and it shows nothing
@@ -78,9 +76,17 @@ fn run(scenario: &AnyScenario, seeds: u64) -> Result<CampaignReport, String> {
         report.add(run.into_report());
     }
     let mut checkers = ActiveCheckers::of(scenario, seeds.clone()).map_err(in_plan)?;
-    let conclusion =
-        Ledger { scenario, report: &report, checkers: &checkers, failures: &[], left_out: None, unfinished: 0, has_all_counts: true, is_replay }
-            .conclude();
+    let conclusion = Ledger {
+        scenario,
+        report: &report,
+        checkers: &checkers,
+        failures: &[],
+        left_out: None,
+        unfinished: 0,
+        has_all_counts: true,
+        is_replay,
+    }
+    .conclude();
     conclusion.warnings.iter().for_each(|warning| warn(scenario, warning));
     let name = format!("{} in the scenario {}", scenario.subject().name, scenario.name);
     if conclusion.verdict() != Verdict::Passed {
@@ -104,8 +110,8 @@ fn run_one(scenario: &AnyScenario, seed: u64, environment: &Environment) -> Resu
     let mut report = CampaignReport::default();
     report.add(replay::run(scenario, seed, environment)?.into_report());
     if report.unknown > 0 {
- warn(scenario, &open_verdicts(scenario, report.unknown));
-}
+        warn(scenario, &open_verdicts(scenario, report.unknown));
+    }
     if let Some(by_priority) = by_priority(scenario).filter(|scenario| allows_any_order(scenario, seed)) {
         println!("---- Seed {seed:#x} passes in the order of time. It now runs under PCT.");
         replay::run(&by_priority, seed, environment)?;

@@ -5,13 +5,13 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use crate::shrink::AnyShrunk;
-use crate::findings::Failed;
 use crate::base::{Environment, FailureKind, wrapped};
 use crate::cargo_test;
+use crate::findings::Failed;
 use crate::report::nearby::{Search, counts_in_words};
 use crate::run::AnyScenario;
 use crate::schedule::Engine;
+use crate::shrink::AnyShrunk;
 use crate::shrink::claim::Claim;
 use crate::shrink::folder::{
     ORIGINAL_TAPE, Original, PAGE, original_page, record_variations, summary_of, timeline_of, warnings_of, write_run,

@@ -2,10 +2,10 @@
 
 use std::io::{self, Write};
 
-use crate::report::conclusion::Cause;
-use crate::findings::Failed;
 use crate::base::wrapped;
 use crate::cargo_test;
+use crate::findings::Failed;
+use crate::report::conclusion::Cause;
 use crate::report::nearby::{Doubts, Search};
 use crate::shrink::folder::{timeline_of, warnings_of};
 use crate::subject::{Subject, SubjectInfo};

@@ -53,9 +53,10 @@ Exit codes:
   4  a node panicked or exited unexpectedly
   5  nondeterminism: two runs of the same seed differed. For real servers, the code is 6
   6  nothing failed, but the result is inconclusive: a fault class or coverage goal was never
-     reached, a shard is incomplete, `explore` has too many states, the checker of a workload
-     cannot decide, `regress` has too little evidence of a fix, or a real server was
-     nondeterministic or met a limit of the simulator
+     reached, nothing was tested, a signal stopped the campaign, a shard is incomplete, `explore`
+     has too many states, the checker of a workload cannot decide, `regress` has an outdated tape
+     or too little evidence of a fix, or a real server was nondeterministic or met a limit of the
+     simulator
 If failures of several kinds occur, the code is the first of 1, 3, 4 and 5 that applies.
 
 Environment variables:

@@ -16,14 +16,15 @@ use super::protocol::{Found, Outcome};
 use super::replay_files::ReplayFiles;
 use super::session::Session;
 use super::tape_file::TapeFile;
-use crate::findings::Failed;
-use crate::run::Judged;
 use crate::base::outputs::{has_entries, new_folder};
 use crate::base::{Failure, text_file, wrapped_within};
+use crate::findings::Failed;
+use crate::report::conclusion::{Cause, Conclusion};
 use crate::report::nearby::{Doubts, Search};
 use crate::report::page::{Title, data_of, run_page};
 use crate::report::story::Story;
 use crate::run::AnyWorld;
+use crate::run::Judged;
 use crate::schedule::PlanError;
 use crate::shrink::folder::{export_disks, is_title_of, timeline_of, title_of};
 use crate::subject::SubjectInfo;
@@ -77,7 +78,7 @@ pub(super) fn of_tape(session: &Session, subject: &SubjectInfo, args: &ReplayArg
         .and_then(|first| muted(subject, || tape.check_repeatable(first)))
         .map_err(in_tape)?;
     let doubts = match report.failure {
-        Some(_) => Doubts::default(),
+        Some(_) => Doubts::failed(report.failure.clone()),
         // Only the cheap variations. The whole search is for `regress`.
         None if let Some(world) = &world => Doubts::after(world, &tape, None, Search::USUAL).map_err(in_tape)?,
         None => muted(subject, || Doubts::of(&tape, None, Search::USUAL)).map_err(in_tape)?,
@@ -88,9 +89,9 @@ pub(super) fn of_tape(session: &Session, subject: &SubjectInfo, args: &ReplayArg
             nearby.failure.signature
         ));
     }
-    if let Some(misfit) = doubts.misfit(&tape) {
-        warn(&format!("{path}: {misfit}"));
-    }
+    let Conclusion { gaps, warnings, .. } = doubts.conclusion(&tape);
+    let misfits = gaps.into_iter().filter(|gap| matches!(gap.cause, Cause::OutdatedTape | Cause::NothingTested));
+    warnings.into_iter().chain(misfits.map(|gap| gap.text)).for_each(|warning| warn(&format!("{path}: {warning}")));
     let expects = format!("replayed from a tape, which expects this result: {}", tape.expects);
     let mut expects = wrapped_within(&expects, 2, width()) + "\n";
     if !tape.decisions.values.is_empty() {

@@ -41,6 +41,14 @@ impl Failed {
     }
 }
 
+impl Failure {
+    /// The warning for a stored signature that only earlier versions gave to this failure.
+    pub(crate) fn renamed_from(&self, stored: &str) -> Option<String> {
+        (self.signature != stored && self.has_signature(stored))
+            .then(|| format!("\"{stored}\" is an old signature. The failure now has \"{}\"", self.signature))
+    }
+}
+
 impl From<Failed> for Failure {
     fn from(failed: Failed) -> Self {
         failed.public
@@ -51,7 +59,8 @@ impl From<Failed> for Failure {
 /// `Safety`. The code may be another one of that class.
 impl From<Failure> for Failed {
     fn from(public: Failure) -> Self {
-        let mut of_checker = Code::all().filter(|code| kind_of(*code) == public.kind && code.checker() == public.checker);
+        let mut of_checker =
+            Code::all().filter(|code| kind_of(*code) == public.kind && code.checker() == public.checker);
         let has_text = |code: &Code| match (code, signature_of(*code).split('{').next().unwrap_or_default()) {
             (Code::ScriptStops, _) => public.detail.starts_with("the script of "),
             (Code::HostPanics, _) => {
@@ -67,6 +76,10 @@ impl From<Failure> for Failed {
         };
         Self { code: of_checker.clone().find(has_text).or(of_checker.next()).unwrap_or(other), public }
     }
+}
+
+pub(crate) fn is_growth_of_memory(signature: &str) -> bool {
+    signature.starts_with("growth: the memory")
 }
 
 /// Only four kinds were promised.

@@ -23,6 +23,7 @@ mod step_fault;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use self::failure::is_growth_of_memory;
 pub use self::fault::{Fault, TimedFault, Trigger};
 pub use self::groups::GroupFault;
 pub(crate) use self::groups::{Groups, single_nodes};

@@ -322,8 +322,8 @@ use crate::subject::{
 };
 use crate::workload::Workload;
 
-use calls::Says;
 pub(crate) use self::process::kind_of_data;
+use calls::Says;
 pub use calls::{Call, CallError, Packet, Replies};
 pub use executor::{Elapsed, Executor, NodeRng, Sleep, Task};
 pub use inbox::{Client, Incoming, Operator, OperatorRequest, Received, Reply, Request};

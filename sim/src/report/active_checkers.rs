@@ -24,6 +24,8 @@ use super::second_run;
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 enum Part {
     State,
+    Disks,
+    AppliedIndex,
     Applied,
     Decided,
     Snapshots,
@@ -99,6 +101,8 @@ impl Part {
     fn item(self) -> &'static str {
         match self {
             Self::State | Self::Heal => "Subject::observe",
+            Self::Disks => "Disk::term_and_vote",
+            Self::AppliedIndex => "Observation::applied_index",
             Self::Applied => "Observation::applied",
             Self::Decided => "Subject::decided",
             Self::Snapshots => "Observation::snapshot_index",
@@ -187,6 +191,17 @@ const NEEDS: &[(Part, &[&str])] = &[
     (Part::Sizes, &[GROWTH]),
 ];
 
+/// What checkers need for some of their rules. Without it, they are active only in part.
+const USES: &[(Part, &[&str])] = &[
+    (Part::Disks, &["monotonic_term", "one_vote", "election_safety", "durability", "promises", "snapshots"]),
+    (Part::AppliedIndex, &["monotonic_applied"]),
+    (Part::Decided, &["acknowledged"]),
+    (Part::Claims, &["one_vote", "election_restriction", "pre_vote", "silence", "steady_leader", "leases"]),
+    (Part::Leadership, &["election_timeout", "silence"]),
+    (Part::Stickiness, &["steady_leader"]),
+    (Part::CheckQuorum, &["steady_leader"]),
+];
+
 /// The checkers of a campaign: those that judged its runs, and those that could not.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct ActiveCheckers {
@@ -196,6 +211,8 @@ pub(crate) struct ActiveCheckers {
     pub(crate) off: Vec<&'static str>,
     /// What the subject does not show, and the checkers that need it.
     pub(crate) idle: Vec<(String, Vec<&'static str>)>,
+    /// The same for the active checkers that lack a part of their input.
+    pub(crate) partial: Vec<(String, Vec<&'static str>)>,
     /// Set if no client got an answer, though the subject says what its commands do.
     pub(crate) unanswered: Option<String>,
     /// True if there is nothing else to check: neither the state of a Raft nor an invariant.
@@ -264,7 +281,7 @@ impl ActiveCheckers {
             if let Some(failure) = world.failure().filter(|_| hints.is_empty()) {
                 hints = hints_at(AnyWorld::new(scenario.plan(seed).schedule(&[])?, seed)?, failure);
             }
-            if NEEDS.iter().all(|(part, _)| shown.contains(part)) {
+            if NEEDS.iter().chain(USES).all(|(part, _)| shown.contains(part)) {
                 break;
             }
         }
@@ -274,7 +291,8 @@ impl ActiveCheckers {
             shown.push(Part::LongRuns);
         }
         let unanswered = unanswered(subject, (asked, answered));
-        let needs_replies = subject.platform.is_slow || !shown.contains(&Part::State) && !shown.contains(&Part::Invariant);
+        let needs_replies =
+            subject.platform.is_slow || !shown.contains(&Part::State) && !shown.contains(&Part::Invariant);
         // A Raft shows what it has decided by its log, and needs no invariant of its own.
         let has_log = shown.contains(&Part::State);
         // Some parts of a Raft are shown before its state, while an adapter is being written.
@@ -318,13 +336,21 @@ impl ActiveCheckers {
                 Some(part) => idle.entry(*part).or_default().push(checker),
             }
         }
-        let idle = advice(subject, idle);
+        let mut partial: LiteMap<Part, Vec<&'static str>> = LiteMap::new();
+        let can_show = |part: &Part| part.is_of_raft() && has_log || idle.contains_key(part);
+        for (part, checkers) in USES.iter().filter(|(part, _)| !shown.contains(part) && can_show(part)) {
+            for checker in checkers.iter().filter(|checker| active.contains(checker)) {
+                partial.entry(*part).or_default().push(checker);
+            }
+        }
+        let (idle, partial) = (advice(subject, idle), advice(subject, partial));
         let may_drop_requests = has_log && without_progress.is_none() && !subject.ends_requests;
         Ok(Self {
             to_end_requests: (subject.name_in_hints)("Subject::ENDS_REQUESTS").filter(|_| may_drop_requests),
             active,
             off,
             idle,
+            partial,
             unanswered,
             needs_replies,
             hints,
@@ -333,6 +359,12 @@ impl ActiveCheckers {
             workloads,
             without_progress,
         })
+    }
+
+    /// What an active `checker` lacks for some of its rules.
+    #[cfg(feature = "command-line")]
+    pub(crate) fn lacks(&self, checker: &str) -> Vec<&str> {
+        self.partial.iter().filter(|(_, checkers)| checkers.contains(&checker)).map(|(how, _)| how.as_str()).collect()
     }
 
     /// The checkers in words: how many were active, with their names if `has_names`, and what the others would need.
@@ -350,21 +382,8 @@ impl ActiveCheckers {
         if !off.is_empty() {
             text += &line(&format!("Switched off: {}.", off.join(", ")));
         }
-        if !idle.is_empty() {
-            text += "\nThe others need more from the subject, or more seeds or nodes:";
-        }
-        for (how, checkers) in idle {
-            let mut line = format!("  {how:<30}");
-            for checker in checkers {
-                if line.len() + checker.len() + 2 > SCREEN_WIDTH {
-                    let _ = write!(text, "\n{}", line.trim_end());
-                    line = format!("  {:<30}", "");
-                }
-                let comma = if checker == checkers.last().unwrap_or(checker) { "" } else { "," };
-                let _ = write!(line, " {checker}{comma}");
-            }
-            let _ = write!(text, "\n{line}");
-        }
+        text += &table("The others need more from the subject, or more seeds or nodes:", idle);
+        text += &table("These check only a part of their rule, and need more for the rest:", &self.partial);
         if let Some(name) = &self.to_end_requests {
             text += &line(&format!("With {name}, liveness also finds requests and operations that never end."));
         }
@@ -373,6 +392,24 @@ impl ActiveCheckers {
         }
         text
     }
+}
+
+/// From a new line on: what is missing, and the checkers that need it. Empty without `rows`.
+fn table(heading: &str, rows: &[(String, Vec<&str>)]) -> String {
+    let mut text = if rows.is_empty() { String::new() } else { line(heading) };
+    for (how, checkers) in rows {
+        let mut line = format!("  {how:<30}");
+        for checker in checkers {
+            if line.len() + checker.len() + 2 > SCREEN_WIDTH {
+                let _ = write!(text, "\n{}", line.trim_end());
+                line = format!("  {:<30}", "");
+            }
+            let comma = if checker == checkers.last().unwrap_or(checker) { "" } else { "," };
+            let _ = write!(line, " {checker}{comma}");
+        }
+        let _ = write!(text, "\n{line}");
+    }
+    text
 }
 
 /// `words` from a new line on, wrapped for the screen.
@@ -422,7 +459,10 @@ fn advice(subject: &SubjectInfo, idle: LiteMap<Part, Vec<&'static str>>) -> Vec<
                 same.extend(checkers);
             }
             Some(how) => rows.push((how, checkers)),
-            None => unavailable.extend(checkers),
+            None => {
+                unavailable.retain(|known| !checkers.contains(known));
+                unavailable.extend(checkers);
+            }
         }
     }
     if !unavailable.is_empty() {
@@ -441,6 +481,7 @@ fn look_at(world: &AnyWorld, adapter: &mut dyn AnyAdapter, seed: u64, shown: &mu
         }
     };
     add(Part::State, view.shows_roles);
+    add(Part::Disks, cluster.shows_disks(adapter));
     add(Part::Decided, subject.shows_decided);
     add(Part::Membership, !view.configurations.is_empty());
     add(Part::Invariant, subject.has_invariant && has_own_invariant(|| adapter.invariant(cluster.running)));
@@ -465,6 +506,7 @@ fn look_at(world: &AnyWorld, adapter: &mut dyn AnyAdapter, seed: u64, shown: &mu
         add(Part::Timeout, rules.election_timeout_ns.is_some());
         add(Part::Heartbeats, view.shows_roles && rules.heartbeat_ns.is_some());
         add(Part::Sizes, !adapter.disk(node).named_sizes().is_empty());
+        add(Part::AppliedIndex, cluster.seen(node).applied_index > 0);
         add(Part::Applied, cluster.seen(node).applied.is_some());
         add(Part::Snapshots, cluster.seen(node).snapshot_index > 0);
         if let Some(subject) = cluster.node(adapter, node) {
@@ -540,13 +582,13 @@ mod tests {
             fn draw_command((): &(), _: u16, _: u32, _: &mut crate::Choice) {}
         }
 
-        for (part, _) in NEEDS {
+        for (part, _) in NEEDS.iter().chain(USES) {
             let name = <Process<Idle>>::name_in_hints(part.item()).expect("a program can show everything");
             let (source, function) = match name.split_once("::") {
                 Some(("Program", function)) => (include_str!("../program/mod.rs"), function),
                 Some(("View", function)) => (include_str!("../program/view.rs"), function),
                 Some(("Node", function)) => (include_str!("../program/node.rs"), function),
-                Some(("Observation" | "Options", _)) => continue,
+                Some(("Observation" | "Options" | "Disk", _)) => continue,
                 _ => panic!("a program has no {name}"),
             };
             assert!(
@@ -563,6 +605,7 @@ mod tests {
             active: vec!["runaway"],
             off: vec!["applied"],
             idle: vec![("Subject::claim".to_owned(), many)],
+            partial: Vec::new(),
             unanswered: None,
             needs_replies: false,
             hints: Vec::new(),

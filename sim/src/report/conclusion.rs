@@ -38,11 +38,13 @@ pub(crate) struct Gap {
 #[serde(rename_all = "snake_case")]
 #[cfg_attr(not(feature = "command-line"), expect(dead_code))]
 pub(crate) enum Cause {
+    Interrupted,
     MissingSeeds,
     NeverMet,
     NoVerdict,
     NothingTested,
     FewVariations,
+    OutdatedTape,
 }
 
 impl Conclusion {

@@ -4,7 +4,7 @@ use super::active_checkers::ActiveCheckers;
 use super::conclusion::{Cause, Conclusion, Gap};
 use crate::base::Fixed;
 use crate::findings::Failed;
-use crate::run::{AnyScenario, CampaignReport, never_met_by, untested};
+use crate::run::{AnyScenario, CampaignReport, Totals, never_met_by, untested};
 
 /// The results of a campaign.
 pub(crate) struct Ledger<'a> {
@@ -50,9 +50,27 @@ impl Ledger<'_> {
             Some(text) if must_test && checkers.needs_replies => all.add_gap(Cause::NothingTested, text),
             unanswered => all.warnings.extend(unanswered),
         }
+        if must_test
+            && all.gaps.is_empty()
+            && let Some(lack) = lack_of_activity(report, checkers)
+        {
+            all.add_gap(Cause::NothingTested, format!("{lack}, so nothing was tested"));
+        }
         all.warnings.extend(checkers.hints.iter().chain(&checkers.unrepeatable).cloned());
-if self.has_all_counts { all.warnings.extend(untested(scenario, report, must_test)); }
+        if self.has_all_counts {
+            all.warnings.extend(untested(scenario, report, must_test));
+        }
         all
+    }
+}
+
+/// What has never happened, although every checker waits for it.
+fn lack_of_activity(report: &CampaignReport, checkers: &ActiveCheckers) -> Option<&'static str> {
+    match report.totals {
+        _ if report.runs == 0 => None,
+        Totals { events: 0, .. } => Some("no run had any event"),
+        Totals { elections: 0, .. } if checkers.is_raft && report.runs > 1 => Some("no run has elected a leader"),
+        _ => None,
     }
 }
 

@@ -10,10 +10,10 @@ use std::fmt::Write;
 use litemap::LiteMap;
 use serde::Serialize;
 
-use crate::findings::Code;
-use crate::findings::Failed;
 use crate::base::logs::Line;
 use crate::base::{Fingerprint, MAX_HOSTS, NodeId, one_line, sort_by_key, wrapped};
+use crate::findings::Code;
+use crate::findings::Failed;
 use crate::run::AnyWorld;
 use crate::schedule::{Effect, WriteError};
 use crate::subject::ShownClient;

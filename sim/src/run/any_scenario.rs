@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use super::any_world::AnyWorld;
-use crate::program::kind_of_data;
 use crate::base::{Choice, Choices, Fixed, HostSet, IS_HERMETIC, NodeSet, WITHOUT};
 use crate::checkers::to_switch_off;
 use crate::compat::single_nodes;
@@ -12,6 +11,7 @@ use crate::plan::{
     add_held_tasks, add_holds, add_straggler, add_sync_crashes, fit_latencies, hasten, lengthen, make_burst_run,
     make_race_run, services, spread, vary_held_tasks,
 };
+use crate::program::kind_of_data;
 use crate::schedule::{Decisions, Engine, FaultClass, Moment, PlanError};
 use crate::subject::{AnyAdapter, AnyPlan, AnySchedule, AnySettings, SubjectInfo};
 use crate::tape::{AnyTape, CLEAN, Tape};

@@ -2,8 +2,8 @@
 
 use std::ops::Range;
 
-use super::{Judged, RunReport};
 use super::scenario::Scenario;
+use super::{Judged, RunReport};
 use crate::base::{Failure, Threads};
 use crate::schedule::PlanError;
 use crate::subject::Subject;

@@ -19,19 +19,17 @@ pub(crate) mod world;
 // What the files of this layer and of higher ones import.
 pub(crate) use self::any_scenario::AnyScenario;
 pub(crate) use self::any_world::AnyWorld;
-pub(crate) use self::campaign::{Campaign, CampaignReport, Totals};
-pub(crate) use self::goals::{
-    NOT_AVAILABLE, check_faults, never_met_by, unsupported_faults, untested,
-};
+pub(crate) use self::campaign::{CampaignReport, Totals};
+pub(crate) use self::goals::{NOT_AVAILABLE, check_faults, never_met_by, unsupported_faults, untested};
 pub(crate) use self::scenario::Scenario;
 
 use std::sync::Arc;
 
 use self::repeating::repeated;
-use crate::findings::Failed;
 use crate::base::IS_HERMETIC;
 use crate::base::logs::SingleRun;
 use crate::checkers;
+use crate::findings::Failed;
 use crate::plan::Plan;
 use crate::schedule::PlanError;
 use crate::schedule::decisions::Decisions;

@@ -1,9 +1,9 @@
 //! Makes a run again, to check that its seed or tape always gives the same run.
 
 use super::AnyWorld;
+use crate::base::{Caller, IS_HERMETIC, Interest};
 use crate::findings::{Class, Code, Failed, Finding};
 use crate::run::Judged;
-use crate::base::{Caller, IS_HERMETIC, Interest};
 use crate::schedule::PlanError;
 use crate::trace::Divergence;
 use crate::trace::divergence::{CAPTURED_STATE, HASH_ORDER, USUAL_CAUSES};
@@ -51,7 +51,8 @@ pub(super) fn repeated(first: Judged, is_sampled: bool, world: NewWorld<'_>) -> 
         return Ok(first);
     }
     if let Some(seen) = first.failure.as_ref().or(second.failure.as_ref()) {
-        failure.public.detail += &format!("\none of the runs fails: {}", seen.detail.lines().next().unwrap_or_default());
+        failure.public.detail +=
+            &format!("\none of the runs fails: {}", seen.detail.lines().next().unwrap_or_default());
     }
     Ok(Judged { failure: Some(failure), divergence: divergence.map(Box::new), ..first })
 }

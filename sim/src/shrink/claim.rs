@@ -6,7 +6,6 @@ use serde_json::Value;
 
 use super::folder::{DISKS, ORIGINAL_PAGE, ORIGINAL_TAPE, REPORT, TAPE, TEST, WHOLE_PAGE, file_names};
 use super::test_source::looks_generated;
-use crate::tape::split_label;
 use crate::base::outputs::{
     HEAD_BYTES, Obstacle, Place, Reason, choose, has_entries, head_of, is_same_file, obstacle_at,
 };
@@ -14,6 +13,7 @@ use crate::base::{Failure, Fingerprint, parse_seed};
 use crate::report::page::heading_of;
 use crate::run::AnyScenario;
 use crate::subject::{AnySettings, SubjectInfo};
+use crate::tape::split_label;
 
 /// What tells the files of one failure from those of all others.
 pub(crate) struct Claim<'a> {

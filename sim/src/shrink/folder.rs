@@ -9,10 +9,8 @@ use serde::Serialize;
 use super::Shrunk;
 use super::claim::checksum;
 use super::test_source::test_source;
-use crate::shrink::AnyShrunk;
-use crate::findings::Failed;
-use crate::run::Judged;
 use crate::base::{Failure, NodeId, WIDTH, wrapped};
+use crate::findings::Failed;
 use crate::plan::Plan;
 use crate::plan::parts::Part;
 use crate::report::adapter_hints::hints_at;
@@ -21,7 +19,9 @@ use crate::report::notes::notes_on;
 use crate::report::page::{SMALL_PAGE_BYTES, Title, excerpt_page, run_page};
 use crate::report::story::Story;
 use crate::run::AnyWorld;
+use crate::run::Judged;
 use crate::schedule::{Otherwise, PlanError};
+use crate::shrink::AnyShrunk;
 use crate::subject::{AnyAdapter, AnySettings, Subject};
 use crate::tape::{AnyTape, Tape, Variations};
 use crate::trace::{Length, Named, Slice, with_legend};
@@ -280,12 +280,7 @@ fn recovery_summary(plan: Plan<()>, tries: u64, shows_time: bool) -> String {
     format!("{start} {faults} {}{time}{lasting}", if faults == 1 { "fault" } else { "faults" })
 }
 
-fn report_text(
-    shrunk: &AnyShrunk,
-    world: &AnyWorld,
-    original: &Original<'_>,
-    replay_tape: Option<&str>,
-) -> String {
+fn report_text(shrunk: &AnyShrunk, world: &AnyWorld, original: &Original<'_>, replay_tape: Option<&str>) -> String {
     let Failure { event, virtual_ms, signature, .. } = &*shrunk.failure;
     let (checker, kind) = (shrunk.failure.checker_in_words(), shrunk.failure.kind_in_words());
     let Tape { scenario, plan, .. } = &shrunk.tape;
@@ -321,12 +316,7 @@ pub(crate) fn warnings_of(tape: &AnyTape, failure: &Failed) -> String {
     hints.iter().map(|hint| wrapped(&format!("Warning: {hint}."), 0) + "\n\n").collect()
 }
 
-fn report_json(
-    shrunk: &AnyShrunk,
-    report: &Judged,
-    original: &Original<'_>,
-    files: &[(&str, String)],
-) -> String {
+fn report_json(shrunk: &AnyShrunk, report: &Judged, original: &Original<'_>, files: &[(&str, String)]) -> String {
     let mut checksums = serde_json::Map::new();
     for (name, text) in files {
         checksums.insert((*name).to_owned(), checksum(name, text).into());

@@ -29,9 +29,9 @@ use std::sync::Arc;
 pub(crate) use self::tries::Sizes;
 
 use self::tries::{FailingRun, Tries};
-use crate::findings::Failed;
 use crate::base::{Choices, Failure, FailureKind};
 use crate::findings::Code;
+use crate::findings::Failed;
 use crate::run;
 use crate::run::{AnyScenario, Scenario};
 use crate::schedule::{Decisions, Engine, Otherwise, PlanError};
@@ -152,11 +152,7 @@ pub fn shrink_tape<S: Subject>(
 }
 
 /// Like [`shrink_tape`], but the cluster may get any of these `sizes`.
-pub(crate) fn shrink_tape_to(
-    tape: AnyTape,
-    sizes: Sizes,
-    how: &Shrinking<'_>,
-) -> Result<Option<AnyShrunk>, PlanError> {
+pub(crate) fn shrink_tape_to(tape: AnyTape, sizes: Sizes, how: &Shrinking<'_>) -> Result<Option<AnyShrunk>, PlanError> {
     shrink_any(&tape.clone(), sizes, how, move |number| {
         let seed = Choices::new(tape.seed).rerolled(number).seed();
         Tape { seed, ..tape.clone() }
@@ -188,8 +184,7 @@ fn shrink_any(
     };
     // Handshakes alone take some steps.
     let short = if is_over_tcp { passes::READABLE } else { starts::SHORT };
-    let goes_on =
-        |best: &AnyShrunk, work: &Work| best.steps.1 > short && work.events_left > 0 && (how.may_go_on)();
+    let goes_on = |best: &AnyShrunk, work: &Work| best.steps.1 > short && work.events_left > 0 && (how.may_go_on)();
     let mut best = match sooner {
         Some(best) if !goes_on(&best, &work) => best,
         Some(best) => shorter(shrink_one(tape, original, sizes, how, &mut work), best),
@@ -225,12 +220,7 @@ struct Work {
 fn record(tape: &AnyTape) -> Result<Option<FailingRun>, PlanError> {
     let (schedule, decisions) = (tape.schedule()?, tape.decisions.clone());
     let (mut world, report) = run::run_taped(&schedule, tape.seed, &Arc::new(decisions.clone()))?;
-    Ok(report.failure.map(|failure| FailingRun {
-        schedule,
-        decisions,
-        recording: world.take_recording(),
-        failure,
-    }))
+    Ok(report.failure.map(|failure| FailingRun { schedule, decisions, recording: world.take_recording(), failure }))
 }
 
 /// Shrinks the run of `tape`. Returns `None` unless it fails like `failure`.
@@ -246,13 +236,7 @@ fn shrink_other(
 }
 
 /// Shrinks `failing`, which is the run of `tape`.
-fn shrink_one(
-    tape: &AnyTape,
-    failing: FailingRun,
-    sizes: Sizes,
-    how: &Shrinking<'_>,
-    work: &mut Work,
-) -> AnyShrunk {
+fn shrink_one(tape: &AnyTape, failing: FailingRun, sizes: Sizes, how: &Shrinking<'_>, work: &mut Work) -> AnyShrunk {
     // A run that is not the same each time cannot be shrunk.
     let can_shrink = failing.failure.kind != FailureKind::Divergence;
     let how = Shrinking { most_events: work.events_left, ..*how };

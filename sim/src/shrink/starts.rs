@@ -2,8 +2,8 @@
 
 use super::tries::{Candidate, EVENTS_FOR_A_START, FailingRun, Tries};
 use super::{Shrinking, Work};
-use crate::findings::Failed;
 use crate::base::{FailureKind, sort_by_key};
+use crate::findings::Failed;
 use crate::schedule::{PlanError, Schedule};
 use crate::tape::AnyTape;
 

@@ -5,8 +5,8 @@ use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
 use super::Shrinking;
-use crate::findings::Failed;
 use crate::base::{Caller, Failure, FailureKind, Interest};
+use crate::findings::Failed;
 use crate::run::{AnyScenario, run_by_timetable};
 use crate::schedule::{Decisions, RecoveryPhase};
 use crate::subject::AnySchedule;

@@ -143,7 +143,7 @@ impl FeatureCounts {
             counts: met.iter().map(|count| count.unwrap_or(0)).collect(),
             asserted,
             named: named.clone(),
-goals: goals.clone(),
+            goals: goals.clone(),
             exits: exits.clone(),
             evidence: Evidence::default(),
         };

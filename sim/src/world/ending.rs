@@ -1,8 +1,8 @@
 //! The checks of a run as a whole. They are made when it ends: at its time, with a failure, or because its user stops
 //! it. A slow run also gets them on its way.
 
-use crate::findings::Class;
 use crate::base::NodeId;
+use crate::findings::Class;
 use crate::subject::AnyAdapter;
 use crate::trace::history::Stamp;
 use crate::world::{Observer, Simulator};

@@ -29,6 +29,7 @@ mod streams;
 mod switched_off;
 mod toy;
 mod traces;
+mod verdicts;
 
 use sim::{
     Campaign, Clients, DiskPlan, FailureKind, Fault, Network, NodeSet, Plan, Scenario, TimedFault, run_plan, run_seed,

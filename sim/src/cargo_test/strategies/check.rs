@@ -8,12 +8,12 @@ use std::path::{Path, PathBuf};
 
 use proptest::test_runner::TestCaseError;
 
-use crate::findings::Failed;
 use crate::base::caller::{Called, Caller, Host};
 use crate::base::environment::TAPE;
 use crate::base::outputs::{Place, choose, obstacle_at};
 use crate::base::{Environment, Failure, WIDTH, run_name, text_file, wrapped};
 use crate::cargo_test;
+use crate::findings::Failed;
 use crate::plan::Plan;
 use crate::schedule::Decisions;
 use crate::shrink::claim::Claim;

@@ -15,12 +15,12 @@ use serde::{Deserialize, Serialize};
 
 use super::shard_number::Shard;
 use super::tally::{Details, Keep, Tally};
-use crate::trace::totals::FeatureCounts;
 use crate::base::{Fingerprint, text_file};
 use crate::command_line::files::{at, replace};
 use crate::command_line::narrowing::Narrowing;
 use crate::run::{AnyScenario, CampaignReport};
 use crate::schedule::Engine;
+use crate::trace::totals::FeatureCounts;
 
 pub(super) const PROGRESS: &str = "progress.json";
 const RUNS: &str = "runs.jsonl";

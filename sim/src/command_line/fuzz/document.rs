@@ -7,10 +7,10 @@ use super::counters;
 use super::report::{Missing, Reporter};
 use super::tally::{FailingRun, Group, Tally};
 use super::triage::{DistinctFailure, Triage};
-use crate::report::conclusion::{Conclusion, Verdict};
 use crate::base::{Failure, map_of};
 use crate::command_line::output::hex;
 use crate::report::active_checkers::ActiveCheckers;
+use crate::report::conclusion::{Conclusion, Verdict};
 use crate::run::never_met_by;
 
 /// What `fuzz --json` and `merge --json` print.
@@ -25,6 +25,8 @@ pub(super) struct Document<'a> {
     without: &'a [&'static str],
     /// The checkers that were active.
     checkers: &'a [&'static str],
+    /// What each of them lacks, if it checks only a part of its rule.
+    checked_in_part: Map<String, Value>,
     subject: &'a str,
     first_seed: u64,
     seeds: u64,
@@ -101,12 +103,14 @@ impl<'a> Document<'a> {
         let subject = reporter.scenario.subject();
         let (Reporter { session, scenario, .. }, report) = (reporter, &tally.report);
         let (least, most) = report.nodes.unwrap_or_default();
+        let lacks = checkers.active.iter().map(|name| ((*name).to_owned(), checkers.lacks(name)));
         Self {
             verdict: conclusion.verdict(),
             conclusion,
             scenario: scenario.name,
             without: scenario.off().unwrap_or_default(),
             checkers: &checkers.active,
+            checked_in_part: map_of(lacks.filter(|(_, what)| !what.is_empty()).map(|(name, what)| (name, what.into()))),
             subject: subject.name,
             first_seed: tally.first_seed(),
             seeds: tally.seed_count(),

@@ -7,8 +7,8 @@ use clap::Args as ClapArgs;
 use super::triage;
 use crate::base::outputs::is_same_file;
 use crate::base::{Failure, text_file};
-use crate::checkers;
 use crate::command_line::again::option;
+use crate::findings::Code;
 
 /// What `--known` names.
 #[derive(ClapArgs, Debug, Default)]
@@ -75,7 +75,7 @@ fn read(path: &Path) -> Result<Vec<String>, String> {
 fn is_signature(line: &str) -> bool {
     let Some((name, rest)) = line.split_once(": ") else { return false };
     let is_of_subject = rest.starts_with("n#: ");
-    is_of_subject || checkers::ALL.iter().any(|about| about.name == name) || ["crash", "replay"].contains(&name)
+    is_of_subject || !name.is_empty() && Code::all().any(|code| code.checker() == name)
 }
 
 impl Known {
@@ -84,15 +84,18 @@ impl Known {
         self.signatures.iter().any(|signature| failure.has_signature(signature))
     }
 
-    /// A warning for each entry that matches several of these distinct failures.
+    /// A warning for each entry that matches several of these distinct failures, or one by an old signature.
     pub(super) fn warnings(&self, failures: &[&Failure]) -> Vec<String> {
         let warning = |entry: &String| {
             let covered = failures.iter().filter(|failure| failure.has_signature(entry));
             let causes: Vec<&str> = covered.map(|failure| failure.signature.as_str()).collect();
             let (count, list) = (causes.len(), causes.join("\", \""));
-            (count > 1).then(|| {
-                format!("--known: \"{entry}\" covers {count} causes. Replace it by those that you know: \"{list}\"")
-            })
+            if count > 1 {
+                return Some(format!(
+                    "--known: \"{entry}\" covers {count} causes. Replace it by those that you know: \"{list}\""
+                ));
+            }
+            failures.iter().find_map(|failure| Some(format!("--known: {}", failure.renamed_from(entry)?)))
         };
         self.signatures.iter().filter_map(warning).collect()
     }
@@ -115,7 +118,7 @@ mod tests {
             Failure::new(FailureKind::Crash, "crash", detail, 1, 0)
         });
         let known = Known { signatures: vec!["crash: it has ended: main.go:#".to_owned()] };
-        assert!(known.has(&one) && known.warnings(&[&one]).is_empty());
+        assert!(known.has(&one) && known.warnings(&[&one])[0].contains(&one.signature));
         assert!(known.warnings(&[&one, &other])[0].contains("covers 2 causes"));
     }
 }

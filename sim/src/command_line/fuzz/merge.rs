@@ -15,16 +15,17 @@ use super::report::{Missing, Reporter, Sample};
 use super::shard_number::Shard;
 use super::tally::Tally;
 use super::triage::Triage;
-use crate::report::conclusion::{Cause, Gap};
-use crate::command_line::numbers::counted;
 use crate::base::sort_by_key;
 use crate::command_line::args::Target;
 use crate::command_line::engine::EngineArgs;
 use crate::command_line::files::at;
+use crate::command_line::numbers::counted;
 use crate::command_line::output::warn;
 use crate::command_line::protocol::{Found, Outcome};
 use crate::command_line::session::Session;
 use crate::coverage::guided::AnyGuide;
+use crate::findings::Class;
+use crate::report::conclusion::{Cause, Gap};
 use crate::run::AnyScenario;
 
 /// Shards are found up to this many levels below a folder. CI systems put each job's files into folders of their own.
@@ -128,6 +129,9 @@ impl Shards {
                 reporter.missing.push(Missing { shard: index, seeds: left });
             }
         }
+        if !reporter.other_builds.is_empty() && !is_guided {
+            renew_signatures(&mut reporter, &mut tally);
+        }
         reporter.left_out = (!reporter.missing.is_empty()).then(|| gap_of(&reporter.missing));
         let scenario = &reporter.scenario;
         let written = match &args.report.out {
@@ -159,6 +163,24 @@ impl Shards {
             let tally = Progress::read(folder).and_then(|progress| progress.into_tally(folder, features));
             Some((folder.as_path(), tally.inspect_err(|problem| leave_out_damaged(problem)).ok()?))
         })
+    }
+}
+
+/// Gives today's signatures to the crashes that an earlier version has found. One old signature may stand for several
+/// causes, so all its seeds run again if that of its example has changed.
+fn renew_signatures(reporter: &mut Reporter<'_>, tally: &mut Tally) {
+    let crashes = tally.groups().into_iter().filter(|group| group.failure.class() == Class::Crash);
+    for (example, old) in Vec::from_iter(crashes.map(|group| (group.seed, group.failure.signature.clone()))) {
+        let mut again = |seed| {
+            let failure = (reporter.interrupts() == 0).then(|| reporter.scenario.run_once(seed))?.ok()?.failure?;
+            let warning = format!("in the shards, {}", failure.renamed_from(&old)?);
+            reporter.warnings.retain(|other| *other != warning);
+            reporter.warnings.push(warning);
+            Some(failure)
+        };
+        if again(example).is_some() {
+            tally.regroup(&old, &mut again);
+        }
     }
 }
 

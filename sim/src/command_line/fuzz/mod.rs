@@ -84,6 +84,7 @@ fn run_whole(mut fuzzer: Fuzzer<'_>, sample: Sample) -> Outcome {
         }
         Ok(())
     })?;
+    fuzzer.reporter.left_out = fuzzer.left_out(&tally);
     if matches!(sample, Sample::FirstSeed) {
         problems.extend(fuzzer.reporter.end_sample(&tally).err());
     }

@@ -9,11 +9,11 @@ use super::properties;
 use super::report::Reporter;
 use super::tally::Tally;
 use super::triage::{DistinctFailure, State, Triage};
-use crate::report::active_checkers::ActiveCheckers;
-use crate::report::conclusion::Conclusion;
 use crate::base::escaping::escaped;
 use crate::command_line::files::replace;
 use crate::command_line::numbers::{counted, grouped, readable};
+use crate::report::active_checkers::ActiveCheckers;
+use crate::report::conclusion::Conclusion;
 use crate::shrink::folder::PAGE;
 
 const STYLE: &str = "\
@@ -30,7 +30,13 @@ th,td{padding:3px 12px 3px 0;border-bottom:1px solid var(--line);text-align:left
 .never{color:var(--bad);font-weight:600}code,pre{font:12px ui-monospace,monospace;white-space:pre-wrap}";
 
 /// The page as HTML.
-pub(super) fn campaign_page(reporter: &Reporter<'_>, tally: &Tally, checkers: &ActiveCheckers, conclusion: &Conclusion, triage: &Triage) -> String {
+pub(super) fn campaign_page(
+    reporter: &Reporter<'_>,
+    tally: &Tally,
+    checkers: &ActiveCheckers,
+    conclusion: &Conclusion,
+    triage: &Triage,
+) -> String {
     let (Reporter { session, scenario, .. }, report) = (reporter, &tally.report);
     let title = escaped(&scenario.plan(0).settings.title(&scenario.label()));
     let commits =

@@ -39,6 +39,9 @@ pub(super) fn text(subject: &SubjectInfo, tally: &Tally, checkers: &ActiveChecke
             _ if checkers.off.contains(&checker) => "NOT CHECKED: it is switched off".to_owned(),
             None => "not counted by the version that ran the shards".to_owned(),
             Some(0) => format!("NOT TESTED: no {unit}"),
+            Some(count) if !checkers.lacks(checker).is_empty() => {
+                format!("{:>digits$} {unit}; IN PART", grouped(count))
+            }
             Some(count) => format!("{:>digits$} {unit}", grouped(count)),
         };
         let padding = evidence.len() - evidence.trim_start().len();

@@ -12,8 +12,6 @@ use super::page::{campaign_page, write_page};
 use super::summary;
 use super::tally::{Group, Tally};
 use super::triage::Triage;
-use crate::report::conclusion::{Conclusion, Gap};
-use crate::report::ledger::Ledger;
 use crate::base::outputs::{Place, check_folder};
 use crate::base::{Fingerprint, run_name};
 use crate::command_line::args::Target;
@@ -27,6 +25,8 @@ use crate::command_line::protocol::{Found, Outcome};
 use crate::command_line::session::Session;
 use crate::report::active_checkers::{ActiveCheckers, unanswered};
 use crate::report::adapter_hints::hints_at;
+use crate::report::conclusion::{Conclusion, Gap};
+use crate::report::ledger::Ledger;
 use crate::run::{AnyScenario, check_faults};
 use crate::shrink::claim::Claim;
 use crate::shrink::folder::ORIGINAL_TAPE;
@@ -136,7 +136,7 @@ impl<'a> Reporter<'a> {
     }
 
     /// The checkers that have checked the runs of `tally`, and what those runs show.
-    fn judge(&self, tally: &Tally) -> (ActiveCheckers, Conclusion) {
+    fn judge(&self, tally: &Tally, earlier: Option<&Triage>) -> (ActiveCheckers, Conclusion) {
         let (scenario, mut checkers) = (&self.scenario, self.checkers.clone());
         if cfg!(feature = "os") && scenario.subject().platform.is_slow && tally.seed_count() > 0 {
             checkers = ActiveCheckers::of(scenario, tally.seeds.iter().cloned().flatten()).unwrap_or(checkers);
@@ -155,6 +155,12 @@ impl<'a> Reporter<'a> {
         .conclude();
         let found: Vec<_> = tally.groups().into_iter().map(|group| &group.failure.public).collect();
         conclusion.warnings.extend(self.known.warnings(&found).into_iter().chain(self.warnings.clone()));
+        for way in earlier.iter().flat_map(|earlier| &earlier.ways) {
+            conclusion.warnings.extend(found.iter().filter_map(|failure| failure.renamed_from(&way.signature)));
+        }
+        if tally.report.runs > 0 && tally.failed(|failure| self.known.has(failure)) == tally.report.runs {
+            conclusion.warnings.push("every run has ended in a known failure, which may hide others".to_owned());
+        }
         (checkers, conclusion)
     }
 
@@ -221,12 +227,18 @@ impl<'a> Reporter<'a> {
 
     /// Shrinks the failures, and writes their folders and the files of `--out`. `earlier` is the campaign to compare with.
     pub(super) fn write_files(&self, tally: &Tally, earlier: Option<Triage>) -> Triage {
-        let (checkers, mut conclusion) = self.judge(tally);
+        let (checkers, mut conclusion) = self.judge(tally, earlier.as_ref());
         self.write_files_until(tally, (&checkers, &mut conclusion), earlier, 1)
     }
 
     /// Shrinking ends with Ctrl-C number `interrupts`. The conclusion gets the earlier failures that still count.
-    fn write_files_until(&self, tally: &Tally, (checkers, conclusion): (&ActiveCheckers, &mut Conclusion), earlier: Option<Triage>, interrupts: u8) -> Triage {
+    fn write_files_until(
+        &self,
+        tally: &Tally,
+        (checkers, conclusion): (&ActiveCheckers, &mut Conclusion),
+        earlier: Option<Triage>,
+        interrupts: u8,
+    ) -> Triage {
         let mut triage = Triage::of(self, tally, earlier, &|| self.interrupts() < interrupts);
         triage.unfixed.iter().for_each(|failure| conclusion.add_failure(failure));
         if let Some(file) = &triage.file {
@@ -239,12 +251,13 @@ impl<'a> Reporter<'a> {
     /// Ends the command. `problems` are files that could not be written.
     pub(super) fn conclude(&self, tally: &Tally, earlier: Option<Triage>, mut problems: Vec<String>) -> Outcome {
         let was_interrupted = self.interrupts() > 0;
-        let (checkers, mut conclusion) = self.judge(tally);
+        let (checkers, mut conclusion) = self.judge(tally, earlier.as_ref());
         if !self.args.json {
             // Shrinking takes a while, and nobody should wait for the results of the campaign until then.
             problems.extend(print(&summary::text(self, tally, &checkers, &conclusion)).err());
         }
-        let triage = self.write_files_until(tally, (&checkers, &mut conclusion), earlier, 1 + u8::from(was_interrupted));
+        let triage =
+            self.write_files_until(tally, (&checkers, &mut conclusion), earlier, 1 + u8::from(was_interrupted));
         if self.args.json {
             conclusion.warnings.iter().for_each(|warning| warn(warning));
             problems.extend(print_json(&Document::new(self, tally, &checkers, &conclusion, &triage)).err());

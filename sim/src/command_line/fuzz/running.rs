@@ -8,14 +8,15 @@ use super::corpus_folder::{self, Tapes};
 use super::report::Reporter;
 use super::shrinking::remove_example;
 use super::tally::{Keep, Tally};
-use crate::findings::Failed;
-use crate::run::Judged;
 use crate::base::Threads;
 use crate::command_line::files::at;
 use crate::command_line::numbers::{counted, grouped, per_second};
 use crate::command_line::progress::Progress;
 use crate::coverage::guided::{AnyGuide, AnyRun};
 use crate::coverage::states::{self, State};
+use crate::findings::Failed;
+use crate::report::conclusion::{Cause, Gap};
+use crate::run::Judged;
 use crate::run::RunReport;
 use crate::schedule::PlanError;
 use crate::shrink::folder::TAPE;
@@ -147,8 +148,19 @@ impl Fuzzer<'_> {
         watch(tally, &|_, out| write_corpus(&guide, out), true)
     }
 
+    /// Called after the last run. Says why the campaign has not run what the user has asked for.
+    pub(super) fn left_out(&self, tally: &Tally) -> Option<Gap> {
+        let is_done = tally.next_seed() >= self.reporter.seeds.end || !self.has_time() || !self.has_budget(tally);
+        let text = format!("a signal has interrupted the campaign after {}", counted(tally.seed_count(), "seed"));
+        (self.reporter.interrupts() > 0 && !is_done).then_some(Gap { cause: Cause::Interrupted, text })
+    }
+
     fn may_go_on(&self, tally: &Tally) -> bool {
-        self.args.time.is_none_or(|time| self.started.elapsed() < time) && self.wants_more(tally)
+        self.has_time() && self.wants_more(tally)
+    }
+
+    fn has_time(&self) -> bool {
+        self.args.time.is_none_or(|time| self.started.elapsed() < time)
     }
 
     /// True if a campaign without a last seed has had the default number, and its real servers have served no request.
@@ -158,13 +170,16 @@ impl Fuzzer<'_> {
         is_open && tally.requests.1 == 0 && tally.report.runs >= reporter.session.default_count
     }
 
-    /// False after Ctrl-C, or if the campaign has used up the failing runs or the events that it may have.
     fn wants_more(&self, tally: &Tally) -> bool {
+        self.has_budget(tally) && self.reporter.interrupts() == 0
+    }
+
+    /// False if the campaign has used up the failing runs or the events that it may have.
+    fn has_budget(&self, tally: &Tally) -> bool {
         let Self { args, reporter, .. } = self;
         let enough = if args.fail_fast { Some(1) } else { args.enough };
         enough.is_none_or(|enough| reporter.failed(tally) < enough)
             && args.budget_events.is_none_or(|budget| tally.report.totals.events < budget)
-            && reporter.interrupts() == 0
     }
 }
 

@@ -5,19 +5,24 @@ use std::fmt::Write;
 use super::report::Reporter;
 use super::tally::{Group, Tally};
 use super::{counters, properties};
-use crate::report::conclusion::{Conclusion, Verdict};
 use crate::base::{Failure, SCREEN_WIDTH, wrapped_within};
 use crate::command_line::engine;
 use crate::command_line::numbers::{counted, grouped, readable};
 use crate::command_line::output::hex;
 use crate::report::active_checkers::ActiveCheckers;
+use crate::report::conclusion::{Conclusion, Verdict};
 use crate::run::{Totals, unsupported_faults};
 
 /// The most distinct failures that are shown with an example.
 const MOST_EXAMPLES: usize = 10;
 
 /// The whole summary: what was run, what was checked, and what failed.
-pub(super) fn text(reporter: &Reporter<'_>, tally: &Tally, checkers: &ActiveCheckers, conclusion: &Conclusion) -> String {
+pub(super) fn text(
+    reporter: &Reporter<'_>,
+    tally: &Tally,
+    checkers: &ActiveCheckers,
+    conclusion: &Conclusion,
+) -> String {
     let (Reporter { session, scenario, note, args, .. }, report) = (reporter, &tally.report);
     let mut text = format!("{}: {}", session.title, scenario.plan(0).settings.title(scenario.name));
     if args.verbose && !scenario.about.is_empty() {
@@ -97,14 +102,21 @@ pub(super) fn row(text: &mut String, label: &str, value: &str) {
 }
 
 /// Whether the campaign failed, and what the user can do next.
-fn verdict(text: &mut String, reporter: &Reporter<'_>, tally: &Tally, checkers: &ActiveCheckers, conclusion: &Conclusion) {
+fn verdict(
+    text: &mut String,
+    reporter: &Reporter<'_>,
+    tally: &Tally,
+    checkers: &ActiveCheckers,
+    conclusion: &Conclusion,
+) {
     let (Reporter { session, scenario, options, .. }, report) = (reporter, &tally.report);
     let (known, others) = reporter.known_and_others(tally);
     *text += &unfinished(tally);
     for gap in &conclusion.gaps {
         text.extend(format!("INCOMPLETE: {}.\n\n", gap.text).lines().map(|line| fitted(line, 0) + "\n"));
     }
-    let warnings = conclusion.warnings.iter().map(|warning| format!("\n{}", fitted(&format!("Warning: {warning}."), 0)));
+    let warnings =
+        conclusion.warnings.iter().map(|warning| format!("\n{}", fitted(&format!("Warning: {warning}."), 0)));
     if !known.is_empty() {
         known_failures(text, &known);
     }

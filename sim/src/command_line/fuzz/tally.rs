@@ -7,11 +7,11 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::findings::Failed;
-use crate::run::Judged;
 use crate::base::sort_by_key;
 use crate::coverage::states::{Coverage, State};
+use crate::findings::Failed;
 use crate::run::CampaignReport;
+use crate::run::Judged;
 
 /// What a campaign remembers of single runs.
 #[derive(Clone, Copy, PartialEq, Eq, Default)]
@@ -121,6 +121,18 @@ impl Tally {
             None if is_full => self.unlisted += new.runs,
             None => drop(self.groups.insert(new.failure.signature.clone(), new)),
         }
+    }
+
+    /// Groups the runs with the signature `old` anew. `again` returns the failure that a seed has now.
+    pub(super) fn regroup(&mut self, old: &str, again: &mut dyn FnMut(u64) -> Option<Failed>) {
+        self.groups.remove(old);
+        let mut failing = std::mem::take(&mut self.details.failing);
+        for run in failing.iter_mut().filter(|run| run.failure.signature == old) {
+            let failure = again(run.seed).unwrap_or_else(|| run.failure.clone());
+            run.failure = failure.clone();
+            self.add_group(Group { runs: 1, seed: run.seed, failure, tape: None });
+        }
+        self.details.failing = failing;
     }
 
     pub(super) fn group(&self, signature: &str) -> Option<&Group> {

@@ -14,10 +14,11 @@ use super::report::Reporter;
 use super::shrinking::{remove_example, write_folders};
 use super::summary::fitted;
 use super::tally::{Group, Tally};
-use crate::findings::Failed;
 use crate::base::{sort_by_key, text_file};
 use crate::command_line::files::{at, replace};
+use crate::command_line::output::warn;
 use crate::command_line::session::Session;
+use crate::findings::Failed;
 use crate::report::nearby::{Doubts, Search};
 use crate::run::AnyScenario;
 use crate::shrink::claim::{Claim, cluster_of, is_same_input};
@@ -439,7 +440,10 @@ fn check_again(
     let doubts =
         Doubts::of(&tape, recorded, Search { jobs: args.jobs(), budget: None, may_go_on }).map_err(at(&file))?;
     match doubts.failure() {
-        Some(failure) if failure.has_signature(&way.signature) => Ok(Some(failure.clone())),
+        Some(failure) if failure.has_signature(&way.signature) => {
+            failure.renamed_from(&way.signature).inspect(|warning| warn(warning));
+            Ok(Some(failure.clone()))
+        }
         Some(other) => Err(format!("its run now ends with another failure: {}", other.signature)),
         None => doubts.conclusion(&tape).gaps.pop().map_or(Ok(None), |gap| Err(gap.text)),
     }

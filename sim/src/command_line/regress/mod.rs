@@ -17,10 +17,10 @@ use super::numbers::counted;
 use super::output::{muted, print, print_json, warn};
 use super::protocol::Outcome;
 use super::session::{Session, processors};
-use crate::report::conclusion::{Conclusion, Verdict};
-use crate::findings::Failed;
 use crate::base::outputs::{choose, head_of, obstacle_at};
 use crate::base::{one_line, wrapped};
+use crate::findings::Failed;
+use crate::report::conclusion::{Cause, Conclusion, Verdict};
 use crate::report::nearby::{Doubts, Nearby, Search, counts_in_words, is_enough};
 use crate::schedule::PlanError;
 use crate::shrink::claim::Claim;
@@ -155,7 +155,7 @@ fn check(
             let _ =
                 write!(advice, "\nOr try more of them now:\n  {command} --budget {}", MOST_VARIATIONS.min(2 * needed));
         }
-        (gap.text.clone(), advice)
+        (gap.text.clone(), if gap.cause == Cause::FewVariations { advice } else { String::new() })
     } else if tape.expects_failure() {
         (doubts.evidence(), String::new())
     } else {
@@ -167,7 +167,17 @@ fn check(
         }
     }
     let (failure, wall_ms) = (doubts.failure().cloned(), started.elapsed().as_millis() as u64);
-    Ok(Checked { path, verdict, conclusion, summary, failure, then: *recorded, now: doubts.results.counts, wall_ms, details })
+    Ok(Checked {
+        path,
+        verdict,
+        conclusion,
+        summary,
+        failure,
+        then: *recorded,
+        now: doubts.results.counts,
+        wall_ms,
+        details,
+    })
 }
 
 fn replay_line(session: &Session, tape: &AnyTape, path: &str) -> String {

@@ -90,7 +90,8 @@ impl AnyGuide {
         let (report, visits) = states::visits_of_seed(&self.scenario, seed)?;
         let plan = self.scenario.plan(seed);
         let tape = Tape { expects: expected(&report), ..self.scenario.tape(seed, plan.clone()) };
-        let mut runs = vec![GuidedRun { report: report.into_report(), tape, is_changed: false, visits, origin: Arc::new(plan) }];
+        let mut runs =
+            vec![GuidedRun { report: report.into_report(), tape, is_changed: false, visits, origin: Arc::new(plan) }];
         let mut choice = Choices::new(seed).guidance();
         let Some((parent, visit)) = self.corpus.pick(&mut choice) else { return Ok(runs) };
         let Tape { seed, plan, .. } = &parent.tape;

@@ -11,17 +11,21 @@ use self::search::Results;
 pub(crate) use self::search::{Search, is_enough};
 use self::variation::Variation;
 use super::conclusion::{Cause, Conclusion};
-use crate::findings::Failed;
-use crate::run::Judged;
 use crate::base::one_line;
 use crate::checkers::all_of;
-use crate::run::growth::counts_memory;
+use crate::compat::is_growth_of_memory;
+use crate::findings::Failed;
 use crate::run::AnyWorld;
+use crate::run::Judged;
+use crate::run::growth::counts_memory;
 use crate::schedule::{Decision, PlanError};
 use crate::tape::{AnyTape, CLEAN, Variations, distance, nearest};
 
 /// A signature that differs from the expected one in so many characters at most is taken for the one that was meant.
 const MOST_TYPOS: usize = 3;
+
+const UNMEASURED: &str =
+    "the tape expects memory to grow, but without `sim::CountingAllocator` only named sizes are measured";
 
 /// What the run of a tape and its variations say about its bug.
 #[derive(Default)]
@@ -30,6 +34,8 @@ pub(crate) struct Doubts {
     pub(crate) own_failure: Option<Failed>,
     /// The decisions of the tape that its run does not come to.
     unused: Vec<Decision>,
+    /// The events of that run.
+    events: u64,
     recorded: Option<Variations>,
     pub(crate) results: Results,
 }
@@ -55,10 +61,20 @@ impl Doubts {
     ) -> Result<Self, PlanError> {
         world.within_limits()?;
         if world.failure().is_some() {
-            let own_failure = tape.check_repeatable(Judged::of(world, tape.seed))?.failure;
-            return Ok(Self { own_failure, ..Self::default() });
+            return Ok(Self::failed(tape.check_repeatable(Judged::of(world, tape.seed))?.failure));
         }
-        Ok(Self { own_failure: None, unused: world.unused_decisions(), recorded, results: search.find(tape, recorded) })
+        Ok(Self {
+            own_failure: None,
+            unused: world.unused_decisions(),
+            events: world.events(),
+            recorded,
+            results: search.find(tape, recorded),
+        })
+    }
+
+    /// For a tape whose own run has failed.
+    pub(crate) fn failed(own_failure: Option<Failed>) -> Self {
+        Self { own_failure, ..Self::default() }
     }
 
     /// That of the tape's own run, or the expected one in a variation.
@@ -68,12 +84,27 @@ impl Doubts {
 
     pub(crate) fn conclusion(&self, tape: &AnyTape) -> Conclusion {
         let mut all = Conclusion::default();
+        let mut unused = self.unused_decisions(tape);
+        // Counted variations are evidence of their own: a fix may well change most of the run.
+        let has_variations = tape.expects_failure() && self.recorded.is_some();
         if let Some(failure) = self.failure() {
             all.add_failure(failure);
+            all.warnings.extend(failure.renamed_from(&tape.expects));
+        } else if let Some(text) =
+            unused.take_if(|_| !has_variations && 2 * self.unused.len() > tape.decisions.values.len())
+        {
+            all.add_gap(Cause::OutdatedTape, text);
         } else if let Some(weakness) = self.weakness(tape) {
             all.add_gap(Cause::FewVariations, weakness);
+        } else if self.events == 0 && !has_variations {
+            all.add_gap(Cause::NothingTested, "the run of the tape has no event, so it tests nothing".to_owned());
         }
-        all.warnings.extend(self.misfit(tape).filter(|_| self.own_failure.is_none()));
+        if self.own_failure.is_none() {
+            all.warnings.extend(self.misspelling(tape).into_iter().chain(unused));
+            if is_growth_of_memory(&tape.expects) && !counts_memory() {
+                all.warnings.push(UNMEASURED.to_owned());
+            }
+        }
         all
     }
 
@@ -110,15 +141,6 @@ impl Doubts {
             None => "the tape does not record how many failed with the bug".to_owned(),
         };
         Some(format!("{}. That does not show a fix: {reason}", self.evidence()))
-    }
-
-    /// The warning for a tape that does not fit its protocol, in what it expects or in what it decides. `None` if it fits.
-    pub(crate) fn misfit(&self, tape: &AnyTape) -> Option<String> {
-        let warnings = self.misspelling(tape).into_iter().chain(self.unused_decisions(tape));
-        let is_blind = tape.expects.starts_with("growth: the memory") && !counts_memory();
-        let blind =
-            "the tape expects memory to grow, but without `sim::CountingAllocator` only named sizes are measured";
-        warnings.chain(is_blind.then(|| blind.to_owned())).reduce(|first, second| format!("{first}. Also, {second}"))
     }
 
     /// The warning for a value of `expects` that no run can have, or that a nearby run almost has.

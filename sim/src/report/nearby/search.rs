@@ -5,8 +5,8 @@
 
 use super::Nearby;
 use super::variation::Variation;
-use crate::findings::Failed;
 use crate::base::Threads;
+use crate::findings::Failed;
 use crate::run::AnyWorld;
 use crate::tape::{AnyTape, MOST_VARIATIONS, Variations};
 

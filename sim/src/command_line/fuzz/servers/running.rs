@@ -5,13 +5,13 @@ use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use super::{Costs, OTHER, REPEATS};
-use crate::run::Judged;
 use crate::base::{Interest, Threads};
 use crate::command_line::fuzz::report::Reporter;
 use crate::command_line::fuzz::running::{Fuzzer, Take};
 use crate::command_line::fuzz::tally::Tally;
 use crate::coverage::states::{self, State};
 use crate::findings::Code;
+use crate::run::Judged;
 use crate::schedule::PlanError;
 use crate::subject::servers::SPENT;
 
@@ -90,8 +90,7 @@ impl Runner<'_> {
             }
         }
         // A violation in the history so far has replaced this finding.
-        let is_unfinished =
-            world.failure().is_some_and(|failure| failure.code == Code::Abandoned);
+        let is_unfinished = world.failure().is_some_and(|failure| failure.code == Code::Abandoned);
         if is_unfinished {
             // Real time has decided where it ends, so its hash says nothing.
             (report.failure, report.trace_hash) = (None, 0);
