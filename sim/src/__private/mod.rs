@@ -1,6 +1,7 @@
 //! What only the other crates of raft-sim call. It is no promise: any version may change or remove it.
 
 use crate::base::Choice;
+pub use crate::base::logs::MachineFact;
 pub use crate::base::outputs::{Reason, named_file, new_folder};
 use crate::plan::Plan;
 use crate::run::Scenario;

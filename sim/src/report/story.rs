@@ -10,7 +10,7 @@ use std::fmt::Write;
 use litemap::LiteMap;
 use serde::Serialize;
 
-use crate::base::logs::Line;
+use crate::base::logs::{Line, MachineFact};
 use crate::base::{Fingerprint, MAX_HOSTS, NodeId, one_line, sort_by_key, wrapped};
 use crate::findings::Code;
 use crate::findings::Failed;
@@ -145,12 +145,12 @@ fn suspect(world: &AnyWorld, at_fault: Option<&ShownRequest>, servers: u8) -> Op
     }
 }
 
-/// The last damage to files, with its faults. A lost unsynced write counts only on the `suspect`. Machines log other
-/// damage as errors, and that counts on any server.
+/// The last damage to files, with its faults. A lost unsynced write counts only on the `suspect`. Other damage counts
+/// on any server.
 fn damage(records: &[Record], suspect: Option<NodeId>) -> Vec<Row> {
-    let newest = lines(records).rev().filter(|(_, line)| &*line.target == "disk");
-    let serious = newest.clone().filter(|(_, line)| line.level < WARN).take(MOST_DAMAGES);
-    let unsynced = newest.filter(|(_, line)| line.level == WARN && Some(line.node) == suspect).take(MOST_DAMAGES);
+    let newest = |fact| lines(records).rev().filter(move |(_, line)| line.fact == Some(fact));
+    let serious = newest(MachineFact::Damage).take(MOST_DAMAGES);
+    let unsynced = newest(MachineFact::LostWrites).filter(|(_, line)| Some(line.node) == suspect).take(MOST_DAMAGES);
     let is_power_failure = |effect: &Effect| matches!(effect, Effect::Crash | Effect::CrashTogether { .. });
     let mut rows = Vec::new();
     for (record, line) in serious.chain(unsynced) {
@@ -165,9 +165,9 @@ fn damage(records: &[Record], suspect: Option<NodeId>) -> Vec<Row> {
         };
         let rot = last_fault(record.event, &|effect| matches!(effect, Effect::BitRot))
             .filter(|row| row.at_ns == record.at_ns);
-        if line.level < WARN && rot.is_none() {
+        if line.fact == Some(MachineFact::Damage) && rot.is_none() {
             let failed = lines(&records[..record.event as usize])
-                .rfind(|(_, sync)| &*sync.target == "failed-sync" && sync.node == line.node);
+                .rfind(|(_, sync)| sync.fact == Some(MachineFact::FailedSync) && sync.node == line.node);
             if let Some((record, sync)) = failed {
                 rows.extend(last_fault(record.event, &|effect| {
                     matches!(effect, Effect::FailWrites { error: WriteError::Io, .. })
@@ -257,7 +257,8 @@ fn lines(records: &[Record]) -> impl DoubleEndedIterator<Item = (&Record, &Line)
 
 /// The last starts of the user's operations before `event`.
 fn operations(records: &[Record], event: u64) -> Vec<Row> {
-    let starts = lines(records).filter(|(record, line)| record.event <= event && &*line.target == "operation");
+    let starts =
+        lines(records).filter(|(record, line)| record.event <= event && line.fact == Some(MachineFact::Operation));
     let starts = starts.map(|(record, line)| Row::at(record, Kind::Request, words_of(line)));
     nearest(starts.collect(), &[event], MOST_OPERATIONS)
 }
@@ -289,7 +290,8 @@ fn words_of(line: &Line) -> String {
 
 /// The lines of processes, each with its kind: a hash of its words without digits.
 fn printed(records: &[Record]) -> impl Iterator<Item = (&Record, &Line, u64)> {
-    lines(records).filter(|(_, line)| matches!(&*line.target, "stdout" | "stderr")).map(|(record, line)| {
+    let all = lines(records).filter(|(_, line)| matches!(line.fact, Some(MachineFact::Stdout | MachineFact::Stderr)));
+    all.map(|(record, line)| {
         let words =
             line.text.split(|one: char| !one.is_alphanumeric()).filter(|word| word.chars().all(char::is_alphabetic));
         (record, line, Fingerprint::of(words.collect::<String>()))

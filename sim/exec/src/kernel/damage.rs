@@ -1,5 +1,6 @@
 //! Damages a file on the disk, as a failing device does.
 
+use sim::__private::MachineFact;
 use sim::os::FileKind;
 
 use super::{DATA, Kernel, Limit};
@@ -28,14 +29,14 @@ impl Kernel {
         let (at, length) = (self.choice.below(used.unwrap_or(1)), self.disk.metadata(inode).length);
         if self.choice.below(2) == 0 {
             if self.disk.set_length(inode, at).is_ok() {
-                log::error!(target: "disk", "{path} is cut from {length} bytes to {at}");
+                MachineFact::Damage.log(&format!("{path} is cut from {length} bytes to {at}"));
                 self.resize_mapping(inode, at)?;
             }
         } else if let Ok(mut byte) = self.disk.read(inode, at, 1) {
             byte[0] ^= 1 << self.choice.below(8);
             // It fails only in a hole of a full disk.
             if self.disk.write(inode, at, &byte).is_ok() {
-                log::error!(target: "disk", "a bit flips in byte {at} of the {length} of {path}");
+                MachineFact::Damage.log(&format!("a bit flips in byte {at} of the {length} of {path}"));
                 self.write_through(inode, at, &byte)?;
             }
         }

@@ -5,6 +5,7 @@ use std::ops::Range;
 use std::os::unix::fs::MetadataExt;
 
 use nix::errno::Errno;
+use sim::__private::MachineFact;
 use sim::os::{FileKind, FileSystem};
 use syscalls::Sysno;
 
@@ -327,7 +328,7 @@ impl Kernel {
     pub(crate) fn end_sync(&mut self, place: usize, fails: bool) {
         let Some((waiter, sync)) = self.syncs.remove(place) else { return };
         if fails {
-            log::info!(target: "failed-sync", "a sync fails with EIO");
+            MachineFact::FailedSync.log("a sync fails with EIO");
             self.disk.fail_sync(sync);
         } else {
             self.disk.end_sync(sync);

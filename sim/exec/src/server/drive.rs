@@ -9,7 +9,7 @@ use std::path::Path;
 use std::rc::Rc;
 use std::{fmt, fs, io};
 
-use log::Level;
+use sim::__private::MachineFact;
 use sim::os::{FileKind, FileSystem};
 use sim::subject::servers::note_lost_failed_sync;
 use sim::{Choice, Disk};
@@ -101,14 +101,16 @@ pub(super) fn fail_power(disk: &mut FileSystem, has_failed_sync: bool, choice: &
         let (start, end) = (bytes.start.max(lost.start), bytes.end.min(lost.end));
         if start < end {
             note_lost_failed_sync();
-            log::error!(target: "disk", "the power failure has lost writes whose sync had failed, in {path}, between bytes {start} and {end}");
+            MachineFact::Damage.log(&format!(
+                "the power failure has lost writes whose sync had failed, in {path}, between bytes {start} and {end}"
+            ));
         }
     }
     damaged.retain(|loss| !dropped.contains(loss));
     damaged.sort_by_key(|(_, bytes)| Reverse(bytes.end - bytes.start));
     for (place, (path, Range { start, end })) in damaged.iter().enumerate() {
-        let level = if place < WARNED_FILES { Level::Warn } else { Level::Info };
-        log::log!(target: "disk", level, "the power failure has lost unsynced writes to {path}, between bytes {start} and {end}");
+        let text = format!("the power failure has lost unsynced writes to {path}, between bytes {start} and {end}");
+        if place < WARNED_FILES { MachineFact::LostWrites.log(&text) } else { log::info!(target: "disk", "{text}") }
     }
     if damaged.len() > WARNED_FILES {
         let names: Vec<&str> = damaged[WARNED_FILES..].iter().filter_map(|(path, _)| path.rsplit('/').next()).collect();

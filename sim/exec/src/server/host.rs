@@ -3,6 +3,7 @@
 use std::net::Ipv4Addr;
 use std::ops::Range;
 
+use sim::__private::MachineFact;
 use sim::faults::{Calls, Fault, WriteError};
 use sim::subject::MachineEvent;
 use sim::{Choice, Input, NodeId, Outputs, Response};
@@ -446,7 +447,8 @@ impl Host {
             Notice::Line { job, is_error, text } => {
                 let prefix = role_of(job).filter(|_| self.services.len() > 1).map_or(String::new(), |name| name + ": ");
                 if is_error || !self.take_output(job, &text, out)? {
-                    log::info!(target: if is_error { "stderr" } else { "stdout" }, "{prefix}{text}");
+                    let fact = if is_error { MachineFact::Stderr } else { MachineFact::Stdout };
+                    fact.log(&(prefix + &text));
                     let now_ns = self.kernel.now_ns();
                     self.output_of(job).into_iter().for_each(|output| output.add_line(&text, is_error, now_ns));
                 }

@@ -1,5 +1,6 @@
 //! The user's own operations: commands that a machine runs at random times while the faults last.
 
+use sim::__private::MachineFact;
 use sim::Choice;
 use sim::choices::Choices;
 use sim::subject::sometimes_named;
@@ -93,7 +94,7 @@ impl Operations {
                 }
                 None => {
                     let (command, environment) = machine.command(&operation.command).map_err(Limit)?;
-                    log::info!(target: "operation", "runs {}", command.join(" "));
+                    MachineFact::Operation.log(&format!("runs {}", command.join(" ")));
                     let job = kernel.spawn(&command, &environment)?;
                     kernel.end_input(job);
                     (operation.job, operation.due_ns) = (Some(job), Some(now_ns + operation.within_ns));

@@ -3,7 +3,7 @@
 use std::fmt::{self, Write};
 use std::sync::LazyLock;
 
-use super::{COLLECTED, LEVELS, Line, NODE, VARIABLE, parse_levels};
+use super::{COLLECTED, LEVELS, Line, MachineFact, NODE, VARIABLE, parse_levels};
 use crate::base::{Aside, NodeId};
 
 /// A longer text is cut.
@@ -29,15 +29,35 @@ pub(super) fn collects(level: usize, module: Option<&str>) -> Option<NodeId> {
     Some(node)
 }
 
-pub(super) fn add(node: NodeId, level: usize, target: &str, text: Text) {
+pub(super) fn add(node: NodeId, level: usize, text: Text) {
     COLLECTED.with_borrow_mut(|lines| {
         let lines = lines.get_or_insert_default();
         if lines.kept.len() == MOST_LINES {
             lines.kept.pop_front();
             lines.dropped += 1;
         }
-        lines.kept.push_back(Line { node, level, target: target.into(), text: text.finish() });
+        lines.kept.push_back(Line { node, level, fact: None, text: text.finish() });
     });
+}
+
+impl MachineFact {
+    /// Logs `text`. If the run collects the line, the line carries this fact.
+    pub fn log(self, text: &str) {
+        let (target, level) = match self {
+            Self::Stdout => ("stdout", log::Level::Info),
+            Self::Stderr => ("stderr", log::Level::Info),
+            Self::Operation => ("operation", log::Level::Info),
+            Self::FailedSync => ("failed-sync", log::Level::Info),
+            Self::LostWrites => ("disk", log::Level::Warn),
+            Self::Damage => ("disk", log::Level::Error),
+        };
+        let count = || COLLECTED.with_borrow(|all| all.as_ref().map_or(0, |all| all.kept.len() + all.dropped));
+        let before = count();
+        log::log!(target: target, level, "{text}");
+        if count() > before {
+            COLLECTED.with_borrow_mut(|all| all.as_mut()?.kept.back_mut()?.fact.replace(self));
+        }
+    }
 }
 
 /// A text that is safe to print in a terminal, and not too long.

@@ -109,7 +109,7 @@ impl Log for Logger {
         let Some(node) = collecting::collects(level, record.module_path()) else { return };
         let mut text = subscriber::current_spans();
         text.push(format_args!("{}: {}", record.target(), record.args()));
-        collecting::add(node, level, record.target(), text);
+        collecting::add(node, level, text);
     }
 
     fn flush(&self) {}

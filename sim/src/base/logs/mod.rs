@@ -38,14 +38,30 @@ pub(crate) fn parse_levels(value: &str) -> Result<usize, String> {
     }
 }
 
+/// What a line of a machine means for the story of a run.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum MachineFact {
+    /// A process has printed the line on its standard output.
+    Stdout,
+    /// A process has printed the line on its standard error.
+    Stderr,
+    /// One of the user's operations starts.
+    Operation,
+    /// A sync returns an error.
+    FailedSync,
+    /// A power failure has lost unsynced writes.
+    LostWrites,
+    /// A file has rotted, or has lost writes whose sync had failed.
+    Damage,
+}
+
 /// What a node has logged.
 #[derive(Clone, Debug)]
 pub(crate) struct Line {
     pub(crate) node: NodeId,
     /// From 0 for an error to 4 for a trace.
     pub(crate) level: usize,
-    /// The target of the line. Machines name the source of a line by it, such as `stdout` or `operation`.
-    pub(crate) target: Box<str>,
+    pub(crate) fact: Option<MachineFact>,
     /// The spans, the target, the message and the fields. It has no control characters other than `\n`.
     pub(crate) text: String,
 }

@@ -157,7 +157,7 @@ impl Subscriber for Listener {
         let space = if values.message.is_empty() { "" } else { " " };
         text.push(format_args!("{}:{space}", values.target.as_deref().unwrap_or(metadata.target())));
         values.append_to(&mut text);
-        collecting::add(node, level_of(metadata), metadata.target(), text);
+        collecting::add(node, level_of(metadata), text);
     }
 
     fn new_span(&self, span: &Attributes<'_>) -> Id {
