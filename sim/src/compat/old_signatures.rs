@@ -5,21 +5,36 @@ use crate::base::failure::{MAIN_TASK, RUN_OF_PROGRAM, without_numbers};
 
 impl Failure {
     /// True if the failure has this signature, or had it when its check was still a call of `Outputs::stop`, or
-    /// before crashes named their cause, or before the main task of a host had its own name.
+    /// before crashes named their cause or function, or before the main task of a host had its own name.
     pub(crate) fn has_signature(&self, signature: &str) -> bool {
         let reason = self.signature.strip_prefix(&self.checker).and_then(|rest| rest.strip_prefix(": n#: "));
         self.signature == signature
             || self.signature.replace(MAIN_TASK, RUN_OF_PROGRAM) == signature
             || reason.is_some() && reason == signature.strip_prefix("crash: n# stops: ")
-            || self.signature_by_last_line().is_some_and(|old| old.trim_end() == signature.trim_end())
+            || self.had_last_line(signature).unwrap_or(false)
+            || self.had_cut_message(signature).unwrap_or(false)
     }
 
-    /// For a real process that has ended after some cause: the signature with its last line in the place of the cause.
-    fn signature_by_last_line(&self) -> Option<String> {
-        let (head, cause) = self.signature.split_once(", after ")?;
-        let last = self.detail.lines().rev().find_map(|line| line.strip_prefix("| "))?;
-        let remark = [" (in a first start)", " (in the set-up)"].into_iter().find(|remark| cause.ends_with(remark));
-        Some(format!("{head}: {}{}", without_numbers(last), remark.unwrap_or_default()))
+    /// For a real process: true if `old` has its last line in the place of the cause and the function.
+    fn had_last_line(&self, old: &str) -> Option<bool> {
+        const NO_LINES: &str = "its standard output and error are empty";
+        // The lines of other processes may follow.
+        let is_own = |line: &&str| line.starts_with("| ") || ["its last lines:", NO_LINES].contains(line);
+        let end = match self.detail.lines().skip(1).take_while(is_own).last()? {
+            NO_LINES => ", and has printed nothing".to_owned(),
+            last => format!(": {}", without_numbers(last.strip_prefix("| ")?)),
+        };
+        let remark = [" (in a first start)", " (in the set-up)"].into_iter().find(|end| self.signature.ends_with(end));
+        let head = old.trim_end().strip_suffix((end + remark.unwrap_or_default()).trim_end())?;
+        let rest = self.signature.strip_prefix(head)?;
+        Some(rest.starts_with(", after ") || rest.starts_with(", in "))
+    }
+
+    /// True if `old` lacks the end of a message about undefined behaviour. Long lines were cut before they were read.
+    fn had_cut_message(&self, old: &str) -> Option<bool> {
+        let ((message, file), (part, old_file)) = (self.signature.rsplit_once(", in ")?, old.rsplit_once(", in ")?);
+        let is_cut = self.detail.lines().any(|line| line.contains(": runtime error: ") && line.chars().count() > 300);
+        Some(is_cut && part.contains("UndefinedBehaviorSanitizer: ") && message.starts_with(part) && file == old_file)
     }
 }
 
@@ -27,6 +42,26 @@ impl Failure {
 mod tests {
     use super::*;
     use crate::base::FailureKind;
+
+    #[test]
+    fn a_process_keeps_the_signature_with_its_last_line() {
+        let cut = format!("\n| {:300}", "a.c:1:2: runtime error: load of");
+        for (new, lines, old) in [
+            (", in apply", "\nits standard output and error are empty\nthread 2", ", and has printed nothing"),
+            (", in apply (in the set-up)", "\nits last lines:\n| up\n| term 7", ": term # (in the set-up)"),
+            (", after a, in b, in apply", "\nits last lines:\n| a, in b", ": a, in b"),
+            (", after bad", "\n| bad\nits last lines:\n|   -v\nthe server runs\n| up", ":   -v"),
+            (
+                ", after UndefinedBehaviorSanitizer: load of x, in a.c",
+                &cut,
+                ", after UndefinedBehaviorSanitizer: load of, in a.c",
+            ),
+        ] {
+            let failure = Failure::new(FailureKind::Crash, "crash", format!("it ends{new}{lines}"), 1, 0);
+            assert!(failure.has_signature(&format!("crash: it ends{old}")), "{new}");
+            assert!(!failure.has_signature("crash: it ends: up") && !failure.has_signature("crash: it ends, in vote"));
+        }
+    }
 
     #[test]
     fn a_check_that_was_a_stop_keeps_its_old_signature() {
