@@ -16,12 +16,17 @@ fn a_crash_a_deadlock_and_an_endless_loop_name_their_lines() {
 }
 
 #[test]
-fn a_stack_leads_through_a_handler_and_is_no_part_of_the_signature() {
+fn a_stack_leads_through_a_handler_and_the_signature_names_the_fault() {
     let Some(project) = Project::in_c() else { return };
     project.describe(1, "handled", "");
-    let signature = "\"crash: n# stops: the server has ended by SIGABRT, and has printed nothing\"";
+    let signature = "\"crash: n# stops: the server has ended by SIGABRT, in compact\"";
     let (handler, fault) = (project.line("give_up"), project.line("segfault"));
     assert_has(&project.replay("--json", 4), &format!("{signature}…give_up ({handler})…compact ({fault})…main ("));
+    for (end, code) in [("and has printed nothing", 0), ("in store", 4)] {
+        let entry = format!("crash: n# stops: the server has ended by SIGABRT, {end}");
+        std::fs::write(project.folder.join("known"), entry).expect("the folder is writable");
+        project.run("./raft-sim fuzz --cluster cluster.toml --seeds 1..2 --no-shrink --known known", code);
+    }
 }
 
 #[test]
@@ -53,10 +58,16 @@ fn a_long_computation_has_a_stack_in_c_and_go() {
 fn optimised_cpp_and_rust_have_readable_names() {
     let Some(cpp) = Project::new("g++ -g -O2", "throwing.cpp") else { return };
     cpp.describe(1, "", "");
-    assert_has(&cpp.replay("--json", 4), &format!("storage::Log::compact ({})…main (", cpp.line("compact")));
+    assert_has(
+        &cpp.replay("--json", 4),
+        &format!(", in storage::Log::compact\"…storage::Log::compact ({})…main (", cpp.line("compact")),
+    );
     let Some(rust) = Project::new("rustc -g -O", "recursing.rs") else { return };
     rust.describe(1, "", "");
-    assert_has(&rust.replay("--json", 4), &format!("SIGABRT…recursing::compact ({}) × ", rust.line("compact")));
+    assert_has(
+        &rust.replay("--json", 4),
+        &format!("SIGABRT, in recursing::compact\"…recursing::compact ({}) × ", rust.line("compact")),
+    );
 }
 
 #[test]
@@ -66,12 +77,13 @@ fn a_stripped_program_has_offsets_that_its_symbols_explain() {
     project.run("strip -o server symbols", 0);
     project.describe(1, "segfault", "");
     let report = project.replay("--json", 4);
+    assert_has(&report, "by SIGSEGV, and has printed nothing\"…other crashes may have the same signature");
     let offsets: Vec<_> = report.split("server+").skip(1).take(2).filter_map(|rest| rest.split(',').next()).collect();
     let lines = project.run(&format!("addr2line -e symbols {}", offsets.join(" ")), 0);
     assert_has(&lines, &format!("{}…{}", project.line("segfault"), project.line("store")));
 }
 
-/// gdb runs `raft-sim` itself here, with an illegal instruction in the only function that does either. It would remove
+/// gdb runs `raft-sim` itself here, with an illegal instruction in the function that describes stacks. It would remove
 /// a breakpoint at the first `clone`.
 #[test]
 fn only_a_failing_campaign_unwinds_stacks_or_reads_symbols() {

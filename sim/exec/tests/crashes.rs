@@ -89,3 +89,44 @@ fn the_report_of_a_sanitizer_fails_even_a_server_that_may_exit() {
         assert_eq!(program.simulate_once("correct", "", 0).failure, "");
     }
 }
+
+#[test]
+fn a_report_fails_the_run_from_a_file_without_a_summary_and_across_a_fault() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    let program = CProgram {
+        keys: "env.ASAN_OPTIONS = 'log_path=report:color=always:print_summary=0:halt_on_error=0'",
+        ..CProgram::compile_with("simulated/crashing.c", &["-fsanitize=address", "-fsanitize-recover=address"])
+    };
+    let fault = |class| format!("{{ class = '{class}', at = '500ms', for = '10ms' }}");
+    for planned in [String::new(), fault("crash"), fault("process_crash")] {
+        let failure = program.simulate_once("use-after-free", &planned, 0).failure;
+        assert_in_order(&failure, &["crash: ", "reports AddressSanitizer: heap-use-after-free, in compact\n"]);
+    }
+}
+
+#[test]
+fn an_end_is_named_by_the_function_or_the_error_that_has_caused_it() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    let program = CProgram::compile("simulated/dying.c");
+    for (arguments, end) in [
+        ("libc", "by SIGSEGV, in apply"),
+        ("jump", "by SIGSEGV, in apply"),
+        ("libc raises", "by SIGSEGV, in apply"),
+        ("libc crashes", "by SIGSEGV, in apply"),
+        ("libc exits", "with exit code 2, in apply"),
+        ("term crashes", "by SIGSEGV, in handle"),
+        ("overflow", "by SIGSEGV, in descend"),
+        ("assert", "by SIGABRT, after program: #:#: apply: Assertion `nowhere' failed., in apply"),
+        ("helper raises", "by SIGABRT, after entry #, in apply"),
+        ("raise", "by SIGABRT, after entry #, in apply"),
+        ("trap", "by SIGILL, after entry #, in apply"),
+        ("usage", "with exit code 1, after entry #"),
+    ] {
+        let failure = program.simulate_once(arguments, "", 0).failure;
+        assert!(failure.contains(&format!("the server has ended {end}\n")), "{arguments}: {failure}");
+    }
+}

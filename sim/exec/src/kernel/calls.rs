@@ -219,7 +219,10 @@ impl Kernel {
             vfork => self.create_thread(call, [(libc::CLONE_VM | libc::CLONE_VFORK) as u64, 0, 0, 0, 0, 0]),
             execve => self.execute(call),
             exit => self.end_thread(call),
-            exit_group => Ok(self.end_process(call.process, Ending::Code(a as u8)).map(|()| Outcome::Gone)?),
+            exit_group => {
+                self.note_exit(call.thread, a as u8);
+                Ok(self.end_process(call.process, Ending::Code(a as u8)).map(|()| Outcome::Gone)?)
+            }
             wait4 | waitid => self.wait_for_child(call),
             set_tid_address => {
                 self.thread(call.thread).exit_futex = a;

@@ -7,7 +7,7 @@ use nix::errno::Errno;
 use super::calls::{Answer, Call, OK};
 use super::descriptors::{FileId, Object};
 use super::rights::NOBODY;
-use super::{Id, Kernel, Notice};
+use super::{Id, Kernel, Notice, Sink};
 
 pub(super) const CAPACITY: usize = 64 << 10;
 /// The limits of a channel that keeps messages apart.
@@ -181,6 +181,21 @@ impl Kernel {
     pub(crate) fn end_input(&mut self, job: Id) {
         if let Some(input) = self.jobs.get(&job).map(|job| job.input) {
             self.channel(input).shut_down(false);
+        }
+    }
+
+    /// Called before each write, so also if the disk is full.
+    pub(super) fn note_text(&mut self, process: Id, file: FileId, bytes: &[u8]) {
+        let sink = match self.files[&file].object {
+            Object::Output { is_error, .. } => Sink::Output { is_error },
+            Object::Disk(inode) => Sink::File { inode },
+            Object::Device(_) => Sink::Device,
+            _ => return,
+        };
+        // Searching bulk data would slow runs down. A logger that copies from a pipe writes no more than this at once.
+        if matches!(sink, Sink::Output { .. }) || bytes.len() <= CAPACITY && !bytes.contains(&0) {
+            let (job, text) = (self.processes[&process].job, String::from_utf8_lossy(bytes).into_owned());
+            self.notices.push(Notice::Text { job, sink, text });
         }
     }
 

@@ -60,7 +60,7 @@ pub(crate) use self::moved::Moved;
 pub(crate) use self::paths::{DATA, SDK_OUTPUT, VOLATILE, WRITABLE, is_below};
 pub(crate) use self::processes::{Ending, JobEnd};
 pub(crate) use self::sites::{Holds, SiteCounts};
-pub(crate) use self::threads::signal_name;
+pub(crate) use self::threads::{Crash, signal_name};
 pub(crate) use crate::host::Limit;
 
 use self::aio::Aio;
@@ -73,7 +73,6 @@ use self::processes::{Job, Process};
 use self::scheduler::{NEVER, Thread};
 use self::sites::Sites;
 use crate::host::Sandbox;
-use crate::stacks::Snapshot;
 
 /// The id of a thread or a process, as programs see it.
 pub(crate) type Id = i32;
@@ -103,6 +102,8 @@ pub(crate) struct Hardware {
 pub(crate) enum Notice {
     /// A job has printed a line.
     Line { job: Id, is_error: bool, text: String },
+    /// A job has written text to its output, a file or a device. It need not be whole lines.
+    Text { job: Id, sink: Sink, text: String },
     /// A job has written a line to [`SDK_OUTPUT`].
     Assertion { line: String },
     /// The first process of a job has ended.
@@ -113,6 +114,14 @@ pub(crate) enum Notice {
     Sync { path: String },
     /// A server has changed a name below [`DATA`]. `made` is the path from there, unless it was removed.
     DataName { job: Id, made: Option<String>, held_data: bool },
+}
+
+/// Where a job writes text.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Sink {
+    Output { is_error: bool },
+    File { inode: u64 },
+    Device,
 }
 
 /// What waits for a sync.
@@ -148,7 +157,7 @@ pub(crate) struct Kernel {
     processes: BTreeMap<Id, Process>,
     jobs: BTreeMap<Id, Job>,
     /// The last thread of each job that has crashed.
-    pub(crate) crashes: BTreeMap<Id, Snapshot>,
+    pub(crate) crashes: BTreeMap<Id, Crash>,
     files: BTreeMap<FileId, OpenFile>,
     channels: BTreeMap<u64, Channel>,
     /// The last number that an open file, a channel or a request of [`aio`] has got.

@@ -16,6 +16,8 @@ use super::{Ending, Id, Kernel, Limit};
 use crate::host::{Caller, Registers};
 
 const SIGNALS: i32 = 64;
+/// A handler may crash in turn, so a thread remembers several faults.
+const KEPT_FAULTS: usize = 3;
 /// Emulated instructions trap with `SIGSEGV`. If that were blocked, the real kernel would remove its handler.
 const NEVER_BLOCKED: u64 = bit(libc::SIGSEGV) | bit(libc::SIGKILL) | bit(libc::SIGSTOP);
 
@@ -76,8 +78,8 @@ pub(super) struct Signals {
     chosen: Option<(i32, Sender)>,
     /// True if its call was replaced by `rt_sigsuspend`, so that its arguments must be restored.
     is_suspended: bool,
-    /// The stack pointer at its last fault. The handler may have a stack of its own, and end the process from there.
-    pub(super) stack_at_fault: Option<u64>,
+    /// The stack pointers at its last faults and aborts. A handler may have its own stack, and end the process there.
+    pub(super) stacks_at_faults: Vec<u64>,
 }
 
 enum Effect {
@@ -243,8 +245,10 @@ impl Kernel {
             }
         } else if !is_fault || !tracee.has_faulted()? {
             return Ok(0);
-        } else {
-            thread.signals.stack_at_fault = Some(tracee.registers()?.rsp);
+        }
+        if is_fault || number == libc::SIGABRT {
+            thread.signals.stacks_at_faults.insert(0, tracee.registers()?.rsp);
+            thread.signals.stacks_at_faults.truncate(KEPT_FAULTS);
         }
         self.fold(number as u64);
         match self.effect(process, number) {

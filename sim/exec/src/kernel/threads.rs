@@ -6,13 +6,41 @@ use syscalls::Sysno;
 
 use super::observer::Sight;
 use super::scheduler::{NEVER, On, State, Wait};
-use super::{Id, Kernel, Limit};
+use super::{Ending, Id, Kernel, Limit};
 use crate::host::{Region, Registers};
-use crate::stacks::{self, Snapshot, copy_stack, file_name};
+use crate::stacks::{self, Origin, Snapshot, copy_stack, file_name};
 
 /// Such as `SIGSEGV`.
 pub(crate) fn signal_name(number: i32) -> String {
     nix::sys::signal::Signal::try_from(number).map_or(format!("signal {number}"), |signal| signal.to_string())
+}
+
+/// A thread that has got a fatal signal, or has exited after a fault.
+pub(crate) struct Crash {
+    thread: Snapshot,
+    /// How its process has ended.
+    ending: Ending,
+}
+
+impl Crash {
+    /// `None` after an exit: runtimes handle faults routinely, and print better stacks themselves.
+    pub(crate) fn shown(&self) -> Option<&Snapshot> {
+        matches!(self.ending, Ending::Signal(_)).then_some(&self.thread)
+    }
+
+    /// Where it has happened, if it explains this `ending` of its job. Only a failing run calls it.
+    pub(crate) fn origin(&self, ending: Ending) -> Option<Origin> {
+        let mut origin = stacks::origin(&self.thread);
+        // Some assertions end with a trap instruction.
+        origin.is_deliberate |= matches!(self.ending, Ending::Signal(libc::SIGILL | libc::SIGTRAP));
+        let explains = match (self.ending, ending) {
+            // A shell reports the signal of its child in this way.
+            (Ending::Signal(signal), Ending::Code(code)) => i32::from(code) == 128 + signal,
+            (Ending::Signal(_), _) => self.ending == ending,
+            (Ending::Code(_), _) => self.ending == ending && origin.is_handled,
+        };
+        explains.then_some(origin)
+    }
 }
 
 impl Kernel {
@@ -63,12 +91,13 @@ impl Kernel {
 
     fn snapshot(&self, id: Id, activity: String, regions: Rc<[Region]>) -> Option<Snapshot> {
         let (thread, registers) = (&self.threads[&id], self.registers_of(id).ok()?);
-        let pointers = [registers.rsp].into_iter().chain(thread.signals.stack_at_fault);
+        let pointers = [registers.rsp].into_iter().chain(thread.signals.stacks_at_faults.iter().copied());
         Some(Snapshot {
             thread: self.name_of(id).map_or(id.to_string(), |name| format!("{id} ({name})")),
             program: file_name(&self.processes[&thread.process].program).to_owned(),
             activity,
             registers,
+            stacks_at_faults: thread.signals.stacks_at_faults.clone(),
             memory: pointers.filter_map(|pointer| copy_stack(thread.tracee, &regions, pointer)).collect(),
             regions,
         })
@@ -86,7 +115,18 @@ impl Kernel {
             self.show(id, Sight::Crash(signal));
             let activity = format!("has got {}", signal_name(signal));
             let crash = self.snapshot(id, activity, thread.tracee.regions().into());
-            self.crashes.extend(crash.map(|crash| (job, crash)));
+            self.crashes.extend(crash.map(|thread| (job, Crash { thread, ending: Ending::Signal(signal) })));
+        }
+    }
+
+    /// Called before a thread exits its process. It may do so in the handler of a fault.
+    pub(super) fn note_exit(&mut self, id: Id, code: u8) {
+        let thread = &self.threads[&id];
+        if !thread.signals.stacks_at_faults.is_empty()
+            && let Some(snapshot) = self.snapshot(id, "exits".to_owned(), thread.tracee.regions().into())
+        {
+            let job = self.processes[&thread.process].job;
+            self.crashes.entry(job).or_insert(Crash { thread: snapshot, ending: Ending::Code(code) });
         }
     }
 
@@ -114,7 +154,7 @@ impl Kernel {
             }
         }
         threads.sort_by_key(|(rank, _)| *rank);
-        let crash = self.crashes.get(&job).into_iter();
+        let crash = self.crashes.get(&job).and_then(Crash::shown).into_iter();
         stacks::describe(&crash.chain(threads.iter().map(|(_, thread)| thread)).collect::<Vec<_>>())
     }
 }

@@ -313,6 +313,7 @@ impl Kernel {
             self.print(self.processes[&call.process].job, Printed::Assertions, bytes);
             return Ok(bytes.len());
         }
+        self.note_text(call.process, transfer.file, bytes);
         let file = self.file(transfer.file);
         let (position, appends, waits) =
             (file.position, transfer.file_flags & libc::O_APPEND != 0, !file.has(libc::O_NONBLOCK));

@@ -97,6 +97,7 @@ impl Commands {
             log::log!(target: "machine", if is_check && self.failures.0 == 0 { Level::Warn } else { Level::Info }, "{text}");
             let doublings = self.failures.0.min(if stage == Stage::Probe { DOUBLINGS_OF_PROBES } else { 20 });
             self.start_at_ns = kernel.now_ns() + ((timeout_ns / 4) << doublings);
+            self.output.note_usage(ending);
             // The command tells the failures of checks apart. Their last line is often only a hint or a sum.
             let report =
                 if is_check { self.output.below(&text) } else { self.output.after(&text) } + &self.output.refusals();

@@ -37,6 +37,8 @@ pub(super) struct Kept {
     pub(super) is_damaged: bool,
     /// True if a sync has failed since the last boot.
     pub(super) has_failed_sync: bool,
+    /// The report of a sanitizer that a power failure has interrupted. It fails the run at the next boot.
+    pub(super) report: Option<String>,
     pub(super) site_counts: SiteCounts,
     /// By role: what the simulator has refused it, and how many of these came before its latest start. That number is `None` in its
     /// first start.

@@ -1,6 +1,8 @@
 //! Whether a cluster works. It must before the faults, if its file waits for that, and again after them.
 
 use super::host::{Host, Phase};
+use super::service::Service;
+use crate::kernel::Crash;
 use crate::stacks;
 
 /// The condition of the cluster. An error says what is wrong, on which machine, and what its processes have printed last.
@@ -37,6 +39,10 @@ fn shown(error: &str) -> String {
 impl Host {
     fn check_health(&self) -> Result<(), String> {
         let (name, is_starting) = (self.place.name(), self.phase == Phase::Starting);
+        // The run must not pass while a sanitizer is writing.
+        if let Some(report) = self.services.iter().find_map(Service::report).filter(|_| !is_starting) {
+            return Err(format!("on {name}, {report}"));
+        }
         if self.is_in_first_start() || self.drive.0.borrow().is_damaged {
             return Ok(());
         }
@@ -75,7 +81,7 @@ impl Host {
     pub(super) fn stacks(&self) -> String {
         let of_services = self.services.iter().map(|service| match service.job {
             Some(job) => self.kernel.stacks_of(job),
-            None => stacks::describe(service.crash.as_ref().as_slice()),
+            None => stacks::describe(service.crash.as_ref().and_then(Crash::shown).as_slice()),
         });
         of_services.collect()
     }

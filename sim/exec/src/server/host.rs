@@ -407,7 +407,7 @@ impl Host {
             self.operations.deadline_ns(),
             self.announce_at_ns,
             stop_ns,
-            self.services.iter().filter_map(|service| Some(service.report.as_ref()?.0)).min(),
+            self.services.iter().filter_map(Service::report_due_ns).min(),
             // The simulator asks whether the cluster is ready only after an event.
             (self.is_in_first_start() && self.kernel.now_ns() == BOOT_NS).then_some(BOOT_NS + 1),
         ];
@@ -453,6 +453,10 @@ impl Host {
                     self.output_of(job).into_iter().for_each(|output| output.add_line(&text, is_error, now_ns));
                 }
             }
+            Notice::Text { job, sink, text } => {
+                let now_ns = self.kernel.now_ns();
+                self.output_of(job).into_iter().for_each(|output| output.reports.add(sink, &text, now_ns));
+            }
             Notice::Assertion { line } => {
                 assertions::take(&line, &self.place.name())
                     .unwrap_or_else(|problem| out.violate(ASSERTIONS.name, problem));
@@ -476,12 +480,17 @@ impl Host {
     }
 
     fn take_end(&mut self, job: Id, end: JobEnd) -> Result<(), Stop> {
-        let timeout_ns = self.place.cluster.0.timeout.0;
+        let (timeout_ns, crash) = (self.place.cluster.0.timeout.0, self.kernel.crashes.get(&job));
         if let Some(service) = self.services.iter_mut().find(|service| service.job == Some(job)) {
             let kept = self.drive.0.borrow();
             // It is right to refuse damaged files.
             service.role.may_exit = service.role.may_exit.max(kept.is_damaged.then_some(true));
-            service.ended(end, (self.kernel.now_ns(), timeout_ns), kept.harmless_refusals(&service.role.name))?;
+            service.ended(
+                end,
+                crash,
+                (self.kernel.now_ns(), timeout_ns),
+                kept.harmless_refusals(&service.role.name),
+            )?;
             if self.clients.probe.as_ref().is_some_and(|probe| probe.is_good(self.place.machine())) {
                 self.clients.begin_probes(self.place.machine(), "it has ended");
             }
@@ -490,9 +499,8 @@ impl Host {
             self.follow_commands();
         } else if self.clients.programs.has(job) {
             self.client_output.note_end(end.ending);
-            return Err(Stop::Failure(
-                self.client_output.after(&format!("the client program has ended {}", end.ending)),
-            ));
+            let text = format!("the client program has ended {}", end.ending);
+            return Err(Stop::Failure(self.client_output.after_end(&text, end.ending, crash)));
         } else {
             self.operations.ended(job, end.ending, self.kernel.now_ns());
             self.leader.ended(job, end.ending, &mut self.kernel);

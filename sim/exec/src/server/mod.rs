@@ -3,7 +3,7 @@
 //! | Concern | Files |
 //! |---|---|
 //! | A machine that is up, and what it keeps when it is down | `host.rs`, `drive.rs` |
-//! | Its processes | `service.rs` (one for each role), `commands.rs` (set-up, probes and checks), `operations.rs`, `leader.rs`, `output.rs`, `causes/` (of crashes), `assertions.rs` |
+//! | Its processes | `service.rs` (one for each role), `commands.rs` (set-up, probes and checks), `operations.rs`, `leader.rs`, `output.rs`, `reports.rs` (of sanitizers), `causes/` (of crashes), `assertions.rs` |
 //! | Requests | `clients.rs` |
 //! | What all machines of a run share | `equal_values.rs`, `milestones.rs` |
 //! | Before and after the faults | `set_up.rs`, `health.rs` |
@@ -23,6 +23,7 @@ mod milestones;
 mod operations;
 mod output;
 mod profile;
+mod reports;
 mod service;
 mod set_up;
 mod storms;
@@ -116,6 +117,9 @@ impl Server {
         if let Some(saved) = (kept.boots == 0).then(|| set_up::saved_disk(&place.cluster, place.node)).flatten() {
             *kept = saved;
         }
+        if let Some(report) = kept.report.take() {
+            return Err(Stop::Failure(report));
+        }
         let wall_ns = (EPOCH_NS + self.started_ns).saturating_add_signed(kept.clock_error_ns);
         let cluster = place.cluster.0.clone();
         if cluster.moves {
@@ -174,6 +178,7 @@ impl Server {
         if let Some(mut host) = self.host.take() {
             let mut kept = self.drive.0.borrow_mut();
             kept.site_counts = std::mem::take(&mut host.kernel.sites.counts);
+            kept.report = host.services.iter().find_map(service::Service::report);
             kept.files = Some(host.kernel.halt());
         }
     }

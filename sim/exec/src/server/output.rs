@@ -3,7 +3,8 @@
 use std::collections::VecDeque;
 
 use super::causes::{self, Trace};
-use crate::kernel::Ending;
+use super::reports::Reports;
+use crate::kernel::{Crash, Ending};
 
 /// So many of the last lines are shown, and so many refusals.
 const SHOWN: usize = 8;
@@ -13,13 +14,16 @@ const SHOWN_OF_CAUSE: usize = 24;
 const KEPT: usize = 10_000;
 /// A process that goes on printing for longer than this after it has logged a trace has survived that error.
 const TIME_TO_GIVE_UP_NS: u64 = 1_000_000_000;
+/// It takes the place of the last lines.
+const NO_LINES: &str = "its standard output and error are empty";
 
 #[derive(Default)]
 pub(super) struct Output {
     lines: VecDeque<Line>,
     refusals: VecDeque<String>,
-    /// The first report of a sanitizer, or else what [`note_end`](Self::note_end) has found.
-    pub(super) cause: Option<Cause>,
+    pub(super) reports: Reports,
+    /// What [`note_end`](Self::note_end) has found.
+    cause: Option<Cause>,
 }
 
 struct Line {
@@ -38,34 +42,54 @@ pub(super) struct Cause {
     pub(super) at_ns: u64,
 }
 
+impl Cause {
+    /// `lines` are those in which the trace was found.
+    pub(super) fn of(trace: &Trace, lines: &[&str], at_ns: u64) -> Self {
+        let quoted = quoted(lines[trace.lines.clone()].iter().copied().take(SHOWN_OF_CAUSE));
+        Self { name: trace.name(), quoted, is_fatal: trace.is_fatal, at_ns }
+    }
+}
+
 impl Output {
     pub(super) fn add_line(&mut self, line: &str, is_error: bool, at_ns: u64) {
         if !line.is_empty() {
-            let text = line.chars().take(300).map(|one| if one.is_control() { ' ' } else { one }).collect();
-            self.lines.push_back(Line { text, is_error, at_ns });
+            self.lines.push_back(Line { text: shown(line), is_error, at_ns });
             self.lines.drain(..self.lines.len().saturating_sub(KEPT));
         }
-        if self.cause.is_none() && causes::may_end_report(line) {
-            self.cause = self.find_cause(is_error, &causes::report_at_end);
-        }
+    }
+
+    /// The first report of a sanitizer, or else why the process has ended.
+    pub(super) fn cause(&self) -> Option<&Cause> {
+        self.reports.found.as_ref().or(self.cause.as_ref())
     }
 
     /// Called when the process has ended by itself.
     pub(super) fn note_end(&mut self, ending: Ending) {
+        self.reports.end();
         let last_ns = self.lines.back().map_or(0, |line| line.at_ns);
-        let found = [false, true].map(|is_error| self.find_cause(is_error, &|lines| causes::last_trace(lines, ending)));
+        let found = [false, true].map(|is_error| self.find_cause(is_error, ending));
         let recent =
             found.into_iter().flatten().filter(|cause| cause.is_fatal || last_ns <= cause.at_ns + TIME_TO_GIVE_UP_NS);
-        self.cause = self.cause.take().or(recent.max_by_key(|cause| (cause.is_fatal, cause.at_ns)));
+        self.cause = recent.max_by_key(|cause| (cause.is_fatal, cause.at_ns));
+        self.note_usage(ending);
+    }
+
+    /// If the process has exited after a usage text, the error before that is the cause. They may be on different
+    /// streams.
+    pub(super) fn note_usage(&mut self, ending: Ending) {
+        if let (None, Ending::Code(_), Some(last)) = (&self.cause, ending, self.lines.back()) {
+            let recent = self.lines.iter().filter(|line| last.at_ns <= line.at_ns + TIME_TO_GIVE_UP_NS);
+            let lines: Vec<&str> = recent.map(|line| line.text.as_str()).collect();
+            self.cause = causes::error_before_usage(&lines).map(|trace| Cause::of(&trace, &lines, last.at_ns));
+        }
     }
 
     /// Searches the standard error, or the standard output.
-    fn find_cause(&self, is_error: bool, find: &dyn Fn(&[&str]) -> Option<Trace>) -> Option<Cause> {
+    fn find_cause(&self, is_error: bool, ending: Ending) -> Option<Cause> {
         let lines: Vec<&Line> = self.lines.iter().filter(|line| line.is_error == is_error).collect();
-        let trace = find(&lines.iter().map(|line| line.text.as_str()).collect::<Vec<_>>())?;
-        let own = &lines[trace.lines.clone()];
-        let quoted = quoted(own.iter().copied().take(SHOWN_OF_CAUSE));
-        Some(Cause { name: trace.name(), quoted, is_fatal: trace.is_fatal, at_ns: own.last()?.at_ns })
+        let texts: Vec<&str> = lines.iter().map(|line| line.text.as_str()).collect();
+        let trace = causes::last_trace(&texts, ending)?;
+        Some(Cause::of(&trace, &texts, lines[trace.lines.clone()].last()?.at_ns))
     }
 
     /// The last line without its varying parts.
@@ -86,8 +110,9 @@ impl Output {
     ///
     /// `Failure::has_signature` derives the second form from the first, for the signatures that users have stored.
     pub(super) fn after(&self, text: &str) -> String {
-        match (&self.cause, self.lines.back().map(|line| &line.text)) {
+        match (self.cause(), self.lines.back().map(|line| &line.text)) {
             (Some(Cause { name, quoted, .. }), _) => match self.last_lines() {
+                last if last.is_empty() => format!("{text}, after {name}{quoted}\n{NO_LINES}"),
                 last if quoted.ends_with(&last) => format!("{text}, after {name}{quoted}"),
                 last if last.contains(quoted) => format!("{text}, after {name}{last}"),
                 _ => self.below(&format!("{text}, after {name}{quoted}")),
@@ -98,6 +123,27 @@ impl Output {
         }
     }
 
+    /// Like [`after`](Self::after), for an `ending` that fails the run. If the process has printed no cause, the first
+    /// line names the function of its `crash`.
+    pub(super) fn after_end(&self, text: &str, ending: Ending, crash: Option<&Crash>) -> String {
+        let Some(origin) = crash.filter(|_| self.cause().is_none()).and_then(|crash| crash.origin(ending)) else {
+            return self.after(text);
+        };
+        let lines: Vec<&str> = self.lines.iter().map(|line| line.text.as_str()).collect();
+        let function = origin.function.or_else(|| causes::frame_of_faulthandler(&lines));
+        // The last line before a fault is mostly about something else, and would split one bug into many.
+        let message = self.last_message().filter(|_| origin.is_deliberate || function.is_none());
+        let message = message.map_or(String::new(), |message| format!(", after {message}"));
+        match function {
+            Some(function) if lines.is_empty() => format!("{text}, in {function}\n{NO_LINES}"),
+            Some(function) => self.below(&format!("{text}{message}, in {function}")),
+            None => {
+                self.below(&format!("{text}{message}"))
+                    + "\nNo frame names a function of yours, so other crashes may have the same signature."
+            }
+        }
+    }
+
     /// `text`, and below it the last lines.
     pub(super) fn below(&self, text: &str) -> String {
         let head = if self.lines.is_empty() { ", and has printed nothing" } else { "\nits last lines:" };
@@ -105,7 +151,7 @@ impl Output {
     }
 
     fn last_lines(&self) -> String {
-        quoted(self.lines.range(self.lines.len().saturating_sub(SHOWN)..))
+        quoted(self.lines.range(self.lines.len().saturating_sub(SHOWN)..).map(|line| line.text.as_str()))
     }
 
     /// A further line with the refusals, if there were any. It is for a process that has never worked.
@@ -117,6 +163,11 @@ impl Output {
     }
 }
 
-fn quoted<'a>(lines: impl Iterator<Item = &'a Line>) -> String {
-    lines.flat_map(|line| ["\n| ", &line.text]).collect()
+/// The part of a line that reports show.
+pub(super) fn shown(line: &str) -> String {
+    line.chars().take(300).map(|one| if one.is_control() { ' ' } else { one }).collect()
+}
+
+fn quoted<'a>(lines: impl Iterator<Item = &'a str>) -> String {
+    lines.fold(String::new(), |text, line| text + "\n| " + &shown(line))
 }

@@ -7,8 +7,7 @@ use sim::subject::count_exit;
 use super::host::Stop;
 use super::output::Output;
 use crate::cluster::{Machine, Role};
-use crate::kernel::{Ending, Id, JobEnd, Kernel, Limit};
-use crate::stacks::Snapshot;
+use crate::kernel::{Crash, Ending, Id, JobEnd, Kernel, Limit};
 
 /// A disk error excuses the end of a process for so many timeouts.
 const EXCUSE_IN_TIMEOUTS: u64 = 10;
@@ -29,11 +28,11 @@ pub(super) struct Service {
     bootstraps: bool,
     /// True if it has last ended with success, and has left other processes running.
     has_detached: bool,
-    /// After the report of a sanitizer: when the run fails, and with which text.
-    pub(super) report: Option<(u64, String)>,
+    /// When the run fails, once the report of a sanitizer has ended.
+    fail_at_ns: Option<u64>,
     pub(super) output: Output,
     /// The last crash of its previous start, if the file or a disk error has excused its end.
-    pub(super) crash: Option<Snapshot>,
+    pub(super) crash: Option<Crash>,
 }
 
 /// What [`Service::advance`] has done.
@@ -57,7 +56,7 @@ impl Service {
             start_at_ns: None,
             bootstraps,
             has_detached: false,
-            report: None,
+            fail_at_ns: None,
             output,
             crash: None,
         }
@@ -102,6 +101,7 @@ impl Service {
         self.stopping_since_ns = None;
         let Some(job) = self.job.take() else { return Ok(()) };
         log::info!(target: "machine", "{} is killed", self.role.name);
+        self.output.reports.end();
         kernel.signal_job(job, libc::SIGKILL)
     }
 
@@ -134,7 +134,10 @@ impl Service {
         log::info!(target: "machine", "starts {}", command.join(" "));
         let job = kernel.spawn(&command, &environment)?;
         kernel.mark_as_server(job, &role.name);
+        // The previous start may have been killed just after a report.
+        let reports = std::mem::take(&mut self.output.reports);
         (self.job, self.output) = (Some(job), Output::default());
+        self.output.reports = reports;
         Ok(())
     }
 
@@ -147,11 +150,24 @@ impl Service {
 
     /// Called after each step. An error is the report of a sanitizer.
     pub(super) fn check_for_report(&mut self, now_ns: u64) -> Result<(), Stop> {
-        if let (Some(_), Some(cause), None) = (self.job, &self.output.cause, &self.report) {
-            let text = format!("{} reports {}{}", self.role.name, cause.name, cause.quoted);
-            self.report = Some((now_ns + TIME_AFTER_REPORT_NS, text));
+        if self.output.reports.deadline_ns().is_some_and(|at_ns| at_ns <= now_ns) {
+            self.output.reports.end();
         }
-        self.report.take_if(|(at_ns, _)| *at_ns <= now_ns).map_or(Ok(()), |(_, text)| Err(Stop::Failure(text)))
+        let is_due = self.output.reports.found.is_some()
+            && *self.fail_at_ns.get_or_insert(now_ns + TIME_AFTER_REPORT_NS) <= now_ns;
+        is_due.then(|| self.report()).flatten().map_or(Ok(()), |text| Err(Stop::Failure(text)))
+    }
+
+    /// When [`check_for_report`](Self::check_for_report) must be called next.
+    pub(super) fn report_due_ns(&self) -> Option<u64> {
+        self.fail_at_ns.or(self.output.reports.deadline_ns())
+    }
+
+    /// The text of the failure, if a sanitizer has at least begun a report.
+    pub(super) fn report(&self) -> Option<String> {
+        let partial = self.output.reports.partial();
+        let cause = self.output.reports.found.as_ref().or(partial.as_ref())?;
+        Some(format!("{} reports {}{}", self.role.name, cause.name, cause.quoted))
     }
 
     /// What tells this end of the process from others, in the summary of a campaign.
@@ -162,7 +178,7 @@ impl Service {
             None => String::new(),
         };
         let has_given_up = occasion.is_empty() && matches!(ending, Ending::Code(1..) | Ending::Signal(libc::SIGABRT));
-        match (&self.output.cause, self.output.last_message()) {
+        match (self.output.cause(), self.output.last_message()) {
             (Some(cause), _) => format!("{occasion}, after {}", cause.name),
             (None, Some(last)) if has_given_up => format!(": {last}"),
             _ => occasion,
@@ -175,6 +191,7 @@ impl Service {
     pub(super) fn ended(
         &mut self,
         end: JobEnd,
+        crash: Option<&Crash>,
         (now_ns, timeout_ns): (u64, u64),
         harmless: Option<&[String]>,
     ) -> Result<(), Stop> {
@@ -183,10 +200,9 @@ impl Service {
         let (name, text) = (&self.role.name, format!("{} has ended {ending}", self.role.name));
         log::warn!(target: "machine", "{text}");
         self.job = None;
-        let has_report = self.output.cause.is_some();
         self.output.note_end(ending);
         count_exit(&(text.clone() + &self.circumstances(ending, has_met_bad_disk)));
-        if has_report {
+        if self.output.reports.found.is_some() {
             return Err(Stop::Failure(self.output.after(&text)));
         }
         let is_crash = matches!(ending, Ending::Signal(libc::SIGSEGV | libc::SIGBUS | libc::SIGILL | libc::SIGFPE));
@@ -196,8 +212,7 @@ impl Service {
             && !is_crash
             && !matches!(ending, Ending::Signal(libc::SIGABRT))
         {
-            if !is_excused && self.output.cause.as_ref().is_some_and(|cause| cause.is_fatal && cause.at_ns >= since_ns)
-            {
+            if !is_excused && self.output.cause().is_some_and(|cause| cause.is_fatal && cause.at_ns >= since_ns) {
                 let text = self.output.after(&text);
                 return Err(Stop::Failure(format!("{text}\nIt was shutting down after {}.", self.signal())));
             }
@@ -208,7 +223,7 @@ impl Service {
         if is_excused {
             return Ok(());
         }
-        let text = self.output.after(&text) + self.advice();
+        let text = self.output.after_end(&text, ending, crash) + self.advice();
         Err(match refusal.filter(|call| harmless.is_none_or(|harmless| harmless.iter().all(|other| other != call))) {
             Some(call) => Limit(format!("{name} needs a use of {call} that is not simulated\n{text}")).into(),
             None if harmless.is_none() => Stop::Failure(text + &self.output.refusals()),

@@ -1,14 +1,16 @@
 //! The stacks of threads, for reports.
 //!
 //! A [`Snapshot`] only copies registers and memory, so that the process may end. No program is read and no stack is
-//! unwound before [`describe`], which only a failing run calls.
+//! unwound before [`describe`] or [`origin`], which only a failing run calls.
 
+mod crash;
 mod module;
 mod unwinding;
 
 use std::fmt::Write;
 use std::rc::Rc;
 
+pub(crate) use self::crash::{Origin, origin};
 use self::module::Modules;
 use crate::host::{Region, Registers, Tracee};
 
@@ -34,6 +36,8 @@ pub(crate) struct Snapshot {
     /// Such as `spins`.
     pub(crate) activity: String,
     pub(crate) registers: Registers,
+    /// Its stack pointers at its last faults and aborts.
+    pub(crate) stacks_at_faults: Vec<u64>,
     pub(crate) regions: Rc<[Region]>,
     /// Parts of its memory, each with its address.
     pub(crate) memory: Vec<(u64, Vec<u8>)>,
@@ -85,7 +89,9 @@ fn lines(frames: &[unwinding::Frame<'_>], modules: &Modules) -> Vec<String> {
     for recursion in frames.chunk_by(PartialEq::eq) {
         let (functions, place) = (modules.functions(&recursion[0]), recursion[0].to_string());
         match lines.last_mut() {
-            _ if !functions.is_empty() => lines.extend_from_slice(functions),
+            _ if !functions.is_empty() => {
+                lines.extend(functions.iter().map(|one| format!("{} ({})", one.name, one.place)))
+            }
             Some(last) if follows_nameless && last.len() + place.len() < LINE_CHARS => *last += &format!(", {place}"),
             _ => lines.push(place),
         }

@@ -32,8 +32,17 @@ pub(super) struct Module {
     segments: Vec<(Range<u64>, u64)>,
     sections: BTreeMap<&'static str, (u64, Vec<u8>)>,
     symbols: Vec<(Range<u64>, String)>,
-    /// For each address that was looked up, a line for each function there. Inlined ones come first.
-    functions: BTreeMap<u64, Vec<String>>,
+    /// For each address that was looked up, the functions there. Inlined ones come first.
+    functions: BTreeMap<u64, Vec<Function>>,
+}
+
+pub(super) struct Function {
+    /// `?` if it is unknown.
+    pub(super) name: String,
+    /// The file and the line, or else the module and the address.
+    pub(super) place: String,
+    /// True if it also has a name that is reserved for the C library, as `puts` has `_IO_puts`.
+    pub(super) is_of_libc: bool,
 }
 
 /// The modules that this process has read, by their paths. Shrinking describes the same stacks many times.
@@ -69,7 +78,7 @@ impl Modules {
         }
     }
 
-    pub(super) fn functions(&self, frame: &Frame<'_>) -> &[String] {
+    pub(super) fn functions(&self, frame: &Frame<'_>) -> &[Function] {
         self.0.get(frame.module).and_then(|module| module.functions.get(&frame.address)).map_or(&[], Vec::as_slice)
     }
 }
@@ -110,21 +119,26 @@ impl Module {
         Context::from_dwarf(Dwarf::load(|id| Ok::<_, ()>(self.section(id.name()).1)).ok()?).ok()
     }
 
-    fn functions_at(&self, frame: &Frame<'_>, context: Option<&Context<Reader<'_>>>) -> Vec<String> {
+    fn functions_at(&self, frame: &Frame<'_>, context: Option<&Context<Reader<'_>>>) -> Vec<Function> {
         // The shortest of several names is the public one.
         let names = self.symbols.iter().filter(|(addresses, _)| addresses.contains(&frame.address));
+        let is_of_libc = names.clone().any(|(_, name)| name.starts_with("__") || name.starts_with("_IO_"));
         let symbol = names.map(|(_, name)| name.as_str()).min_by_key(|name| name.len()).map(demangled);
         let mut found = context.and_then(|context| context.find_frames(frame.address).skip_all_loads().ok());
-        let mut lines = Vec::new();
+        let mut functions = Vec::new();
         while let Some(one) = found.as_mut().and_then(|found| found.next().ok()?) {
             let name = one.function.and_then(|name| Some(demangled(&name.raw_name().ok()?))).or_else(|| symbol.clone());
             let place = one.location.and_then(|at| Some(format!("{}:{}", short_path(at.file?), at.line?)));
-            lines.push(format!("{} ({})", name.as_deref().unwrap_or("?"), place.unwrap_or_else(|| frame.to_string())));
+            functions.push(Function {
+                name: name.unwrap_or_else(|| "?".to_owned()),
+                place: place.unwrap_or_else(|| frame.to_string()),
+                is_of_libc,
+            });
         }
-        if lines.is_empty() {
-            lines.extend(symbol.map(|name| format!("{name} ({frame})")));
+        if functions.is_empty() {
+            functions.extend(symbol.map(|name| Function { name, place: frame.to_string(), is_of_libc }));
         }
-        lines
+        functions
     }
 }
 

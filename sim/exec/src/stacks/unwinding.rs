@@ -24,6 +24,8 @@ pub(super) struct Frame<'a> {
     pub(super) module: &'a str,
     /// An address of the module, inside the current instruction or the call.
     pub(super) address: u64,
+    /// Its stack pointer, if a fault or an abort has interrupted it.
+    pub(super) stack_at_fault: Option<u64>,
 }
 
 impl fmt::Display for Frame<'_> {
@@ -50,16 +52,18 @@ pub(super) fn frames<'a>(thread: &'a Snapshot, modules: &mut Modules) -> Vec<Fra
     let (mut next, mut frames) = (Some(Cursor { thread, registers, is_in_call: false }), Vec::new());
     while let Some(cursor) = next.filter(|_| frames.len() < MOST_FRAMES) {
         let address = cursor.registers[RIP].wrapping_sub(cursor.is_in_call.into());
+        let stack_at_fault =
+            Some(cursor.registers[RSP]).filter(|at| !cursor.is_in_call && thread.stacks_at_faults.contains(at));
         match cursor.code_at(address) {
             Some(region) if region.has_file() => {
                 let module = modules.get(&region.name);
                 let address = module.address_of(address - region.addresses.start + region.offset);
-                frames.push(Frame { module: &region.name, address });
+                frames.push(Frame { module: &region.name, address, stack_at_fault });
                 next = cursor.caller_in(module, address);
             }
             None if cursor.is_in_call => break,
             _ => {
-                frames.push(Frame { module: "", address });
+                frames.push(Frame { module: "", address, stack_at_fault });
                 next = cursor.guess_caller();
             }
         }

@@ -4,18 +4,20 @@ mod runtimes;
 mod sanitizers;
 #[cfg(test)]
 mod tests;
+mod usage;
 
 use std::ops::Range;
 
-pub(super) use self::runtimes::last_trace;
-pub(super) use self::sanitizers::{may_end_report, report_at_end};
+pub(super) use self::runtimes::{frame_of_faulthandler, last_trace};
+pub(super) use self::sanitizers::{begins_report, ends_report, may_begin_report, report};
+pub(super) use self::usage::error_before_usage;
 
 /// So many characters of a message tell causes apart.
 const LONGEST_MESSAGE: usize = 160;
 /// A longer word with a digit is an id or a value.
 const LONGEST_NAME: usize = 11;
 
-/// A panic, an exception or the report of a sanitizer.
+/// A panic, an exception, the report of a sanitizer, or the error before a usage text.
 pub(super) struct Trace {
     message: String,
     /// The innermost frame outside the runtime, its standard library and loggers.
@@ -38,7 +40,7 @@ impl Trace {
 pub(super) fn without_varying_parts(message: &str) -> String {
     let (mut plain, mut rest) = (String::new(), message.trim());
     while let Some(first) = rest.chars().next() {
-        let is_path = first == '/' && plain.ends_with([' ', '"', '\'', '=', '(']);
+        let is_path = first == '/' && (plain.is_empty() || plain.ends_with([' ', '"', '\'', '=', '(']));
         let ends = |one: char| if is_path { " \"':,)".contains(one) } else { !one.is_ascii_alphanumeric() };
         let word;
         (word, rest) = rest.split_at(rest.find(ends).unwrap_or(rest.len()).max(first.len_utf8()));
@@ -67,4 +69,8 @@ fn file_of(place: &str) -> &str {
 /// True if `text` begins with one of the words of `starts`.
 fn starts_with_any(text: &str, starts: &str) -> bool {
     starts.split(' ').any(|start| text.starts_with(start))
+}
+
+fn is_indented(line: &str) -> bool {
+    line.starts_with(' ')
 }

@@ -1,6 +1,6 @@
 //! The stack traces of Go, Rust, Python, Java and Node. In their lines, each tab has become a space.
 
-use super::{Trace, file_of, starts_with_any};
+use super::{Trace, file_of, is_indented, starts_with_any};
 use crate::kernel::Ending;
 
 /// A message has at most so many lines.
@@ -29,10 +29,6 @@ pub(in crate::server) fn last_trace(lines: &[&str], ending: Ending) -> Option<Tr
     let traces = [go, rust, python, java_or_node].into_iter().filter_map(|runtime| runtime(lines, ending));
     let later_messages = |trace: &Trace| lines[trace.lines.end..].iter().filter(|line| !is_indented(line)).count();
     traces.filter(|trace| trace.is_fatal || later_messages(trace) <= LAST_MESSAGES).max_by_key(|trace| trace.lines.end)
-}
-
-fn is_indented(line: &str) -> bool {
-    line.starts_with(' ')
 }
 
 /// The index of the first line from `start` on that is not indented, or the number of lines.
@@ -107,11 +103,7 @@ fn python(lines: &[&str], ending: Ending) -> Option<Trace> {
         let (file, rest) = line.strip_prefix("  File \"")?.split_once('"')?;
         Some((file, rest.split_once(", in ")?.1))
     });
-    let is_standard = |file: &str| {
-        file.starts_with("<frozen ")
-            || (file.contains("/lib/python") || file.contains("/lib64/python")) && !file.contains("-packages/")
-    };
-    let own = frames.clone().rfind(|(file, _)| !is_standard(file));
+    let own = frames.clone().rfind(|(file, _)| !is_of_python(file));
     // A trace begins at the function that has caught the exception.
     let is_from_top = matches!(frames.clone().next(), Some((_, "<module>" | "_run_module_as_main")));
     Some(Trace {
@@ -119,6 +111,21 @@ fn python(lines: &[&str], ending: Ending) -> Option<Trace> {
         frame: own.map(|(file, function)| format!("{function} ({})", file_of(file))),
         lines: head.max(last.saturating_sub(MESSAGE_LINES))..last + 1,
         is_fatal: ending == Ending::Code(1) && is_from_top && last + 1 == lines.len() && message != "KeyboardInterrupt",
+    })
+}
+
+fn is_of_python(file: &str) -> bool {
+    file.starts_with("<frozen ")
+        || (file.contains("/lib/python") || file.contains("/lib64/python")) && !file.contains("-packages/")
+}
+
+/// The first of the user's functions in the stack that Python's `faulthandler` prints for a fatal signal.
+pub(in crate::server) fn frame_of_faulthandler(lines: &[&str]) -> Option<String> {
+    let fatal = lines.iter().rposition(|line| line.starts_with("Fatal Python error: "))?;
+    let first = fatal + 1 + lines[fatal..].iter().position(|line| line.starts_with("Current thread "))?;
+    lines[first..end_of_indented(lines, first)].iter().find_map(|line| {
+        let (file, rest) = line.strip_prefix("  File \"")?.split_once('"').filter(|(file, _)| !is_of_python(file))?;
+        Some(format!("{} ({})", rest.split_once(" in ")?.1, file_of(file)))
     })
 }
 

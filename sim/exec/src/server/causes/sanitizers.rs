@@ -1,57 +1,86 @@
 //! The reports of sanitizers, and of Go's race detector. A process may go on after one.
 
 use super::runtimes::go_frame;
-use super::{Trace, file_of, starts_with_any};
+use super::{Trace, starts_with_any};
 
 /// Go prints this line before and after a race.
 const RULE: &str = "==================";
+const GO_RACE: &str = "WARNING: DATA RACE";
+const UNDEFINED: &str = "runtime error: ";
 
-/// False if no report ends with `line`. It is called for each line of a server.
-pub(in crate::server) fn may_end_report(line: &str) -> bool {
-    line == RULE || line.starts_with("SUMMARY: ") || undefined_behaviour(line).is_some()
+/// A quick test for all text that a server writes. It may have colours.
+pub(in crate::server) fn may_begin_report(text: &str) -> bool {
+    ["Sanitizer: ", UNDEFINED, GO_RACE].iter().any(|mark| text.contains(mark))
 }
 
-/// The report that ends with the last of `lines`.
-pub(in crate::server) fn report_at_end(lines: &[&str]) -> Option<Trace> {
-    let (last, earlier) = lines.split_last()?;
-    let (head, message, frame) = if let Some((file, what)) = undefined_behaviour(last) {
-        (earlier.len(), format!("UndefinedBehaviorSanitizer: {what}"), Some(file_of(file).to_owned()))
-    } else if *last == RULE {
-        let head = earlier.iter().rposition(|line| *line == RULE)? + 1;
-        (lines[head] == "WARNING: DATA RACE")
-            .then(|| (head, "DATA RACE".to_owned(), racer(&lines[head..], go_frame)))?
+/// True if `line` looks like the first of a report. Any line may follow an unfinished one, or a logger's prefix.
+pub(in crate::server) fn begins_report(line: &str) -> bool {
+    line.ends_with(GO_RACE) || headline(line).is_some() || undefined_behaviour(line).is_some()
+}
+
+/// True if a report has nothing of interest after `line`.
+pub(in crate::server) fn ends_report(line: &str) -> bool {
+    line.ends_with(RULE) || is_summary(line) || undefined_behaviour(line).is_some()
+}
+
+fn is_summary(line: &str) -> bool {
+    line.split_once("SUMMARY: ").is_some_and(|(_, rest)| rest.contains("Sanitizer: "))
+}
+
+/// The report that `lines` begin with. Its end may be missing. `None` if they only resemble one.
+pub(in crate::server) fn report(lines: &[&str]) -> Option<Trace> {
+    let first = lines.first()?;
+    let (message, frame) = if let Some((file, what)) = undefined_behaviour(first) {
+        (format!("UndefinedBehaviorSanitizer: {what}"), Some(file.to_owned()))
+    } else if first.ends_with(GO_RACE) {
+        lines.iter().find(|line| line.contains(" at 0x") && line.contains("goroutine"))?;
+        let calls: Vec<&str> = lines.iter().map(|line| line.rsplit("  ").next().unwrap_or(line)).collect();
+        ("DATA RACE".to_owned(), racer(&calls, go_frame))
     } else {
-        last.strip_prefix("SUMMARY: ")?.split_once("Sanitizer: ")?;
-        let (head, message) = (0..earlier.len()).rev().find_map(|head| Some((head, headline(lines[head])?)))?;
-        let frame =
-            if message.ends_with("data race") { racer(&lines[head..], c_frame) } else { c_frame(&lines[head..]) };
-        (head, message.to_owned(), frame)
+        // Sanitizers also print harmless warnings, such as about the layout of memory.
+        let is_certain = ["==ERROR: ", "(pid=", "use-of-uninitialized"].iter().any(|mark| first.contains(mark));
+        let message = headline(first).filter(|_| is_certain || lines.last().is_some_and(|last| is_summary(last)))?;
+        (message.to_owned(), if message.ends_with("data race") { racer(lines, c_frame) } else { c_frame(lines) })
     };
-    Some(Trace { message, frame, lines: head..lines.len(), is_fatal: true })
+    Some(Trace { message, frame, lines: 0..lines.len(), is_fatal: true })
 }
 
-/// The file and the message of a line such as `log.c:4:9: runtime error: division by zero`.
+/// The name of the file and the message of a line such as `src/log.c:4:9: runtime error: division by zero`.
+///
+/// Go and interpreters report errors in the same form. So the file must be C or C++, or the words must be the
+/// sanitizer's own.
 fn undefined_behaviour(line: &str) -> Option<(&str, &str)> {
-    // Interpreters report the errors of scripts in the same form.
-    const SOURCES: [&str; 11] = ["c", "h", "cc", "hh", "cpp", "hpp", "cxx", "hxx", "inc", "ipp", "tcc"];
-    let (place, rest) = line.split_once(' ')?;
-    let what = rest.strip_prefix("runtime error: ")?;
-    let [file, row, column, ""] = place.split(':').collect::<Vec<_>>()[..] else { return None };
-    let is_place = [row, column].iter().all(|number| number.parse::<u32>().is_ok());
-    (is_place && SOURCES.contains(&file.rsplit_once('.')?.1)).then_some((file, what))
+    const SOURCES: &str = "c h cc hh cpp hpp cxx hxx c++ h++ C H cppm inc inl ipp tcc tpp txx def";
+    const PHRASES: &str = "cannot be represented in type|out of bounds for type|null pointer of type|\
+        misaligned address 0x|an object of type '|not a valid value for type|range of representable values|\
+        shift exponent |left shift of |declared to never |execution reached |variable length array bound|\
+        which is not a valid argument|zero offset |overflowed to 0x|implicit conversion from type|\
+        byte alignment|incorrect function type|control flow integrity check";
+    let (before, what) = line.split_once(UNDEFINED)?;
+    let place = before.strip_suffix(": ")?;
+    let without_number = |text| str::rsplit_once(text, ':').filter(|(_, end)| end.parse::<u32>().is_ok());
+    let (path, has_column) = match without_number(place) {
+        Some((rest, _)) => without_number(rest).map_or((rest, false), |(path, _)| (path, true)),
+        None if place.ends_with("<unknown>") => ("<unknown>", false),
+        None => (place.rsplit_once("+0x")?.0, false),
+    };
+    let file = path.rsplit(['/', ' ', ':', ']', '"']).next()?.rsplit("...").next()?;
+    let is_source = path.contains("/c++/")
+        || file.rsplit_once('.').is_some_and(|(_, extension)| SOURCES.split(' ').any(|known| known == extension));
+    (has_column && is_source || PHRASES.split('|').any(|phrase| what.contains(phrase))).then_some((file, what))
 }
 
-/// The sanitizer and the kind of error, if `line` is the first of a report.
+/// The sanitizer and the kind of error in a line such as `==7==ERROR: AddressSanitizer: SEGV on unknown address`.
 fn headline(line: &str) -> Option<&str> {
-    let line = line.trim_start_matches(|one: char| one == '=' || one.is_ascii_digit());
-    let text = line.strip_prefix("ERROR: ").or(line.strip_prefix("WARNING: "))?;
+    let (level, _) = line.split_once("Sanitizer: ")?.0.rsplit_once(' ')?;
+    let text = &line[level.len() + 1..];
     let end = [" on ", " (", " 0x"].iter().filter_map(|details| text.find(details)).min().unwrap_or(text.len());
-    text.split(' ').next()?.ends_with("Sanitizer:").then_some(&text[..end])
+    (level.ends_with("ERROR:") || level.ends_with("WARNING:")).then_some(&text[..end])
 }
 
 /// The functions of both accesses of a race. They are sorted, since either may come first.
 fn racer(report: &[&str], frame: fn(&[&str]) -> Option<String>) -> Option<String> {
-    let accesses = report.splitn(2, |line| line.trim_start().starts_with("Previous "));
+    let accesses = report.splitn(2, |line| line.contains("Previous "));
     let mut functions: Vec<String> = accesses.filter_map(frame).collect();
     functions.sort();
     functions.dedup();
@@ -65,7 +94,7 @@ fn c_frame(lines: &[&str]) -> Option<String> {
     // Clang links the functions that it intercepts into the program.
     const INTERCEPTED: [&str; 6] = ["malloc", "calloc", "realloc", "free", "operator", "strlen"];
     lines.iter().filter(|line| !RUNTIMES.iter().any(|runtime| line.contains(runtime))).find_map(|line| {
-        let (_, frame) = line.trim_start().strip_prefix('#')?.split_once(' ')?;
+        let (_, frame) = line.split_once("  #")?.1.split_once(' ')?;
         let frame = if frame.starts_with("0x") { frame.split_once(" in ")?.1 } else { frame };
         let function = frame.trim_start_matches("(anonymous namespace)::").split([' ', '(']).next()?;
         (!starts_with_any(function, "__ <null> std::") && !INTERCEPTED.contains(&function)).then(|| function.to_owned())

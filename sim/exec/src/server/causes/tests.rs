@@ -1,7 +1,8 @@
 //! `printed/` has what small programs have printed with Go 1.19, Rust, Java, Python 3.11, Node 20 and GCC 12.
 
-use super::{Trace, last_trace, may_end_report, report_at_end, without_varying_parts};
-use crate::kernel::Ending;
+use super::{error_before_usage, frame_of_faulthandler, last_trace, without_varying_parts};
+use crate::kernel::{Ending, Sink};
+use crate::server::reports::Reports;
 
 fn printed(name: &str) -> String {
     let text = std::fs::read_to_string(format!("src/server/causes/printed/{name}.txt"));
@@ -12,9 +13,12 @@ fn lines(text: &str) -> Vec<&str> {
     text.lines().filter(|line| !line.is_empty()).collect()
 }
 
-fn first_report(text: &str) -> Option<Trace> {
-    let lines = lines(text);
-    (0..lines.len()).filter(|last| may_end_report(lines[*last])).find_map(|last| report_at_end(&lines[..=last]))
+/// Its name. The text is written in small parts.
+fn first_report(text: &str) -> Option<String> {
+    let mut reports = Reports::default();
+    text.split_inclusive(' ').for_each(|part| reports.add(Sink::Device, part, 0));
+    reports.end();
+    Some(reports.found?.name)
 }
 
 /// The file, the exit code, and the name.
@@ -82,14 +86,66 @@ fn a_report_is_named_by_its_kind_and_the_first_frame_of_the_program() {
             "UndefinedBehaviorSanitizer: signed integer overflow: # + # cannot be represented in type 'int', in store.c",
         ),
     ] {
-        assert_eq!(first_report(&printed(file)).expect(file).name(), name);
+        let text = printed(file);
+        let around = |before: &str, after| text.lines().flat_map(|line| [before, line, after]).collect::<String>();
+        for text in [
+            around("", "\n"),
+            around("\x1b[1m\x1b[31m", "\x1b[0m\r\n"),
+            around("08:00:01 [n1] ", "\n"),
+            ".".repeat(5_000) + text.trim(),
+            text.replace("SUMMARY", ""),
+        ] {
+            assert_eq!(first_report(&text).expect(&text), name);
+        }
     }
+}
+
+#[test]
+fn undefined_behaviour_may_be_in_any_file() {
+    for (place, file) in [
+        ("/usr/include/c++/12/numeric:1:2", "numeric"),
+        ("my src/a:b/log.inl:1:2", "log.inl"),
+        ("grammar.y:7", "grammar.y"),
+        ("(/bin/server+0x1f)", "server"),
+        ("<unknown>", "<unknown>"),
+    ] {
+        let name = first_report(&format!("{place}: runtime error: shift exponent -1 is negative\n")).expect(place);
+        assert_eq!(name, format!("UndefinedBehaviorSanitizer: shift exponent # is negative, in {file}"));
+    }
+}
+
+#[test]
+fn an_exit_is_named_by_the_error_before_its_usage() {
+    let name = |text: &str| error_before_usage(&lines(text)).map(|trace| trace.name());
+    for usage in [
+        "Usage of ./server:\n  -id int\n     the id",
+        "Usage:\n  server [flags]\nFlags:\n  -h\nUse \"server [command] --help\" for more information.",
+        "  tip: a similar argument exists\nUsage: server --id <ID>\nFor more information, try '--help'.",
+        "Did you mean this?\n get",
+        "Try 'server --help' for more information.",
+        "usage: server [-v]\nReport bugs to us.",
+    ] {
+        assert_eq!(name(&format!("starting\ninvalid id 7\n{usage}")).expect(usage), "invalid id #");
+    }
+    assert_eq!(name("error: it needs:\n  --id\nUsage: server").expect("an error"), "error: it needs: --id");
+    for text in ["a dial failed\nusage: a [-h]\na: error: no id", "error\nusage: 45%\n  of the disk", "Usage:\n  -v"] {
+        assert_eq!(name(text), None);
+    }
+}
+
+#[test]
+fn faulthandler_names_the_function_of_a_fatal_signal() {
+    let text = "Fatal Python error: Segmentation fault\nCurrent thread 0x7f (most recent call first):\n  \
+        File \"/usr/lib/python3.11/ctypes/a.py\", line 5 in string_at\n  File \"/src/store.py\", line 2 in load";
+    assert_eq!(frame_of_faulthandler(&lines(text)).expect("a frame"), "load (store.py)");
 }
 
 #[test]
 fn lines_that_only_resemble_a_report_are_none() {
     let text = "==================\nWelcome\n==================\nSUMMARY: AddressSanitizer: off\nWARNING: DATA RACE\n\
-        main.go:12: runtime error: index out of range\nrule.lua:3:4: runtime error: nil";
+        main.go:12: runtime error: index out of range\nrule.lua:3:4: runtime error: division by zero\n\
+        ERROR: HtmlSanitizer: bad tag\n==2==WARNING: ThreadSanitizer: memory layout is incompatible\n\
+        http: panic serving 10.0.0.1:80: runtime error: slice bounds out of range";
     assert!(first_report(text).is_none());
 }
 
@@ -97,4 +153,5 @@ fn lines_that_only_resemble_a_report_are_none() {
 fn numbers_ids_and_paths_vary() {
     let text = "é: a bad entry -3 of n12 in /data/log.a: [1 22 3] at 0xff from 550e8400-e29b-41d4, read/write";
     assert_eq!(without_varying_parts(text), "é: a bad entry # of n# in #: [#] at # from #, read/write");
+    assert_eq!(without_varying_parts("/bin/server: no id"), "#: no id");
 }

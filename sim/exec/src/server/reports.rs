@@ -1,0 +1,99 @@
+//! Watches all text that a server writes for the report of a sanitizer.
+
+use std::collections::BTreeMap;
+
+use super::causes;
+use super::output::{Cause, shown};
+use crate::kernel::Sink;
+
+/// Not every report has a line that ends it. It also ends after this time, or with so many lines.
+const LONGEST_REPORT_NS: u64 = 1_000_000_000;
+const MOST_LINES: usize = 1_000;
+/// Of a line without a newline, the last bytes are kept.
+const UNFINISHED_BYTES: usize = 4_096;
+
+#[derive(Default)]
+pub(super) struct Reports {
+    streams: BTreeMap<Sink, Stream>,
+    /// Where and when the first report has begun.
+    begun: Option<(Sink, u64)>,
+    /// The first report that has ended.
+    pub(super) found: Option<Cause>,
+}
+
+#[derive(Default)]
+struct Stream {
+    /// The lines of what may be a report, without colours.
+    lines: Vec<String>,
+    unfinished: String,
+}
+
+impl Reports {
+    pub(super) fn add(&mut self, sink: Sink, text: &str, now_ns: u64) {
+        if self.found.is_some() {
+            return;
+        }
+        let mut stream = self.streams.remove(&sink).unwrap_or_default();
+        let text = std::mem::take(&mut stream.unfinished) + text;
+        let (lines, rest) = text.rsplit_once('\n').unwrap_or(("", &text));
+        let is_suspect = !stream.lines.is_empty() || causes::may_begin_report(&text);
+        if is_suspect {
+            self.found = lines.lines().find_map(|line| stream.add_line(line, now_ns));
+        }
+        let kept = (rest.len().saturating_sub(UNFINISHED_BYTES)..rest.len()).find_map(|start| rest.get(start..));
+        stream.unfinished.extend(kept);
+        if is_suspect && self.begun.is_none() && stream.report(now_ns).is_some() {
+            self.begun = Some((sink, now_ns));
+        }
+        if !stream.lines.is_empty() || !stream.unfinished.is_empty() {
+            self.streams.insert(sink, stream);
+        }
+    }
+
+    /// What the server has written of a report that has not ended.
+    pub(super) fn partial(&self) -> Option<Cause> {
+        let (sink, at_ns) = self.begun?;
+        self.streams.get(&sink)?.report(at_ns)
+    }
+
+    pub(super) fn deadline_ns(&self) -> Option<u64> {
+        Some(self.begun?.1 + LONGEST_REPORT_NS)
+    }
+
+    /// Called at the deadline, and when the server ends.
+    pub(super) fn end(&mut self) {
+        *self = Self { found: self.found.take().or_else(|| self.partial()), ..Self::default() };
+    }
+}
+
+impl Stream {
+    /// Returns the report that ends with `line`, or before it.
+    fn add_line(&mut self, line: &str, now_ns: u64) -> Option<Cause> {
+        let line = without_colours(line);
+        if causes::begins_report(&line) {
+            if let Some(earlier) = self.report(now_ns) {
+                return Some(earlier);
+            }
+            self.lines = vec![line.clone()];
+        } else if !self.lines.is_empty() && !line.is_empty() {
+            self.lines.push(shown(&line));
+        }
+        if !causes::ends_report(&line) && self.lines.len() < MOST_LINES {
+            return None;
+        }
+        std::mem::take(self).report(now_ns)
+    }
+
+    fn report(&self, at_ns: u64) -> Option<Cause> {
+        let unfinished = without_colours(&self.unfinished);
+        let lines: Vec<&str> = self.lines.iter().map(String::as_str).collect();
+        [&lines[..], &[&unfinished]].iter().find_map(|lines| Some(Cause::of(&causes::report(lines)?, lines, at_ns)))
+    }
+}
+
+fn without_colours(line: &str) -> String {
+    let mut parts = line.split("\x1b[");
+    let first = parts.next();
+    let others = parts.filter_map(|part| Some(part.split_once(|one: char| one.is_ascii_alphabetic())?.1));
+    first.into_iter().chain(others).collect::<String>().trim_end().replace(char::is_control, " ")
+}

@@ -1,0 +1,80 @@
+//! Chooses the function that names a crash in its signature.
+
+use super::module::{Function, Modules};
+use super::{Snapshot, file_name, unwinding};
+
+const PAGE_BYTES: u64 = 4_096;
+
+/// The files of standard libraries, allocators and interpreters, without their versions and extensions.
+const RUNTIME_FILES: &str = "ld libc libm libpthread libstdc++ libc++ libc++abi libgcc_s libunwind libstd libasan \
+    libtsan libubsan libjemalloc libtcmalloc libffi python libpython _ctypes libnode libjvm libjli java libruby perl";
+/// Such code may also be linked or inlined into the program. Its functions begin with these, or have these names.
+const RUNTIME_PREFIXES: &str =
+    "__ _int_ _Unwind_ _M_ _start pthread_ malloc_ std:: core:: alloc:: rust_ runtime. runtime/";
+const RUNTIME_FUNCTIONS: &str =
+    "? abort raise gsignal kill malloc calloc realloc free cfree memcpy memmove memset strcpy strcat sprintf snprintf";
+/// A function with one of these words in its name ends the process on behalf of its caller.
+const FATAL_WORDS: [&str; 5] = ["assert", "assertion", "panic", "fatal", "die"];
+/// Optimisers add these to the names of the parts and copies of a function.
+const CLONES: [&str; 7] = [" [clone", ".cold", ".part.", ".isra.", ".constprop.", ".lto_priv.", ".llvm."];
+
+/// Where a crash began.
+pub(crate) struct Origin {
+    /// The innermost function of the user's code that has a name.
+    pub(crate) function: Option<String>,
+    /// True if the thread was in the handler of a fault or an abort.
+    pub(crate) is_handled: bool,
+    /// True if the program has ended itself on purpose, so that its last line probably says why.
+    pub(crate) is_deliberate: bool,
+}
+
+pub(crate) fn origin(thread: &Snapshot) -> Origin {
+    let mut modules = Modules::lock();
+    let frames = unwinding::frames(thread, &mut modules);
+    // The frames of a handler are the same for all crashes.
+    let start = frames.iter().rposition(|frame| frame.stack_at_fault.is_some()).unwrap_or(0);
+    let frames: Vec<_> = frames[start..].iter().collect();
+    modules.look_up(&frames);
+    let functions = frames.iter().flat_map(|frame| modules.functions(frame).iter().map(|one| (frame.module, one)));
+    let mut inner = functions.clone().take_while(|(module, one)| is_runtime(module, one));
+    let has_signalled = inner.any(|(_, one)| ["abort", "raise", "kill"].contains(&one.name.as_str()));
+    let own = functions.filter(|(module, one)| !is_runtime(module, one));
+    let own: Vec<&str> = own.map(|(_, one)| without_clone(&one.name)).collect();
+    // A stack may overflow in any function of a recursion, or in one that it calls.
+    let overflows = frames.first().and_then(|frame| frame.stack_at_fault).is_some_and(|at| is_at_end(thread, at));
+    let recursive = own.iter().filter(|name| overflows && own.iter().filter(|other| other == name).count() > 1).min();
+    let is_deliberate = has_signalled || own.first().is_some_and(|name| is_fatal(name));
+    let helpers = own.iter().position(|name| is_deliberate && is_fatal(name)).unwrap_or(0);
+    let function = recursive.or_else(|| own[helpers..].iter().find(|name| !is_fatal(name))).or(own.first());
+    Origin { function: function.map(|name| (*name).to_owned()), is_handled: start > 0, is_deliberate }
+}
+
+/// True if a stack has no page left below `pointer`.
+fn is_at_end(thread: &Snapshot, pointer: u64) -> bool {
+    let stack = thread.regions.iter().find(|one| one.addresses.contains(&pointer) && one.access.starts_with('r'));
+    stack.is_none_or(|stack| pointer - stack.addresses.start < PAGE_BYTES)
+}
+
+fn without_clone(name: &str) -> &str {
+    &name[..CLONES.iter().filter_map(|suffix| name.find(suffix)).min().unwrap_or(name.len())]
+}
+
+fn is_runtime(module: &str, Function { name, is_of_libc, .. }: &Function) -> bool {
+    let function = without_clone(name);
+    let file = file_name(module).split(['.', '-']).next().unwrap_or_default().trim_end_matches(char::is_numeric);
+    // Many a user's server is called `node` too.
+    module.ends_with("/bin/node") && ["node::", "v8::", "Builtins_", "uv_"].iter().any(|own| function.starts_with(own))
+        || *is_of_libc
+        || RUNTIME_FILES.split(' ').any(|runtime| runtime == file)
+        || RUNTIME_FUNCTIONS.split(' ').any(|runtime| runtime == function)
+        || RUNTIME_PREFIXES.split(' ').any(|prefix| function.trim_start_matches(['<', '&']).starts_with(prefix))
+}
+
+/// True for names such as `_serverAssert` and `log_fatal`.
+fn is_fatal(function: &str) -> bool {
+    let mut words = String::new();
+    for one in function.chars().take_while(|one| *one != '<') {
+        words.extend(one.is_uppercase().then_some(' ').into_iter().chain(one.to_lowercase()));
+    }
+    words.split(|one: char| !one.is_alphabetic()).any(|word| FATAL_WORDS.contains(&word))
+}
