@@ -511,6 +511,12 @@ pub trait Program: Sized + 'static {
         Verdict::Linearizable
     }
 
+    /// See [`Subject::command_kind`](crate::Subject::command_kind).
+    fn command_kind(command: &Self::Command) -> Option<&'static str> {
+        let _ = command;
+        None
+    }
+
     /// True if the command takes effect once, however often a client repeats it. Clients then repeat requests whose outcome
     /// they do not know.
     fn takes_effect_once(command: &Self::Command) -> bool {

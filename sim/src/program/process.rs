@@ -480,6 +480,10 @@ impl<P: Program> Subject for Process<P> {
         P::check_model(history)
     }
 
+    fn command_kind(command: &P::Command) -> Option<&'static str> {
+        P::command_kind(command)
+    }
+
     fn takes_effect_once(command: &P::Command) -> bool {
         P::takes_effect_once(command)
     }

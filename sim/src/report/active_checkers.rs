@@ -17,6 +17,7 @@ use crate::run::{AnyScenario, AnyWorld, NOT_AVAILABLE};
 use crate::schedule::{Engine, Operation, PlanError};
 use crate::subject::{AnyAdapter, RequestId, SubjectInfo, check_invariant_is_asked, has_own_invariant};
 use crate::world::healed::LEFTOVERS;
+use crate::world::recovery::kinds::Goal;
 
 use super::second_run;
 
@@ -49,6 +50,8 @@ enum Part {
     Once,
     ConfirmedReads,
     Heal,
+    /// The commands are of several kinds, or of known ones.
+    Kinds,
     Heartbeats,
     HeardTerms,
     /// The checker of this name, which a subject must ask for.
@@ -87,6 +90,7 @@ impl Part {
                 | Self::Access
                 | Self::Once
                 | Self::Heal
+                | Self::Kinds
                 | Self::LongRuns
                 | Self::Sizes
         )
@@ -120,6 +124,7 @@ impl Part {
             Self::Limits => "Subject::over_limit",
             Self::Timeout => "Subject::election_timeout_ns",
             Self::Access | Self::ReadsByState => "Subject::access",
+            Self::Kinds => "Subject::command_kind",
             Self::Once => "Subject::takes_effect_once",
             Self::ConfirmedReads => "Subject::is_confirmed_read",
             Self::Heartbeats => "Subject::heartbeat_ns",
@@ -195,6 +200,7 @@ const NEEDS: &[(Part, &[&str])] = &[
 const USES: &[(Part, &[&str])] = &[
     (Part::Disks, &["monotonic_term", "one_vote", "election_safety", "durability", "promises", "snapshots"]),
     (Part::AppliedIndex, &["monotonic_applied"]),
+    (Part::Kinds, &["liveness"]),
     (Part::Decided, &["acknowledged"]),
     (Part::Claims, &["one_vote", "election_restriction", "pre_vote", "silence", "steady_leader", "leases"]),
     (Part::Leadership, &["election_timeout", "silence"]),
@@ -337,7 +343,10 @@ impl ActiveCheckers {
             }
         }
         let mut partial: LiteMap<Part, Vec<&'static str>> = LiteMap::new();
-        let can_show = |part: &Part| part.is_of_raft() && has_log || idle.contains_key(part);
+        let can_show = |part: &Part| match part {
+            Part::Kinds => !has_log && !is_test && subject.has_clients && subject.platform.has_long_recovery,
+            _ => part.is_of_raft() && has_log || idle.contains_key(part),
+        };
         for (part, checkers) in USES.iter().filter(|(part, _)| !shown.contains(part) && can_show(part)) {
             for checker in checkers.iter().filter(|checker| active.contains(checker)) {
                 partial.entry(*part).or_default().push(checker);
@@ -516,11 +525,14 @@ fn look_at(world: &AnyWorld, adapter: &mut dyn AnyAdapter, seed: u64, shown: &mu
             add(Part::Leases, !subject.lease_vouchers(cluster.local_ns(node)).is_empty());
         }
     }
-    let mut choice = Choices::new(seed).plan();
+    let (mut choice, mut first_kind) = (Choices::new(seed).plan(), None);
     for number in (0..20).filter(|_| subject.has_clients) {
         let command = adapter.draw_command(RequestId { client: 0, number }, &mut choice);
         add(Part::Access, command.access.is_some() || adapter.model_input(&command).is_some());
         add(Part::ReadsByState, command.access.is_some() && (view.shows_roles || subject.shows_decided));
+        let kind = Goal::name_of(adapter, &command);
+        let is_known = !Goal::is_opaque(adapter, &command) || adapter.command_kind(&command).is_some();
+        add(Part::Kinds, is_known || *first_kind.get_or_insert(kind.clone()) != kind);
         add(Part::Once, command.takes_effect_once);
         add(Part::ConfirmedReads, command.is_confirmed_read);
     }

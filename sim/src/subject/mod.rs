@@ -608,6 +608,15 @@ pub trait Subject: Sized {
         Verdict::Linearizable
     }
 
+    /// The kind of `command`, such as `"deposit"`. After the faults, the service must carry out each kind.
+    ///
+    /// By default it is the first word of the command's `Debug` text, which for an enum is its variant. Commands that
+    /// differ only in later words must each get a response, but one of them may be refused for good unnoticed.
+    fn command_kind(command: &Self::Command) -> Option<&'static str> {
+        let _ = command;
+        None
+    }
+
     /// True if the command takes effect once, however often a client sends it under one [`RequestId`], and gets the
     /// same answer each time. Clients then repeat a request whose outcome they do not know.
     fn takes_effect_once(command: &Self::Command) -> bool {

@@ -182,6 +182,10 @@ macro_rules! delegate_to_inner {
             $S::check_model(history)
         }
 
+        fn command_kind(command: &$S::Command) -> Option<&'static str> {
+            $S::command_kind(command)
+        }
+
         fn takes_effect_once(command: &$S::Command) -> bool {
             $S::takes_effect_once(command)
         }

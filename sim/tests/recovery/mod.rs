@@ -3,6 +3,7 @@
 mod conditions;
 mod earlier;
 mod errors;
+mod kinds;
 mod points;
 mod rafts;
 mod services;

@@ -104,6 +104,7 @@ pub(crate) trait AnyAdapter {
     fn copy_command(&mut self, command: &Command) -> Command;
     fn drop_command(&mut self, command: Command);
     fn describe_command(&self, command: &Command) -> String;
+    fn command_kind(&self, command: &Command) -> Option<&'static str>;
     /// The name with which the `Debug` text of a command begins.
     fn command_name(&self, command: &Command) -> String;
     fn command_digest(&self, command: &Command) -> u64;

@@ -362,6 +362,10 @@ impl<S: Subject> AnyAdapter for Adapter<S> {
         format!("{:?}", self.commands.get(&command.handle))
     }
 
+    fn command_kind(&self, command: &Command) -> Option<&'static str> {
+        S::command_kind(self.commands.get(&command.handle))
+    }
+
     fn command_name(&self, command: &Command) -> String {
         let _aside = Aside::new();
         name_of(self.commands.get(&command.handle))

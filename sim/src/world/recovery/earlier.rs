@@ -10,13 +10,16 @@ use std::collections::BTreeMap;
 
 use litemap::LiteMap;
 
-use super::service::{Goal, ResponseKind};
+use super::kinds::{Goal, Word};
+use super::service::ResponseKind;
 use crate::base::sort_by_key;
 use crate::subject::{AnyAdapter, Command, RequestId};
 use crate::world::{Observer, Simulator};
 
 /// At most so many kinds of commands become goals.
 const MOST_KINDS: usize = 16;
+/// At most so many words inside strings become goals, and so many others.
+const MOST_WORDS: usize = 32;
 /// At most so many keys become goals.
 const MOST_KEYS: usize = 4;
 
@@ -28,6 +31,8 @@ type Target = (u64, usize);
 pub(crate) struct EarlierRequests {
     /// Without their keys.
     kinds: Vec<Goal>,
+    /// Each with the index of its kind, and whether some command of that kind has lacked it.
+    words: Vec<(usize, Word, bool)>,
     /// The requests for a key that were not carried out.
     unserved: BTreeMap<RequestId, Target>,
     /// Since the last success: 1 for each request that is open, and 2 for each that was refused or given up.
@@ -48,9 +53,27 @@ impl EarlierRequests {
         if known.is_none() {
             self.kinds.push(Goal::of(adapter, command).recalled(None));
         }
+        if Goal::is_opaque(adapter, command) && adapter.command_kind(command).is_none() {
+            self.note_words(kind, known.is_none(), &adapter.describe_command(command));
+        }
         if let Some(access) = command.access {
             self.unserved.insert(id, (access.key, kind));
             *self.failures.entry((access.key, kind)).or_default() += 1;
+        }
+    }
+
+    fn note_words(&mut self, kind: usize, is_first_of_kind: bool, text: &str) {
+        let mut new = Vec::from_iter(Word::all_in(text));
+        for (_, word, varies) in self.words.iter_mut().filter(|(own, ..)| *own == kind) {
+            let before = new.len();
+            new.retain(|other| *other != (word.is_quoted, &word.text));
+            *varies |= new.len() == before;
+        }
+        for (place, &(is_quoted, text)) in new.iter().enumerate() {
+            let has_room = self.words.iter().filter(|(_, word, _)| word.is_quoted == is_quoted).count() < MOST_WORDS;
+            if has_room && !new[..place].contains(&(is_quoted, text)) {
+                self.words.push((kind, Word { is_quoted, text: text.to_owned() }, !is_first_of_kind));
+            }
         }
     }
 
@@ -77,7 +100,7 @@ impl EarlierRequests {
         self.written.iter().map(|key| Goal::plain(true, Some(*key))).collect()
     }
 
-    /// The goals that come last: the keys that have failed most, and then all kinds.
+    /// The goals that come last: the keys that have failed most, all kinds, and the words that vary within a kind.
     pub(super) fn into_goals(self) -> Vec<Goal> {
         if !self.written.is_empty() {
             return vec![Goal::plain(false, None)];
@@ -85,7 +108,9 @@ impl EarlierRequests {
         let mut failed: Vec<_> = self.failures.into_iter().filter(|(_, failures)| *failures > 0).collect();
         sort_by_key(&mut failed, |(_, failures)| Reverse(*failures));
         let keys = failed.iter().take(MOST_KEYS).map(|&((key, kind), _)| self.kinds[kind].clone().recalled(Some(key)));
-        keys.chain(self.kinds.iter().cloned()).collect()
+        let words = self.words.into_iter().filter(|(.., varies)| *varies);
+        let words = words.map(|(kind, word, _)| self.kinds[kind].clone().with_word(word));
+        keys.chain(self.kinds.iter().cloned()).chain(words).collect()
     }
 }
 

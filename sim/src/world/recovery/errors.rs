@@ -9,7 +9,8 @@
 //! | client hosts | a request from each client, up to four at once | any of them ends in an error |
 //! | none | one kind of request, to the node that has served last and then to the others | no node carries it out, unless all redirect it |
 
-use super::service::{Goal, OpenProbe, Probes, ResponseKind};
+use super::kinds::Goal;
+use super::service::{OpenProbe, Probes, ResponseKind};
 use crate::base::{HostSet, NodeId};
 use crate::schedule::Clients;
 use crate::subject::{AnyAdapter, AnyNode, RequestId};

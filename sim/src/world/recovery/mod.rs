@@ -17,6 +17,7 @@
 
 mod earlier;
 mod errors;
+pub(crate) mod kinds;
 mod report;
 mod rest;
 mod service;

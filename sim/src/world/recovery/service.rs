@@ -8,24 +8,18 @@
 
 use super::Recovery;
 use super::errors::Rounds;
+use super::kinds::{DRAWS_FOR_RECALLED, Goal};
 use crate::base::{HostSet, NodeId, PerHost};
 use crate::findings::Finding;
-use crate::linearizability::Verb;
 use crate::schedule::{Clients, RecoveryPhase};
 use crate::subject::{AnyAdapter, Command, Handle, RequestId, Response};
 use crate::workload::Progress;
-use crate::world::{Client, Event, MOST_DRAWS, Observer, Simulator};
+use crate::world::{Client, Event, Observer, Simulator};
 
 /// So many commands are drawn as goals.
 const GOALS: u8 = 8;
-/// How often a command is drawn for a goal from the time of the faults, which may be rare.
-const DRAWS_FOR_RECALLED: u32 = 4_096;
-/// The same once such a command has come up. A goal that is not met must not be lost by chance.
+/// How often a command is drawn for a recalled goal once one has come up. The goal must not be lost by chance.
 const DRAWS_FOR_FOUND: u32 = 16 * DRAWS_FOR_RECALLED;
-/// How often a command is drawn for a plain goal. That finds one key among tens of thousands.
-const DRAWS_FOR_PLAIN: u32 = 1 << 22;
-/// The name of a goal that any plain read or write meets.
-const PLAIN: &str = "*";
 /// While there is no progress, every node gets its turn about this often within the bound.
 const TURNS_IN_BOUND: u64 = 16;
 
@@ -69,77 +63,6 @@ impl Responders {
             Response::NotLeader { .. } => ResponseKind::NotLeader,
             Response::NoEffect => ResponseKind::NoEffect,
         }
-    }
-}
-
-/// A kind of command.
-#[derive(Clone, PartialEq, Debug)]
-pub(crate) struct Goal {
-    /// The name with which its `Debug` text begins, such as the variant of an enum.
-    pub(super) name: String,
-    /// `None` for a command without an `access`.
-    is_read: Option<bool>,
-    /// `None` if any key will do.
-    key: Option<u64>,
-    /// True unless it is a plain read or write, or a call of a workload. A service may refuse other commands because of its state: a withdrawal
-    /// from an empty account, for example.
-    may_be_refused: bool,
-    /// How often a command is drawn to find one of this kind.
-    pub(super) most_draws: u32,
-    /// One such command, for the report.
-    pub(super) example: String,
-}
-
-impl Goal {
-    pub(super) fn of(adapter: &dyn AnyAdapter, command: &Command) -> Self {
-        Self {
-            name: Self::name_of(adapter, command),
-            is_read: command.access.map(|access| access.is_read()),
-            key: command.access.map(|access| access.key),
-            may_be_refused: !Self::is_plain(command) && adapter.call(command).is_none(),
-            most_draws: MOST_DRAWS,
-            example: adapter.describe_command(command),
-        }
-    }
-
-    /// A plain read or write, whatever the subject calls it.
-    pub(super) fn plain(is_read: bool, key: Option<u64>) -> Self {
-        let (name, example) = (PLAIN.to_owned(), String::new());
-        Self { name, is_read: Some(is_read), key, may_be_refused: false, most_draws: DRAWS_FOR_PLAIN, example }
-    }
-
-    fn is_plain(command: &Command) -> bool {
-        command.access.is_some_and(|access| matches!(access.verb, Verb::Get | Verb::Put(_)))
-    }
-
-    pub(super) fn name_of(adapter: &dyn AnyAdapter, command: &Command) -> String {
-        Some(adapter.command_name(command)).filter(|name| name.starts_with(char::is_alphabetic)).unwrap_or_default()
-    }
-
-    /// This kind with another `key`, as a goal from the time of the faults.
-    pub(super) fn recalled(self, key: Option<u64>) -> Self {
-        Self { key, most_draws: DRAWS_FOR_RECALLED, ..self }
-    }
-
-    /// True if `command`, which has this `name`, is of this kind, whatever its key.
-    pub(super) fn has_kind_of(&self, name: &str, command: &Command) -> bool {
-        (self.name == name || self.name == PLAIN && Self::is_plain(command))
-            && self.is_read == command.access.map(|access| access.is_read())
-    }
-
-    /// The same, with another number of draws if that is given.
-    pub(super) fn with_draws(self, most_draws: Option<u32>) -> Self {
-        Self { most_draws: most_draws.unwrap_or(self.most_draws), ..self }
-    }
-
-    /// Only a plain read or write is known to have an outcome when it succeeds.
-    pub(super) fn is_carried_out_by(&self, response: ResponseKind) -> bool {
-        response == ResponseKind::Done || response == ResponseKind::Unclear && self.may_be_refused
-    }
-
-    fn is_met_by(&self, other: &Self) -> bool {
-        let has_name = self.name == other.name || self.name == PLAIN && !other.may_be_refused;
-        has_name && self.is_read == other.is_read && (self.key.is_none() || self.key == other.key)
     }
 }
 
@@ -288,7 +211,7 @@ impl<O: Observer> Simulator<O> {
         // Every third round has random commands. One of them may be what the goal waits for, as a pop waits for a push.
         let round = turns / u64::from(size);
         // A random write could hide a lost one, if its key is not read yet.
-        let is_random = round % 3 == 2 && probes.goals.iter().all(|goal| goal.name != PLAIN);
+        let is_random = round % 3 == 2 && probes.goals.iter().all(|goal| goal.name.is_some());
         if turns > 0 && turns % u64::from(size) == 0 && !is_random && !probes.goals.is_empty() {
             probes.goals.rotate_left(1);
         }
@@ -378,7 +301,13 @@ impl<O: Observer> Simulator<O> {
                 return Some(command);
             }
             if goal.key.take().is_none() {
-                probes.goals.remove(0);
+                // A word that does not come up again is data, and so are probably the others of its sort.
+                if let Some(unfound) = probes.goals.remove(0).word {
+                    probes.goals.retain(|goal| {
+                        goal.most_draws == DRAWS_FOR_FOUND
+                            || goal.word.as_ref().is_none_or(|word| word.is_quoted != unfound.is_quoted)
+                    });
+                }
             } else if goal.most_draws == DRAWS_FOR_RECALLED {
                 // There are too many keys, so the search for the others would be wasted too.
                 let unfound = probes.goals.iter_mut().filter(|goal| goal.most_draws == DRAWS_FOR_RECALLED);
@@ -392,7 +321,10 @@ impl<O: Observer> Simulator<O> {
         for _ in 0..goal.most_draws {
             let command = self.draw_command(adapter, id);
             let has_key = goal.key.is_none() || goal.key == command.access.map(|access| access.key);
-            if has_key && goal.has_kind_of(&Goal::name_of(adapter, &command), &command) {
+            if has_key
+                && goal.has_kind_of(&Goal::name_of(adapter, &command), &command)
+                && goal.word.as_ref().is_none_or(|word| word.is_in(&adapter.describe_command(&command)))
+            {
                 return Some(command);
             }
             adapter.drop_command(command);
@@ -445,10 +377,11 @@ impl<O: Observer> Simulator<O> {
         if kind.may_be_refused && (is_done || is_refused) {
             probes.note_kind(&kind, is_done);
         }
-        if is_done || is_refused && kind.may_be_refused {
-            probes.goals.retain(|goal| !goal.is_met_by(&kind));
-            probes.recalled.retain(|goal| !goal.is_met_by(&kind));
-        }
+        let is_accepted = is_done || is_refused && kind.may_be_refused;
+        let is_allowed_error = response == ResponseKind::GivenUp && self.cluster.subject.may_fail_requests();
+        let is_met = |goal: &Goal| (is_accepted || is_allowed_error && goal.word.is_some()) && goal.is_met_by(&kind);
+        probes.goals.retain(|goal| !is_met(goal));
+        probes.recalled.retain(|goal| !is_met(goal));
         // A service that refuses everything makes no progress.
         if before != (probes.goals.len(), probes.recalled.len(), probes.has_served) && probes.has_served {
             (probes.turn, probes.has_had_last_chance) = ((node, 0), false);
