@@ -9,8 +9,7 @@ use super::failure::{folder_of, headline, replay_command, save_original};
 use crate::base::Environment;
 use crate::base::environment::SHRINK;
 use crate::cargo_test;
-use crate::run::AnyScenario;
-use crate::run::Judged;
+use crate::run::{AnyScenario, Judged};
 use crate::shrink::folder::{ORIGINAL_PAGE, original_page, timeline_of};
 
 /// Returns the report of a clean run, or the text of the failing test.

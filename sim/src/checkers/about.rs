@@ -1,8 +1,7 @@
 //! What each checker is called, and what it holds a run to.
 
 use crate::base::{About, GROWTH};
-use crate::findings::Code;
-use crate::findings::Failed;
+use crate::findings::{Code, Failed};
 use crate::subject::SubjectInfo;
 use crate::workload;
 use crate::world::healed::{CHANGES_END, LEFTOVERS, MEMBERS_SERVE, SPLIT_VOTES};

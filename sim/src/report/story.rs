@@ -12,8 +12,7 @@ use serde::Serialize;
 
 use crate::base::logs::{Line, MachineFact};
 use crate::base::{Fingerprint, MAX_HOSTS, NodeId, one_line, sort_by_key, wrapped};
-use crate::findings::Code;
-use crate::findings::Failed;
+use crate::findings::{Code, Failed};
 use crate::run::AnyWorld;
 use crate::schedule::{Effect, WriteError};
 use crate::subject::ShownClient;

@@ -30,8 +30,7 @@ pub(crate) use self::tries::Sizes;
 
 use self::tries::{FailingRun, Tries};
 use crate::base::{Choices, Failure, FailureKind};
-use crate::findings::Code;
-use crate::findings::Failed;
+use crate::findings::{Code, Failed};
 use crate::run;
 use crate::run::{AnyScenario, Scenario};
 use crate::schedule::{Decisions, Engine, Otherwise, PlanError};

@@ -1,7 +1,6 @@
 //! The start of a cluster of machines: its set-up, and the wait until it is [ready](crate::subject::Deployment::ready_within).
 
-use crate::base::Failure;
-use crate::base::{Caller, HostSet, NodeId, Scope};
+use crate::base::{Caller, Failure, HostSet, NodeId, Scope};
 use crate::findings::Finding;
 use crate::subject::{AnyAdapter, AnyInput, ConditionKind};
 use crate::trace::{Source, What};

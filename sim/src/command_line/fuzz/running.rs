@@ -16,8 +16,7 @@ use crate::coverage::guided::{AnyGuide, AnyRun};
 use crate::coverage::states::{self, State};
 use crate::findings::Failed;
 use crate::report::conclusion::{Cause, Gap};
-use crate::run::Judged;
-use crate::run::RunReport;
+use crate::run::{Judged, RunReport};
 use crate::schedule::PlanError;
 use crate::shrink::folder::TAPE;
 

@@ -10,8 +10,7 @@ use serde::{Deserialize, Serialize};
 use crate::base::sort_by_key;
 use crate::coverage::states::{Coverage, State};
 use crate::findings::Failed;
-use crate::run::CampaignReport;
-use crate::run::Judged;
+use crate::run::{CampaignReport, Judged};
 
 /// What a campaign remembers of single runs.
 #[derive(Clone, Copy, PartialEq, Eq, Default)]

@@ -21,8 +21,7 @@ mod coverage;
 pub use crate::world::search::abstraction::State;
 pub use coverage::Coverage;
 
-use crate::run::Judged;
-use crate::run::{AnyScenario, AnyWorld, RunReport, Scenario};
+use crate::run::{AnyScenario, AnyWorld, Judged, RunReport, Scenario};
 use crate::schedule::PlanError;
 use crate::subject::{AnyAdapter, Subject};
 

@@ -15,9 +15,8 @@ use crate::base::one_line;
 use crate::checkers::all_of;
 use crate::compat::is_growth_of_memory;
 use crate::findings::Failed;
-use crate::run::AnyWorld;
-use crate::run::Judged;
 use crate::run::growth::counts_memory;
+use crate::run::{AnyWorld, Judged};
 use crate::schedule::{Decision, PlanError};
 use crate::tape::{AnyTape, CLEAN, Variations, distance, nearest};
 

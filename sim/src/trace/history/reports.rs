@@ -3,8 +3,7 @@
 use super::recorder::Interface;
 use super::recorder::{Entry, Output};
 use super::{History, Puzzle, puzzle};
-use crate::findings::Code;
-use crate::findings::Failed;
+use crate::findings::{Code, Failed};
 use crate::trace::Named;
 use crate::workload::{self, Op};
 
