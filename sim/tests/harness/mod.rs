@@ -15,6 +15,7 @@ mod members;
 mod misspelled;
 mod mistakes;
 mod nearby;
+mod open_proposals;
 mod operations;
 mod pages;
 #[expect(unused_qualifications, reason = "what is pasted names everything by its whole path")]
