@@ -1,11 +1,17 @@
 //! A server votes for at most one candidate in a term, first come, first served (§5.2).
+//!
+//! A vote is what a server sends, or counts for itself. From then on, its memory and its disk must keep that vote. Any
+//! other value in the field for the vote may change. For example, a server that writes its term and then its vote has
+//! the new term with the old vote in between, and may restart with them.
+
+use std::hash::{Hash, Hasher};
 
 use litemap::LiteMap;
 
 use super::About;
 use crate::base::NodeId;
 use crate::findings::Finding;
-use crate::subject::{AnyAdapter, Claim, Promise, TermAndVote};
+use crate::subject::{AnyAdapter, Claim, Promise, Role, TermAndVote};
 use crate::world::facts::Change;
 use crate::world::{Checked, Cluster, Observer, Start};
 
@@ -15,10 +21,19 @@ pub(super) const ABOUT: &[About] =
     &[About { name: NAME, property: "a server votes for at most one candidate per term, even across a crash" }];
 
 /// Remembers every vote that was sent.
-#[derive(Clone, PartialEq, Hash, Debug, Default)]
+#[derive(Clone, PartialEq, Debug, Default)]
 pub struct OneVote {
     /// By term and voter: the first candidate that got the vote.
     given: LiteMap<(u64, NodeId), NodeId>,
+    /// By node: a term that it has stored with the vote of an earlier term. It has not chosen that vote again.
+    left_over: LiteMap<NodeId, TermAndVote>,
+}
+
+/// The hash ignores votes that are left over, so that they do not add to the states of a search.
+impl Hash for OneVote {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        self.given.hash(hasher);
+    }
 }
 
 impl OneVote {
@@ -66,6 +81,28 @@ impl OneVote {
         }
         self.check_remembered(node, durable, found)
     }
+
+    /// True if `vote` names a candidate, but `node` has neither sent nor counted it.
+    #[cold]
+    fn is_uncast(&self, node: NodeId, vote: TermAndVote) -> bool {
+        let Some(candidate) = vote.voted_for else { return false };
+        // If no vote was ever seen, the subject may not say what its messages promise.
+        let needs_message = candidate != node && !self.given.is_empty();
+        self.given.get(&(vote.term, node)) != Some(&candidate)
+            && (needs_message || self.left_over.get(&node) == Some(&vote))
+    }
+
+    /// Drops the `verdict` on a change of `vote` if `node` has not cast that vote.
+    fn if_cast(&self, node: NodeId, vote: TermAndVote, verdict: Checked) -> Checked {
+        if verdict.is_err() && self.is_uncast(node, vote) { Ok(()) } else { verdict }
+    }
+
+    /// Called when the stored term and vote of `node` have changed from `before` to `now`.
+    fn note_stored(&mut self, node: NodeId, before: TermAndVote, now: TermAndVote) {
+        if now.term > before.term && now.voted_for.is_some() && now.voted_for == before.voted_for {
+            self.left_over.insert(node, now);
+        }
+    }
 }
 
 pub(crate) use OneVote as Checker;
@@ -73,12 +110,14 @@ pub(crate) use OneVote as Checker;
 impl Observer for OneVote {
     fn started(&mut self, _: &Cluster, start: &Start) -> Checked {
         let (Some(durable), Some(found)) = (start.disk.state().term_and_vote, &start.found) else { return Ok(()) };
-        if start.disk.has_cached_writes() {
+        let verdict = if start.disk.has_cached_writes() {
             // The node may have found a vote in the page cache that is not durable. It must only keep one that is.
+            self.note_stored(start.node, durable, found.term_and_vote);
             self.check_remembered(start.node, durable, found.term_and_vote)
         } else {
             self.check_restarted(start.node, durable, found.term_and_vote)
-        }
+        };
+        self.if_cast(start.node, durable, verdict)
     }
 
     fn claimed(&mut self, _: &Cluster, node: NodeId, claim: Claim, _: &dyn AnyAdapter) -> Checked {
@@ -89,10 +128,21 @@ impl Observer for OneVote {
     }
 
     fn role_changed(&mut self, _: &Cluster, change: &Change) -> Checked {
-        self.check_remembered(change.node, change.before.term_and_vote, change.now.term_and_vote)
+        let (node, before, now) = (change.node, change.before.term_and_vote, change.now.term_and_vote);
+        // After a start, the state before is that of term 0.
+        let chooses = before.term > 0 && before != now;
+        let counts = matches!(change.now.role, Role::Candidate | Role::Leader) && now.voted_for == Some(node);
+        if self.left_over.get(&node) == Some(&now) && (chooses || counts) {
+            self.left_over.remove(&node);
+        }
+        self.if_cast(node, before, self.check_remembered(node, before, now))
     }
 
     fn vote_written(&mut self, cluster: &Cluster, node: NodeId, durable: TermAndVote) -> Checked {
-        self.check_remembered(node, cluster.view.nodes[node].durable, durable)
+        let before = cluster.view.nodes[node].durable;
+        if cluster.seen(node).term_and_vote != durable {
+            self.note_stored(node, before, durable);
+        }
+        self.if_cast(node, before, self.check_remembered(node, before, durable))
     }
 }

@@ -11,11 +11,11 @@ use crate::checkers::puppets::{ACT_NS, Act, Manners, play, play_from, play_with,
 use crate::checkers::verdicts::{N1, N2, N3};
 use crate::checkers::whole_runs::{elected, one_commit, then, two_commits};
 
-fn checker(failure: Option<Failure>) -> String {
+pub(crate) fn checker(failure: Option<Failure>) -> String {
     failure.map_or_else(|| "nobody".to_owned(), |failure| failure.checker)
 }
 
-fn both(first: Act, second: Act) -> Act {
+pub(crate) fn both(first: Act, second: Act) -> Act {
     Both(Box::new([first, second]))
 }
 
