@@ -7,7 +7,7 @@ use crate::base::NodeId;
 use crate::findings::Finding;
 use crate::subject::{AppliedDigest, LogEntry};
 use crate::world::facts::Change;
-use crate::world::{Checked, Cluster, Observer};
+use crate::world::{Checked, Cluster, Observer, SnapshotChange};
 
 const NAME: &str = "applied";
 
@@ -62,6 +62,14 @@ impl Applied {
 pub(crate) use Applied as Checker;
 
 impl Observer for Applied {
+    fn snapshot_changed(&mut self, _: &Cluster, change: &Change, snapshot: &SnapshotChange) -> Checked {
+        if snapshot.is_first {
+            // Only the subject knows what this snapshot contains.
+            self.after = vec![change.now.applied.unwrap_or_default(); change.now.snapshot_index as usize];
+        }
+        Ok(())
+    }
+
     #[inline]
     fn committed(&mut self, cluster: &Cluster, _: &Change, index: u64, entry: LogEntry) -> Checked {
         // This is also called for an entry that differs from the one already committed at `index`. Such an entry is

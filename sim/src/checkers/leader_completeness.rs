@@ -13,7 +13,7 @@ use crate::base::NodeId;
 use crate::findings::Finding;
 use crate::subject::LogEntry;
 use crate::world::facts::Change;
-use crate::world::{Checked, Cluster, Observer};
+use crate::world::{Checked, Cluster, Observer, SnapshotChange};
 
 const NAME: &str = "leader_completeness";
 
@@ -89,6 +89,13 @@ impl LeaderCompleteness {
 pub(crate) use LeaderCompleteness as Checker;
 
 impl Observer for LeaderCompleteness {
+    fn snapshot_changed(&mut self, _: &Cluster, change: &Change, snapshot: &SnapshotChange) -> Checked {
+        if snapshot.is_first {
+            self.committed.insert(0, change.now.snapshot_index);
+        }
+        Ok(())
+    }
+
     #[inline]
     fn log_recorded(&mut self, cluster: &Cluster, change: &Change) -> Checked {
         if !change.is_elected {

@@ -23,7 +23,8 @@ pub trait Log {
     fn entry(&self, index: u64) -> Entry;
 }
 
-/// What survives a crash. The simulator owns it. Each run begins with the default.
+/// What survives a crash. The simulator owns it. Each run begins with the default. That may have a snapshot of up to
+/// 100,000 entries, which counts as committed.
 pub trait Disk: Log + Clone + Default + Debug {
     /// One write. After a crash, the disk has all of it or nothing.
     type Write: Clone + Debug;

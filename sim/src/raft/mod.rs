@@ -52,7 +52,7 @@ pub trait Raft: Sized {
     /// Its election timeouts and its features.
     const RULES: Rules;
 
-    /// Makes a server from its disk: at the start of a run, when the disk is empty, and after each crash.
+    /// Makes a server from its disk: at the start of a run, when the disk is the default, and after each crash.
     fn start(start: Start<'_, Self::Settings>, disk: &Self::Disk) -> Self;
 
     /// Handles one input. `now` is the time on the server's own clock, which may drift, stop or jump.

@@ -232,6 +232,9 @@ pub(crate) struct SnapshotChange {
     pub(crate) is_own: bool,
     /// Whether the snapshot holds what the log did not: the leader sent it, or it was found on the disk.
     pub(crate) is_installed: bool,
+    /// Whether the cluster begins with this snapshot, and no node has shown it before. The committed log already has
+    /// entries that stand in for it. They are not reported as [committed](Observer::committed).
+    pub(crate) is_first: bool,
 }
 
 /// A log has changed.

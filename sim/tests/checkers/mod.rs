@@ -19,6 +19,7 @@ mod election_restriction;
 mod election_safety;
 mod election_timeout;
 mod entries;
+mod first_snapshots;
 mod freedoms;
 mod handovers;
 mod hung_disks;

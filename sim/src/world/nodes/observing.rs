@@ -290,6 +290,10 @@ impl<O: Observer> Simulator<O> {
     #[cold]
     fn observe_snapshot(&mut self, change: &Change, subject: &dyn AnyNode) -> Checked<Option<u64>> {
         let Change { node, before, now, .. } = change;
+        let is_first = self.cluster.view.is_first_snapshot(change);
+        if is_first {
+            self.cluster.view.commit_first_snapshot(subject.snapshot_term().unwrap_or(0), now.snapshot_index);
+        }
         let (index, view) = (now.snapshot_index, &self.cluster.view);
         let (log, committed) = (&view.nodes[*node].log, &view.committed);
         // A leader may compact entries in the step that commits them. They are recorded as committed after this.
@@ -297,7 +301,7 @@ impl<O: Observer> Simulator<O> {
         let is_own = is_leading && committed.last_index() < index && index <= log.len() as u64;
         let has_last = index.checked_sub(1).and_then(|place| log.get(place as usize).copied()) == committed.at(index);
         let is_installed = !is_own && !has_last;
-        let snapshot = SnapshotChange { last_term: subject.snapshot_term(), is_own, is_installed };
+        let snapshot = SnapshotChange { last_term: subject.snapshot_term(), is_own, is_installed, is_first };
         self.observer.snapshot_changed(&self.cluster, change, &snapshot)?;
         if !is_installed {
             return Ok(None);

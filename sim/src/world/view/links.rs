@@ -36,6 +36,11 @@ impl Hash for LogLinks {
 }
 
 impl LogLinks {
+    /// True if no log has had an entry.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.first.is_empty()
+    }
+
     /// The entry of `term` that was seen at `index`.
     #[inline]
     pub(crate) fn find(&self, index: u64, term: u64) -> Option<Link> {

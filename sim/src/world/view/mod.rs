@@ -7,6 +7,7 @@
 mod acknowledgements;
 mod committed;
 mod configurations;
+mod first_snapshot;
 mod leader_contacts;
 mod links;
 mod quorums;
