@@ -35,14 +35,15 @@ pub(super) fn check_elected(node: NodeId, term: u64, membership: Membership, vot
 /// Remembers all votes that were sent.
 #[derive(Clone, PartialEq, Hash, Debug, Default)]
 pub(crate) struct Checker {
-    /// By term and voter: the candidate that was sent the vote.
-    sent: LiteMap<(u64, NodeId), NodeId>,
+    /// By term and voter: the candidates that were sent the vote. `one_vote` objects if there are several.
+    sent: LiteMap<(u64, NodeId), NodeSet>,
 }
 
 impl Observer for Checker {
     fn claimed(&mut self, _: &Cluster, node: NodeId, claim: Claim, _: &dyn AnyAdapter) -> Checked {
         if let Claim::Promises(Promise::Vote { term, candidate }) = claim {
-            self.sent.entry((term, node)).or_insert(candidate);
+            let candidates = self.sent.entry((term, node)).or_default();
+            *candidates = candidates.with(candidate);
         }
         Ok(())
     }
@@ -55,7 +56,7 @@ impl Observer for Checker {
         let (node, term) = (change.node, change.term());
         // A candidate does not send itself its own vote.
         let has_voted = |voter: &NodeId| {
-            self.sent.get(&(term, *voter)) == Some(&node)
+            self.sent.get(&(term, *voter)).is_some_and(|candidates| candidates.contains(node))
                 || *voter == node && change.now.term_and_vote.voted_for == Some(node)
         };
         let voters = NodeId::all(cluster.schedule.nodes).filter(has_voted).fold(NodeSet::default(), NodeSet::with);

@@ -87,7 +87,11 @@ pub(super) fn check_present(node: NodeId, index: u64, last: u64, shown: Option<L
 
 /// The checker. The view of the cluster remembers every entry that a log has had.
 #[derive(Clone, PartialEq, Hash, Debug, Default)]
-pub(crate) struct Checker;
+pub(crate) struct Checker {
+    /// True once a log has had entries that the view could not record. The run ends there, unless this checker or
+    /// `snapshots` is switched off.
+    pub(super) has_missed_entries: bool,
+}
 
 impl Observer for Checker {
     #[inline]
@@ -104,6 +108,11 @@ impl Observer for Checker {
         // The view has the log up to the first entry that the node does not show.
         let recorded = cluster.view.nodes[change.node].log.len() as u64;
         if recorded >= change.now.last_index {
+            return Ok(());
+        }
+        self.has_missed_entries = true;
+        // `snapshots` objects to a snapshot of unknown entries.
+        if recorded < change.now.snapshot_index {
             return Ok(());
         }
         check_present(change.node, recorded + 1, change.now.last_index, None).map(|_| ())

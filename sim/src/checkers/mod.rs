@@ -126,6 +126,7 @@ macro_rules! checkers {
 
             fn ignores(&self, checker: &str) -> bool {
                 self.off.contains(&checker)
+                    || self.log_matching.has_missed_entries && NEED_ALL_ENTRIES.contains(&checker)
             }
         }
 
@@ -196,6 +197,20 @@ checkers! {
     invariant
 }
 
+/// These checkers would blame a node for entries that the view has missed, so they are ignored from then on.
+const NEED_ALL_ENTRIES: &[&str] = &[
+    "acknowledged",
+    "applied",
+    CHANGES_END.name,
+    "commit_rule",
+    "durability",
+    "leader_completeness",
+    LEADER_DUTIES.name,
+    "membership",
+    "promises",
+    "snapshots",
+];
+
 /// All checkers, with the property that each holds a run to.
 pub const ALL: &[About] = &about::joined::<{ about::count(PARTS) }>(PARTS);
 
@@ -226,7 +241,7 @@ impl Checkers {
     /// Passes a violation on, unless its checker is switched off.
     #[cold]
     fn judge(&self, violation: Box<Finding>) -> Checked {
-        if self.off.contains(&violation.checker()) { Ok(()) } else { Err(violation) }
+        if self.ignores(violation.checker()) { Ok(()) } else { Err(violation) }
     }
 
     /// The number of keys that were too costly to check for linearizability.

@@ -23,6 +23,7 @@ mod first_snapshots;
 mod freedoms;
 mod handovers;
 mod hung_disks;
+mod independence;
 mod leader_append_only;
 mod leader_completeness;
 mod leader_hints;
