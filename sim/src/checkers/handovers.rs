@@ -46,24 +46,45 @@ pub(super) fn check_asked(leader: NodeId, to: NodeId, last_index: u64, acknowled
     Err(Finding::EarlyHandover { leader, last: last_index, to, acknowledged }.boxed())
 }
 
-/// The checker. It remembers nothing.
+/// Checks both rules by what `node`, which hands `term` over to `to`, has shown last.
+#[cold]
+fn check(cluster: &Cluster, node: NodeId, term: u64, to: NodeId) -> Checked {
+    let membership = cluster.membership_of(node);
+    // A leader that has lost its vote steps down at once.
+    if !membership.is_voter(node) {
+        return Ok(());
+    }
+    let acknowledged = cluster.view.nodes[to].acknowledged.in_term(term);
+    let was_right = |&(asked_in, voter, last): &_| (asked_in, voter) == (term, to) && acknowledged >= last;
+    if cluster.view.asked_transfers.iter().any(was_right) {
+        return Ok(());
+    }
+    check_to_voter(node, to, membership)?;
+    check_asked(node, to, cluster.seen(node).last_index, acknowledged)
+}
+
+/// The checker.
 #[derive(Clone, PartialEq, Hash, Debug, Default)]
-pub(crate) struct Checker;
+pub(crate) struct Checker {
+    /// The term and the target of a handover that is wrong by the state before the current step. The step may have
+    /// changed the configuration first, so the state after it decides.
+    doubtful: Option<(u64, NodeId)>,
+}
 
 impl Observer for Checker {
     fn claimed(&mut self, cluster: &Cluster, node: NodeId, claim: Claim, _: &dyn AnyAdapter) -> Checked {
-        let Claim::HandsOver { term, to } = claim else { return Ok(()) };
-        let membership = cluster.membership_of(node);
-        // A leader that has lost its vote steps down at once.
-        if !membership.is_voter(node) {
-            return Ok(());
+        if let Claim::HandsOver { term, to } = claim
+            && check(cluster, node, term, to).is_err()
+        {
+            self.doubtful = Some((term, to));
         }
-        let acknowledged = cluster.view.nodes[to].acknowledged.in_term(term);
-        let was_right = |&(asked_in, voter, last): &_| (asked_in, voter) == (term, to) && acknowledged >= last;
-        if cluster.view.asked_transfers.iter().any(was_right) {
-            return Ok(());
-        }
-        check_to_voter(node, to, membership)?;
-        check_asked(node, to, cluster.seen(node).last_index, acknowledged)
+        Ok(())
+    }
+
+    #[inline]
+    fn step_ended(&mut self, cluster: &Cluster, node: NodeId, _: Option<u64>) -> Checked {
+        let Some((term, to)) = self.doubtful else { return Ok(()) };
+        self.doubtful = None;
+        check(cluster, node, term, to)
     }
 }

@@ -82,7 +82,9 @@ impl Observer for Checker {
             _ => subject.log_entry(index).or_else(|| cluster.view.committed.at(index)),
         };
         let promise = Promise::Log { term, index };
-        check(node, promise, entry, cluster.seen(node).term_and_vote.term, disk)
+        // The step is not observed yet, and may have written a later term.
+        let view = &cluster.view.nodes[node];
+        check(node, promise, entry, view.seen.term_and_vote.term.max(view.durable.term), disk)
     }
 
     fn claimed(&mut self, cluster: &Cluster, node: NodeId, claim: Claim, adapter: &dyn AnyAdapter) -> Checked {

@@ -2,7 +2,10 @@
 
 use std::collections::VecDeque;
 
-use super::{ChangeOutcome, Disk, Input, Observation, Outputs, RequestId, Response, Setup, Subject, delegate_to_inner};
+use super::{
+    ChangeOutcome, Disk, Input, LogEntry, Observation, Outputs, RequestId, Response, Role, Setup, Subject,
+    delegate_to_inner,
+};
 use crate::base::NodeId;
 use crate::schedule::WriteError;
 
@@ -15,9 +18,9 @@ use crate::schedule::WriteError;
 ///
 /// While a write is unfinished, the node does nothing else. Inputs wait in order, and deadlines pass without being
 /// noticed. A crash then loses the rest of the step, and may lose the write. Until the whole step is done, the checkers
-/// see the state from before the step. There is one exception: an answer to a client and a
-/// [snapshot](Disk::stores_snapshot) are judged by the state after the step, but without the commits of entries that
-/// are still to be written.
+/// see the state from before the step. But others may see a part of the step earlier: an answer to a client, a
+/// [snapshot](Disk::stores_snapshot), or a message of a Raft. The checkers then see the state after the step, but
+/// without the commits of entries that are [still to be written](Disk::changes_log_from).
 #[derive(Clone, Debug)]
 pub struct Synchronous<S: Subject> {
     core: S,
@@ -27,10 +30,27 @@ pub struct Synchronous<S: Subject> {
     rest: VecDeque<Effect<S>>,
     /// The inputs that have arrived since.
     waiting: VecDeque<Input<S>>,
-    /// Set while the state is shown in the middle of a step. The log entries from this index on are still to be written.
-    unwritten_from: Option<u64>,
-    /// The commit index that was shown last.
-    shown_commit: u64,
+    /// Set while the state is shown in the middle of a step.
+    midway: Option<Midway>,
+    /// The state that was shown last. `None` for a protocol that is no Raft.
+    shown: Option<Observation>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Midway {
+    exposed: Exposed,
+    /// The log entries from this index on are still to be written.
+    unwritten_from: u64,
+    /// True if the state machine is ahead of the applied index that is shown.
+    hides_applied: bool,
+}
+
+/// What others can see of an unfinished step. If several apply, the last of this list counts.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+enum Exposed {
+    Message,
+    Snapshot,
+    Answer,
 }
 
 #[derive(Clone, Debug)]
@@ -110,19 +130,22 @@ impl<S: Subject> Synchronous<S> {
     /// Carries out the collected outputs up to the next write.
     fn continue_step(&mut self, out: &mut impl Outputs<Self>) {
         self.is_writing = false;
-        let mut has_answered = false;
+        let mut exposed = None;
         while let Some(effect) = self.rest.pop_front() {
             match effect {
-                Effect::Send(to, message) => out.send(to, message),
+                Effect::Send(to, message) => {
+                    exposed = exposed.max(self.shown.is_some().then_some(Exposed::Message));
+                    out.send(to, message);
+                }
                 Effect::Respond(id, response) => {
-                    has_answered = true;
+                    exposed = Some(Exposed::Answer);
                     out.respond(id, response);
                 }
                 Effect::GiveUp(id) => out.give_up(id),
                 Effect::EndOperation => out.end_operation(),
                 Effect::GiveUpOperation => out.give_up_operation(),
                 Effect::EndChange(outcome) => {
-                    has_answered = true;
+                    exposed = Some(Exposed::Answer);
                     out.end_change(outcome);
                 }
                 Effect::HearsTerm(term) => out.hears_term(term),
@@ -132,8 +155,8 @@ impl<S: Subject> Synchronous<S> {
                 Effect::Violate(checker, detail) => out.violate(checker, detail),
                 Effect::Write(write) => {
                     self.is_writing = true;
-                    if has_answered || S::Disk::stores_snapshot(&write) {
-                        self.show_midway(&write, out);
+                    if let Some(exposed) = exposed.max(S::Disk::stores_snapshot(&write).then_some(Exposed::Snapshot)) {
+                        self.show_midway(exposed, &write, out);
                     }
                     return out.write(write);
                 }
@@ -142,13 +165,44 @@ impl<S: Subject> Synchronous<S> {
     }
 
     /// Shows the state in the middle of a step, before `next` and the writes after it.
-    fn show_midway(&mut self, next: &<S::Disk as Disk>::Write, out: &mut impl Outputs<Self>) {
+    fn show_midway(&mut self, exposed: Exposed, next: &<S::Disk as Disk>::Write, out: &mut impl Outputs<Self>) {
         let later =
             self.rest.iter().filter_map(|effect| if let Effect::Write(write) = effect { Some(write) } else { None });
         let changed_from = later.chain([next]).filter_map(S::Disk::changes_log_from).min();
-        self.unwritten_from = Some(changed_from.unwrap_or(u64::MAX));
+        self.midway = Some(Midway { exposed, unwritten_from: changed_from.unwrap_or(u64::MAX), hides_applied: false });
         out.show(self);
-        self.unwritten_from = None;
+        self.midway = None;
+    }
+
+    /// True while the state is shown only because of a message. An invariant may rely on the writes of the step.
+    fn has_only_sent(&self) -> bool {
+        self.midway.is_some_and(|midway| midway.exposed == Exposed::Message)
+    }
+
+    /// The state `now` after a step, without the commits that may depend on its remaining writes.
+    fn before_writes(&self, mut now: Observation, midway: Midway) -> Observation {
+        let shown = self.shown.unwrap_or_default();
+        let leads = now.role == Role::Leader || shown.role == Role::Leader;
+        // A follower may answer from entries that the others have committed without it.
+        let needs_no_write = !leads && midway.exposed == Exposed::Answer && !S::APPLIES_ONLY_DURABLE;
+        if now.commit_index < midway.unwritten_from || needs_no_write {
+            return now;
+        }
+        let written = midway.unwritten_from.saturating_sub(1);
+        // A leader commits the entries of earlier terms only with one of its own (§5.4.2).
+        let is_older = |entry: LogEntry| entry.term < now.term_and_vote.term;
+        let waits = leads && written > now.snapshot_index && self.core.log_entry(written).is_some_and(is_older);
+        let committed = shown.commit_index.max(if waits { 0 } else { written }).max(now.snapshot_index);
+        now.commit_index = now.commit_index.min(committed);
+        if now.applied_index > committed {
+            (now.applied_index, now.applied) = (committed, None);
+            // A configuration that no new entry holds has come from applying.
+            let mut new = shown.commit_index.max(now.snapshot_index) + 1..=now.last_index;
+            if leads && new.all(|index| self.core.log_membership(index).is_none()) {
+                now.membership = shown.membership;
+            }
+        }
+        now
     }
 }
 
@@ -157,11 +211,11 @@ impl<S: Subject> Synchronous<S> {
 /// [`patience_ns`](Subject::patience_ns), [`election_timeout_ns`](Subject::election_timeout_ns),
 /// [`heartbeat_ns`](Subject::heartbeat_ns)): a node that waits for its write handles a message later.
 impl<S: Subject> Subject for Synchronous<S> {
-    delegate_to_inner!(S);
+    delegate_to_inner!(S, has_only_sent);
 
     /// In the middle of a step, the state machine may be ahead of the applied index that is shown.
     fn state_digest(&self) -> Option<u64> {
-        self.core.state_digest().filter(|_| self.unwritten_from.is_none())
+        self.core.state_digest().filter(|_| self.midway.is_none_or(|midway| !midway.hides_applied))
     }
 
     fn name_in_hints(item: &str) -> Option<String> {
@@ -180,7 +234,7 @@ impl<S: Subject> Subject for Synchronous<S> {
     fn start(setup: Setup<'_, S::Settings>, disk: &S::Disk) -> Result<Self, String> {
         let core = S::start(setup, disk)?;
         let (rest, waiting) = (VecDeque::new(), VecDeque::new());
-        Ok(Self { core, is_writing: false, rest, waiting, unwritten_from: None, shown_commit: 0 })
+        Ok(Self { core, is_writing: false, rest, waiting, midway: None, shown: None })
     }
 
     fn after_start(&mut self, now_ns: u64, out: &mut impl Outputs<Self>) {
@@ -223,19 +277,16 @@ impl<S: Subject> Subject for Synchronous<S> {
     }
 
     fn shows_state(&self) -> bool {
-        (!self.is_writing || self.unwritten_from.is_some()) && self.core.shows_state()
+        (!self.is_writing || self.midway.is_some()) && self.core.shows_state()
     }
 
     fn observe(&mut self) -> Option<Observation> {
-        let mut now = self.core.observe()?;
-        if let Some(first) = self.unwritten_from {
-            let written = first.saturating_sub(1).max(now.snapshot_index).max(self.shown_commit);
-            if now.applied_index > written {
-                (now.applied_index, now.applied) = (written, None);
-            }
-            now.commit_index = now.commit_index.min(written);
+        let after = self.core.observe()?;
+        let now = self.midway.map_or(after, |midway| self.before_writes(after, midway));
+        if let Some(midway) = &mut self.midway {
+            midway.hides_applied = now.applied_index < after.applied_index;
         }
-        self.shown_commit = now.commit_index;
-        Some(now)
+        self.shown = Some(now);
+        self.shown
     }
 }

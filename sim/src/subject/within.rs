@@ -85,8 +85,10 @@ where
 ///
 /// It leaves out the functions that judge a node by when a message arrived ([`silence`](crate::Subject::silence) and
 /// the like), since a wrapper may pass a message on later. It also leaves out `state_digest` and `name_in_hints`.
+///
+/// The invariant does not see a node whose function `$is_hidden` returns true.
 macro_rules! delegate_to_inner {
-    ($S:ident) => {
+    ($S:ident $(, $is_hidden:ident)?) => {
         type Settings = $S::Settings;
         type Message = $S::Message;
         type Command = $S::Command;
@@ -207,7 +209,8 @@ macro_rules! delegate_to_inner {
         }
 
         fn invariant(nodes: &[Option<&Self>], disks: &[$S::Disk]) -> Result<(), String> {
-            let nodes: Vec<Option<&$S>> = nodes.iter().map(|node| node.map(Self::inner)).collect();
+            let nodes: Vec<Option<&$S>> =
+                nodes.iter().map(|node| node$(.filter(|node| !node.$is_hidden()))?.map(Self::inner)).collect();
             $S::invariant(&nodes, disks)
         }
 

@@ -97,6 +97,27 @@ fn a_handover_may_leave_after_the_leader_has_appended_more() {
     assert_eq!(checker(hands_over([appends, (N2, IsToLead)])), "handovers");
 }
 
+#[test]
+fn a_leader_may_hand_over_in_the_step_in_which_it_loses_its_vote() {
+    let hands_over = |leaving| {
+        let others = Membership { voters: NodeSet::all(3).without(leaving), ..Membership::default() };
+        let leaves = Shows(shows(1).voted_for(N1).log(&[1]).committed(1).goes_by(others));
+        play(then(one_commit(), [(N1, both(leaves, HandsOver(1, N2)))]))
+    };
+    assert_eq!(hands_over(N1), None);
+    assert_eq!(checker(hands_over(N3)), "handovers");
+}
+
+#[test]
+fn an_acknowledgement_may_leave_in_the_step_that_follows_a_later_leader() {
+    let acknowledges = |term| {
+        let late = both(Shows(shows(term)), Promises(Promise::Log { term: 1, index: 1 }));
+        play(vec![(N2, Shows(shows(1).log(&[1]))), (N2, Votes(term, None)), (N2, late)])
+    };
+    assert_eq!(acknowledges(2), None);
+    assert_eq!(checker(acknowledges(1)), "promises");
+}
+
 // ---- Leader stickiness ----
 
 const STICKY: Manners = Manners {

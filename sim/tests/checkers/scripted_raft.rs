@@ -1,0 +1,166 @@
+//! Three servers that follow a script, as [puppets](super::puppets) do, but behind `sim::raft`.
+
+use std::cell::RefCell;
+use std::time::Duration;
+
+use sim::raft::{Disk, Entry, Input, Log, Meaning, Membership, Node, NodeId, Outputs, Raft, Role, Rules, Start};
+use sim::subject::Synchronous;
+use sim::{Clients, Network, Scenario, Subject, run_seed};
+
+use self::Deed::{Appends, Becomes, Sends, Votes, Writes};
+use crate::checkers::verdicts::{N1, N2};
+use crate::harness::healed::{MS, plan};
+
+/// The time between two steps. One write ends before the next step, and two do not.
+const STEP_NS: u64 = 10 * MS;
+const WRITE_NS: u64 = 6 * MS;
+
+/// A part of a step.
+#[derive(Clone, Copy)]
+pub(crate) enum Deed {
+    Votes(u64, Option<NodeId>),
+    Becomes(Role),
+    Appends(Entry),
+    /// It commits and applies the entries up to this index.
+    Commits(u64),
+    /// All its keys have this value.
+    Holds(u64),
+    /// It replaces its log by a snapshot with this last term and index.
+    Compacts(u64, u64),
+    /// It writes its term, vote and log.
+    Writes,
+    /// It sends a message with its term.
+    Sends(NodeId, Meaning),
+}
+
+pub(crate) type Step = (NodeId, Vec<Deed>);
+
+thread_local! {
+    static SCRIPT: RefCell<Vec<Step>> = const { RefCell::new(Vec::new()) };
+}
+
+/// n1 wins `term` with the vote of n2.
+pub(crate) fn elected(term: u64) -> Vec<Step> {
+    vec![
+        (N1, vec![Votes(term, Some(N1)), Writes]),
+        (N2, vec![Votes(term, Some(N1)), Writes, Sends(N1, Meaning::GrantsVote)]),
+        (N1, vec![Becomes(Role::Leader)]),
+    ]
+}
+
+/// n1 and n2 store `entry`.
+pub(crate) fn replicated(entry: Entry) -> Vec<Step> {
+    [N1, N2].map(|node| (node, vec![Appends(entry), Writes])).into()
+}
+
+/// The checker that rejects servers which take these steps, and wait for their writes.
+pub(crate) fn verdict(parts: &[&[Step]]) -> String {
+    verdict_on::<Synchronous<Node<Actor>>>(parts)
+}
+
+pub(crate) fn verdict_on<S: Subject<Settings = ()>>(parts: &[&[Step]]) -> String {
+    let (script, mut plan) = (parts.concat(), plan(3, (), &[]));
+    (plan.duration_ns, plan.heal) = ((script.len() as u64 + 3) * STEP_NS, None);
+    (plan.disk.write_ns, plan.clients) = ((WRITE_NS, WRITE_NS), Clients::Open { every_ns: 2 * plan.duration_ns });
+    plan.network = Network { latency_ns: (1, 1), ..Network::default() };
+    SCRIPT.set(script);
+    let scenario = Scenario::<S>::new("script", "", &[], move |_| plan.clone()).without(&["later_terms"]);
+    crate::checkers::freedoms::checker(run_seed(&scenario, 1).expect("a plan").failure)
+}
+
+#[derive(Clone, Default, Debug)]
+pub(crate) struct State {
+    vote: (u64, Option<NodeId>),
+    snapshot: (u64, u64),
+    entries: Vec<Entry>,
+}
+
+impl Log for State {
+    fn term_and_vote(&self) -> (u64, Option<NodeId>) {
+        self.vote
+    }
+
+    fn snapshot(&self) -> (u64, u64) {
+        self.snapshot
+    }
+
+    fn last_index(&self) -> u64 {
+        self.snapshot.1 + self.entries.len() as u64
+    }
+
+    fn entry(&self, index: u64) -> Entry {
+        self.entries[(index - self.snapshot.1 - 1) as usize]
+    }
+}
+
+impl Disk for State {
+    type Write = Self;
+
+    fn write(&mut self, state: &Self) {
+        self.clone_from(state);
+    }
+}
+
+#[derive(Default)]
+pub(crate) struct Actor {
+    /// Its steps and their times, the next one last.
+    steps: Vec<(u64, Vec<Deed>)>,
+    state: State,
+    role: Role,
+    commit: u64,
+    value: Option<u64>,
+}
+
+impl Raft for Actor {
+    type Settings = ();
+    type Message = (u64, Meaning);
+    type Disk = State;
+
+    const RULES: Rules = Rules::new(Duration::from_secs(1), Duration::from_secs(2)).counts_ticks();
+
+    fn start(start: Start<'_, ()>, _: &State) -> Self {
+        let own = SCRIPT.with_borrow(Clone::clone).into_iter().enumerate().filter(|(_, (node, _))| *node == start.id);
+        let steps = own.rev().map(|(place, (_, deeds))| ((place as u64 + 1) * STEP_NS, deeds)).collect();
+        Self { steps, ..Self::default() }
+    }
+
+    fn step(&mut self, _: Duration, input: Input<Self::Message>, out: &mut Outputs<Self>) {
+        let Some((_, deeds)) = self.steps.pop_if(|_| matches!(input, Input::Deadline)) else { return };
+        for deed in deeds {
+            match deed {
+                Votes(term, candidate) => self.state.vote = (term, candidate),
+                Becomes(role) => self.role = role,
+                Appends(entry) => self.state.entries.push(entry),
+                Deed::Commits(index) => self.commit = index,
+                Deed::Holds(value) => self.value = Some(value),
+                Deed::Compacts(term, index) => (self.state.snapshot, self.state.entries) = ((term, index), Vec::new()),
+                Writes => out.write(self.state.clone()),
+                Sends(to, meaning) => out.send(to, (self.state.vote.0, meaning)),
+            }
+        }
+    }
+
+    fn deadline(&self) -> Option<Duration> {
+        self.steps.last().map(|(at_ns, _)| Duration::from_nanos(*at_ns))
+    }
+
+    fn meaning(message: &Self::Message) -> (u64, Meaning) {
+        *message
+    }
+
+    fn log(&self) -> &impl Log {
+        &self.state
+    }
+
+    fn status(&self) -> (Role, u64, u64) {
+        (self.role, self.commit, self.commit)
+    }
+
+    fn value(&self, _: u8) -> Option<u64> {
+        self.value
+    }
+
+    fn members(&self) -> Option<Membership> {
+        Some(Membership::of_all(3))
+    }
+}
