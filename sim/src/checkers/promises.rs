@@ -56,7 +56,13 @@ fn check(node: NodeId, promise: Promise, entry: Option<LogEntry>, term_now: u64,
             if durable.term >= term && is_held || durable.term > term && is_superseded {
                 return Ok(());
             }
-            Err(Finding::AcknowledgedNotDurable { node, index, term, durable: durable.term, last: last_index }.boxed())
+            let (durable, last) = (durable.term, last_index);
+            let held = (index > snapshot_index && entry.is_some()).then(|| disk.entry(index)).flatten();
+            let disk = match held.filter(|held| !is_acknowledged(*held)) {
+                Some(held) => Finding::DiskHasOtherEntry { durable, last, index, held: held.term },
+                None => Finding::DiskIsBehind { durable, last },
+            };
+            Err(Finding::AcknowledgedNotDurable { node, index, term, disk: disk.boxed() }.boxed())
         }
     }
 }

@@ -204,9 +204,11 @@ findings! {
             "{node} gives {candidate} its vote in term {term}, and its disk does not know",
         VoteLostInCrash { node: Host, candidate: Host, term: Term, known: Term }
             "{node} gives {candidate} its vote in term {term}, and after a crash it would be in term {known}",
-        AcknowledgedNotDurable { node: Host, index: Index, term: Term, durable: Term, last: Index }
-            "{node} acknowledges entry {index} in term {term}, which its disk does not hold: it is in term {durable} \
-             and ends at {last}",
+        AcknowledgedNotDurable { node: Host, index: Index, term: Term, disk: Part }
+            "{node} acknowledges entry {index} in term {term}, which its disk does not hold: {disk}",
+        DiskIsBehind { durable: Term, last: Index } "it is in term {durable} and ends at {last}",
+        DiskHasOtherEntry { durable: Term, last: Index, index: Index, held: Term }
+            "it is in term {durable} and ends at {last}, but has another entry {index}, of term {held}",
     }
     Safety "snapshots" {
         SnapshotFalls { node: Host, before: Number, now: Number }

@@ -584,7 +584,7 @@ fn promises_is_told_what_memory_holds() {
         (N2, Shows(shows(2).log(&[1, 2]))),
         (N2, Promises(Promise::Log { term: 2, index: 2 })),
     ];
-    assert_refused(acts, "promises", &["n2 acknowledges entry 2 in term 2", "ends at 2"]);
+    assert_refused(acts, "promises", &["n2 acknowledges entry 2 in term 2", "ends at 2", "another entry 2, of term 1"]);
 }
 
 #[test]
