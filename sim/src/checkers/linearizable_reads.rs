@@ -4,12 +4,17 @@
 //! A leader fulfils both if it confirms its leadership after the read has arrived. The checker compares the answer with
 //! the state of the whole cluster, so it notices a wrong answer even if its value is not stale. The
 //! [history](crate::History) judges the values.
+//!
+//! If followers may [relay reads](crate::Options::relays_reads), the rule is about the server that has read its state.
+
+use std::hash::{Hash, Hasher};
 
 use super::About;
+use super::relayed_reads::Relays;
 use crate::base::NodeId;
 use crate::findings::Finding;
-use crate::subject::{RequestId, Response, Role};
-use crate::world::{Answered, Arrival, Checked, Cluster, Observer};
+use crate::subject::{AnyNode, RequestId, Response, Role};
+use crate::world::{Answered, Arrival, Checked, Cluster, Envelope, Observer, Question, Start};
 
 const NAME: &str = "linearizable_reads";
 
@@ -76,13 +81,68 @@ impl LinearizableReads {
     }
 }
 
-pub(crate) use LinearizableReads as Checker;
+/// The checker.
+#[derive(Clone, PartialEq, Debug, Default)]
+pub(crate) struct Checker {
+    reads: LinearizableReads,
+    /// `None` unless the subject may relay reads.
+    relays: Option<Box<Relays>>,
+}
 
-impl Observer for LinearizableReads {
+/// The hash ignores the ways that an answer can have taken, so that they do not add to the states of a search.
+impl Hash for Checker {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        self.reads.hash(hasher);
+    }
+}
+
+impl Checker {
+    /// True if a node that may not serve a read itself can have relayed it. `leads` is the term that it leads now.
+    #[cold]
+    fn may_be_relayed(&self, cluster: &Cluster, answered: &Answered<'_>, leads: Option<u64>) -> bool {
+        let (Some(relays), Ok(place)) = (&self.relays, self.reads.place_of(answered.id)) else { return false };
+        let (_, OpenRead { committed, led }) = self.reads.open[place];
+        let has_followed = leads.is_none_or(|term| term > led);
+        has_followed && relays.can_explain(cluster, answered, committed)
+    }
+}
+
+impl Observer for Checker {
+    fn started(&mut self, cluster: &Cluster, _: &Start) -> Checked {
+        if cluster.subject.options.relays_reads {
+            self.relays.get_or_insert_default();
+        }
+        Ok(())
+    }
+
+    fn crashed(&mut self, cluster: &Cluster, node: NodeId, _: Option<&dyn AnyNode>) -> Checked {
+        if let Some(relays) = &mut self.relays {
+            relays.crashed(cluster, node);
+        }
+        Ok(())
+    }
+
+    #[inline]
+    fn delivered(&mut self, cluster: &Cluster, envelope: &Envelope) {
+        if let Some(relays) = &mut self.relays {
+            relays.delivered(cluster, envelope);
+        }
+    }
+
+    #[inline]
+    fn asked(&mut self, cluster: &Cluster, question: &Question) {
+        if let Some(relays) = &mut self.relays {
+            relays.asked(cluster, question);
+        }
+    }
+
     #[inline]
     fn arrived(&mut self, cluster: &Cluster, arrival: &Arrival) {
         if arrival.is_read {
-            Self::arrived(self, arrival.id, cluster.view.committed.last_index(), cluster.view.latest_led);
+            self.reads.arrived(arrival.id, cluster.view.committed.last_index(), cluster.view.latest_led);
+            if let Some(relays) = &mut self.relays {
+                relays.arrived(cluster, arrival);
+            }
         }
     }
 
@@ -94,10 +154,17 @@ impl Observer for LinearizableReads {
         {
             let seen = cluster.seen(node);
             let leads = (seen.role == Role::Leader).then_some(seen.term_and_vote.term);
-            self.check_served(node, id, seen.applied_index, leads)?;
+            if let Err(finding) = self.reads.check_served(node, id, seen.applied_index, leads)
+                && !self.may_be_relayed(cluster, answered, leads)
+            {
+                return Err(finding);
+            }
         }
         if is_read {
-            self.ended(id);
+            self.reads.ended(id);
+            if let Some(relays) = &mut self.relays {
+                relays.ended(node, id);
+            }
         }
         Ok(())
     }

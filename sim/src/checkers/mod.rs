@@ -41,6 +41,7 @@ pub mod progress_order;
 mod promised;
 pub mod promises;
 pub mod read_confirmation;
+mod relayed_reads;
 mod restarts;
 pub mod same_state;
 pub mod silence;

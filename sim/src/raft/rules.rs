@@ -185,10 +185,11 @@ impl Rules {
     }
 
     pub(super) const fn options(self) -> Options {
-        let mut options = Options::new().catches_up_when_idle();
+        let mut options = Options::new().catches_up_when_idle().relays_reads();
         options.has_exact_timer = self.has_exact_timer;
         options.has_learners = self.has(Feature::Learners);
         options.changes_one_member = self.changes_one_member;
+        options.has_plain_puts = true;
         options
     }
 

@@ -19,6 +19,7 @@ pub struct Options {
     pub(crate) outpaces_stale_voters: bool,
     pub(crate) keeps_next_above_match: bool,
     pub(crate) catches_up_when_idle: bool,
+    pub(crate) relays_reads: bool,
     pub(crate) definitions: &'static [(&'static str, &'static str)],
     // The rest are set by the rules of a `sim::raft::Raft`.
     /// False if a node may restart its election timer at any input but its deadline.
@@ -27,6 +28,8 @@ pub struct Options {
     pub(crate) has_learners: bool,
     /// True if each request of an operator changes at most one member.
     pub(crate) changes_one_member: bool,
+    /// True if clients only put and get, and each committed put takes effect.
+    pub(crate) has_plain_puts: bool,
 }
 
 impl Options {
@@ -44,10 +47,12 @@ impl Options {
             outpaces_stale_voters: false,
             keeps_next_above_match: false,
             catches_up_when_idle: false,
+            relays_reads: false,
             definitions: &[],
             has_exact_timer: true,
             has_learners: true,
             changes_one_member: false,
+            has_plain_puts: false,
         }
     }
 
@@ -114,6 +119,14 @@ impl Options {
     #[must_use]
     pub const fn catches_up_when_idle(self) -> Self {
         Self { catches_up_when_idle: true, ..self }
+    }
+
+    /// For a protocol whose followers may pass a read on to another server, and its answer back to the client. Such a
+    /// follower need not have applied what is committed, if it has since heard from a server that has
+    /// (`linearizable_reads`).
+    #[must_use]
+    pub const fn relays_reads(self) -> Self {
+        Self { relays_reads: true, ..self }
     }
 
     /// Says what the [coverage goals](crate::Subject::FEATURES) of a protocol count. Each pair has the name of a goal,

@@ -290,6 +290,8 @@ pub(crate) struct Arrival {
 
 /// A node answers a request.
 pub(crate) struct Answered<'a> {
+    /// It holds the answer.
+    pub(crate) adapter: &'a dyn AnyAdapter,
     pub(crate) node: NodeId,
     pub(crate) subject: &'a dyn AnyNode,
     pub(crate) id: RequestId,

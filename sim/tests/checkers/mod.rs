@@ -39,6 +39,7 @@ mod progress_order;
 mod promises;
 mod puppets;
 mod read_confirmation;
+mod relayed_reads;
 mod same_state;
 mod scripted_raft;
 mod silence;

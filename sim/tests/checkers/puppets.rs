@@ -212,8 +212,13 @@ pub(crate) fn play(script: Script) -> Option<Failure> {
 
 /// Three servers that all vote act the script, in which the client's request does this.
 pub(crate) fn play_access(access: Access, script: Script) -> Option<Failure> {
+    with_access(access, || play(script))
+}
+
+/// The client's request in `run` does this.
+pub(crate) fn with_access(access: Access, run: impl FnOnce() -> Option<Failure>) -> Option<Failure> {
     ACCESS.set(Some(access));
-    let failure = play_from(None, script);
+    let failure = run();
     ACCESS.set(None);
     failure
 }
@@ -386,7 +391,8 @@ impl<const LEARNS_COMMITS: bool, const HAS_DUTIES: bool> Subject for Puppet<LEAR
 
     const LEARNS_COMMITS_WHILE_LEADING: bool = LEARNS_COMMITS;
     const CHECKERS: &'static [About] = if HAS_DUTIES { &[LEADER_DUTIES, STRANDED_REQUESTS, HUNG_DISKS] } else { &[] };
-    const OPTIONS: Options = if HAS_DUTIES { Options::new().keeps_next_above_match() } else { Options::new() };
+    const OPTIONS: Options =
+        if HAS_DUTIES { Options::new().keeps_next_above_match().relays_reads() } else { Options::new() };
     const LEADS_ONLY_BY_DURABLE_VOTES: bool = HAS_DUTIES;
     const NAME: &'static str = "puppet";
     const MESSAGE_KINDS: &'static [&'static str] = &["claim"];

@@ -120,6 +120,7 @@ impl raft::Raft for Raft<Kv> {
             Body::Install(_) => Meaning::SendsSnapshot,
             Body::Ack { index } => Meaning::Acknowledges(index),
             Body::Nack { .. } | Body::Pong { .. } => Meaning::Follows,
+            Body::Get(..) | Body::Got(..) => Meaning::Other,
         };
         (message.term, meaning)
     }

@@ -64,4 +64,9 @@ bugs! {
 
     /// A mistake without a public source: every change of members is dropped, and reported as done.
     NeverChanges,
+
+    /// No mistake for safety: a follower passes a get to its leader, and the answer to the client. It never retries.
+    RelaysGets,
+    /// The same, but it answers with its own value.
+    IgnoresRelayedValue,
 }

@@ -76,3 +76,14 @@ fn a_change_from_the_time_of_the_faults_may_leave_no_working_quorum() {
     };
     assert!((0..40).filter(is_excused).count() > 0);
 }
+
+#[test]
+fn a_follower_that_is_behind_may_answer_with_the_value_of_its_leader_but_not_with_its_own() {
+    let relays = |bug: Bug| scenario::<Server>(Nemesis::raft(), bug as usize).without(&["liveness"]);
+    let (right, wrong) = (relays(Bug::RelaysGets), relays(Bug::IgnoresRelayedValue));
+    let failure = (0..100).find_map(|seed| {
+        assert_eq!(run_seed(&right, seed).expect("a plan").failure, None);
+        run_seed(&wrong, seed).expect("a plan").failure
+    });
+    assert_eq!(failure.expect("a stale read").checker, "linearizable_reads");
+}

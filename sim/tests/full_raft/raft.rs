@@ -112,6 +112,8 @@ pub(crate) enum Body<M> {
     },
     /// The answer to a leader of an earlier term.
     Stale,
+    Get(Ticket, u8),
+    Got(Ticket, Option<u64>),
 }
 
 #[derive(Clone, Debug)]
@@ -232,6 +234,10 @@ pub(crate) struct Raft<M> {
     round: u64,
     pub(crate) goal: Option<(Config, u64)>,
     retired: bool,
+    /// The open gets that it has passed on, with their keys.
+    passed_on: BTreeMap<Ticket, u8>,
+    /// The gets that others have passed to it.
+    origins: BTreeMap<Ticket, Id>,
 }
 
 impl<M: Machine> Raft<M> {
@@ -268,6 +274,8 @@ impl<M: Machine> Raft<M> {
             round: 0,
             goal: None,
             retired: false,
+            passed_on: BTreeMap::new(),
+            origins: BTreeMap::new(),
             store,
         };
         (raft.config_index, raft.config) = raft.config_at(raft.durable);
@@ -313,6 +321,11 @@ impl<M: Machine> Raft<M> {
     }
 
     pub(crate) fn get(&mut self, ticket: Ticket, key: u8) {
+        if let Some(leader) = self.leader.filter(|_| self.is(Bug::RelaysGets) || self.is(Bug::IgnoresRelayedValue)) {
+            self.passed_on.insert(ticket, key);
+            self.send(leader, Body::Get(ticket, key));
+            return self.settle();
+        }
         if self.state != State::Leader {
             return self.redirect(ticket);
         }
@@ -435,6 +448,15 @@ impl<M: Machine> Raft<M> {
             }
             Body::Voted { yes: true } if self.state == State::Candidate && current => _ = self.votes.insert(from),
             Body::Append { prev, entries, commit } => self.on_append(from, prev, entries, commit),
+            Body::Get(ticket, key) if self.state == State::Leader => {
+                self.origins.insert(ticket, from);
+                self.get(ticket, key);
+            }
+            Body::Got(ticket, found) => {
+                let Some(key) = self.passed_on.remove(&ticket) else { return };
+                let found = if self.is(Bug::IgnoresRelayedValue) { self.machine.get(key) } else { found };
+                self.effects.push(Effect::Reply(ticket, Reply::Value(found)));
+            }
             Body::Install(snapshot) => self.on_install(from, snapshot),
             Body::Ping { commit, round } => {
                 self.commit_to(commit);
@@ -600,7 +622,10 @@ impl<M: Machine> Raft<M> {
             && self.config.quorum(|id| id == self.id || self.peers[&id].round >= round)
         {
             self.readers.pop_front();
-            self.effects.push(Effect::Reply(ticket, Reply::Value(self.machine.get(key))));
+            match self.origins.get(&ticket) {
+                Some(&origin) => self.send(origin, Body::Got(ticket, self.machine.get(key))),
+                None => self.effects.push(Effect::Reply(ticket, Reply::Value(self.machine.get(key)))),
+            }
         }
     }
 
@@ -632,6 +657,7 @@ impl<M: Machine> Raft<M> {
         if !self.is(Bug::DeposedForgetsWriters) {
             self.effects.extend(writers.into_values().map(|ticket| Effect::Reply(ticket, Reply::Unknown)));
         }
+        self.readers.retain(|(_, ticket, _)| !self.origins.contains_key(ticket));
         self.effects.extend(self.readers.drain(..).map(|(_, ticket, _)| Effect::Reply(ticket, Reply::NotLeader(None))));
     }
 

@@ -17,7 +17,7 @@ impl<O: Observer> Simulator<O> {
             let Some(subject) = adapter.node(node) else { break };
             let contradiction = self.history.answered(adapter, id, &response, self.stamp()).err();
             let contradiction = contradiction.as_deref();
-            let answered = Answered { node, subject, id, response: &response, contradiction, is_read };
+            let answered = Answered { adapter, node, subject, id, response: &response, contradiction, is_read };
             self.observer.answered(&self.cluster, &answered)?;
             let kind = match self.history.workload {
                 None => self.responders.kind_of(adapter, &response, is_read),
