@@ -30,6 +30,7 @@ pub struct Rules {
     has_exact_timer: bool,
     pub(super) counts_ticks: bool,
     changes_one_member: bool,
+    has_leader_hints: bool,
 }
 
 /// A feature that runs can be seen to use.
@@ -69,6 +70,7 @@ impl Rules {
             has_exact_timer: false,
             counts_ticks: false,
             changes_one_member: false,
+            has_leader_hints: false,
         }
     }
 
@@ -131,6 +133,13 @@ impl Rules {
         self.with(Feature::Transfers)
     }
 
+    /// A follower that knows its leader names it in [`NotLeader`](super::Reply::NotLeader). By default it may leave the
+    /// search to the client (dissertation §6.2).
+    #[must_use]
+    pub const fn leader_hints(self) -> Self {
+        Self { has_leader_hints: true, ..self }
+    }
+
     /// If a follower rejects entries, its leader goes back by a whole term or more, or searches by halves (§5.3).
     #[must_use]
     pub const fn fast_backtracking(self) -> Self {
@@ -190,6 +199,7 @@ impl Rules {
         options.has_learners = self.has(Feature::Learners);
         options.changes_one_member = self.changes_one_member;
         options.has_plain_puts = true;
+        options.has_leader_hints = self.has_leader_hints;
         options
     }
 

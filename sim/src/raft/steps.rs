@@ -52,7 +52,7 @@ pub enum Reply {
     Stored,
     /// The value that the get has found.
     Value(Option<u64>),
-    /// The request will never take effect. The server names the leader if it knows one.
+    /// The request will never take effect. The server may [name the leader](super::Rules::leader_hints).
     NotLeader(Option<NodeId>),
     /// The server cannot find out whether the request takes effect, for example because it was deposed.
     Unknown,

@@ -69,4 +69,8 @@ bugs! {
     RelaysGets,
     /// The same, but it answers with its own value.
     IgnoresRelayedValue,
+    /// A mistake only if hints are declared: a follower never names its leader.
+    GivesNoHints,
+    /// A follower names a server that does not lead.
+    GivesWrongHints,
 }

@@ -87,3 +87,10 @@ fn a_follower_that_is_behind_may_answer_with_the_value_of_its_leader_but_not_wit
     });
     assert_eq!(failure.expect("a stale read").checker, "linearizable_reads");
 }
+
+#[test]
+fn a_follower_need_not_name_a_leader_but_may_not_keep_naming_a_wrong_one() {
+    assert_eq!(first_failure(&scenario(Nemesis::raft(), Bug::GivesNoHints as usize), 6), None);
+    let wrong = scenario(Nemesis::raft(), Bug::GivesWrongHints as usize).without(&["liveness"]);
+    assert_eq!(first_failure(&wrong, 50).expect("a wrong hint").checker, "members_serve");
+}

@@ -741,7 +741,14 @@ impl<M: Machine> Raft<M> {
     }
 
     fn redirect(&mut self, ticket: Ticket) {
-        self.effects.push(Effect::Reply(ticket, Reply::NotLeader(self.leader)));
+        let hint = match self.tuning.bug {
+            Bug::GivesNoHints => None,
+            Bug::GivesWrongHints => {
+                self.config.voters.iter().copied().find(|id| *id != self.id && Some(*id) != self.leader)
+            }
+            _ => self.leader,
+        };
+        self.effects.push(Effect::Reply(ticket, Reply::NotLeader(hint)));
     }
 
     fn last_unless(&self, bug: Bug) -> Pos {

@@ -128,7 +128,11 @@ impl<O: Observer> Simulator<O> {
         };
         let is_served = match response {
             Response::Done { .. } => true,
-            Response::NotLeader { leader: named } => *named == Some(*leader),
+            Response::NotLeader { leader: Some(named) } => named == leader,
+            Response::NotLeader { leader: None } => {
+                !self.cluster.subject.options.has_leader_hints
+                    && serving.open.last().is_some_and(|(node, _)| node != leader)
+            }
             Response::NoEffect => false,
         };
         if is_served && serving.attempts.contains(&id) {
