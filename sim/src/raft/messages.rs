@@ -35,6 +35,9 @@ pub enum Meaning {
     Follows,
     /// Anything else, such as a forwarded request. Its term is not used.
     Other,
+    /// Tells a leader only the term and the index of the sender's last durable entry. That acknowledges the entry if
+    /// the leader has it too.
+    EndsAt(u64, u64),
 }
 
 /// By [`Meaning::kind`]. Tapes have these names.
@@ -65,7 +68,7 @@ impl Meaning {
             Self::Leads => 6,
             Self::SendsSnapshot => 7,
             Self::HandsOver => 8,
-            Self::Acknowledges(_) => 9,
+            Self::Acknowledges(_) | Self::EndsAt(..) => 9,
             Self::Follows => 10,
             Self::Other => 11,
         }
@@ -95,7 +98,7 @@ impl Meaning {
     }
 
     pub(super) fn follows(self) -> bool {
-        matches!(self, Self::Acknowledges(_) | Self::Follows)
+        matches!(self, Self::Acknowledges(_) | Self::EndsAt(..) | Self::Follows)
     }
 
     /// True if its receiver must adopt its term, if that is later.

@@ -13,8 +13,8 @@ use crate::base::{About, Choice, Membership, NodeId};
 use crate::linearizability::{Access, Outcome, Value, Verb};
 use crate::schedule::{Operation, WriteError};
 use crate::subject::{
-    self, ChangeOutcome, Claim, LeadershipMessage, LogEntry, Observation, Options, Response, Role, Setup, Silence,
-    Subject,
+    self, ChangeOutcome, Claim, ImplicitClaim, LeadershipMessage, LogEntry, Observation, Options, Response, Role,
+    Setup, Silence, Subject,
 };
 
 /// Clients use so many keys. With few, they meet each other often.
@@ -79,6 +79,9 @@ impl<R: Raft> Node<R> {
                         && let Err(problem) = self.backtracking.check(to, term, index)
                     {
                         out.violate(BACKTRACKING.name, problem);
+                    }
+                    if let Meaning::EndsAt(last_term, index) = meaning {
+                        out.imply(ImplicitClaim::Position { to, term, last: (last_term, index) });
                     }
                     out.send(to, message);
                 }

@@ -82,3 +82,11 @@ pub struct Candidacy {
     /// The term and the index of the last entry in its log.
     pub last: (u64, u64),
 }
+
+/// What a reply of a [`Raft`](crate::raft::Raft) means, where the message alone makes no [`Claim`]. Users cannot name
+/// this type.
+#[derive(Clone, Copy, Debug)]
+pub enum ImplicitClaim {
+    /// The node, which is in `term`, tells `to` the term and the index of its last entry.
+    Position { to: NodeId, term: u64, last: (u64, u64) },
+}

@@ -40,6 +40,7 @@ use crate::schedule::WriteError;
 use crate::workload::Workload;
 
 pub use crate::old_paths::in_subject::*;
+pub(crate) use claim::ImplicitClaim;
 pub use claim::{Candidacy, Claim, LeadershipMessage, Promise, Silence};
 pub use condition::{ClusterState, Condition, NoClients};
 pub(crate) use condition::{assert_draws_nothing, conditions_of, has_values};

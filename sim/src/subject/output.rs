@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use super::{Disk, RequestId, Subject};
+use super::{Disk, ImplicitClaim, RequestId, Subject};
 use crate::base::NodeId;
 
 /// The reason with which a program [stops](Outputs::stop) if a fault allows that. The node restarts, and the run goes on.
@@ -56,6 +56,12 @@ pub trait Outputs<S: Subject> {
     /// Leave out the messages that it may ignore: pre-votes that are asked for or granted, and vote requests under leader stickiness.
     fn hears_term(&mut self, term: u64) {
         let _ = term;
+    }
+
+    /// Only `sim::raft` calls this.
+    #[doc(hidden)]
+    fn imply(&mut self, claim: ImplicitClaim) {
+        let _ = claim;
     }
 
     /// Counts one use of a feature. `feature` is its index in [`Subject::FEATURES`].

@@ -3,8 +3,8 @@
 use std::collections::VecDeque;
 
 use super::{
-    ChangeOutcome, Disk, Input, LogEntry, Observation, Outputs, RequestId, Response, Role, Setup, Subject,
-    delegate_to_inner,
+    ChangeOutcome, Disk, ImplicitClaim, Input, LogEntry, Observation, Outputs, RequestId, Response, Role, Setup,
+    Subject, delegate_to_inner,
 };
 use crate::base::NodeId;
 use crate::schedule::WriteError;
@@ -63,6 +63,7 @@ enum Effect<S: Subject> {
     GiveUpOperation,
     EndChange(ChangeOutcome),
     HearsTerm(u64),
+    Imply(ImplicitClaim),
     Exercised(u8),
     Refuse(String),
     Stop(String),
@@ -103,6 +104,10 @@ impl<S: Subject> Outputs<S> for CollectedOutputs<S> {
 
     fn hears_term(&mut self, term: u64) {
         self.0.push_back(Effect::HearsTerm(term));
+    }
+
+    fn imply(&mut self, claim: ImplicitClaim) {
+        self.0.push_back(Effect::Imply(claim));
     }
 
     fn exercised(&mut self, feature: u8) {
@@ -149,6 +154,7 @@ impl<S: Subject> Synchronous<S> {
                     out.end_change(outcome);
                 }
                 Effect::HearsTerm(term) => out.hears_term(term),
+                Effect::Imply(claim) => out.imply(claim),
                 Effect::Exercised(feature) => out.exercised(feature),
                 Effect::Refuse(reason) => out.refuse(reason),
                 Effect::Stop(reason) => out.stop(reason),

@@ -2,7 +2,7 @@
 
 use std::marker::PhantomData;
 
-use super::{ChangeOutcome, Disk, Outputs, RequestId, Response, Subject};
+use super::{ChangeOutcome, Disk, ImplicitClaim, Outputs, RequestId, Response, Subject};
 use crate::base::NodeId;
 
 /// The outputs of a wrapped subject: every call goes on to `O`, the outputs that the wrapper `S` was given.
@@ -56,6 +56,10 @@ where
 
     fn hears_term(&mut self, term: u64) {
         self.outputs.hears_term(term);
+    }
+
+    fn imply(&mut self, claim: ImplicitClaim) {
+        self.outputs.imply(claim);
     }
 
     fn exercised(&mut self, feature: u8) {

@@ -34,6 +34,7 @@ mod marks;
 mod membership;
 mod monotonic;
 mod one_vote;
+mod positions;
 mod pre_vote;
 mod progress_order;
 mod promises;

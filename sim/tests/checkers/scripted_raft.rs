@@ -27,6 +27,8 @@ pub(crate) enum Deed {
     Holds(u64),
     /// It replaces its log by a snapshot with this last term and index.
     Compacts(u64, u64),
+    /// It takes this for the match index of n2.
+    Matches(u64),
     /// It writes its term, vote and log.
     Writes,
     /// It sends a message with its term.
@@ -108,6 +110,7 @@ pub(crate) struct Actor {
     state: State,
     role: Role,
     commit: u64,
+    matched: u64,
     value: Option<u64>,
 }
 
@@ -134,6 +137,7 @@ impl Raft for Actor {
                 Deed::Commits(index) => self.commit = index,
                 Deed::Holds(value) => self.value = Some(value),
                 Deed::Compacts(term, index) => (self.state.snapshot, self.state.entries) = ((term, index), Vec::new()),
+                Deed::Matches(index) => self.matched = index,
                 Writes => out.write(self.state.clone()),
                 Sends(to, meaning) => out.send(to, (self.state.vote.0, meaning)),
             }
@@ -158,6 +162,10 @@ impl Raft for Actor {
 
     fn value(&self, _: u8) -> Option<u64> {
         self.value
+    }
+
+    fn match_indexes(&self) -> impl Iterator<Item = (NodeId, u64)> {
+        std::iter::once((N2, self.matched))
     }
 
     fn members(&self) -> Option<Membership> {

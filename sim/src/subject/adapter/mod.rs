@@ -26,7 +26,9 @@ pub(crate) use views::{AnyDisk, AnyNode, DiskChange, DiskState, Shown};
 use std::io;
 use std::path::Path;
 
-use super::{Claim, LeadershipMessage, LogEntry, Observation, RequestId, Response, Setup, Silence, ToMachine};
+use super::{
+    Claim, ImplicitClaim, LeadershipMessage, LogEntry, Observation, RequestId, Response, Setup, Silence, ToMachine,
+};
 use crate::base::{Choice, HostSet, NodeId, PerNode};
 use crate::linearizability::{Access, Outcome};
 use crate::schedule::{Operation, WriteError};
@@ -143,6 +145,7 @@ pub(crate) trait Driver {
     /// The operation that the node ends next is a change of members that it reports as done.
     fn change_is_done(&mut self);
     fn hears_term(&mut self, node: NodeId, term: u64);
+    fn imply(&mut self, node: NodeId, claim: ImplicitClaim);
     fn exercised(&mut self, feature: u8);
     fn refuse(&mut self, node: NodeId, reason: String);
     fn stop(&mut self, node: NodeId, reason: String);

@@ -2,7 +2,7 @@
 
 use super::{Adapter, Driver, Shown};
 use crate::base::{Aside, HostSet, NodeId};
-use crate::subject::{ChangeOutcome, Disk, Outputs, RequestId, Response, Subject};
+use crate::subject::{ChangeOutcome, Disk, ImplicitClaim, Outputs, RequestId, Response, Subject};
 
 /// The simulator as `node` sees it in a step.
 pub(super) struct StepOutputs<'a, S: Subject> {
@@ -77,6 +77,10 @@ impl<S: Subject> Outputs<S> for StepOutputs<'_, S> {
 
     fn hears_term(&mut self, term: u64) {
         self.driver.hears_term(self.node, term);
+    }
+
+    fn imply(&mut self, claim: ImplicitClaim) {
+        self.driver.imply(self.node, claim);
     }
 
     fn exercised(&mut self, feature: u8) {

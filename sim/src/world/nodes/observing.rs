@@ -192,6 +192,7 @@ impl<O: Observer> Simulator<O> {
                 u64::from(view.committed.last_index() > 0 && !view.leaders.contains_key(&term));
             view.leaders.entry(term).or_insert(change.node);
             view.latest_led = view.latest_led.max(term);
+            view.count_early_positions(change.node, term);
         }
         Ok(())
     }

@@ -5,7 +5,8 @@ use crate::base::{Interest, MAX_NODES, NodeId};
 use crate::findings::Finding;
 use crate::schedule::Entry;
 use crate::subject::{
-    AnyAdapter, AnyNode, Claim, Driver, EXITS, Handle, Invariant, Observation, Promise, RequestId, Response, Shown,
+    AnyAdapter, AnyNode, Claim, Driver, EXITS, Handle, ImplicitClaim, Invariant, Observation, Promise, RequestId,
+    Response, Shown,
 };
 use crate::world::{Checked, Observer, ResponseKind, Simulator};
 
@@ -57,6 +58,16 @@ impl<O: Observer> Driver for Simulator<O> {
             return self.fail_with_large_raft();
         }
         self.unfinished.claims.push(claim);
+    }
+
+    fn imply(&mut self, node: NodeId, claim: ImplicitClaim) {
+        match claim {
+            ImplicitClaim::Position { to, term, last } => {
+                if self.cluster.view.note_position(node, to, term, last) {
+                    self.claim(Promise::Log { term, index: last.1 }.into());
+                }
+            }
+        }
     }
 
     fn exceed_limit(&mut self, from: NodeId, to: NodeId, excess: String) {

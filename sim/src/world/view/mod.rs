@@ -10,6 +10,7 @@ mod configurations;
 mod first_snapshot;
 mod leader_contacts;
 mod links;
+mod positions;
 mod quorums;
 mod vote_request;
 
@@ -167,6 +168,8 @@ pub(crate) struct View {
     /// Each request to hand over to a voter: the leader's term, the voter, and where the leader's log ended then. Empty
     /// in a search.
     pub(crate) asked_transfers: Vec<(u64, NodeId, u64)>,
+    /// The positions that nodes have sent in terms without a leader so far.
+    early_positions: Vec<positions::Position>,
 }
 
 impl View {
@@ -180,6 +183,7 @@ impl View {
             && (self.makes_promises, self.shows_followers) == (other.makes_promises, other.shows_followers)
             && (self.shows_roles, self.shows_log) == (other.shows_roles, other.shows_log)
             && self.leader_contacts == other.leader_contacts
+            && self.early_positions == other.early_positions
     }
 
     /// Copies the shared parts of `other` that differ. A search calls it to save a state, and to go back to it.
@@ -196,6 +200,7 @@ impl View {
             vote_request: _,
             open_votes: _,
             asked_transfers: _,
+            early_positions,
             nodes: _,
             committed,
             links,
@@ -213,6 +218,7 @@ impl View {
         copy(&mut self.configurations, configurations);
         copy(&mut self.leaders, leaders);
         copy(&mut self.leader_contacts, leader_contacts);
+        copy(&mut self.early_positions, early_positions);
         self.latest_led = *latest_led;
         (self.makes_promises, self.shows_followers) = (*makes_promises, *shows_followers);
         (self.shows_roles, self.shows_log) = (*shows_roles, *shows_log);
@@ -270,6 +276,7 @@ impl View {
             vote_request: None,
             open_votes: OpenVotes::default(),
             asked_transfers: Vec::new(),
+            early_positions: Vec::new(),
         }
     }
 
