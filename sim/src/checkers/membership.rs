@@ -4,6 +4,9 @@
 //! Two majorities must never decide independently of each other. So a configuration may follow another one only if
 //! every majority of the one has a server in common with every majority of the other. And the next change must wait
 //! until this one is committed.
+//!
+//! Some Rafts use a configuration only [when it is applied](crate::raft::Rules::members_when_applied). A server then
+//! uses the last one that it has applied, or a later one that is committed.
 
 use std::hash::{Hash, Hasher};
 
@@ -192,6 +195,18 @@ pub(super) fn check_stands(node: NodeId, membership: Membership, only_members: b
     Ok(())
 }
 
+/// Checks the configuration that `node` shows `now`, in a Raft whose changes take effect when they are applied.
+#[cold]
+fn check_applied(configurations: &Memberships, node: NodeId, now: &Observation) -> Checked {
+    // A node that joins may start without any member.
+    let Some(used) = now.membership.filter(|used| !used.voters.is_empty()) else { return Ok(()) };
+    let allowed = || configurations.committed_since(now.applied_index);
+    if configurations.is_empty() || allowed().any(|committed| committed == used) {
+        return Ok(());
+    }
+    allowed().last().map_or(Ok(()), |applied| Err(Finding::UsesUnappliedConfiguration { node, used, applied }.boxed()))
+}
+
 fn is_campaigning(node: &Observation) -> bool {
     matches!(node.role, Role::PreCandidate | Role::Candidate)
 }
@@ -294,7 +309,11 @@ impl Observer for Checker {
         let Some(membership) = membership else { return Ok(()) };
         if change.now.role == Role::Leader && change.term() == entry.term {
             let place = (index, entry.term);
-            let committed = committed_position(change.now, &cluster.view.nodes[change.node].log, place);
+            let mut committed = committed_position(change.now, &cluster.view.nodes[change.node].log, place);
+            // A change that waits to be applied is itself committed in this term, before it takes effect.
+            if cluster.subject.options.applies_members {
+                committed.1 = entry.term;
+            }
             configurations.check_proposed(change.node, place, membership, committed)?;
         }
         if cluster.subject.redirects_joint_changes
@@ -317,7 +336,7 @@ impl Observer for Checker {
         }
         // Where no log holds a configuration, the subject keeps its configuration elsewhere.
         let is_unchecked = stands || change.reconfigures;
-        if configurations.is_empty() || !is_unchecked && self.checked[node] == configurations.changes() {
+        if !configurations.decide_quorums() || !is_unchecked && self.checked[node] == configurations.changes() {
             return Ok(());
         }
         self.checked[node] = configurations.changes();
@@ -339,6 +358,9 @@ impl Observer for Checker {
     #[inline]
     fn stepped(&mut self, cluster: &Cluster, change: &Change) -> Checked {
         let Change { node, now, moves_commit, applies, is_elected, .. } = *change;
+        if cluster.subject.options.applies_members && (applies || change.reconfigures) {
+            check_applied(&cluster.view.configurations, node, now)?;
+        }
         if cluster.subject.leads_without_vote || now.role != Role::Leader || !(moves_commit || applies || is_elected) {
             return Ok(());
         }

@@ -243,6 +243,8 @@ findings! {
             "the configuration {membership} is committed at {index}, after {before}, which is at {before_index}",
         UsesOtherConfiguration { node: Host, used: Members, last: Members }
             "{node} goes by the configuration {used}, and the last of its log is {last}",
+        UsesUnappliedConfiguration { node: Host, used: Members, applied: Members }
+            "{node} uses the configuration {used}, and the last that it has applied is {applied}",
         LearnerCampaigns { node: Host, membership: Members }
             "{node} stands for election and is a learner of {membership}",
         NonVoterCampaigns { node: Host, membership: Members }

@@ -8,8 +8,7 @@
 //! checker off, call [`Scenario::without`](crate::Scenario::without) on the [`scenario`].
 //!
 //! [`Node`] is a [`Subject`](crate::Subject), so all other functions of this crate take it too. Implement that trait
-//! yourself for leases, for changes of members that take effect when they are applied, for your own commands, or for
-//! torn writes.
+//! yourself for leases, for your own commands, or for torn writes.
 
 mod backtracking;
 mod log;

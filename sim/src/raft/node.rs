@@ -232,6 +232,12 @@ impl<R: Raft> Subject for Node<R> {
         self.entry(index)?.members
     }
 
+    fn coming_memberships(&self) -> impl Iterator<Item = Membership> {
+        let (log, (_, _, applied)) = (self.raft.log(), self.raft.status());
+        let last = if R::RULES.applies_members { log.last_index() } else { 0 };
+        (applied + 1..=last).filter_map(|index| entry_at(log, index)?.members)
+    }
+
     fn snapshot_term(&self) -> Option<u64> {
         Some(self.raft.log().snapshot().0)
     }

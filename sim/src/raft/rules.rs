@@ -30,6 +30,7 @@ pub struct Rules {
     has_exact_timer: bool,
     pub(super) counts_ticks: bool,
     changes_one_member: bool,
+    pub(super) applies_members: bool,
     has_leader_hints: bool,
 }
 
@@ -70,6 +71,7 @@ impl Rules {
             has_exact_timer: false,
             counts_ticks: false,
             changes_one_member: false,
+            applies_members: false,
             has_leader_hints: false,
         }
     }
@@ -119,6 +121,14 @@ impl Rules {
     #[must_use]
     pub const fn changes_one_member(self) -> Self {
         Self { changes_one_member: true, ..self.changes_members() }
+    }
+
+    /// For a Raft that [changes members](Self::changes_members): a configuration takes effect only when its entry is
+    /// applied, as in etcd. Show the whole configuration in [`Entry::members`](super::Entry::members), even if the
+    /// entry stores only a difference.
+    #[must_use]
+    pub const fn members_when_applied(self) -> Self {
+        Self { applies_members: true, ..self }
     }
 
     /// An operator who changes members may also ask for learners, which get the log and have no vote.
@@ -200,6 +210,7 @@ impl Rules {
         options.changes_one_member = self.changes_one_member;
         options.has_plain_puts = true;
         options.has_leader_hints = self.has_leader_hints;
+        options.applies_members = self.applies_members;
         options
     }
 

@@ -28,6 +28,8 @@ pub struct Options {
     pub(crate) has_learners: bool,
     /// True if each request of an operator changes at most one member.
     pub(crate) changes_one_member: bool,
+    /// True if a configuration takes effect when its entry is applied.
+    pub(crate) applies_members: bool,
     /// False if a follower may refuse a request without naming its leader.
     pub(crate) has_leader_hints: bool,
     /// True if clients only put and get, and each committed put takes effect.
@@ -54,6 +56,7 @@ impl Options {
             has_exact_timer: true,
             has_learners: true,
             changes_one_member: false,
+            applies_members: false,
             has_leader_hints: true,
             has_plain_puts: false,
         }

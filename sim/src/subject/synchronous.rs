@@ -202,9 +202,10 @@ impl<S: Subject> Synchronous<S> {
         now.commit_index = now.commit_index.min(committed);
         if now.applied_index > committed {
             (now.applied_index, now.applied) = (committed, None);
-            // A configuration that no new entry holds has come from applying.
+            // The configuration may have come from the entries that now count as not applied.
             let mut new = shown.commit_index.max(now.snapshot_index) + 1..=now.last_index;
-            if leads && new.all(|index| self.core.log_membership(index).is_none()) {
+            let last_change = new.rfind(|index| self.core.log_membership(*index).is_some());
+            if leads && last_change.is_none_or(|index| S::OPTIONS.applies_members && index > committed) {
                 now.membership = shown.membership;
             }
         }

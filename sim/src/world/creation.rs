@@ -223,7 +223,7 @@ fn new_cluster(schedule: AnySchedule, early_ns: u64) -> Cluster {
         running: HostSet::NONE,
         clocks: PerHost::from_fn(schedule.nodes, |node| Clock::new(drift_ppm(node))),
         rules: PerNode::default(),
-        view: View::new(schedule.nodes),
+        view: View::new(schedule.nodes, schedule.subject().options.applies_members),
         keeps_time: !schedule.has(Effect::breaks_clocks),
         is_searched: false,
         early_ns,

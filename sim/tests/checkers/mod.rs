@@ -6,6 +6,7 @@
 
 mod acknowledged;
 mod applied;
+mod applied_members;
 mod cast_votes;
 mod check_quorum;
 mod commit_rule;

@@ -29,6 +29,7 @@ pub(crate) enum Deed {
     Compacts(u64, u64),
     /// It takes this for the match index of n2.
     Matches(u64),
+    Uses(Membership),
     /// It writes its term, vote and log.
     Writes,
     /// It sends a message with its term.
@@ -110,6 +111,7 @@ pub(crate) struct Actor {
     state: State,
     role: Role,
     commit: u64,
+    members: Option<Membership>,
     matched: u64,
     value: Option<u64>,
 }
@@ -119,7 +121,8 @@ impl Raft for Actor {
     type Message = (u64, Meaning);
     type Disk = State;
 
-    const RULES: Rules = Rules::new(Duration::from_secs(1), Duration::from_secs(2)).counts_ticks();
+    const RULES: Rules =
+        Rules::new(Duration::from_secs(1), Duration::from_secs(2)).counts_ticks().members_when_applied();
 
     fn start(start: Start<'_, ()>, _: &State) -> Self {
         let own = SCRIPT.with_borrow(Clone::clone).into_iter().enumerate().filter(|(_, (node, _))| *node == start.id);
@@ -138,6 +141,7 @@ impl Raft for Actor {
                 Deed::Holds(value) => self.value = Some(value),
                 Deed::Compacts(term, index) => (self.state.snapshot, self.state.entries) = ((term, index), Vec::new()),
                 Deed::Matches(index) => self.matched = index,
+                Deed::Uses(members) => self.members = Some(members),
                 Writes => out.write(self.state.clone()),
                 Sends(to, meaning) => out.send(to, (self.state.vote.0, meaning)),
             }
@@ -169,6 +173,6 @@ impl Raft for Actor {
     }
 
     fn members(&self) -> Option<Membership> {
-        Some(Membership::of_all(3))
+        self.members.or(Some(Membership::of_all(3)))
     }
 }

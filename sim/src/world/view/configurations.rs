@@ -19,6 +19,8 @@ pub struct Configurations {
     committed: Vec<(u64, Membership)>,
     /// Counts every change of any of this.
     changes: u64,
+    /// True if a configuration takes effect only when its entry is applied.
+    pub(super) wait_for_apply: bool,
 }
 
 /// The configurations of one node's log.
@@ -35,7 +37,7 @@ struct NodeConfigurations {
 /// The hash ignores how often something has changed.
 impl Hash for Configurations {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
-        let Self { known, last_known: _, nodes, committed, changes: _ } = self;
+        let Self { known, last_known: _, nodes, committed, changes: _, wait_for_apply: _ } = self;
         (known, nodes, committed).hash(hasher);
     }
 }
@@ -63,9 +65,9 @@ impl Configurations {
         }
     }
 
-    /// `node` shows another configuration than before. That counts as a change only where no log holds configurations.
+    /// `node` shows another configuration than before. That counts as a change only where its log does not tell.
     pub(crate) fn shows_another(&mut self) {
-        self.changes += u64::from(self.is_empty());
+        self.changes += u64::from(!self.decide_quorums());
     }
 
     /// `node`'s log now ends before `from`.
@@ -110,6 +112,12 @@ impl Configurations {
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.known.is_empty()
+    }
+
+    /// True if the logs say which configurations the nodes use. Otherwise only the nodes show that.
+    #[inline]
+    pub(crate) fn decide_quorums(&self) -> bool {
+        !self.is_empty() && !self.wait_for_apply
     }
 
     /// A number that grows with every change: two equal numbers mean equal configurations.

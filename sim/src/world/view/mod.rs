@@ -258,14 +258,16 @@ pub(crate) struct NodeView {
 }
 
 impl View {
-    pub(crate) fn new(size: u8) -> Self {
+    pub(crate) fn new(size: u8, applies_members: bool) -> Self {
+        let mut configurations = Configurations::new(size.into());
+        configurations.wait_for_apply = applies_members;
         Self {
             size,
             everyone: Membership::of_all(size.min(MAX_NODES as u8)),
             nodes: PerNode::default(),
             committed: CommittedLog::default(),
             links: LogLinks::default(),
-            configurations: Configurations::new(size.into()),
+            configurations,
             leaders: LiteMap::new(),
             latest_led: 0,
             makes_promises: false,
@@ -291,10 +293,10 @@ impl View {
     pub(crate) fn won_by(&self, change: &Change) -> Membership {
         // Where a change of members is in force once it is applied, a sole voter may win, commit a change and apply it
         // in one step. It has won by the configuration that it went by before.
-        let shown = if self.configurations.is_empty() {
-            change.before.membership.or(change.now.membership)
-        } else {
+        let shown = if self.configurations.decide_quorums() {
             change.now.membership
+        } else {
+            change.before.membership.or(change.now.membership)
         };
         shown.unwrap_or(self.everyone)
     }

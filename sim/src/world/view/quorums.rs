@@ -39,11 +39,11 @@ impl View {
     }
 
     /// The configurations by which decisions may be made from now on: the last committed one, and those in the logs of
-    /// `nodes` that may still follow it. Where no log holds configurations, those that `nodes` show.
+    /// `nodes` that may still follow it. Where the logs do not decide that, those that `nodes` show.
     pub(crate) fn current_memberships(&self, nodes: NodeSet) -> Vec<Membership> {
         let nodes = NodeId::all(self.size).filter(|node| nodes.contains(*node));
         match self.configurations.latest_committed() {
-            Some(latest) if !self.configurations.is_empty() => {
+            Some(latest) if self.configurations.decide_quorums() => {
                 let committed = self.committed.last_index();
                 nodes.filter_map(|node| self.configurations.open(node, committed)).chain([latest]).collect()
             }
@@ -51,11 +51,11 @@ impl View {
         }
     }
 
-    /// The configurations that say who has a vote: the [current](Self::current_memberships) ones. Where no log holds
-    /// configurations, the one shown by the node that has applied most, and those that its voters among `nodes` show. A
-    /// voter that has not heard of a change may still need the nodes that the change removes.
+    /// The configurations that say who has a vote: the [current](Self::current_memberships) ones. Where the logs do
+    /// not decide that, the one shown by the node that has applied most, and those that its voters among `nodes` show.
+    /// A voter that has not heard of a change may still need the nodes that the change removes.
     pub(crate) fn latest_memberships(&self, nodes: NodeSet) -> Vec<Membership> {
-        if !self.configurations.is_empty() {
+        if self.configurations.decide_quorums() {
             return self.current_memberships(NodeSet::all(self.size));
         }
         let most_applied = NodeId::all(self.size).max_by_key(|node| self.nodes[*node].seen.applied_index);

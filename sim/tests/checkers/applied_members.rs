@@ -1,0 +1,42 @@
+//! Configurations that take effect when they are applied.
+
+use sim::raft::{Entry, Meaning, Membership};
+
+use crate::checkers::scripted_raft::Deed::{self, Appends, Commits, Sends, Uses, Writes};
+use crate::checkers::scripted_raft::{elected, replicated, verdict};
+use crate::checkers::verdicts::{N1, N2};
+
+fn change_to(voters: u8) -> Entry {
+    Entry::members(1, Membership::of_all(voters))
+}
+
+fn uses(voters: u8) -> Deed {
+    Uses(Membership::of_all(voters))
+}
+
+/// The leader takes these steps once two of three voters have stored the removal of the third.
+fn after_removal(steps: &[&[Deed]]) -> String {
+    let steps: Vec<_> = steps.iter().map(|deeds| (N1, deeds.to_vec())).collect();
+    verdict(&[&elected(1), &replicated(change_to(2)), &steps])
+}
+
+#[test]
+fn a_server_uses_a_configuration_neither_before_its_commit_nor_after_the_next_is_applied() {
+    assert_eq!(after_removal(&[&[Commits(1), uses(2)]]), "nobody");
+    assert_eq!(after_removal(&[&[uses(2)]]), "membership");
+    assert_eq!(after_removal(&[&[Commits(1)]]), "membership");
+}
+
+#[test]
+fn a_change_still_waits_for_the_one_before_and_concerns_one_voter() {
+    assert_eq!(after_removal(&[&[Commits(1), uses(2)], &[Appends(change_to(1))]]), "nobody");
+    assert_eq!(after_removal(&[&[Appends(change_to(1))]]), "membership");
+    assert_eq!(verdict(&[&elected(1), &replicated(change_to(1))]), "membership");
+}
+
+#[test]
+fn a_lone_voter_may_send_write_and_apply_a_change_in_one_step() {
+    let grows = vec![Appends(change_to(2)), Sends(N2, Meaning::Leads), Writes, Commits(3), uses(2)];
+    let two = [elected(1), replicated(change_to(2)), vec![(N1, vec![Commits(1), uses(2)])]].concat();
+    assert_eq!(verdict(&[&two, &replicated(change_to(1)), &[(N1, vec![Commits(2), uses(1)]), (N1, grows)]]), "nobody");
+}
