@@ -118,6 +118,10 @@ impl Observer for PreVotes {
         Ok(())
     }
 
+    fn got_pre_vote(&mut self, candidate: NodeId, voter: NodeId, term: u64) {
+        self.would_vote(voter, candidate, term);
+    }
+
     fn role_changed(&mut self, cluster: &Cluster, change: &Change) -> Checked {
         let Change { node, before, now, .. } = change;
         // A node may show the role `Candidate` while it only asks for pre-votes. Its term and vote then stay as they are.

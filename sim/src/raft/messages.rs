@@ -38,6 +38,9 @@ pub enum Meaning {
     /// Tells a leader only the term and the index of the sender's last durable entry. That acknowledges the entry if
     /// the leader has it too.
     EndsAt(u64, u64),
+    /// Grants a pre-vote, and carries the voter's own term in place of that of the election. Its receiver may count it
+    /// for its next election.
+    GrantsPreVoteInOwnTerm,
 }
 
 /// By [`Meaning::kind`]. Tapes have these names.
@@ -60,7 +63,7 @@ impl Meaning {
     pub(super) fn kind(self) -> u8 {
         match self {
             Self::AsksPreVote(..) => 0,
-            Self::GrantsPreVote => 1,
+            Self::GrantsPreVote | Self::GrantsPreVoteInOwnTerm => 1,
             Self::AsksVote(..) | Self::AsksVoteAsSuccessor(..) => 2,
             Self::GrantsVote => 3,
             Self::Refuses => 4,
@@ -104,7 +107,7 @@ impl Meaning {
     /// True if its receiver must adopt its term, if that is later.
     pub(super) fn passes_term(self, rules: Rules) -> bool {
         match self {
-            Self::AsksPreVote(..) | Self::GrantsPreVote | Self::Other => false,
+            Self::AsksPreVote(..) | Self::GrantsPreVote | Self::GrantsPreVoteInOwnTerm | Self::Other => false,
             Self::AsksVote(..) => !rules.is_sticky,
             _ => true,
         }
@@ -113,7 +116,7 @@ impl Meaning {
     /// The feature that a run has used if it sends such a message.
     pub(super) fn feature(self) -> Option<Feature> {
         match self {
-            Self::GrantsPreVote => Some(Feature::PreVote),
+            Self::GrantsPreVote | Self::GrantsPreVoteInOwnTerm => Some(Feature::PreVote),
             Self::SendsSnapshot => Some(Feature::Snapshots),
             Self::HandsOver => Some(Feature::Transfers),
             _ => None,

@@ -67,7 +67,8 @@ impl<R: Raft> Node<R> {
         &self.raft
     }
 
-    fn carry_out(&mut self, out: &mut impl subject::Outputs<Self>) {
+    /// `asked` is the sender and the term of the request for a pre-vote that the step has handled.
+    fn carry_out(&mut self, asked: Option<(NodeId, u64)>, out: &mut impl subject::Outputs<Self>) {
         for output in self.outputs.0.drain(..) {
             match output {
                 Output::Send(to, message) => {
@@ -82,6 +83,11 @@ impl<R: Raft> Node<R> {
                     }
                     if let Meaning::EndsAt(last_term, index) = meaning {
                         out.imply(ImplicitClaim::Position { to, term, last: (last_term, index) });
+                    }
+                    if let (Meaning::GrantsPreVoteInOwnTerm, Some((candidate, term))) = (meaning, asked)
+                        && candidate == to
+                    {
+                        out.imply(ImplicitClaim::GrantsPreVote { candidate, term });
                     }
                     out.send(to, message);
                 }
@@ -157,11 +163,20 @@ impl<R: Raft> Subject for Node<R> {
     }
 
     fn step(&mut self, now_ns: u64, input: subject::Input<Self>, out: &mut impl subject::Outputs<Self>) {
+        let mut asked = None;
         let input = match input {
             subject::Input::Receive { from, message } => {
                 let (term, meaning) = R::meaning(&message);
                 if meaning.passes_term(R::RULES) {
                     out.hears_term(term);
+                }
+                match meaning {
+                    Meaning::AsksPreVote(..) => asked = Some((from, term)),
+                    Meaning::GrantsPreVoteInOwnTerm => {
+                        let term = self.raft.log().term_and_vote().0.saturating_add(1);
+                        out.imply(ImplicitClaim::GetsPreVote { voter: from, term });
+                    }
+                    _ => {}
                 }
                 Input::Message(from, message)
             }
@@ -182,13 +197,13 @@ impl<R: Raft> Subject for Node<R> {
         if led.is_some() && self.led_term() != led {
             out.exercised(Feature::CheckQuorum as u8);
         }
-        self.carry_out(out);
+        self.carry_out(asked, out);
     }
 
     fn write_failed(&mut self, now_ns: u64, _: WriteError, out: &mut impl subject::Outputs<Self>) -> bool {
         self.coming_disk = None;
         let goes_on = self.raft.write_failed(Duration::from_nanos(now_ns), &mut self.outputs);
-        self.carry_out(out);
+        self.carry_out(None, out);
         goes_on
     }
 

@@ -89,4 +89,8 @@ pub struct Candidacy {
 pub enum ImplicitClaim {
     /// The node, which is in `term`, tells `to` the term and the index of its last entry.
     Position { to: NodeId, term: u64, last: (u64, u64) },
+    /// The node grants the request of `candidate` for a pre-vote in `term`.
+    GrantsPreVote { candidate: NodeId, term: u64 },
+    /// The node gets a pre-vote that names no election. It may count it for `term`, its next one.
+    GetsPreVote { voter: NodeId, term: u64 },
 }

@@ -35,6 +35,7 @@ mod marks;
 mod membership;
 mod monotonic;
 mod one_vote;
+mod own_term_pre_votes;
 mod positions;
 mod pre_vote;
 mod progress_order;

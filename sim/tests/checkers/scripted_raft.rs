@@ -104,6 +104,7 @@ impl Disk for State {
     }
 }
 
+/// Apart from its script, it grants every pre-vote.
 #[derive(Default)]
 pub(crate) struct Actor {
     /// Its steps and their times, the next one last.
@@ -122,7 +123,7 @@ impl Raft for Actor {
     type Disk = State;
 
     const RULES: Rules =
-        Rules::new(Duration::from_secs(1), Duration::from_secs(2)).counts_ticks().members_when_applied();
+        Rules::new(Duration::from_secs(1), Duration::from_secs(2)).counts_ticks().pre_vote().members_when_applied();
 
     fn start(start: Start<'_, ()>, _: &State) -> Self {
         let own = SCRIPT.with_borrow(Clone::clone).into_iter().enumerate().filter(|(_, (node, _))| *node == start.id);
@@ -131,6 +132,9 @@ impl Raft for Actor {
     }
 
     fn step(&mut self, _: Duration, input: Input<Self::Message>, out: &mut Outputs<Self>) {
+        if let Input::Message(from, (_, Meaning::AsksPreVote(..))) = input {
+            out.send(from, (self.state.vote.0, Meaning::GrantsPreVoteInOwnTerm));
+        }
         let Some((_, deeds)) = self.steps.pop_if(|_| matches!(input, Input::Deadline)) else { return };
         for deed in deeds {
             match deed {
