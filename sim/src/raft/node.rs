@@ -120,6 +120,14 @@ impl<R: Raft> Node<R> {
         }
     }
 
+    /// True for a later term from a server that is no member and does not lead. It may have been removed, and must not
+    /// disrupt the others (dissertation §4.2.3).
+    fn may_ignore(&self, from: NodeId, term: u64, meaning: Meaning) -> bool {
+        term > self.raft.log().term_and_vote().0
+            && !matches!(meaning.leadership(term), Some(LeadershipMessage::Leads(_)))
+            && self.raft.members().is_some_and(|members| !members.members().contains(from))
+    }
+
     /// The term that the server leads.
     fn led_term(&self) -> Option<u64> {
         (self.raft.status().0 == Role::Leader).then(|| self.raft.log().term_and_vote().0)
@@ -167,7 +175,7 @@ impl<R: Raft> Subject for Node<R> {
         let input = match input {
             subject::Input::Receive { from, message } => {
                 let (term, meaning) = R::meaning(&message);
-                if meaning.passes_term(R::RULES) {
+                if meaning.passes_term(R::RULES) && !self.may_ignore(from, term, meaning) {
                     out.hears_term(term);
                 }
                 match meaning {

@@ -2,9 +2,9 @@
 
 use sim::raft::{Entry, Meaning, Membership};
 
-use crate::checkers::scripted_raft::Deed::{self, Appends, Commits, Sends, Uses, Writes};
+use crate::checkers::scripted_raft::Deed::{self, Appends, Commits, Sends, Uses, Votes, Writes};
 use crate::checkers::scripted_raft::{elected, replicated, verdict};
-use crate::checkers::verdicts::{N1, N2};
+use crate::checkers::verdicts::{N1, N2, N3};
 
 fn change_to(voters: u8) -> Entry {
     Entry::members(1, Membership::of_all(voters))
@@ -39,4 +39,14 @@ fn a_lone_voter_may_send_write_and_apply_a_change_in_one_step() {
     let grows = vec![Appends(change_to(2)), Sends(N2, Meaning::Leads), Writes, Commits(3), uses(2)];
     let two = [elected(1), replicated(change_to(2)), vec![(N1, vec![Commits(1), uses(2)])]].concat();
     assert_eq!(verdict(&[&two, &replicated(change_to(1)), &[(N1, vec![Commits(2), uses(1)]), (N1, grows)]]), "nobody");
+}
+
+#[test]
+fn the_later_term_of_a_removed_server_may_be_ignored_unless_it_leads() {
+    let hears = |from, meaning| {
+        let steps = [(N1, vec![Commits(1), uses(2)]), (from, vec![Votes(2, None), Sends(N1, meaning)])];
+        verdict(&[&elected(1), &replicated(change_to(2)), &steps])
+    };
+    assert_eq!(hears(N3, Meaning::Refuses), "nobody");
+    assert_eq!([hears(N2, Meaning::Refuses), hears(N3, Meaning::Leads)], ["later_terms"; 2]);
 }

@@ -2,7 +2,7 @@
 
 use sim::raft::{Entry, Meaning};
 
-use crate::checkers::scripted_raft::Deed::{Appends, Matches, Sends, Writes};
+use crate::checkers::scripted_raft::Deed::{Appends, Matches, Sends, Votes, Writes};
 use crate::checkers::scripted_raft::{elected, replicated, verdict};
 use crate::checkers::verdicts::{N1, N2, N3};
 
@@ -29,6 +29,7 @@ fn a_leader_may_count_a_position_that_was_sent_to_it_before_it_won() {
     let counts = |to| {
         let mut election = elected(2);
         election[1].1.push(Sends(to, Meaning::EndsAt(1, 1)));
+        election.insert(0, (N3, vec![Votes(2, None)]));
         verdict(&[&replicated(Entry::other(1)), &election, &[(N1, vec![Matches(1)])]])
     };
     assert_eq!([counts(N1), counts(N3)], ["nobody", "progress_order"]);

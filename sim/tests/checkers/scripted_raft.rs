@@ -67,7 +67,7 @@ pub(crate) fn verdict_on<S: Subject<Settings = ()>>(parts: &[&[Step]]) -> String
     (plan.disk.write_ns, plan.clients) = ((WRITE_NS, WRITE_NS), Clients::Open { every_ns: 2 * plan.duration_ns });
     plan.network = Network { latency_ns: (1, 1), ..Network::default() };
     SCRIPT.set(script);
-    let scenario = Scenario::<S>::new("script", "", &[], move |_| plan.clone()).without(&["later_terms"]);
+    let scenario = Scenario::<S>::new("script", "", &[], move |_| plan.clone());
     crate::checkers::freedoms::checker(run_seed(&scenario, 1).expect("a plan").failure)
 }
 
