@@ -3,13 +3,16 @@
 //! shorter log is older.
 //!
 //! Each vote is judged when it is given, by what the candidate has said about its log. So a wrong vote is noticed long
-//! before a leader is elected that lacks committed entries.
+//! before a leader is elected that lacks committed entries. If the subject shows the votes that it sends, a wrong vote
+//! counts only once it is sent.
+
+use std::hash::{Hash, Hasher};
 
 use super::About;
 pub use super::promised::election_restriction::*;
 use crate::base::NodeId;
 use crate::findings::Finding;
-use crate::subject::{AnyAdapter, Candidacy, Claim};
+use crate::subject::{AnyAdapter, Candidacy, Claim, Promise};
 use crate::world::{Checked, Cluster, Observer, VoteRequest};
 
 const NAME: &str = "election_restriction";
@@ -57,15 +60,30 @@ fn judge(
 }
 
 /// The checker. The view has the vote request that the voter is handling.
-#[derive(Clone, PartialEq, Hash, Debug, Default)]
-pub(crate) struct Checker;
+#[derive(Clone, PartialEq, Debug, Default)]
+pub(crate) struct Checker {
+    /// The requests of candidates with older logs, for which a voter has noted a vote and not sent it.
+    unsent: Vec<VoteRequest>,
+}
+
+/// The hash ignores everything: a search judges each vote at once.
+impl Hash for Checker {
+    fn hash<H: Hasher>(&self, _: &mut H) {}
+}
+
+fn vote_for(request: &VoteRequest) -> Claim {
+    Promise::Vote { term: request.candidacy.term, candidate: request.candidate }.into()
+}
 
 impl Observer for Checker {
     fn claimed(&mut self, cluster: &Cluster, node: NodeId, claim: Claim, _: &dyn AnyAdapter) -> Checked {
-        let Claim::WouldVote { term, candidate } = claim else { return Ok(()) };
         if cluster.view.open_votes.behind(node, claim).is_some_and(|asked| asked.was_up_to_date) {
             return Ok(());
         }
+        if let Some(request) = self.unsent.iter().find(|request| request.voter == node && vote_for(request) == claim) {
+            return check_votes(node, request.candidate, request.candidacy, request.own_last);
+        }
+        let Claim::WouldVote { term, candidate } = claim else { return Ok(()) };
         match cluster.view.vote_request.as_ref() {
             Some(request) if (request.voter, request.candidate, request.candidacy.term) == (node, candidate, term) => {
                 check_would_vote(node, candidate, request.candidacy, request.own_last)
@@ -75,10 +93,21 @@ impl Observer for Checker {
     }
 
     fn vote_request_handled(&mut self, cluster: &Cluster, request: &VoteRequest) -> Checked {
-        // The vote counts as soon as it is in the voter's memory. The reply is perhaps sent only once the vote is
+        // The logs are compared when the voter notes its vote. The reply is perhaps sent only once the vote is
         // durable, and the voter's log may be longer by then.
         let now = cluster.seen(request.voter).term_and_vote;
         if !request.is_granted(now) || request.before == now {
+            return Ok(());
+        }
+        let is_unsent = || {
+            cluster
+                .view
+                .open_votes
+                .behind(request.voter, vote_for(request))
+                .is_some_and(|asked| !asked.is_granted && !asked.was_up_to_date)
+        };
+        if request.candidacy.last < request.own_last && cluster.view.makes_promises && is_unsent() {
+            self.unsent.push(request.clone());
             return Ok(());
         }
         check_votes(request.voter, request.candidate, request.candidacy, request.own_last)

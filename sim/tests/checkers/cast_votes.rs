@@ -1,10 +1,12 @@
 //! A vote is what a server sends or counts for itself, not any value in the field for its vote.
 
+use sim::raft::{Entry, Meaning, Node};
 use sim::{NodeId, Promise};
 
 use crate::checkers::freedoms::checker;
 use crate::checkers::puppets::Act::{Crashes, Promises, Shows, Votes, WakesWith};
 use crate::checkers::puppets::{Act, play, shows};
+use crate::checkers::scripted_raft::{Actor, Deed, elected, replicated, verdict_on};
 use crate::checkers::verdicts::{N1, N2, N3};
 
 fn sends(term: u64, candidate: NodeId) -> Act {
@@ -65,4 +67,18 @@ fn a_vote_that_was_never_sent_may_move_if_the_subject_shows_what_it_sends() {
     assert_eq!(verdict(&earlier, &moves(N1)), "nobody");
     assert_eq!(verdict(&earlier, &moves(N2)), "one_vote", "its own vote needs no message");
     assert_eq!(verdict(&writes_term(N1), &moves(N1)), "one_vote", "it may have been sent");
+}
+
+#[test]
+fn a_vote_for_a_candidate_with_an_older_log_is_wrong_once_it_is_sent() {
+    let answers = |last, meaning| {
+        let mut election = elected(1);
+        let grants = election[1].1.split_off(2);
+        election.insert(2, (N2, grants));
+        let asks = (N3, vec![Deed::Votes(2, Some(N3)), Deed::Sends(N2, Meaning::AsksVote(last, last))]);
+        let steps = [asks, (N2, vec![Deed::Writes]), (N2, vec![Deed::Sends(N3, meaning)])];
+        verdict_on::<Node<Actor>>(&[&election, &replicated(Entry::other(1)), &steps])
+    };
+    assert_eq!([answers(0, Meaning::Refuses), answers(1, Meaning::GrantsVote)], ["nobody"; 2]);
+    assert_eq!(answers(0, Meaning::GrantsVote), "election_restriction");
 }

@@ -104,7 +104,7 @@ impl Disk for State {
     }
 }
 
-/// Apart from its script, it grants every pre-vote.
+/// Apart from its script, it grants every pre-vote, and notes a vote for every candidate.
 #[derive(Default)]
 pub(crate) struct Actor {
     /// Its steps and their times, the next one last.
@@ -134,6 +134,9 @@ impl Raft for Actor {
     fn step(&mut self, _: Duration, input: Input<Self::Message>, out: &mut Outputs<Self>) {
         if let Input::Message(from, (_, Meaning::AsksPreVote(..))) = input {
             out.send(from, (self.state.vote.0, Meaning::GrantsPreVoteInOwnTerm));
+        }
+        if let Input::Message(from, (term, Meaning::AsksVote(..))) = input {
+            self.state.vote = (term, Some(from));
         }
         let Some((_, deeds)) = self.steps.pop_if(|_| matches!(input, Input::Deadline)) else { return };
         for deed in deeds {

@@ -4,7 +4,7 @@ use crate::base::NodeId;
 use crate::subject::{Candidacy, Claim, Promise, TermAndVote};
 
 /// A candidate asks a node for its vote, or whether it would vote.
-#[derive(Clone, Debug)]
+#[derive(Clone, PartialEq, Debug)]
 pub(crate) struct VoteRequest {
     pub(crate) voter: NodeId,
     pub(crate) candidate: NodeId,
@@ -48,6 +48,8 @@ pub(crate) struct Asked {
     pub(crate) free_from_ns: u64,
     /// True if the candidate's log was at least as up to date as the voter's when one of them arrived.
     pub(crate) was_up_to_date: bool,
+    /// True if the voter has granted another such request.
+    pub(crate) is_granted: bool,
 }
 
 impl OpenVotes {
@@ -63,7 +65,7 @@ impl OpenVotes {
                 asked.free_from_ns = asked.free_from_ns.min(free_from_ns);
                 asked.was_up_to_date |= was_up_to_date;
             }
-            None => self.0.push((ballot, Asked { count: 1, free_from_ns, was_up_to_date })),
+            None => self.0.push((ballot, Asked { count: 1, free_from_ns, was_up_to_date, is_granted: false })),
         }
     }
 
@@ -76,6 +78,7 @@ impl OpenVotes {
     pub(crate) fn answer(&mut self, voter: NodeId, claim: Claim) {
         let Some(place) = self.place_of(voter, claim) else { return };
         self.0[place].1.count -= 1;
+        self.0[place].1.is_granted = true;
         if self.0[place].1.count == 0 {
             self.0.swap_remove(place);
         }
