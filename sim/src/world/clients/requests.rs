@@ -11,6 +11,13 @@ use crate::world::{Checked, ClientRequest, Event, Observer, Question, Simulator}
 pub(crate) const MOST_DRAWS: u32 = 100;
 
 impl<O: Observer> Simulator<O> {
+    /// Adds a client for the requests after the faults, and returns its number.
+    pub(crate) fn add_prober(&mut self) -> u16 {
+        let number = self.clients.len() as u16;
+        self.clients.push(super::client::Client::new(self.choices, number));
+        number
+    }
+
     // ---- New requests ----
 
     /// It is time for a client to send its next request.

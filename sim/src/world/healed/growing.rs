@@ -9,7 +9,7 @@ use crate::base::{Kind, NodeId};
 use crate::findings::Finding;
 use crate::schedule::Operation;
 use crate::subject::AnyAdapter;
-use crate::world::{Client, Event, Observer, Simulator};
+use crate::world::{Event, Observer, Simulator};
 
 /// In this many of a million cases where the healed set can grow at once, it does. In the others, voters are removed
 /// first.
@@ -56,8 +56,7 @@ impl<O: Observer> Simulator<O> {
     /// Called after an operator has asked the leader for a vote for `node`. From now on, a client writes all the time,
     /// or none does.
     pub(super) fn begin_growing(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) {
-        let (client, is_idle) = (self.clients.len() as u16, self.draw_other_load(Part::Promotion));
-        self.clients.push(Client::new(self.choices, client));
+        let (client, is_idle) = (self.add_prober(), self.draw_other_load(Part::Promotion));
         if let Some(phase) = &mut self.healed_phase {
             phase.newcomer =
                 Some(Newcomer { node, client, is_idle, target: 0, began_ns: self.cluster.now_ns, short_rounds: 0 });

@@ -7,7 +7,7 @@ use super::HealedPhase;
 use crate::base::{Kind, NodeId};
 use crate::findings::Finding;
 use crate::subject::AnyAdapter;
-use crate::world::{Checked, Client, Event, Observer, Simulator};
+use crate::world::{Checked, Event, Observer, Simulator};
 
 /// Promotions and leaders with a hung disk usually have load, and the rest has none. In this many of a million cases, it is
 /// the other way round. Both are needed, because a write can also repair what is stuck.
@@ -87,8 +87,7 @@ impl<O: Observer> Simulator<O> {
 
     /// Returns the number of the new client.
     fn begin_load(&mut self, goal: Goal, pause_ns: u64) -> u16 {
-        let client = self.clients.len() as u16;
-        self.clients.push(Client::new(self.choices, client));
+        let client = self.add_prober();
         self.queue.push(self.cluster.now_ns, Event::ClientWakes { client });
         if let Some(phase) = &mut self.healed_phase {
             phase.load = Some(Load { client, pause_ns: pause_ns.max(1), goal });

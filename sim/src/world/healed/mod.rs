@@ -40,7 +40,7 @@ use crate::context::RunContext;
 use crate::schedule::{Effect, FaultClass, Injection, OutsideState, RecoveryPhase};
 use crate::subject::{AnyAdapter, Role};
 use crate::trace::{Source, What};
-use crate::world::{Checked, Client, FOR_GOOD, Observer, Simulator};
+use crate::world::{Checked, FOR_GOOD, Observer, Simulator};
 
 /// In this many of a million healed phases, nobody writes at first.
 const IDLE_PPM: u32 = 250_000;
@@ -82,8 +82,7 @@ impl<O: Observer> Simulator<O> {
         self.trace.fold(u64::from(healed.0));
         let bound_ns = self.settles_within_ns(heal, healed.union(self.learners_among(adapter, bystanders, healed)));
         let deadline_ns = self.cluster.now_ns.saturating_add(bound_ns);
-        let probe = self.clients.len() as u16;
-        self.clients.push(Client::new(self.choices, probe));
+        let probe = self.add_prober();
         // A leader notices that its disk hangs only when it must write.
         let is_quiet = hung.is_empty() && self.draw_quiet();
         self.healed_phase = Some(HealedPhase {

@@ -5,7 +5,7 @@ use super::load::MOST_UNCOMMITTED;
 use crate::base::{About, NodeId, NodeSet};
 use crate::findings::Finding;
 use crate::subject::{AnyAdapter, Command, Handle, RequestId, Response};
-use crate::world::{Client, Event, MOST_DRAWS, Observer, Simulator};
+use crate::world::{Event, MOST_DRAWS, Observer, Simulator};
 
 /// A checker for [`Subject::CHECKERS`](crate::Subject::CHECKERS) of a Raft.
 ///
@@ -62,8 +62,7 @@ impl<O: Observer> Simulator<O> {
             return;
         }
         let open = self.working_members(leader).flat_map(|node| Kind::ALL.map(|kind| (node, kind))).collect();
-        let (client, asked_ns) = (self.clients.len() as u16, self.cluster.now_ns);
-        self.clients.push(Client::new(self.choices, client));
+        let (client, asked_ns) = (self.add_prober(), self.cluster.now_ns);
         let backlog = self.backlog_of(leader);
         let Some(phase) = &mut self.healed_phase else { return };
         phase.serving = Some(Serving { client, open, attempts: Vec::new(), asked_ns, backlog });

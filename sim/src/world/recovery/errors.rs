@@ -14,7 +14,7 @@ use super::service::{OpenProbe, Probes, ResponseKind};
 use crate::base::{HostSet, NodeId};
 use crate::schedule::Clients;
 use crate::subject::{AnyAdapter, AnyNode, RequestId};
-use crate::world::{Client, Observer, Simulator};
+use crate::world::{Observer, Simulator};
 
 /// So many requests in a row must succeed: before any round has failed, after one has, and after more.
 const SUCCESSES: [usize; 3] = [16, 64, 512];
@@ -240,7 +240,7 @@ impl<O: Observer> Simulator<O> {
         for &(client, node) in requests {
             let client = rounds.first_client + client;
             while self.clients.len() <= client.into() {
-                self.clients.push(Client::new(self.choices, self.clients.len() as u16));
+                self.add_prober();
             }
             let id = self.clients[usize::from(client)].begin();
             let wanted = goal.and_then(|goal| self.draw_like(adapter, goal, id));

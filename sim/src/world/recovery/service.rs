@@ -14,7 +14,7 @@ use crate::findings::Finding;
 use crate::schedule::{Clients, RecoveryPhase};
 use crate::subject::{AnyAdapter, Command, Handle, RequestId, Response};
 use crate::workload::Progress;
-use crate::world::{Client, Event, Observer, Simulator};
+use crate::world::{Event, Observer, Simulator};
 
 /// So many commands are drawn as goals.
 const GOALS: u8 = 8;
@@ -142,8 +142,8 @@ impl<O: Observer> Simulator<O> {
     /// Adds the probing clients. `None` for a run without clients.
     pub(super) fn begin_probes(&mut self, heal: &RecoveryPhase) -> Option<Probes> {
         let first_client = Some(self.clients.len() as u16).filter(|count| *count > 0)?;
-        for node in NodeId::all(self.cluster.schedule.nodes) {
-            self.clients.push(Client::new(self.choices, first_client + u16::from(node.0)));
+        for _ in 0..self.cluster.schedule.nodes {
+            self.add_prober();
         }
         self.queue.push(self.cluster.now_ns, Event::ClientWakes { client: first_client });
         let timeout_ns = heal.election_timeout_ns.1;
