@@ -109,6 +109,7 @@ fn run(scenario: &AnyScenario, seeds: u64) -> Result<CampaignReport, String> {
 fn run_one(scenario: &AnyScenario, seed: u64, environment: &Environment) -> Result<CampaignReport, String> {
     let mut report = CampaignReport::default();
     report.add(replay::run(scenario, seed, environment)?.into_report());
+    report.totals.features.advice.iter().for_each(|advice| warn(scenario, &advice.to_string()));
     if report.unknown > 0 {
         warn(scenario, &open_verdicts(scenario, report.unknown));
     }

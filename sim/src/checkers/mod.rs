@@ -10,6 +10,7 @@
 
 mod about;
 pub mod acknowledged;
+mod advice;
 pub mod applied;
 pub mod check_quorum;
 pub mod commit_rule;
@@ -58,6 +59,7 @@ pub use later_terms::LATER_TERMS;
 pub use leader_duties::LEADER_DUTIES;
 pub use stranded_requests::STRANDED_REQUESTS;
 
+use self::advice::Adviser;
 use crate::base::{Fingerprint, NodeId, RUNAWAY};
 use crate::findings::Finding;
 use crate::schedule::PlanError;
@@ -65,6 +67,7 @@ use crate::subject::{
     AnyAdapter, AnyDisk, AnyNode, Claim, DiskChange, Invariant, LogEntry, Observation, RequestId, SubjectInfo,
     TermAndVote,
 };
+use crate::trace::advice::Advice;
 use crate::trace::{History, MarkCounts, Stamp};
 use crate::world::facts::Change;
 use crate::world::facts::with_facts;
@@ -109,6 +112,7 @@ macro_rules! checkers {
             $($checker: $checker::Checker,)*
             /// The names of checkers whose violations are ignored.
             off: Vec<&'static str>,
+            adviser: Option<Adviser>,
         }
 
         const PARTS: &[&[About]] = &[$($checker::ABOUT,)* about::OF_SIMULATOR];
@@ -123,6 +127,10 @@ macro_rules! checkers {
                     return Some((violation, at));
                 })*
                 None
+            }
+
+            fn tolerates(&mut self, finding: &Finding) -> bool {
+                self.ignores(finding.checker()) || self.adviser.as_mut().is_some_and(|adviser| adviser.keep(finding))
             }
 
             fn ignores(&self, checker: &str) -> bool {
@@ -235,14 +243,18 @@ pub(crate) fn to_switch_off(subject: &SubjectInfo, names: &[&str]) -> Result<Vec
 
 impl Checkers {
     /// All checkers. Violations of those in `off` are ignored.
-    pub(crate) fn without(off: &[&'static str]) -> Self {
-        Self { off: off.to_vec(), ..Self::default() }
+    pub(crate) fn of(subject: &SubjectInfo, off: &[&'static str]) -> Self {
+        Self { off: off.to_vec(), adviser: Adviser::of(subject), ..Self::default() }
     }
 
-    /// Passes a violation on, unless its checker is switched off.
+    /// Passes a violation on, unless its checker is switched off or it is advice.
     #[cold]
-    fn judge(&self, violation: Box<Finding>) -> Checked {
-        if self.ignores(violation.checker()) { Ok(()) } else { Err(violation) }
+    fn judge(&mut self, violation: Box<Finding>) -> Checked {
+        if self.tolerates(&violation) { Ok(()) } else { Err(violation) }
+    }
+
+    pub(crate) fn advice(&self, seed: u64) -> Vec<Advice> {
+        self.adviser.iter().flat_map(|adviser| adviser.found(seed)).collect()
     }
 
     /// The number of keys that were too costly to check for linearizability.

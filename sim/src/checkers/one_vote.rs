@@ -105,10 +105,23 @@ impl OneVote {
     }
 }
 
+/// Tells a second vote that can elect nobody from one that can.
+#[cold]
+fn weighed(cluster: &Cluster, vote: Box<Finding>) -> Box<Finding> {
+    match *vote {
+        Finding::SecondVote { term, candidate: leader, .. } | Finding::MovedVote { term, second: leader, .. }
+            if cluster.view.leaders.get(&term) == Some(&leader) =>
+        {
+            Finding::VoteForLeader { vote, leader }.boxed()
+        }
+        _ => vote,
+    }
+}
+
 pub(crate) use OneVote as Checker;
 
 impl Observer for OneVote {
-    fn started(&mut self, _: &Cluster, start: &Start) -> Checked {
+    fn started(&mut self, cluster: &Cluster, start: &Start) -> Checked {
         let (Some(durable), Some(found)) = (start.disk.state().term_and_vote, &start.found) else { return Ok(()) };
         let verdict = if start.disk.has_cached_writes() {
             // The node may have found a vote in the page cache that is not durable. It must only keep one that is.
@@ -117,17 +130,19 @@ impl Observer for OneVote {
         } else {
             self.check_restarted(start.node, durable, found.term_and_vote)
         };
-        self.if_cast(start.node, durable, verdict)
+        self.if_cast(start.node, durable, verdict).map_err(|vote| weighed(cluster, vote))
     }
 
-    fn claimed(&mut self, _: &Cluster, node: NodeId, claim: Claim, _: &dyn AnyAdapter) -> Checked {
+    fn claimed(&mut self, cluster: &Cluster, node: NodeId, claim: Claim, _: &dyn AnyAdapter) -> Checked {
         match claim {
-            Claim::Promises(Promise::Vote { term, candidate }) => self.check_given(node, term, candidate),
+            Claim::Promises(Promise::Vote { term, candidate }) => {
+                self.check_given(node, term, candidate).map_err(|vote| weighed(cluster, vote))
+            }
             _ => Ok(()),
         }
     }
 
-    fn role_changed(&mut self, _: &Cluster, change: &Change) -> Checked {
+    fn role_changed(&mut self, cluster: &Cluster, change: &Change) -> Checked {
         let (node, before, now) = (change.node, change.before.term_and_vote, change.now.term_and_vote);
         // After a start, the state before is that of term 0.
         let chooses = before.term > 0 && before != now;
@@ -135,7 +150,7 @@ impl Observer for OneVote {
         if self.left_over.get(&node) == Some(&now) && (chooses || counts) {
             self.left_over.remove(&node);
         }
-        self.if_cast(node, before, self.check_remembered(node, before, now))
+        self.if_cast(node, before, self.check_remembered(node, before, now)).map_err(|vote| weighed(cluster, vote))
     }
 
     fn vote_written(&mut self, cluster: &Cluster, node: NodeId, durable: TermAndVote) -> Checked {
@@ -143,6 +158,6 @@ impl Observer for OneVote {
         if cluster.seen(node).term_and_vote != durable {
             self.note_stored(node, before, durable);
         }
-        self.if_cast(node, before, self.check_remembered(node, before, durable))
+        self.if_cast(node, before, self.check_remembered(node, before, durable)).map_err(|vote| weighed(cluster, vote))
     }
 }

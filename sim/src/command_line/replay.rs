@@ -183,6 +183,7 @@ fn show(
     let beside = args.beside.as_deref().map(run_in_page).transpose()?;
     let record = || record().map(|(world, _)| world).map_err(|problem| problem.to_string());
     let code = report.failure.as_ref().map_or(exit::CLEAN, exit::of_failure);
+    report.totals.features.advice.iter().for_each(|advice| warn(&advice.to_string()));
     let mut problems = Vec::new();
     if args.json {
         problems.extend(print_json(&Document::new(session, run, report)).err());

@@ -19,6 +19,7 @@ pub(super) const SIGNATURES: &[(Code, &str)] = &[
     (SaysItWouldVote, "says that it would vote for it"),
     (SecondVote, "{voter} votes for {candidate} in term #, after voting for {first}"),
     (MovedVote, "{node} moves its vote in term # from {first} to {second}"),
+    (VoteForLeader, "{vote}"),
     (ForgottenVote, "{node} forgets that it voted for {first} in term #"),
     (InventedVote, "{node} restarts with a vote for {candidate} in term #, its disk knows of none"),
     (NoPreVotes,

@@ -44,6 +44,7 @@ macro_rules! findings {
 
 mod failed;
 mod fields;
+mod levels;
 mod table;
 
 pub(crate) use self::failed::Failed;

@@ -32,6 +32,7 @@ findings! {
             "{voter} votes for {candidate} in term {term}, after voting for {first}",
         MovedVote { node: Host, term: Term, first: Host, second: Host }
             "{node} moves its vote in term {term} from {first} to {second}",
+        VoteForLeader { vote: Part, leader: Host } "{vote}; {leader} leads that term already",
         ForgottenVote { node: Host, first: Host, term: Term } "{node} forgets that it voted for {first} in term {term}",
         InventedVote { node: Host, candidate: Host, term: Term }
             "{node} restarts with a vote for {candidate} in term {term}, its disk knows of none",

@@ -32,6 +32,7 @@ pub struct Rules {
     changes_one_member: bool,
     pub(super) applies_members: bool,
     has_leader_hints: bool,
+    is_strict: bool,
 }
 
 /// A feature that runs can be seen to use.
@@ -73,6 +74,7 @@ impl Rules {
             changes_one_member: false,
             applies_members: false,
             has_leader_hints: false,
+            is_strict: false,
         }
     }
 
@@ -176,6 +178,13 @@ impl Rules {
         Self { counts_ticks: true, ..self }
     }
 
+    /// Advice fails a run too. By default, a deviation that can cost only time, such as a late heartbeat, is counted
+    /// and shown once, and the run goes on.
+    #[must_use]
+    pub const fn strict(self) -> Self {
+        Self { is_strict: true, ..self }
+    }
+
     const fn with(self, feature: Feature) -> Self {
         Self { features: self.features | 1 << feature as u8, ..self }
     }
@@ -208,6 +217,7 @@ impl Rules {
         options.has_exact_timer = self.has_exact_timer;
         options.has_learners = self.has(Feature::Learners);
         options.changes_one_member = self.changes_one_member;
+        options.advice = if self.is_strict { None } else { Some(&[BACKTRACKING.name]) };
         options.has_plain_puts = true;
         options.has_leader_hints = self.has_leader_hints;
         options.applies_members = self.applies_members;

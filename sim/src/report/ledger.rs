@@ -60,6 +60,7 @@ impl Ledger<'_> {
         if self.has_all_counts {
             all.warnings.extend(untested(scenario, report, must_test));
         }
+        all.warnings.extend(report.totals.features.advice.iter().map(ToString::to_string));
         all
     }
 }

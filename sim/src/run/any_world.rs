@@ -53,7 +53,7 @@ impl fmt::Debug for AnyWorld {
 impl AnyWorld {
     /// The run of `seed` with `schedule`, at time 0. Its nodes start with the first [`step`](Self::step).
     pub(crate) fn new(schedule: AnySchedule, seed: u64) -> Result<Self, PlanError> {
-        let checkers = Checkers::without(&schedule.checkers_off);
+        let checkers = Checkers::of(schedule.subject(), &schedule.checkers_off);
         Simulator::new(schedule, seed, checkers).map(Self)
     }
 
@@ -69,13 +69,14 @@ impl AnyWorld {
         decisions: Arc<Decisions>,
         timetable: Option<Timetable>,
     ) -> Result<Self, PlanError> {
-        let checkers = Checkers::without(&schedule.checkers_off);
+        let checkers = Checkers::of(schedule.subject(), &schedule.checkers_off);
         Simulator::taped(schedule, seed, decisions, timetable, checkers).map(Self)
     }
 
     /// The same run, in which no checker looks. For a run that has not begun.
     pub(crate) fn unchecked(mut self) -> Self {
-        self.0.observer = Checkers::without(&all_of(self.subject()).map(|about| about.name).collect::<Vec<_>>());
+        self.0.observer =
+            Checkers::of(self.subject(), &all_of(self.subject()).map(|about| about.name).collect::<Vec<_>>());
         self
     }
 

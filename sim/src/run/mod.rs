@@ -77,11 +77,13 @@ impl Judged {
     }
 
     pub(crate) fn of(world: &AnyWorld, seed: u64) -> Self {
+        let mut totals = world.totals();
+        totals.features.advice = world.observer.advice(seed);
         Self {
             seed,
             nodes: world.schedule().nodes,
             trace_hash: world.trace_hash(),
-            totals: world.totals(),
+            totals,
             failure: world.failure().cloned(),
             divergence: None,
         }

@@ -34,6 +34,9 @@ pub struct Options {
     pub(crate) has_leader_hints: bool,
     /// True if clients only put and get, and each committed put takes effect.
     pub(crate) has_plain_puts: bool,
+    /// `None` if every finding fails its run. Otherwise those that cost only time are advice, and so are those of these
+    /// own checkers.
+    pub(crate) advice: Option<&'static [&'static str]>,
 }
 
 impl Options {
@@ -59,6 +62,7 @@ impl Options {
             applies_members: false,
             has_leader_hints: true,
             has_plain_puts: false,
+            advice: None,
         }
     }
 

@@ -10,6 +10,7 @@ mod variations;
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
@@ -20,6 +21,7 @@ pub use self::variations::Variations;
 use crate::base::{Choices, MAX_HOSTS, NodeId, WITHOUT, node_names, one_line, parse_seed, path_of, without_mark};
 use crate::checkers::to_switch_off;
 pub(crate) use crate::compat::split_label;
+use crate::compat::static_name;
 pub use crate::old_paths::in_tape::*;
 use crate::plan::Plan;
 pub use crate::schedule::decisions::{Decision, Decisions, Jitter, Message, Otherwise, Request};
@@ -224,7 +226,15 @@ impl<Settings> Tape<Settings> {
 
 impl AnyTape {
     pub(crate) fn of<S: Subject>(tape: &Tape<S::Settings>) -> Self {
-        tape.with_plan(AnyPlan::of::<S>(&tape.plan))
+        tape.with_plan(AnyPlan::of::<S>(&tape.plan)).strict_as_expected()
+    }
+
+    /// The same tape, whose expected failure is no advice, neither in its run nor in any that is made from its plan.
+    fn strict_as_expected(mut self) -> Self {
+        if self.expects_failure() && self.subject().options.advice.is_some() {
+            Arc::make_mut(&mut self.plan.settings.subject).expected = Some(static_name(&self.expects));
+        }
+        self
     }
 
     /// The same tape with the subject's own type of settings.
@@ -315,7 +325,7 @@ impl AnyTape {
             plan: written.plan.with_settings(settings),
             decisions: Decisions { otherwise: written.otherwise, jitter, values },
         };
-        Ok(tape.without(&off))
+        Ok(tape.without(&off).strict_as_expected())
     }
 
     /// See [`Tape::write`].

@@ -3,6 +3,7 @@
 //! A normal run computes only the hash. A recorded run keeps a [`Record`] for each event. It also remembers for
 //! everything that is still to happen, such as a message under way, which event caused it.
 
+pub(crate) mod advice;
 mod causes;
 pub(crate) mod current;
 pub(crate) mod divergence;

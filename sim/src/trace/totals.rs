@@ -1,5 +1,6 @@
 //! Counts of what happened, in one run or in many.
 
+use super::advice::Advice;
 use super::evidence::Evidence;
 use super::marks::{Mark, MarkCounts};
 use crate::context::{Assertions, Named};
@@ -112,8 +113,9 @@ pub struct FeatureCounts {
     pub(crate) goals: Named,
     /// How often real servers have ended, by cause.
     pub(crate) exits: Named,
-    /// It is here because [`Totals`] can get no further field.
+    /// These two are here because [`Totals`] can get no further field.
     pub(crate) evidence: Evidence,
+    pub(crate) advice: Vec<Advice>,
 }
 
 impl FeatureCounts {
@@ -146,6 +148,7 @@ impl FeatureCounts {
             goals: goals.clone(),
             exits: exits.clone(),
             evidence: Evidence::default(),
+            advice: Vec::new(),
         };
         all.add(self);
         all
@@ -153,6 +156,7 @@ impl FeatureCounts {
 
     fn add(&mut self, other: &Self) {
         self.evidence.add(other.evidence);
+        other.advice.iter().for_each(|advice| advice.add_to(&mut self.advice));
         other.named.0.iter().for_each(|(name, count)| self.named.add(name, *count));
         other.goals.0.iter().for_each(|(name, count)| self.goals.add(name, *count));
         other.exits.0.iter().for_each(|(cause, count)| self.exits.add_cause(cause, *count));

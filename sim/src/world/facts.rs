@@ -143,6 +143,11 @@ macro_rules! observer {
             fn ignores(&self, _checker: &str) -> bool {
                 false
             }
+
+            /// True if the run goes on after `finding`: its checker is ignored, or it is kept as advice.
+            fn tolerates(&mut self, _finding: &Finding) -> bool {
+                false
+            }
         }
     };
 }

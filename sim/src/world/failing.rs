@@ -5,10 +5,10 @@ use crate::schedule::PlanError;
 use crate::world::{Observer, Simulator};
 
 impl<O: Observer> Simulator<O> {
-    /// Ends the run with `finding`, unless it has failed already or the checker is switched off.
+    /// Ends the run with `finding`, unless it has failed already or the observer tolerates it.
     #[cold]
     pub(crate) fn fail(&mut self, finding: Finding) {
-        if self.failure.is_none() && !self.observer.ignores(finding.checker()) {
+        if self.failure.is_none() && !self.observer.tolerates(&finding) {
             self.fail_at(finding, self.trace.events, self.cluster.now_ns);
         }
     }

@@ -5,6 +5,7 @@
 //! Understandable Consensus Algorithm").
 
 mod acknowledged;
+mod advice;
 mod applied;
 mod applied_members;
 mod cast_votes;

@@ -62,13 +62,17 @@ pub(crate) fn verdict(parts: &[&[Step]]) -> String {
 }
 
 pub(crate) fn verdict_on<S: Subject<Settings = ()>>(parts: &[&[Step]]) -> String {
+    crate::checkers::freedoms::checker(run_seed(&scenario_of::<S>(parts), 1).expect("a plan").failure)
+}
+
+/// It is valid on this thread, until the next call.
+pub(crate) fn scenario_of<S: Subject<Settings = ()>>(parts: &[&[Step]]) -> Scenario<S> {
     let (script, mut plan) = (parts.concat(), plan(3, (), &[]));
     (plan.duration_ns, plan.heal) = ((script.len() as u64 + 3) * STEP_NS, None);
     (plan.disk.write_ns, plan.clients) = ((WRITE_NS, WRITE_NS), Clients::Open { every_ns: 2 * plan.duration_ns });
     plan.network = Network { latency_ns: (1, 1), ..Network::default() };
     SCRIPT.set(script);
-    let scenario = Scenario::<S>::new("script", "", &[], move |_| plan.clone());
-    crate::checkers::freedoms::checker(run_seed(&scenario, 1).expect("a plan").failure)
+    Scenario::new("script", "", &[], move |_| plan.clone())
 }
 
 #[derive(Clone, Default, Debug)]
@@ -106,7 +110,7 @@ impl Disk for State {
 
 /// Apart from its script, it grants every pre-vote, and notes a vote for every candidate.
 #[derive(Default)]
-pub(crate) struct Actor {
+pub(crate) struct Actor<const IS_STRICT: bool = true> {
     /// Its steps and their times, the next one last.
     steps: Vec<(u64, Vec<Deed>)>,
     state: State,
@@ -117,13 +121,16 @@ pub(crate) struct Actor {
     value: Option<u64>,
 }
 
-impl Raft for Actor {
+impl<const IS_STRICT: bool> Raft for Actor<IS_STRICT> {
     type Settings = ();
     type Message = (u64, Meaning);
     type Disk = State;
 
-    const RULES: Rules =
-        Rules::new(Duration::from_secs(1), Duration::from_secs(2)).counts_ticks().pre_vote().members_when_applied();
+    const RULES: Rules = {
+        let rules =
+            Rules::new(Duration::from_secs(1), Duration::from_secs(2)).counts_ticks().pre_vote().members_when_applied();
+        if IS_STRICT { rules.strict() } else { rules }
+    };
 
     fn start(start: Start<'_, ()>, _: &State) -> Self {
         let own = SCRIPT.with_borrow(Clone::clone).into_iter().enumerate().filter(|(_, (node, _))| *node == start.id);

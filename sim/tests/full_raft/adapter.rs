@@ -72,7 +72,8 @@ impl raft::Raft for Raft<Kv> {
 
     const RULES: Rules = {
         let (shortest, longest) = (Duration::from_nanos(ELECTION.0), Duration::from_nanos(ELECTION.1));
-        let rules = Rules::new(shortest, longest).pre_vote().sticky_leaders().check_quorum(longest).read_index();
+        let rules =
+            Rules::new(shortest, longest).strict().pre_vote().sticky_leaders().check_quorum(longest).read_index();
         rules.heartbeats(Duration::from_nanos(HEARTBEAT)).fast_backtracking().snapshots().changes_members().learners()
     };
 

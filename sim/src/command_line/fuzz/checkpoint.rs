@@ -20,6 +20,7 @@ use crate::command_line::files::{at, replace};
 use crate::command_line::narrowing::Narrowing;
 use crate::run::{AnyScenario, CampaignReport};
 use crate::schedule::Engine;
+use crate::trace::advice::Advice;
 use crate::trace::totals::FeatureCounts;
 
 pub(super) const PROGRESS: &str = "progress.json";
@@ -112,6 +113,8 @@ pub(super) struct Progress<T> {
     pub(super) trace_hash: u64,
     nodes: Option<(u8, u8)>,
     counts: BTreeMap<String, u64>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    advice: Vec<Advice>,
     /// The valid length of [`RUNS`].
     runs_bytes: u64,
     pub(super) results: T,
@@ -140,7 +143,7 @@ impl<T: DeserializeOwned> Progress<T> {
 impl Progress<Tally> {
     /// Checks the files in `folder`, and returns their results. `features` are those of the subject.
     pub(super) fn into_tally(self, folder: &Path, features: &[&'static str]) -> Result<Tally, String> {
-        let Self { campaign, runs, trace_hash, nodes, counts, runs_bytes, results: mut tally, .. } = self;
+        let Self { campaign, runs, trace_hash, nodes, counts, advice, runs_bytes, results: mut tally, .. } = self;
         let own = campaign.own_seeds();
         let starts_well = |start| start == own.start || campaign.shard.is_none();
         if !matches!(&tally.seeds[..], [done] if starts_well(done.start) && (done.start..=own.end).contains(&done.end))
@@ -159,6 +162,7 @@ impl Progress<Tally> {
                 totals.features.exits.add(cause, *count);
             }
         }
+        totals.features.advice = advice;
         tally.report.unknown = totals.keys_left_open;
         tally.lacks_evidence = !counts.keys().any(|name| name.starts_with(EVIDENCE));
         if campaign.shard.is_some() {
@@ -263,8 +267,9 @@ impl Checkpoints {
         }
         let CampaignReport { runs, nodes, trace_hash, .. } = tally.report;
         let (campaign, runs_bytes) = (self.identity.clone(), self.runs_bytes);
+        let advice = tally.report.totals.features.advice.clone();
         let progress =
-            Progress { format: FORMAT, campaign, runs, trace_hash, nodes, counts, runs_bytes, results: tally };
+            Progress { format: FORMAT, campaign, runs, trace_hash, nodes, counts, advice, runs_bytes, results: tally };
         let path = self.folder.join(PROGRESS);
         replace(&path, &serde_json::to_string(&progress).map_err(at(&path))?)?;
         self.last = Instant::now();

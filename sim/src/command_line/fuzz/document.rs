@@ -12,6 +12,7 @@ use crate::command_line::output::hex;
 use crate::report::active_checkers::ActiveCheckers;
 use crate::report::conclusion::{Conclusion, Verdict};
 use crate::run::never_met_by;
+use crate::trace::advice::Advice;
 
 /// What `fuzz --json` and `merge --json` print.
 #[derive(Serialize)]
@@ -55,6 +56,7 @@ pub(super) struct Document<'a> {
     #[cfg(feature = "os")]
     #[serde(flatten)]
     of_servers: Map<String, Value>,
+    advice: &'a [Advice],
     never_met: Vec<String>,
     states: States,
     missing: &'a [Missing],
@@ -144,6 +146,7 @@ impl<'a> Document<'a> {
             exits: map_of(report.totals.features.exits.0.iter().map(|(cause, count)| (cause.clone(), (*count).into()))),
             #[cfg(feature = "os")]
             of_servers: super::servers::keys(tally),
+            advice: &report.totals.features.advice,
             never_met: never_met_by(scenario, report),
             states: States {
                 distinct: tally.coverage.distinct(),

@@ -24,6 +24,8 @@ pub(crate) struct SubjectInfo {
     pub(crate) marks: &'static [&'static str],
     pub(crate) checkers: &'static [About],
     pub(crate) options: Options,
+    /// The signature that a tape expects. Advice with it fails the run.
+    pub(crate) expected: Option<&'static str>,
     /// For a `sim::Test` and for machines, that of the settings.
     pub(crate) workload: Option<Rules>,
     pub(crate) only_members_campaign: bool,
@@ -84,6 +86,7 @@ impl SubjectInfo {
                 features: S::FEATURES,
                 marks: S::MARKS,
                 checkers: S::CHECKERS,
+                expected: None,
                 options: S::OPTIONS,
                 workload: match S::WORKLOAD {
                     Some(workload) => Some(workload.rules),

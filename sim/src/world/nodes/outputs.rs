@@ -169,8 +169,9 @@ impl<O: Observer> Driver for Simulator<O> {
     fn violate(&mut self, node: NodeId, checker: &'static str, problem: &str) {
         let problem = problem.to_owned();
         if self.cluster.subject.has_checker(checker) {
-            if !self.observer.ignores(checker) {
-                self.complaints().refused.get_or_insert_with(|| Finding::OwnRule { checker, node, problem }.boxed());
+            let finding = Finding::OwnRule { checker, node, problem };
+            if !self.observer.tolerates(&finding) {
+                self.complaints().refused.get_or_insert(finding.boxed());
             }
         } else if let Some(finding) = Finding::of_reserved_name(checker, node, &problem) {
             self.fail(finding);

@@ -1,0 +1,41 @@
+//! Keeps the findings that do not end a run of `sim::raft`.
+
+use crate::findings::{Failed, Finding};
+use crate::subject::SubjectInfo;
+use crate::trace::advice::Advice;
+
+#[derive(Clone, Debug)]
+pub(super) struct Adviser {
+    own_checkers: &'static [&'static str],
+    expected: Option<&'static str>,
+    /// The first of each code.
+    found: Vec<Finding>,
+}
+
+impl Adviser {
+    /// `None` for a strict subject.
+    pub(super) fn of(subject: &SubjectInfo) -> Option<Self> {
+        Some(Self { own_checkers: subject.options.advice?, expected: subject.expected, found: Vec::new() })
+    }
+
+    /// Returns false if `finding` is no advice.
+    pub(super) fn keep(&mut self, finding: &Finding) -> bool {
+        let code = finding.code();
+        let is_advice = (code.costs_only_time() || self.own_checkers.contains(&finding.checker()))
+            && self.expected.is_none_or(|expected| !Failed::of(finding, "", 0, 0).has_signature(expected));
+        if is_advice && self.found.iter().all(|known| known.code() != code) {
+            self.found.push(finding.clone());
+        }
+        is_advice
+    }
+
+    pub(super) fn found(&self, seed: u64) -> impl Iterator<Item = Advice> {
+        self.found.iter().map(move |finding| Advice {
+            checker: finding.checker().to_owned(),
+            code: finding.code().name().to_owned(),
+            runs: 1,
+            seed,
+            example: finding.text(),
+        })
+    }
+}

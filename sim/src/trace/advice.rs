@@ -1,0 +1,36 @@
+//! Deviations that can cost only time. They are counted, and fail no run.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+/// One kind of deviation, in one run or in many.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub(crate) struct Advice {
+    pub(crate) checker: String,
+    /// The name of the code of its findings.
+    pub(crate) code: String,
+    pub(crate) runs: u64,
+    /// The first run that had it, and the text of its finding there.
+    pub(crate) seed: u64,
+    pub(crate) example: String,
+}
+
+impl Advice {
+    pub(crate) fn add_to(&self, all: &mut Vec<Self>) {
+        match all.iter_mut().find(|known| known.code == self.code) {
+            Some(known) => known.runs += self.runs,
+            None => all.push(self.clone()),
+        }
+    }
+}
+
+/// A warning, without its final full stop.
+impl fmt::Display for Advice {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { checker, runs, seed, example, .. } = self;
+        let others = if *runs > 1 { format!(" and {} more", runs - 1) } else { String::new() };
+        write!(f, "advice of {checker}, in seed {seed:#x}{others}: {example}. ")?;
+        f.write_str("That can cost only time. With `Rules::strict`, it fails the run")
+    }
+}

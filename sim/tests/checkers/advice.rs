@@ -1,0 +1,66 @@
+//! Under `sim::raft`, a deviation that can cost only time is counted, and the run goes on.
+
+use std::process::Command;
+
+use sim::raft::{Meaning, Node, NodeId, Role};
+use sim::subject::Synchronous;
+use sim::tape::Decisions;
+use sim::{Tape, replay_tape, run_tape};
+
+use crate::checkers::scripted_raft::Deed::{Becomes, Sends, Votes, Writes};
+use crate::checkers::scripted_raft::{Actor, Step, elected, scenario_of, verdict, verdict_on};
+use crate::checkers::verdicts::{N1, N2, N3};
+
+type Lenient = Synchronous<Node<Actor<false>>>;
+
+/// In term 1, n3 votes for n2, and then for `second`.
+fn votes_again(second: NodeId) -> [Step; 2] {
+    [N2, second].map(|to| (N3, vec![Votes(1, Some(to)), Writes, Sends(to, Meaning::GrantsVote)]))
+}
+
+#[test]
+fn a_second_vote_is_advice_only_if_its_candidate_leads_already() {
+    assert_eq!(verdict_on::<Lenient>(&[&elected(1), &votes_again(N1)]), "nobody");
+    assert_eq!(verdict_on::<Lenient>(&[&votes_again(N1), &elected(1)]), "one_vote");
+    assert_eq!(verdict_on::<Lenient>(&[&elected(1), &votes_again(N3)]), "one_vote");
+    assert_eq!(verdict(&[&elected(1), &votes_again(N1)]), "one_vote", "with strict rules");
+}
+
+#[test]
+fn advice_hides_no_later_failure() {
+    let steps = [(N1, vec![Votes(1, Some(N1)), Becomes(Role::Candidate), Writes]), (N1, vec![Becomes(Role::Leader)])];
+    assert_eq!([verdict(&[&steps]), verdict_on::<Lenient>(&[&steps])], ["pre_vote", "election_safety"]);
+}
+
+#[test]
+fn a_tape_that_expects_advice_fails() {
+    let plan = scenario_of::<Lenient>(&[&elected(1), &votes_again(N1)]).plan(1);
+    let expects = "one_vote: n# moves its vote in term # from n# to n#".to_owned();
+    let mut tape = Tape { scenario: "script".to_owned(), seed: 1, expects, plan, decisions: Decisions::default() };
+    for report in [run_tape::<Lenient>(&tape).unwrap(), replay_tape::<Lenient>(&tape.write::<Lenient>()).unwrap()] {
+        assert_eq!(report.failure.expect("a failure").signature, tape.expects);
+    }
+    tape.expects = "one_vote: n# forgets that it voted for n# in term #".to_owned();
+    assert_eq!(run_tape::<Lenient>(&tape).unwrap().failure, None);
+}
+
+#[test]
+#[ignore = "the next test starts it"]
+fn passes_with_advice() {
+    let mut scenario = scenario_of::<Lenient>(&[&elected(1), &votes_again(N1)]);
+    let mut plan = scenario.plan(0);
+    // The script needs the order of time.
+    plan.network.keeps_order = true;
+    scenario = sim::Scenario::new("script", "", &[], move |_| plan.clone());
+    sim::check(&scenario, 3);
+}
+
+#[test]
+fn a_test_shows_advice_once_with_its_count_and_a_seed() {
+    let mut test = Command::new(std::env::current_exe().unwrap());
+    test.args(["--exact", "--ignored", "checkers::advice::passes_with_advice"]);
+    let output = test.env_remove("RAFT_SIM_SEED").env_remove("RAFT_SIM_SEEDS").output().unwrap();
+    let text = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success() && text.matches("advice of").count() == 1, "{output:?}");
+    assert!(text.contains("advice of one_vote, in seed 0x0 and 2 more: n3 moves"), "{text}");
+}
