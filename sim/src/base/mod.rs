@@ -20,7 +20,7 @@ pub(crate) mod node_names;
 pub(crate) mod outputs;
 pub(crate) mod panics;
 pub(crate) mod parallel;
-#[cfg(test)]
+#[cfg(any(test, feature = "proptest"))]
 pub(crate) mod property;
 pub(crate) mod pulse;
 pub mod queue;

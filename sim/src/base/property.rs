@@ -1,4 +1,4 @@
-//! The configuration of this project's property tests.
+//! The configuration of property tests.
 //!
 //! Other test executables include this file with `#[path]`, in a module that imports [`Environment`].
 

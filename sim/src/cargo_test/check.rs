@@ -3,11 +3,11 @@
 use std::io::{self, Write};
 use std::ops::Range;
 
+use super::distinct::{Distinct, Results};
 use super::failure::failure_text;
 use super::replay;
 use crate::base::{Environment, IS_HERMETIC, wrapped};
 use crate::cargo_test;
-use crate::findings::Failed;
 use crate::report::active_checkers::ActiveCheckers;
 use crate::report::conclusion::Verdict;
 use crate::report::ledger::{Ledger, open_verdicts};
@@ -25,6 +25,9 @@ use crate::subject::Subject;
 /// [trust their clocks](Subject::trusts_clocks): there, not every order of events is possible. The report that it returns
 /// does not include these runs. Real servers and scripts have no such runs.
 ///
+/// After a failure, up to 100 more seeds run, for at most ten seconds. The test lists the distinct failures, and
+/// shrinks the gravest.
+///
 /// If nothing checked that the protocol makes [progress](Scenario::with_liveness), the first line of output says so.
 /// A test that passes prints which checkers were active, and what the subject would have to show for the others. It
 /// also names faults of the scenario that never happened because the subject does not support them. To see that, run `cargo test -- --show-output`.
@@ -33,7 +36,7 @@ use crate::subject::Subject;
 /// # Panics
 /// This is how the test fails:
 ///
-/// - a run fails;
+/// - a run fails, and its failure is not [known](Scenario::with_known_failures);
 /// - `seeds` is 0, no run has an event, or none of several runs of a Raft elects a leader;
 /// - the subject has an [invariant](Subject::invariant) that is never asked, or shows what it has
 ///   [decided](Subject::decided), and is never asked;
@@ -67,20 +70,14 @@ fn run(scenario: &AnyScenario, seeds: u64) -> Result<CampaignReport, String> {
     if !is_replay {
         check_faults(scenario)?;
     }
-    let mut report = CampaignReport::default();
-    for seed in seeds.clone() {
-        let run = scenario.run(seed).map_err(in_plan)?;
-        if let Some(failure) = &run.failure {
-            return Err(failure_text(scenario, seed, failure, &environment));
-        }
-        report.add(run.into_report());
-    }
+    let Results { report, known, .. } = passing(scenario, &mut seeds.clone(), &environment)?;
     let mut checkers = ActiveCheckers::of(scenario, seeds.clone()).map_err(in_plan)?;
     let conclusion = Ledger {
         scenario,
         report: &report,
         checkers: &checkers,
         failures: &[],
+        known_runs: known.iter().map(|one| one.runs).sum(),
         left_out: None,
         unfinished: 0,
         has_all_counts: true,
@@ -92,10 +89,9 @@ fn run(scenario: &AnyScenario, seeds: u64) -> Result<CampaignReport, String> {
     if conclusion.verdict() != Verdict::Passed {
         return Err(conclusion.gaps.iter().map(|gap| format!("{name}: {}.\n", gap.text)).collect());
     }
-    if let Some(by_priority) = by_priority(scenario)
-        && let Some((seed, failure)) = first_failure(&by_priority, first_half(seeds)).map_err(in_plan)?
-    {
-        return Err(failure_text(&by_priority, seed, &failure, &environment));
+    if let Some(by_priority) = by_priority(scenario) {
+        let mut seeds = first_half(seeds).filter(|seed| allows_any_order(&by_priority, *seed));
+        passing(&by_priority, &mut seeds, &environment)?;
     }
     let unsupported = unsupported_faults(scenario, &report);
     if let Some(why) = checkers.without_progress.take() {
@@ -103,6 +99,28 @@ fn run(scenario: &AnyScenario, seeds: u64) -> Result<CampaignReport, String> {
     }
     println!("{name}: {}{unsupported}{UNCONTROLLED}", checkers.summary(true));
     Ok(report)
+}
+
+/// Runs `seeds`. An error is the text of the failing test.
+fn passing(
+    scenario: &AnyScenario,
+    seeds: &mut dyn Iterator<Item = u64>,
+    environment: &Environment,
+) -> Result<Results, String> {
+    let known = if environment.seed.is_some() { &[] } else { &scenario.source.known[..] };
+    let results = Results::of(scenario, known, seeds).map_err(|problem| format!("{}: {problem}", scenario.name))?;
+    let (all, order) = (results.report.runs, if scenario.engine() == Engine::Time { "" } else { " under PCT" });
+    for Distinct { seed, failure, runs } in &results.known {
+        let signature = &failure.signature;
+        warn(
+            scenario,
+            &format!("a known failure has ended {runs} of {all} runs{order}, such as seed {seed:#x}: {signature}"),
+        );
+        known.iter().filter_map(|stored| failure.renamed_from(stored)).for_each(|warning| warn(scenario, &warning));
+    }
+    let Some(Distinct { seed, failure, .. }) = results.failures.first() else { return Ok(results) };
+    results.report.totals.features.advice.iter().for_each(|advice| warn(scenario, &advice.to_string()));
+    Err(format!("{}\n\n{}", failure_text(scenario, *seed, failure, environment), results.text()))
 }
 
 /// Replays `seed` in each order of events that a campaign has.
@@ -152,7 +170,11 @@ pub(super) fn first_half(seeds: Range<u64>) -> Range<u64> {
 }
 
 /// The first of `seeds` that fails, of those whose plans allow any order of events.
-pub(super) fn first_failure(scenario: &AnyScenario, seeds: Range<u64>) -> Result<Option<(u64, Failed)>, PlanError> {
+#[cfg(all(feature = "io", feature = "tokio"))]
+pub(super) fn first_failure(
+    scenario: &AnyScenario,
+    seeds: Range<u64>,
+) -> Result<Option<(u64, crate::findings::Failed)>, PlanError> {
     for seed in seeds.filter(|seed| allows_any_order(scenario, *seed)) {
         if let Some(failure) = scenario.run(seed)?.failure {
             return Ok(Some((seed, failure)));

@@ -4,6 +4,7 @@
 #[cfg(all(feature = "io", feature = "tokio"))]
 pub(crate) mod builder;
 pub(crate) mod check;
+mod distinct;
 mod failure;
 mod replay;
 #[cfg(feature = "proptest")]

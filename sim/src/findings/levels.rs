@@ -11,4 +11,22 @@ impl Code {
             || matches!(self, LeadsAlone | LeadsWithoutQuorum | StepsDownNeedlessly | LeaderWouldVote | LateHeartbeat)
             || matches!(self, HandoverToNonVoter | EarlyHandover | FalseHint)
     }
+
+    /// True if the harm is done: a client or a state machine has got something wrong, or a property of Figure 3 is
+    /// broken. Other findings show a step that can lead there.
+    pub(crate) fn shows_harm(self) -> bool {
+        matches!(self, TwoLeaders | LeaderChangesLog | OtherPredecessor | OtherEntry)
+            || matches!(self, ElectedWithoutEntry | CommittedWithoutLeader | DropsCommitted | CommitsOtherEntry)
+            || matches!(self, AppliedOtherLog | StateChanged | StatesDiffer | DecidesOtherwise)
+            || matches!(
+                self,
+                DoneButNotCommitted
+                    | RefusedButCommitted
+                    | NoOrder
+                    | NoOrderInModel
+                    | OtherOutcome
+                    | OtherOutput
+                    | Anomaly
+            )
+    }
 }

@@ -13,6 +13,8 @@ pub(crate) struct Ledger<'a> {
     pub(crate) checkers: &'a ActiveCheckers,
     /// Without those that the user has named as known.
     pub(crate) failures: &'a [&'a Failed],
+    /// The number of runs that have ended in a known failure.
+    pub(crate) known_runs: u64,
     /// Why some seeds were not run.
     pub(crate) left_out: Option<Gap>,
     /// The number of runs that a limit of time has stopped.
@@ -55,6 +57,9 @@ impl Ledger<'_> {
             && let Some(lack) = lack_of_activity(report, checkers)
         {
             all.add_gap(Cause::NothingTested, format!("{lack}, so nothing was tested"));
+        }
+        if self.known_runs >= report.runs.max(1) {
+            all.warnings.push("every run has ended in a known failure, which may hide others".to_owned());
         }
         all.warnings.extend(checkers.hints.iter().chain(&checkers.unrepeatable).cloned());
         if self.has_all_counts {

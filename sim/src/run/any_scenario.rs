@@ -33,6 +33,8 @@ pub(crate) struct RunSource {
     subject: Arc<SubjectInfo>,
     pub(crate) engine: Engine,
     off: Result<Vec<&'static str>, PlanError>,
+    /// The signatures of the [known failures](crate::Scenario::with_known_failures).
+    pub(crate) known: Vec<String>,
     draw: Arc<DrawPlan>,
     /// The shortest and the longest timeout of the protocol, in ns. `None` if the user draws the plans.
     timeout_ns: Option<(u64, u64)>,
@@ -79,6 +81,7 @@ impl AnyScenario {
                 subject: Arc::new(subject.clone()),
                 engine: Engine::Time,
                 off: Ok(Vec::new()),
+                known: Vec::new(),
                 draw,
                 timeout_ns: None,
                 most_clients: None,

@@ -206,6 +206,22 @@ impl<S: Subject> Scenario<S> {
         Self::of(self.erased().without(checkers))
     }
 
+    /// The same scenario, whose tests and campaigns accept the failures with these `signatures`, such as a bug of a
+    /// library. A failing test prints the signatures.
+    ///
+    /// A known failure still ends its run, and is among the failures of the report. A replay of its seed shows it.
+    ///
+    /// ```
+    /// # fn of<S: sim::Subject>(scenario: sim::Scenario<S>) -> sim::Scenario<S> {
+    /// scenario.with_known_failures(&["monotonic_commit: n#'s commit index falls from # to #"])
+    /// # }
+    /// ```
+    #[must_use]
+    pub fn with_known_failures(mut self, signatures: &[&str]) -> Self {
+        self.source.known.extend(signatures.iter().map(|signature| signature.trim().to_owned()));
+        self
+    }
+
     /// The same scenario, in which late messages often arrive at the moments when they are dangerous. Each pair is a
     /// message type, as an index into [`Subject::MESSAGE_KINDS`], and a moment.
     ///

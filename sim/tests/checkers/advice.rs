@@ -21,7 +21,7 @@ fn votes_again(second: NodeId) -> [Step; 2] {
 #[test]
 fn a_second_vote_is_advice_only_if_its_candidate_leads_already() {
     assert_eq!(verdict_on::<Lenient>(&[&elected(1), &votes_again(N1)]), "nobody");
-    assert_eq!(verdict_on::<Lenient>(&[&votes_again(N1), &elected(1)]), "one_vote");
+    assert_eq!(verdict_on::<Lenient>(&[&elected(1)[..2], &votes_again(N1)]), "one_vote");
     assert_eq!(verdict_on::<Lenient>(&[&elected(1), &votes_again(N3)]), "one_vote");
     assert_eq!(verdict(&[&elected(1), &votes_again(N1)]), "one_vote", "with strict rules");
 }

@@ -9,7 +9,7 @@ const fn rule(name: &'static str) -> About {
     About { name, property: "no request arrives" }
 }
 
-/// Breaks the rule with this index at each request.
+/// Breaks the rule with this index at each request. If there is none, it stops.
 struct Breaker(usize);
 
 impl Subject for Breaker {
@@ -28,7 +28,10 @@ impl Subject for Breaker {
     }
 
     fn step(&mut self, _: u64, _: Input<Self>, out: &mut impl Outputs<Self>) {
-        out.violate(Self::CHECKERS[self.0].name, "a request has arrived".to_owned());
+        match Self::CHECKERS.get(self.0) {
+            Some(rule) => out.violate(rule.name, "a request has arrived".to_owned()),
+            None => out.stop("no rule".to_owned()),
+        }
     }
 
     fn deadline_ns(&self) -> Option<u64> {
@@ -65,4 +68,36 @@ fn runs_without_an_event_do_not_pass() {
         let text = failure_of(&scenario(Nemesis { clients: (0, 0), ..Nemesis::plain(&[]) }, 0), 3);
         assert!(text.contains("nothing was tested"), "{text}");
     }
+}
+
+const STOPS: &str = "crash: n# stops: no rule";
+const BREAKS: &str = "undecided: n#: a request has arrived";
+
+/// Most runs stop, and a few break a rule.
+fn two_bugs() -> Scenario<Breaker> {
+    let plan = scenario(Nemesis::plain(&[]), 0).plan(0);
+    Scenario::new("two", "", &[], move |choice| sim::Plan { settings: 9 * choice.below(8) as usize, ..plan.clone() })
+}
+
+#[test]
+fn a_test_lists_all_distinct_failures_and_shows_the_gravest() {
+    if crate::Environment::read().unwrap().seeds_or(0..40) != (0..40) {
+        return;
+    }
+    let grave = Vec::from_iter((0..40).filter(|seed| two_bugs().plan(*seed).settings == 0));
+    let text = failure_of(&two_bugs(), 40).split_whitespace().collect::<Vec<_>>().join(" ");
+    let (count, seed) = (grave.len(), grave[0]);
+    assert!(text.contains(&format!("fails with seed {seed:#x} undecided")), "{text}");
+    assert!(text.contains(&format!("{count} like {seed:#x} {BREAKS} {} like 0x0 {STOPS}", 40 - count)), "{text}");
+    let text = failure_of(&two_bugs().with_known_failures(&[BREAKS]), u64::MAX);
+    assert!(text.contains("of the first 101 runs") && !text.contains(BREAKS), "{text}");
+    assert_eq!(sim::check(&two_bugs().with_known_failures(&[BREAKS, STOPS]), 40).failures.len(), 40);
+}
+
+#[test]
+fn a_property_test_has_the_switches_of_its_scenario() {
+    let strict = || scenario(Nemesis::plain(&[]), 0);
+    let passes = |scenario| sim::strategies::check_plan_in(&scenario, &strict().plan(0), 0).is_ok();
+    assert!(passes(strict().without(&["undecided"])) && passes(strict().with_known_failures(&[BREAKS])));
+    assert!(!passes(strict().with_known_failures(&[STOPS])));
 }

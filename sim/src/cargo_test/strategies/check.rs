@@ -15,6 +15,7 @@ use crate::base::{Environment, Failure, WIDTH, run_name, text_file, wrapped};
 use crate::cargo_test;
 use crate::findings::Failed;
 use crate::plan::Plan;
+use crate::run::Scenario;
 use crate::schedule::Decisions;
 use crate::shrink::claim::Claim;
 use crate::shrink::folder::{FILES, summary_of, warnings_of, write_any_folder};
@@ -48,10 +49,30 @@ const MOST_LINES: usize = 40;
 /// Where the run fails, where the plan makes no sense, and where the tape in `RAFT_SIM_TAPE` cannot be read.
 #[track_caller]
 pub fn check_plan<S: Subject>(plan: &Plan<S::Settings>, seed: u64) -> Result<(), TestCaseError> {
-    check_any_plan(AnyPlan::of::<S>(plan), seed, Location::caller())
+    check_any_plan(AnyPlan::of::<S>(plan), seed, (&[], &[]), Location::caller())
 }
 
-fn check_any_plan(mut plan: AnyPlan, seed: u64, caller: &Location<'_>) -> Result<(), TestCaseError> {
+/// Like [`check_plan`], with the switches of `scenario`: the checkers that are [off](Scenario::without), and the
+/// [known failures](Scenario::with_known_failures).
+///
+/// # Errors
+/// As for [`check_plan`].
+#[track_caller]
+pub fn check_plan_in<S: Subject>(
+    scenario: &Scenario<S>,
+    plan: &Plan<S::Settings>,
+    seed: u64,
+) -> Result<(), TestCaseError> {
+    let scenario = scenario.erased();
+    check_any_plan(AnyPlan::of::<S>(plan), seed, (scenario.off()?, &scenario.source.known), Location::caller())
+}
+
+fn check_any_plan(
+    mut plan: AnyPlan,
+    seed: u64,
+    (off, known): (&[&str], &[String]),
+    caller: &Location<'_>,
+) -> Result<(), TestCaseError> {
     plan.check_conditions(None);
     let test = Test::of_caller(caller);
     if let Some(file) = std::env::var_os(TAPE) {
@@ -60,11 +81,18 @@ fn check_any_plan(mut plan: AnyPlan, seed: u64, caller: &Location<'_>) -> Result
         return replay(plan.subject(), Path::new(&file), &test).map_err(TestCaseError::fail);
     }
     let mut tape =
-        Tape { scenario: test.name.clone(), seed, expects: String::new(), plan, decisions: Decisions::default() };
+        Tape { scenario: test.name.clone(), seed, expects: String::new(), plan, decisions: Decisions::default() }
+            .without(off);
     let _called = saves_before_exit(tape.clone(), test.clone());
-    let Some(failure) = tape.run()?.failure else { return Ok(()) };
+    let run = tape.run()?;
+    run.totals.features.advice.iter().for_each(|advice| warn_once(&advice.code, &advice.to_string()));
+    let Some(failure) = run.failure else { return Ok(()) };
+    if known.iter().any(|signature| failure.has_signature(signature)) {
+        warn_once(&failure.signature, &format!("cases end in a known failure: {}", failure.signature));
+        return Ok(());
+    }
     tape.expects.clone_from(&failure.signature);
-    let mut text = failure_text(&tape, &failure);
+    let mut text = format!("{}\nsignature: {}\n", failure_text(&tape, &failure), failure.signature);
     let saved = save(&tape, Some(&failure), &test);
     text += &cargo_test::warning_line(saved.as_ref().ok().and_then(|place| place.warning.clone()));
     text += &match saved.map(|place| place.path) {
@@ -80,6 +108,17 @@ fn check_any_plan(mut plan: AnyPlan, seed: u64, caller: &Location<'_>) -> Result
         Err(problem) => format!("\nwarning: the case is not saved: {problem}"),
     };
     Err(TestCaseError::fail(text))
+}
+
+/// A test has many cases, and only the first with this `topic` warns.
+fn warn_once(topic: &str, warning: &str) {
+    thread_local! {
+        static WARNED: RefCell<Vec<String>> = const { RefCell::new(Vec::new()) };
+    }
+    if !WARNED.with_borrow(|topics| topics.iter().any(|known| known == topic)) {
+        WARNED.with_borrow_mut(|topics| topics.push(topic.to_owned()));
+        cargo_test::tapes::warn(warning);
+    }
 }
 
 /// Until the result is dropped, a run that ends the process is saved as `tape`. Proptest cannot do that any more.

@@ -56,12 +56,11 @@
 //! #     }
 //! # }
 //! use proptest::prelude::*;
-//! use proptest::test_runner::RngSeed;
 //! use sim::strategies::{any_plan, check_plan};
 //!
 //! proptest! {
 //!     // The same cases in every run. `PROPTEST_RNG_SEED` draws other ones, and `PROPTEST_CASES` sets their number.
-//!     #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(0), ..ProptestConfig::default() })]
+//!     #![proptest_config(sim::strategies::config(256))]
 //!
 //!     # /*
 //!     #[test]
@@ -110,7 +109,7 @@ use std::fmt::Debug;
 
 use proptest::strategy::Strategy;
 
-pub use self::check::check_plan;
+pub use self::check::{check_plan, check_plan_in};
 use self::shrinking::Drawn;
 use crate::base::{Choice, MAX_NODES};
 use crate::plan::{Heal, Nemesis, Plan, TimedFault};
@@ -139,6 +138,19 @@ const LARGEST: u8 = MAX_NODES as u8;
 
 /// The election timeouts of the Raft paper (§9.3).
 const USUAL_TIMEOUT_NS: (u64, u64) = (150_000_000, 300_000_000);
+
+/// The configuration for a property test of plans: the same `cases` in every run, and 20,000 tries to shrink a failure.
+/// By itself, proptest stops after four tries for each case, which leaves most faults of a plan in it.
+///
+/// `PROPTEST_CASES` or `RAFT_SIM_SEEDS` sets another number of cases, and `PROPTEST_RNG_SEED` or `RAFT_SIM_SEED` draws
+/// other ones.
+///
+/// # Panics
+/// If one of these variables has an invalid value.
+#[must_use]
+pub fn config(cases: u32) -> proptest::test_runner::Config {
+    crate::base::property::property(cases)
+}
 
 /// Any plan that every protocol must survive: three or five nodes and a few clients, with lost, repeated and late
 /// messages, partitions, crashes, pauses and slow disks.

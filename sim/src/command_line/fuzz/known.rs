@@ -36,12 +36,11 @@ impl KnownArgs {
         self.known.iter().any(|known| campaign.ancestors().take(2).any(|path| is_same_file(known, path)))
     }
 
-    /// Reads all files.
+    /// Reads all files, and adds the `signatures` that the scenario knows.
     ///
     /// # Errors
     /// If a file cannot be read, or holds something else. The message is one line and names the file.
-    pub(super) fn read(&self) -> Result<Known, String> {
-        let mut signatures = Vec::new();
+    pub(super) fn read(&self, mut signatures: Vec<String>) -> Result<Known, String> {
         for path in &self.known {
             signatures.extend(read(path).map_err(|problem| format!("--known: {problem}"))?);
         }

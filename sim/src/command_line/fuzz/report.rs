@@ -87,7 +87,7 @@ impl<'a> Reporter<'a> {
         sample: Sample,
     ) -> Result<Self, String> {
         let scenario = scenario.under(engine.engine()?);
-        let known = args.known.read()?;
+        let known = args.known.read(scenario.source.known.clone())?;
         args.out.as_ref().map_or(Ok(()), |folder| check_folder("--out", folder))?;
         // What one seed lacks says nothing about the scenario.
         if seeds.end.saturating_sub(seeds.start) > 1 {
@@ -147,6 +147,7 @@ impl<'a> Reporter<'a> {
             report: &tally.report,
             checkers: &checkers,
             failures: &Vec::from_iter(self.known_and_others(tally).1.iter().map(|group| &group.failure)),
+            known_runs: tally.failed(|_| true) - self.failed(tally),
             left_out: self.left_out.clone(),
             unfinished: tally.unfinished.len() as u64,
             has_all_counts: !tally.lacks_evidence || tally.requests.0 > 0,
@@ -157,9 +158,6 @@ impl<'a> Reporter<'a> {
         conclusion.warnings.extend(self.known.warnings(&found).into_iter().chain(self.warnings.clone()));
         for way in earlier.iter().flat_map(|earlier| &earlier.ways) {
             conclusion.warnings.extend(found.iter().filter_map(|failure| failure.renamed_from(&way.signature)));
-        }
-        if tally.report.runs > 0 && tally.failed(|failure| self.known.has(failure)) == tally.report.runs {
-            conclusion.warnings.push("every run has ended in a known failure, which may hide others".to_owned());
         }
         (checkers, conclusion)
     }
