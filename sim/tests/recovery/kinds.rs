@@ -8,7 +8,10 @@ use sim::{Choice, Input, Nemesis, Outputs, Response, Scenario, Setup, Subject};
 use super::{TIMEOUTS_NS, campaign, fails_with};
 
 /// `Debug` texts, in which `OP` stands for the operation and `ID` for a unique number.
-const SHAPES: [&str; 5] = [
+const SHAPES: [&str; 8] = [
+    "Request { id: abcID-defID-fedID, op: OP }",
+    "abcID OP",
+    "Request(\"POST /OP/ID\")",
     "Request(OP(ID))",
     "Request { note: Some(\"a\\\"ID\"), key: \"kID\", op: OP }",
     "(ID, [OP])",

@@ -26,13 +26,22 @@ const MOST_KEYS: usize = 4;
 /// A key, and the index of a kind of command.
 type Target = (u64, usize);
 
+#[derive(Clone, Debug)]
+struct SeenWord {
+    word: Word,
+    /// The index of a kind of command.
+    kind: usize,
+    /// How many commands of that kind have had it, and whether one has lacked it.
+    count: u32,
+    varies: bool,
+}
+
 /// The requests that have reached a node during the faults.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct EarlierRequests {
     /// Without their keys.
     kinds: Vec<Goal>,
-    /// Each with the index of its kind, and whether some command of that kind has lacked it.
-    words: Vec<(usize, Word, bool)>,
+    words: Vec<SeenWord>,
     /// The requests for a key that were not carried out.
     unserved: BTreeMap<RequestId, Target>,
     /// Since the last success: 1 for each request that is open, and 2 for each that was refused or given up.
@@ -64,16 +73,22 @@ impl EarlierRequests {
 
     fn note_words(&mut self, kind: usize, is_first_of_kind: bool, text: &str) {
         let mut new = Vec::from_iter(Word::all_in(text));
-        for (_, word, varies) in self.words.iter_mut().filter(|(own, ..)| *own == kind) {
+        for seen in self.words.iter_mut().filter(|seen| seen.kind == kind) {
             let before = new.len();
-            new.retain(|other| *other != (word.is_quoted, &word.text));
-            *varies |= new.len() == before;
+            new.retain(|other| *other != (seen.word.is_quoted, &seen.word.text));
+            seen.count += u32::from(new.len() < before);
+            seen.varies |= new.len() == before;
         }
-        for (place, &(is_quoted, text)) in new.iter().enumerate() {
-            let has_room = self.words.iter().filter(|(_, word, _)| word.is_quoted == is_quoted).count() < MOST_WORDS;
-            if has_room && !new[..place].contains(&(is_quoted, text)) {
-                self.words.push((kind, Word { is_quoted, text: text.to_owned() }, !is_first_of_kind));
+        for (_, &(is_quoted, text)) in (0..MOST_WORDS).zip(&new).filter(|(place, word)| !new[..*place].contains(word)) {
+            let alike = || self.words.iter().enumerate().filter(|(_, seen)| seen.word.is_quoted == is_quoted);
+            // Data rarely repeats, so it makes room.
+            if alike().count() == MOST_WORDS
+                && let Some((rarest, _)) = alike().min_by_key(|(_, seen)| seen.count)
+            {
+                self.words.remove(rarest);
             }
+            let word = Word { is_quoted, text: text.to_owned() };
+            self.words.push(SeenWord { word, kind, count: 1, varies: !is_first_of_kind });
         }
     }
 
@@ -101,15 +116,16 @@ impl EarlierRequests {
     }
 
     /// The goals that come last: the keys that have failed most, all kinds, and the words that vary within a kind.
-    pub(super) fn into_goals(self) -> Vec<Goal> {
+    pub(super) fn into_goals(mut self) -> Vec<Goal> {
         if !self.written.is_empty() {
             return vec![Goal::plain(false, None)];
         }
         let mut failed: Vec<_> = self.failures.into_iter().filter(|(_, failures)| *failures > 0).collect();
         sort_by_key(&mut failed, |(_, failures)| Reverse(*failures));
         let keys = failed.iter().take(MOST_KEYS).map(|&((key, kind), _)| self.kinds[kind].clone().recalled(Some(key)));
-        let words = self.words.into_iter().filter(|(.., varies)| *varies);
-        let words = words.map(|(kind, word, _)| self.kinds[kind].clone().with_word(word));
+        sort_by_key(&mut self.words, |seen| Reverse(seen.count));
+        let words = self.words.into_iter().filter(|seen| seen.varies);
+        let words = words.map(|SeenWord { kind, word, .. }| self.kinds[kind].clone().with_word(word));
         keys.chain(self.kinds.iter().cloned()).chain(words).collect()
     }
 }

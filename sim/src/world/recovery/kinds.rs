@@ -65,7 +65,7 @@ impl Goal {
         if let Some(kind) = adapter.command_kind(command) {
             return kind.to_owned();
         }
-        Some(adapter.command_name(command)).filter(|name| name.starts_with(char::is_alphabetic)).unwrap_or_default()
+        Some(adapter.command_name(command)).filter(|name| is_name(name)).unwrap_or_default()
     }
 
     /// This kind with another `key`, as a goal from the time of the faults.
@@ -105,13 +105,13 @@ impl Goal {
 /// A word in the `Debug` text of a command.
 #[derive(Clone, PartialEq, Debug)]
 pub(super) struct Word {
-    /// True for the first word of a string. It may name an operation, but is often data.
+    /// True for a word in a string. It may name an operation, but is often data.
     pub(super) is_quoted: bool,
     pub(super) text: String,
 }
 
 impl Word {
-    /// The words of `text` in order, each with whether it is quoted. Numbers and the names of fields are left out.
+    /// The words of `text` in order, each with whether it is quoted. Numbers, ids and names of fields are left out.
     pub(super) fn all_in(text: &str) -> impl Iterator<Item = (bool, &str)> {
         let mut is_escaped = false;
         let parts = text.split(move |one| {
@@ -121,12 +121,18 @@ impl Word {
         });
         parts.zip([false, true].into_iter().cycle()).flat_map(|(part, is_quoted)| {
             let words = part.split(move |one: char| !one.is_alphanumeric() && one != '_' && (is_quoted || one != ':'));
-            let is_name = |word: &&str| word.starts_with(char::is_alphabetic) && !word.ends_with(':');
-            words.take(if is_quoted { 1 } else { usize::MAX }).filter(is_name).map(move |word| (is_quoted, word))
+            let is_data = move |word: &str| word.ends_with(':') || is_quoted && word.contains(char::is_numeric);
+            words.filter(move |word| is_name(word) && !is_data(word)).map(move |word| (is_quoted, word))
         })
     }
 
     pub(super) fn is_in(&self, text: &str) -> bool {
         Self::all_in(text).any(|word| word == (self.is_quoted, &self.text))
     }
+}
+
+/// False for a number, also for a hexadecimal one such as a part of a UUID.
+fn is_name(word: &str) -> bool {
+    let is_hex = word.len() >= 4 && word.contains(char::is_numeric) && word.chars().all(|one| one.is_ascii_hexdigit());
+    word.starts_with(char::is_alphabetic) && !is_hex
 }
