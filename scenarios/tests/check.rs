@@ -389,3 +389,12 @@ fn the_history_of_a_run_can_be_checked() {
     let output = shell(&folder("history-of-a-run"), line);
     assert!(output.status.success(), "{}{}", words(&output.stdout), words(&output.stderr));
 }
+
+#[test]
+fn a_register_that_is_read_only_before_its_writes_has_no_verdict() {
+    let call = |f, value| {
+        ["invoke", "ok"].map(|kind| format!("{{:type :{kind} :process 0 :f :{f} :value {value}}}\n")).concat()
+    };
+    let early = call("read", "nil") + &call("write", "1");
+    assert_eq!([check(&early, "register").0, check(&(early.clone() + &call("read", "1")), "register").0], [6, 0]);
+}

@@ -135,3 +135,15 @@ fn a_tape_that_misses_most_of_its_decisions_is_inconclusive_in_every_format() {
 fn our_own_tapes_still_fit() {
     run(&folder("regress-own"), concat!("raft-sim regress '", env!("CARGO_MANIFEST_DIR"), "/../tests/tapes'"), 0);
 }
+
+#[test]
+fn clean_variations_show_no_fix_if_nothing_can_fail() {
+    let here = folder("regress-empty");
+    write_fixed(&here.join("t.json"), json!({"tried": 10, "failed": 10}));
+    let [mut unchecked, mut cut] = [(); 2].map(|()| read(&here.join("t.json")));
+    (unchecked["without"], cut["plan"]["duration_ns"]) = (json!(["election_safety"]), json!(1));
+    for (tape, says) in [(unchecked, "is switched off"), (cut, "no longer fits")] {
+        fs::write(here.join("t.json"), tape.to_string()).expect("the folder is writable");
+        assert!(run(&here, "raft-sim regress t.json --budget 9", 6).contains(says));
+    }
+}

@@ -146,3 +146,11 @@ fn checkers_that_cannot_see_the_disk_say_so() {
     assert_eq!(json["checked_in_part"]["monotonic_term"][0], "Disk::term_and_vote");
     assert!(shell(&here, "grep 'Disk::term_and_vote *monotonic_term, one_vote' a/index.html").status.success());
 }
+
+#[test]
+fn a_campaign_without_a_leader_is_incomplete_even_if_a_limit_leaves_one_run() {
+    let line = "raft-sim fuzz --engine pct --faults none --nodes 3 --events 1 --count 9 --budget-events 1 --json";
+    let output = shell(&folder("no-leader"), line);
+    let json: Value = serde_json::from_slice(&output.stdout).expect("JSON");
+    assert!(output.status.code() == Some(6) && json["gaps"][0]["cause"] == "nothing_tested", "{json}");
+}

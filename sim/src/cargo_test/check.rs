@@ -80,6 +80,7 @@ fn run(scenario: &AnyScenario, seeds: u64) -> Result<CampaignReport, String> {
         known_runs: known.iter().map(|one| one.runs).sum(),
         left_out: None,
         unfinished: 0,
+        is_cut: false,
         has_all_counts: true,
         is_replay,
     }

@@ -317,7 +317,12 @@ impl Program {
                 for path in &paths {
                     let file = TapeFile::read(path)?;
                     let tape = file.tape(self.find_for(&file, arguments)?.subject, files)?;
-                    cases.push(regress::Case { path, tape, recorded: file.variations() });
+                    cases.push(regress::Case {
+                        path,
+                        warnings: file.warnings(tape.subject()),
+                        tape,
+                        recorded: file.variations(),
+                    });
                 }
                 regress::run(&session(&self.protocols[0]), args, &cases)
             }

@@ -74,8 +74,13 @@ impl<'a> TapeFile<'a> {
         let path = self.path.display();
         let paths = TapePaths { tape: Some(self.path), cluster: files.get(subject.name) };
         let tape = AnyTape::from_json_at(subject, &self.text, paths).map_err(|problem| format!("{path}: {problem}"))?;
-        warnings(subject, &self.text).iter().for_each(|warning| warn(&format!("{path}: {warning}")));
+        self.warnings(subject).iter().for_each(|warning| warn(&format!("{path}: {warning}")));
         Ok(tape)
+    }
+
+    /// Those that [`tape`](Self::tape) prints.
+    pub(super) fn warnings(&self, subject: &SubjectInfo) -> Vec<String> {
+        warnings(subject, &self.text)
     }
 
     /// The counts that the tape records. [`tape`](Self::tape) reports wrong ones.

@@ -21,6 +21,8 @@ pub(crate) struct Ledger<'a> {
     pub(crate) unfinished: u64,
     /// False for the shards of early versions, which have not counted all features.
     pub(crate) has_all_counts: bool,
+    /// True if a limit has ended the campaign before its last seed. Even one run must then meet the goals of several.
+    pub(crate) is_cut: bool,
     /// True if the user has asked for one seed. What it lacks says nothing about the scenario.
     pub(crate) is_replay: bool,
 }
@@ -30,11 +32,16 @@ impl Ledger<'_> {
         let Self { scenario, report, checkers, failures, is_replay, .. } = self;
         let mut all = Conclusion { gaps: Vec::from_iter(self.left_out), ..Conclusion::default() };
         failures.iter().for_each(|failure| all.add_failure(failure));
-        let never_met = never_met_by(scenario, report);
+        let is_lone = self.is_cut && report.runs == 1 && failures.is_empty();
+        let several = &CampaignReport { runs: report.runs + u64::from(is_lone), ..report.clone() };
+        let never_met = never_met_by(scenario, several);
         // Runs that fail before their first event miss everything.
         if !never_met.is_empty() && (report.totals.events > 0 || failures.is_empty()) {
-            let (runs, names) = (report.runs, never_met.join(", "));
-            all.add_gap(Cause::NeverMet, format!("{runs} runs never met {names}.\n{}", advice_for_goals(scenario)));
+            let (runs, names) = (
+                if is_lone { "its only run".to_owned() } else { format!("{} runs", report.runs) },
+                never_met.join(", "),
+            );
+            all.add_gap(Cause::NeverMet, format!("{runs} never met {names}.\n{}", advice_for_goals(scenario)));
         }
         if report.runs > 0 && report.runs == self.unfinished {
             all.add_gap(Cause::NoVerdict, "no run has finished. Raise --time".to_owned());
@@ -54,7 +61,7 @@ impl Ledger<'_> {
         }
         if must_test
             && all.gaps.is_empty()
-            && let Some(lack) = lack_of_activity(report, checkers)
+            && let Some(lack) = lack_of_activity(several, checkers)
         {
             all.add_gap(Cause::NothingTested, format!("{lack}, so nothing was tested"));
         }

@@ -151,6 +151,7 @@ impl<'a> Reporter<'a> {
             left_out: self.left_out.clone(),
             unfinished: tally.unfinished.len() as u64,
             has_all_counts: !tally.lacks_evidence || tally.requests.0 > 0,
+            is_cut: tally.next_seed() < self.seeds.end && !tally.is_endless(),
             is_replay: self.seeds.end - self.seeds.start == 1,
         }
         .conclude();

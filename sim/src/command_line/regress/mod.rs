@@ -56,6 +56,8 @@ pub(super) struct RegressArgs {
 pub(super) struct Case<'a> {
     pub(super) path: &'a Path,
     pub(super) tape: AnyTape,
+    /// About its file. They were printed when it was read.
+    pub(super) warnings: Vec<String>,
     pub(super) recorded: Option<Variations>,
 }
 
@@ -131,9 +133,10 @@ fn check(
     let (Case { tape, recorded, .. }, started) = (case, Instant::now());
     let path = case.path.to_string_lossy().into_owned();
     let doubts = muted(tape.subject(), || Doubts::of(tape, *recorded, search))?;
-    let conclusion = doubts.conclusion(tape);
+    let mut conclusion = doubts.conclusion(tape);
     let verdict = conclusion.verdict();
     conclusion.warnings.iter().for_each(|warning| warn(&format!("{path}: {warning}")));
+    conclusion.warnings.extend_from_slice(&case.warnings);
     let (summary, mut details) = if let Some(failure) = &doubts.own_failure {
         let details = format!("  {}\n\n{}", failure.with_detail(2), replay_line(session, tape, &path));
         match verdict {

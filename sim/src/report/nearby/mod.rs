@@ -86,12 +86,17 @@ impl Doubts {
         let mut unused = self.unused_decisions(tape);
         // Counted variations are evidence of their own: a fix may well change most of the run.
         let has_variations = tape.expects_failure() && self.recorded.is_some();
+        let is_outdated = 2 * self.unused.len() > tape.decisions.values.len() && (!has_variations || self.events == 0);
+        let checker = tape.expects.split(':').next().unwrap_or_default();
         if let Some(failure) = self.failure() {
             all.add_failure(failure);
             all.warnings.extend(failure.renamed_from(&tape.expects));
-        } else if let Some(text) =
-            unused.take_if(|_| !has_variations && 2 * self.unused.len() > tape.decisions.values.len())
-        {
+        } else if tape.off().is_ok_and(|off| off.contains(&checker)) {
+            all.add_gap(
+                Cause::NothingTested,
+                format!("the tape expects a failure of {checker}, which is switched off"),
+            );
+        } else if let Some(text) = unused.take_if(|_| is_outdated) {
             all.add_gap(Cause::OutdatedTape, text);
         } else if let Some(weakness) = self.weakness(tape) {
             all.add_gap(Cause::FewVariations, weakness);

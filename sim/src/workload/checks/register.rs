@@ -11,10 +11,12 @@ const NOT_LINEARIZABLE: Anomaly =
 const SHOWN: usize = 3;
 /// The limit of steps for each key. It takes some seconds.
 const WORK: u64 = 10 * linearizability::WORK;
+const WRITE_BEGINS: u32 = 0;
+const READ_ENDS: u32 = 1;
 
 pub(super) fn check(history: &History) -> Report {
     let value_of = |value: u64| (value != NIL).then(|| Value::of(&value.to_le_bytes()));
-    let (mut ops, mut indexes, mut reads) = (Vec::new(), Vec::new(), 0);
+    let (mut ops, mut indexes, mut accesses) = (Vec::new(), Vec::new(), Vec::<Row>::new());
     for (index, op) in history.iter().filter(|(_, op)| !op.has_failed()) {
         let (key, verb, outcome) = match (&op.action, op.reply()) {
             (Action::Get { key }, Some(Reply::Value(value))) => {
@@ -28,7 +30,12 @@ pub(super) fn check(history: &History) -> Report {
             _ => continue,
         };
         let returned = op.reply().map(|_| (op.acknowledged(), outcome));
-        reads += usize::from(returned.is_some() && !matches!(op.action, Action::Put { .. }));
+        if !matches!(op.action, Action::Get { .. }) {
+            accesses.push((*key, op.called.order, WRITE_BEGINS));
+        }
+        if returned.is_some() && !matches!(op.action, Action::Put { .. }) {
+            accesses.push((*key, op.acknowledged(), READ_ENDS));
+        }
         ops.push(linearizability::Op {
             client: 0,
             called: op.called.order,
@@ -48,7 +55,13 @@ pub(super) fn check(history: &History) -> Report {
         }
     }
     match linearizability::check(&KeyValue, &ops, WORK) {
-        Verdict::Linearizable => report.doubt_if(reads == 0, "no read has succeeded, so nothing was checked"),
+        Verdict::Linearizable => {
+            index::sort(&mut accesses);
+            let may_see_write = accesses
+                .array_windows()
+                .any(|[one, next]| one.0 == next.0 && (one.2, next.2) == (WRITE_BEGINS, READ_ENDS));
+            report.doubt_if(!may_see_write, "no read has succeeded after a write to its key, so nothing was checked");
+        }
         Verdict::Unknown { keys } => {
             report.doubt_if(
                 true,
