@@ -177,6 +177,7 @@ fn a_page_keeps_another_failure_and_the_run_that_it_is_compared_with() {
     let page = read(here.join("run.html"));
     assert!(run(&here, &format!("{REPLAY} 0 --html run.html"), 1).contains("another failure; writing to run-2.html"));
     assert!(run(&here, &format!("{REPLAY} 38 --html run.html --beside run.html"), 1).contains("run-3.html"));
+    run(&here, &format!("{REPLAY} 38 --html run.html --nodes 5; {REPLAY} 38 --html run.html --until 1s"), 0);
     assert_eq!(read(here.join("run.html")), page);
 }
 

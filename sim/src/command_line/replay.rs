@@ -13,7 +13,7 @@ use super::exit;
 use super::numbers::{counted, grouped};
 use super::output::{hex, muted, print, print_json, tell, warn, width};
 use super::protocol::{Found, Outcome};
-use super::replay_files::ReplayFiles;
+use super::replay_files::{ReplayFiles, subcommand};
 use super::session::Session;
 use super::tape_file::TapeFile;
 use crate::base::outputs::{has_entries, new_folder};
@@ -37,11 +37,12 @@ pub(super) fn of_seed(session: &Session, args: &ReplayArgs, found: Found, seed: 
     let scenario = found.scenario.under(args.engine.engine()?);
     let note = if found.note.is_empty() { String::new() } else { found.note + "\n" };
     let is_own = |title: &str| is_title_of(title, &scenario.plan(seed).settings, &scenario.label(), seed);
+    let argument = format!("{seed:#x}{}", session.options(&args.target, &args.engine));
     let run = Run {
-        files: &ReplayFiles::choose(args, None, &is_own)?,
+        files: &ReplayFiles::choose(args, None, &argument, &is_own)?,
         scenario: &scenario.label(),
         about: &note,
-        argument: format!("{seed:#x}{}", session.options(&args.target, &args.engine)),
+        argument,
         doubts: &Doubts::default(),
         is_seed: true,
     };
@@ -62,7 +63,7 @@ pub(super) fn of_tape(session: &Session, subject: &SubjectInfo, args: &ReplayArg
     let path = file.path.to_string_lossy();
     let argument = path_argument(&path) + &session.option_of(subject);
     let is_own = |title: &str| is_title_of(title, &tape.plan.settings, &tape.scenario, tape.seed);
-    let files = &ReplayFiles::choose(args, Some(file.path), &is_own)?;
+    let files = &ReplayFiles::choose(args, Some(file.path), &argument, &is_own)?;
     if args.until.is_some() || args.disks.is_some() {
         let run =
             Run { files, scenario: &tape.scenario, about: "", argument, doubts: &Doubts::default(), is_seed: false };
@@ -221,7 +222,7 @@ fn show(
         );
     }
     if let Some(file) = &run.files.html {
-        let page = page(session, run, &world, report, beside, record)?;
+        let page = page(session, args, run, &world, report, beside, record)?;
         problems.extend(fs::write(file, page).map_err(|error| format!("--html: {}: {error}", file.display())).err());
     }
     exit::conclude(code, &problems)
@@ -276,6 +277,7 @@ fn text(
 /// shows both. `record` makes the second one.
 fn page(
     session: &Session,
+    args: &ReplayArgs,
     run: &Run<'_>,
     world: &AnyWorld,
     report: &Judged,
@@ -283,7 +285,7 @@ fn page(
     record: impl Fn() -> Result<AnyWorld, String>,
 ) -> Result<String, String> {
     let title = title_of(world, run.scenario, report.seed);
-    let replay = format!("{} replay {}", session.command, run.argument);
+    let replay = session.command.clone() + &subcommand(args, &run.argument);
     let title = Title { title: &title, replay: &replay, ..Title::default() };
     let failure = report.failure.as_ref();
     if beside.is_none() && report.divergence.is_some() {

@@ -179,6 +179,8 @@ pub(crate) fn data_of(page: &str) -> Option<Value> {
 pub(crate) struct Heading {
     /// See [`Title::title`].
     pub(crate) title: String,
+    /// See [`Title::replay`].
+    pub(crate) replay: String,
     /// True if the run fails, or the one beside it does.
     pub(crate) has_failure: bool,
 }
@@ -186,8 +188,9 @@ pub(crate) struct Heading {
 /// `None` if `page` does not begin as the page of a run does.
 pub(crate) fn heading_of(page: &str) -> Option<Heading> {
     let data = page.split_once(BEFORE_DATA)?.1.strip_prefix("{\"title\":")?;
-    let title = serde_json::Deserializer::from_str(data).into_iter().next()?.ok()?;
-    Some(Heading { title, has_failure: data.split("</script>").next()?.contains("\"failure\":{") })
+    let text_at = |start| serde_json::Deserializer::from_str(start).into_iter::<String>().next()?.ok();
+    let (title, replay) = (text_at(data)?, data.split("\"replay\":").nth(1).and_then(text_at).unwrap_or_default());
+    Some(Heading { title, replay, has_failure: data.split("</script>").next()?.contains("\"failure\":{") })
 }
 
 #[cfg(test)]
