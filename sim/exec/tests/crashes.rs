@@ -130,3 +130,14 @@ fn an_end_is_named_by_the_function_or_the_error_that_has_caused_it() {
         assert!(failure.contains(&format!("the server has ended {end}\n")), "{arguments}: {failure}");
     }
 }
+
+#[test]
+fn the_report_of_a_command_fails_the_run_although_the_command_succeeds() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    let keys = "setup = ['echo a.c:1:2: runtime error: division by zero']";
+    let failure =
+        CProgram { keys, ..CProgram::compile("simulated/crashing.c") }.simulate_once("correct", "", 0).failure;
+    assert_in_order(&failure, &["crash: ", "a command reports UndefinedBehaviorSanitizer: division by zero"]);
+}

@@ -40,7 +40,9 @@ impl Host {
     fn check_health(&self) -> Result<(), String> {
         let (name, is_starting) = (self.place.name(), self.phase == Phase::Starting);
         // The run must not pass while a sanitizer is writing.
-        if let Some(report) = self.services.iter().find_map(Service::report).filter(|_| !is_starting) {
+        let of_client = || self.client_output.reports.text("the client program");
+        if let Some(report) = self.services.iter().find_map(Service::report).or_else(of_client).filter(|_| !is_starting)
+        {
             return Err(format!("on {name}, {report}"));
         }
         if self.is_in_first_start() || self.drive.0.borrow().is_damaged {

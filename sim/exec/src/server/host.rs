@@ -1,5 +1,6 @@
 //! A machine that is up: its kernel, its processes, and the requests that have reached it.
 
+use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::ops::Range;
 
@@ -18,6 +19,7 @@ use super::milestones::{self, Fact};
 use super::operations::Operations;
 use super::output::Output;
 use super::profile::{self, Profile};
+use super::reports::Reports;
 use super::service::{Change, Service};
 use super::storms::{Storms, add_demand};
 use super::{BOOT_NS, Feature, Message, Server};
@@ -94,7 +96,9 @@ pub(super) struct Host {
     pub(super) clients: Clients,
     /// The faults that make writes fail.
     disk_faults: Vec<Fault>,
-    client_output: Output,
+    pub(super) client_output: Output,
+    /// By job: those of commands, operations and checks.
+    reports_of_commands: BTreeMap<Id, Reports>,
     announce_at_ns: Option<u64>,
     pub(super) coverage: Coverage,
     pub(super) profile: Profile,
@@ -129,6 +133,7 @@ impl Host {
             commands,
             disk_faults: Vec::new(),
             client_output: Output::default(),
+            reports_of_commands: BTreeMap::new(),
         };
         host.follow_commands();
         if phase == Phase::Running {
@@ -455,7 +460,11 @@ impl Host {
             }
             Notice::Text { job, sink, text } => {
                 let now_ns = self.kernel.now_ns();
-                self.output_of(job).into_iter().for_each(|output| output.reports.add(sink, &text, now_ns));
+                if self.commands.job == Some(job) || self.operations.has(job) || self.leader.has(job) {
+                    self.reports_of_commands.entry(job).or_default().add(sink, &text, now_ns);
+                } else if let Some(output) = self.output_of(job) {
+                    output.reports.add(sink, &text, now_ns);
+                }
             }
             Notice::Assertion { line } => {
                 assertions::take(&line, &self.place.name())
@@ -480,6 +489,9 @@ impl Host {
     }
 
     fn take_end(&mut self, job: Id, end: JobEnd) -> Result<(), Stop> {
+        if let Some(report) = self.reports_of_commands.remove(&job).and_then(|reports| reports.text("a command")) {
+            return Err(Stop::Failure(report));
+        }
         let (timeout_ns, crash) = (self.place.cluster.0.timeout.0, self.kernel.crashes.get(&job));
         if let Some(service) = self.services.iter_mut().find(|service| service.job == Some(job)) {
             let kept = self.drive.0.borrow();

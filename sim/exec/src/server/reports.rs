@@ -1,4 +1,4 @@
-//! Watches all text that a server writes for the report of a sanitizer.
+//! Watches all text that a program writes for the report of a sanitizer.
 
 use std::collections::BTreeMap;
 
@@ -50,8 +50,15 @@ impl Reports {
         }
     }
 
+    /// The text of the failure, if `program` has at least begun a report.
+    pub(super) fn text(&self, program: &str) -> Option<String> {
+        let partial = self.partial();
+        let cause = self.found.as_ref().or(partial.as_ref())?;
+        Some(format!("{program} reports {}{}", cause.name, cause.quoted))
+    }
+
     /// What the server has written of a report that has not ended.
-    pub(super) fn partial(&self) -> Option<Cause> {
+    fn partial(&self) -> Option<Cause> {
         let (sink, at_ns) = self.begun?;
         self.streams.get(&sink)?.report(at_ns)
     }

@@ -165,9 +165,7 @@ impl Service {
 
     /// The text of the failure, if a sanitizer has at least begun a report.
     pub(super) fn report(&self) -> Option<String> {
-        let partial = self.output.reports.partial();
-        let cause = self.output.reports.found.as_ref().or(partial.as_ref())?;
-        Some(format!("{} reports {}{}", self.role.name, cause.name, cause.quoted))
+        self.output.reports.text(&self.role.name)
     }
 
     /// What tells this end of the process from others, in the summary of a campaign.

@@ -62,7 +62,9 @@ fn undefined_behaviour(line: &str) -> Option<(&str, &str)> {
     let (path, has_column) = match without_number(place) {
         Some((rest, _)) => without_number(rest).map_or((rest, false), |(path, _)| (path, true)),
         None if place.ends_with("<unknown>") => ("<unknown>", false),
-        None => (place.rsplit_once("+0x")?.0, false),
+        None if let Some((module, _)) = place.rsplit_once("+0x") => (module, false),
+        // With `symbolize_vs_style`, it is `log.c(4,9)`.
+        None => place.rsplit_once('(').map(|(path, numbers)| (path, numbers.contains(',')))?,
     };
     let file = path.rsplit(['/', ' ', ':', ']', '"']).next()?.rsplit("...").next()?;
     let is_source = path.contains("/c++/")

@@ -105,6 +105,7 @@ fn undefined_behaviour_may_be_in_any_file() {
     for (place, file) in [
         ("/usr/include/c++/12/numeric:1:2", "numeric"),
         ("my src/a:b/log.inl:1:2", "log.inl"),
+        ("log.c(1,2)", "log.c"),
         ("grammar.y:7", "grammar.y"),
         ("(/bin/server+0x1f)", "server"),
         ("<unknown>", "<unknown>"),
