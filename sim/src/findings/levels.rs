@@ -1,4 +1,4 @@
-//! How much a finding weighs within its class.
+//! Which findings are advice, and which are the gravest of their class.
 
 use super::Code::{self, *};
 
