@@ -3,6 +3,7 @@
 use super::Rules;
 use super::rules::Feature;
 use crate::base::NodeId;
+use crate::plan::{Occasion, RareMessage};
 use crate::subject::{Candidacy, Claim, LeadershipMessage, Promise};
 
 /// What a [message](super::Raft::meaning) means.
@@ -59,8 +60,22 @@ pub(super) const KINDS: &[&str] = &[
     "Other",
 ];
 
+/// The messages of the declared features that few runs would lose by chance.
+pub(super) const fn rare_messages(rules: Rules) -> &'static [RareMessage] {
+    const SNAPSHOT: RareMessage =
+        RareMessage { kind: Meaning::SendsSnapshot.kind(), occasion: Occasion::Return, lost_ppm: 250_000 };
+    const HANDOVER: RareMessage =
+        RareMessage { kind: Meaning::HandsOver.kind(), occasion: Occasion::Transfer, lost_ppm: 100_000 };
+    match (rules.has(Feature::Snapshots), rules.has(Feature::Transfers)) {
+        (true, true) => &[SNAPSHOT, HANDOVER],
+        (true, false) => &[SNAPSHOT],
+        (false, true) => &[HANDOVER],
+        (false, false) => &[],
+    }
+}
+
 impl Meaning {
-    pub(super) fn kind(self) -> u8 {
+    pub(super) const fn kind(self) -> u8 {
         match self {
             Self::AsksPreVote(..) => 0,
             Self::GrantsPreVote | Self::GrantsPreVoteInOwnTerm => 1,

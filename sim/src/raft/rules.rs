@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use super::backtracking::BACKTRACKING;
+use super::messages::rare_messages;
 use super::nanos;
 use crate::base::About;
 use crate::checkers::{CHANGES_END, LATER_TERMS, MEMBERS_SERVE, SPLIT_VOTES, STRANDED_REQUESTS};
@@ -105,7 +106,8 @@ impl Rules {
         self.with(Feature::ReadIndex)
     }
 
-    /// Servers compact their logs, and leaders send snapshots (§7).
+    /// Servers compact their logs, and leaders send snapshots (§7). Some runs end with a lost snapshot, and have
+    /// all [knobs](crate::knob) small.
     #[must_use]
     pub const fn snapshots(self) -> Self {
         self.with(Feature::Snapshots)
@@ -215,6 +217,7 @@ impl Rules {
     pub(super) const fn options(self) -> Options {
         let mut options = Options::new().catches_up_when_idle().relays_reads();
         options.has_exact_timer = self.has_exact_timer;
+        options.rare_messages = rare_messages(self);
         options.has_learners = self.has(Feature::Learners);
         options.changes_one_member = self.changes_one_member;
         options.advice = if self.is_strict { None } else { Some(&[BACKTRACKING.name]) };

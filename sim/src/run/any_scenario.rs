@@ -7,9 +7,9 @@ use crate::base::{Choice, Choices, Fixed, HostSet, IS_HERMETIC, NodeSet, WITHOUT
 use crate::checkers::to_switch_off;
 use crate::compat::single_nodes;
 use crate::plan::{
-    AimedErrors, HostRole, Nemesis, Pace, Plan, TimedFault, add_compound_crashes, add_fault_points, add_first_hold,
-    add_held_tasks, add_holds, add_straggler, add_sync_crashes, fit_latencies, hasten, lengthen, make_burst_run,
-    make_race_run, services, spread, vary_held_tasks,
+    AimedErrors, HostRole, Nemesis, Pace, Plan, RareLoss, TimedFault, add_compound_crashes, add_fault_points,
+    add_first_hold, add_held_tasks, add_holds, add_straggler, add_sync_crashes, fit_latencies, hasten, lengthen,
+    make_burst_run, make_race_run, services, spread, vary_held_tasks,
 };
 use crate::program::kind_of_data;
 use crate::schedule::{Decisions, Engine, FaultClass, Moment, PlanError};
@@ -255,8 +255,10 @@ impl RunSource {
         } else if let Some((_, timeout_ns)) = self.timeout_ns
             && self.subject.options.catches_up_when_idle
             && self.engine == Engine::Time
+            && !add_straggler(&mut plan, &self.faults, timeout_ns, &mut choice)
         {
-            add_straggler(&mut plan, &self.faults, timeout_ns, &mut choice);
+            let (messages, has_knobs) = (self.subject.options.rare_messages, self.has_fault_points == Some(true));
+            RareLoss { messages, classes: &self.faults, has_knobs, timeout_ns }.add_to(&mut plan, &mut choice);
         }
         let has_process_faults =
             self.has_fault_points == Some(true) && self.engine == Engine::Time && self.subject.platform.is_service;

@@ -1,5 +1,7 @@
 //! The options that a [`Subject`](super::Subject) and a [`Program`](crate::Program) share.
 
+use crate::plan::RareMessage;
+
 /// Choices about how a protocol is run. A [`Subject`](super::Subject) and a [`Program`](crate::Program) name them in `OPTIONS`.
 ///
 /// ```
@@ -24,6 +26,8 @@ pub struct Options {
     // The rest are set by the rules of a `sim::raft::Raft`.
     /// False if a node may restart its election timer at any input but its deadline.
     pub(crate) has_exact_timer: bool,
+    /// The types of messages that some plans provoke and lose.
+    pub(crate) rare_messages: &'static [RareMessage],
     /// False if operators ask for no learners.
     pub(crate) has_learners: bool,
     /// True if each request of an operator changes at most one member.
@@ -57,6 +61,7 @@ impl Options {
             relays_reads: false,
             definitions: &[],
             has_exact_timer: true,
+            rare_messages: &[],
             has_learners: true,
             changes_one_member: false,
             applies_members: false,

@@ -4,6 +4,7 @@ mod adapter;
 mod bug;
 pub(crate) mod lone_voter;
 mod raft;
+mod rare_messages;
 mod reports;
 
 use sim::plan::{Operation, TimedOperation};

@@ -14,6 +14,7 @@ mod long_runs;
 mod operations;
 mod pace;
 mod race_runs;
+pub(crate) mod rare_messages;
 mod ready_made;
 mod roles;
 pub(crate) mod services;

@@ -14,12 +14,18 @@ const LONG_ABSENCE_PPM: u32 = 5_000;
 /// The length of that absence in timeouts, and the requests in each of them.
 const ABSENCE: (u64, u64) = (20, 200);
 
-/// `classes` are the faults that the scenario allows, and `timeout_ns` is the longest election timeout.
-pub(crate) fn add_straggler<S>(plan: &mut Plan<S>, classes: &[FaultClass], timeout_ns: u64, choice: &mut Choice) {
+/// `classes` are the faults that the scenario allows, and `timeout_ns` is the longest election timeout. Returns false
+/// if the plan stays as it is.
+pub(crate) fn add_straggler<S>(
+    plan: &mut Plan<S>,
+    classes: &[FaultClass],
+    timeout_ns: u64,
+    choice: &mut Choice,
+) -> bool {
     let straggler = NodeSet::default().with(NodeId(choice.below(plan.groups().into()) as u8));
     let others = NodeSet::all(plan.groups()).difference(straggler);
     if plan.heal.is_none() || others.is_empty() {
-        return;
+        return false;
     }
     let has_clients = !matches!(plan.clients, Clients::Closed { count: 0, .. });
     if has_clients && classes.contains(&FaultClass::Partition) && choice.chance_ppm(LONG_ABSENCE_PPM) {
@@ -44,5 +50,8 @@ pub(crate) fn add_straggler<S>(plan: &mut Plan<S>, classes: &[FaultClass], timeo
         let (from, to) = *choice.pick(&[(straggler, others), (straggler, others), (others, straggler)]);
         let for_ns = choice.within((timeout_ns / 8, 2 * timeout_ns)).min(plan.duration_ns);
         plan.faults.push(TimedFault::at(plan.duration_ns - for_ns, Fault::OneWayPartition { from, to, for_ns }));
+    } else {
+        return false;
     }
+    true
 }
