@@ -27,7 +27,9 @@ use crate::run::{AnyWorld, Judged};
 use crate::schedule::PlanError;
 use crate::shrink::folder::{export_disks, is_title_of, timeline_of, title_of};
 use crate::subject::SubjectInfo;
-use crate::trace::{Divergence, Length, MOST_ON_A_PAGE, Named, Record, Slice, mermaid, perfetto, shiviz, with_legend};
+use crate::trace::{
+    Divergence, Length, MOST_ON_A_PAGE, Named, Record, Slice, mermaid, perfetto, shiviz, with_all_ticks, with_legend,
+};
 use crate::world::length::MOST_RECORDED;
 
 /// Recording more events than this takes seconds or minutes.
@@ -262,8 +264,8 @@ fn text(
             let marked = if story.is_some() { &Slice::default() } else { &slice };
             let (head, verdict) =
                 (head(session, run, world, report), verdict(session, args, run, world, report, marked));
-            let events =
-                story.map_or_else(|| with_legend(nodes, records, &slice, length, width()), |story| story.text());
+            let timeline = if matches!(args.trace, TraceFormat::Full) { with_all_ticks } else { with_legend };
+            let events = story.map_or_else(|| timeline(nodes, records, &slice, length, width()), |story| story.text());
             format!("{head}\n{events}\n{verdict}")
         }
         TraceFormat::Json => json_lines(records, &slice, args.slice)?,

@@ -23,7 +23,7 @@ use crate::schedule::{Otherwise, PlanError};
 use crate::shrink::AnyShrunk;
 use crate::subject::{AnyAdapter, AnySettings, Subject};
 use crate::tape::{AnyTape, Tape, Variations};
-use crate::trace::{Length, Named, Slice, with_legend};
+use crate::trace::{Length, Named, Slice, with_all_ticks, with_legend};
 
 /// The files in the folder of a failing run, each with a description.
 pub const FILES: &[(&str, &str)] = &[
@@ -346,7 +346,8 @@ pub(crate) fn timeline_of(world: &AnyWorld, failure: &Failed) -> String {
 
 fn timeline_in(world: &AnyWorld, failure: &Failed, length: Length) -> String {
     let records = world.records();
-    with_legend(world.schedule().nodes, records, &Slice::of(records, failure), length, WIDTH) + &notes_on(world)
+    let timeline = if length == Length::Page { with_legend } else { with_all_ticks };
+    timeline(world.schedule().nodes, records, &Slice::of(records, failure), length, WIDTH) + &notes_on(world)
 }
 
 /// Each item as one line of JSON.

@@ -8,6 +8,7 @@ mod causes;
 pub(crate) mod current;
 pub(crate) mod divergence;
 pub(crate) mod evidence;
+mod gaps;
 #[doc(hidden)]
 pub mod history;
 mod log_lines;
@@ -41,10 +42,10 @@ pub use record::{Change, Message, Record, Request, Sent, StateChange, What};
 pub(crate) use record::{Details, LogDetails, STALLED_WRITE, ShownFault};
 pub use shiviz::{SHIVIZ_PARSER, shiviz};
 pub use slice::Slice;
-#[cfg(feature = "proptest")]
-pub(crate) use timeline::legend;
-pub(crate) use timeline::with_legend;
 pub use timeline::{Length, MOST_ON_A_PAGE, timeline};
+#[cfg(feature = "proptest")]
+pub(crate) use timeline::{folded_slice, legend};
+pub(crate) use timeline::{with_all_ticks, with_legend};
 
 use causes::Causes;
 use record::Found;

@@ -2,6 +2,7 @@
 
 use std::fmt::Write;
 
+use super::gaps::{Gap, idle_ticks};
 use super::log_lines::{MOST_SHOWN, Selection};
 use super::{Change, Record, Slice, What, names_in};
 use crate::base::{MAX_NODES, NodeId, WIDTH, one_line, wrapped_within};
@@ -28,9 +29,21 @@ pub enum Length {
     Full,
 }
 
-/// The [`timeline`] for people, in lines of `width` columns: a legend comes first.
+/// The [`timeline`] for people, in lines of `width` columns: a legend comes first. It folds the timer events that
+/// change nothing.
 pub(crate) fn with_legend(nodes: u8, records: &[Record], slice: &Slice, length: Length, width: usize) -> String {
-    legend(nodes, records, slice, width) + &timeline_within(nodes, records, slice, length, width)
+    legend(nodes, records, slice, width) + &timeline_within(nodes, records, slice, length, width, true)
+}
+
+/// Like [`with_legend`], but each timer event keeps its line.
+pub(crate) fn with_all_ticks(nodes: u8, records: &[Record], slice: &Slice, length: Length, width: usize) -> String {
+    legend(nodes, records, slice, width) + &timeline_within(nodes, records, slice, length, width, false)
+}
+
+/// The [`timeline`] of `slice`, in which the timer events that change nothing are folded.
+#[cfg(feature = "proptest")]
+pub(crate) fn folded_slice(nodes: u8, records: &[Record], slice: &Slice) -> String {
+    timeline_within(nodes, records, slice, Length::Slice, WIDTH, true)
 }
 
 /// How to read the timeline of these records.
@@ -92,10 +105,10 @@ struct Lane {
 /// If a Raft is stuck, lists follow: the open request or operation, the last messages, and those that repeat.
 #[must_use]
 pub fn timeline(nodes: u8, records: &[Record], slice: &Slice, length: Length) -> String {
-    timeline_within(nodes, records, slice, length, WIDTH)
+    timeline_within(nodes, records, slice, length, WIDTH, false)
 }
 
-fn timeline_within(nodes: u8, records: &[Record], slice: &Slice, length: Length, width: usize) -> String {
+fn timeline_within(nodes: u8, records: &[Record], slice: &Slice, length: Length, width: usize, folds: bool) -> String {
     let (_names, nodes) = (names_in(records).enter(), lanes_of(nodes, records));
     let mut text = format!("{:>12} {:>6}  ", "ms", "event");
     NodeId::all(nodes).for_each(|node| text += &format!("{:<LANE$}", format!(" {node}")));
@@ -104,7 +117,7 @@ fn timeline_within(nodes: u8, records: &[Record], slice: &Slice, length: Length,
     let has_roles = has_roles(records);
     let tail = if slice.is_empty() { records.len() } else { records.len().saturating_sub(TAIL) };
     let mut lanes = vec![Lane::default(); usize::from(nodes)];
-    let mut skipped = 0;
+    let (mut gap, idle) = (Gap::default(), folds.then(|| idle_ticks(records)));
     let has_lines = |record: &&Record| length != Length::Slice || slice.contains(record.event);
     let room = if matches!(length, Length::Short | Length::Page) { MOST_SHOWN } else { usize::MAX };
     let mut selection =
@@ -125,14 +138,20 @@ fn timeline_within(nodes: u8, records: &[Record], slice: &Slice, length: Length,
             Length::Short => is_cause || place >= tail || is_turning_point(record),
         };
         if !is_shown && lines.is_empty() {
-            skipped += 1;
+            gap.skipped += usize::from(length != Length::Slice);
             continue;
         }
-        write_gap(&mut text, std::mem::take(&mut skipped), length);
-        write_line(&mut text, record, &lanes, has_roles, slice.contains(record.event), width);
+        let is_in_slice = slice.contains(record.event);
+        let write = |text: &mut String| write_line(text, record, &lanes, has_roles, is_in_slice, width);
+        if idle.as_ref().is_some_and(|idle| idle[place]) {
+            gap.add_tick(is_in_slice, &write);
+            continue;
+        }
+        std::mem::take(&mut gap).write(&mut text);
+        write(&mut text);
         text += &lines;
     }
-    write_gap(&mut text, skipped, length);
+    gap.write(&mut text);
     if let Some(why) = records.first().and_then(|start| start.details.lines.why_missing) {
         let _ = writeln!(text, "{}", wrapped_within(&format!("({why})"), 0, width));
     }
@@ -142,17 +161,6 @@ fn timeline_within(nodes: u8, records: &[Record], slice: &Slice, length: Length,
 /// The column at which the text of an event begins.
 fn indent(lanes: &[Lane]) -> usize {
     HEAD + LANE * lanes.len() + 1
-}
-
-fn write_gap(text: &mut String, skipped: usize, length: Length) {
-    match skipped {
-        0 => {}
-        _ if length == Length::Slice => {}
-        1 => *text += "                ... 1 event\n",
-        _ => {
-            let _ = writeln!(text, "{:>19} {skipped} events", "...");
-        }
-    }
 }
 
 fn write_line(text: &mut String, record: &Record, lanes: &[Lane], has_roles: bool, is_in_slice: bool, width: usize) {

@@ -28,6 +28,7 @@ mod shelves;
 mod shown;
 mod streams;
 mod switched_off;
+mod ticks;
 mod toy;
 mod traces;
 mod verdicts;

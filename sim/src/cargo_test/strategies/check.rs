@@ -22,7 +22,7 @@ use crate::shrink::folder::{FILES, summary_of, warnings_of, write_any_folder};
 use crate::shrink::{Shrinking, Sizes, shrink_tape_to};
 use crate::subject::{AnyPlan, Subject, SubjectInfo};
 use crate::tape::{AnyTape, MOST_BYTES, Tape, warnings};
-use crate::trace::{Length, Slice, legend, timeline};
+use crate::trace::{Slice, folded_slice, legend};
 
 /// The file with the failing case.
 const CASE: &str = "case.json";
@@ -188,7 +188,7 @@ fn failure_text(tape: &AnyTape, failure: &Failed) -> String {
     if let Ok((world, _)) = tape.record() {
         let (records, slice) = (world.records(), Slice::of(world.records(), failure));
         text += &legend(tape.plan.nodes, records, &slice, WIDTH);
-        let events = timeline(tape.plan.nodes, records, &slice, Length::Slice);
+        let events = folded_slice(tape.plan.nodes, records, &slice);
         let lines: Vec<&str> = events.lines().collect();
         let (head, events) = lines.split_at(1.min(lines.len()));
         let left_out = events.len().saturating_sub(MOST_LINES);
