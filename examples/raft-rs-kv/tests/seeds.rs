@@ -9,6 +9,5 @@ use sim::subject::Synchronous;
 #[test]
 fn the_store_survives_faults() {
     let scenario = sim::raft::scenario::<Synchronous<Node<connection::Kv>>>(Nemesis::raft(), ());
-    let scenario = scenario.without(&["pre_vote"]);
     sim::check(&scenario, 20);
 }

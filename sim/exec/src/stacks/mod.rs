@@ -90,7 +90,7 @@ fn lines(frames: &[unwinding::Frame<'_>], modules: &Modules) -> Vec<String> {
         let (functions, place) = (modules.functions(&recursion[0]), recursion[0].to_string());
         match lines.last_mut() {
             _ if !functions.is_empty() => {
-                lines.extend(functions.iter().map(|one| format!("{} ({})", one.name, one.place)))
+                lines.extend(functions.iter().map(|one| format!("{} ({})", one.name, one.place)));
             }
             Some(last) if follows_nameless && last.len() + place.len() < LINE_CHARS => *last += &format!(", {place}"),
             _ => lines.push(place),
