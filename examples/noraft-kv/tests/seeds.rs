@@ -1,5 +1,6 @@
 //! `RAFT_SIM_SEED=0x2a` runs one seed, and `RAFT_SIM_SEEDS=5000` that many.
 
+mod bugs;
 mod connection;
 
 use sim::Nemesis;
