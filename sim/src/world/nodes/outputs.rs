@@ -96,6 +96,10 @@ impl<O: Observer> Driver for Simulator<O> {
         shown: &Shown,
         invariant: Invariant<'_>,
     ) {
+        // A violation has left the view half updated, and the run ends with it.
+        if self.unfinished.complaints.as_ref().is_some_and(|all| all.violation.is_some()) {
+            return;
+        }
         let mut result = self.observe(adapter, node, subject, shown, false);
         if result.is_ok() && self.cluster.subject.has_invariant {
             let _outside = OutsideNodes::begin();
