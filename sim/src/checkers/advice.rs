@@ -20,11 +20,11 @@ impl Adviser {
 
     /// Returns false if `finding` is no advice.
     pub(super) fn keep(&mut self, finding: &Finding) -> bool {
-        let code = finding.code();
+        let code = finding.without_verdict().code();
         let is_advice = (code.costs_only_time() || self.own_checkers.contains(&finding.checker()))
             && self.expected.is_none_or(|expected| !Failed::of(finding, "", 0, 0).has_signature(expected));
         if is_advice && self.found.iter().all(|known| known.code() != code) {
-            self.found.push(finding.clone());
+            self.found.push(finding.without_verdict().clone());
         }
         is_advice
     }

@@ -9,7 +9,7 @@ impl Code {
         matches!(self, VoteForLeader | NoPreVotes | TooFewPreVotes | ListensTooSoon)
             || matches!(self, CampaignsTooSoon | SleepsTooLong | SplitVotes)
             || matches!(self, LeadsAlone | LeadsWithoutQuorum | StepsDownNeedlessly | LeaderWouldVote | LateHeartbeat)
-            || matches!(self, HandoverToNonVoter | EarlyHandover | FalseHint)
+            || matches!(self, HandoverToNonVoter | EarlyHandover | FailedTransfer | FalseHint)
     }
 
     /// True if the harm is done: a client or a state machine has got something wrong, or a property of Figure 3 is

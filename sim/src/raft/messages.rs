@@ -20,7 +20,7 @@ pub enum Meaning {
     AsksVoteAsSuccessor(u64, u64),
     /// Grants a vote.
     GrantsVote,
-    /// Refuses a vote or a pre-vote, or tells a leader that its term is over.
+    /// Refuses a vote, or tells a leader that its term is over. Its receiver must adopt a later term.
     Refuses,
     /// Comes from a leader: the entries after this index, or none of them.
     Appends(u64),
@@ -42,6 +42,8 @@ pub enum Meaning {
     /// Grants a pre-vote, and carries the voter's own term in place of that of the election. Its receiver may count it
     /// for its next election.
     GrantsPreVoteInOwnTerm,
+    /// Refuses a pre-vote. Its receiver may ignore its term.
+    RefusesPreVote,
 }
 
 /// By [`Meaning::kind`]. Tapes have these names.
@@ -81,7 +83,7 @@ impl Meaning {
             Self::GrantsPreVote | Self::GrantsPreVoteInOwnTerm => 1,
             Self::AsksVote(..) | Self::AsksVoteAsSuccessor(..) => 2,
             Self::GrantsVote => 3,
-            Self::Refuses => 4,
+            Self::Refuses | Self::RefusesPreVote => 4,
             Self::Appends(_) => 5,
             Self::Leads => 6,
             Self::SendsSnapshot => 7,
@@ -122,7 +124,11 @@ impl Meaning {
     /// True if its receiver must adopt its term, if that is later.
     pub(super) fn passes_term(self, rules: Rules) -> bool {
         match self {
-            Self::AsksPreVote(..) | Self::GrantsPreVote | Self::GrantsPreVoteInOwnTerm | Self::Other => false,
+            Self::AsksPreVote(..)
+            | Self::GrantsPreVote
+            | Self::GrantsPreVoteInOwnTerm
+            | Self::RefusesPreVote
+            | Self::Other => false,
             Self::AsksVote(..) => !rules.is_sticky,
             _ => true,
         }

@@ -67,6 +67,9 @@ pub trait Raft: Sized {
     fn log(&self) -> &impl Log;
 
     /// Its role, its commit index, and the last index that its state machine has applied.
+    ///
+    /// A commit counts as soon as it is shown here. If a lone voter commits an entry before its write is complete, and
+    /// you do not use [`Synchronous`](crate::subject::Synchronous), show and apply that commit only after the write.
     fn status(&self) -> (Role, u64, u64);
 
     /// The value that its state machine has for `key`.

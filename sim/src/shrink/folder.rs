@@ -21,7 +21,7 @@ use crate::report::story::Story;
 use crate::run::{AnyWorld, Judged};
 use crate::schedule::{Otherwise, PlanError};
 use crate::shrink::AnyShrunk;
-use crate::subject::{AnyAdapter, AnySettings, Subject};
+use crate::subject::{AnyAdapter, Subject};
 use crate::tape::{AnyTape, Tape, Variations};
 use crate::trace::{Length, Named, Slice, with_all_ticks, with_legend};
 
@@ -147,7 +147,7 @@ pub(crate) fn title_of(world: &AnyWorld, scenario: &str, seed: u64) -> String {
 
 /// True if `title` is that of the page of this run, also in early versions, which did not name the cluster file.
 #[cfg(feature = "command-line")]
-pub(crate) fn is_title_of(title: &str, settings: &AnySettings, scenario: &str, seed: u64) -> bool {
+pub(crate) fn is_title_of(title: &str, settings: &crate::subject::AnySettings, scenario: &str, seed: u64) -> bool {
     title.strip_suffix(&format!(", seed {seed:#x}")).is_some_and(|start| {
         start == settings.title(scenario) || start == format!("{} in the scenario {scenario}", settings.subject.name)
     })

@@ -23,3 +23,9 @@ fn its_voter_must_compare_the_logs() {
     };
     assert_eq!([asks(2), asks(1)], ["nobody", "election_restriction"]);
 }
+
+#[test]
+fn only_the_refusal_of_a_pre_vote_may_have_its_term_ignored() {
+    let ignored = |meaning| verdict(&[&[(N2, vec![Votes(3, None), Sends(N1, meaning)])]]);
+    assert_eq!([Meaning::RefusesPreVote, Meaning::Refuses].map(ignored), ["nobody", "later_terms"]);
+}

@@ -117,6 +117,12 @@ impl<O: Observer> Simulator<O> {
         let could_have_ended =
             self.working_members(leader).any(|member| member == node) && self.hosts[node].incarnation == incarnation;
         let goal = last.goal.filter(|_| last.has_ended || could_have_ended)?;
+        // A later change has no `Begun` if its leader has crashed while it wrote the first entry.
+        if last.asked < self.member_changes.asked.len()
+            && self.cluster.view.configurations.committed_since(index).any(|committed| committed == goal)
+        {
+            return None;
+        }
         let is_excused = |goal: &Membership| {
             let may_wait =
                 !goal.voters.difference(now.voters).difference(working).is_empty() || !goal.is_quorum(working);
