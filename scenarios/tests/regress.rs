@@ -133,7 +133,11 @@ fn a_tape_that_misses_most_of_its_decisions_is_inconclusive_in_every_format() {
 
 #[test]
 fn our_own_tapes_still_fit() {
-    run(&folder("regress-own"), concat!("raft-sim regress '", env!("CARGO_MANIFEST_DIR"), "/../tests/tapes'"), 0);
+    let here = folder("regress-own");
+    for entry in fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/tapes")).expect("a folder").flatten() {
+        fs::copy(entry.path(), here.join(entry.file_name())).expect("a file");
+    }
+    run(&here, "raft-sim regress .", 0);
 }
 
 #[test]

@@ -18,6 +18,10 @@ fn place(comment: &str) -> String {
     format!("src/reports.rs:{}", number.unwrap() + 1)
 }
 
+fn only_signature_says_crash(text: &str) -> bool {
+    text.matches("crash").count() == 1 && text.contains("like 0x0 crash: ")
+}
+
 async fn read_reply() -> std::io::Result<u8> {
     let mut stream = TcpStream::connect("db:80").await?;
     stream.read_u8().await // read
@@ -71,7 +75,7 @@ fn a_failed_assertion_is_called_so_and_keeps_its_signature() {
         assert_eq!(1 + 1, 3);
         Ok(())
     });
-    assert!(!failure_of(&test, 1, &["assertion (panic): app: panic: assertion"]).contains("crash"));
+    assert!(only_signature_says_crash(&failure_of(&test, 1, &["assertion (panic): app: panic: assertion"])));
     let failure = test.expect_failure(1);
     assert_eq!(failure.checker, "assertion");
     assert!(failure.signature.starts_with("crash: app: panic: assertion"));
@@ -80,7 +84,11 @@ fn a_failed_assertion_is_called_so_and_keeps_its_signature() {
 #[test]
 fn the_error_of_a_script_is_called_so_and_keeps_its_signature() {
     let test = Test::new().client("app", async |_| Err("it gives up")?);
-    assert!(!failure_of(&test, 1, &["script (error): the script of app stops: it gives up"]).contains("crash"));
+    assert!(only_signature_says_crash(&failure_of(
+        &test,
+        1,
+        &["script (error): the script of app stops: it gives up"]
+    )));
     let failure = test.expect_failure(1);
     assert_eq!(failure.checker, "script");
     assert!(failure.signature.starts_with("crash: app stops: it gives up, at "));
