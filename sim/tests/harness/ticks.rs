@@ -83,7 +83,7 @@ fn shown_ticks(text: &str) -> Vec<u64> {
 #[test]
 #[ignore = "the other tests of this file start it"]
 fn child_process() {
-    let Ok(options) = env::var(OPTIONS) else { return };
+    let Some(options) = env::var_os(OPTIONS).and_then(|text| text.into_string().ok()) else { return };
     let protocol = Protocol::from_files("", |_| Ok([scenario()].into_iter().collect()));
     let line = format!("ticker replay 1 {options}");
     Program::new("ticker", "1").with(protocol).run(line.split_whitespace().map(Into::into));
