@@ -12,6 +12,7 @@ mod hoarder;
 mod in_step;
 mod limits;
 mod members;
+mod mid_step;
 mod misspelled;
 mod mistakes;
 mod nearby;
