@@ -515,7 +515,7 @@ fn look_at(world: &AnyWorld, adapter: &mut dyn AnyAdapter, seed: u64, shown: &mu
         add(Part::Timeout, rules.election_timeout_ns.is_some());
         add(Part::Heartbeats, view.shows_roles && rules.heartbeat_ns.is_some());
         add(Part::Sizes, !adapter.disk(node).named_sizes().is_empty());
-        add(Part::AppliedIndex, cluster.seen(node).applied_index > 0);
+        add(Part::AppliedIndex, view.shows_roles && cluster.seen(node).applied_index > 0);
         add(Part::Applied, cluster.seen(node).applied.is_some());
         add(Part::Snapshots, cluster.seen(node).snapshot_index > 0);
         if let Some(subject) = cluster.node(adapter, node) {
