@@ -1,4 +1,4 @@
-//! The signatures that earlier versions gave a failure. Users have them in tapes, campaigns and lists of known failures.
+//! The signatures that earlier versions gave a failure. Tapes, campaigns and lists of known failures hold them.
 
 use crate::base::Failure;
 use crate::base::failure::{MAIN_TASK, RUN_OF_PROGRAM, without_numbers};

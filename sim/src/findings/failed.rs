@@ -55,7 +55,7 @@ impl Failed {
         lines.join(&format!("\n{:spaces$}", ""))
     }
 
-    /// The checker, the kind and the detail. The detail begins on a line of its own if the first line would be too long.
+    /// The checker, the kind and the detail. The detail begins on a new line if the first would be too long.
     pub(crate) fn with_detail(&self, spaces: usize) -> String {
         self.with_detail_within(spaces, WIDTH)
     }

@@ -1,7 +1,7 @@
 //! Kinds of commands. After the faults, a service must serve each of them.
 //!
-//! A subject can [declare](crate::Subject::command_kind) them. Otherwise only the `Debug` text tells commands apart: its
-//! first word is the kind, and later words find the variants inside a wrapper, such as `Audit` in `Request(Audit(7))`.
+//! A subject can [declare](crate::Subject::command_kind) them. Otherwise only the `Debug` text tells commands apart.
+//! Its first word is the kind. Later words find the variants inside a wrapper, such as `Audit` in `Request(Audit(7))`.
 
 use super::service::ResponseKind;
 use crate::linearizability::Verb;
