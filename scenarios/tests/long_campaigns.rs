@@ -42,6 +42,15 @@ fn stopped_and_repeated_shards_merge_to_the_report_of_one_process() {
 }
 
 #[test]
+fn a_shard_replaces_only_its_own_file_of_runs() {
+    let (here, shard) = (folder("foreign-runs"), format!("{CLEAN} --shard 0/2 --out a"));
+    run(&here, &format!("{shard} && rm a/shard-0-of-2/progress.json && {shard}"), 0);
+    run(&here, "cd a/shard-0-of-2 && rm progress.json && echo mine > runs.jsonl", 0);
+    assert!(run(&here, &shard, 2).1.contains("runs.jsonl: raft-sim did not write this file"));
+    run(&here, "grep -x mine a/shard-0-of-2/runs.jsonl", 0);
+}
+
+#[test]
 fn merge_names_absent_incomplete_and_damaged_shards() {
     let here = folder("missing");
     run(

@@ -228,6 +228,10 @@ impl Checkpoints {
         let mut opened =
             Self { folder: folder.to_owned(), identity, features, runs_bytes: 0, last: Instant::now(), _lock: lock };
         if !folder.join(PROGRESS).exists() {
+            let runs = folder.join(RUNS);
+            if opened.identity.shard.is_some() && runs.exists() && !holds_details(&runs).map_err(at(&runs))? {
+                return Err(at(&runs)("raft-sim did not write this file; move it, or name another --out"));
+            }
             return Ok((opened, Earlier::Nothing));
         }
         let advise = |problem| {
@@ -287,4 +291,12 @@ impl Checkpoints {
         self.runs_bytes += line.len() as u64;
         Ok(())
     }
+}
+
+/// True if the file begins with [`Details`]. A killed process may have written only a part of them.
+fn holds_details(path: &Path) -> std::io::Result<bool> {
+    const START: &[u8] = br#"{"hashes":["#;
+    let mut start = Vec::new();
+    File::open(path)?.take(START.len() as u64).read_to_end(&mut start)?;
+    Ok(START.starts_with(&start))
 }
