@@ -10,6 +10,7 @@ import random
 import select
 import sys
 import time
+import zlib
 from typing import Any, Literal, NamedTuple
 
 Json = dict[str, Any]
@@ -27,6 +28,14 @@ PRECONDITION_FAILED = 22
 class Entry(NamedTuple):
     term: int
     request: Json | None  # The client's message. None in the first entry of a term.
+
+    def digest(self) -> int:
+        return zlib.crc32(json.dumps(self.request).encode())
+
+
+def fact(text: str) -> None:
+    """Tells the checkers of Raft what this node has done, in one write."""
+    sys.stderr.write(f"raft-fact: {text} :end\n")
 
 
 class Node:
@@ -64,6 +73,7 @@ class Node:
             if self.role == "leader":
                 self.reset_election_timer()
             self.role, self.leader, self.term, self.voted_for = "follower", None, body["term"], None
+            fact(f"follower term={self.term}")
         match body["type"]:
             case "read" | "write" | "cas":
                 self.on_request(message, may_forward=True)
@@ -94,6 +104,8 @@ class Node:
 
     def start_election(self) -> None:
         self.role, self.leader, self.term, self.voted_for = "candidate", None, self.term + 1, self.name
+        fact(f"candidate term={self.term}")
+        fact(f"voted term={self.term} for={self.name}")
         self.votes = set()
         self.reset_election_timer()
         for peer in self.peers:
@@ -105,13 +117,14 @@ class Node:
         granted = body["term"] == self.term and self.voted_for in (None, candidate) and is_up_to_date
         if granted:
             self.voted_for = candidate
+            fact(f"voted term={self.term} for={candidate}")
             self.reset_election_timer()
         self.send_to_peer(candidate, "vote", granted=granted)
 
     def count_vote(self, voter: str) -> None:
         self.votes.add(voter)
         if len(self.votes) >= self.quorum:
-            print(f"leads term {self.term}", file=sys.stderr)
+            fact(f"leader term={self.term} last_index={len(self.log) - 1} last_term={self.log[-1].term}")
             self.role, self.leader = "leader", self.name
             self.next_index = dict.fromkeys(self.peers, len(self.log))
             self.match_index = dict.fromkeys(self.peers, 0)
@@ -120,9 +133,13 @@ class Node:
     # ---- Replication (§5.3) ----
 
     def propose(self, request: Json | None) -> None:
-        self.log.append(Entry(self.term, request))
+        self.append(len(self.log), Entry(self.term, request))
         self.replicate()
         self.commit_replicated_entries()
+
+    def append(self, index: int, entry: Entry) -> None:
+        self.log[index:] = [entry]
+        fact(f"appended index={index} term={entry.term} previous_term={self.log[-2].term} digest={entry.digest()}")
 
     def replicate(self) -> None:
         self.deadline = time.monotonic() + HEARTBEAT_S
@@ -137,6 +154,8 @@ class Node:
         if body["term"] < self.term:
             self.send_to_peer(leader, "stale_term")
             return
+        if self.role != "follower":
+            fact(f"follower term={self.term}")
         self.role, self.leader = "follower", leader
         self.reset_election_timer()
         index = body["after"]
@@ -148,7 +167,7 @@ class Node:
             index += 1
             # Only a conflict truncates the log: a late message must not remove newer entries.
             if index == len(self.log) or self.log[index].term != term:
-                self.log[index:] = [Entry(term, request)]
+                self.append(index, Entry(term, request))
         self.commit_up_to(min(body["commit"], index))
         self.send_to_peer(leader, "append_result", matched=index)
 
@@ -166,6 +185,8 @@ class Node:
         while self.commit_index < index:
             self.commit_index += 1
             term, request = self.log[self.commit_index]
+            fact(f"committed index={self.commit_index} term={term} in_term={self.term}")
+            fact(f"applied index={self.commit_index} term={term} digest={self.log[self.commit_index].digest()}")
             if request is not None:
                 result = self.apply(request["body"])
                 if self.role == "leader" and term == self.term:

@@ -271,6 +271,33 @@ fn an_earlier_final_read_does_not_cover_the_writes_before_one_that_has_failed() 
 }
 
 #[test]
+fn a_stale_final_read_does_not_replace_its_retry() {
+    for (workload, write, read, stale, fresh) in [
+        ("register --promises eventual", ":f :write :value 1", ":f :read", "nil", "1"),
+        ("set --promises eventual", ":f :add :value 1", ":f :read", "[]", "[1]"),
+        (
+            "list-append --promises serializable",
+            ":value [[:append 0 1]]",
+            ":value [[:r 0 nil]]",
+            "[[:r 0 []]]",
+            "[[:r 0 [1]]]",
+        ),
+    ] {
+        let retried = |result, process| {
+            format!(
+                "0 invoke {write}; 0 ok {write}; 1 invoke {read} :final true; 1 ok :value {result}; \
+                 {process} invoke {read} :final true; {process} info {read}"
+            )
+        };
+        assert_cases(&[
+            (workload, 6, "its retry by process 1", &retried(stale, 1)),
+            (workload, 1, "lost", &retried(stale, 2)),
+            (workload, 0, "", &retried(fresh, 1)),
+        ]);
+    }
+}
+
+#[test]
 fn an_earlier_drain_does_not_replace_one_that_has_failed() {
     let first = "0 invoke :f :enqueue :value 1; 0 ok :f :enqueue; 0 invoke :f :dequeue; 0 ok :value 1";
     let (second, drain) = ("0 invoke :f :enqueue :value 2; 0 ok :f :enqueue", "1 invoke :f :drain; 1 ok :value []");

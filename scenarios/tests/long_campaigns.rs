@@ -46,7 +46,10 @@ fn a_shard_replaces_only_its_own_file_of_runs() {
     let (here, shard) = (folder("foreign-runs"), format!("{CLEAN} --shard 0/2 --out a"));
     run(&here, &format!("{shard} && rm a/shard-0-of-2/progress.json && {shard}"), 0);
     run(&here, "cd a/shard-0-of-2 && rm progress.json && echo mine > runs.jsonl", 0);
-    assert!(run(&here, &shard, 2).1.contains("runs.jsonl: raft-sim did not write this file"));
+    for _ in 0..2 {
+        assert!(run(&here, &shard, 0).1.contains("writing to a/shard-0-of-2-2 instead"));
+    }
+    run(&here, &format!("{CLEAN} --shard 1/2 --out a && raft-sim merge a"), 0);
     run(&here, "grep -x mine a/shard-0-of-2/runs.jsonl", 0);
 }
 
@@ -145,6 +148,14 @@ fn an_endless_campaign_fails_as_long_as_an_earlier_failure_is_not_fixed() {
         assert!(out.contains("still FAILED: 1") && out.contains("ongoing"), "{out}");
         run(&here, &format!("{line} --known a"), 0);
     }
+}
+
+#[test]
+fn an_endless_campaign_that_has_no_seed_left_for_a_new_build_is_incomplete() {
+    let (here, line) = (folder("used-up"), "raft-sim fuzz --forever --out a --seeds 0..2");
+    run(&here, &format!("{line} && {line}"), 0);
+    pretend_another_build(&here.join("a"));
+    assert!(run(&here, line, 6).0.contains("used up the seeds"));
 }
 
 #[test]

@@ -77,7 +77,7 @@ fn a_folder_is_written_again_unless_the_user_has_edited_a_file() {
 #[test]
 fn the_folder_of_an_early_version_is_written_again_unless_it_has_further_tests() {
     let (here, line) = (folder("outputs-early"), format!("{SHRINK} 38 --out a"));
-    let remove_checksums = || edit(&here.join("a/report.json"), |report| report["files"] = Value::Null);
+    let remove_checksums = || fs::remove_file(here.join("a/.raft-sim-checksums")).expect("a file");
     run(&here, &line, 1);
     remove_checksums();
     assert!(!run(&here, &line, 1).contains("keeping"));
@@ -146,6 +146,8 @@ fn a_saved_variation_replaces_only_one_of_the_same_failure() {
     run(&here, line, 1);
     assert!(!run(&here, &format!("{line} saved"), 1).contains("keeping"));
     let saved = here.join("saved").join(&names_in(&here.join("saved"))[0]).join("variation.json");
+    edit(&saved, |tape| tape["seed"] = "0x7".into());
+    assert!(run(&here, line, 1).contains("variation.json, which has other content"));
     edit(&saved, |tape| tape["expects"] = "another failure".into());
     assert!(run(&here, line, 1).contains("variation-2.json"));
     assert!(read(saved).contains("another failure"));
@@ -199,5 +201,61 @@ fn an_output_that_cannot_be_written_is_refused_before_the_first_run() {
         let (out, err) = (words(&output.stdout), words(&output.stderr));
         assert_eq!((output.status.code(), out.as_str(), err.lines().count()), (Some(2), "", 1), "{command}: {err}");
         assert!(err.contains(command.rsplit(' ').next().expect("an option")) && err.contains("t.json/out"), "{err}");
+    }
+}
+
+#[test]
+fn a_shorter_run_stays_with_its_counts_while_it_still_fails() {
+    let (here, hasty) = (folder("outputs-shorter"), format!("{SHRINK} 38 --out a"));
+    run(&here, &hasty, 1);
+    assert!(!run(&here, &hasty.replace("1ms", "1h"), 1).contains("keeping"));
+    let tape = read(here.join("a/tape.json"));
+    assert!(run(&here, &hasty, 1).contains("keeping a/tape.json, which is shorter"));
+    assert_eq!(read(here.join("a/tape.json")), tape);
+    // As after a change of the code.
+    fs::remove_file(here.join("a/.raft-sim-checksums")).expect("a file");
+    edit(&here.join("a/tape.json"), |tape| tape["plan"]["duration_ns"] = 1.into());
+    assert!(!run(&here, &hasty, 1).contains("keeping"));
+    run(&here, "raft-sim replay a/tape.json", 1);
+}
+
+#[test]
+fn an_original_tape_keeps_its_counts_and_the_edits_of_the_user() {
+    let (here, line) = (folder("outputs-original"), format!("{FUZZ} --no-shrink --out a"));
+    run(&here, &format!("{line}; ln -s a/{RUN}/original.json link; raft-sim regress link --record --budget 2"), 1);
+    assert!(!run(&here, &line, 1).contains("keeping"));
+    assert!(read(here.join("a").join(RUN).join("original.json")).contains("\"tried\""));
+    run(&here, "sed -i.old 's/\"loss_ppm\": /& /' a/*/original.json", 0);
+    assert!(run(&here, &line, 1).contains("original.json, which has other content"));
+}
+
+#[test]
+fn a_named_file_replaces_no_file_of_a_shrunk_run() {
+    let line = format!("{SHRINK} 38 --out a; {REPLAY} 38 --html a/original.html");
+    assert!(run(&folder("outputs-inside"), &line, 1).contains("writing to a/original-2.html"));
+}
+
+#[test]
+fn two_tapes_with_one_seed_and_one_failure_get_two_folders() {
+    let here = folder("outputs-two-tapes");
+    run(&here, &format!("{FUZZ} --no-shrink --out a; tee 1.json > 2.json < a/{RUN}/original.json"), 0);
+    let moves = |tape| run(&here, &format!("raft-sim shrink {tape} --shrink-time 1ms --out b"), 1).contains("instead");
+    assert_eq!(["1.json", "1.json", "2.json"].map(moves), [false, false, true]);
+}
+
+#[test]
+fn a_write_that_fails_leaves_the_earlier_files_of_a_run_whole() {
+    let line = format!("{SHRINK} 38 --out a");
+    let all = format!("{line}; cp a/report.txt .; (trap '' XFSZ; ulimit -f 1; {line}); cmp report.txt a/report.txt");
+    assert!(run(&folder("outputs-full"), &all, 0).contains("not saved"));
+}
+
+#[test]
+fn an_endless_campaign_keeps_the_progress_of_one_from_another_file() {
+    let here = folder("outputs-endless");
+    for (name, beat_ms, code) in [("a", 50, 0), ("b", 40, 2), ("a", 40, 0)] {
+        fs::write(here.join(name), format!(r#"{{"EToutStart":150,"EToutEnd":300,"HTout":{beat_ms}}}"#))
+            .expect("a file");
+        run(&here, &format!("raft-sim fuzz --forever --time 0s --conf {name} --out out"), code);
     }
 }

@@ -144,10 +144,30 @@ fn our_own_tapes_still_fit() {
 fn clean_variations_show_no_fix_if_nothing_can_fail() {
     let here = folder("regress-empty");
     write_fixed(&here.join("t.json"), json!({"tried": 10, "failed": 10}));
-    let [mut unchecked, mut cut] = [(); 2].map(|()| read(&here.join("t.json")));
+    let [mut unchecked, mut cut, mut emptied] = [(); 3].map(|()| read(&here.join("t.json")));
     (unchecked["without"], cut["plan"]["duration_ns"]) = (json!(["election_safety"]), json!(1));
-    for (tape, says) in [(unchecked, "is switched off"), (cut, "no longer fits")] {
+    (emptied["decisions"], emptied["plan"]["faults"]) = (json!({}), json!([]));
+    for (tape, says) in [(unchecked, "is switched off"), (emptied, "has no event"), (cut, "no longer fits")] {
         fs::write(here.join("t.json"), tape.to_string()).expect("the folder is writable");
         assert!(run(&here, "raft-sim regress t.json --budget 9", 6).contains(says));
     }
+}
+
+#[test]
+fn earlier_results_for_ci_do_not_outlive_an_error() {
+    let here = folder("regress-stale");
+    fs::write(here.join("t.json"), FIXED).expect("the folder is writable");
+    for wrong in ["absent.json --junit r.xml", "t.json --budget 0 --junit=r.xml"] {
+        run(&here, "raft-sim regress t.json --junit r.xml && grep 'errors=.0' r.xml", 0);
+        run(&here, &format!("raft-sim regress {wrong}"), 2);
+        run(&here, "grep -E '<error message=.*(absent|budget)' r.xml", 0);
+    }
+    run(&here, "echo mine > r.xml; raft-sim regress absent.json --junit r.xml; grep -x mine r.xml", 0);
+}
+
+#[test]
+fn a_campaign_replays_the_tape_of_one_with_other_options_and_warns_that_it_still_fails() {
+    let (here, fuzz) = (folder("regress-options"), "raft-sim fuzz --subject kvstore-go --seeds 38..39 --no-shrink");
+    run(&here, &format!("{fuzz} --out old"), 1);
+    assert!(run(&here, &format!("{fuzz} --nodes 3 --against old --json"), 0).contains("a tape still fails"));
 }

@@ -54,3 +54,14 @@ fn sigterm_ends_every_command_as_process_1() {
         assert_eq!(output.status.code(), Some(code), "{}", words(&output.stderr));
     }
 }
+
+#[test]
+fn a_campaign_that_is_killed_before_it_has_shrunk_its_failures_leaves_its_results() {
+    // The campaign blocks at the second pipe, since nobody reads it.
+    let line = "run=a/kvstore-go-swarm-0x26; mkdir -p $run; mkfifo $run/report.txt $run/timeline.txt; \
+        raft-sim fuzz --subject kvstore-go --seeds 38..39 --jobs 1 --out a & \
+        timeout 300 cat $run/report.txt; kill -KILL $!; \
+        grep 'two leaders' a/campaign.json && grep 'two leaders' a/index.html";
+    let output = shell(&folder("killed-while-shrinking"), line);
+    assert!(output.status.success(), "{}", words(&output.stderr));
+}

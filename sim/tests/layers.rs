@@ -117,13 +117,15 @@ fn a_promised_type_is_found_in_any_spelling() {
     assert_eq!(promised_in("What::Fault { number } => PlanError, // A Plan.\n    Fault(Injection),"), [""; 0]);
 }
 
-/// The lines of `code` that search the text of a failure or the target of a log line, or compare it with a constant.
+/// The lines of `code` that search the text of a failure, the reason of a stop or the target of a log line, or compare
+/// it with a constant.
 fn decisions_by_text(code: &str) -> Vec<&str> {
-    const FIELDS: [&str; 5] = [".checker", ".detail", ".signature", ".expects", "line.target"];
+    const FIELDS: [&str; 6] = [" reason", ".checker", ".detail", ".signature", ".expects", "line.target"];
     const SEARCHES: [&str; 8] =
-        [".contains(", ".starts_with(", ".ends_with(", ".strip_", ".split_once(", ".find(", ".replace(", ".as_str() {"];
+        [".contains(", ".starts_with(", ".ends_with(", ".strip_", ".split", ".find(", ".replace(", ".as_str() {"];
     let is_constant = |text: &str| text.starts_with(|first: char| first == '"' || first.is_ascii_uppercase());
     let decides = |rest: &str| {
+        let rest = rest.trim_start_matches(".lines().next()").trim_start_matches('?');
         let compared = rest.trim_start_matches("()").trim_start_matches(".as_str()");
         let other = compared.strip_prefix(" == ").or(compared.strip_prefix(" != "));
         SEARCHES.iter().any(|search| rest.starts_with(search))
@@ -151,6 +153,8 @@ fn only_compat_reads_facts_from_our_own_texts() {
 fn a_decision_by_text_is_found() {
     for line in [
         "failure.checker == LIMIT",
+        "if reason == EXITS {",
+        "failure.detail.lines().next()?.split(' ').find_map(named)",
         "match self.checker.as_str() {",
         "self.detail.starts_with(\"the script of \")",
         "&*line.target != \"disk\"",

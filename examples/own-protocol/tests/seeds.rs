@@ -2,7 +2,6 @@
 
 use own_protocol::{Node, scenario};
 use proptest::prelude::*;
-use proptest::test_runner::RngSeed;
 use sim::Campaign;
 use sim::strategies::{any_plan, check_plan};
 
@@ -14,7 +13,7 @@ fn the_log_survives_faults() {
 
 proptest! {
     // The same cases in every run. `PROPTEST_RNG_SEED` draws other ones, and `PROPTEST_CASES` sets their number.
-    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(0), ..ProptestConfig::default() })]
+    #![proptest_config(sim::strategies::config(256))]
 
     #[test]
     fn the_log_survives_any_plan(plan in any_plan(Just(())), seed: u64) {

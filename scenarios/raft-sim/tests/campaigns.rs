@@ -215,3 +215,15 @@ fn a_shard_with_an_old_signature_merges_with_one_that_has_the_new() {
     let json = project.run("./raft-sim merge shards --no-shrink --json", 4);
     assert_has(&json, "Usage: db…is an old signature…after bad…\"ways\"…\"runs\": 2");
 }
+
+#[test]
+fn a_shard_notices_a_new_build_of_a_server_behind_a_shell() {
+    let Some(project) = project() else { return };
+    let file =
+        "nodes = 1\ncommand = 'sh -c \". {dir}/start\"'\ntimeout = '1s'\nworkload = { protocol = 'redis', port = 1 }";
+    fs::write(project.folder.join("chatty.toml"), file).expect("the folder is writable");
+    for (script, code) in [("exit 1", 0), ("exit 1", 0), ("exit 2", 2)] {
+        fs::write(project.folder.join("start"), script).expect("the folder is writable");
+        fuzz(&project, "--count 1 --shard 0/1 --out shards", code);
+    }
+}

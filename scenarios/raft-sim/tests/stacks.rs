@@ -77,8 +77,9 @@ fn a_stripped_program_has_offsets_that_its_symbols_explain() {
     project.run("strip -o server symbols", 0);
     project.describe(1, "segfault", "");
     let report = project.replay("--json", 4);
-    assert_has(&report, "by SIGSEGV, and has printed nothing\"…other crashes may have the same signature");
-    let offsets: Vec<_> = report.split("server+").skip(1).take(2).filter_map(|rest| rest.split(',').next()).collect();
+    let (signature, stack) = report.split_once("output and error are empty").expect("the stack follows these words");
+    let offsets: Vec<_> = stack.split("server+").skip(1).take(2).filter_map(|rest| rest.split(',').next()).collect();
+    assert_has(signature, &format!("by SIGSEGV, in server+{}\"", offsets[0]));
     let lines = project.run(&format!("addr2line -e symbols {}", offsets.join(" ")), 0);
     assert_has(&lines, &format!("{}…{}", project.line("segfault"), project.line("store")));
 }

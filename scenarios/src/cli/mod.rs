@@ -37,7 +37,11 @@ pub fn program() -> Program {
     let program = program
         .with(protocol::<TikvRaft, Replayed<TikvRaft>>(|scenario| scenario, Replayed::<TikvRaft>::explored_settings));
     program
-        .command("check", "Check a history from raft-sim, Jepsen or elle-cli", sim::command_line::check_history)
+        .command(
+            "check",
+            "Check a history from raft-sim, Jepsen or elle-cli, or the log files of a Raft",
+            sim::command_line::check_history,
+        )
         .command(
             "bench",
             "Measure the speed of a fixed workload, and of the default scenario by fault class",

@@ -4,7 +4,7 @@ use std::fs;
 use std::process::ExitCode;
 
 use sim::Scenario;
-use sim::run::{Failure, run_seed};
+use sim::run::{Failure, finish, run_seed};
 use sim_exec::Server;
 
 use crate::c_program::CProgram;
@@ -124,6 +124,9 @@ fn an_end_is_named_by_the_function_or_the_error_that_has_caused_it() {
         ("helper raises", "by SIGABRT, after entry #, in apply"),
         ("raise", "by SIGABRT, after entry #, in apply"),
         ("trap", "by SIGILL, after entry #, in apply"),
+        ("dump", "by SIGABRT, after entry #, in apply"),
+        ("leader", "by SIGSEGV, after entry #, in assert_leader from apply"),
+        ("colour", "with exit code 1, after entry #"),
         ("usage", "with exit code 1, after entry #"),
     ] {
         let failure = program.simulate_once(arguments, "", 0).failure;
@@ -140,4 +143,42 @@ fn the_report_of_a_command_fails_the_run_although_the_command_succeeds() {
     let failure =
         CProgram { keys, ..CProgram::compile("simulated/crashing.c") }.simulate_once("correct", "", 0).failure;
     assert_in_order(&failure, &["crash: ", "a command reports UndefinedBehaviorSanitizer: division by zero"]);
+}
+
+#[test]
+fn functions_that_differ_in_a_digit_or_have_no_names_have_different_signatures() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    for (option, site) in [("-g", ", in parse_v1"), ("-s", ", in program+0x"), ("-fsanitize=address", ", in parse_v1")]
+    {
+        let program = CProgram::compile_with("simulated/dying.c", &[option]);
+        let [first, again, second] = [("v1", 0), ("v1", 1), ("v2", 0)].map(|(argument, seed)| {
+            let mut world = program.world(argument, "", seed);
+            finish(&mut world);
+            world.failure().expect("the run fails").signature.clone()
+        });
+        assert!(first.contains(site) && first == again && first != second, "{first}\n{again}\n{second}");
+    }
+}
+
+#[test]
+fn the_report_of_a_client_is_a_crash_although_the_client_goes_on() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    for report in ["a.c:1:2: runtime error: division by zero", "==1==ERROR: AddressSanitizer: SEGV"] {
+        let prints = format!("print('{report}', file=sys.stderr)\ncancelled = set()");
+        let failure = failure_of(&edited("tests/servers/calls.toml", &[("cancelled = set()", &prints)]));
+        assert_in_order(&failure.expect("the run fails").signature, &["crash: ", "the client program reports "]);
+    }
+}
+
+#[test]
+fn a_report_fails_the_run_even_if_a_pipe_swallows_it() {
+    let server = "\"sh -c '(echo a.c:1:2: runtime error: division by zero >&2) 2>&1 | sleep 1000' ";
+    if sim_exec::is_available() {
+        let failure = failure_of(&edited("tests/servers/calls.toml", &[("\"redis-server ", server)]));
+        assert_in_order(&failure.expect("the run fails").signature, &["crash: ", "the server reports Undefined"]);
+    }
 }

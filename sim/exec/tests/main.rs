@@ -18,6 +18,7 @@ mod isolation;
 mod machine_faults;
 mod network_model;
 mod patterns;
+mod raft_facts;
 mod servers;
 mod socket_sequences;
 mod stories;

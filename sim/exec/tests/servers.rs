@@ -162,6 +162,14 @@ fn a_raft_leader_that_reads_from_its_own_state_is_found() {
 }
 
 #[test]
+fn a_raft_follower_that_ignores_the_previous_term_is_found() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    assert_found(&edited(RAFT, &[(r#" or self.log[index].term != body["after_term"]"#, "")]), "log_matching");
+}
+
+#[test]
 fn a_client_program_that_retries_only_reads_is_clean() {
     if !sim_exec::is_available() {
         return;
@@ -408,4 +416,40 @@ fn the_command_line_shrinks_replays_and_explains_a_tape_without_its_cluster_file
         let code = program.run(["servers"].iter().chain(arguments).map(Into::into));
         assert_eq!(code, std::process::ExitCode::from(1), "{arguments:?}");
     }
+}
+
+#[test]
+fn neither_one_run_nor_a_tape_passes_if_all_requests_or_all_reads_fail() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    for result in ["'fail'", "'ok' if 'put' in line else 'fail'"] {
+        let reply = format!("{{'type': {result}}}");
+        let edits = [("perform(json.loads(line))", reply.as_str()), ("node {dir}/store.mjs", "sleep 1000"), NO_FAULTS];
+        let mut plan = edited(CLIENT, &edits).plan(0);
+        assert_eq!(run_command("fuzz --cluster @cluster.toml --count 1 --without liveness"), 6.into(), "{result}");
+        plan.heal = None;
+        let (scenario, expects) = ("cluster".to_owned(), "linearizability: a lost write".to_owned());
+        let json = sim::Tape { scenario, seed: 0, expects, plan, decisions: Default::default() }.write::<Server>();
+        let json = json.replacen('{', r#"{"variations": {"tried": 1000, "failed": 1000},"#, 1);
+        fs::write(folder().join("tape.json"), json).expect("the folder is writable");
+        assert_eq!(run_command("regress @tape.json --budget 2"), 6.into(), "{result}");
+    }
+}
+
+#[test]
+fn shrinking_again_keeps_what_the_user_has_added_to_a_disk() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    let _ = fs::remove_dir_all(folder());
+    edited(REDIS, &[("\"redis-server ", "\"sh -c 'echo > log' ")]);
+    let folders_after_shrinking = || {
+        assert_eq!(run_command("shrink 1 --cluster @cluster.toml --shrink-time 1ms --out @out"), 4.into());
+        fs::read_dir(folder().join("out")).expect("a folder").flatten().filter(|it| it.path().is_dir()).count()
+    };
+    assert_eq!([folders_after_shrinking(), folders_after_shrinking()], [1, 1]);
+    let notes = folder().join("out/disks/n1/notes");
+    fs::write(&notes, "mine").expect("the folder is writable");
+    assert!(folders_after_shrinking() == 2 && notes.exists());
 }

@@ -138,6 +138,17 @@ fn assertions_in_the_format_of_antithesis_fail_a_run_or_a_campaign() {
 }
 
 #[test]
+fn an_assertion_needs_no_newline() {
+    let members = r#""assert_type": "always", "message": "m", "hit": true, "must_hit": true, "condition": false"#;
+    let line = format!(r#"{{"antithesis_assert": {{{members}}}}}"#);
+    let file = format!("[files]\nline = '{line}'\n[workload]");
+    let server = ("\"redis-server ", "\"sh -c 'cat line > $ANTITHESIS_SDK_LOCAL_OUTPUT; sleep 1000' ");
+    if sim_exec::is_available() {
+        assert_never_passes(&edited(CALLS, &[server, ("[workload]", &file)]), "assertions", "\"m\" is false");
+    }
+}
+
+#[test]
 fn an_assertion_that_stdio_would_buffer_fails_the_run() {
     if !sim_exec::is_available() {
         return;

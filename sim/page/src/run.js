@@ -34,7 +34,9 @@ export class Run {
     this.failure = data.failure && { ...data.failure, event: this.indexOf(data.failure.event) };
     this.stored = [];
     this.roles = Array.from({ length: this.nodes }, () => []);
-    this.showsRoles = this.events.some((event) => event.states?.some((state) => state.role));
+    // Roles that come from log lines are unknown until a node states one, and the term 0 is unknown too.
+    this.hasFacts = Boolean(this.events[0]?.has_raft_facts);
+    this.showsRoles = this.hasFacts || this.events.some((event) => event.states?.some((state) => state.role));
     // Some protocols have no disk, or do not say what is on it.
     this.showsDisk = this.events.some((event) => event.states?.some((state) => state.durable > 0));
     this.showsSnapshots = this.events.some((event) => event.states?.some((state) => state.snapshot > 0));
@@ -60,7 +62,7 @@ export class Run {
         const label = this.label(node);
         if (open[index]?.label === label) return;
         if (open[index]) Object.assign(open[index], { to: number, isOpen: false });
-        const stripe = this.showsRoles && node.isUp && termColour(node.term);
+        const stripe = this.hasRole(node) && node.isUp && termColour(node.term);
         open[index] = { from: number, to: this.last, isOpen: true, stripe, label, short: this.short(node), look: look(node) };
         this.roles[index].push(open[index]);
       });
@@ -71,18 +73,28 @@ export class Run {
     return { nodes: Array.from({ length: this.nodes }, newNode), blocked: [] };
   }
 
+  /** True if the role of a node is known. */
+  hasRole(node) {
+    return this.hasFacts ? node.hasStated : this.showsRoles;
+  }
+
+  /** A term as text. */
+  term(term) {
+    return this.hasFacts && term === 0 ? '?' : String(term);
+  }
+
   /** What the lane of a node says. */
   label(node) {
     if (!node.isUp) return 'down';
     const paused = node.isPaused ? 'paused, ' : '';
-    if (!this.showsRoles) return paused + (node.status || 'up');
-    return `${paused}${node.role}, term ${node.term}`;
+    if (!this.hasRole(node)) return paused + (node.status || 'up');
+    return `${paused}${node.role}, term ${this.term(node.term)}`;
   }
 
   /** The same for a lane without much room. */
   short(node) {
-    if (!node.isUp || !this.showsRoles) return '';
-    return `${node.role[0].toUpperCase()}${node.term}`;
+    if (!node.isUp || !this.hasRole(node)) return '';
+    return `${node.role[0].toUpperCase()}${this.term(node.term)}`;
   }
 
   /** The state of the cluster after an event. */
@@ -114,7 +126,7 @@ export class Run {
 function newNode() {
   return {
     isUp: true, isPaused: false, role: 'follower', term: 0, vote: null, commit: 0, snapshot: 0,
-    members: '', log: [], applied: 0, durable: 0, status: '',
+    members: '', log: [], applied: 0, durable: 0, status: '', hasStated: false,
   };
 }
 
@@ -126,7 +138,7 @@ function changesLane(changes) {
 /** How a lane is drawn. */
 function look({ isUp, isPaused, role }) {
   if (!isUp) return 'down';
-  return isPaused ? 'paused' : role;
+  return isPaused ? 'paused' : role || 'follower';
 }
 
 function copy({ nodes, blocked }) {
@@ -143,7 +155,9 @@ function apply(cluster, event) {
     } else if (changes.is_up === true) {
       // A node that starts has forgotten everything that is not on its disk.
       Object.assign(node, { role: 'follower', term: 0, vote: null, commit: 0, snapshot: 0, log: [], status: '' });
+      node.hasStated = false;
     }
+    if (changes.role !== undefined) node.hasStated = changes.role !== '';
     if (changes.term !== undefined && changes.term !== node.term) node.vote = null;
     for (const [from, terms] of changes.logs ?? []) {
       node.log.length = Math.min(node.log.length, from - 1);

@@ -27,9 +27,9 @@ export function stateTable(run, event, until, showUntil) {
     ...['', 'role', ...columns.map(([title]) => title)].map((title) => element('th', { scope: 'col' }, title)),
     ...indexes.map((index) => element('th', { scope: 'col', class: 'index' }, String(index))));
   const body = rows((node, earlier) => [
-    element('td', {}, role(node)),
-    ...columns.map(([, valueOf]) => element('td', {}, value(valueOf, node, earlier))),
-    ...indexes.map((index) => element('td', { class: 'cell' }, index <= node.log.length ? entry(node, index, run.showsDisk) : null)),
+    element('td', {}, run.hasRole(node) || !node.isUp ? role(node) : run.label(node)),
+    ...columns.map(([, valueOf]) => element('td', {}, run.hasRole(node) || node.log.length ? value(valueOf, node, earlier) : null)),
+    ...indexes.map((index) => element('td', { class: 'cell' }, index <= node.log.length ? entry(node, index, run) : null)),
   ]);
   return element('div', {},
     element('div', { class: 'scrolls' }, element('table', {}, element('thead', {}, head), body)),
@@ -44,9 +44,10 @@ function indexAtFault({ failure }, event) {
 }
 
 /** The title of each column, and the function that gives its value for a node. */
-function columnsOf({ showsDisk, showsSnapshots }) {
+function columnsOf(run) {
+  const { showsDisk, showsSnapshots } = run;
   return [
-    ['term', (node) => node.term],
+    ['term', (node) => run.term(node.term)],
     ['vote', (node) => (node.vote === null ? '–' : nodeName(node.vote))],
     ['commit', (node) => node.commit],
     ['applied', (node) => node.applied],
@@ -90,18 +91,19 @@ function configurations(nodes) {
   });
 }
 
-function entry({ isUp, log, commit, applied, durable, snapshot }, index, showsDisk) {
+function entry({ isUp, log, commit, applied, durable, snapshot }, index, run) {
+  const { showsDisk } = run;
   const term = log[index - 1];
   const isOnDisk = !showsDisk || index <= durable;
   const facts = [
-    `entry ${index} of term ${term}`,
+    `entry ${index} of term ${run.term(term)}`,
     index <= commit ? 'committed' : 'not committed',
     index <= applied && 'applied',
     showsDisk && (isOnDisk ? 'on the disk' : 'not on the disk'),
     index <= snapshot && 'in the snapshot',
   ];
   const looks = ['entry', termColour(term), index <= commit && 'committed', !isOnDisk && 'volatile', !isUp && 'gone'];
-  return element('span', { class: looks.filter(Boolean).join(' '), title: facts.filter(Boolean).join(', ') }, String(term));
+  return element('span', { class: looks.filter(Boolean).join(' '), title: facts.filter(Boolean).join(', ') }, run.term(term));
 }
 
 /** The blocked links in words. Two nodes that hear nothing of each other are named once. */

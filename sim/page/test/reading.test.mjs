@@ -129,3 +129,15 @@ test('the plots shade the faults, and their labels do not overlap', () => openRu
   assert.ok(boxes.length > 10);
   assert.deepEqual(boxes.filter((one, place) => boxes.slice(place + 1).some((other) => overlap(one, other))), []);
 }));
+
+test('facts show only the roles and terms that lines have stated, and quoted lines stay text', () => {
+  const line = '| n1 at 1 ms: <img src=x onerror=alert(1)> raft-fact: leader term=2 :end';
+  const run = runOf([{ states: [{ node: 0, role: 'leader', term: 2, logs: [[1, [0, 2]]] }] }], `two leaders\n${line}`);
+  run.events[0].has_raft_facts = true;
+  return openRun(run, async (page) => {
+    assert.deepEqual(await page.locator('#state .role').allTextContents(), ['leader']);
+    assert.deepEqual(await page.locator('#state td .entry').allTextContents(), ['?', '2']);
+    assert.equal(await page.locator('img').count(), 0);
+    assert.ok((await page.locator('body').innerText()).includes(line));
+  });
+});

@@ -1,9 +1,11 @@
 //! What only the other crates of raft-sim call. It is no promise: any version may change or remove it.
 
-use crate::base::Choice;
-pub use crate::base::logs::MachineFact;
+pub use crate::base::logs::{Heard, MachineFact};
 pub use crate::base::outputs::{Reason, named_file, new_folder};
+use crate::base::{Choice, NodeId};
+use crate::context::RunContext;
 use crate::plan::Plan;
+pub use crate::plan::nemesis::failovers::Failovers;
 use crate::run::Scenario;
 use crate::subject::Subject;
 
@@ -18,4 +20,27 @@ pub fn draw_within<S: Subject>(inner: &Scenario<S>, choice: &mut Choice) -> Plan
 #[must_use]
 pub fn name_in_tests<S>() -> String {
     crate::shrink::test_source::public_path(std::any::type_name::<S>())
+}
+
+/// The servers of `deployment` must state facts of Raft. Each of `own` is a kind of fact and its pattern.
+///
+/// # Errors
+/// If a pattern or the name of the library is wrong.
+#[cfg(feature = "os")]
+pub fn ask_for_raft_facts(
+    deployment: &mut crate::subject::Deployment,
+    own: &[[&str; 2]],
+    library: Option<&str>,
+    catches_up_when_idle: bool,
+) -> Result<(), String> {
+    deployment.catches_up_when_idle = catches_up_when_idle;
+    let patterns = deployment.raft_patterns.get_or_insert_default();
+    own.iter().try_for_each(|[kind, pattern]| patterns.add(kind, pattern))?;
+    library.map_or(Ok(()), |name| patterns.add_library(name))
+}
+
+/// The server that leads in the current run, by the facts in its log lines.
+#[must_use]
+pub fn stated_leader() -> Option<NodeId> {
+    RunContext::with(|context| context.stated_leader)
 }

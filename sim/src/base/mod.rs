@@ -25,6 +25,7 @@ pub(crate) mod property;
 pub(crate) mod pulse;
 pub mod queue;
 mod request;
+mod role;
 pub(crate) mod sorting;
 pub mod text_file;
 pub(crate) mod watchdog;
@@ -50,6 +51,7 @@ pub(crate) use self::parallel::{Threads, boxed};
 pub(crate) use self::pulse::{Doing, Pulse, Scope};
 pub(crate) use self::queue::Queue;
 pub use self::request::RequestId;
+pub use self::role::Role;
 #[cfg(feature = "command-line")]
 pub(crate) use self::sorting::map_of;
 pub(crate) use self::sorting::sort_by_key;

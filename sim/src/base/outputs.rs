@@ -37,6 +37,33 @@ impl Reason {
 /// A file that is in the way of a result.
 pub(crate) struct Obstacle(pub(crate) PathBuf, pub(crate) Reason);
 
+/// The checksums of the files in the folder of a failing run. They tell a later run whether somebody has edited one.
+pub(crate) struct Checksums(String);
+
+impl Checksums {
+    /// It has a name and a checksum on each line.
+    pub(crate) const FILE: &str = ".raft-sim-checksums";
+
+    pub(crate) fn read(folder: &Path) -> Self {
+        Self(head_of(&folder.join(Self::FILE)).unwrap_or_default())
+    }
+
+    pub(crate) fn get(&self, name: &str) -> Option<u64> {
+        self.0.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' ')?.parse().ok())
+    }
+
+    /// Calls `write`, which writes `name` in `folder` and returns its checksum. Meanwhile it has none, so that the work
+    /// of a killed process does not look like an edit.
+    pub(crate) fn update(folder: &Path, name: &str, write: &dyn Fn() -> io::Result<u64>) -> Result<(), String> {
+        let (Self(all), file) = (Self::read(folder), folder.join(Self::FILE));
+        let others: String = all.split_inclusive('\n').filter(|line| line.split(' ').next() != Some(name)).collect();
+        let written = fs::create_dir_all(folder).and_then(|()| fs::write(&file, &others)).and_then(|()| write());
+        written
+            .and_then(|checksum| fs::write(&file, format!("{others}{name} {checksum}\n")))
+            .map_err(|error| format!("{}: {error}", folder.join(name).display()))
+    }
+}
+
 /// Where a result goes.
 pub(crate) struct Place {
     pub(crate) path: PathBuf,
@@ -100,7 +127,7 @@ pub(crate) fn head_of(file: &Path) -> Option<String> {
 }
 
 /// True for a device, a pipe, and a descriptor that the shell has opened, which may lead to a regular file.
-fn is_stream(path: &Path) -> bool {
+pub(crate) fn is_stream(path: &Path) -> bool {
     ["/dev/stdout", "/dev/stderr", "/dev/fd", "/proc/self/fd"].iter().any(|stream| path.starts_with(stream))
         || fs::metadata(path).is_ok_and(|found| !found.is_file() && !found.is_dir())
 }
@@ -122,7 +149,11 @@ pub fn named_file(
     in_use: &[&Path],
     check: &dyn Fn(&str) -> Option<Reason>,
 ) -> Result<PathBuf, String> {
-    let place = choose(named, named, true, &|file| obstacle_at(file, in_use, check).filter(|_| !named.is_dir()));
+    let obstacle = |file: &Path| {
+        let of_run = || Checksums::read(file.parent()?).get(file.file_name()?.to_str()?).filter(|_| file.exists());
+        obstacle_at(file, in_use, check).or_else(|| of_run().map(|_| Obstacle(file.to_owned(), Reason::OtherContent)))
+    };
+    let place = choose(named, named, true, &|file| obstacle(file).filter(|_| !named.is_dir()));
     // To open a pipe would wait for its reader, and to close it would end that reader.
     let opened = match &place.path {
         file if is_stream(file) => Ok(()),
@@ -157,6 +188,32 @@ pub fn new_folder(option: &str, folder: &Path) -> Result<(), String> {
 
 pub(crate) fn has_entries(folder: &Path) -> bool {
     fs::read_dir(folder).is_ok_and(|mut entries| entries.next().is_some())
+}
+
+/// Replaces the file at `path`. A reader finds the old content or the new one. Creates the folder if necessary.
+pub(crate) fn replace(path: &Path, content: &str) -> io::Result<()> {
+    // A link stays, and its file is replaced.
+    let path = &path.canonicalize().ok().filter(|real| real.is_file()).unwrap_or_else(|| path.to_owned());
+    // The user may have a file such as `tape.tmp`.
+    let temporary = path.with_file_name(format!(".{}.raft-sim.tmp", path.file_name().unwrap_or_default().display()));
+    let write = || {
+        path.parent().map_or(Ok(()), fs::create_dir_all)?;
+        let mut file = File::create(&temporary)?;
+        // Not every file system has permissions.
+        let _ = fs::metadata(path).and_then(|old| file.set_permissions(old.permissions()));
+        file.write_all(content.as_bytes())?;
+        file.sync_all()?;
+        fs::rename(&temporary, path)
+    };
+    write().inspect_err(|_| _ = fs::remove_file(&temporary))
+}
+
+/// If this fails, an earlier version of the file stays whole, unless its folder allows no new file.
+pub(crate) fn write(file: &Path, text: &str) -> io::Result<()> {
+    match (file.is_file() && !is_stream(file)).then(|| replace(file, text)) {
+        Some(Err(error)) if error.kind() == ErrorKind::PermissionDenied => fs::write(file, text),
+        result => result.unwrap_or_else(|| fs::write(file, text)),
+    }
 }
 
 fn try_to_create(file: &Path) -> io::Result<()> {

@@ -19,6 +19,7 @@ use crate::program::hosts::{AddedCode, Code, Either};
 use crate::program::map::{AnyError, MapAnswer, MapCommand};
 use crate::program::script::{Error, Faults};
 use crate::program::{Node, Process};
+use crate::raft_facts::Patterns;
 use crate::run::{CampaignReport, Scenario};
 use crate::schedule::{Engine, FaultClass, LONGEST_NS, Pct};
 use crate::subject::system::AfterRun;
@@ -82,6 +83,8 @@ pub struct Test {
     timeout: Duration,
     within: Duration,
     options: Options,
+    /// `None` unless the hosts state facts of Raft.
+    raft_patterns: Option<Patterns>,
 }
 
 impl Test {
@@ -98,6 +101,7 @@ impl Test {
             timeout: Duration::from_millis(200),
             within: Duration::from_secs(300),
             options: Options::new(),
+            raft_patterns: None,
         }
     }
 
@@ -311,6 +315,43 @@ impl Test {
         self
     }
 
+    // ---- Raft's rules ----
+
+    /// Checks Raft's rules from the facts that the hosts log, as [`Options::with_raft_facts`] describes.
+    pub fn raft_facts(self) -> Self {
+        self.raft_library("facts")
+    }
+
+    /// Like [`raft_facts`](Self::raft_facts), and also reads the lines of a library: `"raft-rs"` for the crate `raft`,
+    /// whose logger must lead to `log` or `tracing`.
+    ///
+    /// # Panics
+    /// If there are no patterns for a library of this name.
+    #[track_caller]
+    pub fn raft_library(mut self, name: &str) -> Self {
+        match self.raft_patterns.get_or_insert_default().add_library(name) {
+            Ok(()) => self,
+            Err(problem) => panic!("raft_library: {problem}"),
+        }
+    }
+
+    /// Like [`raft_facts`](Self::raft_facts), and also takes each line that matches `pattern` for a fact of this
+    /// `kind`. The named groups of the pattern are its fields. A line has its target, its message and its fields.
+    ///
+    /// ```
+    /// let test = sim::Test::new().raft_pattern("leader", r"became leader at term (?<term>\d+)");
+    /// ```
+    ///
+    /// # Panics
+    /// If there is no such kind, or the pattern is no regular expression with the fields of that kind.
+    #[track_caller]
+    pub fn raft_pattern(mut self, kind: &str, pattern: &str) -> Self {
+        match self.raft_patterns.get_or_insert_default().add(kind, pattern) {
+            Ok(()) => self,
+            Err(problem) => panic!("raft_pattern: {problem}"),
+        }
+    }
+
     // ---- Settings ----
 
     /// The longest timeout of the services and their clients, 200 ms by default. The faults of the seed and the bound for recovery are
@@ -445,6 +486,7 @@ impl Test {
             conditions,
             within_ns: in_ns(self.within),
             has_drawn_faults: self.nemesis.is_some(),
+            raft_patterns: self.raft_patterns.clone().unwrap_or_default(),
             after: AssertUnwindSafe(self.after.clone()),
             code: AssertUnwindSafe(Box::new(code)),
         })
@@ -462,6 +504,7 @@ fn subject(test: &Test, has_scripts: bool, has_condition: bool) -> SubjectInfo {
     info.workload = test.rules;
     (info.has_scripts, info.has_clients, info.has_eventually) = (has_scripts, has_workload, has_condition);
     (info.client_hosts, info.options) = (has_workload.into(), Options { uses_tokio: true, ..options });
+    info.options.has_raft_facts |= test.raft_patterns.is_some();
     info.platform =
         if has_scripts || !test.after.is_empty() { &Platform::SCRIPTED_SERVICES } else { &Platform::SERVICES };
     info

@@ -1,16 +1,17 @@
 //! Runs seeds in `cargo test`.
 
+use std::cell::RefCell;
 use std::io::{self, Write};
 use std::ops::Range;
 
-use super::distinct::{Distinct, Results};
+use super::distinct::{Distinct, Results, Seeds};
 use super::failure::failure_text;
 use super::replay;
 use crate::base::{Environment, IS_HERMETIC, wrapped};
 use crate::cargo_test;
 use crate::report::active_checkers::ActiveCheckers;
 use crate::report::conclusion::Verdict;
-use crate::report::ledger::{Ledger, open_verdicts};
+use crate::report::ledger::{Ledger, open_verdicts, run_warnings};
 use crate::run::{AnyScenario, CampaignReport, Scenario, check_faults, unsupported_faults};
 use crate::schedule::{Engine, Pct, PlanError};
 use crate::subject::Subject;
@@ -25,8 +26,8 @@ use crate::subject::Subject;
 /// [trust their clocks](Subject::trusts_clocks): there, not every order of events is possible. The report that it returns
 /// does not include these runs. Real servers and scripts have no such runs.
 ///
-/// After a failure, up to 100 more seeds run, for at most ten seconds. The test lists the distinct failures, and
-/// shrinks the gravest.
+/// After a failure, further seeds get as many events as finding and shrinking it take. The test lists the distinct
+/// failures, and shrinks the gravest.
 ///
 /// If nothing checked that the protocol makes [progress](Scenario::with_liveness), the first line of output says so.
 /// A test that passes prints which checkers were active, and what the subject would have to show for the others. It
@@ -72,6 +73,7 @@ fn run(scenario: &AnyScenario, seeds: u64) -> Result<CampaignReport, String> {
     }
     let Results { report, known, .. } = passing(scenario, &mut seeds.clone(), &environment)?;
     let mut checkers = ActiveCheckers::of(scenario, seeds.clone()).map_err(in_plan)?;
+    checkers.add_totals(&report.totals);
     let conclusion = Ledger {
         scenario,
         report: &report,
@@ -83,6 +85,7 @@ fn run(scenario: &AnyScenario, seeds: u64) -> Result<CampaignReport, String> {
         is_cut: false,
         has_all_counts: true,
         is_replay,
+        needs_verdict: true,
     }
     .conclude();
     conclusion.warnings.iter().for_each(|warning| warn(scenario, warning));
@@ -109,7 +112,16 @@ fn passing(
     environment: &Environment,
 ) -> Result<Results, String> {
     let known = if environment.seed.is_some() { &[] } else { &scenario.source.known[..] };
-    let results = Results::of(scenario, known, seeds).map_err(|problem| format!("{}: {problem}", scenario.name))?;
+    let seeds = Seeds::run_to_first_failure(scenario, known, seeds);
+    let seeds = RefCell::new(seeds.map_err(|problem| format!("{}: {problem}", scenario.name))?);
+    let text = loop {
+        let Some(Distinct { seed, failure, .. }) = seeds.borrow_mut().run_due().cloned() else { break None };
+        let is_gravest = || seeds.borrow_mut().run_due().is_some_and(|gravest| gravest.seed == seed);
+        if let Some(text) = failure_text(scenario, seed, &failure, environment, &is_gravest) {
+            break Some(text);
+        }
+    };
+    let results = seeds.into_inner().results;
     let (all, order) = (results.report.runs, if scenario.engine() == Engine::Time { "" } else { " under PCT" });
     for Distinct { seed, failure, runs } in &results.known {
         let signature = &failure.signature;
@@ -119,16 +131,16 @@ fn passing(
         );
         known.iter().filter_map(|stored| failure.renamed_from(stored)).for_each(|warning| warn(scenario, &warning));
     }
-    let Some(Distinct { seed, failure, .. }) = results.failures.first() else { return Ok(results) };
-    results.report.totals.features.advice.iter().for_each(|advice| warn(scenario, &advice.to_string()));
-    Err(format!("{}\n\n{}", failure_text(scenario, *seed, failure, environment), results.text()))
+    let Some(text) = text else { return Ok(results) };
+    run_warnings(&results.report.totals).for_each(|warning| warn(scenario, &warning));
+    Err(format!("{text}\n\n{}", results.text()))
 }
 
 /// Replays `seed` in each order of events that a campaign has.
 fn run_one(scenario: &AnyScenario, seed: u64, environment: &Environment) -> Result<CampaignReport, String> {
     let mut report = CampaignReport::default();
     report.add(replay::run(scenario, seed, environment)?.into_report());
-    report.totals.features.advice.iter().for_each(|advice| warn(scenario, &advice.to_string()));
+    run_warnings(&report.totals).for_each(|warning| warn(scenario, &warning));
     if report.unknown > 0 {
         warn(scenario, &open_verdicts(scenario, report.unknown));
     }

@@ -1,18 +1,18 @@
 //! Runs the seeds of a test, and sorts their failures.
+//!
+//! After the first failure, further seeds get as much work as the test has spent on finding and shrinking failures.
+//! They run between the tries of the shrinker, so that it turns to a graver failure early.
 
 use std::fmt::Write;
-use std::time::{Duration, Instant};
 
 use crate::base::sort_by_key;
 use crate::findings::{Class, Failed};
+use crate::run::any_world::work_of_thread;
 use crate::run::{AnyScenario, CampaignReport};
 use crate::schedule::PlanError;
 
-/// After its first failure, a test runs so many more seeds at most, for so long at most. Shrinking mostly costs more.
-const FURTHER_SEEDS: u64 = 100;
-const FURTHER_TIME: Duration = Duration::from_secs(10);
-
 /// The runs that have failed with one signature, and the first of them.
+#[derive(Clone)]
 pub(super) struct Distinct {
     pub(super) seed: u64,
     pub(super) failure: Failed,
@@ -27,32 +27,53 @@ pub(super) struct Results {
     pub(super) known: Vec<Distinct>,
 }
 
-impl Results {
-    /// `known` are the signatures that the test accepts.
-    #[allow(clippy::disallowed_methods, reason = "wall time decides how many runs follow a failure, and changes none")]
-    pub(super) fn of(
-        scenario: &AnyScenario,
-        known: &[String],
-        seeds: &mut dyn Iterator<Item = u64>,
+/// The seeds of a test, and the results of those that have run.
+pub(super) struct Seeds<'a> {
+    scenario: &'a AnyScenario,
+    /// The signatures that the test accepts.
+    known: &'a [String],
+    /// `None` once no further seed is to run.
+    rest: Option<&'a mut dyn Iterator<Item = u64>>,
+    /// The [work of this thread](work_of_thread) from which the next seed is due.
+    due_at: u64,
+    pub(super) results: Results,
+}
+
+impl<'a> Seeds<'a> {
+    pub(super) fn run_to_first_failure(
+        scenario: &'a AnyScenario,
+        known: &'a [String],
+        seeds: &'a mut dyn Iterator<Item = u64>,
     ) -> Result<Self, PlanError> {
-        let mut results = Self::default();
+        let (due_at, mut results) = (work_of_thread(), Results::default());
         while results.failures.is_empty()
             && let Some(seed) = seeds.next()
         {
             results.run(scenario, known, seed)?;
         }
-        let started = Instant::now();
-        for seed in seeds.take(FURTHER_SEEDS as usize) {
-            // Runs that do not repeat themselves show nothing, and a later error must not hide the failure.
-            let diverges = results.failures.iter().any(|one| one.failure.class() == Class::Divergence);
-            if diverges || started.elapsed() > FURTHER_TIME || results.run(scenario, known, seed).is_err() {
-                break;
-            }
-        }
-        sort_by_key(&mut results.failures, |one| (one.failure.class(), !one.failure.code.shows_harm(), one.seed));
-        Ok(results)
+        Ok(Self { scenario, known, rest: Some(seeds), due_at, results })
     }
 
+    /// Runs the seeds that are due, and returns the gravest failure so far.
+    pub(super) fn run_due(&mut self) -> Option<&Distinct> {
+        while self.due_at < work_of_thread()
+            && let Some(seed) = self.rest.as_mut().and_then(Iterator::next)
+        {
+            let (before, results) = (work_of_thread(), &mut self.results);
+            // Runs that do not repeat themselves show nothing, and a later error must not hide the failure.
+            let diverges = results.failures.iter().any(|one| one.failure.class() == Class::Divergence);
+            if diverges || results.run(self.scenario, self.known, seed).is_err() {
+                self.rest = None;
+            }
+            sort_by_key(&mut results.failures, |one| (one.failure.class(), !one.failure.code.shows_harm(), one.seed));
+            // The run itself, and as much other work.
+            self.due_at += 2 * (work_of_thread() - before);
+        }
+        self.results.failures.first()
+    }
+}
+
+impl Results {
     fn run(&mut self, scenario: &AnyScenario, known: &[String], seed: u64) -> Result<(), PlanError> {
         let mut run = scenario.run_once(seed)?;
         if !run.failure.as_ref().is_some_and(|failure| self.count_again(failure)) {

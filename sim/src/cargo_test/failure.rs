@@ -1,6 +1,6 @@
 //! What a test does with a failing seed: it saves the run, shrinks it, and describes it.
 
-use std::fs;
+use std::cell::Cell;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -12,9 +12,10 @@ use crate::report::nearby::{Search, counts_in_words};
 use crate::run::AnyScenario;
 use crate::schedule::Engine;
 use crate::shrink::AnyShrunk;
-use crate::shrink::claim::Claim;
+use crate::shrink::claim::{Claim, keep_shorter};
 use crate::shrink::folder::{
     ORIGINAL_TAPE, Original, PAGE, original_page, record_variations, summary_of, timeline_of, warnings_of, write_run,
+    write_tape,
 };
 use crate::shrink::{Shrinking, shrink_any_seed};
 use crate::trace::lines_only_in;
@@ -24,7 +25,13 @@ const SHRINK_TIME: Duration = Duration::from_secs(20);
 
 /// Makes the run of a failing seed short. That takes a while, so it first prints the failure and the `next` steps.
 /// Also returns whether the time ran out. `None` if the run cannot be shrunk, because two runs of its seed differ.
-fn shrunk(scenario: &AnyScenario, seed: u64, failure: &Failed, next: &str) -> Option<(AnyShrunk, bool)> {
+fn shrunk(
+    scenario: &AnyScenario,
+    seed: u64,
+    failure: &Failed,
+    next: &str,
+    is_gravest: &dyn Fn() -> bool,
+) -> Option<(AnyShrunk, bool)> {
     if failure.kind == FailureKind::Divergence {
         return None;
     }
@@ -37,17 +44,22 @@ fn shrunk(scenario: &AnyScenario, seed: u64, failure: &Failed, next: &str) -> Op
         failure.checker_in_words(),
         SHRINK_TIME.as_secs()
     );
-    let may_go_on = has_time();
+    let may_go_on = has_time(is_gravest);
     let shrunk = shrink_any_seed(scenario, seed, &Shrinking { may_go_on: &may_go_on, ..Shrinking::usual() }).ok()??;
     let is_out_of_time = !shrunk.is_done && !may_go_on();
     Some((shrunk, is_out_of_time))
 }
 
-/// Returns a function that is true for [`SHRINK_TIME`].
+/// Returns a function that is true for [`SHRINK_TIME`], while `holds` is. The time in `holds` does not count.
 #[allow(clippy::disallowed_methods, reason = "wall time decides how many runs are made, and changes none")]
-fn has_time() -> impl Fn() -> bool {
-    let started = Instant::now();
-    move || started.elapsed() < SHRINK_TIME
+fn has_time(holds: &dyn Fn() -> bool) -> impl Fn() -> bool {
+    let end = Cell::new(Instant::now() + SHRINK_TIME);
+    move || {
+        let now = Instant::now();
+        let goes_on = now < end.get() && holds();
+        end.set(end.get() + now.elapsed());
+        goes_on
+    }
 }
 
 pub(super) fn replay_command(seed: u64) -> String {
@@ -68,10 +80,9 @@ pub(super) fn folder_of(
 
 /// Writes the run of `seed` into `folder` as a tape. Returns a line that says where it is.
 pub(super) fn save_original(scenario: &AnyScenario, seed: u64, failure: &Failed, folder: &Path) -> String {
-    let (file, json) = (folder.join(ORIGINAL_TAPE), scenario.failing_tape(seed, &failure.signature).to_json());
-    match fs::create_dir_all(folder).and_then(|()| fs::write(&file, json)) {
-        Ok(()) => format!("tape:   {}", cargo_test::shown(&file)),
-        Err(error) => format!("warning: this run has no tape: {}: {error}", file.display()),
+    match write_tape(folder, ORIGINAL_TAPE, scenario.failing_tape(seed, &failure.signature).to_json()) {
+        Ok(file) => format!("tape:   {}", cargo_test::shown(&file)),
+        Err(problem) => format!("warning: this run has no tape: {problem}"),
     }
 }
 
@@ -88,11 +99,26 @@ pub(super) fn headline(scenario: &AnyScenario, seed: u64, failure: &Failed) -> S
 }
 
 /// The text of a failing test: the failure, the shortest run that fails in the same way, and what to do next.
-pub(super) fn failure_text(scenario: &AnyScenario, seed: u64, failure: &Failed, environment: &Environment) -> String {
+/// `is_gravest` is called between the tries of the shrinker. Once it is false, the result is `None`.
+pub(super) fn failure_text(
+    scenario: &AnyScenario,
+    seed: u64,
+    failure: &Failed,
+    environment: &Environment,
+    is_gravest: &dyn Fn() -> bool,
+) -> Option<String> {
     let (mut text, replay) = (headline(scenario, seed, failure), replay_command(seed));
-    let (folder, warning) = folder_of(scenario, seed, failure, environment);
+    let (folder, mut warning) = folder_of(scenario, seed, failure, environment);
     let mut more = format!("\n{}", save_original(scenario, seed, failure, &folder));
-    if let Some((shrunk, is_out_of_time)) = shrunk(scenario, seed, failure, &format!("replay: {replay}{more}")) {
+    let shrunk = shrunk(scenario, seed, failure, &format!("replay: {replay}{more}"), is_gravest);
+    if !is_gravest() {
+        return None;
+    }
+    if let Some((mut shrunk, is_out_of_time)) = shrunk {
+        // A test that has had enough time prints the same text, whatever earlier runs have left.
+        if is_out_of_time {
+            warning += &cargo_test::warning_line(keep_shorter(&folder, &mut shrunk));
+        }
         let whole = scenario.record(seed).ok();
         if let Ok((world, _)) = shrunk.tape.record() {
             let detail = wrapped(shrunk.failure.detail.lines().next().unwrap_or_default(), 2);
@@ -112,7 +138,8 @@ pub(super) fn failure_text(scenario: &AnyScenario, seed: u64, failure: &Failed, 
         }
         let page = whole.and_then(|run| original_page(run, &scenario.label(), &replay));
         let written = write_run(&folder, &shrunk, &Original { seed, is_changed: false, replay: &replay, page }, None);
-        let count = |()| record_variations(&folder, &shrunk.tape, Search { may_go_on: &has_time(), ..Search::USUAL });
+        let count =
+            |()| record_variations(&folder, &shrunk.tape, Search { may_go_on: &has_time(&|| true), ..Search::USUAL });
         more = match written.and_then(count) {
             Ok(counts) => format!(
                 "\nlook:   open {} in a browser\nfiles:  {}\n        \
@@ -126,5 +153,5 @@ pub(super) fn failure_text(scenario: &AnyScenario, seed: u64, failure: &Failed, 
     } else if let Ok((world, _)) = scenario.record(seed) {
         text += &timeline_of(&world, failure);
     }
-    text + &format!("\n{warning}replay: {replay}{more}")
+    Some(text + &format!("\n{warning}replay: {replay}{more}"))
 }

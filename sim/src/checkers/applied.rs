@@ -62,6 +62,10 @@ impl Applied {
 pub(crate) use Applied as Checker;
 
 impl Observer for Applied {
+    fn lone_commit_lost(&mut self, last: u64) {
+        self.after.truncate(last as usize);
+    }
+
     fn snapshot_changed(&mut self, _: &Cluster, change: &Change, snapshot: &SnapshotChange) -> Checked {
         if snapshot.is_first {
             // Only the subject knows what this snapshot contains.

@@ -16,6 +16,7 @@ use crate::base::{Membership, NodeId, NodeSet, PerNode};
 use crate::findings::Finding;
 use crate::subject::{AnyDisk, Disk, DiskChange, Role};
 use crate::world::facts::Change;
+use crate::world::view::LoneCommit;
 use crate::world::{Checked, Cluster, Observer, Start};
 
 pub(crate) const NAME: &str = "durability";
@@ -222,6 +223,15 @@ impl Observer for Durability {
         let latest = now.membership.unwrap_or(cluster.view.everyone);
         let under = [latest, before.membership.unwrap_or(latest)];
         change.adapter.update_held(cluster.view.committed.log(), &mut self.held);
-        self.check_held(now.commit_index, &under)
+        if change.commits_alone { Ok(()) } else { self.check_held(now.commit_index, &under) }
+    }
+
+    fn lone_commit_written(&mut self, cluster: &Cluster, lone: &LoneCommit, disk: &dyn AnyDisk) -> Checked {
+        self.update_held(lone.node, disk, &cluster.view.committed);
+        self.check_held(lone.durable, &[lone.membership])
+    }
+
+    fn lone_commit_lost(&mut self, last: u64) {
+        NodeId::all(self.nodes).for_each(|node| self.held[node] = self.held[node].min(last));
     }
 }

@@ -16,6 +16,7 @@ use litemap::LiteMap;
 use super::About;
 use crate::base::{Membership, NodeId, NodeSet, unordered};
 use crate::findings::Finding;
+use crate::raft_facts::rules;
 use crate::subject::{AnyAdapter, Claim, Promise, Role, TermAndVote};
 use crate::world::facts::Change;
 use crate::world::{Appended, Checked, Cluster, Observer, Start};
@@ -67,11 +68,7 @@ impl ElectionSafety {
     /// # Errors
     /// Where another node leads this term, or has led it at any time.
     pub(super) fn check_sole_leader(&mut self, node: NodeId, term: u64) -> Checked {
-        let first = *self.leaders.entry(term).or_insert(node);
-        if first == node {
-            return Ok(());
-        }
-        Err(Finding::TwoLeaders { term, first, second: node }.boxed())
+        rules::same_leader(term, *self.leaders.entry(term).or_insert(node), node)
     }
 
     /// Called when `node` leads `term` and is the only voter. Checks that no other node has led the term. The node's
@@ -196,6 +193,7 @@ impl Observer for ElectionSafety {
 
     #[inline]
     fn commit_moved(&mut self, _: &Cluster, change: &Change) -> Checked {
-        if change.now.role == Role::Leader { self.check_entry_committed(change.term()) } else { Ok(()) }
+        let is_due = change.now.role == Role::Leader && !change.commits_alone;
+        if is_due { self.check_entry_committed(change.term()) } else { Ok(()) }
     }
 }

@@ -66,9 +66,9 @@ fn check(cluster: &Cluster, node: NodeId, term: u64, to: NodeId) -> Checked {
 /// The checker.
 #[derive(Clone, PartialEq, Hash, Debug, Default)]
 pub(crate) struct Checker {
-    /// The term and the target of a handover that is wrong by the state before the current step. The step may have
-    /// changed the configuration first, so the state after it decides.
-    doubtful: Option<(u64, NodeId)>,
+    /// The sender, the term and the target of each handover that is wrong by the state before the current step. The
+    /// step may have changed the configuration first, so the state after it decides.
+    doubtful: Vec<(NodeId, u64, NodeId)>,
 }
 
 impl Observer for Checker {
@@ -76,15 +76,16 @@ impl Observer for Checker {
         if let Claim::HandsOver { term, to } = claim
             && check(cluster, node, term, to).is_err()
         {
-            self.doubtful = Some((term, to));
+            self.doubtful.push((node, term, to));
         }
         Ok(())
     }
 
     #[inline]
-    fn step_ended(&mut self, cluster: &Cluster, node: NodeId, _: Option<u64>) -> Checked {
-        let Some((term, to)) = self.doubtful else { return Ok(()) };
-        self.doubtful = None;
-        check(cluster, node, term, to)
+    fn step_ended(&mut self, cluster: &Cluster, _: NodeId, _: Option<u64>) -> Checked {
+        if self.doubtful.is_empty() {
+            return Ok(());
+        }
+        self.doubtful.drain(..).try_for_each(|(node, term, to)| check(cluster, node, term, to))
     }
 }

@@ -89,6 +89,13 @@ impl LeaderCompleteness {
 pub(crate) use LeaderCompleteness as Checker;
 
 impl Observer for LeaderCompleteness {
+    fn lone_commit_lost(&mut self, last: u64) {
+        self.committed.values_mut().for_each(|index| *index = last.min(*index));
+        if last == 0 {
+            self.committed.clear();
+        }
+    }
+
     fn snapshot_changed(&mut self, _: &Cluster, change: &Change, snapshot: &SnapshotChange) -> Checked {
         if snapshot.is_first {
             self.committed.insert(0, change.now.snapshot_index);

@@ -138,11 +138,17 @@ impl Observer for Checker {
 
     #[inline]
     fn arrived(&mut self, cluster: &Cluster, arrival: &Arrival) {
-        if arrival.is_read {
-            self.reads.arrived(arrival.id, cluster.view.committed.last_index(), cluster.view.latest_led);
+        if arrival.is_read && cluster.is_server(arrival.node) {
+            self.reads.arrived(arrival.id, cluster.view.committed.durable_index(), cluster.view.latest_led);
             if let Some(relays) = &mut self.relays {
                 relays.arrived(cluster, arrival);
             }
+        }
+    }
+
+    fn gave_up(&mut self, node: NodeId, id: RequestId) {
+        if let Some(relays) = &mut self.relays {
+            relays.ended(node, id);
         }
     }
 

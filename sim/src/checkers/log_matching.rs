@@ -8,6 +8,7 @@ use super::About;
 pub use super::promised::log_matching::*;
 use crate::base::NodeId;
 use crate::findings::Finding;
+use crate::raft_facts::rules;
 use crate::subject::{AnyNode, LogEntry};
 use crate::world::facts::Change;
 use crate::world::view::Link;
@@ -52,15 +53,9 @@ impl LogMatching {
 /// Where the two differ.
 #[inline]
 fn agrees(node: NodeId, index: u64, link: Link, known: Link) -> Checked {
-    let Link { entry, previous_term } = link;
-    if known == link {
-        return Ok(());
-    }
-    let (term, previous) = (entry.term, previous_term);
-    Err(match known.entry == entry {
-        true => Finding::OtherPredecessor { node, term, index, previous, known: known.previous_term }.boxed(),
-        false => Finding::OtherEntry { node, term, index }.boxed(),
-    })
+    let at = (index, link.entry.term);
+    rules::same_entry(node, at, (link.entry.digest, known.entry.digest))?;
+    rules::same_predecessor(node, at, (link.previous_term, known.previous_term))
 }
 
 /// Checks that `node` has not changed its entry at `index` without reporting it. `entry` is the entry that it reported

@@ -33,6 +33,7 @@ pub mod leases;
 mod linearizability;
 pub mod linearizable_reads;
 pub mod log_matching;
+mod lone_commits;
 mod marks;
 pub mod membership;
 pub mod monotonic;
@@ -71,6 +72,7 @@ use crate::trace::advice::Advice;
 use crate::trace::{History, MarkCounts, Stamp};
 use crate::world::facts::Change;
 use crate::world::facts::with_facts;
+use crate::world::view::LoneCommit;
 use crate::world::{
     Answered, Appended, Arrival, Checked, Cluster, Envelope, LogChange, Observer, Parts, Question, SearchedObserver,
     SnapshotChange, Start, VoteRequest,
@@ -135,7 +137,7 @@ macro_rules! checkers {
 
             fn ignores(&self, checker: &str) -> bool {
                 self.off.contains(&checker)
-                    || self.log_matching.has_missed_entries && NEED_ALL_ENTRIES.contains(&checker)
+                    || self.has_missed_entries() && NEED_ALL_ENTRIES.contains(&checker)
             }
         }
 
@@ -183,6 +185,7 @@ checkers! {
     commit_rule
     leader_completeness
     durability
+    lone_commits
     restarts
     applied
     same_state
@@ -207,7 +210,7 @@ checkers! {
 }
 
 /// These checkers would blame a node for entries that the view has missed, so they are ignored from then on.
-const NEED_ALL_ENTRIES: &[&str] = &[
+pub(crate) const NEED_ALL_ENTRIES: &[&str] = &[
     "acknowledged",
     "applied",
     CHANGES_END.name,
@@ -255,6 +258,11 @@ impl Checkers {
 
     pub(crate) fn advice(&self, seed: u64) -> Vec<Advice> {
         self.adviser.iter().flat_map(|adviser| adviser.found(seed)).collect()
+    }
+
+    /// True once the checkers that [`NEED_ALL_ENTRIES`] are ignored.
+    pub(crate) fn has_missed_entries(&self) -> bool {
+        self.log_matching.has_missed_entries
     }
 
     /// The number of keys that were too costly to check for linearizability.

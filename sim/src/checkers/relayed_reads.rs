@@ -11,9 +11,6 @@ use crate::linearizability::{Outcome, Value, Verb};
 use crate::subject::{RequestId, Response, Role};
 use crate::world::{Answered, Arrival, Cluster, Envelope, Question};
 
-/// Reads that are given up leave no fact, so only the latest are remembered. The others count as relayed.
-const REMEMBERED: usize = 32;
-
 /// Remembers the open reads, and the commands of clients.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub(super) struct Relays {
@@ -52,10 +49,7 @@ impl Relays {
         if is_open_here {
             return;
         }
-        if self.waiting.len() == REMEMBERED {
-            self.waiting.remove(0);
-        }
-        let (committed, led) = (cluster.view.committed.last_index(), cluster.view.latest_led);
+        let (committed, led) = (cluster.view.committed.durable_index(), cluster.view.latest_led);
         self.waiting.push(Read { id, node, committed, led, reached: HostSet::default() });
     }
 
@@ -77,7 +71,7 @@ impl Relays {
         self.waiting.retain(|read| read.node != node);
     }
 
-    /// Called when `node` has answered read `id`.
+    /// Called when `node` has answered read `id`, or given it up.
     pub(super) fn ended(&mut self, node: NodeId, id: RequestId) {
         self.waiting.retain(|read| (read.node, read.id) != (node, id));
     }

@@ -8,6 +8,7 @@
 use super::About;
 use crate::base::logs::OutsideNodes;
 use crate::base::{Aside, Choices, NodeId, NodeSet, PerNode, ignore_panic};
+use crate::context::RunContext;
 use crate::findings::Finding;
 use crate::schedule::Effect;
 use crate::subject::AnyNode;
@@ -41,7 +42,7 @@ impl Observer for Checker {
             return Ok(());
         }
         let (mut holders, mut has_any_log) = (NodeSet::default(), false);
-        for node in NodeId::all(cluster.schedule.nodes) {
+        for node in NodeId::all(cluster.view.servers) {
             if self.held[node] < now.commit_index
                 && let Some(copy) = Copy::of(cluster, change.adapter, node)
             {
@@ -99,8 +100,8 @@ struct Copy {
 impl Copy {
     /// `None` if the node would not start, or shows no log.
     fn of(cluster: &Cluster, adapter: &dyn AnyAdapter, node: NodeId) -> Option<Self> {
-        // The run goes on without the copy, so its random numbers decide nothing, and its log lines are not shown.
-        let _apart = (Aside::new(), OutsideNodes::begin());
+        // The run goes on without the copy, so it must use up no random numbers or faults, and show no log lines.
+        let _apart = (Aside::new(), OutsideNodes::begin(), RunContext::set_aside());
         let mut copy = Some(adapter.start_copy(cluster.setup(node, Choices::new(0).plan())).ok()?);
         let known = copy.as_deref_mut().and_then(|copy| Self::known_to(cluster, copy));
         ignore_panic(&mut || copy = None);

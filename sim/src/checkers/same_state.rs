@@ -48,6 +48,10 @@ impl SameState {
 pub(crate) use SameState as Checker;
 
 impl Observer for SameState {
+    fn lone_commit_lost(&mut self, last: u64) {
+        self.after.retain(|index, _| *index <= last);
+    }
+
     fn applied(&mut self, _: &Cluster, node: NodeId, index: u64, subject: &dyn AnyNode) -> Checked {
         match subject.state_digest() {
             Some(digest) => self.check_shown(node, index, digest),

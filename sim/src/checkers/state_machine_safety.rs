@@ -7,6 +7,7 @@
 use super::About;
 use crate::base::NodeId;
 use crate::findings::Finding;
+use crate::raft_facts::rules;
 use crate::subject::LogEntry;
 use crate::world::facts::Change;
 pub use crate::world::view::CommittedLog as StateMachineSafety;
@@ -66,10 +67,7 @@ impl StateMachineSafety {
 /// # Errors
 /// Where the two differ.
 fn agrees(node: NodeId, index: u64, entry: LogEntry, known: LogEntry) -> Checked {
-    if entry == known {
-        return Ok(());
-    }
-    Err(Finding::CommitsOtherEntry { node, index, term: entry.term, known: known.term }.boxed())
+    rules::same_commit(node, index, (entry.term, entry.digest), (known.term, known.digest))
 }
 
 /// The checker. The view has the committed log.

@@ -70,6 +70,7 @@ impl Observer for Checker {
         // A node whose disk has lost a part of the log may have to stop for ever.
         if !self.is_asked_for
             || !cluster.view.shows_roles
+            || !cluster.is_server(node)
             || cluster.seen(node).role == Role::Leader
             || cluster.view.nodes[node].lost_log_in.is_some()
         {

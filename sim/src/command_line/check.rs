@@ -1,4 +1,4 @@
-//! `check`: checks a history from a file.
+//! `check`: checks a history from a file. `check_logs.rs` has its form for log files.
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
@@ -13,18 +13,27 @@ use super::exit;
 use super::output::{print, print_json, usage_error};
 use crate::workload::{Kind, Options, Pairs, Rules, check_file, read_text};
 
-/// Check a history from raft-sim, Jepsen (EDN) or elle-cli (JSON)
+/// Check a history from raft-sim, Jepsen (EDN) or elle-cli (JSON), or Raft's rules in log files
 ///
-/// The exit code is 0 if the history is valid, 1 if it is not, 6 if that is unknown, and 2 for bad input. A file may have
-/// 1 GiB once it is unpacked, and values may be nested 127 deep. docs/workloads.md has the guarantees and the format.
+/// The exit code is 0 if the input is valid, 1 if it is not, 6 if that is unknown, and 2 for bad input. A file may have
+/// 1 GiB once it is unpacked, and values may be nested 127 deep. docs/workloads.md has the guarantees and the format of
+/// histories, and docs/raft-facts.md that of log lines.
 #[derive(Parser, Debug)]
 struct Args {
-    /// The history, plain or compressed with gzip, or - for the standard input. `replay --history FILE` writes
-    /// that of a run
-    file: PathBuf,
+    /// The history, or one log file for each server. A file is plain or compressed with gzip, and - is the standard
+    /// input. `replay --history FILE` writes the history of a run
+    #[arg(required = true)]
+    file: Vec<PathBuf>,
     /// What the clients did: register, set, log, queue, list-append or lock
     #[arg(long, value_name = "NAME")]
-    workload: String,
+    workload: Option<String>,
+    /// Check log files, with the lines of this library: etcd, raft-rs, hashicorp, or facts for only `raft-fact:` lines
+    #[arg(long, value_name = "LIBRARY", conflicts_with_all = OF_HISTORIES)]
+    raft: Option<String>,
+    /// Check log files, and take each line that matches for a fact, as in 'leader=leads term (?<term>\d+)'
+    #[arg(long, value_name = "KIND=REGEX", conflicts_with_all = OF_HISTORIES)]
+    #[allow(rustdoc::invalid_html_tags, reason = "this is a text for --help")]
+    pattern: Vec<String>,
     /// The guarantees to check, comma-separated, such as snapshot-isolation [default: the first in docs/workloads.md]
     #[arg(long, value_name = "GUARANTEES", value_delimiter = ',')]
     promises: Vec<String>,
@@ -38,6 +47,8 @@ struct Args {
     #[arg(long)]
     json: bool,
 }
+
+const OF_HISTORIES: [&str; 4] = ["workload", "promises", "initial", "pairs"];
 
 #[derive(Serialize)]
 struct Document<'a> {
@@ -61,13 +72,18 @@ pub fn check_history(arguments: Vec<OsString>) -> Result<ExitCode, String> {
         }
         Err(error) => return Err(usage_error(&error)),
     };
-    let rules = Rules::named(&args.workload, &args.promises)?;
+    if args.raft.is_some() || !args.pattern.is_empty() {
+        return super::check_logs::run(&args.file, args.raft.as_deref().unwrap_or("facts"), &args.pattern, args.json);
+    }
+    let workload = args.workload.ok_or("a history needs --workload <NAME>, and log files need --raft <LIBRARY>")?;
+    let [file] = &args.file[..] else { return Err(format!("--workload takes one history, not {}", args.file.len())) };
+    let rules = Rules::named(&workload, &args.promises)?;
     if args.initial.is_some() && rules.kind != Kind::Register {
         return Err(format!("--initial is for the workload register, and not for {}", rules.name()));
     }
     let options = Options { pairs: args.pairs, initial: args.initial.as_deref() };
-    let name = if args.file == Path::new("-") { "standard input".into() } else { args.file.to_string_lossy() };
-    let text = read_text(&args.file).map_err(|error| error.to_string());
+    let name = if file == Path::new("-") { "standard input".into() } else { file.to_string_lossy() };
+    let text = read_text(file).map_err(|error| error.to_string());
     let report =
         text.and_then(|text| check_file(&text, rules, options)).map_err(|problem| format!("{name}: {problem}"))?;
     let (workload, text) = (rules.name(), report.text(usize::MAX));

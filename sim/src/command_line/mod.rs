@@ -24,6 +24,8 @@ mod again;
 mod args;
 #[cfg(feature = "check")]
 mod check;
+#[cfg(feature = "check")]
+mod check_logs;
 mod engine;
 mod exit;
 mod explain;

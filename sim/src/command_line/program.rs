@@ -214,11 +214,12 @@ impl Program {
     /// If the program has no protocol.
     pub fn run(&self, arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
         assert!(!self.protocols.is_empty(), "{}: there is no protocol to test", self.name);
-        output::end(self.name, interrupts::end_on_signals_as_process_1().and_then(|()| self.execute(arguments)))
+        let arguments: Vec<OsString> = arguments.into_iter().collect();
+        let outcome = interrupts::end_on_signals_as_process_1().and_then(|()| self.execute(arguments.clone()));
+        output::end(self.name, outcome.inspect_err(|problem| regress::note_problem(&arguments, problem)))
     }
 
-    fn execute(&self, arguments: impl IntoIterator<Item = OsString>) -> Outcome {
-        let mut arguments: Vec<OsString> = arguments.into_iter().collect();
+    fn execute(&self, mut arguments: Vec<OsString>) -> Outcome {
         // Without a command, the program fuzzes.
         if arguments.len() <= 1 {
             arguments = vec![self.name.into(), "fuzz".into()];

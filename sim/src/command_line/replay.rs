@@ -1,7 +1,6 @@
 //! `replay`: runs one seed or tape again, and shows what happened.
 
 use std::fmt::Write;
-use std::fs;
 use std::path::Path;
 
 use serde::Serialize;
@@ -16,10 +15,12 @@ use super::protocol::{Found, Outcome};
 use super::replay_files::{ReplayFiles, subcommand};
 use super::session::Session;
 use super::tape_file::TapeFile;
+use crate::base::outputs;
 use crate::base::outputs::{has_entries, new_folder};
 use crate::base::{Failure, text_file, wrapped_within};
 use crate::findings::Failed;
 use crate::report::conclusion::{Cause, Conclusion};
+use crate::report::ledger::run_warnings;
 use crate::report::nearby::{Doubts, Search};
 use crate::report::page::{Title, data_of, run_page};
 use crate::report::story::Story;
@@ -186,7 +187,7 @@ fn show(
     let beside = args.beside.as_deref().map(run_in_page).transpose()?;
     let record = || record().map(|(world, _)| world).map_err(|problem| problem.to_string());
     let code = report.failure.as_ref().map_or(exit::CLEAN, exit::of_failure);
-    report.totals.features.advice.iter().for_each(|advice| warn(&advice.to_string()));
+    run_warnings(&report.totals).for_each(|warning| warn(&warning));
     let mut problems = Vec::new();
     if args.json {
         problems.extend(print_json(&Document::new(session, run, report)).err());
@@ -225,7 +226,8 @@ fn show(
     }
     if let Some(file) = &run.files.html {
         let page = page(session, args, run, &world, report, beside, record)?;
-        problems.extend(fs::write(file, page).map_err(|error| format!("--html: {}: {error}", file.display())).err());
+        problems
+            .extend(outputs::write(file, &page).map_err(|error| format!("--html: {}: {error}", file.display())).err());
     }
     exit::conclude(code, &problems)
 }
@@ -235,7 +237,7 @@ fn write_history(world: &AnyWorld, file: &Path) -> std::io::Result<()> {
     if left_out > 0 {
         warn(&format!("--history: {} left out, since registers have no appends", counted(left_out, "key")));
     }
-    fs::write(file, format!("[{}]\n", lines.join(",\n")))
+    outputs::write(file, &format!("[{}]\n", lines.join(",\n")))
 }
 
 /// The run in the format that the user chose.

@@ -13,12 +13,12 @@ use super::output::{print, print_json, tell, warn, width};
 use super::protocol::{Found, Outcome};
 use super::session::{Session, processors};
 use super::tape_file::TapeFile;
-use crate::base::outputs::check_folder;
+use crate::base::outputs::{check_folder, is_same_file};
 use crate::base::{Failure, run_name, wrapped_within};
 use crate::report::nearby::{Search, counts_in_words, is_enough};
 use crate::report::story::Story;
 use crate::run::AnyScenario;
-use crate::shrink::claim::Claim;
+use crate::shrink::claim::{Claim, keep_shorter};
 use crate::shrink::folder::{Original, TAPE, page_of_seed, record_variations, summary_of, write_run};
 use crate::shrink::{AnyShrunk, Shrinking, Sizes, shrink_any_seed, shrink_tape_to};
 use crate::subject::SubjectInfo;
@@ -116,9 +116,13 @@ fn folder_for(
         Start::Seed { seed, scenario, .. } => (*seed, scenario.clone(), None),
         Start::Tape { seed, file } => (*seed, tape.plan.settings.folder_label(&tape.scenario), Some(*file)),
     };
-    let claim = Claim { failure: Some(&shrunk.failure), in_use: input.as_slice(), ..Claim::of_tape(tape) };
+    // Different tapes may have the same seed. So one from elsewhere is known only by its command.
+    let run = input.map(|_| (&[][..], replay));
+    let claim = Claim { failure: Some(&shrunk.failure), run, in_use: input.as_slice(), ..Claim::of_tape(tape) };
     if let Some(out) = &args.out {
-        let claim = Claim { run: Some(([first_seed, seed], replay)), ..claim };
+        let is_inside = input.is_some_and(|file| is_same_file(file, &out.join(file.file_name().unwrap_or_default())));
+        let seeds = [first_seed, seed];
+        let claim = Claim { run: run.filter(|_| !is_inside).or(Some((&seeds, replay))), ..claim };
         return claim.named_folder(out, &run_name(subject, &scenario, first_seed)).announce();
     }
     let mut usual = session.environment.run_folder(subject, &scenario, seed);
@@ -142,7 +146,7 @@ fn shrink_and_show(
     let may_go_on = || started.elapsed() < time && interrupts.load(Ordering::Relaxed) == 0;
     let jobs = args.jobs.map_or_else(processors, usize::from);
     let shrunk = shrink(&Shrinking { jobs, most_events: u64::MAX, may_go_on: &may_go_on })?;
-    let Some(shrunk) = shrunk else {
+    let Some(mut shrunk) = shrunk else {
         return Err(format!("{}: this run does not fail, so there is nothing to shrink", args.seed_or_tape));
     };
     let seconds = started.elapsed().as_secs();
@@ -150,12 +154,13 @@ fn shrink_and_show(
     if shrunk.is_done && started.elapsed() >= time {
         warn("the time ran out during further attempts: a longer --shrink-time may find a shorter run");
     }
-    let tape = &shrunk.tape;
     let (seed, page) = match start {
         Start::Seed { seed, page, .. } => (*seed, page()),
-        Start::Tape { .. } => (tape.seed, None),
+        Start::Tape { .. } => (shrunk.tape.seed, None),
     };
     let folder = folder_for(session, args, start, &shrunk, (seed, replay));
+    keep_shorter(&folder, &mut shrunk).inspect(|warning| warn(warning));
+    let tape = &shrunk.tape;
     let file = folder.join(TAPE).to_string_lossy().into_owned();
     let replay_tape = session.replay_tape(&file);
     // The shrunk run is shown even if it cannot be saved.

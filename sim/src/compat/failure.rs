@@ -1,6 +1,7 @@
 //! From a finding to the `Violation` and the `Failure` that programs read, and back.
 
 use super::signatures::SIGNATURES;
+use crate::base::failure::without_numbers;
 use crate::base::{Failure, FailureKind, NO_BACKOFF, NodeId, RUNAWAY, Violation};
 use crate::findings::{Class, Code, Failed, Finding};
 
@@ -42,6 +43,23 @@ impl Failed {
 }
 
 impl Failure {
+    /// If the first line has one of these `sites` of crashes, puts its digits back into the signature.
+    pub(crate) fn spell_out_site(&mut self, sites: &[String]) {
+        let first = self.detail.lines().next().unwrap_or_default();
+        let Some(site) = sites.iter().filter(|site| first.contains(*site)).max_by_key(|site| site.len()) else {
+            return;
+        };
+        // Compilers number closures and generated classes, and any edit may change those numbers.
+        let stable = site.split_inclusive(|one: char| !one.is_alphanumeric() && !"_$".contains(one)).map(|word| {
+            let stem = word.split(|one: char| one.is_ascii_digit()).next().unwrap_or_default();
+            let is_generated = ["", "func", "gowrap", "deferwrap"].contains(&stem) || stem.contains('$');
+            if is_generated && !word.starts_with("0x") { without_numbers(word) } else { word.to_owned() }
+        });
+        if let Some((before, after)) = self.signature.rsplit_once(&without_numbers(site)) {
+            self.signature = [before, &stable.collect::<String>(), after].concat();
+        }
+    }
+
     /// The warning for a stored signature that only earlier versions gave to this failure.
     pub(crate) fn renamed_from(&self, stored: &str) -> Option<String> {
         (self.signature != stored && self.has_signature(stored))
@@ -76,6 +94,11 @@ impl From<Failure> for Failed {
         };
         Self { code: of_checker.clone().find(has_text).or(of_checker.next()).unwrap_or(other), public }
     }
+}
+
+/// The name of the checker in a stored signature.
+pub(crate) fn checker_in(signature: &str) -> &str {
+    signature.split(':').next().unwrap_or_default()
 }
 
 pub(crate) fn is_growth_of_memory(signature: &str) -> bool {
@@ -115,6 +138,22 @@ mod tests {
         let failure = Failed::of(&finding, " (in the set-up)", 1, 0);
         assert_eq!(failure.signature, "crash: n# stops: slot # is gone (in the set-up)");
         assert_eq!(failure.detail, "n3 stops: slot 17 is gone (in the set-up)\nsince 4 ms");
+    }
+
+    #[test]
+    fn the_site_of_a_crash_keeps_the_digits_that_its_author_has_written() {
+        for (site, kept) in [
+            ("parse_v12", "parse_v12"),
+            ("server+0x1f3", "server+0x1f3"),
+            ("v2.apply.func1.2", "v2.apply.func#.#"),
+            ("Log$1.lambda$run$0", "Log$#.lambda$run$#"),
+        ] {
+            let mut failure = Failure::new(FailureKind::Crash, "crash", format!("n1 ends, in {site}"), 1, 0);
+            let old = failure.signature.clone();
+            failure.spell_out_site(&[format!(", in {site}"), ", in parse_v1".to_owned()]);
+            assert_eq!(failure.signature, format!("crash: n# ends, in {kept}"));
+            assert!(failure.has_signature(&old) && !failure.has_signature("crash: n# ends, in parse_v1"));
+        }
     }
 
     #[test]

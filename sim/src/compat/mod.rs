@@ -23,11 +23,11 @@ mod step_fault;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use self::failure::is_growth_of_memory;
+pub(crate) use self::failure::{checker_in, is_growth_of_memory};
 pub use self::fault::{Fault, TimedFault, Trigger};
 pub use self::groups::GroupFault;
 pub(crate) use self::groups::{Groups, single_nodes};
 pub use self::heal::{Heal, Outside};
-pub(crate) use self::names::{split_label, static_name};
+pub(crate) use self::names::{host_named, split_label, static_name};
 pub use self::plan::Plan;
 pub use self::step_fault::StepFault;

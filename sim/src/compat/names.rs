@@ -2,6 +2,8 @@
 
 use std::sync::{Mutex, PoisonError};
 
+use crate::base::{MAX_HOSTS, NodeId};
+
 /// A copy of `name` that lasts as long as the process. There is only one of each name.
 pub(crate) fn static_name(name: &str) -> &'static str {
     static KNOWN: Mutex<Vec<&'static str>> = Mutex::new(Vec::new());
@@ -15,4 +17,9 @@ pub(crate) fn static_name(name: &str) -> &'static str {
 pub(crate) fn split_label(label: &str) -> (&str, Vec<&str>) {
     let mut parts = label.split(crate::base::WITHOUT);
     (parts.next().unwrap_or_default(), parts.collect())
+}
+
+/// For public functions that take the name of a host of the current run.
+pub(crate) fn host_named(name: &str) -> Option<NodeId> {
+    NodeId::all(MAX_HOSTS as u8).find(|host| host.to_string() == name)
 }

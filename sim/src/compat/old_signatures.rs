@@ -1,16 +1,21 @@
 //! The signatures that earlier versions gave a failure. Tapes, campaigns and lists of known failures hold them.
 
+use std::cmp::{max, min};
+
 use crate::base::Failure;
 use crate::base::failure::{MAIN_TASK, RUN_OF_PROGRAM, without_numbers};
 
 impl Failure {
     /// True if the failure has this signature, or had it when its check was still a call of `Outputs::stop`, or
-    /// before crashes named their cause or function, or before the main task of a host had its own name.
+    /// before crashes named their cause or their function with its digits, or before the main task of a host had its
+    /// own name.
     pub(crate) fn has_signature(&self, signature: &str) -> bool {
         let reason = self.signature.strip_prefix(&self.checker).and_then(|rest| rest.strip_prefix(": n#: "));
         self.signature == signature
             || self.signature.replace(MAIN_TASK, RUN_OF_PROGRAM) == signature
             || reason.is_some() && reason == signature.strip_prefix("crash: n# stops: ")
+            || without_numbers(&self.signature) == signature
+            || self.had_first_frame(signature).unwrap_or(false)
             || self.had_last_line(signature).unwrap_or(false)
             || self.had_cut_message(signature).unwrap_or(false)
     }
@@ -24,17 +29,49 @@ impl Failure {
             NO_LINES => ", and has printed nothing".to_owned(),
             last => format!(": {}", without_numbers(last.strip_prefix("| ")?)),
         };
-        let remark = [" (in a first start)", " (in the set-up)"].into_iter().find(|end| self.signature.ends_with(end));
-        let head = old.trim_end().strip_suffix((end + remark.unwrap_or_default()).trim_end())?;
+        let head = old.trim_end().strip_suffix((end + self.remark()).trim_end())?;
         let rest = self.signature.strip_prefix(head)?;
         Some(rest.starts_with(", after ") || rest.starts_with(", in "))
+    }
+
+    fn remark(&self) -> &str {
+        [" (in a first start)", " (in the set-up)"].into_iter().find(|end| self.signature.ends_with(end)).unwrap_or("")
+    }
+
+    /// For a sanitizer's report: true if `old` has the first frame with a name. That was often one of Clang's runtime,
+    /// and a stripped program had none.
+    fn had_first_frame(&self, old: &str) -> Option<bool> {
+        const RUNTIMES: &str = "libsanitizer/ compiler-rt/ san.so libc.so libstdc++ sysdeps/ /include/c++/";
+        let (head, _) = self.signature.rsplit_once(", in ").filter(|(head, _)| head.contains("Sanitizer: "))?;
+        let old_end = old.strip_prefix(head)?.strip_suffix(self.remark())?;
+        let function = |line: &str| {
+            let (_, frame) = line.split_once("  #")?.1.split_once(' ')?;
+            let frame = if frame.starts_with("0x") { frame.split_once(" in ")?.1 } else { frame };
+            let name = frame.trim_start_matches("(anonymous namespace)::").split([' ', '(']).next()?;
+            let is_skipped = RUNTIMES.split(' ').any(|runtime| line.contains(runtime))
+                || ["__", "<null>", "std::"].iter().any(|start| name.starts_with(start))
+                || ["malloc", "calloc", "realloc", "free", "operator", "strlen"].contains(&name);
+            (!is_skipped).then(|| name.to_owned())
+        };
+        let stacks =
+            if head.ends_with("data race") { self.detail.split_once("Previous ")? } else { (&*self.detail, "") };
+        let end = match (stacks.0.lines().find_map(function), stacks.1.lines().find_map(function)) {
+            (Some(one), Some(other)) if one != other => format!(", in {} and {}", min(&one, &other), max(&one, &other)),
+            (one, other) => one.or(other).map_or(String::new(), |name| format!(", in {name}")),
+        };
+        Some(without_numbers(&end) == old_end)
     }
 
     /// True if `old` lacks the end of a message about undefined behaviour. Long lines were cut before they were read.
     fn had_cut_message(&self, old: &str) -> Option<bool> {
         let ((message, file), (part, old_file)) = (self.signature.rsplit_once(", in ")?, old.rsplit_once(", in ")?);
         let is_cut = self.detail.lines().any(|line| line.contains(": runtime error: ") && line.chars().count() > 300);
-        Some(is_cut && part.contains("UndefinedBehaviorSanitizer: ") && message.starts_with(part) && file == old_file)
+        Some(
+            is_cut
+                && part.contains("UndefinedBehaviorSanitizer: ")
+                && message.starts_with(part)
+                && without_numbers(file) == old_file,
+        )
     }
 }
 
@@ -49,6 +86,8 @@ mod tests {
         for (new, lines, old) in [
             (", in apply", "\nits standard output and error are empty\nthread 2", ", and has printed nothing"),
             (", in apply (in the set-up)", "\nits last lines:\n| up\n| term 7", ": term # (in the set-up)"),
+            (" ASanitizer: a, in b", "\n|  #0 0x1 in strcmp\n|  #1 0x2 in b b.c:1", " ASanitizer: a, in strcmp"),
+            (" ASanitizer: a, in b+0x1", "\n|  #0 0x1  (/b+0x1)", " ASanitizer: a"),
             (", after a, in b, in apply", "\nits last lines:\n| a, in b", ": a, in b"),
             (", after bad", "\n| bad\nits last lines:\n|   -v\nthe server runs\n| up", ":   -v"),
             (

@@ -12,7 +12,7 @@ pub(crate) struct FaultPoints {
     /// For each group, one bit for each of its next calls, the lowest first: 1 if the call returns true. May be empty.
     next_calls: Vec<u64>,
     /// One bit for each group whose knobs are small.
-    small_knobs: u64,
+    pub(super) small_knobs: u64,
     /// The small knobs that a timeline has named.
     shown_knobs: Vec<&'static str>,
     /// True once a node has reached a fault point or a knob.

@@ -24,6 +24,7 @@ pub use self::fault_points::{buggify, knob};
 pub(crate) use self::orders::{LinkSetting, Order};
 pub(crate) use self::processes::{ProcessFaults, Signal, TaskHold};
 pub(crate) use self::remarks::{Remark, RemarkKind};
+use crate::base::NodeId;
 use crate::schedule::Milestone;
 
 /// A `World` holds these, and must stay `UnwindSafe`.
@@ -50,6 +51,10 @@ pub(crate) struct RunContext {
     pub(crate) milestone: Option<(usize, Milestone)>,
     /// True once a power failure of a machine has lost a write whose sync had failed.
     pub(crate) has_lost_failed_sync: bool,
+    /// The server that leads, by the facts in its log lines.
+    pub(crate) stated_leader: Option<NodeId>,
+    /// The words that name the functions and files in which real processes have crashed.
+    pub(crate) crash_sites: Vec<String>,
 }
 
 /// What the tasks of a stalled run wait for. Empty unless the run is recorded.
@@ -79,6 +84,11 @@ impl RunContext {
     /// Lets the code on this thread use the context, until the loan ends.
     pub(crate) fn lend(&mut self) -> Loan {
         Loan(Some(LENT.replace(std::mem::take(self))))
+    }
+
+    /// Until the loan is dropped, code on this thread has the knobs of the run, but meets no fault and leaves no trace.
+    pub(crate) fn set_aside() -> Loan {
+        Self::with(|run| Self::new(run.assertions.features.unwrap_or_default(), run.fault_points.small_knobs)).lend()
     }
 
     /// `action` must not call code of the subject.
@@ -125,7 +135,7 @@ impl Loan {
 }
 
 impl Drop for Loan {
-    /// A node has panicked, and its run is over.
+    /// Discards the context that was lent, as after the panic of a node.
     fn drop(&mut self) {
         if let Some(outer) = self.0.take() {
             // Destructors of the user's values may use the context.

@@ -1,5 +1,7 @@
 //! The faults inside the process of a program. The simulator sets them, and `program/` carries them out.
 
+use std::mem::take;
+
 use super::RunContext;
 use crate::base::{HostSet, NodeId};
 use crate::schedule::HoldPoint;
@@ -24,6 +26,8 @@ pub(crate) struct ProcessFaults {
     pub(crate) signal: Option<Signal>,
     /// True if a script has ended the process. The node then starts without its program.
     pub(crate) is_stopped: bool,
+    /// True if a fault has let the process exit. Its call of `Outputs::stop` then restarts the node, and is no failure.
+    pub(crate) has_exited: bool,
     /// True while a script waits for the node to start. No task is held then, and no operation on a file is delayed.
     pub(crate) is_hurried: bool,
     /// How far scripts have set `SystemTime` back.
@@ -57,7 +61,8 @@ pub(crate) struct TaskHold {
 impl ProcessFaults {
     /// Ends the faults of the seed. What a script has done lasts.
     pub(super) fn end(&mut self) {
-        *self = Self { is_stopped: self.is_stopped, wall_lag_ns: self.wall_lag_ns, ..Self::default() };
+        let Self { is_stopped, has_exited, wall_lag_ns, .. } = *self;
+        *self = Self { is_stopped, has_exited, wall_lag_ns, ..Self::default() };
     }
 }
 
@@ -75,6 +80,11 @@ impl RunContext {
             processes.resize(processes.len().max(node.index() + 1), ProcessFaults::default());
             change(&mut processes[node.index()]);
         });
+    }
+
+    /// Returns true once after the process of `node` has exited.
+    pub(crate) fn take_exit(node: NodeId) -> bool {
+        Self::with(|context| context.processes.get_mut(node.index()).is_some_and(|it| take(&mut it.has_exited)))
     }
 
     /// Returns the signal that `node` was sent, once.

@@ -1,7 +1,7 @@
 //! What code inside a node adds to the record of the current event.
 
 use super::RunContext;
-use crate::base::RequestId;
+use crate::base::{NodeId, RequestId};
 
 /// Timelines show what it `says`. Other reports choose remarks by their `kind`.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -14,8 +14,8 @@ pub(crate) struct Remark {
 pub(crate) enum RemarkKind {
     /// A fault has taken effect inside a node: a fault point has returned true, a knob is small, or a task is held.
     Fault,
-    /// The name of the server that a client machine asks. It is not in timelines.
-    AskedServer,
+    /// The server that a client machine asks. It is not in timelines.
+    AskedServer(NodeId),
     /// The note of a client program about this request. It is not in timelines either.
     OnRequest(RequestId),
     Other,

@@ -17,7 +17,7 @@ impl Code {
     pub(crate) fn shows_harm(self) -> bool {
         matches!(self, TwoLeaders | LeaderChangesLog | OtherPredecessor | OtherEntry)
             || matches!(self, ElectedWithoutEntry | CommittedWithoutLeader | DropsCommitted | CommitsOtherEntry)
-            || matches!(self, AppliedOtherLog | StateChanged | StatesDiffer | DecidesOtherwise)
+            || matches!(self, AppliedOtherLog | AppliesOtherEntry | StateChanged | StatesDiffer | DecidesOtherwise)
             || matches!(
                 self,
                 DoneButNotCommitted

@@ -30,6 +30,8 @@ findings! {
     Safety "one_vote" {
         SecondVote { voter: Host, candidate: Host, term: Term, first: Host }
             "{voter} votes for {candidate} in term {term}, after voting for {first}",
+        SecondVoteByName { voter: Host, candidate: Name, term: Term, first: Name }
+            "{voter} votes for {candidate} in term {term}, after voting for {first}",
         MovedVote { node: Host, term: Term, first: Host, second: Host }
             "{node} moves its vote in term {term} from {first} to {second}",
         VoteForLeader { vote: Part, leader: Host } "{vote}; {leader} leads that term already",
@@ -161,6 +163,8 @@ findings! {
             "{node} has applied {applied}, committed {committed}, and a log that ends at {last}",
         CommitsOtherEntry { node: Host, index: Index, term: Term, known: Term }
             "{node} holds entry {index} of term {term} for committed, where another of term {known} was",
+        AppliesOtherEntry { node: Host, index: Index, other: Host }
+            "{node} applies an entry {index} that differs from the one that {other} has applied",
     }
     Safety "monotonic_commit" {
         CommitFalls { node: Host, before: Index, now: Index } "{node}'s commit index falls from {before} to {now}",
@@ -430,6 +434,8 @@ findings! {
             "the service is stalled after the faults: the nodes refuse one kind of command for good{more}",
         KeepsFailing { more: Lines } "requests keep failing without any fault{more}",
         NotConverged { problem: Part, more: Lines } "the cluster does not recover from the faults: {problem}{more}",
+        LagsWhenIdle { node: Host, applied: Number, other: Host, index: Index }
+            "without new requests, {node} stays at index {applied}, although {other} has applied {index}",
         FalseCondition { problem: Foreign } "{problem}",
         OpenRequest { node: Host, id: Request }
             "{node} is stalled: it has neither answered request {id.number} of client {id.client} nor given it up",

@@ -12,6 +12,7 @@ pub(crate) mod text;
 
 // What the files of this layer and of higher ones import.
 pub(crate) use self::faults::{Fault, TimedFault, Trigger};
+pub(crate) use self::nemesis::failovers::Failovers;
 pub(crate) use self::nemesis::rare_messages::{Occasion, RareLoss, RareMessage};
 pub(crate) use self::nemesis::{
     AimedErrors, HostRole, Nemesis, Pace, add_compound_crashes, add_fault_points, add_first_hold, add_held_tasks,

@@ -326,6 +326,10 @@ impl<P: Program> Node<P> {
 
     // ---- Inside this module ----
 
+    pub(super) fn is_client_host(&self) -> bool {
+        P::CLIENT_HOSTS > 0 && self.id().0 >= self.nodes()
+    }
+
     pub(super) fn state(&self) -> &NodeState {
         &self.0.state
     }
@@ -426,7 +430,7 @@ impl<P: Program> Node<P> {
         self.executor().add(
             None,
             Box::pin(async move {
-                let result = match const { P::CLIENT_HOSTS > 0 } && node.id().0 >= node.nodes() {
+                let result = match node.is_client_host() {
                     true => P::run_client(node.clone()).await,
                     false => P::run(node.clone()).await,
                 };

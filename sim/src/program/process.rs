@@ -4,11 +4,13 @@ use std::fmt;
 
 use super::node::{Ask, Node};
 use super::{Packet, Process, Program, Says, View};
+use crate::base::logs::Heard;
 use crate::base::{About, Choice, Membership, NodeId, NodeSet};
+use crate::context::RunContext;
 use crate::linearizability::{Access, Op, Outcome, Verdict};
 use crate::schedule::WriteError;
 use crate::subject::{
-    Claim, Disk, EXITS, Input, LeadershipMessage, LogEntry, Observation, Options, Outputs, Setup, Silence, Subject,
+    Claim, Disk, Input, LeadershipMessage, LogEntry, Observation, Options, Outputs, Setup, Silence, Subject,
     conditions_of,
 };
 use crate::workload::Workload;
@@ -93,6 +95,7 @@ impl<P: Program> Process<P> {
         self.node.state().written(place);
         if self.node.io().is_some_and(|io| io.synced(place)) {
             self.is_blocked = false;
+            Heard::Unblocks.tell_listener();
             self.carry_out(false, out);
         }
     }
@@ -180,7 +183,8 @@ impl<P: Program> Process<P> {
             return;
         }
         if self.has_exited() {
-            out.stop(EXITS.to_owned());
+            RunContext::change_process(self.node.id(), |process| process.has_exited = true);
+            out.stop("its process has exited after a disk error or a signal".to_owned());
         } else if !P::OPTIONS.may_end && self.node.executor().tasks() == 0 {
             out.stop("its program has ended, and no task is left, so it would never do anything again".to_owned());
         }
@@ -253,6 +257,8 @@ impl<P: Program> Subject for Process<P> {
             spare: Vec::new(),
             is_blocked: false,
         };
+        // A wrapper may have dropped the last outputs of the earlier process.
+        RunContext::take_exit(process.node.id());
         process.node.start_program();
         process.run_tasks();
         process.show_found_state()?;
@@ -352,7 +358,7 @@ impl<P: Program> Subject for Process<P> {
     // ---- What the node shows ----
 
     fn observe(&mut self) -> Option<Observation> {
-        self.view.observe()
+        if self.node.is_client_host() { None } else { self.view.observe() }
     }
 
     fn log_entry(&self, index: u64) -> Option<LogEntry> {

@@ -68,8 +68,8 @@ pub trait Raft: Sized {
 
     /// Its role, its commit index, and the last index that its state machine has applied.
     ///
-    /// A commit counts as soon as it is shown here. If a lone voter commits an entry before its write is complete, and
-    /// you do not use [`Synchronous`](crate::subject::Synchronous), show and apply that commit only after the write.
+    /// A commit counts as soon as it is shown here. Only a lone voter may commit ahead of its writes, as long as no
+    /// client, operator or other server learns of that.
     fn status(&self) -> (Role, u64, u64);
 
     /// The value that its state machine has for `key`.

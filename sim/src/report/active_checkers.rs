@@ -10,10 +10,12 @@ use litemap::LiteMap;
 use super::adapter_hints::{hints_at, hints_in};
 use crate::base::{Choices, GROWTH, NodeId, PerNode, SCREEN_WIDTH, wrapped_within};
 use crate::checkers::{
-    CHANGES_END, HUNG_DISKS, LATER_TERMS, LEADER_DUTIES, MEMBERS_SERVE, SPLIT_VOTES, STRANDED_REQUESTS, all_of,
+    CHANGES_END, HUNG_DISKS, LATER_TERMS, LEADER_DUTIES, MEMBERS_SERVE, NEED_ALL_ENTRIES, SPLIT_VOTES,
+    STRANDED_REQUESTS, all_of,
 };
+use crate::raft_facts::RULES;
 use crate::run::growth::{counts_memory, is_long};
-use crate::run::{AnyScenario, AnyWorld, NOT_AVAILABLE};
+use crate::run::{AnyScenario, AnyWorld, NOT_AVAILABLE, Totals};
 use crate::schedule::{Engine, Operation, PlanError};
 use crate::subject::{AnyAdapter, RequestId, SubjectInfo, check_invariant_is_asked, has_own_invariant};
 use crate::world::healed::LEFTOVERS;
@@ -62,6 +64,10 @@ enum Part {
     MoreSeeds,
     Sizes,
 }
+
+/// These checkers compare a request with the state of the server that has got it. Client hosts hide which one that is.
+const NEED_REQUESTS_AT_SERVERS: [&str; 4] =
+    ["leader_hints", "linearizable_reads", "read_confirmation", STRANDED_REQUESTS.name];
 
 impl Part {
     /// How the author of `subject` shows it. `None` if its adapter offers no way.
@@ -219,6 +225,8 @@ pub(crate) struct ActiveCheckers {
     pub(crate) idle: Vec<(String, Vec<&'static str>)>,
     /// The same for the active checkers that lack a part of their input.
     pub(crate) partial: Vec<(String, Vec<&'static str>)>,
+    /// The checkers in these two lists that need more facts of Raft, each with the lines to print.
+    missing_lines: Vec<(&'static str, Vec<String>)>,
     /// Set if no client got an answer, though the subject says what its commands do.
     pub(crate) unanswered: Option<String>,
     /// True if there is nothing else to check: neither the state of a Raft nor an invariant.
@@ -238,7 +246,7 @@ pub(crate) struct ActiveCheckers {
 }
 
 /// With fewer requests than this, all may be lost by chance.
-const FEW_REQUESTS: usize = 20;
+pub(super) const FEW_REQUESTS: usize = 20;
 
 impl ActiveCheckers {
     /// The checkers that judge the runs of `scenario`, as the first of these `seeds` show.
@@ -325,6 +333,7 @@ impl ActiveCheckers {
         let (mut active, is_test) = (Vec::new(), settings.layout().is_some());
         for checker in all_of(&settings.subject).map(|about| about.name).filter(|name| !off.contains(name)) {
             match missing(checker).map(|(part, _)| part) {
+                _ if subject.client_hosts > 0 && NEED_REQUESTS_AT_SERVERS.contains(&checker) => {}
                 None => active.push(checker),
                 Some(Part::Decided | Part::Invariant) if has_log => {}
                 Some(Part::Access) if settings.subject.workload.is_some() => {}
@@ -360,6 +369,7 @@ impl ActiveCheckers {
             off,
             idle,
             partial,
+            missing_lines: Vec::new(),
             unanswered,
             needs_replies,
             hints,
@@ -368,6 +378,30 @@ impl ActiveCheckers {
             workloads,
             without_progress,
         })
+    }
+
+    /// Adds the rules that the facts of a campaign have switched on, and the lines that would switch on more.
+    fn add_raft_facts(&mut self, totals: &Totals) {
+        let Some(counts) = totals.features.raft_facts.as_ref().filter(|_| !self.is_raft) else { return };
+        for rule in RULES.iter().filter(|rule| !self.off.contains(&rule.checker)) {
+            self.idle.iter_mut().for_each(|(_, checkers)| checkers.retain(|checker| *checker != rule.checker));
+            let (is_active, missing) = (rule.is_active(counts), rule.missing_lines(counts));
+            self.active.extend(is_active.then_some(rule.checker));
+            let rows = if is_active { &mut self.partial } else { &mut self.idle };
+            if !missing.is_empty() {
+                rows.push((missing.join(" and "), vec![rule.checker]));
+                self.missing_lines.push((rule.checker, missing));
+            }
+        }
+    }
+
+    /// Adds what only the `totals` of a campaign show: its facts, and the checkers that have skipped the rest of a run.
+    pub(crate) fn add_totals(&mut self, totals: &Totals) {
+        self.add_raft_facts(totals);
+        if totals.features.evidence.runs_in_part > 0 {
+            let skipped = self.active.iter().copied().filter(|checker| NEED_ALL_ENTRIES.contains(checker));
+            self.partial.push(("snapshots and log_matching on".to_owned(), skipped.collect()));
+        }
     }
 
     /// What an active `checker` lacks for some of its rules.
@@ -391,8 +425,15 @@ impl ActiveCheckers {
         if !off.is_empty() {
             text += &line(&format!("Switched off: {}.", off.join(", ")));
         }
-        text += &table("The others need more from the subject, or more seeds or nodes:", idle);
-        text += &table("These check only a part of their rule, and need more for the rest:", &self.partial);
+        let needs_no_lines = |row: &&(String, Vec<&str>)| self.missing_lines.iter().all(|(it, _)| row.1 != [*it]);
+        let [idle, partial] =
+            [idle, &self.partial].map(|rows| Vec::from_iter(rows.iter().filter(needs_no_lines).cloned()));
+        text += &table("The others need more from the subject, or more seeds or nodes:", &idle);
+        text += &table("These check only a part of their rule, and need more for the rest:", &partial);
+        for (checker, lines) in &self.missing_lines {
+            let part = if active.contains(checker) { "the rest of " } else { "" };
+            let _ = write!(text, "\nTo check {part}{checker}, print:\n  {}", lines.join("\n  "));
+        }
         if let Some(name) = &self.to_end_requests {
             text += &line(&format!("With {name}, liveness also finds requests and operations that never end."));
         }
@@ -618,6 +659,7 @@ mod tests {
             off: vec!["applied"],
             idle: vec![("Subject::claim".to_owned(), many)],
             partial: Vec::new(),
+            missing_lines: Vec::new(),
             unanswered: None,
             needs_replies: false,
             hints: Vec::new(),

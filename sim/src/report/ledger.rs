@@ -1,10 +1,13 @@
 //! Decides what a campaign has shown, for `check`, `fuzz` and `merge`.
 
-use super::active_checkers::ActiveCheckers;
+use super::active_checkers::{ActiveCheckers, FEW_REQUESTS};
 use super::conclusion::{Cause, Conclusion, Gap};
 use crate::base::Fixed;
+use crate::checkers::NEED_ALL_ENTRIES;
 use crate::findings::Failed;
+use crate::raft_facts::FactCounts;
 use crate::run::{AnyScenario, CampaignReport, Totals, never_met_by, untested};
+use crate::subject::SubjectInfo;
 
 /// The results of a campaign.
 pub(crate) struct Ledger<'a> {
@@ -25,6 +28,8 @@ pub(crate) struct Ledger<'a> {
     pub(crate) is_cut: bool,
     /// True if the user has asked for one seed. What it lacks says nothing about the scenario.
     pub(crate) is_replay: bool,
+    /// False if the only run may lack a verdict, as released versions of `fuzz` promise.
+    pub(crate) needs_verdict: bool,
 }
 
 impl Ledger<'_> {
@@ -48,7 +53,8 @@ impl Ledger<'_> {
         }
         let must_test = failures.is_empty() && !is_replay;
         // Without a workload, `unknown` counts keys and not runs.
-        if must_test && report.unknown >= report.runs.max(1) && checkers.workloads.iter().all(Option::is_some) {
+        let lacks_verdict = report.unknown >= report.runs.max(1) && checkers.workloads.iter().all(Option::is_some);
+        if must_test && self.needs_verdict && lacks_verdict {
             let text = "no run has a verdict, since the histories show too little. To see why, replay a seed with \
                 --history FILE, and give that file to `raft-sim check`";
             all.add_gap(Cause::NoVerdict, text.to_owned());
@@ -72,9 +78,32 @@ impl Ledger<'_> {
         if self.has_all_counts {
             all.warnings.extend(untested(scenario, report, must_test));
         }
-        all.warnings.extend(report.totals.features.advice.iter().map(ToString::to_string));
+        if let Some(counts) = report.totals.features.raft_facts.as_ref().filter(|_| failures.is_empty()) {
+            judge_raft_facts(scenario, counts, is_replay, &mut all);
+        }
+        all.warnings.extend(run_warnings(&report.totals));
         all
     }
+}
+
+fn judge_raft_facts(scenario: &AnyScenario, counts: &FactCounts, is_replay: bool, all: &mut Conclusion) {
+    const NOT_ASKED: &str =
+        "servers state facts of Raft. With raft = \"facts\" in the file, faults aim at their leader";
+    const NO_CATCH_UP: &str = "no run had the fact `applied` and then a recovery phase, so catching up was not tested";
+    let settings = scenario.plan(0).settings;
+    let SubjectInfo { options, platform, .. } = *settings.subject;
+    if !options.has_raft_facts {
+        return all.warnings.push(NOT_ASKED.to_owned());
+    }
+    let lacks_catch_up = (options.catches_up_when_idle && counts.catch_ups == 0).then_some(NO_CATCH_UP);
+    let Some(why) = counts.why_untested(&settings.raft_patterns()).or(lacks_catch_up) else { return };
+    let how = match platform.has_kernel {
+        _ if counts.facts > 0 && is_replay => return all.warnings.push(why.to_owned()),
+        _ if counts.facts > 0 => "",
+        true => ".\nA server must flush its lines to standard output, standard error or raft.log_file",
+        false => ".\nLines must go through `tracing` or `log` above the level trace, to no logger of yours",
+    };
+    all.add_gap(Cause::NothingTested, [why, how].concat());
 }
 
 /// What has never happened, although every checker waits for it.
@@ -85,6 +114,12 @@ fn lack_of_activity(report: &CampaignReport, checkers: &ActiveCheckers) -> Optio
         Totals { elections: 0, .. } if checkers.is_raft && report.runs > 1 => Some("no run has elected a leader"),
         _ => None,
     }
+}
+
+/// The doubt about runs in which clients have `asked` for enough reads, and none was `answered`.
+pub(crate) fn unread((asked, answered): (usize, usize)) -> Option<String> {
+    (asked >= FEW_REQUESTS && answered == 0)
+        .then(|| format!("{asked} reads of clients have failed, and none has got a value, so no write was checked"))
 }
 
 fn advice_for_goals(scenario: &AnyScenario) -> &'static str {
@@ -104,4 +139,19 @@ pub(crate) fn open_verdicts(scenario: &AnyScenario, count: u64) -> String {
         "runs or keys without a verdict: {count}. Their histories show too little, or are too costly to check{held}. \
          They may hide a violation"
     )
+}
+
+/// The warnings of runs that have gone on after a finding.
+pub(crate) fn run_warnings(totals: &Totals) -> impl Iterator<Item = String> {
+    let of_facts = totals.features.raft_facts.iter().flat_map(|counts| counts.warnings());
+    totals.features.advice.iter().map(ToString::to_string).chain(checked_in_part(totals)).chain(of_facts)
+}
+
+pub(crate) fn checked_in_part(totals: &Totals) -> Option<String> {
+    let count = Some(totals.features.evidence.runs_in_part).filter(|count| *count > 0)?;
+    Some(format!(
+        "runs that were checked only in part: {count}. With `snapshots` or `log_matching` off, they went on with \
+         entries that no checker has seen. From there on, these checkers were skipped: {}",
+        NEED_ALL_ENTRIES.join(", ")
+    ))
 }

@@ -15,13 +15,14 @@ use crate::base::{Fingerprint, MAX_HOSTS, NodeId, one_line, sort_by_key, wrapped
 use crate::findings::{Code, Failed};
 use crate::run::AnyWorld;
 use crate::schedule::{Effect, WriteError};
-use crate::subject::ShownClient;
-use crate::trace::{Record, ShownRequest, What};
+use crate::subject::{Role, ShownClient};
+use crate::trace::{Change, Record, ShownRequest, What, concerns_of, has_raft_facts};
 
 /// How many of each a story has at most.
 const MOST_REQUESTS: usize = 5;
 const MOST_FAULTS: usize = 6;
 const MOST_WARNINGS: usize = 6;
+const MOST_ELECTIONS: usize = 4;
 const MOST_LINES: usize = 7;
 const MOST_RARE_LINES: usize = 5;
 const MOST_DAMAGES: usize = 2;
@@ -81,7 +82,8 @@ impl Story {
             _ => [last.event].into_iter().chain(answers).collect(),
         };
         let faults = faults(records, &centres);
-        let mut rows = leaders(records, &faults, servers);
+        let mut rows =
+            if has_raft_facts(records) { elections(records, &centres) } else { leaders(records, &faults, servers) };
         rows.extend(faults);
         let from =
             rows.iter().map(|row| row.event).min().or(requests.iter().map(|call| call.called).min()).unwrap_or(0);
@@ -135,12 +137,9 @@ fn setting(world: &AnyWorld, failure: &Failed, records: &[Record]) -> String {
 
 /// The server that has got the request at fault, or else the first one that the finding is about.
 fn suspect(world: &AnyWorld, at_fault: Option<&ShownRequest>, servers: u8) -> Option<NodeId> {
-    let named = |name: &str| NodeId::all(servers).find(|node| node.to_string() == name);
     match at_fault.and_then(|request| world.records().get(request.called as usize)) {
-        Some(Record { what: What::Request(request), details, .. }) => {
-            details.asked_server.as_deref().map_or(Some(request.to), named)
-        }
-        _ => world.failure()?.detail.lines().next()?.split([' ', ',', ':']).find_map(named),
+        Some(Record { what: What::Request(request), details, .. }) => details.asked_server.or(Some(request.to)),
+        _ => concerns_of(world.records(), world.failure()?).hosts.into_iter().find(|host| host.0 < servers),
     }
 }
 
@@ -221,6 +220,13 @@ fn faults(records: &[Record], events: &[u64]) -> Vec<Row> {
 
 fn awaited_call(record: &Record) -> Option<Row> {
     Some(Row::at(record, Kind::Machine, record.details.awaited_call.clone()?))
+}
+
+/// The elections near `events`, by the facts that servers have stated.
+fn elections(records: &[Record], events: &[u64]) -> Vec<Row> {
+    let leads = |change: &&Change| matches!(change, Change::State(state) if state.role == Some(Role::Leader));
+    let row = |record: &Record| Some(Row::at(record, Kind::Machine, record.changes.iter().find(leads)?.to_string()));
+    nearest(records.iter().filter_map(row).collect(), events, MOST_ELECTIONS)
 }
 
 /// Which of the first `servers` nodes sends most before each of the rows about `faults`, whenever that has changed.
@@ -348,9 +354,7 @@ impl ShownRequest {
             return Vec::new();
         };
         // A client machine says which server it asks.
-        let asked = arrival.details.asked_server.as_deref();
-        let (client, server) =
-            (ShownClient(request.client), asked.map_or_else(|| request.to.to_string(), str::to_owned));
+        let (client, server) = (ShownClient(request.client), arrival.details.asked_server.unwrap_or(request.to));
         let received =
             later.iter().filter(|record| record.request() == arrival.request()).find_map(|record| match &record.what {
                 What::Answer { says, .. } => Some(says),

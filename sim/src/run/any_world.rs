@@ -1,5 +1,6 @@
 //! A run of any subject: the simulator, observed by all checkers.
 
+use std::cell::Cell;
 use std::fmt;
 use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
@@ -12,6 +13,18 @@ use crate::subject::{AnyAdapter, AnySchedule, SubjectInfo};
 use crate::trace::Totals;
 
 use crate::world::{Simulator, Timetable};
+
+/// Starting a run takes about as much time as this many events.
+pub(crate) const EVENTS_FOR_A_START: u64 = 100;
+
+thread_local! {
+    static WORK: Cell<u64> = const { Cell::new(0) };
+}
+
+/// The cost of all runs that this thread has made, in events. Unlike time, it is the same on every machine.
+pub(crate) fn work_of_thread() -> u64 {
+    WORK.get()
+}
 
 /// A [`World`](crate::World) without its nodes. They are in an adapter, which each step borrows.
 pub(crate) struct AnyWorld(Simulator<Checkers>);
@@ -99,6 +112,7 @@ impl AnyWorld {
                 self.drop_nodes(adapter);
             });
         });
+        WORK.set(WORK.get() + EVENTS_FOR_A_START + self.events());
     }
 
     /// Says that this thread makes this run, until the result is dropped.

@@ -79,6 +79,9 @@ impl Judged {
     pub(crate) fn of(world: &AnyWorld, seed: u64) -> Self {
         let mut totals = world.totals();
         totals.features.advice = world.observer.advice(seed);
+        totals.features.raft_facts.iter_mut().for_each(|counts| counts.name_seed(seed));
+        totals.features.evidence.runs_in_part =
+            (world.observer.has_missed_entries() && world.failure().is_none()).into();
         Self {
             seed,
             nodes: world.schedule().nodes,

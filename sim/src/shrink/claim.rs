@@ -1,19 +1,22 @@
 //! Finds the folder for the files of a failure: one that is free, or that has an earlier version of the same files.
 
+use std::fs::{self, File};
+use std::io::Read;
 use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 
+use super::AnyShrunk;
 use super::folder::{DISKS, ORIGINAL_PAGE, ORIGINAL_TAPE, REPORT, TAPE, TEST, WHOLE_PAGE, file_names};
 use super::test_source::looks_generated;
 use crate::base::outputs::{
-    HEAD_BYTES, Obstacle, Place, Reason, choose, has_entries, head_of, is_same_file, obstacle_at,
+    Checksums, HEAD_BYTES, Obstacle, Place, Reason, choose, has_entries, head_of, is_same_file, obstacle_at,
 };
 use crate::base::{Failure, Fingerprint, parse_seed};
 use crate::report::page::heading_of;
 use crate::run::AnyScenario;
 use crate::subject::{AnySettings, SubjectInfo};
-use crate::tape::split_label;
+use crate::tape::{AnyTape, split_label};
 
 /// What tells the files of one failure from those of all others.
 pub(crate) struct Claim<'a> {
@@ -26,7 +29,7 @@ pub(crate) struct Claim<'a> {
     pub(crate) failure: Option<&'a Failure>,
     /// For a folder whose name has no seed: the seeds by which the run is known, and the command that replays it. One
     /// of these must be in the report.
-    pub(crate) run: Option<([u64; 2], &'a str)>,
+    pub(crate) run: Option<(&'a [u64], &'a str)>,
     /// The files that the command reads.
     pub(crate) in_use: &'a [&'a Path],
 }
@@ -43,7 +46,7 @@ impl<'a> Claim<'a> {
 
     /// For the failure that `tape` expects.
     #[cfg(any(feature = "command-line", feature = "proptest"))]
-    pub(crate) fn of_tape(tape: &'a crate::tape::AnyTape) -> Self {
+    pub(crate) fn of_tape(tape: &'a AnyTape) -> Self {
         let (subject, scenario, cluster) = (tape.subject(), tape.scenario_name(), cluster_in(&tape.plan.settings));
         Self { subject, scenario, cluster, signature: &tape.expects, failure: None, run: None, in_use: &[] }
     }
@@ -67,22 +70,30 @@ impl<'a> Claim<'a> {
         let report = Some(folder.join(REPORT)).filter(|file| file.is_file()).and_then(|file| head_of(&file));
         let report = report.and_then(|text| text.parse::<Value>().ok());
         let has_original = folder.join(ORIGINAL_TAPE).exists();
-        let check = |name, text: &str| match (name, &report) {
-            (ORIGINAL_TAPE, _) => self.check_tape(text),
+        let checksums = Checksums::read(folder);
+        let check_kind = |name, text: &str| match (name, &report) {
+            (ORIGINAL_TAPE, _) | (TAPE, Some(_)) => self.check_tape(text),
             (ORIGINAL_PAGE, None) if has_original => Reason::OtherContent.unless(heading_of(text).is_some()),
             (_, None) => Some(Reason::OtherContent),
             (REPORT, Some(report)) => self.check_report(report),
             (ORIGINAL_PAGE | WHOLE_PAGE, _) => Reason::OtherContent.unless(heading_of(text).is_some()),
-            (TAPE, Some(report)) => self.check_tape(text).or_else(|| check_unchanged(report, name, text)),
-            (_, Some(report)) => check_unchanged(report, name, text),
+            _ => None,
         };
+        let is_unchanged = |name, text: &str| match checksums.get(name) {
+            Some(written) => written == checksum(name, text),
+            // The folders of early versions have no checksums.
+            None => name != TEST || looks_generated(text),
+        };
+        let check = |name, text: &str| check_kind(name, text).or(Reason::OtherContent.unless(is_unchanged(name, text)));
         // No command that reads the original tape also writes it.
         let is_safe = |name| name == ORIGINAL_TAPE && self.in_use.iter().any(|it| is_same_file(it, &folder.join(name)));
         let mut names = file_names().filter(|name| !is_safe(*name));
         names.find_map(|name| obstacle_at(&folder.join(name), self.in_use, &|text| check(name, text))).or_else(|| {
             let disks = folder.join(DISKS);
-            let is_foreign = self.subject.platform.has_kernel && report.is_none() && has_entries(&disks);
-            is_foreign.then_some(Obstacle(disks, Reason::OtherContent))
+            let is_own =
+                || checksums.get(DISKS).map_or(report.is_some(), |written| written == checksum_of_tree(&disks));
+            (self.subject.platform.has_kernel && has_entries(&disks) && !is_own())
+                .then_some(Obstacle(disks, Reason::OtherContent))
         })
     }
 
@@ -115,22 +126,55 @@ impl<'a> Claim<'a> {
     }
 }
 
-/// Finds out whether somebody has edited the file `name` since the `report` was written.
-fn check_unchanged(report: &Value, name: &str, text: &str) -> Option<Reason> {
-    Reason::OtherContent.unless(match report["files"][name].as_str() {
-        Some(written) => written == checksum(name, text),
-        // The reports of early versions have no checksums.
-        None => name != TEST || looks_generated(text),
-    })
+/// The checksum of the file `name`. It leaves out line ends, and the lines of a tape that change when its variations
+/// are counted.
+pub(crate) fn checksum(name: &str, text: &str) -> u64 {
+    let counts = ["\"version\":", "\"variations\":", "\"tried\":", "\"failed\":", "},"];
+    let is_tape = [TAPE, ORIGINAL_TAPE].contains(&name);
+    let is_count = |line: &&str| is_tape && counts.iter().any(|start| line.trim_start().starts_with(start));
+    let head = &text[..text.floor_char_boundary(HEAD_BYTES / 2)];
+    Fingerprint::of(head.lines().filter(|line| !is_count(line)).collect::<Vec<_>>())
 }
 
-/// The checksum of the file `name` in a report. It leaves out line ends, and the lines of a tape that change when its
-/// variations are counted.
-pub(super) fn checksum(name: &str, text: &str) -> String {
-    let counts = ["\"version\":", "\"variations\":", "\"tried\":", "\"failed\":", "},"];
-    let is_count = |line: &&str| name == TAPE && counts.iter().any(|start| line.trim_start().starts_with(start));
-    let head = &text[..text.floor_char_boundary(HEAD_BYTES / 2)];
-    format!("{:016x}", Fingerprint::of(head.lines().filter(|line| !is_count(line)).collect::<Vec<_>>()))
+/// The checksum of the names, lengths and beginnings of all files below `folder`. Servers preallocate huge files.
+pub(super) fn checksum_of_tree(folder: &Path) -> u64 {
+    const BEGINNING_BYTES: u64 = 1 << 20;
+    let of_entry = |entry: fs::DirEntry| {
+        let mut beginning = Vec::new();
+        let content = match entry.metadata() {
+            Ok(found) if found.is_dir() => checksum_of_tree(&entry.path()),
+            Ok(found) if found.is_file() => {
+                let _ =
+                    File::open(entry.path()).and_then(|file| file.take(BEGINNING_BYTES).read_to_end(&mut beginning));
+                found.len()
+            }
+            _ => 0,
+        };
+        Fingerprint::of((entry.file_name(), content, beginning))
+    };
+    fs::read_dir(folder).into_iter().flatten().flatten().map(of_entry).fold(0, u64::wrapping_add)
+}
+
+/// Replaces `shrunk` with the run that its `folder` already has, if that is shorter and still fails in the same way.
+/// Then returns a warning. The folder must have no obstacle.
+pub(crate) fn keep_shorter(folder: &Path, shrunk: &mut AnyShrunk) -> Option<String> {
+    let text_of = |name| Some(folder.join(name)).filter(|file| file.is_file()).and_then(|file| head_of(&file));
+    let (report, subject) = (text_of(REPORT)?.parse::<Value>().ok()?, shrunk.tape.subject());
+    let tape = AnyTape::from_json(subject, &text_of(TAPE)?).ok()?;
+    let (steps, tries) = (report["steps"].as_u64()? as usize, report["tries"].as_u64()?);
+    let counts_steps = subject.platform.shrinks_steps && !shrunk.failure.code.is_failure_to_recover();
+    let faults = |tape: &AnyTape| tape.schedule().ok().filter(|_| !counts_steps).map(|it| it.fault_count());
+    // A tape contains its cluster file, and would hide a later edit of that.
+    let modified = |file: &Path| fs::metadata(file).and_then(|found| found.modified()).ok();
+    let is_outdated = cluster_in(&tape.plan.settings).is_some_and(|it| modified(&it) > modified(&folder.join(REPORT)));
+    let is_shorter = (faults(&tape), steps) < (faults(&shrunk.tape), shrunk.steps.1);
+    if !is_shorter || is_outdated || tape.scenario != shrunk.tape.scenario {
+        return None;
+    }
+    let failure = tape.run_once().ok()?.failure.filter(|failure| failure.signature == shrunk.failure.signature)?;
+    let (tape, is_done) = (AnyTape { expects: failure.signature.clone(), ..tape }, report["is_minimal"] == true);
+    *shrunk = AnyShrunk { tape, failure, steps: (shrunk.steps.0, steps), tries, is_done };
+    Some(format!("keeping {}, which is shorter than the new result and still fails", folder.join(TAPE).display()))
 }
 
 /// The cluster file from which a scenario of real servers was read.

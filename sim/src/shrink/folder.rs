@@ -2,19 +2,20 @@
 
 use std::fs;
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use serde::Serialize;
 
 use super::Shrunk;
-use super::claim::checksum;
+use super::claim::{checksum, checksum_of_tree};
 use super::test_source::test_source;
+use crate::base::outputs::{Checksums, head_of, replace, write};
 use crate::base::{Failure, NodeId, WIDTH, wrapped};
 use crate::findings::Failed;
 use crate::plan::Plan;
 use crate::plan::parts::Part;
 use crate::report::adapter_hints::hints_at;
-use crate::report::nearby::Search;
+use crate::report::nearby::{Search, is_weaker};
 use crate::report::notes::notes_on;
 use crate::report::page::{SMALL_PAGE_BYTES, Title, excerpt_page, run_page};
 use crate::report::story::Story;
@@ -80,8 +81,6 @@ struct Report<'a> {
     trace_hash: String,
     replay: &'a str,
     version: &'a str,
-    /// The [`checksum`] of each other file, by which a later run sees whether somebody has edited it.
-    files: serde_json::Map<String, serde_json::Value>,
 }
 
 /// Writes everything that is known about a failing run into `folder`, and creates that folder if necessary. `replay` is
@@ -108,8 +107,10 @@ pub(crate) fn write_any_folder(folder: &Path, shrunk: &AnyShrunk, replay: &str) 
 /// files, since it may take long.
 pub(crate) fn record_variations(folder: &Path, tape: &AnyTape, search: Search<'_>) -> Result<Variations, String> {
     let (counts, file) = (search.count(tape), folder.join(TAPE));
+    let stored = head_of(&file).and_then(|json| Variations::read(&json).ok()?);
+    let counts = stored.filter(|stored| is_weaker(counts, *stored)).unwrap_or(counts);
     let json = tape.to_json_with((counts.tried > 0).then_some(counts));
-    fs::write(&file, json).map(|()| counts).map_err(|error| format!("{}: {error}", file.display()))
+    write(&file, &json).map(|()| counts).map_err(|error| format!("{}: {error}", file.display()))
 }
 
 /// Of a run with more events, only the last ones are written as a trace, and only the turning points as a timeline.
@@ -173,42 +174,52 @@ pub(crate) fn write_run(
     };
     let (page, whole_page) = pages_of(&world, &shrunk.failure, title);
     let contents = [
+        // The report comes first, so that a folder says whose it is even if the process is killed.
+        report_json(shrunk, &report, original),
         report_text(shrunk, &world, original, replay_tape),
-        shrunk.tape.to_json(),
+        with_stored_counts(&folder.join(TAPE), shrunk.tape.to_json()),
         timeline_in(&world, &shrunk.failure, if is_long { Length::Short } else { Length::Full }),
         json_lines(world.records()[world.records().len().saturating_sub(MOST_RECORDS)..].iter().map(Named::record)),
         world.history().json_lines().into_iter().map(|line| line + "\n").collect(),
         test_source(&shrunk.tape, original.seed),
         page,
     ];
-    let mut files: Vec<(&str, String)> = file_names().skip(1).zip(contents).collect();
-    // The report comes first, so that a folder says whose it is even if the process is killed.
-    files.insert(0, (REPORT, report_json(shrunk, &report, original, &files)));
-    let at = |path: &Path, error: &io::Error| format!("{}: {error}", path.display());
-    fs::create_dir_all(folder).map_err(|error| at(folder, &error))?;
-    for (name, content) in files {
-        let path = folder.join(name);
-        fs::write(&path, content).map_err(|error| at(&path, &error))?;
+    let pages = [(ORIGINAL_PAGE, &original.page), (WHOLE_PAGE, &whole_page)];
+    let pages = pages.into_iter().filter_map(|(name, page)| Some((name, page.as_ref()?)));
+    for (name, text) in file_names().zip(&contents).chain(pages) {
+        Checksums::update(folder, name, &|| write(&folder.join(name), text).map(|()| checksum(name, text)))?;
     }
-    for (name, page) in [(ORIGINAL_PAGE, &original.page), (WHOLE_PAGE, &whole_page)] {
-        let Some(page) = page else { continue };
-        let path = folder.join(name);
-        fs::write(&path, page).map_err(|error| at(&path, &error))?;
+    if world.subject().platform.has_kernel {
+        Checksums::update(folder, DISKS, &|| write_disks(&folder.join(DISKS), &shrunk.tape))?;
     }
-    if world.subject().platform.has_kernel { write_disks(&folder.join(DISKS), &shrunk.tape) } else { Ok(()) }
+    Ok(())
 }
 
-/// Writes the files that each machine has at the end of the run of `tape`.
-fn write_disks(folder: &Path, tape: &AnyTape) -> Result<(), String> {
-    let mut world = tape.world().map_err(|error| error.to_string())?;
-    let written = world.with_nodes(|world, adapter| {
+/// Writes a tape into `folder`, and returns its file.
+pub(crate) fn write_tape(folder: &Path, name: &str, json: String) -> Result<PathBuf, String> {
+    let file = folder.join(name);
+    let json = with_stored_counts(&file, json);
+    Checksums::update(folder, name, &|| replace(&file, &json).map(|()| checksum(TAPE, &json)))?;
+    Ok(file)
+}
+
+/// The text of a tape. If `file` has the same tape, the counts of its variations stay: they may have taken hours.
+fn with_stored_counts(file: &Path, json: String) -> String {
+    let stored = file.is_file().then(|| head_of(file)).flatten();
+    stored.filter(|it| checksum(TAPE, it) == checksum(TAPE, &json) && Variations::read(it).is_ok()).unwrap_or(json)
+}
+
+/// Writes the files that each machine has at the end of the run of `tape`, and returns their checksum.
+fn write_disks(folder: &Path, tape: &AnyTape) -> io::Result<u64> {
+    let mut world = tape.world().map_err(|error| io::Error::other(error.to_string()))?;
+    world.with_nodes(|world, adapter| {
         world.finish(adapter);
         if folder.exists() {
             fs::remove_dir_all(folder)?;
         }
         export_disks(world, adapter, folder)
-    });
-    written.map_err(|error| format!("{}: {error}", folder.display()))
+    })?;
+    Ok(checksum_of_tree(folder))
 }
 
 /// Ends all nodes, and writes the files of each server into a folder with its name.
@@ -315,11 +326,7 @@ pub(crate) fn warnings_of(tape: &AnyTape, failure: &Failed) -> String {
     hints.iter().map(|hint| wrapped(&format!("Warning: {hint}."), 0) + "\n\n").collect()
 }
 
-fn report_json(shrunk: &AnyShrunk, report: &Judged, original: &Original<'_>, files: &[(&str, String)]) -> String {
-    let mut checksums = serde_json::Map::new();
-    for (name, text) in files {
-        checksums.insert((*name).to_owned(), checksum(name, text).into());
-    }
+fn report_json(shrunk: &AnyShrunk, report: &Judged, original: &Original<'_>) -> String {
     let document = Report {
         subject: shrunk.tape.subject().name,
         scenario: shrunk.tape.scenario_name(),
@@ -333,7 +340,6 @@ fn report_json(shrunk: &AnyShrunk, report: &Judged, original: &Original<'_>, fil
         trace_hash: format!("{:016x}", report.trace_hash),
         replay: original.replay,
         version: env!("CARGO_PKG_VERSION"),
-        files: checksums,
     };
     // Plain data can always be serialised.
     serde_json::to_string_pretty(&document).unwrap_or_default() + "\n"

@@ -98,7 +98,7 @@ fn default_write_times(tries: &mut Tries<'_>, mut failing: FailingRun) -> Failin
     let mut size = writes.len();
     while size > 0 && !tries.are_over() {
         let mut from = 0;
-        while from < writes.len() {
+        while from < writes.len() && !tries.are_over() {
             let part = from..(from + size).min(writes.len());
             let mut decisions = failing.decisions.clone();
             decisions.values.retain(|decision, _| !writes[part.clone()].contains(decision));

@@ -1,9 +1,10 @@
 //! Finds a better run to start shrinking from: one that fails in the same way, but sooner.
 
-use super::tries::{Candidate, EVENTS_FOR_A_START, FailingRun, Tries};
+use super::tries::{Candidate, FailingRun, Tries};
 use super::{Shrinking, Work};
 use crate::base::{FailureKind, sort_by_key};
 use crate::findings::Failed;
+use crate::run::any_world::EVENTS_FOR_A_START;
 use crate::schedule::{PlanError, Schedule};
 use crate::tape::AnyTape;
 

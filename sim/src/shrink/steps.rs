@@ -20,6 +20,9 @@ pub(super) enum Effects {
 /// smaller parts, until every remaining step is needed. Parts of each size are tried in each of the ways in `order`.
 pub(super) fn remove_steps(tries: &mut Tries<'_>, mut failing: FailingRun, order: &[Effects]) -> FailingRun {
     for group in groups(&failing.recording_before_heal(), failing.schedule.nodes) {
+        if tries.are_over() {
+            return failing;
+        }
         let recording = failing.recording_before_heal();
         if recording.steps.iter().any(&group) {
             let is_gone = |number: usize| group(&recording.steps[number]);
@@ -74,7 +77,7 @@ fn remove_parts(tries: &mut Tries<'_>, mut failing: FailingRun, size: usize, eff
 /// removed one get the next lower number.
 pub(super) fn remove_nodes(tries: &mut Tries<'_>, mut failing: FailingRun) -> FailingRun {
     let mut last = failing.schedule.nodes;
-    while last > 0 {
+    while last > 0 && !tries.are_over() {
         last -= 1;
         let nodes = failing.schedule.nodes;
         let Some(size) = tries.smaller_size(nodes) else { break };
@@ -104,7 +107,7 @@ pub(super) fn remove_faults(tries: &mut Tries<'_>, mut failing: FailingRun) -> F
     let mut size = (failing.schedule.entry_count() + failing.schedule.operations.len()).max(1);
     while size > 0 && !tries.are_over() {
         let mut from = 0;
-        while from < failing.schedule.entry_count() + failing.schedule.operations.len() {
+        while from < failing.schedule.entry_count() + failing.schedule.operations.len() && !tries.are_over() {
             let mut schedule = failing.schedule.clone();
             let mut number = 0..;
             let mut is_kept = || number.next().is_none_or(|number| !(from..from + size).contains(&number));

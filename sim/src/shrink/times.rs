@@ -33,13 +33,16 @@ fn shorten_each_gap(tries: &mut Tries<'_>, mut failing: FailingRun) -> FailingRu
     let count = failing.recording_before_heal().instants().len();
     for place in 0..count {
         for gap_ns in [0, MS, 10 * MS, 100 * MS] {
+            if tries.are_over() {
+                return failing;
+            }
             let instants = failing.recording_before_heal().instants();
             let Some(gap_now_ns) = instants.get(place).map(|at_ns| {
                 at_ns - place.checked_sub(1).and_then(|before| instants.get(before)).copied().unwrap_or(0)
             }) else {
                 return failing;
             };
-            if gap_now_ns <= gap_ns || tries.are_over() {
+            if gap_now_ns <= gap_ns {
                 break;
             }
             let earlier_ns = gap_now_ns - gap_ns;

@@ -7,13 +7,11 @@ use std::time::Duration;
 use super::Shrinking;
 use crate::base::{Caller, Failure, FailureKind, Interest};
 use crate::findings::Failed;
+use crate::run::any_world::EVENTS_FOR_A_START;
 use crate::run::{AnyScenario, run_by_timetable};
 use crate::schedule::{Decisions, RecoveryPhase};
 use crate::subject::AnySchedule;
 use crate::world::{Recording, Timetable, Undelivered};
-
-/// Starting a run takes about as much time as this many events.
-pub(super) const EVENTS_FOR_A_START: u64 = 100;
 
 /// How often `may_go_on` is called while real servers run.
 const PATIENCE: Duration = Duration::from_millis(250);

@@ -10,6 +10,7 @@ use crate::base::{Failure, NodeId};
 use crate::compat::Fault;
 use crate::context::RemarkKind;
 use crate::context::RunContext;
+use crate::raft_facts::Patterns;
 use crate::schedule::{CallTrigger, Injection};
 use crate::workload::Workload;
 
@@ -128,6 +129,12 @@ pub struct Deployment {
     pub choices: Vec<String>,
     /// All that any seed can have among its `choices`. A campaign counts the runs with each.
     pub alternatives: Vec<String>,
+    /// The hashes of programs that commands start through another, such as a shell. If one changes, a campaign does not
+    /// continue its earlier runs.
+    pub wrapped_programs: Vec<String>,
+    /// `None` unless the servers must state facts of Raft.
+    pub(crate) raft_patterns: Option<Patterns>,
+    pub(crate) catches_up_when_idle: bool,
 }
 
 /// What a [`Machine`] is told.
@@ -147,6 +154,8 @@ pub enum MachineEvent {
     BeginsOnRole(Fault, u8),
     /// The end of such a fault.
     EndsOnRole(Fault, u8),
+    /// All faults are over, but the machine must send no request until it is told [`Healed`](Self::Healed).
+    Quiet,
 }
 
 /// A [`MachineEvent`] in the types of the simulator.
@@ -155,6 +164,7 @@ pub(crate) enum ToMachine {
     Inject(Injection),
     Undo(Injection),
     CountCalls(CallTrigger),
+    Quiet,
     Healed,
     Recovered,
 }
@@ -171,6 +181,7 @@ impl ToMachine {
             Self::Inject(fault) => MachineEvent::Begins(Fault::of_first_nodes(fault)),
             Self::Undo(fault) => MachineEvent::Ends(Fault::of_first_nodes(fault)),
             Self::CountCalls(trigger) => MachineEvent::Begins(Fault::of_wait(trigger)),
+            Self::Quiet => MachineEvent::Quiet,
             Self::Healed => MachineEvent::Healed,
             Self::Recovered => MachineEvent::Recovered,
         }
@@ -189,7 +200,9 @@ pub fn count_exit(cause: &str) {
 
 /// Tells reports which server a client machine asks for the request that has just arrived.
 pub fn note_asked_server(name: &dyn Fn() -> String) {
-    RunContext::remark(RemarkKind::AskedServer, name);
+    if let Some(server) = RunContext::is_recorded().then(name).as_deref().and_then(crate::compat::host_named) {
+        RunContext::remark(RemarkKind::AskedServer(server), &String::new);
+    }
 }
 
 /// Gives reports what a client has noted about the request `id`.

@@ -55,7 +55,6 @@ pub use machine::{Deployment, Machine, MachineEvent, count_exit, note_asked_serv
 pub(crate) use names::{kind_of, name_of};
 pub use observation::{AppliedDigest, LogEntry, Observation, Role, TermAndVote};
 pub use options::Options;
-pub(crate) use output::EXITS;
 pub use output::{ChangeOutcome, Outputs, Response};
 pub(crate) use platform::Platform;
 pub(crate) use system::Layout;

@@ -22,6 +22,7 @@ pub struct Options {
     pub(crate) keeps_next_above_match: bool,
     pub(crate) catches_up_when_idle: bool,
     pub(crate) relays_reads: bool,
+    pub(crate) has_raft_facts: bool,
     pub(crate) definitions: &'static [(&'static str, &'static str)],
     // The rest are set by the rules of a `sim::raft::Raft`.
     /// False if a node may restart its election timer at any input but its deadline.
@@ -59,6 +60,7 @@ impl Options {
             keeps_next_above_match: false,
             catches_up_when_idle: false,
             relays_reads: false,
+            has_raft_facts: false,
             definitions: &[],
             has_exact_timer: true,
             rare_messages: &[],
@@ -131,6 +133,9 @@ impl Options {
     /// stops with the faults, and nobody asks for anything until they have it. With
     /// [`ENDS_REQUESTS`](crate::Subject::ENDS_REQUESTS), the leader must also end its open requests by then. A nemesis
     /// often cuts a follower off shortly before, and in a few runs lets it miss thousands of entries.
+    ///
+    /// With [facts](Self::with_raft_facts), each server must apply what any has applied, before requests go on. That is
+    /// only for fixed members.
     #[must_use]
     pub const fn catches_up_when_idle(self) -> Self {
         Self { catches_up_when_idle: true, ..self }
@@ -142,6 +147,17 @@ impl Options {
     #[must_use]
     pub const fn relays_reads(self) -> Self {
         Self { relays_reads: true, ..self }
+    }
+
+    /// Checks Raft's rules from the facts that nodes log with `tracing` or `log`, such as
+    /// `raft-fact: leader term=3 :end`. Faults then aim at the leader, and reports show roles and logs. A campaign
+    /// without any fact fails. `docs/raft-facts.md` has the format.
+    ///
+    /// All lines above the level trace are then formatted in every run, and reach no subscriber of yours. This needs
+    /// the feature `logs`.
+    #[must_use]
+    pub const fn with_raft_facts(self) -> Self {
+        Self { has_raft_facts: true, ..self }
     }
 
     /// Says what the [coverage goals](crate::Subject::FEATURES) of a protocol count. Each pair has the name of a goal,

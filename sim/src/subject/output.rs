@@ -5,9 +5,6 @@ use std::fmt;
 use super::{Disk, ImplicitClaim, RequestId, Subject};
 use crate::base::NodeId;
 
-/// The reason with which a program [stops](Outputs::stop) if a fault allows that. The node restarts, and the run goes on.
-pub(crate) const EXITS: &str = "its process has exited after a disk error or a signal";
-
 /// What a node can do during a step. Each call takes effect immediately, in the order of the calls.
 pub trait Outputs<S: Subject> {
     /// Sends `message` to `to`.

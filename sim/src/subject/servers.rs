@@ -5,7 +5,8 @@ use std::panic::AssertUnwindSafe;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use crate::context::{Named, RunContext};
+use crate::base::NodeId;
+use crate::context::{Named, RemarkKind, RunContext};
 use crate::schedule::Milestone;
 
 // The parts of a campaign's time, as `--json` and checkpoints name them.
@@ -32,6 +33,23 @@ pub fn spend(part: &str, time: Duration) {
 pub fn note_goal(is_met: bool, name: &str) {
     let was_met = RunContext::with(|context| context.assertions.goals.0.iter().any(|it| it.0 == name && it.1 > 0));
     RunContext::with(|context| context.assertions.goals.add(name, (is_met && !was_met).into()));
+}
+
+/// Tells reports which `server` a client machine asks for the request that has just arrived.
+pub fn note_asked(server: NodeId) {
+    RunContext::remark(RemarkKind::AskedServer(server), &String::new);
+}
+
+/// Returns the end of the first line of a crash in `site`, a function or a file. Unlike other numbers, those in its
+/// name stay in the signature.
+#[must_use]
+pub fn in_crash_site(site: &str) -> String {
+    let words = format!(", in {site}");
+    RunContext::with(|context| {
+        context.crash_sites.retain(|known| *known != words);
+        context.crash_sites.push(words.clone());
+    });
+    words
 }
 
 /// Tells shrinking that a power failure has lost a write whose sync had failed.

@@ -11,6 +11,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use super::SubjectInfo;
 use crate::base::{HostSet, Names};
 use crate::plan::HostRole;
+use crate::raft_facts::Patterns;
 
 /// The hosts of a `sim::Test` and their code. It is both the program of its scenario and the settings of its plans.
 #[derive(Clone)]
@@ -35,6 +36,7 @@ pub(crate) struct Layout {
     /// How long the scripts may take, in ns. If the seed draws faults, that counts from their end.
     pub(crate) within_ns: u64,
     pub(crate) has_drawn_faults: bool,
+    pub(crate) raft_patterns: Patterns,
     pub(crate) after: AssertUnwindSafe<Vec<AfterRun>>,
     /// What the hosts run. A `World` holds it, and must stay `UnwindSafe`.
     #[cfg_attr(not(all(feature = "io", feature = "tokio")), expect(dead_code))]

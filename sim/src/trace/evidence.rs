@@ -15,6 +15,8 @@ pub(crate) struct Evidence {
     pub(crate) compared_commits: u64,
     /// Linearizability and workloads: requests of clients that were carried out.
     pub(crate) answers: u64,
+    /// Runs that have passed with entries that no checker has seen, so that some checkers have skipped their rest.
+    pub(crate) runs_in_part: u64,
 }
 
 /// How far a node has ever come. What it loads or commits again after a restart is no new evidence.
@@ -27,13 +29,14 @@ pub(crate) struct Furthest {
 
 impl Evidence {
     /// Each count, with its name in the files of campaigns.
-    pub(super) fn counts(&mut self) -> [(&'static str, &mut u64); 5] {
+    pub(super) fn counts(&mut self) -> [(&'static str, &mut u64); 6] {
         [
             ("leader_appends", &mut self.leader_appends),
             ("compared_entries", &mut self.compared_entries),
             ("elections_after_commit", &mut self.elections_after_commit),
             ("compared_commits", &mut self.compared_commits),
             ("answers", &mut self.answers),
+            ("runs_in_part", &mut self.runs_in_part),
         ]
     }
 

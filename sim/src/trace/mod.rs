@@ -42,6 +42,7 @@ pub use record::{Change, Message, Record, Request, Sent, StateChange, What};
 pub(crate) use record::{Details, LogDetails, STALLED_WRITE, ShownFault};
 pub use shiviz::{SHIVIZ_PARSER, shiviz};
 pub use slice::Slice;
+pub(crate) use slice::concerns_of;
 pub use timeline::{Length, MOST_ON_A_PAGE, timeline};
 #[cfg(feature = "proptest")]
 pub(crate) use timeline::{folded_slice, legend};
@@ -58,6 +59,11 @@ use crate::findings::Finding;
 /// The names of the hosts in a recorded run.
 pub(crate) fn names_in(records: &[Record]) -> Names {
     records.first().map(|start| start.details.names.clone()).unwrap_or_default()
+}
+
+/// True if the roles and logs in a recorded run come from facts in log lines.
+pub(crate) fn has_raft_facts(records: &[Record]) -> bool {
+    records.first().is_some_and(|start| start.details.has_raft_facts)
 }
 
 /// The hash of a run and, where the run is recorded, its records.
@@ -147,7 +153,7 @@ impl Trace {
         self.note_details(|details| details.has_inner_fault |= kind == RemarkKind::Fault);
         match kind {
             RemarkKind::Fault | RemarkKind::Other => self.remark(|| says),
-            RemarkKind::AskedServer => self.note_details(|details| _ = details.asked_server.get_or_insert(says)),
+            RemarkKind::AskedServer(node) => self.note_details(|details| _ = details.asked_server.get_or_insert(node)),
             RemarkKind::OnRequest(id) => self.note_details(|details| details.notes.push((id, says))),
         }
     }
@@ -244,9 +250,18 @@ impl Trace {
 
     /// Says in the record of the start why the run has no log lines.
     pub(crate) fn note_missing_log_lines(&mut self, why: &'static str) {
+        self.note_in_start(&|details| details.lines.why_missing = Some(why));
+    }
+
+    pub(crate) fn note_in_start(&mut self, change: &dyn Fn(&mut Details)) {
         if let Some(start) = self.recorder.as_mut().and_then(|recorder| recorder.records.first_mut()) {
-            start.details.lines.why_missing = Some(why);
+            change(&mut start.details);
         }
+    }
+
+    /// The latest change of the current event.
+    pub(crate) fn last_change(&mut self) -> Option<&mut Change> {
+        self.recorder.as_mut()?.records.last_mut()?.changes.last_mut()
     }
 
     pub(crate) fn records(&self) -> &[Record] {

@@ -53,6 +53,7 @@ fn roles(records: &[Record], node: NodeId) -> Vec<Value> {
             let now = match change {
                 Change::State(state) => match (state.role, state.term) {
                     (Some(role), Some(term)) => format!("{} in term {term}", role_name(role)),
+                    (Some(role), None) => role_name(role).to_owned(),
                     _ => continue,
                 },
                 Change::Crashes { .. } => "down".to_owned(),

@@ -5,7 +5,7 @@ use std::fmt;
 use serde::{Serialize, Serializer};
 
 use crate::base::logs::Lines;
-use crate::base::{Names, NodeId};
+use crate::base::{HostSet, Names, NodeId};
 use crate::findings::Finding;
 use crate::schedule::Injection;
 use crate::subject::{LogEntry, Observation, RequestId, Role, ShownClient};
@@ -71,7 +71,7 @@ pub(crate) struct Details {
     /// The signature of the run's failure, and its finding. Only the record of the start has them.
     pub(crate) finding: Found,
     /// The server that a client machine asks in this event.
-    pub(crate) asked_server: Option<String>,
+    pub(crate) asked_server: Option<NodeId>,
     /// What client programs have noted about requests.
     pub(crate) notes: Vec<(RequestId, String)>,
     /// The fault of the schedule that the event injects.
@@ -86,6 +86,10 @@ pub(crate) struct Details {
     pub(crate) has_inner_fault: bool,
     /// The node and its system call, if faults have waited for that call.
     pub(crate) awaited_call: Option<String>,
+    /// True if the roles and logs of the run come from facts in log lines. Only the record of the start says so.
+    pub(crate) has_raft_facts: bool,
+    /// The nodes whose process has ended, so that the role that it has stated is gone. This precedes the changes.
+    pub(crate) ended_roles: HostSet,
 }
 
 /// Any two values are equal, so that two runs differ in the event where they part, and not in their start.
@@ -300,7 +304,7 @@ pub struct StateChange {
     /// The node.
     #[serde(serialize_with = "serialize_shown")]
     pub node: NodeId,
-    /// The new role. Role and term are both given if one of them has changed.
+    /// The new role. Role and term are both given if one of them has changed, unless a log line names only the role.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub role: Option<Role>,
     /// The new term.
@@ -341,6 +345,21 @@ fn serialize_shown<T: fmt::Display, S: Serializer>(value: &T, serializer: S) -> 
 }
 
 impl StateChange {
+    pub(crate) fn none(node: NodeId) -> Self {
+        Self {
+            node,
+            role: None,
+            term: None,
+            voted_for: None,
+            log_from: None,
+            last_index: None,
+            dropped: None,
+            commit_index: None,
+            snapshot_index: None,
+            membership: None,
+        }
+    }
+
     /// The difference between two observations of `node`. `None` where there is none.
     pub(crate) fn between(
         node: NodeId,
@@ -507,14 +526,14 @@ impl fmt::Display for Change {
 impl fmt::Display for StateChange {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut parts = Vec::new();
-        if let (Some(role), Some(term)) = (self.role, self.term) {
+        if let Some(role) = self.role {
             let role = match role {
                 Role::Follower => "follower",
                 Role::PreCandidate => "pre-candidate",
                 Role::Candidate => "candidate",
                 Role::Leader => "LEADER",
             };
-            parts.push(format!("{role} in t{term}"));
+            parts.push(self.term.map_or(role.to_owned(), |term| format!("{role} in t{term}")));
         }
         if let Some(candidate) = self.voted_for {
             parts.push(format!("votes {candidate}"));

@@ -35,8 +35,7 @@ impl Slice {
     pub fn of(records: &[Record], failure: &Failure) -> Self {
         let Some(last) = records.get(failure.event as usize).or(records.last()) else { return Self::default() };
         let finding = finding_of(records, failure);
-        let (mut named, names) = (Concerns::default(), super::names_in(records));
-        finding.without_verdict().add_concerns(&mut named, &|text, named| super::mentions::add(text, &names, named));
+        let (mut named, names) = (concerns_of(records, failure), super::names_in(records));
         let is_standstill = failure.kind == FailureKind::Liveness;
         if (is_standstill || finding.code() == Code::BrokenAtEnd)
             && !has_roles(records)
@@ -46,7 +45,8 @@ impl Slice {
         }
         // In a standstill, no single event is to blame. So all nodes matter, with the events that brought them into
         // their state.
-        let nodes = if is_standstill { HostSet::all(MAX_HOSTS as u8) } else { named.hosts.iter().copied().collect() };
+        let changed = records.iter().flat_map(|record| &record.changes).filter_map(Change::node);
+        let nodes: HostSet = if is_standstill { changed.collect() } else { named.hosts.iter().copied().collect() };
         if named.terms.is_empty() {
             let terms = last.node.into_iter().chain(nodes.iter());
             named.terms.extend(terms.filter_map(|node| term_at(records, node, last.event)));
@@ -55,7 +55,8 @@ impl Slice {
             sort_by_key(numbers, Clone::clone);
             numbers.dedup();
         }
-        let mut search = Search { records, named: &named, is_standstill, found: BTreeSet::new(), open: Vec::new() };
+        let (found, open, histories) = (BTreeSet::new(), Vec::new(), vec![None; MAX_HOSTS]);
+        let mut search = Search { records, named: &named, is_standstill, found, open, histories };
         search.add(last.event);
         nodes.iter().for_each(|node| search.add_history(node, last.event + 1));
         for &index in &named.indexes {
@@ -117,6 +118,45 @@ struct Search<'a> {
     found: BTreeSet<u64>,
     /// Events that are found, but whose causes are not.
     open: Vec<u64>,
+    /// By node, once it is needed.
+    histories: Vec<Option<NodeHistory>>,
+}
+
+/// The events that may explain the state of a node, each list in order. To search the records for each event of a slice
+/// would take quadratic time.
+#[derive(Clone)]
+struct NodeHistory {
+    /// Its changes to a term that the violation names.
+    terms: Vec<u64>,
+    /// Its crashes and starts.
+    restarts: Vec<u64>,
+    /// Its changes of configuration. For each named log entry: its changes, commits and snapshots.
+    others: Vec<Vec<u64>>,
+}
+
+impl NodeHistory {
+    fn of(records: &[Record], node: NodeId, named: &Concerns) -> Self {
+        let is_own = |record: &&Record| record.changes.iter().any(|change| change.node() == Some(node));
+        let own: Vec<&Record> = records.iter().filter(is_own).collect();
+        let events = |matters: &dyn Fn(&Record) -> bool| -> Vec<u64> {
+            own.iter().filter(|record| matters(record)).map(|record| record.event).collect()
+        };
+        // The configuration decides what a quorum is, so its last change matters.
+        let mut others = vec![events(&|record| {
+            !starts(record, node) && record.state_change(node).is_some_and(|state| state.membership.is_some())
+        })];
+        for &index in &named.indexes {
+            others.push(events(&|record| record.state_change(node).is_some_and(|state| state.changes_entry(index))));
+            for counted in [|state: &StateChange| state.commit_index, |state: &StateChange| state.snapshot_index] {
+                others.push(events(&|record| reaches(records, record, node, counted, index)));
+            }
+        }
+        let terms = events(&|record| {
+            record.state_change(node).and_then(|state| state.term).is_some_and(|term| named.terms.contains(&term))
+        });
+        let restarts = events(&|record| starts(record, node) || record.changes.contains(&Change::Crashes { node }));
+        Self { terms, restarts, others }
+    }
 }
 
 impl<'a> Search<'a> {
@@ -194,37 +234,15 @@ impl<'a> Search<'a> {
     /// names, its last change of configuration, the last changes to the named log entries, and the latest crash and
     /// restart.
     fn add_history(&mut self, node: NodeId, event: u64) {
-        let before = &self.records[..(event as usize).min(self.records.len())];
-        let terms = &self.named.terms;
-        let entered_named_term = before.iter().rev().find(|record| {
-            record.state_change(node).and_then(|state| state.term).is_some_and(|term| terms.contains(&term))
-        });
-        // The configuration decides what a quorum is, so its last change matters.
-        let configured = before.iter().rev().find(|record| {
-            !starts(record, node) && record.state_change(node).is_some_and(|state| state.membership.is_some())
-        });
-        let mut matters: Vec<&Record> = entered_named_term.into_iter().chain(configured).collect();
-        for index in &self.named.indexes {
-            let of_entry = before
-                .iter()
-                .rev()
-                .find(|record| record.state_change(node).is_some_and(|state| state.changes_entry(*index)));
-            matters.extend(of_entry);
-            for counted in [|state: &StateChange| state.commit_index, |state: &StateChange| state.snapshot_index] {
-                matters.extend(before.iter().rev().find(|record| reaches(before, record, node, counted, *index)));
-            }
-        }
-        // Crashes after that change of term may have lost data that was not durable. The last two records are the
+        let NodeHistory { terms, restarts, others } =
+            &*self.histories[node.index()].get_or_insert_with(|| NodeHistory::of(self.records, node, self.named));
+        let earlier = |all: &[u64]| all.partition_point(|other| *other < event);
+        let last = |all: &Vec<u64>| all[..earlier(all)].last().copied();
+        // Crashes after that change of term may have lost data that was not durable. The last two events are the
         // latest crash and restart.
-        let since = entered_named_term.map_or(0, |record| record.event);
-        let is_restart = |record: &&Record| {
-            record.changes.iter().any(
-                |change| matches!(change, Change::Crashes { node: who } | Change::Starts { node: who } if *who == node),
-            )
-        };
-        let recent = before.iter().rev().take_while(|record| record.event > since);
-        matters.extend(recent.filter(is_restart).take(2));
-        let events: Vec<u64> = matters.iter().map(|record| record.event).collect();
+        let since = last(terms).unwrap_or(0);
+        let recent = restarts[..earlier(restarts)].iter().rev().take(2).copied().filter(|restart| *restart > since);
+        let events: Vec<u64> = others.iter().filter_map(last).chain([since]).chain(recent).collect();
         events.into_iter().for_each(|event| self.add(event));
     }
 
@@ -338,6 +356,13 @@ fn reaches(
         earlier.map_while(|record| (!starts(record, node)).then(|| record.state_change(node).and_then(counted)));
     record.state_change(node).and_then(counted).is_some_and(|count| count >= index)
         && before.flatten().next().unwrap_or(0) < index
+}
+
+/// What `failure` is about. `records` are those of its run.
+pub(crate) fn concerns_of(records: &[Record], failure: &Failure) -> Concerns {
+    let (finding, mut all, names) = (finding_of(records, failure), Concerns::default(), super::names_in(records));
+    finding.without_verdict().add_concerns(&mut all, &|text, all| super::mentions::add(text, &names, all));
+    all
 }
 
 /// The finding behind `failure`. If the run has none with that signature, as after a failure of its set-up, all that is

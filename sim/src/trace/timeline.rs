@@ -4,7 +4,7 @@ use std::fmt::Write;
 
 use super::gaps::{Gap, idle_ticks};
 use super::log_lines::{MOST_SHOWN, Selection};
-use super::{Change, Record, Slice, What, names_in};
+use super::{Change, Record, Slice, What, has_raft_facts, names_in};
 use crate::base::{MAX_NODES, NodeId, WIDTH, one_line, wrapped_within};
 use crate::subject::Role;
 
@@ -49,7 +49,7 @@ pub(crate) fn folded_slice(nodes: u8, records: &[Record], slice: &Slice) -> Stri
 /// How to read the timeline of these records.
 pub(crate) fn legend(nodes: u8, records: &[Record], slice: &Slice, width: usize) -> String {
     let mut keys = Vec::new();
-    if has_roles(records) {
+    if has_roles(records) || has_raft_facts(records) {
         keys.push("F follower, P pre-candidate, C candidate, L leader, each with its term; t2 is term 2");
     }
     if lanes_of(nodes, records) > 0 {
@@ -67,13 +67,21 @@ pub(crate) fn legend(nodes: u8, records: &[Record], slice: &Slice, width: usize)
 
 /// The number of columns for nodes.
 fn lanes_of(nodes: u8, records: &[Record]) -> u8 {
+    if has_raft_facts(records) {
+        let states = records.iter().flat_map(|record| &record.changes).filter(|it| matches!(it, Change::State(_)));
+        return states
+            .filter_map(Change::node)
+            .max()
+            .filter(|last| last.index() < MAX_NODES)
+            .map_or(0, |last| last.0 + 1);
+    }
     if names_in(records).all().is_empty() && usize::from(nodes) <= MAX_NODES { nodes } else { 0 }
 }
 
-/// True if the nodes show the roles of a Raft.
+/// True if the nodes show the whole state of a Raft. Facts in log lines show only a part of it.
 pub(super) fn has_roles(records: &[Record]) -> bool {
     let has_role = |change: &Change| matches!(change, Change::State(state) if state.role.is_some());
-    records.iter().any(|record| record.changes.iter().any(has_role))
+    !has_raft_facts(records) && records.iter().any(|record| record.changes.iter().any(has_role))
 }
 
 /// The length up to which [`Length::Page`] shows a whole run.
@@ -85,8 +93,8 @@ const TAIL: usize = 10;
 /// The column of one node.
 #[derive(Clone, Copy, Default)]
 struct Lane {
-    role: Role,
-    term: u64,
+    /// With its term. `None` until the node has shown one.
+    role: Option<(Role, Option<u64>)>,
     is_down: bool,
     is_paused: bool,
 }
@@ -111,9 +119,17 @@ pub fn timeline(nodes: u8, records: &[Record], slice: &Slice, length: Length) ->
 fn timeline_within(nodes: u8, records: &[Record], slice: &Slice, length: Length, width: usize, folds: bool) -> String {
     let (_names, nodes) = (names_in(records).enter(), lanes_of(nodes, records));
     let mut text = format!("{:>12} {:>6}  ", "ms", "event");
-    NodeId::all(nodes).for_each(|node| text += &format!("{:<LANE$}", format!(" {node}")));
+    for name in NodeId::all(nodes).map(|node| node.to_string()) {
+        // The names of one role differ at their ends.
+        let end = &name[name.ceil_char_boundary(name.len().saturating_sub(LANE - 2))..];
+        text += &format!(" {:<1$}", if name.len() < LANE { name.clone() } else { format!("…{end}") }, LANE - 1);
+    }
     let heading = "what happened => what it changed";
-    text += &if text.len() + heading.len() < width { format!(" {heading}\n") } else { " what happened\n".to_owned() };
+    text += &if text.chars().count() + heading.len() < width {
+        format!(" {heading}\n")
+    } else {
+        " what happened\n".to_owned()
+    };
     let has_roles = has_roles(records);
     let tail = if slice.is_empty() { records.len() } else { records.len().saturating_sub(TAIL) };
     let mut lanes = vec![Lane::default(); usize::from(nodes)];
@@ -123,6 +139,9 @@ fn timeline_within(nodes: u8, records: &[Record], slice: &Slice, length: Length,
     let mut selection =
         Selection::of(&mut records.iter().filter(has_lines).flat_map(|record| &record.details.lines.kept), room);
     for (place, record) in records.iter().enumerate() {
+        for (node, lane) in (0..).map(NodeId).zip(&mut lanes) {
+            lane.role.take_if(|_| record.details.ended_roles.contains(node));
+        }
         record.changes.iter().for_each(|change| update_lane(&mut lanes, change));
         let lines = if has_lines(&record) { selection.rows(record, indent(&lanes)) } else { String::new() };
         if record.what == What::Lapses && record.changes.is_empty() && lines.is_empty() {
@@ -211,10 +230,7 @@ fn is_turning_point(record: &Record) -> bool {
 fn update_lane(lanes: &mut [Lane], change: &Change) {
     let Some(lane) = change.node().and_then(|node| lanes.get_mut(node.index())) else { return };
     match change {
-        Change::State(state) => {
-            lane.role = state.role.unwrap_or(lane.role);
-            lane.term = state.term.unwrap_or(lane.term);
-        }
+        Change::State(state) => lane.role = state.role.map(|role| (role, state.term)).or(lane.role),
         Change::Crashes { .. } => lane.is_down = true,
         Change::Starts { .. } => *lane = Lane::default(),
         Change::Pauses { .. } => lane.is_paused = true,
@@ -228,16 +244,20 @@ impl Lane {
         if self.is_down {
             return "down".to_owned();
         }
-        if !has_roles {
+        let Some((role, term)) = self.role.or(has_roles.then_some((Role::Follower, Some(0)))) else {
             return if self.is_paused { "=up" } else { "up" }.to_owned();
-        }
-        let role = match self.role {
+        };
+        let role = match role {
             Role::Follower => 'F',
             Role::PreCandidate => 'P',
             Role::Candidate => 'C',
             Role::Leader => 'L',
         };
-        format!("{}{role}{}", if self.is_paused { "=" } else { "" }, self.term)
+        format!(
+            "{}{role}{}",
+            if self.is_paused { "=" } else { "" },
+            term.map_or(String::new(), |term| term.to_string())
+        )
     }
 }
 

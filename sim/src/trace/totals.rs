@@ -4,6 +4,7 @@ use super::advice::Advice;
 use super::evidence::Evidence;
 use super::marks::{Mark, MarkCounts};
 use crate::context::{Assertions, Named};
+use crate::raft_facts::FactCounts;
 use crate::schedule::{FaultClass, FaultCounts};
 
 /// Counts of what happened in one run, or in all runs of a campaign.
@@ -113,9 +114,10 @@ pub struct FeatureCounts {
     pub(crate) goals: Named,
     /// How often real servers have ended, by cause.
     pub(crate) exits: Named,
-    /// These two are here because [`Totals`] can get no further field.
+    /// These are here because [`Totals`] can get no further field.
     pub(crate) evidence: Evidence,
     pub(crate) advice: Vec<Advice>,
+    pub(crate) raft_facts: Option<Box<FactCounts>>,
 }
 
 impl FeatureCounts {
@@ -149,6 +151,7 @@ impl FeatureCounts {
             exits: exits.clone(),
             evidence: Evidence::default(),
             advice: Vec::new(),
+            raft_facts: None,
         };
         all.add(self);
         all
@@ -157,6 +160,7 @@ impl FeatureCounts {
     fn add(&mut self, other: &Self) {
         self.evidence.add(other.evidence);
         other.advice.iter().for_each(|advice| advice.add_to(&mut self.advice));
+        other.raft_facts.iter().for_each(|counts| self.raft_facts.get_or_insert_default().add(counts));
         other.named.0.iter().for_each(|(name, count)| self.named.add(name, *count));
         other.goals.0.iter().for_each(|(name, count)| self.goals.add(name, *count));
         other.exits.0.iter().for_each(|(cause, count)| self.exits.add_cause(cause, *count));

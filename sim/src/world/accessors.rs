@@ -65,6 +65,7 @@ impl<O: Observer> Simulator<O> {
         let has_converged = self.failure.is_none() && self.recovery.as_ref().is_some_and(|phase| phase.has_succeeded());
         let mut features = self.features.with_assertions(&self.context.assertions);
         features.evidence.answers = self.history.answers();
+        features.raft_facts = self.fact_counts();
         Totals {
             events: self.trace.events,
             deliveries: self.deliveries,

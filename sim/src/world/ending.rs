@@ -14,6 +14,7 @@ impl<O: Observer> Simulator<O> {
     /// Lets the observer look at every node once more, and checks the run as a whole.
     pub(crate) fn end_run(&mut self, adapter: &dyn AnyAdapter) {
         self.check_nodes(adapter);
+        self.finish_facts();
         if self.failure.is_none() {
             self.check_linearizability();
             self.end_workload();
@@ -24,6 +25,7 @@ impl<O: Observer> Simulator<O> {
     /// The same for a run that stops before its time. Its history may be too short for a verdict.
     pub(crate) fn stop_run(&mut self, adapter: &dyn AnyAdapter) {
         self.check_nodes(adapter);
+        self.finish_facts();
         if self.failure.is_none() {
             self.check_linearizability();
             let doubt = self.check_workload_so_far();
@@ -35,6 +37,7 @@ impl<O: Observer> Simulator<O> {
     /// before. The run then fails with that, so that a known crash hides no lost write.
     #[cold]
     pub(crate) fn check_history_after_failure(&mut self) {
+        self.finish_facts();
         if self.failure.is_some() && !self.has_violation() {
             self.check_linearizability();
             // The run has failed, so it does not matter whether its history has a verdict.

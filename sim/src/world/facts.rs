@@ -1,6 +1,6 @@
 //! The facts that the simulator reports while a run goes on, and the trait [`Observer`] that receives them.
 
-use super::view::Link;
+use super::view::{Link, LoneCommit};
 use crate::base::{Membership, NodeId};
 pub(crate) use crate::findings::Checked;
 use crate::findings::Finding;
@@ -90,6 +90,10 @@ macro_rules! with_facts {
         vote_written(cluster: &Cluster, node: NodeId, durable: TermAndVote) -> Checked;
         /// The disk of a node has changed: a write has become durable, or a fault has removed log entries.
         #[inline(always)] disk_changed(cluster: &Cluster, node: NodeId, disk: &DiskChange) -> Checked;
+        /// More of the entries that a node has [committed alone](Change::commits_alone) are durable on its `disk`.
+        lone_commit_written(cluster: &Cluster, lone: &LoneCommit, disk: &dyn AnyDisk) -> Checked;
+        /// A crash has lost the others. The committed log ends at `last` now.
+        lone_commit_lost(last: u64);
         /// Nothing is left of a node's disk, and the node never starts again.
         disk_lost(cluster: &Cluster, node: NodeId, disk: &dyn AnyDisk) -> Checked;
 
@@ -100,6 +104,8 @@ macro_rules! with_facts {
         arrived(cluster: &Cluster, arrival: &Arrival);
         /// A node answers a request. Whether and when the client hears of it makes no difference.
         answered(cluster: &Cluster, answered: &Answered<'_>) -> Checked;
+        /// A node ends a request without an answer.
+        gave_up(node: NodeId, id: RequestId);
     }};
 }
 pub(crate) use with_facts;
@@ -189,6 +195,9 @@ pub(crate) struct Change<'a> {
     pub(crate) applies: bool,
     /// Whether the node is the first to commit some entry. Known from [`Observer::stepped`] on.
     pub(crate) commits_first: bool,
+    /// Whether it does so as the only voter, and its disk [may follow later](LoneCommit). Known from
+    /// [`Observer::commit_moved`] on.
+    pub(crate) commits_alone: bool,
 }
 
 impl<'a> Change<'a> {
@@ -210,6 +219,7 @@ impl<'a> Change<'a> {
             applies: applied(before) != applied(now),
             reconfigures: before.membership != now.membership,
             commits_first: false,
+            commits_alone: false,
             before,
             now,
         }

@@ -1,5 +1,6 @@
 //! How a run fails. This is the only place where the simulator turns a finding into the `Failure` that programs read.
 
+use crate::context::RunContext;
 use crate::findings::{Code, Failed, Finding};
 use crate::schedule::PlanError;
 use crate::world::{Observer, Simulator};
@@ -18,6 +19,7 @@ impl<O: Observer> Simulator<O> {
     pub(super) fn fail_at(&mut self, finding: Finding, event: u64, at_ns: u64) {
         let deployment = self.cluster.schedule.settings.deployment.as_deref();
         let mut failure = Failed::of(&finding, deployment.map_or("", |deployment| deployment.remark), event, at_ns);
+        RunContext::with(|context| failure.public.spell_out_site(&context.crash_sites));
         if let Some(choices) =
             deployment.map(|deployment| deployment.choices.join("; ")).filter(|text| !text.is_empty())
         {
@@ -25,6 +27,14 @@ impl<O: Observer> Simulator<O> {
         }
         self.trace.note_finding(&failure.signature, finding);
         self.failure = Some(Box::new(failure));
+    }
+
+    /// Like [`fail_at`](Self::fail_at) in the current event. The `lines` follow the first one of the finding.
+    pub(super) fn fail_with_lines(&mut self, finding: Finding, lines: &str) {
+        self.fail_at(finding, self.trace.events, self.cluster.now_ns);
+        if let Some(text) = self.failure.as_mut().map(|failure| &mut failure.public.detail) {
+            text.insert_str(text.find('\n').unwrap_or(text.len()), lines);
+        }
     }
 
     /// Called after the run. One that was ended for its length says nothing about the protocol, and is an error.

@@ -59,11 +59,14 @@ unsafe impl<A: GlobalAlloc> GlobalAlloc for CountingAllocator<A> {
 
     #[inline]
     unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
-        if let Some(Freed { bytes, blocks, largest }) = FREED.get() {
-            let size = layout.size() as u64;
-            let (bytes, blocks) = (bytes.saturating_add(size), blocks.saturating_add(1));
-            FREED.set(Some(Freed { bytes, blocks, largest: largest.max(size) }));
-        }
+        // Unlike `FREED.get()`, this is inlined in whichever codegen unit it lands.
+        let _ = FREED.try_with(|freed| {
+            if let Some(Freed { bytes, blocks, largest }) = freed.get() {
+                let size = layout.size() as u64;
+                let (bytes, blocks) = (bytes.saturating_add(size), blocks.saturating_add(1));
+                freed.set(Some(Freed { bytes, blocks, largest: largest.max(size) }));
+            }
+        });
         // SAFETY: The caller keeps the same contract.
         unsafe { self.0.dealloc(block, layout) }
     }

@@ -5,7 +5,7 @@ use std::process::Command;
 use sim::raft::{Meaning, Node, NodeId, Role};
 use sim::subject::Synchronous;
 use sim::tape::Decisions;
-use sim::{Tape, replay_tape, run_tape};
+use sim::{Scenario, Tape, replay_tape, run_tape};
 
 use crate::checkers::scripted_raft::Deed::{Becomes, Sends, Votes, Writes};
 use crate::checkers::scripted_raft::{Actor, Step, elected, scenario_of, verdict, verdict_on};
@@ -47,20 +47,28 @@ fn a_tape_that_expects_advice_fails() {
 #[test]
 #[ignore = "the next test starts it"]
 fn passes_with_advice() {
-    let mut scenario = scenario_of::<Lenient>(&[&elected(1), &votes_again(N1)]);
+    check_three_seeds(&scenario_of::<Lenient>(&[&elected(1), &votes_again(N1)]), &[]);
+}
+
+pub(crate) fn check_three_seeds(scenario: &Scenario<Lenient>, without: &[&str]) {
     let mut plan = scenario.plan(0);
     // The script needs the order of time.
     plan.network.keeps_order = true;
-    scenario = sim::Scenario::new("script", "", &[], move |_| plan.clone());
-    sim::check(&scenario, 3);
+    sim::check(&Scenario::<Lenient>::new("script", "", &[], move |_| plan.clone()).without(without), 3);
+}
+
+/// All that the ignored test of this name prints, in one line. It must pass.
+pub(crate) fn output_of(name: &str) -> String {
+    let mut test = Command::new(std::env::current_exe().expect("this program"));
+    test.args(["--exact", "--ignored", "--show-output", name]);
+    let output = test.env_remove("RAFT_SIM_SEED").env_remove("RAFT_SIM_SEEDS").output().expect("it starts");
+    assert!(output.status.success(), "{output:?}");
+    String::from_utf8_lossy(&[output.stderr, output.stdout].concat()).split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
 #[test]
 fn a_test_shows_advice_once_with_its_count_and_a_seed() {
-    let mut test = Command::new(std::env::current_exe().unwrap());
-    test.args(["--exact", "--ignored", "checkers::advice::passes_with_advice"]);
-    let output = test.env_remove("RAFT_SIM_SEED").env_remove("RAFT_SIM_SEEDS").output().unwrap();
-    let text = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success() && text.matches("advice of").count() == 1, "{output:?}");
+    let text = output_of("checkers::advice::passes_with_advice");
+    assert_eq!(text.matches("advice of").count(), 1, "{text}");
     assert!(text.contains("advice of one_vote, in seed 0x0 and 2 more: n3 moves"), "{text}");
 }

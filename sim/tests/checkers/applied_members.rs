@@ -1,9 +1,9 @@
 //! Configurations that take effect when they are applied.
 
-use sim::raft::{Entry, Meaning, Membership};
+use sim::raft::{Entry, Meaning, Membership, Node, Role};
 
 use crate::checkers::scripted_raft::Deed::{self, Appends, Commits, Sends, Uses, Votes, Writes};
-use crate::checkers::scripted_raft::{elected, replicated, verdict};
+use crate::checkers::scripted_raft::{Actor, Step, elected, replicated, verdict, verdict_on};
 use crate::checkers::verdicts::{N1, N2, N3};
 
 fn change_to(voters: u8) -> Entry {
@@ -39,6 +39,30 @@ fn a_lone_voter_may_send_write_and_apply_a_change_in_one_step() {
     let grows = vec![Appends(change_to(2)), Sends(N2, Meaning::Leads), Writes, Commits(3), uses(2)];
     let two = [elected(1), replicated(change_to(2)), vec![(N1, vec![Commits(1), uses(2)])]].concat();
     assert_eq!(verdict(&[&two, &replicated(change_to(1)), &[(N1, vec![Commits(2), uses(1)]), (N1, grows)]]), "nobody");
+}
+
+/// n1 becomes the only voter with entry 2. No server waits for its writes.
+fn once_alone(steps: &[Step]) -> String {
+    let votes = [N1, N2].map(|node| (node, vec![Votes(1, Some(N1)), Writes]));
+    let wins = [(N2, vec![Sends(N1, Meaning::GrantsVote)]), (N1, vec![Deed::Becomes(Role::Leader)])];
+    let shrinks =
+        |voters, index| [replicated(change_to(voters)), vec![(N1, vec![Commits(index), uses(voters)])]].concat();
+    verdict_on::<Node<Actor>>(&[&votes, &wins, &shrinks(2, 1), &shrinks(1, 2), steps])
+}
+
+#[test]
+fn another_server_may_learn_the_commit_of_a_lone_voter_only_after_the_write() {
+    let commits = |node| (node, vec![Appends(Entry::other(1)), Commits(3), uses(1)]);
+    assert_eq!(once_alone(&[commits(N1), (N1, vec![Writes]), commits(N2)]), "nobody");
+    assert_eq!(once_alone(&[commits(N1), commits(N2)]), "durability");
+}
+
+#[test]
+fn the_vote_of_that_lone_voter_must_be_written_too() {
+    let leads = vec![Appends(Entry::other(2)), Writes, Votes(2, Some(N1)), Commits(3)];
+    let learns = (N2, vec![Votes(2, None), Appends(Entry::other(2)), Commits(3), uses(1)]);
+    assert_eq!(once_alone(&[(N1, leads.clone()), (N1, vec![Writes]), learns.clone()]), "nobody");
+    assert_eq!(once_alone(&[(N1, leads), learns]), "election_safety");
 }
 
 #[test]

@@ -109,6 +109,17 @@ fn a_leader_may_hand_over_in_the_step_in_which_it_loses_its_vote() {
 }
 
 #[test]
+fn each_handover_of_a_step_is_checked() {
+    let members = |voters| Membership { voters: NodeSet(voters), ..Membership::default() };
+    let adds_n2 = |handovers| {
+        let leads = |voters| Shows(shows(1).voted_for(N1).leads().goes_by(members(voters)));
+        checker(play(then(elected(N1, 1, N2, &[]), [(N1, leads(0b01)), (N1, both(leads(0b11), handovers))])))
+    };
+    assert_eq!(adds_n2(HandsOver(1, N2)), "nobody");
+    assert_eq!(adds_n2(both(HandsOver(1, N3), HandsOver(1, N2))), "handovers");
+}
+
+#[test]
 fn an_acknowledgement_may_leave_in_the_step_that_follows_a_later_leader() {
     let acknowledges = |term| {
         let late = both(Shows(shows(term)), Promises(Promise::Log { term: 1, index: 1 }));

@@ -2,9 +2,11 @@
 
 use sim::{NodeId, Promise};
 
+use crate::checkers::advice::{check_three_seeds, output_of};
 use crate::checkers::freedoms::checker;
 use crate::checkers::puppets::Act::{Answers, IsAsked, Promises, Rewrites, Shows, Votes};
 use crate::checkers::puppets::{Act, Manners, play_with, shows};
+use crate::checkers::scripted_raft::{self, Deed, scenario_of};
 use crate::checkers::verdicts::{N1, N2, N3};
 use crate::checkers::whole_runs::{elected, then};
 
@@ -40,4 +42,20 @@ fn a_second_vote_counts_as_sent() {
     let wins = |before| then(before, elected(N1, 1, N2, &[]));
     assert_eq!(verdict(&["one_vote"], wins(then(votes(N3), votes(N1)))), "nobody");
     assert_eq!(verdict(&["one_vote"], wins(votes(N3))), "election_quorum");
+}
+
+#[test]
+#[ignore = "the next test starts it"]
+fn passes_with_and_without_unseen_entries() {
+    for deeds in [vec![Deed::Commits(1), Deed::Compacts(1, 1)], vec![]] {
+        check_three_seeds(&scenario_of(&[&scripted_raft::elected(1), &[(N1, deeds)]]), &["snapshots"]);
+    }
+}
+
+#[test]
+fn a_test_names_the_checkers_that_have_skipped_a_part_of_a_run() {
+    let text = output_of("checkers::independence::passes_with_and_without_unseen_entries");
+    for words in ["checked only in part", "in part: 3.", "snapshots and log_matching on promises,"] {
+        assert_eq!(text.matches(words).count(), 1, "{words}: {text}");
+    }
 }

@@ -456,8 +456,8 @@ impl<const LEARNS_COMMITS: bool, const HAS_DUTIES: bool> Subject for Puppet<LEAR
     }
 
     fn access(command: &u64) -> Option<Access> {
-        // Only for the requests of those who ask for reads and writes.
-        ACCESS.get().filter(|_| *command == entry(1, 1).digest)
+        // Only for the requests of those who ask for reads and writes. After a read, the client goes on reading.
+        ACCESS.get().filter(|access| access.is_read() || *command == entry(1, 1).digest)
     }
 
     fn outcome(answer: &Option<u64>) -> Option<Outcome> {

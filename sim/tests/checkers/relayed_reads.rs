@@ -51,3 +51,9 @@ fn a_subject_must_declare_that_it_relays_reads() {
     let acts = answers_after(&[follows(N1, 0), follows(N2, 1), sends(N2, N1)]);
     assert_eq!(checker(play_access(GET, acts)), "linearizable_reads");
 }
+
+#[test]
+fn a_read_is_checked_however_many_later_ones_wait() {
+    let forty_reads = vec![follows(N2, 0); 40 * (one_commit().len() + 1)];
+    assert_eq!(verdict(&then(forty_reads, [follows(N1, 0)])), "linearizable_reads");
+}

@@ -10,10 +10,11 @@ use super::bug::ALL;
 use super::raft::{Body, Changed, Config, Data, ELECTION, Effect, Entry, HEARTBEAT, Id, Machine, Message, Raft, Reply};
 use super::raft::{Save, State, Store, Tuning};
 
+/// The state machine. Its parameters choose the [`Rules`].
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Kv([Option<u64>; 3]);
+pub(crate) struct Kv<const IS_STRICT: bool = true, const HAS_HINTS: bool = false>([Option<u64>; 3]);
 
-impl Machine for Kv {
+impl<const IS_STRICT: bool, const HAS_HINTS: bool> Machine for Kv<IS_STRICT, HAS_HINTS> {
     fn apply(&mut self, put: Option<(u8, u64)>) {
         if let Some((key, value)) = put {
             self.0[usize::from(key)] = Some(value);
@@ -34,7 +35,7 @@ fn membership(config: &Config) -> Membership {
     Membership { voters: set(&config.voters), learners: set(&config.learners), ..Membership::default() }
 }
 
-impl Log for Store<Kv> {
+impl<M: Machine> Log for Store<M> {
     fn term_and_vote(&self) -> (u64, Option<NodeId>) {
         (self.term, self.vote.map(NodeId))
     }
@@ -56,35 +57,36 @@ impl Log for Store<Kv> {
     }
 }
 
-impl raft::Disk for Store<Kv> {
-    type Write = Save<Kv>;
+impl<M: Machine> raft::Disk for Store<M> {
+    type Write = Save<M>;
 
-    fn write(&mut self, save: &Save<Kv>) {
+    fn write(&mut self, save: &Save<M>) {
         self.save(save);
     }
 }
 
-impl raft::Raft for Raft<Kv> {
+impl<const IS_STRICT: bool, const HAS_HINTS: bool> raft::Raft for Raft<Kv<IS_STRICT, HAS_HINTS>> {
     /// The number of a mistake, or 0.
     type Settings = usize;
-    type Message = Message<Kv>;
-    type Disk = Store<Kv>;
+    type Message = Message<Kv<IS_STRICT, HAS_HINTS>>;
+    type Disk = Store<Kv<IS_STRICT, HAS_HINTS>>;
 
     const RULES: Rules = {
         let (shortest, longest) = (Duration::from_nanos(ELECTION.0), Duration::from_nanos(ELECTION.1));
-        let rules =
-            Rules::new(shortest, longest).strict().pre_vote().sticky_leaders().check_quorum(longest).read_index();
+        let rules = Rules::new(shortest, longest).pre_vote().sticky_leaders().check_quorum(longest).read_index();
+        let rules = if IS_STRICT { rules.strict() } else { rules };
+        let rules = if HAS_HINTS { rules.leader_hints() } else { rules };
         rules.heartbeats(Duration::from_nanos(HEARTBEAT)).fast_backtracking().snapshots().changes_members().learners()
     };
 
-    fn start(start: raft::Start<'_, usize>, disk: &Store<Kv>) -> Self {
+    fn start(start: raft::Start<'_, usize>, disk: &Self::Disk) -> Self {
         let (snapshot_every, batch) = (sim::knob("snapshot every", 20, 3), sim::knob("batch", 64, 2));
         let (tuning, mut random) = (Tuning { snapshot_every, batch, bug: ALL[*start.settings] }, start.random);
         let (first, now) = (config(start.voters, NodeSet::default()), start.now.as_nanos() as u64);
         Self::new(start.id.0, first, disk.clone(), tuning, now, Box::new(move || random.within(ELECTION)))
     }
 
-    fn step(&mut self, now: Duration, input: Input<Message<Kv>>, out: &mut Outputs<Self>) {
+    fn step(&mut self, now: Duration, input: Input<Self::Message>, out: &mut Outputs<Self>) {
         self.set_time(now.as_nanos() as u64);
         match input {
             Input::Message(from, message) => self.receive(from.0, message),
@@ -109,7 +111,7 @@ impl raft::Raft for Raft<Kv> {
         Some(Duration::from_nanos(self.deadline))
     }
 
-    fn meaning(message: &Message<Kv>) -> (u64, Meaning) {
+    fn meaning(message: &Self::Message) -> (u64, Meaning) {
         let meaning = match message.body {
             Body::PreVote { last } => Meaning::AsksPreVote(last.0, last.1),
             Body::PreVoted { yes: true } => Meaning::GrantsPreVote,
@@ -153,7 +155,10 @@ impl raft::Raft for Raft<Kv> {
     }
 }
 
-fn drain(raft: &mut Raft<Kv>, out: &mut Outputs<Raft<Kv>>) {
+fn drain<const IS_STRICT: bool, const HAS_HINTS: bool>(
+    raft: &mut Raft<Kv<IS_STRICT, HAS_HINTS>>,
+    out: &mut Outputs<Raft<Kv<IS_STRICT, HAS_HINTS>>>,
+) {
     let id = RequestId::from_u64;
     for effect in raft.effects.drain(..) {
         match effect {

@@ -73,4 +73,6 @@ bugs! {
     GivesNoHints,
     /// A follower names a server that does not lead.
     GivesWrongHints,
+    /// A lone voter commits before its write, and reports that at once.
+    LoneVoterCommitsEarly,
 }

@@ -1,10 +1,14 @@
-//! The only voter of its cluster. It waits for its writes, and appends, commits and compacts each put in one step.
+//! The only voter of its cluster. It appends, commits and compacts each put in one step.
 
+use std::collections::VecDeque;
 use std::process::Command;
 use std::time::Duration;
 
 use sim::Nemesis;
-use sim::raft::{Disk, Entry, Input, Log, Meaning, Node, NodeId, Outputs, Raft, Reply, Role, Rules, Start, scenario};
+use sim::raft::{
+    Disk, Entry, Input, Log, Meaning, Node, NodeId, Outputs, Raft, Reply, RequestId, Role, Rules, Start, scenario,
+};
+use sim::run::{record_seed, run_seed};
 use sim::subject::Synchronous;
 
 const TIMEOUT: Duration = Duration::from_millis(100);
@@ -46,13 +50,23 @@ impl Disk for State {
     }
 }
 
-pub(crate) struct Lone {
+/// Its answers to puts and to gets wait for all earlier writes, or leave that to [`Synchronous`].
+pub(crate) struct Lone<const HOLDS_PUTS: bool = false, const HOLDS_GETS: bool = false> {
+    /// For each unfinished write, the answers that wait for it.
+    held: VecDeque<Vec<(RequestId, Reply)>>,
     state: State,
     /// `None` once it leads.
     campaigns_at: Option<Duration>,
 }
 
-impl Lone {
+impl<const HOLDS_PUTS: bool, const HOLDS_GETS: bool> Lone<HOLDS_PUTS, HOLDS_GETS> {
+    fn reply(&mut self, holds: bool, id: RequestId, reply: Reply, out: &mut Outputs<Self>) {
+        match self.held.back_mut().filter(|_| holds) {
+            Some(held) => held.push((id, reply)),
+            None => out.reply(id, reply),
+        }
+    }
+
     fn commit(&mut self, put: Option<(u8, u64)>, out: &mut Outputs<Self>) {
         let state = &mut self.state;
         state.log.push((state.term, put));
@@ -62,10 +76,13 @@ impl Lone {
             state.values[usize::from(key)] = Some(value);
         }
         out.write(state.clone());
+        if HOLDS_PUTS || HOLDS_GETS {
+            self.held.extend([Vec::new(), Vec::new()]);
+        }
     }
 }
 
-impl Raft for Lone {
+impl<const HOLDS_PUTS: bool, const HOLDS_GETS: bool> Raft for Lone<HOLDS_PUTS, HOLDS_GETS> {
     type Settings = ();
     type Message = ();
     type Disk = State;
@@ -73,7 +90,7 @@ impl Raft for Lone {
     const RULES: Rules = Rules::new(TIMEOUT, TIMEOUT.saturating_mul(2)).snapshots();
 
     fn start(start: Start<'_, ()>, disk: &State) -> Self {
-        Self { state: disk.clone(), campaigns_at: Some(start.now + TIMEOUT) }
+        Self { held: VecDeque::new(), state: disk.clone(), campaigns_at: Some(start.now + TIMEOUT) }
     }
 
     fn step(&mut self, _: Duration, input: Input<()>, out: &mut Outputs<Self>) {
@@ -85,10 +102,11 @@ impl Raft for Lone {
             Input::Put(id, ..) | Input::Get(id, _) if self.campaigns_at.is_some() => {
                 out.reply(id, Reply::NotLeader(None));
             }
-            Input::Get(id, key) => out.reply(id, Reply::Value(self.value(key))),
+            Input::Get(id, key) => self.reply(HOLDS_GETS, id, Reply::Value(self.value(key)), out),
+            Input::Written => self.held.pop_front().into_iter().flatten().for_each(|(id, reply)| out.reply(id, reply)),
             Input::Put(id, key, value) => {
                 self.commit(Some((key, value)), out);
-                out.reply(id, Reply::Stored);
+                self.reply(HOLDS_PUTS, id, Reply::Stored, out);
             }
             _ => {}
         }
@@ -116,10 +134,32 @@ impl Raft for Lone {
     }
 }
 
+fn alone() -> Nemesis {
+    Nemesis { nodes: vec![(1, 1)], ..Nemesis::crashes() }
+}
+
+#[test]
+fn a_lone_voter_may_commit_ahead_of_its_writes_and_lose_that_in_a_crash() {
+    let loses_commits = |seed: &u64| {
+        let (world, report) = record_seed(&scenario::<Node<Lone<true, true>>>(alone(), ()), *seed).expect("a plan");
+        assert_eq!(report.failure, None, "seed {seed}");
+        world.records().iter().any(|record| record.changes_in_words().contains("were only in its memory"))
+    };
+    assert!((0..40).filter(loses_commits).count() >= 5);
+}
+
+#[test]
+fn no_answer_to_a_put_or_a_get_may_show_such_a_commit() {
+    fn first_failure<R: Raft<Settings = ()> + 'static>() -> String {
+        let scenario = scenario::<Node<R>>(alone(), ());
+        (0..20).find_map(|seed| run_seed(&scenario, seed).expect("a plan").failure).expect("a failure").checker
+    }
+    assert_eq!([first_failure::<Lone<false, true>>(), first_failure::<Lone<true, false>>()], ["durability"; 2]);
+}
+
 #[test]
 fn a_lone_voter_may_compact_an_entry_in_the_step_that_appends_it() {
-    let nemesis = Nemesis { nodes: vec![(1, 1)], ..Nemesis::crashes() };
-    let report = sim::check(&scenario::<Synchronous<Node<Lone>>>(nemesis, ()), 20);
+    let report = sim::check(&scenario::<Synchronous<Node<Lone>>>(alone(), ()), 20);
     assert!(report.totals.commits > 100, "{}", report.totals.commits);
 }
 

@@ -2,6 +2,7 @@
 
 mod adapter;
 mod bug;
+mod declared;
 pub(crate) mod lone_voter;
 mod raft;
 mod rare_messages;
@@ -10,7 +11,7 @@ mod reports;
 use sim::plan::{Operation, TimedOperation};
 use sim::raft::{Node, NodeSet, scenario};
 use sim::run::run_seed;
-use sim::{Failure, Nemesis, Outside, Scenario};
+use sim::{Clients, Failure, Nemesis, Outside, Scenario};
 
 use self::bug::Bug;
 use crate::harness::healed::{FAULTS_END_NS, MS, healed, plan};
@@ -94,4 +95,18 @@ fn a_follower_need_not_name_a_leader_but_may_not_keep_naming_a_wrong_one() {
     assert_eq!(first_failure(&scenario(Nemesis::raft(), Bug::GivesNoHints as usize), 6), None);
     let wrong = scenario(Nemesis::raft(), Bug::GivesWrongHints as usize).without(&["liveness"]);
     assert_eq!(first_failure(&wrong, 50).expect("a wrong hint").checker, "members_serve");
+}
+
+#[test]
+fn a_lone_voter_may_report_a_change_as_done_only_after_the_write() {
+    let failure = |changes: bool| {
+        let mut plan = plan(2, Bug::LoneVoterCommitsEarly as usize, &[]);
+        (plan.members, plan.heal, plan.disk.write_ns) = (NodeSet(0b1), None, (100 * MS, 100 * MS));
+        (plan.clients, plan.network.loss_ppm) = (Clients::Open { every_ns: 2 * FAULTS_END_NS }, 1_000_000);
+        let operation = Operation::ChangeMembership { voters: NodeSet(0b1), learners: NodeSet(0b10) };
+        plan.operations.extend(changes.then_some(TimedOperation { at_ns: 1_000 * MS, operation }));
+        sim::run_plan::<Server>(&plan, 0).expect("a plan").failure
+    };
+    assert_eq!(failure(false), None);
+    assert_eq!(failure(true).expect("a failure").checker, "durability");
 }

@@ -557,7 +557,8 @@ impl<M: Machine> Raft<M> {
             indexes.push(self.durable);
         }
         indexes.sort_unstable_by(|a, b| b.cmp(a));
-        let index = indexes[self.config.voters.len() / 2];
+        let is_early = self.is(Bug::LoneVoterCommitsEarly) && self.config.quorum(|id| id == self.id);
+        let index = if is_early { self.store.last().1 } else { indexes[self.config.voters.len() / 2] };
         if self.store.term_at(index) == Some(self.store.term) {
             self.commit_to(index);
         }

@@ -36,12 +36,14 @@ fn count(report: &str, title: &str, words: &[&str]) -> usize {
 }
 
 #[test]
-fn a_lost_snapshot_is_shown_apart_from_the_heartbeats() {
-    let report = report(Bug::SnapshotNeverResent, 0);
-    assert_eq!(count(&report, STOPPED, &["Install"]), 1, "{report}");
-    // The loss of its reply has the same effect.
-    assert_eq!(count(&report, STOPPED, &["──✗", "Install"]) + count(&report, STOPPED, &["──✗", "Ack"]), 1, "{report}");
-    assert_eq!((count(&report, STOPPED, &["Ping"]), count(&report, CYCLE, &["Ping"])), (0, 1), "{report}");
+fn a_lost_snapshot_or_reply_is_shown_apart_from_the_heartbeats() {
+    // The seeds choose what is lost: the snapshot, or its reply.
+    for (from, lost) in [(3, [1, 0]), (0, [0, 1])] {
+        let report = report(Bug::SnapshotNeverResent, from);
+        assert_eq!(count(&report, STOPPED, &["Install"]), 1, "{report}");
+        assert_eq!(["Install", "Ack"].map(|kind| count(&report, STOPPED, &["──✗", kind])), lost, "{report}");
+        assert_eq!((count(&report, STOPPED, &["Ping"]), count(&report, CYCLE, &["Ping"])), (0, 1), "{report}");
+    }
 }
 
 #[test]

@@ -26,6 +26,10 @@ enum Habit {
     KeepsMembers(Says),
     /// The leader ends the operation of its second change at once, and appends the entry with its next heartbeat.
     DefersSecondChange,
+    /// The same, but that entry is only a first step, which removes all learners. No other follows.
+    HalvesSecondChange,
+    /// After each change, the leader removes all learners without being asked.
+    DropsLearners,
     /// The leader has bytes in flight, except in one of so many election timeouts.
     IsBusy(u64),
 }
@@ -91,10 +95,14 @@ impl<const ASKS: bool> Subject for Monarchy<ASKS> {
             Input::Operate { operation: Operation::ChangeMembership { learners, .. } } => {
                 let keeps = matches!(self.habit, Habit::KeepsMembers(_));
                 let goal = Some(if keeps { FIRST } else { Membership { learners, ..FIRST } });
-                if self.habit == Habit::DefersSecondChange && self.log.iter().any(|entry| entry.1.is_some()) {
-                    self.deferred = goal;
-                } else {
-                    self.log.push((LogEntry::NO_COMMAND, goal));
+                let (is_second, alone) = (self.log.iter().any(|entry| entry.1.is_some()), Membership::of_all(1));
+                match self.habit {
+                    Habit::DefersSecondChange if is_second => self.deferred = goal,
+                    Habit::HalvesSecondChange if is_second => self.deferred = Some(alone),
+                    _ => self.log.push((LogEntry::NO_COMMAND, goal)),
+                }
+                if self.habit == Habit::DropsLearners {
+                    self.deferred = Some(alone);
                 }
                 match self.habit {
                     Habit::KeepsMembers(Says::GivenUp) => out.give_up_operation(),
@@ -227,6 +235,13 @@ fn the_goal_of_a_later_change_counts_even_if_its_entry_comes_after_its_operation
         verdict_after(Habit::DefersSecondChange, &[FIRST, Membership { learners: NodeSet(0b010), ..FIRST }]),
         ""
     );
+}
+
+#[test]
+fn a_change_that_has_reached_its_goal_is_not_blamed_for_an_interrupted_later_one() {
+    let goals = [0b010, 0b100].map(|learners| Membership { learners: NodeSet(learners), ..FIRST });
+    assert_eq!(verdict_after(Habit::HalvesSecondChange, &goals), "");
+    assert_begins(&verdict_after(Habit::DropsLearners, &goals[..1]), "changes_end: ");
 }
 
 #[test]

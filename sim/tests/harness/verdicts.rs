@@ -79,18 +79,26 @@ fn two_bugs() -> Scenario<Breaker> {
     Scenario::new("two", "", &[], move |choice| sim::Plan { settings: 9 * choice.below(8) as usize, ..plan.clone() })
 }
 
+fn number_after(text: &str, words: &str) -> u64 {
+    text.split_once(words).and_then(|(_, rest)| rest.split(' ').next()?.parse().ok()).expect(text)
+}
+
 #[test]
 fn a_test_lists_all_distinct_failures_and_shows_the_gravest() {
     if crate::Environment::read().unwrap().seeds_or(0..40) != (0..40) {
         return;
     }
-    let grave = Vec::from_iter((0..40).filter(|seed| two_bugs().plan(*seed).settings == 0));
     let text = failure_of(&two_bugs(), 40).split_whitespace().collect::<Vec<_>>().join(" ");
-    let (count, seed) = (grave.len(), grave[0]);
+    let runs = number_after(&text, "of the first ");
+    let grave = Vec::from_iter((0..runs).filter(|seed| two_bugs().plan(*seed).settings == 0));
+    let (count, seed) = (grave.len() as u64, grave[0]);
     assert!(text.contains(&format!("fails with seed {seed:#x} undecided")), "{text}");
-    assert!(text.contains(&format!("{count} like {seed:#x} {BREAKS} {} like 0x0 {STOPS}", 40 - count)), "{text}");
+    assert!(text.contains(&format!("{count} like {seed:#x} {BREAKS} {} like 0x0 {STOPS}", runs - count)), "{text}");
     let text = failure_of(&two_bugs().with_known_failures(&[BREAKS]), u64::MAX);
-    assert!(text.contains("of the first 101 runs") && !text.contains(BREAKS), "{text}");
+    assert!(text.contains(STOPS) && !text.contains(BREAKS), "{text}");
+    // All these runs cost about the same.
+    let (runs, tries) = (number_after(&text, "of the first "), number_after(&text, "found in "));
+    assert!((tries..tries + tries / 2).contains(&runs), "further seeds get as much work as shrinking: {text}");
     assert_eq!(sim::check(&two_bugs().with_known_failures(&[BREAKS, STOPS]), 40).failures.len(), 40);
 }
 

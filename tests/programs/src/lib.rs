@@ -28,6 +28,7 @@ mod files;
 mod ipv6;
 mod leaks;
 mod map;
+mod raft_view;
 mod service;
 mod shutdowns;
 mod socket_sequences;
@@ -40,6 +41,7 @@ mod udp;
 
 mod first_test;
 mod load;
+mod raft_facts;
 mod reports;
 mod scripts;
 mod shared_state;

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
 use sim::NodeId;
+use sim::subject::Deployment;
 
 use super::{Description, Machine, Operation, Protocol, Role, Span, Workload, fill, split};
 use crate::kernel::{WRITABLE, is_below};
@@ -87,6 +88,10 @@ impl Description {
         within("nodes", self.nodes, 1..=MOST_SERVERS)?;
         self.storm_after.map_or(Ok(()), |count| within("storm_after", count, 100..=1_000_000_000))?;
         super::goals::check(&self.goal)?;
+        if let Some(raft) = &self.raft {
+            raft.add_to(&mut Deployment::default())?;
+            raft.log_file.iter().try_for_each(|path| placeholders("raft.log_file", path, &Machine::NAMES, &[]))?;
+        }
         within("cpus", self.cpus(), 1..=64)?;
         time_within("timeout", self.timeout, 10 * MS..=60_000 * MS)?;
         for (key, time) in [("ready_within", self.ready_within), ("longest_computation", self.longest_computation)] {

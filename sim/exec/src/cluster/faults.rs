@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use sim::__private::Failovers;
 use sim::choices::Choices;
 use sim::faults::{Fault, Moment, TimedFault, WriteError};
 use sim::plan::{Clients, DiskPlan, Heal, Network, Outside, Plan};
@@ -272,6 +273,12 @@ impl Description {
         classes
     }
 
+    /// Such runs are light, and would leave out most upgrades.
+    fn draw_failovers(&self, choice: &mut Choice) -> Option<Failovers> {
+        let is_wanted = self.raft.is_some() && self.faults.runs() != Runs::Dense && !self.has_upgrade();
+        is_wanted.then(|| Failovers::draw(&self.fault_classes(), self.nodes, choice)).flatten()
+    }
+
     fn has_upgrade(&self) -> bool {
         self.roles().iter().any(|role| role.upgrade.is_some())
     }
@@ -294,7 +301,8 @@ impl Cluster {
         let Description { faults, workload, timeout: Span(timeout_ns), .. } = &*self.0;
         // A light run is the same whether others are dense or not.
         let own = &mut Choices::new(choice.clone().below(u64::MAX)).plan();
-        let is_dense = faults.runs().is_dense(own);
+        let failovers = self.0.draw_failovers(choice);
+        let is_dense = faults.runs().is_dense(own) && failovers.is_none();
         let (settings, machines) = (self.draw_start(choice), self.0.machines());
         let (mut classes, clients) = (self.0.fault_classes(), u64::from(workload.clients()));
         let is_upgrade = |class: &FaultClass| *class == FaultClass::RollingUpgrade && self.0.has_upgrade();
@@ -305,6 +313,8 @@ impl Cluster {
         }
         let usual = if is_dense && settings.0.start != Start::First {
             rounds::DURATION_IN_TIMEOUTS
+        } else if failovers.is_some() {
+            2 * DURATION_IN_TIMEOUTS
         } else {
             DURATION_IN_TIMEOUTS
         };
@@ -321,10 +331,16 @@ impl Cluster {
         };
         let timeouts_ns = (timeout_ns / 2, *timeout_ns);
         let mut plan = nemesis.draw(choice, machines, settings, timeouts_ns);
+        if let Some(failovers) = failovers {
+            failovers.add_to(&mut plan, *timeout_ns, choice);
+        }
 
-        // A real server does not show who leads.
-        let needs_leader = |moment| matches!(moment, Moment::LeaderElected | Moment::LeaderCommits | Moment::Disturbed);
-        plan.faults.retain(|timed| !timed.trigger.is_some_and(|trigger| needs_leader(trigger.moment)));
+        // Only facts show who leads.
+        let has_facts = self.0.raft.is_some();
+        plan.faults.retain(|timed| match timed.trigger.map(|trigger| trigger.moment) {
+            Some(Moment::LeaderElected | Moment::LeaderCommits) => has_facts,
+            moment => moment != Some(Moment::Disturbed),
+        });
         let warm_up_ns = match (faults.warm_up, plan.settings.0.start) {
             (Some(time), Start::Timed | Start::Saved) => time.0,
             (None, Start::Timed) => WARM_UP_IN_TIMEOUTS * timeout_ns,

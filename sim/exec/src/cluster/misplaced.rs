@@ -10,6 +10,7 @@ use toml::de::{DeTable, DeValue};
 
 use super::faults::Planned;
 use super::parse::DERIVED;
+use super::raft::Raft;
 use super::{Description, Faults, Goal, OwnCheck, OwnOperation, Role, Workload};
 
 /// The tables that take any key.
@@ -37,6 +38,7 @@ fn search(table: &DeTable<'_>, name: &str, text: &str, found: &mut Vec<Misplaced
         ("", "above the first table", keys_of::<Description>()),
         ("workload", "below [workload]", keys_of::<Workload>()),
         ("faults", "below [faults]", keys_of::<Faults>()),
+        ("raft", "below [raft]", keys_of::<Raft>()),
         ("role", "below [[role]]", keys_of::<Role>()),
         ("operation", "below [[operation]]", keys_of::<OwnOperation>()),
         ("check", "below [[check]]", keys_of::<OwnCheck>()),

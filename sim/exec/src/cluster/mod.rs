@@ -11,6 +11,7 @@ mod misplaced;
 mod origin;
 mod parse;
 mod programs;
+mod raft;
 mod roles;
 mod rounds;
 mod start;
@@ -80,6 +81,8 @@ pub(crate) struct Description {
     ready_within: Option<Span>,
     /// A command that succeeds on the machine whose server leads.
     pub(crate) leader: Option<String>,
+    #[serde(default, deserialize_with = "raft::word_or_table", skip_serializing_if = "Option::is_none")]
+    pub(crate) raft: Option<raft::Raft>,
     pub(crate) first_starts: Option<FirstStarts>,
     pub(crate) stop_signal: Option<String>,
     /// A server that has not ended so long after its `stop_signal` is killed. By default, none is.
@@ -158,6 +161,9 @@ pub(crate) struct Description {
     /// All that a seed can choose from the whole file, in words.
     #[serde(skip)]
     alternatives: Vec<String>,
+    /// The hashes of the programs in the arguments of commands, as after `sh -c`.
+    #[serde(skip)]
+    wrapped_programs: Vec<String>,
     /// For a tape in another checkout. All paths above are those that processes see.
     #[serde(skip)]
     pub(crate) moved: Moved,

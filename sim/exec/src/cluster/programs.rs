@@ -70,7 +70,10 @@ impl Description {
                     _ if word.starts_with("{dir}/") && Path::new(&self.with_dir(&word)).is_file() => {
                         self.with_dir(&word)
                     }
-                    _ => continue,
+                    _ => {
+                        self.wrapped_programs.extend(self.hashes_of_programs_in(&word));
+                        continue;
+                    }
                 };
                 let sha256 = hash(&path).map_err(|error| format!("{key}: {path}: {error}"))?;
                 programs.insert(word, Program { path, sha256 });
@@ -81,6 +84,16 @@ impl Description {
         let folders = folders.iter().filter(|folder| folder.is_absolute() && folder.is_dir());
         self.path = folders.filter_map(|folder| Some(folder.to_str()?.to_owned())).collect();
         Ok(())
+    }
+
+    /// The hashes of the programs and of the files below `{dir}` that an `argument` names. It may be a script.
+    fn hashes_of_programs_in(&self, argument: &str) -> Vec<String> {
+        let path = |word: &str| match word.starts_with("{dir}/") {
+            true => Some(self.with_dir(word)).filter(|path| Path::new(path).is_file()),
+            false => self.search(word).ok(),
+        };
+        let words = argument.split(|one: char| one.is_whitespace() || ";&|()'\"".contains(one));
+        words.filter_map(|word| hash(&path(word)?).ok()).collect()
     }
 
     /// The `PATH` of a command whose program is at `program`. Its folder comes first, and the usual ones last.

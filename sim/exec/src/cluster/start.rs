@@ -114,11 +114,14 @@ impl Cluster {
         deployment.file.clone_from(&cluster.origin.file);
         deployment.choices = cluster.choices_in_words();
         deployment.alternatives.clone_from(&cluster.alternatives);
+        deployment.wrapped_programs.clone_from(&cluster.wrapped_programs);
         deployment.client_hosts = cluster.client_machines();
         (deployment.workload, deployment.has_checks) = (cluster.workload.calls(), !cluster.check.is_empty());
         deployment.has_watches = cluster.workload.watch && cluster.model >= 4;
         deployment.ready_within =
             (cluster.start != Start::Timed).then(|| Duration::from_nanos(cluster.ready_within_ns()));
+        // No machine starts with a wrong pattern.
+        cluster.raft.iter().for_each(|raft| _ = raft.add_to(&mut deployment));
         deployment.remark = match cluster.start {
             Start::First => " (in a first start)",
             Start::SetUp => " (in the set-up)",

@@ -22,6 +22,7 @@ pub(super) enum Printed {
     Output,
     Errors,
     Assertions,
+    LogFile,
 }
 
 /// One direction of a pipe or of a Unix socket.
@@ -186,12 +187,20 @@ impl Kernel {
 
     /// Called before each write, so also if the disk is full.
     pub(super) fn note_text(&mut self, process: Id, file: FileId, bytes: &[u8]) {
+        let is_stderr = || self.processes[&process].descriptors.get(&2).is_some_and(|errors| errors.file == file);
         let sink = match self.files[&file].object {
             Object::Output { is_error, .. } => Sink::Output { is_error },
             Object::Disk(inode) => Sink::File { inode },
             Object::Device(_) => Sink::Device,
+            // Its reader may buffer a report until the run is over.
+            Object::Stream { to: Some(channel), .. } if is_stderr() => Sink::Pipe { channel },
             _ => return,
         };
+        if let (Sink::File { inode }, Some(path)) = (sink, &self.log_file)
+            && self.disk.find(path, true) == Ok(inode)
+        {
+            self.print(self.processes[&process].job, Printed::LogFile, bytes);
+        }
         // Searching bulk data would slow runs down. A logger that copies from a pipe writes no more than this at once.
         if matches!(sink, Sink::Output { .. }) || bytes.len() <= CAPACITY && !bytes.contains(&0) {
             let (job, text) = (self.processes[&process].job, String::from_utf8_lossy(bytes).into_owned());
@@ -201,28 +210,38 @@ impl Kernel {
 
     /// Takes bytes that a job writes for the owner of the machine.
     pub(super) fn print(&mut self, job: Id, to: Printed, bytes: &[u8]) {
-        let Some(unfinished) = self.jobs.get_mut(&job).map(|job| &mut job.unfinished[to as usize]) else {
-            return;
-        };
         for part in bytes.split_inclusive(|byte| *byte == b'\n') {
+            let Some(unfinished) = self.jobs.get_mut(&job).map(|job| &mut job.unfinished[to as usize]) else { return };
             unfinished.extend(part);
-            if part.ends_with(b"\n") || unfinished.len() > LONGEST_LINE {
-                let text = String::from_utf8_lossy(std::mem::take(unfinished).trim_ascii_end()).into_owned();
-                self.sites.note_line(&text);
-                self.notices.push(match to {
-                    Printed::Assertions => Notice::Assertion { line: text },
-                    _ => Notice::Line { job, is_error: to == Printed::Errors, text },
-                });
+            // The newline after an assertion may never come.
+            let is_whole = to == Printed::Assertions
+                && part.ends_with(b"}")
+                && serde_json::from_slice::<serde::de::IgnoredAny>(unfinished).is_ok();
+            if part.ends_with(b"\n") || is_whole || unfinished.len() > LONGEST_LINE {
+                self.end_line(job, to);
             }
         }
     }
 
+    fn end_line(&mut self, job: Id, to: Printed) {
+        let line = self.jobs.get_mut(&job).map(|job| std::mem::take(&mut job.unfinished[to as usize]));
+        let Some(line) = line.filter(|line| !line.is_empty()) else { return };
+        let (text, is_cut) = (String::from_utf8_lossy(line.trim_ascii_end()).into_owned(), !line.ends_with(b"\n"));
+        if to == Printed::Assertions && text.is_empty() {
+            return;
+        }
+        self.sites.note_line(&text);
+        self.notices.push(match to {
+            Printed::Assertions => Notice::Assertion { line: text },
+            Printed::LogFile => Notice::Logged { job, text, is_cut },
+            _ => Notice::Line { job, is_error: to == Printed::Errors, text, is_cut },
+        });
+    }
+
     /// Ends the last lines of a job.
     pub(super) fn print_rest(&mut self, job: Id) {
-        for to in [Printed::Output, Printed::Errors, Printed::Assertions] {
-            if self.jobs.get(&job).is_some_and(|job| !job.unfinished[to as usize].is_empty()) {
-                self.print(job, to, b"\n");
-            }
+        for to in [Printed::Output, Printed::Errors, Printed::Assertions, Printed::LogFile] {
+            self.end_line(job, to);
         }
     }
 }

@@ -101,7 +101,9 @@ pub(crate) struct Hardware {
 /// What the kernel tells the owner of the machine. A job is a program that the owner has started, with all its children.
 pub(crate) enum Notice {
     /// A job has printed a line.
-    Line { job: Id, is_error: bool, text: String },
+    Line { job: Id, is_error: bool, text: String, is_cut: bool },
+    /// A job has written a line to the log file. As above, it is cut if no line break has ended it.
+    Logged { job: Id, text: String, is_cut: bool },
     /// A job has written text to its output, a file or a device. It need not be whole lines.
     Text { job: Id, sink: Sink, text: String },
     /// A job has written a line to [`SDK_OUTPUT`].
@@ -121,6 +123,7 @@ pub(crate) enum Notice {
 pub(crate) enum Sink {
     Output { is_error: bool },
     File { inode: u64 },
+    Pipe { channel: u64 },
     Device,
 }
 
@@ -174,6 +177,8 @@ pub(crate) struct Kernel {
     /// True if something has happened that may end a thread's wait for descriptors, locks or children.
     has_changed: bool,
     pub(crate) notices: Vec<Notice>,
+    /// The path of the file whose lines are [reported](Notice::Logged).
+    pub(crate) log_file: Option<String>,
     /// When the disk next gets changes by itself. `NEVER` if it does not.
     write_back_ns: u64,
     written_bytes: u64,
@@ -227,6 +232,7 @@ impl Kernel {
             syncs: VecDeque::new(),
             has_changed: false,
             notices: Vec::new(),
+            log_file: None,
             written_bytes: 0,
             sent_bytes: 0,
             digest: 0,

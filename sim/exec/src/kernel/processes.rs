@@ -48,7 +48,7 @@ pub(super) struct Job {
     /// The channel of its standard input.
     pub(super) input: u64,
     /// What it has printed since the last newline, on its standard output, its standard error and the file for assertions.
-    pub(super) unfinished: [Vec<u8>; 3],
+    pub(super) unfinished: [Vec<u8>; 4],
     /// The number of its calls so far.
     pub(super) calls: u64,
     /// The last call that has failed because the simulator lacks a feature, its number among the `calls`, and its time.

@@ -104,7 +104,7 @@ impl Clients {
                 let watched = call.and_then(|call| self.programs.watched_server(call));
                 let server = watched.unwrap_or_else(|| self.choose_server(machine, id));
                 log::info!(target: "client", "asks {}", cluster.name(server));
-                sim::subject::note_asked_server(&|| cluster.name(server));
+                sim::subject::servers::note_asked(server);
                 server
             }
             None => machine.node,

@@ -1,6 +1,7 @@
 //! Whether a cluster works. It must before the faults, if its file waits for that, and again after them.
 
 use super::host::{Host, Phase};
+use super::reports::Reports;
 use super::service::Service;
 use crate::kernel::Crash;
 use crate::stacks;
@@ -37,12 +38,22 @@ fn shown(error: &str) -> String {
 }
 
 impl Host {
+    /// The text of the failure, if a sanitizer in any program has at least begun a report.
+    pub(super) fn report(&self) -> Option<String> {
+        let of_client = || self.client_output.reports.text("the client program");
+        let of_command = || self.reports_of_commands.values().find_map(|reports| reports.text("a command"));
+        self.services.iter().find_map(Service::report).or_else(of_client).or_else(of_command)
+    }
+
+    /// When the first report of a client or a command fails the run.
+    pub(super) fn other_reports_due_ns(&self) -> Option<u64> {
+        self.reports_of_commands.values().chain([&self.client_output.reports]).filter_map(Reports::due_ns).min()
+    }
+
     fn check_health(&self) -> Result<(), String> {
         let (name, is_starting) = (self.place.name(), self.phase == Phase::Starting);
         // The run must not pass while a sanitizer is writing.
-        let of_client = || self.client_output.reports.text("the client program");
-        if let Some(report) = self.services.iter().find_map(Service::report).or_else(of_client).filter(|_| !is_starting)
-        {
+        if let Some(report) = self.report().filter(|_| !is_starting) {
             return Err(format!("on {name}, {report}"));
         }
         if self.is_in_first_start() || self.drive.0.borrow().is_damaged {

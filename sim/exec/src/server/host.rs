@@ -6,7 +6,7 @@ use std::ops::Range;
 
 use sim::__private::MachineFact;
 use sim::faults::{Calls, Fault, WriteError};
-use sim::subject::MachineEvent;
+use sim::subject::{MachineEvent, sometimes_named};
 use sim::{Choice, Input, NodeId, Outputs, Response};
 
 use super::assertions::{self, ASSERTIONS};
@@ -19,6 +19,7 @@ use super::milestones::{self, Fact};
 use super::operations::Operations;
 use super::output::Output;
 use super::profile::{self, Profile};
+use super::raft_lines::{LOGGED, RaftLines, log_file_of};
 use super::reports::Reports;
 use super::service::{Change, Service};
 use super::storms::{Storms, add_demand};
@@ -90,6 +91,7 @@ pub(super) struct Host {
     pub(super) commands: Commands,
     pub(super) operations: Operations,
     leader: LeaderProbe,
+    raft_lines: RaftLines,
     /// Decides when the operations run.
     seed: u64,
     pub(super) services: Vec<Service>,
@@ -98,7 +100,7 @@ pub(super) struct Host {
     disk_faults: Vec<Fault>,
     pub(super) client_output: Output,
     /// By job: those of commands, operations and checks.
-    reports_of_commands: BTreeMap<Id, Reports>,
+    pub(super) reports_of_commands: BTreeMap<Id, Reports>,
     announce_at_ns: Option<u64>,
     pub(super) coverage: Coverage,
     pub(super) profile: Profile,
@@ -109,6 +111,7 @@ impl Host {
     pub(super) fn new(place: Place, mut kernel: Kernel, drive: Drive, (choice, seed): (Choice, u64)) -> Self {
         let (machine, roles, boots) = (place.machine(), place.roles(), drive.0.borrow().boots);
         kernel.set_hosts(machine.hosts());
+        kernel.log_file = log_file_of(machine);
         let phase = if boots == 1 && machine.cluster.start != Start::Timed { Phase::Starting } else { Phase::Running };
         let has_commands = phase == Phase::Starting && !roles.is_empty();
         let commands = if has_commands { Commands::of(machine, &roles) } else { Commands::default() };
@@ -121,6 +124,7 @@ impl Host {
             clients: Clients::new(Maelstrom::new(place.node, boots), choice),
             operations: Operations::of(machine),
             leader: LeaderProbe::default(),
+            raft_lines: RaftLines::default(),
             seed,
             announce_at_ns: place.cluster.0.moves.then_some(0),
             coverage: Coverage::new(machine.cluster, boots),
@@ -241,7 +245,9 @@ impl Host {
                 self.leader.stop(&mut self.kernel)?;
                 self.operations.end();
                 self.clients.is_healed = true;
-                self.clients.begin_probes(self.place.machine(), "it has not replied");
+                if !matches!(event, MachineEvent::Quiet) {
+                    self.clients.begin_probes(self.place.machine(), "it has not replied");
+                }
             }
         }
         self.kernel.disk.set_full(self.has_failing_writes(WriteError::Full));
@@ -289,8 +295,12 @@ impl Host {
             self.note_coverage(&notice);
             self.take_notice(notice, out)?;
         }
+        self.raft_lines.note_ends(&self.services);
         self.note_work_of_commands();
         self.services.iter_mut().try_for_each(|service| service.check_for_report(self.kernel.now_ns()))?;
+        if self.other_reports_due_ns().is_some_and(|at_ns| at_ns <= self.kernel.now_ns()) {
+            self.report().map_or(Ok(()), |report| Err(Stop::Failure(report)))?;
+        }
         self.clients.advance(self.place.machine(), self.first_job(), &mut self.kernel)?;
         profile::note_replies(&self.clients.ended);
         self.clients.respond(self.place.machine(), self.kernel.now_ns(), out)?;
@@ -413,6 +423,7 @@ impl Host {
             self.announce_at_ns,
             stop_ns,
             self.services.iter().filter_map(Service::report_due_ns).min(),
+            self.other_reports_due_ns(),
             // The simulator asks whether the cluster is ready only after an event.
             (self.is_in_first_start() && self.kernel.now_ns() == BOOT_NS).then_some(BOOT_NS + 1),
         ];
@@ -449,14 +460,19 @@ impl Host {
                 milestones::note(Fact::Syncs, self.place.machine());
                 out.write(Sync(path));
             }
-            Notice::Line { job, is_error, text } => {
+            Notice::Line { job, is_error, text, is_cut } => {
                 let prefix = role_of(job).filter(|_| self.services.len() > 1).map_or(String::new(), |name| name + ": ");
                 if is_error || !self.take_output(job, &text, out)? {
                     let fact = if is_error { MachineFact::Stderr } else { MachineFact::Stdout };
                     fact.log(&(prefix + &text));
                     let now_ns = self.kernel.now_ns();
                     self.output_of(job).into_iter().for_each(|output| output.add_line(&text, is_error, now_ns));
+                    self.raft_lines.take(job, text, is_cut, &self.services);
                 }
+            }
+            Notice::Logged { job, text, is_cut } => {
+                sometimes_named(true, LOGGED);
+                self.raft_lines.take(job, text, is_cut, &self.services);
             }
             Notice::Text { job, sink, text } => {
                 let now_ns = self.kernel.now_ns();

@@ -1,5 +1,7 @@
 //! The user's probe that says whether the server of a machine leads. It runs when a fault aims at the leader.
+//! Without a probe, the facts in the lines of servers say so.
 
+use sim::__private::stated_leader;
 use sim::faults::Calls;
 use sim::subject::sometimes_named;
 
@@ -32,6 +34,9 @@ impl LeaderProbe {
                 kernel.end_input(job);
                 sometimes_named(false, SUCCESS);
                 self.running = Some((job, nth));
+            }
+            None if calls == Calls::OfLeader && machine.cluster.raft.is_some() => {
+                kernel.sites.awaited = (stated_leader() == Some(machine.node)).then_some((Calls::All, nth));
             }
             _ => kernel.sites.awaited = Some((calls, nth)),
         }

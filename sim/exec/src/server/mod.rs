@@ -3,7 +3,7 @@
 //! | Concern | Files |
 //! |---|---|
 //! | A machine that is up, and what it keeps when it is down | `host.rs`, `drive.rs` |
-//! | Its processes | `service.rs` (one for each role), `commands.rs` (set-up, probes and checks), `operations.rs`, `leader.rs`, `output.rs`, `reports.rs` (of sanitizers), `causes/` (of crashes), `assertions.rs` |
+//! | Its processes | `service.rs` (one for each role), `commands.rs` (set-up, probes and checks), `operations.rs`, `leader.rs`, `output.rs`, `reports.rs` (of sanitizers), `causes/` (of crashes), `assertions.rs`, `raft_lines.rs` |
 //! | Requests | `clients.rs` |
 //! | What all machines of a run share | `equal_values.rs`, `milestones.rs` |
 //! | Before and after the faults | `set_up.rs`, `health.rs` |
@@ -23,6 +23,7 @@ mod milestones;
 mod operations;
 mod output;
 mod profile;
+mod raft_lines;
 mod reports;
 mod service;
 mod set_up;
@@ -178,7 +179,7 @@ impl Server {
         if let Some(mut host) = self.host.take() {
             let mut kept = self.drive.0.borrow_mut();
             kept.site_counts = std::mem::take(&mut host.kernel.sites.counts);
-            kept.report = host.services.iter().find_map(service::Service::report);
+            kept.report = host.report();
             kept.files = Some(host.kernel.halt());
         }
     }

@@ -2,8 +2,10 @@
 
 use std::collections::VecDeque;
 
+use sim::subject::servers::in_crash_site;
+
 use super::causes::{self, Trace};
-use super::reports::Reports;
+use super::reports::{Reports, without_colours};
 use crate::kernel::{Crash, Ending};
 
 /// So many of the last lines are shown, and so many refusals.
@@ -28,6 +30,8 @@ pub(super) struct Output {
 
 struct Line {
     text: String,
+    /// The text without its colours, if it has some.
+    plain: Option<String>,
     is_error: bool,
     at_ns: u64,
 }
@@ -53,7 +57,8 @@ impl Cause {
 impl Output {
     pub(super) fn add_line(&mut self, line: &str, is_error: bool, at_ns: u64) {
         if !line.is_empty() {
-            self.lines.push_back(Line { text: shown(line), is_error, at_ns });
+            let plain = line.contains('\x1b').then(|| shown(&without_colours(line)));
+            self.lines.push_back(Line { text: shown(line), plain, is_error, at_ns });
             self.lines.drain(..self.lines.len().saturating_sub(KEPT));
         }
     }
@@ -78,10 +83,16 @@ impl Output {
     /// streams.
     pub(super) fn note_usage(&mut self, ending: Ending) {
         if let (None, Ending::Code(_), Some(last)) = (&self.cause, ending, self.lines.back()) {
-            let recent = self.lines.iter().filter(|line| last.at_ns <= line.at_ns + TIME_TO_GIVE_UP_NS);
-            let lines: Vec<&str> = recent.map(|line| line.text.as_str()).collect();
+            let lines = self.recent_lines();
             self.cause = causes::error_before_usage(&lines).map(|trace| Cause::of(&trace, &lines, last.at_ns));
         }
+    }
+
+    /// The lines that may be about the end of the process, without colours.
+    fn recent_lines(&self) -> Vec<&str> {
+        let last_ns = self.lines.back().map_or(0, |line| line.at_ns);
+        let recent = self.lines.iter().filter(|line| last_ns <= line.at_ns + TIME_TO_GIVE_UP_NS);
+        recent.map(|line| line.plain.as_deref().unwrap_or(&line.text)).filter(|line| !line.is_empty()).collect()
     }
 
     /// Searches the standard error, or the standard output.
@@ -92,9 +103,10 @@ impl Output {
         Some(Cause::of(&trace, &texts, lines[trace.lines.clone()].last()?.at_ns))
     }
 
-    /// The last line without its varying parts.
+    /// The last line, or the one before a dump of the stack, without its varying parts.
     pub(super) fn last_message(&self) -> Option<String> {
-        self.lines.back().map(|line| causes::without_varying_parts(&line.text))
+        let last = &self.lines.back()?.text;
+        Some(causes::without_varying_parts(causes::error_before_dump(&self.recent_lines()).unwrap_or(last)))
     }
 
     pub(super) fn add_refusal(&mut self, what: String) {
@@ -130,13 +142,13 @@ impl Output {
             return self.after(text);
         };
         let lines: Vec<&str> = self.lines.iter().map(|line| line.text.as_str()).collect();
-        let function = origin.function.or_else(|| causes::frame_of_faulthandler(&lines));
+        let function = origin.function.or_else(|| causes::frame_of_faulthandler(&lines)).or(origin.address);
         // The last line before a fault is mostly about something else, and would split one bug into many.
         let message = self.last_message().filter(|_| origin.is_deliberate || function.is_none());
         let message = message.map_or(String::new(), |message| format!(", after {message}"));
-        match function {
-            Some(function) if lines.is_empty() => format!("{text}, in {function}\n{NO_LINES}"),
-            Some(function) => self.below(&format!("{text}{message}, in {function}")),
+        match function.as_deref().map(in_crash_site) {
+            Some(site) if lines.is_empty() => format!("{text}{site}\n{NO_LINES}"),
+            Some(site) => self.below(&format!("{text}{message}{site}")),
             None => {
                 self.below(&format!("{text}{message}"))
                     + "\nNo frame names a function of yours, so other crashes may have the same signature."

@@ -9,6 +9,8 @@ use crate::kernel::Sink;
 /// Not every report has a line that ends it. It also ends after this time, or with so many lines.
 const LONGEST_REPORT_NS: u64 = 1_000_000_000;
 const MOST_LINES: usize = 1_000;
+/// Some sanitizers end the process after their report. The run goes on for so long, so that its failure can say that.
+pub(super) const TIME_AFTER_REPORT_NS: u64 = 1_000_000;
 /// Of a line without a newline, the last bytes are kept.
 const UNFINISHED_BYTES: usize = 4_096;
 
@@ -38,7 +40,9 @@ impl Reports {
         let (lines, rest) = text.rsplit_once('\n').unwrap_or(("", &text));
         let is_suspect = !stream.lines.is_empty() || causes::may_begin_report(&text);
         if is_suspect {
-            self.found = lines.lines().find_map(|line| stream.add_line(line, now_ns));
+            // A logger may put a whole report into one string of JSON.
+            self.found =
+                lines.lines().flat_map(|line| line.split("\\n")).find_map(|line| stream.add_line(line, now_ns));
         }
         let kept = (rest.len().saturating_sub(UNFINISHED_BYTES)..rest.len()).find_map(|start| rest.get(start..));
         stream.unfinished.extend(kept);
@@ -65,6 +69,14 @@ impl Reports {
 
     pub(super) fn deadline_ns(&self) -> Option<u64> {
         Some(self.begun?.1 + LONGEST_REPORT_NS)
+    }
+
+    /// When the report of a client or a command fails the run, unless its program ends before.
+    pub(super) fn due_ns(&self) -> Option<u64> {
+        self.found
+            .as_ref()
+            .map(|found| found.at_ns + TIME_AFTER_REPORT_NS)
+            .or_else(|| self.partial().and(self.deadline_ns()))
     }
 
     /// Called at the deadline, and when the server ends.
@@ -98,7 +110,7 @@ impl Stream {
     }
 }
 
-fn without_colours(line: &str) -> String {
+pub(super) fn without_colours(line: &str) -> String {
     let mut parts = line.split("\x1b[");
     let first = parts.next();
     let others = parts.filter_map(|part| Some(part.split_once(|one: char| one.is_ascii_alphabetic())?.1));

@@ -6,13 +6,12 @@ use sim::subject::count_exit;
 
 use super::host::Stop;
 use super::output::Output;
+use super::reports::TIME_AFTER_REPORT_NS;
 use crate::cluster::{Machine, Role};
 use crate::kernel::{Crash, Ending, Id, JobEnd, Kernel, Limit};
 
 /// A disk error excuses the end of a process for so many timeouts.
 const EXCUSE_IN_TIMEOUTS: u64 = 10;
-/// Some sanitizers end the process after their report. The run goes on for so long, so that its failure can say that.
-const TIME_AFTER_REPORT_NS: u64 = 1_000_000;
 
 /// Times are on the machine's monotonic clock.
 pub(super) struct Service {

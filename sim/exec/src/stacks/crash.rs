@@ -1,6 +1,7 @@
 //! Chooses the function that names a crash in its signature.
 
 use super::module::{Function, Modules};
+use super::unwinding::Frame;
 use super::{Snapshot, file_name, unwinding};
 
 const PAGE_BYTES: u64 = 4_096;
@@ -17,11 +18,16 @@ const RUNTIME_FUNCTIONS: &str =
 const FATAL_WORDS: [&str; 5] = ["assert", "assertion", "panic", "fatal", "die"];
 /// Optimisers add these to the names of the parts and copies of a function.
 const CLONES: [&str; 7] = [" [clone", ".cold", ".part.", ".isra.", ".constprop.", ".lto_priv.", ".llvm."];
+/// All inlined lambdas of C++ have this name.
+const LAMBDA: &str = "operator()";
+const NODE: &str = "/bin/node";
 
 /// Where a crash began.
 pub(crate) struct Origin {
     /// The innermost function of the user's code that has a name.
     pub(crate) function: Option<String>,
+    /// The same as an address in its file, for a stripped program. Another build may have another one.
+    pub(crate) address: Option<String>,
     /// True if the thread was in the handler of a fault or an abort.
     pub(crate) is_handled: bool,
     /// True if the program has ended itself on purpose, so that its last line probably says why.
@@ -42,11 +48,27 @@ pub(crate) fn origin(thread: &Snapshot) -> Origin {
     let own: Vec<&str> = own.map(|(_, one)| without_clone(&one.name)).collect();
     // A stack may overflow in any function of a recursion, or in one that it calls.
     let overflows = frames.first().and_then(|frame| frame.stack_at_fault).is_some_and(|at| is_at_end(thread, at));
-    let recursive = own.iter().filter(|name| overflows && own.iter().filter(|other| other == name).count() > 1).min();
     let is_deliberate = has_signalled || own.first().is_some_and(|name| is_fatal(name));
     let helpers = own.iter().position(|name| is_deliberate && is_fatal(name)).unwrap_or(0);
-    let function = recursive.or_else(|| own[helpers..].iter().find(|name| !is_fatal(name))).or(own.first());
-    Origin { function: function.map(|name| (*name).to_owned()), is_handled: start > 0, is_deliberate }
+    let caller = own[helpers..].iter().find(|name| !is_fatal(name) && **name != LAMBDA);
+    let function = match (recursive(&own).filter(|_| overflows), own.first(), caller) {
+        // A fault in `assert_leader` may be its own bug, or the way in which it ends the process.
+        (None, Some(first), Some(caller)) if !has_signalled && first != caller => {
+            Some(format!("{first} from {caller}"))
+        }
+        (recursive, first, caller) => recursive.or(caller).or(first).map(|name| (*name).to_owned()),
+    };
+    let is_nameless = |frame: &&&Frame<'_>| modules.functions(frame).iter().all(|one| one.name == "?");
+    let is_own = |module: &str| !module.is_empty() && !module.ends_with(NODE) && !is_runtime_file(module);
+    let nameless = frames.iter().filter(is_nameless).filter(|frame| is_own(frame.module));
+    let addresses: Vec<String> = nameless.map(ToString::to_string).collect();
+    let address = recursive(&addresses).filter(|_| overflows).or(addresses.first()).cloned();
+    Origin { function, address, is_handled: start > 0, is_deliberate }
+}
+
+/// The least of the `frames` that occur more than once.
+fn recursive<T: Ord>(frames: &[T]) -> Option<&T> {
+    frames.iter().filter(|one| frames.iter().filter(|other| other == one).count() > 1).min()
 }
 
 /// True if a stack has no page left below `pointer`.
@@ -59,13 +81,17 @@ fn without_clone(name: &str) -> &str {
     &name[..CLONES.iter().filter_map(|suffix| name.find(suffix)).min().unwrap_or(name.len())]
 }
 
+fn is_runtime_file(module: &str) -> bool {
+    let file = file_name(module).split(['.', '-']).next().unwrap_or_default().trim_end_matches(char::is_numeric);
+    RUNTIME_FILES.split(' ').any(|runtime| runtime == file)
+}
+
 fn is_runtime(module: &str, Function { name, is_of_libc, .. }: &Function) -> bool {
     let function = without_clone(name);
-    let file = file_name(module).split(['.', '-']).next().unwrap_or_default().trim_end_matches(char::is_numeric);
     // Many a user's server is called `node` too.
-    module.ends_with("/bin/node") && ["node::", "v8::", "Builtins_", "uv_"].iter().any(|own| function.starts_with(own))
+    module.ends_with(NODE) && ["node::", "v8::", "Builtins_", "uv_"].iter().any(|own| function.starts_with(own))
         || *is_of_libc
-        || RUNTIME_FILES.split(' ').any(|runtime| runtime == file)
+        || is_runtime_file(module)
         || RUNTIME_FUNCTIONS.split(' ').any(|runtime| runtime == function)
         || RUNTIME_PREFIXES.split(' ').any(|prefix| function.trim_start_matches(['<', '&']).starts_with(prefix))
 }

@@ -135,8 +135,11 @@ impl Module {
                 is_of_libc,
             });
         }
-        if functions.is_empty() {
-            functions.extend(symbol.map(|name| Function { name, place: frame.to_string(), is_of_libc }));
+        match (functions.last_mut(), symbol) {
+            (None, Some(name)) => functions.push(Function { name, place: frame.to_string(), is_of_libc }),
+            // GCC's debug information lacks the scope of a lambda, and of a method in an anonymous namespace.
+            (Some(outer), Some(name)) if name.contains("::") && !outer.name.contains("::") => outer.name = name,
+            _ => {}
         }
         functions
     }

@@ -24,7 +24,16 @@ static void leaf(void) { char large[2000]; memset(large, 1, sizeof large); }
 static void visit(void) { leaf(), descend(); }
 static void descend(void) { visit(); }
 
+static void parse_v1(void) { *nowhere = 1; }
+static void parse_v2(void) { *nowhere = 2; }
+static void assert_leader(void) { *nowhere = 3; }
+
 static void apply(void) {
+    if (is(1, "v1")) parse_v1();
+    if (is(1, "v2")) parse_v2();
+    if (is(1, "leader")) assert_leader();
+    if (is(1, "dump")) fputs("Backtrace:\n0x1\nGoodbye\n", stderr), abort();
+    if (is(1, "colour")) puts("\033[1mUsage:\033[0m\n  server"), exit(1);
     if (is(1, "libc")) puts(nowhere);
     if (is(1, "jump")) ((void (*)(void))nowhere)();
     if (is(1, "raise")) raise(SIGABRT);

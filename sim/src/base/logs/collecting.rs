@@ -3,7 +3,7 @@
 use std::fmt::{self, Write};
 use std::sync::LazyLock;
 
-use super::{COLLECTED, LEVELS, Line, MachineFact, NODE, VARIABLE, parse_levels};
+use super::{COLLECTED, Heard, LEVELS, LISTENS, Line, MachineFact, NODE, VARIABLE, parse_levels};
 use crate::base::{Aside, NodeId};
 
 /// A longer text is cut.
@@ -29,7 +29,32 @@ pub(super) fn collects(level: usize, module: Option<&str>) -> Option<NodeId> {
     Some(node)
 }
 
-pub(super) fn add(node: NodeId, level: usize, text: Text) {
+/// The number of levels that may have facts of Raft: all but that of traces, which would cost most of a run's time.
+pub(super) const HEARD_LEVELS: usize = 4;
+
+/// True if the running node's lines of this level are read for facts.
+pub(super) fn hears(level: usize) -> bool {
+    level < HEARD_LEVELS && LISTENS.get()
+}
+
+/// Takes a line if it is heard or collected. `line` gives its target, message and fields, and `spans` its start.
+pub(super) fn take_line(level: usize, module: Option<&str>, spans: &dyn Fn() -> Text, line: &dyn Fn() -> Text) {
+    let node = collects(level, module);
+    if node.is_none() && !hears(level) {
+        return;
+    }
+    let line = line();
+    if let Some(node) = node {
+        let mut text = spans();
+        text.append(&line);
+        add(node, level, text);
+    }
+    if hears(level) {
+        Heard::Line { process: 0, text: line.kept, is_cut: line.cut_bytes > 0 }.tell();
+    }
+}
+
+fn add(node: NodeId, level: usize, text: Text) {
     COLLECTED.with_borrow_mut(|lines| {
         let lines = lines.get_or_insert_default();
         if lines.kept.len() == MOST_LINES {

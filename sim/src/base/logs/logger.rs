@@ -6,7 +6,7 @@
 //! | one that passes lines on to `tracing` | our subscriber gets them | our subscriber refuses them |
 //! | any other | it gets the lines | the level is switched off |
 //!
-//! Ours is installed only for a timeline, since the user can install none after it.
+//! Ours is installed only for a timeline or for facts of Raft, since the user can install none after it.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
@@ -23,19 +23,21 @@ pub(super) enum Need {
     /// The level that the user has set.
     Usual,
     Collecting,
+    /// The levels that may have facts of Raft.
+    Hearing,
 }
 
 /// What all runs of the process need.
 struct Needs {
     /// The number of runs, by [`Need`].
-    runs: [usize; 3],
+    runs: [usize; 4],
     /// The level that the user has set.
     usual: LevelFilter,
     /// The level that was set here last.
     set: LevelFilter,
 }
 
-static NEEDS: Mutex<Needs> = Mutex::new(Needs { runs: [0; 3], usual: LevelFilter::Off, set: LevelFilter::Off });
+static NEEDS: Mutex<Needs> = Mutex::new(Needs { runs: [0; 4], usual: LevelFilter::Off, set: LevelFilter::Off });
 /// True while the level is not the usual one.
 static IS_CHANGED: AtomicBool = AtomicBool::new(false);
 static IS_OURS: AtomicBool = AtomicBool::new(false);
@@ -49,11 +51,11 @@ impl Needed {
         let is_off = log::max_level() == LevelFilter::Off && !IS_CHANGED.load(Ordering::SeqCst);
         let need = match need {
             Need::Collecting if collecting::levels() == 0 => Need::Usual,
-            Need::Collecting if install() || leads_to_subscriber() => Need::Collecting,
+            Need::Collecting | Need::Hearing if install() || leads_to_subscriber() => need,
             _ if is_off || IS_OURS.load(Ordering::SeqCst) => return None,
             Need::Silence if leads_to_subscriber() => return None,
             Need::Silence => Need::Silence,
-            Need::Usual | Need::Collecting => Need::Usual,
+            Need::Usual | Need::Collecting | Need::Hearing => Need::Usual,
         };
         count(need, 1);
         Some(Self(need))
@@ -74,9 +76,11 @@ fn count(need: Need, change: isize) {
         needs.usual = log::max_level();
     }
     needs.set = match needs.runs {
-        [_, _, (1..)] => needs.usual.max(LevelFilter::iter().nth(collecting::levels()).unwrap_or(LevelFilter::Trace)),
-        [(1..), 0, 0] => LevelFilter::Off,
-        _ => needs.usual,
+        [(1..), 0, 0, 0] => LevelFilter::Off,
+        [_, _, collect, hear] => {
+            let levels = (collect.min(1) * collecting::levels()).max(hear.min(1) * collecting::HEARD_LEVELS);
+            needs.usual.max(LevelFilter::iter().nth(levels).unwrap_or(LevelFilter::Trace))
+        }
     };
     IS_CHANGED.store(true, Ordering::SeqCst);
     log::set_max_level(needs.set);
@@ -101,15 +105,16 @@ struct Logger;
 
 impl Log for Logger {
     fn enabled(&self, metadata: &Metadata<'_>) -> bool {
-        collecting::collects(metadata.level() as usize - 1, None).is_some()
+        let level = metadata.level() as usize - 1;
+        collecting::collects(level, None).is_some() || collecting::hears(level)
     }
 
     fn log(&self, record: &Record<'_>) {
-        let level = record.level() as usize - 1;
-        let Some(node) = collecting::collects(level, record.module_path()) else { return };
-        let mut text = subscriber::current_spans();
-        text.push(format_args!("{}: {}", record.target(), record.args()));
-        collecting::add(node, level, text);
+        collecting::take_line(record.level() as usize - 1, record.module_path(), &subscriber::current_spans, &|| {
+            let mut text = collecting::Text::default();
+            text.push(format_args!("{}: {}", record.target(), record.args()));
+            text
+        });
     }
 
     fn flush(&self) {}

@@ -5,6 +5,7 @@
 
 #[cfg(feature = "logs")]
 mod collecting;
+mod heard;
 #[cfg(feature = "logs")]
 mod logger;
 #[cfg(feature = "logs")]
@@ -21,6 +22,8 @@ pub(crate) use route::Route;
 #[cfg(not(feature = "logs"))]
 pub(crate) use without_feature::Route;
 
+pub use self::heard::Heard;
+use self::heard::LISTENS;
 use super::NodeId;
 
 /// The environment variable with the least severe level that timelines show.
@@ -112,27 +115,29 @@ pub(crate) fn take() -> Option<Lines> {
 
 /// The part of [`Carried`](crate::context::carried::Carried) for log lines.
 #[cfg(all(feature = "io", feature = "tokio", tokio_unstable))]
-pub(crate) struct CarriedLines(Option<NodeId>, Option<Lines>);
+pub(crate) struct CarriedLines(Option<NodeId>, Option<Lines>, bool, Vec<Heard>);
 
 #[cfg(all(feature = "io", feature = "tokio", tokio_unstable))]
 impl CarriedLines {
     pub(crate) fn take() -> Self {
-        Self(NODE.take(), COLLECTED.take())
+        Self(NODE.take(), COLLECTED.take(), LISTENS.take(), heard::HEARD.take())
     }
 
     pub(crate) fn put(self) {
         NODE.set(self.0);
         COLLECTED.set(self.1);
+        LISTENS.set(self.2);
+        heard::HEARD.set(self.3);
     }
 }
 
 /// While this exists, what is logged comes from no node.
-pub(crate) struct OutsideNodes(Option<NodeId>);
+pub(crate) struct OutsideNodes(Option<NodeId>, bool);
 
 impl OutsideNodes {
     #[inline]
     pub(crate) fn begin() -> Self {
-        Self(NODE.take())
+        Self(NODE.take(), LISTENS.take())
     }
 }
 
@@ -140,6 +145,7 @@ impl Drop for OutsideNodes {
     #[inline]
     fn drop(&mut self) {
         NODE.set(self.0);
+        LISTENS.set(self.1);
     }
 }
 
@@ -175,5 +181,7 @@ mod without_feature {
         }
 
         pub(crate) fn open(&self) -> impl Sized + use<> {}
+
+        pub(crate) fn open_for_facts(&self) -> impl Sized + use<> {}
     }
 }

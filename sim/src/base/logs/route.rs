@@ -57,6 +57,18 @@ impl Route {
             _outside: OutsideNodes::begin(),
         })
     }
+
+    /// Called after [`open`](Self::open), for a run that reads facts of Raft. Its lines never reach the user's
+    /// subscriber. Drop the result first.
+    pub(crate) fn open_for_facts(&self) -> Open {
+        let default = (!matches!(self, Self::Timeline)).then(|| dispatcher::set_default(subscriber::hearing()));
+        Open {
+            was_muted: IS_MUTED.replace(false),
+            _logger: Needed::begin(Need::Hearing),
+            _default: default,
+            _outside: OutsideNodes::begin(),
+        }
+    }
 }
 
 /// The subscriber of this thread, if it has one.

@@ -16,17 +16,25 @@ use crate::base::NodeId;
 
 /// The subscriber that wants nothing.
 pub(super) fn silent() -> &'static Dispatch {
-    static SILENT: LazyLock<Dispatch> = LazyLock::new(|| Dispatch::new(Listener { collects: false }));
+    static SILENT: LazyLock<Dispatch> = LazyLock::new(|| Dispatch::new(Listener::Silent));
     &SILENT
 }
 
 /// The subscriber that collects the lines of nodes.
 pub(super) fn collecting() -> &'static Dispatch {
-    static COLLECTING: LazyLock<Dispatch> = LazyLock::new(|| Dispatch::new(Listener { collects: true }));
+    static COLLECTING: LazyLock<Dispatch> = LazyLock::new(|| Dispatch::new(Listener::Collecting));
     // While only one subscriber exists, the first thread that reaches a log statement decides for all threads whether it is
     // wanted.
     silent();
     &COLLECTING
+}
+
+/// The subscriber that wants only the events that may have facts of Raft.
+pub(super) fn hearing() -> &'static Dispatch {
+    static HEARING: LazyLock<Dispatch> = LazyLock::new(|| Dispatch::new(Listener::Hearing));
+    // As in `collecting`.
+    silent();
+    &HEARING
 }
 
 /// True if `action` asks one of these subscribers whether it wants an event.
@@ -131,39 +139,53 @@ fn level_of(metadata: &Metadata<'_>) -> usize {
     [Level::ERROR, Level::WARN, Level::INFO, Level::DEBUG].iter().take_while(|level| *level != metadata.level()).count()
 }
 
-struct Listener {
-    collects: bool,
+#[derive(PartialEq)]
+enum Listener {
+    Silent,
+    Hearing,
+    Collecting,
 }
 
 impl Subscriber for Listener {
-    fn register_callsite(&self, _: &'static Metadata<'static>) -> Interest {
-        if self.collects { Interest::sometimes() } else { Interest::never() }
+    fn register_callsite(&self, metadata: &'static Metadata<'static>) -> Interest {
+        match self {
+            Self::Hearing if !metadata.is_span() && level_of(metadata) < collecting::HEARD_LEVELS => {
+                Interest::sometimes()
+            }
+            Self::Collecting => Interest::sometimes(),
+            _ => Interest::never(),
+        }
     }
 
     fn max_level_hint(&self) -> Option<LevelFilter> {
-        (!self.collects).then_some(LevelFilter::OFF)
+        (*self == Self::Silent).then_some(LevelFilter::OFF)
     }
 
     fn enabled(&self, metadata: &Metadata<'_>) -> bool {
         WAS_ASKED.set(true);
-        self.collects && collecting::collects(level_of(metadata), metadata.module_path()).is_some()
+        match self {
+            Self::Silent => false,
+            Self::Collecting if collecting::collects(level_of(metadata), metadata.module_path()).is_some() => true,
+            _ => !metadata.is_span() && collecting::hears(level_of(metadata)),
+        }
     }
 
     fn event(&self, event: &Event<'_>) {
-        let (metadata, mut values) = (event.metadata(), Values::default());
-        let Some(node) = collecting::collects(level_of(metadata), metadata.module_path()) else { return };
-        event.record(&mut values);
-        let mut text = path_to(parent(event.is_contextual(), event.parent()));
-        let space = if values.message.is_empty() { "" } else { " " };
-        text.push(format_args!("{}:{space}", values.target.as_deref().unwrap_or(metadata.target())));
-        values.append_to(&mut text);
-        collecting::add(node, level_of(metadata), text);
+        let (metadata, spans) = (event.metadata(), || path_to(parent(event.is_contextual(), event.parent())));
+        collecting::take_line(level_of(metadata), metadata.module_path(), &spans, &|| {
+            let (mut text, mut values) = (Text::default(), Values::default());
+            event.record(&mut values);
+            let space = if values.message.is_empty() { "" } else { " " };
+            text.push(format_args!("{}:{space}", values.target.as_deref().unwrap_or(metadata.target())));
+            values.append_to(&mut text);
+            text
+        });
     }
 
     fn new_span(&self, span: &Attributes<'_>) -> Id {
         static NEXT: AtomicU64 = AtomicU64::new(1);
         let (mut values, mut fields) = (Values::default(), Text::default());
-        if self.collects {
+        if *self == Self::Collecting {
             span.record(&mut values);
         }
         values.append_to(&mut fields);

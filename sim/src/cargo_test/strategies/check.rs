@@ -10,11 +10,12 @@ use proptest::test_runner::TestCaseError;
 
 use crate::base::caller::{Called, Caller, Host};
 use crate::base::environment::TAPE;
-use crate::base::outputs::{Place, choose, obstacle_at};
+use crate::base::outputs::{Checksums, Place, choose, obstacle_at};
 use crate::base::{Environment, Failure, WIDTH, run_name, text_file, wrapped};
 use crate::cargo_test;
 use crate::findings::Failed;
 use crate::plan::Plan;
+use crate::report::ledger::checked_in_part;
 use crate::run::Scenario;
 use crate::schedule::Decisions;
 use crate::shrink::claim::Claim;
@@ -86,6 +87,7 @@ fn check_any_plan(
     let _called = saves_before_exit(tape.clone(), test.clone());
     let run = tape.run()?;
     run.totals.features.advice.iter().for_each(|advice| warn_once(&advice.code, &advice.to_string()));
+    checked_in_part(&run.totals).inspect(|warning| warn_once(warning, warning));
     let Some(failure) = run.failure else { return Ok(()) };
     if known.iter().any(|signature| failure.has_signature(signature)) {
         warn_once(&failure.signature, &format!("cases end in a known failure: {}", failure.signature));
@@ -172,7 +174,7 @@ fn save(tape: &AnyTape, failure: Option<&Failure>, test: &Test) -> Result<Place,
     });
     let at = |path: &Path, error: &std::io::Error| format!("{}: {error}", path.display());
     fs::create_dir_all(&folder).map_err(|error| at(&folder, &error))?;
-    for (name, _) in FILES {
+    for name in FILES.iter().map(|(name, _)| *name).chain([Checksums::FILE]) {
         // Mostly there is none.
         let _ = fs::remove_file(folder.join(name));
     }
@@ -227,7 +229,8 @@ fn replay_once(subject: &SubjectInfo, file: &Path, test: &Test) -> Result<(), St
     let shrunk = shrink_tape_to(tape, Sizes::default(), &Shrinking::usual()).map_err(|error| error.to_string())?;
     let Some(shrunk) = shrunk else { return Ok(()) };
     let (replay, beside) = (test.replay_line(file), file.parent().filter(|folder| folder.is_dir()));
-    let (run, failure) = (Some(([seed, shrunk.tape.seed], replay.as_str())), Some(&*shrunk.failure));
+    let seeds = [seed, shrunk.tape.seed];
+    let (run, failure) = (Some((&seeds[..], replay.as_str())), Some(&*shrunk.failure));
     let Place { path: folder, warning } = Claim { failure, run, in_use: &[file], ..Claim::of_tape(&shrunk.tape) }
         .named_folder(beside.unwrap_or(Path::new(".")), &run_name(subject.name, &shrunk.tape.scenario, seed));
     let place = cargo_test::warning_line(warning)

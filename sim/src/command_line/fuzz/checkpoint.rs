@@ -15,9 +15,11 @@ use serde::{Deserialize, Serialize};
 
 use super::shard_number::Shard;
 use super::tally::{Details, Keep, Tally};
+use crate::base::outputs::{Obstacle, Reason, choose, obstacle_at};
 use crate::base::{Fingerprint, text_file};
 use crate::command_line::files::{at, replace};
 use crate::command_line::narrowing::Narrowing;
+use crate::raft_facts::FactCounts;
 use crate::run::{AnyScenario, CampaignReport};
 use crate::schedule::Engine;
 use crate::trace::advice::Advice;
@@ -99,9 +101,10 @@ pub(super) fn hash_of_plans(scenario: &AnyScenario) -> u64 {
     Fingerprint::of(plans.to_string())
 }
 
-/// A hash of the file that this process runs. 0 if it cannot be read.
-pub(super) fn hash_of_program() -> u64 {
-    std::env::current_exe().and_then(fs::read).map_or(0, Fingerprint::of)
+/// A hash of the file that this process runs, and of the real programs that the plans of `scenario` do not name.
+pub(super) fn hash_of_program(scenario: &AnyScenario) -> u64 {
+    let wrapped = scenario.plan(0).settings.deployment.map_or(0, |it| Fingerprint::of(&it.wrapped_programs));
+    std::env::current_exe().and_then(fs::read).map_or(0, Fingerprint::of) ^ wrapped
 }
 
 /// The content of [`PROGRESS`]. `T` is a [`Tally`], or the part of it that the reader needs.
@@ -115,6 +118,8 @@ pub(super) struct Progress<T> {
     counts: BTreeMap<String, u64>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     advice: Vec<Advice>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    raft_facts: Option<Box<FactCounts>>,
     /// The valid length of [`RUNS`].
     runs_bytes: u64,
     pub(super) results: T,
@@ -162,7 +167,7 @@ impl Progress<Tally> {
                 totals.features.exits.add(cause, *count);
             }
         }
-        totals.features.advice = advice;
+        (totals.features.advice, totals.features.raft_facts) = (advice, self.raft_facts);
         tally.report.unknown = totals.keys_left_open;
         tally.lacks_evidence = !counts.keys().any(|name| name.starts_with(EVIDENCE));
         if campaign.shard.is_some() {
@@ -228,10 +233,6 @@ impl Checkpoints {
         let mut opened =
             Self { folder: folder.to_owned(), identity, features, runs_bytes: 0, last: Instant::now(), _lock: lock };
         if !folder.join(PROGRESS).exists() {
-            let runs = folder.join(RUNS);
-            if opened.identity.shard.is_some() && runs.exists() && !holds_details(&runs).map_err(at(&runs))? {
-                return Err(at(&runs)("raft-sim did not write this file; move it, or name another --out"));
-            }
             return Ok((opened, Earlier::Nothing));
         }
         let advise = |problem| {
@@ -241,7 +242,13 @@ impl Checkpoints {
         let (stored, own) = (&progress.campaign, &opened.identity);
         let other_shard =
             || stored.shard.filter(|_| stored.shard != own.shard).map(|shard| format!("the shard {shard}"));
-        if let Some(difference) = stored.difference(own).or_else(other_shard) {
+        // A file that has moved, or that was renamed, is still the same.
+        let other_file = || {
+            let mut pairs = stored.files.values().zip(own.files.values()).filter(|_| stored.plans != own.plans);
+            let (file, _) = pairs.find(|(stored, own)| stored.file_name() != own.file_name() && stored.exists())?;
+            Some(format!("the file {}", file.display()))
+        };
+        if let Some(difference) = stored.difference(own).or_else(other_shard).or_else(other_file) {
             return Err(advise(format!("{} has a campaign with {difference}", folder.display())));
         }
         if (stored.plans, stored.program) != (own.plans, own.program) {
@@ -271,9 +278,19 @@ impl Checkpoints {
         }
         let CampaignReport { runs, nodes, trace_hash, .. } = tally.report;
         let (campaign, runs_bytes) = (self.identity.clone(), self.runs_bytes);
-        let advice = tally.report.totals.features.advice.clone();
-        let progress =
-            Progress { format: FORMAT, campaign, runs, trace_hash, nodes, counts, advice, runs_bytes, results: tally };
+        let FeatureCounts { advice, raft_facts, .. } = tally.report.totals.features.clone();
+        let progress = Progress {
+            format: FORMAT,
+            campaign,
+            runs,
+            trace_hash,
+            nodes,
+            counts,
+            advice,
+            raft_facts,
+            runs_bytes,
+            results: tally,
+        };
         let path = self.folder.join(PROGRESS);
         replace(&path, &serde_json::to_string(&progress).map_err(at(&path))?)?;
         self.last = Instant::now();
@@ -293,10 +310,15 @@ impl Checkpoints {
     }
 }
 
-/// True if the file begins with [`Details`]. A killed process may have written only a part of them.
-fn holds_details(path: &Path) -> std::io::Result<bool> {
-    const START: &[u8] = br#"{"hashes":["#;
-    let mut start = Vec::new();
-    File::open(path)?.take(START.len() as u64).read_to_end(&mut start)?;
-    Ok(START.starts_with(&start))
+/// The `usual` folder of a shard, or another one if a foreign file is in the way. `merge` finds it under any name.
+pub(super) fn folder_of_shard(usual: &Path) -> PathBuf {
+    // A killed process may have written only a part of its first `Details`.
+    const START: &str = r#"{"hashes":["#;
+    let check = |text: &str| Reason::OtherContent.unless(text.starts_with(START) || START.starts_with(text));
+    let obstacle = |folder: &Path| match folder {
+        _ if folder.is_file() => Some(Obstacle(folder.to_owned(), Reason::OtherContent)),
+        _ if folder.join(PROGRESS).exists() => None,
+        _ => obstacle_at(&folder.join(RUNS), &[], &check),
+    };
+    choose(usual, usual, false, &obstacle).announce()
 }

@@ -9,6 +9,7 @@ use super::tally::{FailingRun, Group, Tally};
 use super::triage::{DistinctFailure, Triage};
 use crate::base::{Failure, map_of};
 use crate::command_line::output::hex;
+use crate::raft_facts::FactCounts;
 use crate::report::active_checkers::ActiveCheckers;
 use crate::report::conclusion::{Conclusion, Verdict};
 use crate::run::never_met_by;
@@ -57,6 +58,8 @@ pub(super) struct Document<'a> {
     #[serde(flatten)]
     of_servers: Map<String, Value>,
     advice: &'a [Advice],
+    #[serde(skip_serializing_if = "Option::is_none")]
+    raft_facts: Option<&'a FactCounts>,
     never_met: Vec<String>,
     states: States,
     missing: &'a [Missing],
@@ -147,6 +150,7 @@ impl<'a> Document<'a> {
             #[cfg(feature = "os")]
             of_servers: super::servers::keys(tally),
             advice: &report.totals.features.advice,
+            raft_facts: report.totals.features.raft_facts.as_deref(),
             never_met: never_met_by(scenario, report),
             states: States {
                 distinct: tally.coverage.distinct(),

@@ -104,7 +104,7 @@ impl Shards {
         }
         self.check_copies()?;
         // This is no error: two machines may build the same code differently.
-        let program = hash_of_program();
+        let program = hash_of_program(&reporter.scenario);
         let foreign =
             self.copies.iter().filter(|(_, copies)| copies.iter().any(|copy| copy.1.campaign.program != program));
         reporter.other_builds = foreign.map(|(index, _)| *index).collect();

@@ -54,6 +54,8 @@ pub(super) fn run(session: &Session, args: &FuzzArgs, found: Found) -> Outcome {
     let sample = sample_of(args, &found);
     let mut reporter = Reporter::new(session, &args.report, (&args.target, &args.engine), found, seeds, sample)?;
     reporter.is_guided = args.guided;
+    let names_seeds = args.seeds.is_some() || args.count.is_none() && session.environment.seed.is_some();
+    reporter.is_replay = names_seeds && reporter.seeds.end - reporter.seeds.start == 1;
     let is_replay =
         session.environment.only_replayed().is_some() && args.seeds.is_none() && args.count.is_none() && !args.forever;
     reporter.shrinks &= !is_replay || args.report.shrink_time.is_some();
@@ -103,7 +105,7 @@ fn identity_of(Fuzzer { args, reporter, .. }: &Fuzzer<'_>) -> Identity {
         seeds: reporter.seeds.clone(),
         shard: args.shard,
         plans: hash_of_plans(&reporter.scenario),
-        program: hash_of_program(),
+        program: hash_of_program(&reporter.scenario),
     }
 }
 

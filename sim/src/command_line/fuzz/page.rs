@@ -12,6 +12,7 @@ use super::triage::{DistinctFailure, State, Triage};
 use crate::base::escaping::escaped;
 use crate::command_line::files::replace;
 use crate::command_line::numbers::{counted, grouped, readable};
+use crate::compat::checker_in;
 use crate::report::active_checkers::ActiveCheckers;
 use crate::report::conclusion::Conclusion;
 use crate::shrink::folder::PAGE;
@@ -153,7 +154,7 @@ fn add_failure(page: &mut String, (number, way): (u32, &DistinctFailure), folder
         page,
         "<article class=\"{}\" id=\"failure-{number}\"><p><b>{state}{}</b>, {}</p><p>{}</p><p class=\"faint\">Signature: {}</p>",
         way.state.name(),
-        escaped(signature.split(':').next().unwrap_or_default()),
+        escaped(checker_in(signature)),
         counted(*runs, "run"),
         escaped(detail).replace('\n', "<br>"),
         escaped(signature)

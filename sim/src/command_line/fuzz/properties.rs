@@ -5,6 +5,7 @@ use std::fmt::Write;
 use super::tally::Tally;
 use crate::base::{SCREEN_WIDTH, wrapped_within};
 use crate::command_line::numbers::grouped;
+use crate::raft_facts::RULES;
 use crate::report::active_checkers::ActiveCheckers;
 use crate::subject::SubjectInfo;
 
@@ -70,7 +71,15 @@ fn properties(subject: &SubjectInfo, tally: &Tally, checkers: &ActiveCheckers) -
         add("log_matching", counted(evidence.compared_entries), "entries compared between logs");
         add("leader_completeness", counted(evidence.elections_after_commit), "leaders elected after a commit");
         add("state_machine_safety", counted(evidence.compared_commits), "committed entries compared");
-    } else if subject.shows_decided {
+    } else if let Some(counts) = &totals.features.raft_facts {
+        for rule in RULES.iter().filter(|rule| rule.is_active(counts)) {
+            add(rule.checker, Some((rule.evidence)(counts)), rule.unit);
+        }
+        if counts.catch_ups > 0 {
+            add("liveness", Some(counts.catch_ups), "runs whose servers had to catch up when idle");
+        }
+    }
+    if subject.shows_decided && !checkers.is_raft {
         add("decided", Some(totals.commits), "decided values");
     }
     let open = match totals.keys_left_open {

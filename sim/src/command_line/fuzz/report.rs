@@ -17,7 +17,6 @@ use crate::base::{Fingerprint, run_name};
 use crate::command_line::args::Target;
 use crate::command_line::engine::EngineArgs;
 use crate::command_line::exit;
-use crate::command_line::files::replace;
 use crate::command_line::interrupts::count_ctrl_c;
 use crate::command_line::output::{print, print_json, tell, warn};
 use crate::command_line::progress::Progress;
@@ -25,11 +24,11 @@ use crate::command_line::protocol::{Found, Outcome};
 use crate::command_line::session::Session;
 use crate::report::active_checkers::{ActiveCheckers, unanswered};
 use crate::report::adapter_hints::hints_at;
-use crate::report::conclusion::{Conclusion, Gap};
-use crate::report::ledger::Ledger;
+use crate::report::conclusion::{Cause, Conclusion, Gap};
+use crate::report::ledger::{Ledger, unread};
 use crate::run::{AnyScenario, check_faults};
 use crate::shrink::claim::Claim;
-use crate::shrink::folder::ORIGINAL_TAPE;
+use crate::shrink::folder::{ORIGINAL_TAPE, write_tape};
 
 /// Everything that a report needs besides the results.
 pub(super) struct Reporter<'a> {
@@ -49,6 +48,8 @@ pub(super) struct Reporter<'a> {
     checkers: ActiveCheckers,
     pub(super) shrinks: bool,
     pub(super) is_guided: bool,
+    /// True if the user has named the only seed, and not just a number of runs.
+    pub(super) is_replay: bool,
     /// The shards that have not run all their seeds.
     pub(super) missing: Vec<Missing>,
     /// The shards that another build of the program has run.
@@ -112,6 +113,7 @@ impl<'a> Reporter<'a> {
             checkers,
             shrinks: !args.no_shrink,
             is_guided: false,
+            is_replay: false,
             missing: Vec::new(),
             other_builds: Vec::new(),
             left_out: None,
@@ -140,8 +142,9 @@ impl<'a> Reporter<'a> {
         let (scenario, mut checkers) = (&self.scenario, self.checkers.clone());
         if cfg!(feature = "os") && scenario.subject().platform.is_slow && tally.seed_count() > 0 {
             checkers = ActiveCheckers::of(scenario, tally.seeds.iter().cloned().flatten()).unwrap_or(checkers);
-            checkers.unanswered = unanswered(scenario.subject(), tally.requests);
+            checkers.unanswered = unanswered(scenario.subject(), tally.requests).or_else(|| unread(tally.reads));
         }
+        checkers.add_totals(&tally.report.totals);
         let mut conclusion = Ledger {
             scenario,
             report: &tally.report,
@@ -152,9 +155,15 @@ impl<'a> Reporter<'a> {
             unfinished: tally.unfinished.len() as u64,
             has_all_counts: !tally.lacks_evidence || tally.requests.0 > 0,
             is_cut: tally.next_seed() < self.seeds.end && !tally.is_endless(),
-            is_replay: self.seeds.end - self.seeds.start == 1,
+            is_replay: self.is_replay,
+            needs_verdict: self.seeds.end - self.seeds.start > 1,
         }
         .conclude();
+        let has_open_tapes = earlier.is_some_and(|earlier| earlier.ways.iter().any(|way| !way.is_fixed()));
+        if tally.is_endless() && tally.report.runs == 0 && tally.next_seed() >= self.seeds.end && !has_open_tapes {
+            let text = "an earlier build has used up the seeds, so nothing was tested. Name another --out";
+            conclusion.add_gap(Cause::NothingTested, text.to_owned());
+        }
         let found: Vec<_> = tally.groups().into_iter().map(|group| &group.failure.public).collect();
         conclusion.warnings.extend(self.known.warnings(&found).into_iter().chain(self.warnings.clone()));
         for way in earlier.iter().flat_map(|earlier| &earlier.ways) {
@@ -212,8 +221,7 @@ impl<'a> Reporter<'a> {
         if let Some(warning) = warning.filter(|_| !folder.exists()) {
             tell(&format!("warning: {warning}"));
         }
-        let file = folder.join(ORIGINAL_TAPE);
-        replace(&file, &group.tape.clone().unwrap_or_else(of_seed)).map(|()| file)
+        write_tape(&folder, ORIGINAL_TAPE, group.tape.clone().unwrap_or_else(of_seed))
     }
 
     /// The command that repeats the example of `group`.
@@ -238,12 +246,18 @@ impl<'a> Reporter<'a> {
         earlier: Option<Triage>,
         interrupts: u8,
     ) -> Triage {
-        let mut triage = Triage::of(self, tally, earlier, &|| self.interrupts() < interrupts);
-        triage.unfixed.iter().for_each(|failure| conclusion.add_failure(failure));
-        if let Some(file) = &triage.file {
-            let written = write_page(file, &campaign_page(self, tally, checkers, conclusion, &triage));
-            triage.problems.extend(written.err());
+        let write = |triage: &Triage, conclusion: &Conclusion| {
+            write_page(triage.file.as_ref()?, &campaign_page(self, tally, checkers, conclusion, triage)).err()
+        };
+        let may_shrink = &|| self.interrupts() < interrupts;
+        let mut triage = Triage::of(self, tally, earlier, may_shrink, &|draft| drop(write(draft, conclusion)));
+        for failure in &triage.unfixed {
+            match tally.is_endless() {
+                true => conclusion.add_failure(failure),
+                false => conclusion.warnings.push(format!("--against: a tape still fails: {}", failure.signature)),
+            }
         }
+        triage.problems.extend(write(&triage, conclusion));
         triage
     }
 

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::process::ExitCode;
 
-use super::checkpoint::{Checkpoints, Earlier, Identity};
+use super::checkpoint::{Checkpoints, Earlier, Identity, folder_of_shard};
 use super::running::Fuzzer;
 use super::shard_number::Shard;
 use super::tally::{Keep, Tally};
@@ -14,7 +14,8 @@ use crate::command_line::output::{print, print_json};
 use crate::command_line::protocol::Outcome;
 
 pub(super) fn run(fuzzer: &Fuzzer<'_>, identity: Identity, shard: Shard, out: &Path) -> Outcome {
-    let (seeds, folder) = (identity.own_seeds(), out.join(format!("shard-{}-of-{}", shard.index, shard.count)));
+    let seeds = identity.own_seeds();
+    let folder = folder_of_shard(&out.join(format!("shard-{}-of-{}", shard.index, shard.count)));
     let (mut checkpoints, earlier) = Checkpoints::open(&folder, identity, fuzzer.reporter.scenario.subject().features)?;
     let (mut tally, resumed) = match earlier {
         Earlier::Nothing => (Tally::new(seeds.start), None),

@@ -8,9 +8,12 @@ use super::report::Reporter;
 use super::tally::Group;
 use super::triage::DistinctFailure;
 use crate::base::FailureKind;
+use crate::base::outputs::Checksums;
+use crate::command_line::output::warn;
 use crate::report::nearby::{Search, counts_in_words, is_enough};
+use crate::shrink::claim::keep_shorter;
 use crate::shrink::folder::{
-    DISKS, Original, TAPE, file_names, original_page, page_of_seed, record_variations, summary_of, write_run,
+    DISKS, Original, TAPE, file_names, original_page, record_variations, summary_of, write_run,
 };
 use crate::shrink::{Shrinking, Sizes, shrink_any_seed, shrink_tape_to};
 use crate::tape::AnyTape;
@@ -85,13 +88,15 @@ fn shrink(
     let (Reporter { session, args, scenario, .. }, begun) = (reporter, Instant::now());
     let tape = group.tape.as_ref().map(|text| AnyTape::from_json(scenario.subject(), text));
     let tape = tape.transpose().map_err(|problem| problem.to_string())?;
-    let page = match &tape {
-        None => page_of_seed(scenario, group.seed, &way.replay),
-        Some(tape) => tape.record().ok().and_then(|run| original_page(run, &tape.scenario, &way.replay)),
+    let (run, label) = match &tape {
+        None => (scenario.record(group.seed), scenario.label()),
+        Some(tape) => (tape.record(), tape.scenario.clone()),
     };
-    // A run of real servers may take longer than all the time for shrinking.
+    // A long run, or its page, may take longer than all the time for shrinking.
+    let is_too_slow = || args.shrink_time.is_some() && begun.elapsed() * (1 + LAST_RUNS) > left;
+    let page = run.ok().filter(|_| !is_too_slow()).and_then(|run| original_page(run, &label, &way.replay));
     let one_run = begun.elapsed();
-    if args.shrink_time.is_some() && one_run * (1 + LAST_RUNS) > left {
+    if is_too_slow() {
         way.shrunk = Some(format!("not shrunk: {NO_TIME}"));
         return Ok(None);
     }
@@ -101,13 +106,14 @@ fn shrink(
         None => shrink_any_seed(scenario, group.seed, &how),
         Some(tape) => shrink_tape_to(tape, Sizes::of(scenario), &how),
     };
-    let Some(shrunk) = shrunk.map_err(|problem| problem.to_string())? else {
+    let Some(mut shrunk) = shrunk.map_err(|problem| problem.to_string())? else {
         way.shrunk = Some("not shrunk: the run does not fail in this program".to_owned());
         return Ok(None);
     };
+    let folder = reporter.folder_of(group);
+    keep_shorter(&folder, &mut shrunk).inspect(|warning| warn(warning));
     way.shrunk_steps = Some(shrunk.steps.1);
     way.shrunk = Some(summary_of(&shrunk));
-    let folder = reporter.folder_of(group);
     let replay_tape = session.replay_tape(&folder.join(TAPE).to_string_lossy());
     let original = Original { seed: group.seed, is_changed: group.tape.is_some(), replay: &way.replay, page };
     write_run(&folder, &shrunk, &original, Some(&replay_tape))?;
@@ -119,7 +125,7 @@ fn shrink(
 /// user has added stay.
 pub(super) fn remove_example(folder: &Path) {
     // Not every example has all these files.
-    file_names().for_each(|name| _ = fs::remove_file(folder.join(name)));
+    file_names().chain([Checksums::FILE]).for_each(|name| _ = fs::remove_file(folder.join(name)));
     let _ = fs::remove_dir_all(folder.join(DISKS));
     let _ = fs::remove_dir(folder);
 }

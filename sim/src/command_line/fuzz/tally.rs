@@ -47,6 +47,10 @@ pub(super) struct Tally {
     #[cfg_attr(feature = "os", serde(default))]
     #[cfg_attr(not(feature = "os"), serde(skip))]
     pub(super) requests: (usize, usize),
+    /// The same for their reads.
+    #[cfg_attr(feature = "os", serde(default))]
+    #[cfg_attr(not(feature = "os"), serde(skip))]
+    pub(super) reads: (usize, usize),
     #[cfg(feature = "os")]
     #[serde(default, skip_serializing_if = "super::servers::Costs::is_empty")]
     pub(super) costs: super::servers::Costs,
@@ -150,7 +154,7 @@ impl Tally {
         let Self { report, seeds, wall, virtual_time, groups, coverage, details, .. } = later;
         #[cfg(feature = "os")]
         self.costs.add(later.costs);
-        self.add_requests(later.requests);
+        self.add_requests(later.requests, later.reads);
         self.lacks_evidence |= later.lacks_evidence;
         self.unfinished.extend_from_slice(&later.unfinished);
         let events_before = self.report.totals.events;
@@ -167,7 +171,8 @@ impl Tally {
         self.coverage.merge(&coverage);
     }
 
-    pub(super) fn add_requests(&mut self, (asked, answered): (usize, usize)) {
+    pub(super) fn add_requests(&mut self, (asked, answered): (usize, usize), reads: (usize, usize)) {
+        self.reads = (self.reads.0 + reads.0, self.reads.1 + reads.1);
         self.requests = (self.requests.0 + asked, self.requests.1 + answered);
     }
 

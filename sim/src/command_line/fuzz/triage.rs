@@ -41,7 +41,7 @@ pub(super) struct Triage {
     /// The known failures that occurred (`--known`). The file lists them too, so that it can be the next `--known`.
     #[serde(skip)]
     pub(super) known: Vec<DistinctFailure>,
-    /// The earlier failures of an endless campaign that no new run had, and whose example still fails.
+    /// The earlier failures that no new run had, and whose example still fails.
     #[serde(skip)]
     pub(super) unfixed: Vec<Failed>,
     /// True if reports say how each failure compares with the earlier campaign.
@@ -155,12 +155,14 @@ impl Triage {
     /// Lists the distinct failures of `tally`, shrinks them while `may_shrink`, and writes the files.
     ///
     /// `earlier` is the campaign to compare with: its failures that did not occur this time are checked again. A file
-    /// that cannot be written is one of the [`problems`](Self::problems).
+    /// that cannot be written is one of the [`problems`](Self::problems). `on_draft` is called if a first version
+    /// of the file is written before shrinking.
     pub(super) fn of(
         reporter: &Reporter<'_>,
         tally: &Tally,
         earlier: Option<Self>,
         may_shrink: &dyn Fn() -> bool,
+        on_draft: &dyn Fn(&Self),
     ) -> Self {
         let Reporter { session, args, scenario, .. } = reporter;
         let is_endless = tally.is_endless();
@@ -191,6 +193,29 @@ impl Triage {
         let failures: Vec<_> = known.iter().chain(&others).map(|group| group.failure.clone()).collect();
         let known: Vec<_> = known.iter().map(way_of).collect();
         let mut ways: Vec<_> = others.iter().map(way_of).collect();
+        let with = |ways| Self {
+            version: session.version.to_owned(),
+            subject: scenario.subject().name.to_owned(),
+            scenario: scenario.name.to_owned(),
+            files: files_of(reporter),
+            runs: tally.report.runs,
+            compares: args.against.is_some() || is_endless,
+            unfixed: Vec::new(),
+            ways,
+            known: known.clone(),
+            problems: Vec::new(),
+            file: None,
+        };
+        // The process may be killed while it shrinks. An endless campaign has its checkpoint for that.
+        if let Some(folder) = args.out.as_ref().filter(|_| !is_endless && !ways.is_empty()) {
+            let is_absent = |way: &&DistinctFailure| !failures.iter().any(|it| it.has_signature(&way.signature));
+            let absent = earlier.iter().flat_map(|earlier| &earlier.ways).filter(is_absent);
+            let draft = with(ways.iter().chain(absent).cloned().collect());
+            let file = campaign_files::to_write(folder, reporter).path;
+            if draft.write(&file, args.known.includes(&file)).is_ok() {
+                on_draft(&Self { file: Some(file), ..draft });
+            }
+        }
         let mut problems = write_folders(reporter, others.into_iter().zip(&mut ways).collect(), may_shrink);
         let folder_of = |way: &DistinctFailure| {
             way.folder.clone().unwrap_or_else(|| reporter.folder_of_seed(way.seed, &way.signature))
@@ -214,23 +239,11 @@ impl Triage {
             };
             let state = if doubt.is_some() { State::Inconclusive } else { state_after(Some(&way), failure.is_some()) };
             ways.push(DistinctFailure { state, doubt, ..way });
-            unfixed.extend(failure.filter(|failure| is_endless && !reporter.known.has(failure)));
+            unfixed.extend(failure.filter(|failure| !reporter.known.has(failure)));
         }
         replaced.retain(|old| ways.iter().chain(&known).all(|way| folder_of(way) != *old));
         replaced.iter().for_each(|old| remove_example(old));
-        let mut triage = Self {
-            version: session.version.to_owned(),
-            subject: scenario.subject().name.to_owned(),
-            scenario: scenario.name.to_owned(),
-            files: files_of(reporter),
-            runs: tally.report.runs,
-            compares: args.against.is_some() || is_endless,
-            unfixed,
-            ways,
-            known,
-            problems: Vec::new(),
-            file: None,
-        };
+        let mut triage = Self { unfixed, ..with(ways) };
         if let Some(folder) = &args.out {
             let place = campaign_files::to_write(folder, reporter);
             let file = if is_update { place.path } else { place.announce() };
@@ -412,7 +425,16 @@ fn folder_in_against(reporter: &Reporter<'_>, way: &DistinctFailure, cluster: Op
         Some(folder) => moved(folder)?,
         None => {
             let claim = Claim { cluster, ..Claim::of_signature(&reporter.scenario, &way.signature) };
-            claim.folder(&moved(&reporter.usual_folder(way.seed, ""))?).path
+            let usual = claim.folder(&moved(&reporter.usual_folder(way.seed, ""))?).path;
+            // Options such as `--nodes` are in the name of the folder, and that campaign may have had other ones.
+            let is_its = |folder: &PathBuf| {
+                folder.to_string_lossy().ends_with(&format!("-{:#x}", way.seed))
+                    && text_file::read(&folder.join(ORIGINAL_TAPE)).is_ok_and(|tape| claim.check_tape(&tape).is_none())
+            };
+            match usual.exists() {
+                true => usual,
+                false => fs::read_dir(usual.parent()?).ok()?.flatten().map(|it| it.path()).filter(is_its).min()?,
+            }
         }
     };
     folder.exists().then_some(folder)

@@ -1,12 +1,13 @@
 //! The results of `regress` as JUnit XML, which CI systems display.
 
+use std::ffi::OsString;
 use std::fmt::Write;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use super::{Checked, Verdict, count};
 use crate::base::escaping::escaped;
-use crate::base::outputs::{Reason, named_file};
+use crate::base::outputs::{Reason, choose, is_stream, named_file, obstacle_at};
 
 /// The file for `--junit`, whose folder this creates.
 pub(super) fn choose_file(named: &Path) -> Result<PathBuf, String> {
@@ -14,19 +15,51 @@ pub(super) fn choose_file(named: &Path) -> Result<PathBuf, String> {
         .parent()
         .map_or(Ok(()), fs::create_dir_all)
         .map_err(|error| format!("--junit: {}: {error}", named.display()))?;
-    let is_own = |xml: &str| xml.contains("<testsuite name=\"regress\" ") && xml.matches("<testsuite ").count() == 1;
-    named_file("--junit", named, &[], &|xml| Reason::OtherContent.unless(is_own(xml)))
+    let file = named_file("--junit", named, &[], &check)?;
+    withdraw(&file, "regress has not finished");
+    Ok(file)
+}
+
+fn check(xml: &str) -> Option<Reason> {
+    Reason::OtherContent.unless(xml.contains("<testsuite name=\"regress\" ") && xml.matches("<testsuite ").count() == 1)
+}
+
+/// Called when any command has ended with a `problem`, which may be that its `arguments` cannot be parsed.
+pub(in crate::command_line) fn note_problem(arguments: &[OsString], problem: &str) {
+    let named = arguments.windows(2).find_map(|pair| match pair[0] == "--junit" {
+        true => Some(Path::new(&pair[1])),
+        false => pair[1].to_str()?.strip_prefix("--junit=").map(Path::new),
+    });
+    if let Some(named) = named.filter(|_| arguments[1] == "regress") {
+        withdraw(&choose(named, named, true, &|file| obstacle_at(file, &[], &check)).path, problem);
+    }
+}
+
+/// Replaces the results of an earlier call with an error. A CI system would show them as those of this one.
+fn withdraw(file: &Path, problem: &str) {
+    if file.is_file() && !is_stream(file) {
+        let error = format!("<error message=\"{}\"/>", escaped(problem));
+        // The command reports a file that it cannot write, or already has a problem to report.
+        let _ = write_suite(
+            file,
+            [1, 0, 1],
+            &format!("<testcase classname=\"regress\" name=\"regress\">{error}</testcase>\n"),
+        );
+    }
+}
+
+fn write_suite(file: &Path, [tests, failures, errors]: [usize; 3], cases: &str) -> io::Result<()> {
+    let xml = format!(
+        "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuites>\n\
+         <testsuite name=\"regress\" tests=\"{tests}\" failures=\"{failures}\" errors=\"{errors}\">\n\
+         {cases}</testsuite>\n</testsuites>\n"
+    );
+    fs::write(file, xml)
 }
 
 /// An inconclusive tape is an `error`. CI systems would show a `skipped` one as green.
 pub(super) fn write(file: &Path, all: &[Checked]) -> io::Result<()> {
-    let mut xml = format!(
-        "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuites>\n\
-         <testsuite name=\"regress\" tests=\"{}\" failures=\"{}\" errors=\"{}\">\n",
-        all.len(),
-        count(all, Verdict::Failed),
-        count(all, Verdict::Inconclusive)
-    );
+    let mut xml = String::new();
     for Checked { path, verdict, conclusion, summary, details, wall_ms, .. } in all {
         let (path, summary, details) = (escaped(path), escaped(summary), escaped(details));
         let mut result = match verdict {
@@ -40,5 +73,5 @@ pub(super) fn write(file: &Path, all: &[Checked]) -> io::Result<()> {
         let time = format!("{}.{:03}", wall_ms / 1_000, wall_ms % 1_000);
         let _ = writeln!(xml, "<testcase classname=\"regress\" name=\"{path}\" time=\"{time}\">{result}</testcase>");
     }
-    fs::write(file, xml + "</testsuite>\n</testsuites>\n")
+    write_suite(file, [all.len(), count(all, Verdict::Failed), count(all, Verdict::Inconclusive)], &xml)
 }

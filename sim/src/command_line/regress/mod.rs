@@ -10,6 +10,7 @@ use std::time::Instant;
 use clap::{Args, value_parser};
 use serde::Serialize;
 
+pub(super) use self::junit::note_problem;
 pub(super) use self::paths::tapes_in;
 use super::exit;
 use super::files::replace;
@@ -17,14 +18,14 @@ use super::numbers::counted;
 use super::output::{muted, print, print_json, warn};
 use super::protocol::Outcome;
 use super::session::{Session, processors};
-use crate::base::outputs::{choose, head_of, obstacle_at};
+use crate::base::outputs::{Checksums, Reason, choose, head_of, obstacle_at};
 use crate::base::{one_line, wrapped};
 use crate::findings::Failed;
 use crate::report::conclusion::{Cause, Conclusion, Verdict};
 use crate::report::nearby::{Doubts, Nearby, Search, counts_in_words, is_enough};
 use crate::schedule::PlanError;
-use crate::shrink::claim::Claim;
-use crate::shrink::folder::timeline_of;
+use crate::shrink::claim::{Claim, checksum};
+use crate::shrink::folder::{TAPE, timeline_of, write_tape};
 use crate::tape::{AnyTape, MOST_VARIATIONS, Variations};
 
 /// So many other failures of variations are named.
@@ -203,14 +204,18 @@ fn show_nearby(session: &Session, tape: &AnyTape, nearby: &Nearby, in_use: &mut 
 /// Writes the tape of a variation that has failed, and returns its file.
 fn save_variation(session: &Session, tape: &AnyTape, in_use: &[PathBuf]) -> Result<PathBuf, String> {
     let (scenario, json) = (tape.plan.settings.folder_label(&tape.scenario), tape.to_json());
-    let usual = session.environment.run_folder(tape.subject().name, &scenario, tape.seed).join("variation.json");
+    let folder = session.environment.run_folder(tape.subject().name, &scenario, tape.seed);
+    let (usual, checksums) = (folder.join("variation.json"), Checksums::read(&folder));
+    let name_of = |file: &Path| file.file_name().unwrap_or_default().display().to_string();
     let (claim, in_use) = (Claim::of_tape(tape), in_use.iter().map(PathBuf::as_path).collect::<Vec<_>>());
     // The variation that the last call has saved may be among the tapes of this one.
     let obstacle = |file: &Path| {
-        obstacle_at(file, &in_use, &|text| claim.check_tape(text)).filter(|_| head_of(file).as_ref() != Some(&json))
+        let written = checksums.get(&name_of(file));
+        let is_unchanged = |text: &str| written.is_none_or(|written| written == checksum(TAPE, text));
+        obstacle_at(file, &in_use, &|text| claim.check_tape(text).or(Reason::OtherContent.unless(is_unchanged(text))))
+            .filter(|_| head_of(file).as_ref() != Some(&json))
     };
-    let file = choose(&usual, &usual, true, &obstacle).announce();
-    replace(&file, &json).map(|()| file)
+    write_tape(&folder, &name_of(&choose(&usual, &usual, true, &obstacle).announce()), json)
 }
 
 /// Counts the failing variations, and writes the tape again. Without the bug, the counts would mean nothing.

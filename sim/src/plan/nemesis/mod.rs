@@ -6,6 +6,7 @@
 mod aimed_errors;
 mod compound_writes;
 mod cuts;
+pub(crate) mod failovers;
 mod fault_points;
 mod faults;
 mod held_tasks;

@@ -7,18 +7,21 @@ mod fresh_load;
 mod search;
 mod variation;
 
-use self::search::Results;
-pub(crate) use self::search::{Search, is_enough};
+use self::search::{Results, Served};
+pub(crate) use self::search::{Search, is_enough, is_weaker};
 use self::variation::Variation;
+use super::active_checkers::unanswered;
 use super::conclusion::{Cause, Conclusion};
+use super::ledger::unread;
 use crate::base::one_line;
 use crate::checkers::all_of;
-use crate::compat::is_growth_of_memory;
-use crate::findings::Failed;
+use crate::compat::{checker_in, is_growth_of_memory};
+use crate::findings::{Code, Failed};
 use crate::run::growth::counts_memory;
 use crate::run::{AnyWorld, Judged};
-use crate::schedule::{Decision, PlanError};
+use crate::schedule::{Decision, Otherwise, PlanError};
 use crate::tape::{AnyTape, CLEAN, Variations, distance, nearest};
+use crate::trace::history;
 
 /// A signature that differs from the expected one in so many characters at most is taken for the one that was meant.
 const MOST_TYPOS: usize = 3;
@@ -62,13 +65,9 @@ impl Doubts {
         if world.failure().is_some() {
             return Ok(Self::failed(tape.check_repeatable(Judged::of(world, tape.seed))?.failure));
         }
-        Ok(Self {
-            own_failure: None,
-            unused: world.unused_decisions(),
-            events: world.events(),
-            recorded,
-            results: search.find(tape, recorded),
-        })
+        let mut results = search.find(tape, recorded);
+        results.served.add(Served::of(world));
+        Ok(Self { own_failure: None, unused: world.unused_decisions(), events: world.events(), recorded, results })
     }
 
     /// For a tape whose own run has failed.
@@ -87,7 +86,15 @@ impl Doubts {
         // Counted variations are evidence of their own: a fix may well change most of the run.
         let has_variations = tape.expects_failure() && self.recorded.is_some();
         let is_outdated = 2 * self.unused.len() > tape.decisions.values.len() && (!has_variations || self.events == 0);
-        let checker = tape.expects.split(':').next().unwrap_or_default();
+        let checker = checker_in(&tape.expects);
+        let Served([requests, reads]) = self.results.served;
+        let mut unserved = unanswered(tape.subject(), requests).or_else(|| unread(reads));
+        // The tape of a crash may end before its servers are up.
+        let needs_replies = !tape.expects_failure() || [history::NAME, Code::Anomaly.checker()].contains(&checker);
+        // Without an event, variations count only if the seed gives them some, or if the failure was in the start of
+        // the nodes. Shrinking ends such a run at once.
+        let may_be_empty =
+            has_variations && (tape.decisions.otherwise != Otherwise::Nothing || tape.plan.duration_ns <= 1);
         if let Some(failure) = self.failure() {
             all.add_failure(failure);
             all.warnings.extend(failure.renamed_from(&tape.expects));
@@ -98,13 +105,15 @@ impl Doubts {
             );
         } else if let Some(text) = unused.take_if(|_| is_outdated) {
             all.add_gap(Cause::OutdatedTape, text);
+        } else if let Some(text) = unserved.take_if(|_| needs_replies) {
+            all.add_gap(Cause::NothingTested, text);
         } else if let Some(weakness) = self.weakness(tape) {
             all.add_gap(Cause::FewVariations, weakness);
-        } else if self.events == 0 && !has_variations {
+        } else if self.events == 0 && !may_be_empty {
             all.add_gap(Cause::NothingTested, "the run of the tape has no event, so it tests nothing".to_owned());
         }
         if self.own_failure.is_none() {
-            all.warnings.extend(self.misspelling(tape).into_iter().chain(unused));
+            all.warnings.extend(self.misspelling(tape).into_iter().chain(unused).chain(unserved));
             if is_growth_of_memory(&tape.expects) && !counts_memory() {
                 all.warnings.push(UNMEASURED.to_owned());
             }
@@ -129,7 +138,7 @@ impl Doubts {
 
     /// True if a variation has failed the expected checker with another signature, as after a renamed function.
     pub(crate) fn has_similar_failure(&self, tape: &AnyTape) -> bool {
-        self.results.others.iter().any(|other| other.split(':').next() == tape.expects.split(':').next())
+        self.results.others.iter().any(|other| checker_in(other) == checker_in(&tape.expects))
     }
 
     /// Why clean runs do not show that the bug is gone. `None` if they do.
@@ -149,7 +158,7 @@ impl Doubts {
 
     /// The warning for a value of `expects` that no run can have, or that a nearby run almost has.
     fn misspelling(&self, tape: &AnyTape) -> Option<String> {
-        let (expects, checker) = (one_line(&tape.expects), tape.expects.split(':').next().unwrap_or_default());
+        let (expects, checker) = (one_line(&tape.expects), checker_in(&tape.expects));
         let head = format!("the tape expects \"{expects}\", so it may miss a bug that has moved");
         let similar = self.results.others.iter().find(|other| distance(other, &tape.expects) <= MOST_TYPOS);
         if let Some(similar) = similar.filter(|_| self.results.nearby.is_none()) {

@@ -42,8 +42,27 @@ pub(crate) struct Results {
     pub(crate) others: Vec<String>,
     /// The number of those without a verdict.
     pub(super) undecided: u64,
+    pub(super) served: Served,
     runs: u64,
     events: u64,
+}
+
+/// For the requests of clients and for their reads: how many real servers have got, and how many they have carried out.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Served(pub(super) [(usize, usize); 2]);
+
+impl Served {
+    /// Other tapes may withhold the messages that a reply needs.
+    pub(super) fn of(world: &AnyWorld) -> Self {
+        match world.subject().platform.has_kernel {
+            true => Self([world.history().asked_and_answered(), world.history().reads()]),
+            false => Self::default(),
+        }
+    }
+
+    pub(super) fn add(&mut self, other: Self) {
+        self.0.iter_mut().zip(other.0).for_each(|(sum, more)| *sum = (sum.0 + more.0, sum.1 + more.1));
+    }
 }
 
 impl Search<'_> {
@@ -104,6 +123,11 @@ pub(crate) fn is_enough(counts: Variations) -> bool {
     counts.needed().is_some_and(|needed| needed <= SEARCH_EFFORT * counts.tried)
 }
 
+/// True if counting has ended sooner than for the `stored` counts of the same tape, which should therefore stay.
+pub(crate) fn is_weaker(counts: Variations, stored: Variations) -> bool {
+    counts.tried < stored.tried && counts.failed < ENOUGH_FAILURES
+}
+
 fn is_cheap(tape: &AnyTape, runs: u64, events: u64) -> bool {
     runs < tape.subject().platform.nearby_runs && events <= if runs < FEW_RUNS { EVENTS_OF_FEW } else { CHEAP_EVENTS }
 }
@@ -115,6 +139,7 @@ struct Attempt {
     failure: Option<Failed>,
     /// True if the run, or a part of its history, was not checked.
     is_undecided: bool,
+    served: Served,
 }
 
 /// `None` if the variation is no valid run: a time may have grown beyond what a plan allows.
@@ -131,13 +156,15 @@ fn attempt(tape: &AnyTape, number: u64) -> Option<Attempt> {
     // shown without them.
     let lacks_final_reads = world.schedule().recovery.is_none() && world.subject().workload.is_some();
     let is_undecided = world.is_unreal() || !lacks_final_reads && world.totals().keys_left_open > 0;
-    Some(Attempt { variation, events: world.events() + tape.decisions.values.len() as u64, failure, is_undecided })
+    let events = world.events() + tape.decisions.values.len() as u64;
+    Some(Attempt { variation, events, failure, is_undecided, served: Served::of(&world) })
 }
 
 impl Results {
     fn add(&mut self, tape: &AnyTape, attempt: Option<Attempt>) {
         self.runs += 1;
-        let Some(Attempt { variation, events, failure, is_undecided }) = attempt else { return };
+        let Some(Attempt { variation, events, failure, is_undecided, served }) = attempt else { return };
+        self.served.add(served);
         self.events += events;
         match failure {
             None if is_undecided => self.undecided += 1,

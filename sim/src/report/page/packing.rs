@@ -1,6 +1,7 @@
 //! Makes the events of a page small: texts and field names that repeat are stored once. `page/src/unpack.js` reverses it.
 
-use litemap::LiteMap;
+use std::collections::BTreeMap;
+
 use serde::Serialize;
 use serde_json::Value;
 
@@ -11,9 +12,9 @@ pub(super) struct Packed {
     /// itself. -1 stands for the first of `values`, -2 for the second, and so on.
     events: Vec<Vec<i128>>,
     values: Vec<Value>,
-    /// The number that stands for each of `values`, by its JSON.
+    /// The place of each of `values`, counted from 1, by its JSON.
     #[serde(skip)]
-    numbers: LiteMap<String, i128>,
+    numbers: BTreeMap<String, u64>,
 }
 
 impl Packed {
@@ -33,10 +34,11 @@ impl Packed {
         if let Some(number) = value.as_u64() {
             return number.into();
         }
-        *self.numbers.entry(value.to_string()).or_insert_with(|| {
+        let place = self.numbers.entry(value.to_string()).or_insert_with(|| {
             self.values.push(value);
-            -(self.values.len() as i128)
-        })
+            self.values.len() as u64
+        });
+        -i128::from(*place)
     }
 }
 

@@ -11,6 +11,7 @@ use super::{Adapter, AnyAdapter};
 use crate::base::logs::Route;
 use crate::base::{About, Failure, Names, NodeId, NodeSet};
 use crate::linearizability::{Op, Verdict};
+use crate::raft_facts::Patterns;
 use crate::schedule::{Clients, ProcessRole, Wording};
 use crate::subject::{Deployment, Disk, Layout, Options, Platform, Subject, TapePaths, has_values};
 use crate::workload::{Kind, Rules};
@@ -247,6 +248,9 @@ impl AnySettings {
             (subject.client_hosts, subject.workload) = (*client_hosts, workload.map(|workload| workload.rules));
             subject.workload.iter_mut().for_each(|rules| rules.has_watches = *has_watches);
         }
+        if let Some(Deployment { raft_patterns: Some(_), catches_up_when_idle, .. }) = deployment.as_deref() {
+            (subject.options.has_raft_facts, subject.options.catches_up_when_idle) = (true, *catches_up_when_idle);
+        }
         Self { subject: Arc::new(subject), value: AssertUnwindSafe(value), deployment }
     }
 
@@ -282,6 +286,12 @@ impl AnySettings {
     /// `None` unless the hosts have names and roles.
     pub(crate) fn layout(&self) -> Option<&Arc<Layout>> {
         Layout::of(self.as_any())
+    }
+
+    /// What turns the log lines of its nodes into facts of Raft.
+    pub(crate) fn raft_patterns(&self) -> Patterns {
+        let of_machines = self.deployment.as_ref().and_then(|deployment| deployment.raft_patterns.as_ref());
+        self.layout().map(|layout| &layout.raft_patterns).or(of_machines).cloned().unwrap_or_default()
     }
 
     /// The processes of its machines that faults can hit one by one.

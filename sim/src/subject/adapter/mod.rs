@@ -40,7 +40,7 @@ pub(crate) trait AnyAdapter {
 
     /// Starts the node of `setup` from its disk, with its own settings.
     fn start(&mut self, setup: Setup<'_, ()>) -> Result<(), String>;
-    /// Like [`start`](Self::start), but the new node takes no part in the run.
+    /// Like [`start`](Self::start), but the new node takes no part in the run, and cannot change the disk.
     fn start_copy(&self, setup: Setup<'_, ()>) -> Result<Box<dyn AnyNode + '_>, String>;
     /// Steps a running node. Its outputs go to `driver`. Returns false if the node stops after a failed write.
     fn step(&mut self, driver: &mut dyn Driver, node: NodeId, now_ns: u64, input: AnyInput) -> bool;

@@ -90,9 +90,9 @@ impl<S: Subject> Adapter<S> {
         self.upgraded[node.index()].as_deref().unwrap_or(&self.settings)
     }
 
-    fn new_node(&self, Setup { node, nodes, members, now_ns, jitter, .. }: Setup<'_, ()>) -> Result<Box<S>, String> {
-        let setup = Setup { node, nodes, members, now_ns, settings: self.settings(node), jitter };
-        S::start(setup, &self.disks[node.index()]).map(Box::new)
+    fn new_node(&self, setup: Setup<'_, ()>, disk: &S::Disk) -> Result<Box<S>, String> {
+        let Setup { node, nodes, members, now_ns, jitter, .. } = setup;
+        S::start(Setup { node, nodes, members, now_ns, settings: self.settings(node), jitter }, disk).map(Box::new)
     }
 
     /// Lets `step` change a running node. The node is taken out meanwhile, so that its outputs can use the adapter.
@@ -140,12 +140,18 @@ impl<S: Subject> Adapter<S> {
 impl<S: Subject> AnyAdapter for Adapter<S> {
     fn start(&mut self, setup: Setup<'_, ()>) -> Result<(), String> {
         let node = setup.node;
-        self.nodes[node.index()] = Some(self.new_node(setup)?);
+        self.nodes[node.index()] = Some(self.new_node(setup, &self.disks[node.index()])?);
         Ok(())
     }
 
     fn start_copy(&self, setup: Setup<'_, ()>) -> Result<Box<dyn AnyNode + '_>, String> {
-        Ok(self.new_node(setup)?)
+        let disk = &self.disks[setup.node.index()];
+        // A node changes its files directly. Any other disk changes only by the writes that the simulator carries out.
+        Ok(if const { S::Disk::HAS_FILES } {
+            self.new_node(setup, &disk.clone())?
+        } else {
+            self.new_node(setup, disk)?
+        })
     }
 
     fn step(&mut self, driver: &mut dyn Driver, node: NodeId, now_ns: u64, input: AnyInput) -> bool {
@@ -236,6 +242,9 @@ impl<S: Subject> AnyAdapter for Adapter<S> {
     }
 
     fn election_rules(&self, node: NodeId) -> ElectionRules {
+        if node.index() >= self.disks_of_servers().len() {
+            return ElectionRules::default();
+        }
         let settings = self.settings(node);
         ElectionRules {
             stickiness: S::silence(settings, node),

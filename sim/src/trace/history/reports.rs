@@ -4,6 +4,7 @@ use super::recorder::Interface;
 use super::recorder::{Entry, Output};
 use super::{History, Puzzle, puzzle};
 use crate::findings::{Code, Failed};
+use crate::linearizability::{Outcome, Verb};
 use crate::trace::Named;
 use crate::workload::{self, Op};
 
@@ -48,6 +49,19 @@ impl History {
         let on_keys = self.ops().iter().map(|op| op.returned.is_some());
         let writes = self.calls().into_iter().flat_map(|calls| &calls.ops).filter(|op| op.is_write());
         let all = on_keys.chain(writes.map(|op| op.reply().is_some()));
+        all.fold((0, 0), |(asked, answered), is_answered| (asked + 1, answered + usize::from(is_answered)))
+    }
+
+    /// The number of reads that could have shown a write, and how many of them were carried out.
+    pub(crate) fn reads(&self) -> (usize, usize) {
+        let has_written = self.ops().iter().any(|op| op.access.verb != Verb::Get && op.returned.is_some());
+        let on_keys = self.ops().iter().filter(|op| {
+            has_written
+                && matches!(op.access.verb, Verb::Get | Verb::CompareAndSet { .. })
+                && !matches!(op.returned, Some((_, Outcome::Found(None))))
+        });
+        let calls = self.calls().into_iter().flat_map(|calls| &calls.ops).filter(|op| op.action.is_read());
+        let all = on_keys.map(|op| op.returned.is_some()).chain(calls.map(|op| op.reply().is_some()));
         all.fold((0, 0), |(asked, answered), is_answered| (asked + 1, answered + usize::from(is_answered)))
     }
 

@@ -4,6 +4,32 @@ use super::index::{self, Row};
 use crate::workload::report::Report;
 use crate::workload::{Action, History, Kind, Op, Rules};
 
+/// If the last final read of a process in a file has not succeeded, its earlier tries show no loss: the replica may
+/// have caught up. Returns the history without their marks, and such a last read.
+///
+/// Logs and queues are read piece by piece, so their checkers apply this rule themselves.
+pub(super) fn without_retried(history: &History, rules: Rules) -> Option<(History, u32)> {
+    if !history.is_file || matches!(rules.kind, Kind::Log | Kind::Queue) {
+        return None;
+    }
+    let key_of = |op: &Op| match &op.action {
+        Action::Get { key } => *key,
+        Action::Transaction(steps) => steps.first().map_or(0, |step| step.key()),
+        _ => 0,
+    };
+    let finals = history.iter().filter(|(_, op)| op.is_final && op.action.is_read());
+    let mut rows: Vec<Row> = finals.map(|(index, op)| (op.origin.0, key_of(op), index)).collect();
+    index::sort(&mut rows);
+    let mut found = None;
+    for tries in rows.chunk_by(|one, next| one.0 == next.0 && history.op(one.2).action == history.op(next.2).action) {
+        let [earlier @ .., (.., last)] = tries else { continue };
+        for (.., read) in earlier.iter().filter(|_| history.op(*last).reply().is_none()) {
+            found.get_or_insert_with(|| (history.clone(), *last)).0.ops[*read as usize].is_final = false;
+        }
+    }
+    found
+}
+
 pub(super) fn note_doubts(history: &History, rules: Rules, report: &mut Report) {
     if !history.ops.iter().any(|op| op.is_final) {
         return;

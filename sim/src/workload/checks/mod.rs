@@ -19,11 +19,19 @@ mod tests;
 mod unwritten;
 mod writes;
 
-use super::report::Report;
+use super::report::{LOST, Report};
 use super::{Guarantee, History, Kind, Op, Rules};
 
 impl History {
     pub(crate) fn check(&self, rules: Rules) -> Report {
+        let report = self.check_as_marked(rules);
+        let retried = (report.count(LOST) > 0).then(|| failed_reads::without_retried(self, rules));
+        let Some((history, retry)) = retried.flatten() else { return report };
+        let doubt = format!("a final read lacks a value, but its retry by {} has not succeeded", self.name(retry));
+        Report { doubt: Some(doubt), ..history.check_as_marked(rules) }
+    }
+
+    fn check_as_marked(&self, rules: Rules) -> Report {
         let mut report = match rules.kind {
             Kind::Register if rules.has(Guarantee::Linearizable) => Ok(register::check(self)),
             Kind::Register => sessions::check(self, rules),

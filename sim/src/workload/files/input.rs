@@ -17,7 +17,7 @@ const OTHER_FORMATS: [(&[u8], &str); 6] = [
     (b"\xfd7zXZ", "it is compressed with xz; pipe it through `xz -dc`, and name the file -"),
     (b"\x28\xb5\x2f\xfd", "it is compressed with zstd; pipe it through `zstd -dc`, and name the file -"),
     (b"BZh", "it is compressed with bzip2; pipe it through `bzip2 -dc`, and name the file -"),
-    (b"PK\x03\x04", "it is a zip archive; unpack the history"),
+    (b"PK\x03\x04", "it is a zip archive; unpack it first"),
     (b"JEPSEN", "it is in the binary format of Jepsen; check the history.edn beside it"),
 ];
 
@@ -36,7 +36,7 @@ pub(crate) fn read_text(path: &Path) -> io::Result<String> {
         bytes = unpack(&bytes, MOST_BYTES)?;
     }
     if bytes.get(257..262) == Some(b"ustar") && bytes[..257].contains(&0) {
-        return Err(io::Error::other("it is a tar archive; unpack the history"));
+        return Err(io::Error::other("it is a tar archive; unpack it first"));
     }
     match OTHER_FORMATS.iter().find(|(start, _)| bytes.starts_with(start)) {
         Some((_, problem)) => Err(io::Error::other(*problem)),

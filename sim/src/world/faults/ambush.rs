@@ -118,7 +118,7 @@ impl<O: Observer> Simulator<O> {
         let all = HostSet::all(self.cluster.schedule.nodes);
         for WaitingFault { number, trigger, .. } in self.ambushes.take_triggered(moment) {
             let only = |node| HostSet::default().with(node);
-            let leader = self.latest_leader().unwrap_or(node);
+            let leader = self.stated_leader().or_else(|| self.latest_leader()).unwrap_or(node);
             let targets = match trigger.aim {
                 Aim::Named => None,
                 Aim::There => Some(only(node)),

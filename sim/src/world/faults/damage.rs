@@ -43,7 +43,7 @@ impl<O: Observer> Simulator<O> {
 
     /// A running node that is not a member of any current configuration. It can replace another one.
     fn find_spare_node(&self) -> Option<NodeId> {
-        let all = NodeSet::all(self.cluster.schedule.nodes);
+        let all = NodeSet::all(self.cluster.view.servers);
         let memberships = self.cluster.view.current_memberships(all);
         self.cluster
             .members(all.difference(self.damage_budget.gone()))

@@ -53,6 +53,7 @@ impl<O: Observer> Simulator<O> {
             self.store_surviving_writes(adapter, node)?;
         }
         self.reveal_lie(adapter, node)?;
+        self.lose_lone_commit(node);
         let subject = adapter.crashed().filter(|subject| was_running && subject.shows_state());
         self.observer.crashed(&self.cluster, node, subject)?;
         self.check_invariant(adapter, self.cluster.running)?;

@@ -47,7 +47,7 @@ impl<O: Observer> Simulator<O> {
         causes.filter(move |(_, cause)| cause.hosts.contains(node))
     }
 
-    /// Called after a step in which the process of `node` has [exited](crate::subject::EXITS). It starts again when the fault is
+    /// Called after a step in which the process of `node` has exited. It starts again when the fault is
     /// over that has caused this, or else at once.
     #[cold]
     pub(crate) fn exit(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId) -> Checked {

@@ -100,10 +100,23 @@ impl<O: Observer> Simulator<O> {
             };
             let open = &mut self.member_changes.open[node];
             match (open.iter().position(is_reached), open.last()) {
-                (Some(place), _) => _ = open.remove(place),
+                (Some(place), _) => {
+                    let (goal, since) = open.remove(place);
+                    self.check_change_is_durable(goal, since);
+                }
                 (None, Some(&(goal, _))) => return self.fail(Finding::ChangeNotDone { node, goal, now }),
                 (None, None) => {}
             }
+        }
+    }
+
+    /// Fails the run if, from the index `since` on, `goal` was committed only in the memory of a lone voter.
+    fn check_change_is_durable(&mut self, goal: Membership, since: u64) {
+        let view = &self.cluster.view;
+        if let Some(lone) = view.committed.lone
+            && let Some(index) = view.configurations.committed_at(goal, since).filter(|index| *index > lone.durable)
+        {
+            self.fail(lone.exposed(index));
         }
     }
 

@@ -2,6 +2,7 @@
 
 pub(crate) mod disks;
 pub(crate) mod host;
+mod lone_commits;
 pub(crate) mod machines;
 pub(crate) mod observing;
 pub(crate) mod outputs;

@@ -171,8 +171,13 @@ impl<O: Observer> Simulator<O> {
         }
         self.observer.log_recorded(&self.cluster, &change)?;
         if change.moves_commit {
+            // Only plain puts and gets tell which commits an answer exposes.
+            change.commits_alone = self.cluster.subject.options.has_plain_puts && self.begin_lone_commit(&change);
             self.observer.commit_moved(&self.cluster, &change)?;
             change.commits_first = self.observe_commit(&change)?;
+            if change.commits_alone {
+                self.advance_lone_commit(node, adapter.disk(node))?;
+            }
         }
         self.observer.stepped(&self.cluster, &change)?;
         if change.applies {
@@ -387,7 +392,7 @@ impl<O: Observer> Simulator<O> {
         self.observer.disk_changed(&self.cluster, node, &change)?;
         let view = &mut self.cluster.view.nodes[node];
         (view.durable, view.durable_snapshot, view.durable_index) = (durable, snapshot, last_index);
-        Ok(())
+        if self.cluster.view.committed.lone.is_some() { self.advance_lone_commit(node, change.disk) } else { Ok(()) }
     }
 
     /// A fault has made the disk of a node lose all durable log entries after the index `kept`.

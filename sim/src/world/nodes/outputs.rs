@@ -2,11 +2,12 @@
 
 use crate::base::logs::OutsideNodes;
 use crate::base::{Interest, MAX_NODES, NodeId};
+use crate::context::RunContext;
 use crate::findings::Finding;
 use crate::schedule::Entry;
 use crate::subject::{
-    AnyAdapter, AnyNode, Claim, Driver, EXITS, Handle, ImplicitClaim, Invariant, Observation, Promise, RequestId,
-    Response, Shown,
+    AnyAdapter, AnyNode, Claim, Driver, Handle, ImplicitClaim, Invariant, Observation, Promise, RequestId, Response,
+    Shown,
 };
 use crate::world::{Checked, Observer, ResponseKind, Simulator};
 
@@ -20,7 +21,7 @@ pub(crate) struct Unfinished {
     pub(crate) durable_at_once: Vec<Handle>,
     /// Answers to clients, and whether the request only reads.
     pub(crate) responses: Vec<(RequestId, Response<Handle>, bool)>,
-    /// True if the process of the node has [exited](EXITS).
+    /// True if the process of the node has exited after a fault.
     pub(crate) has_exited: bool,
     /// True if the node has shown a change that the trace hash does not have yet.
     pub(super) has_shown_change: bool,
@@ -124,6 +125,7 @@ impl<O: Observer> Driver for Simulator<O> {
 
     fn give_up(&mut self, node: NodeId, id: RequestId) {
         self.note_response(node, id, ResponseKind::GivenUp);
+        self.observer.gave_up(node, id);
         if let Err(violation) = self.hosts[node].answered(node, id) {
             self.complain(violation);
         }
@@ -160,7 +162,7 @@ impl<O: Observer> Driver for Simulator<O> {
     }
 
     fn stop(&mut self, node: NodeId, reason: String) {
-        if reason == EXITS {
+        if RunContext::take_exit(node) {
             self.unfinished.has_exited = true;
             return;
         }

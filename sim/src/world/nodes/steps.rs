@@ -38,11 +38,17 @@ impl<O: Observer> Simulator<O> {
         }
         self.cluster.running = running.without(node);
         self.trace.enter_node(node);
+        if self.stated.is_some() {
+            self.listen_for_facts();
+        }
         self.enter_node(node, local_ns);
         step(self, adapter, local_ns);
         let result = self.end_step(adapter, node, local_ns);
         self.leave_node(node);
         self.cluster.running = running;
+        if self.stated.is_some() {
+            self.read_facts(node);
+        }
         self.notice_wakes_by(adapter, node);
         if self.unfinished.has_exited { result.and_then(|()| self.exit(adapter, node)) } else { result }
     }
@@ -177,9 +183,16 @@ impl<O: Observer> Simulator<O> {
         self.torn_writes_found += u64::from(std::mem::take(&mut host.has_torn_write));
         let mut jitter = self.choices.jitter(node, host.incarnation, self.turn.clone());
         self.equalise_timers(&mut jitter);
+        if self.stated.is_some() {
+            self.forget_stated_role(node);
+            self.listen_for_facts();
+        }
         self.boot(node);
         let started = adapter.start(self.cluster.setup(node, jitter));
         self.leave_node(node);
+        if self.stated.is_some() {
+            self.read_facts(node);
+        }
         match started {
             Ok(()) => {
                 self.observe_start(adapter, node)?;

@@ -59,6 +59,8 @@ pub(crate) struct Recovery {
     /// Why the condition was false when it was last checked. `None` if it was true.
     problem: Option<Finding>,
     lasts_whole_bound: bool,
+    /// True while requests wait until the servers have [caught up](Simulator::begin_catch_up).
+    is_quiet: bool,
     /// True until machines are told to run their own checks, if they have any.
     has_checks_left: bool,
     /// True from then on. The condition has already stayed true, so the run ends with the checks.
@@ -99,17 +101,56 @@ impl<O: Observer> Simulator<O> {
             self.recover(adapter, node)?;
             self.keep_faults_of_scripts(node);
         }
+        let is_quiet = self.begin_catch_up(nodes);
+        self.begin_stage(adapter, heal, nodes, is_quiet)
+    }
+
+    /// Begins the requests and the conditions, or the quiet time before them.
+    fn begin_stage(
+        &mut self,
+        adapter: &mut dyn AnyAdapter,
+        heal: &RecoveryPhase,
+        nodes: HostSet,
+        is_quiet: bool,
+    ) -> Checked {
         if self.cluster.subject.platform.ends_own_faults {
-            self.notify_machines(adapter, nodes, ToMachine::Healed)?;
+            self.notify_machines(adapter, nodes, if is_quiet { ToMachine::Quiet } else { ToMachine::Healed })?;
         }
-        self.begin_conditions(adapter)?;
+        if !is_quiet {
+            self.begin_conditions(adapter)?;
+        }
         self.is_healed = true;
         if self.taped.is_some() {
             self.reset_all_alarms(adapter);
         }
-        let probes = self.begin_probes(heal);
+        let probes = if is_quiet { None } else { self.begin_probes(heal) };
         self.watch_recovery(adapter, heal, nodes, probes);
+        if let Some(recovery) = self.recovery.as_mut().filter(|_| is_quiet) {
+            (recovery.is_quiet, self.ends_ns) = (true, recovery.deadline_ns);
+        }
         Ok(())
+    }
+
+    /// Called when the servers have caught up, or their time is over. Returns true if the run goes on.
+    fn end_quiet_time(&mut self, adapter: &mut dyn AnyAdapter, nodes: HostSet) -> bool {
+        if let Some(problem) = self.find_lagging_server() {
+            self.fail_to_catch_up(adapter, problem);
+        }
+        let Some(heal) = self.cluster.schedule.recovery.clone().filter(|_| self.failure.is_none()) else {
+            return false;
+        };
+        self.note_next_stage("CAUGHT UP: requests go on");
+        let result = self.begin_stage(adapter, &heal, nodes, false);
+        self.end_event(result);
+        true
+    }
+
+    /// Begins the event in which the phase goes on to its next stage.
+    fn note_next_stage(&mut self, says: &str) {
+        self.trace.events += 1;
+        self.trace.fold(self.cluster.now_ns);
+        self.trace.note(self.cluster.now_ns, Some(NodeId(0)), Source::Plan, || What::Timer);
+        self.trace.turning_point(|| says.to_owned());
     }
 
     /// Called when the healed set of a Raft has done all that it must. Returns true if the run goes on, because the subject
@@ -149,6 +190,7 @@ impl<O: Observer> Simulator<O> {
             probes,
             problem,
             lasts_whole_bound,
+            is_quiet: false,
             has_checks_left: self
                 .cluster
                 .schedule
@@ -187,10 +229,17 @@ impl<O: Observer> Simulator<O> {
     /// Called after each event of the phase. Notes when the condition becomes true, and when it becomes false again.
     #[inline(never)]
     pub(crate) fn check_condition(&mut self, adapter: &dyn AnyAdapter) {
-        let Some(Recovery { nodes, probes: None, .. }) = self.recovery.as_deref().filter(|it| !it.is_in_rounds())
+        let Some(Recovery { nodes, probes: None, is_quiet, .. }) =
+            self.recovery.as_deref().filter(|it| !it.is_in_rounds())
         else {
             return;
         };
+        if *is_quiet {
+            if self.find_lagging_server().is_none() {
+                self.ends_ns = self.cluster.now_ns + 1;
+            }
+            return;
+        }
         let Some(result) = self.evaluate(adapter, *nodes) else { return };
         let (now_ns, subject, round_trip_ns) = (self.cluster.now_ns, &self.cluster.subject, self.request_trip_ns());
         let Some(recovery) = &mut self.recovery else { return };
@@ -247,6 +296,9 @@ impl<O: Observer> Simulator<O> {
     /// Called when the time is up: the deadline, or the time for which the condition must stay true. Returns true if the
     /// run goes on.
     pub(crate) fn end_recovery(&mut self, adapter: &mut dyn AnyAdapter) -> bool {
+        if let Some(&Recovery { is_quiet: true, nodes, .. }) = self.recovery.as_deref() {
+            return self.end_quiet_time(adapter, nodes);
+        }
         if self.recovery.as_ref().is_some_and(|recovery| recovery.probes.is_some()) {
             return self.end_probes(adapter);
         }
@@ -274,14 +326,11 @@ impl<O: Observer> Simulator<O> {
     /// Lets machines run their own checks, once. Returns true if the run goes on, to wait for them.
     fn begin_checks_of_machines(&mut self, adapter: &mut dyn AnyAdapter) -> bool {
         let Some(recovery) = self.recovery.as_mut().filter(|recovery| recovery.has_checks_left) else { return false };
-        let (nodes, now_ns) = (recovery.nodes, self.cluster.now_ns);
+        let nodes = recovery.nodes;
         (recovery.has_checks_left, recovery.problem) = (false, Some(Finding::ChecksNotBegun {}));
         recovery.is_in_checks = true;
         self.restart_bound(0);
-        self.trace.events += 1;
-        self.trace.fold(now_ns);
-        self.trace.note(now_ns, Some(NodeId(0)), Source::Plan, || What::Timer);
-        self.trace.turning_point(|| "RECOVERED: the checks begin".to_owned());
+        self.note_next_stage("RECOVERED: the checks begin");
         let result = self.notify_machines(adapter, nodes, ToMachine::Recovered);
         self.end_event(result);
         self.check_condition(adapter);

@@ -86,6 +86,12 @@ impl<O: Observer> Simulator<O> {
         self.fail_to_recover(Finding::NotConverged { problem: problem.boxed(), more });
     }
 
+    pub(super) fn fail_to_catch_up(&mut self, adapter: &dyn AnyAdapter, problem: Finding) {
+        let (bound, tasks) = (self.bound_in_words(), self.tasks_in_words(adapter, HostSet::NONE));
+        let more = format!("\nThat is still so after {bound} without faults.{tasks}");
+        self.fail(Finding::NotConverged { problem: problem.boxed(), more });
+    }
+
     /// The `tasks` of `node` have kept it busy for `limit_ns`, and for [`POLLS_TO_REST`].
     pub(super) fn fail_to_rest(&mut self, node: NodeId, tasks: &[String], limit_ns: u64) {
         let more = format!(

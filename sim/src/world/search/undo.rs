@@ -102,6 +102,7 @@ impl<O: SearchedObserver> Simulator<O> {
             earlier_requests: _,
             is_undecided: _,
             script: _,
+            stated: _,
             context: _,
             pause_after: _,
             is_started: _,

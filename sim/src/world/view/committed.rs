@@ -1,5 +1,7 @@
 //! The committed log of the cluster.
 
+use crate::base::{Membership, NodeId};
+use crate::findings::Finding;
 use crate::subject::LogEntry;
 
 /// The log that nodes believe to be committed, as the first node to commit each entry had it.
@@ -7,6 +9,31 @@ use crate::subject::LogEntry;
 pub struct CommittedLog {
     entries: Vec<LogEntry>,
     commands: u64,
+    pub(crate) lone: Option<LoneCommit>,
+}
+
+/// The end of the committed log, while it is committed only in the memory of a lone voter.
+#[derive(Clone, Copy, PartialEq, Hash, Debug)]
+pub(crate) struct LoneCommit {
+    pub(crate) node: NodeId,
+    /// The term that it leads, and the configuration in which it is a quorum.
+    pub(crate) term: u64,
+    pub(crate) membership: Membership,
+    /// The last index whose commit survives a crash.
+    pub(crate) durable: u64,
+    /// The same, if its vote for itself were durable.
+    pub(crate) written: u64,
+}
+
+impl LoneCommit {
+    /// What is wrong if others see the commit of `index`, which is after `durable`.
+    #[cold]
+    pub(crate) fn exposed(&self, index: u64) -> Finding {
+        match index > self.written {
+            true => Finding::NotDurable { index, holders: 0, voters: 1, membership: self.membership },
+            false => Finding::CommitOfUnprovenLeader { leader: self.node, term: self.term },
+        }
+    }
 }
 
 impl CommittedLog {
@@ -15,6 +42,17 @@ impl CommittedLog {
     pub(crate) fn push(&mut self, entry: LogEntry) {
         self.entries.push(entry);
         self.commands += u64::from(entry.digest != LogEntry::NO_COMMAND);
+    }
+
+    /// Removes the entries after `last`.
+    pub(crate) fn truncate(&mut self, last: u64) {
+        self.entries.truncate(last as usize);
+        self.commands = self.entries.iter().filter(|entry| entry.digest != LogEntry::NO_COMMAND).count() as u64;
+    }
+
+    /// The last index whose commit others may see.
+    pub(crate) fn durable_index(&self) -> u64 {
+        self.lone.map_or(self.last_index(), |lone| lone.durable)
     }
 
     /// The entry at `index`, counted from 1.

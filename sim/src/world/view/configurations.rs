@@ -105,6 +105,17 @@ impl Configurations {
         }
     }
 
+    /// A crash has lost the commits of a lone voter after `last`.
+    pub(crate) fn forget_commits_after(&mut self, last: u64) {
+        self.changes += 1;
+        self.committed.retain(|(index, _)| *index <= last);
+    }
+
+    /// A crash has lost all entries of these `terms`.
+    pub(super) fn forget_terms(&mut self, terms: &[u64]) {
+        self.known.retain(|(_, term), _| !terms.contains(term));
+    }
+
     // ---- What can be asked ----
 
     /// Whether no log was seen to hold a configuration.
@@ -156,8 +167,16 @@ impl Configurations {
 
     /// The committed configurations that were in force at `index` or later, the latest first.
     pub(crate) fn committed_since(&self, index: u64) -> impl Iterator<Item = Membership> {
-        let first = self.committed.partition_point(|(known, _)| *known <= index).saturating_sub(1);
-        self.committed[first..].iter().rev().map(|(_, membership)| *membership)
+        self.in_force_since(index).iter().rev().map(|(_, membership)| *membership)
+    }
+
+    /// The index of the first of those that is `goal`.
+    pub(crate) fn committed_at(&self, goal: Membership, since: u64) -> Option<u64> {
+        self.in_force_since(since).iter().find(|(_, membership)| *membership == goal).map(|(index, _)| *index)
+    }
+
+    fn in_force_since(&self, index: u64) -> &[(u64, Membership)] {
+        &self.committed[self.committed.partition_point(|(known, _)| *known <= index).saturating_sub(1)..]
     }
 
     /// The last committed configuration, if any log was seen to hold one.

@@ -22,6 +22,7 @@ pub use configurations::Configurations;
 pub use leader_contacts::LeaderContacts;
 pub use links::LogLinks;
 
+pub(crate) use committed::LoneCommit;
 pub(crate) use links::Link;
 pub(crate) use vote_request::{OpenVotes, VoteRequest};
 
@@ -93,6 +94,12 @@ impl Cluster {
         HostSet::all(self.schedule.nodes)
     }
 
+    /// False for a client host. It has no role and no log, and only passes on what servers have answered.
+    #[inline]
+    pub(crate) fn is_server(&self, node: NodeId) -> bool {
+        node.0 < self.view.servers
+    }
+
     /// True if the cluster is too large for the checkers of Raft.
     #[inline]
     pub(crate) fn is_large(&self) -> bool {
@@ -137,9 +144,9 @@ impl Cluster {
 /// What nodes have shown so far: roles, terms, members, logs and commits.
 #[derive(Clone, Debug)]
 pub(crate) struct View {
-    /// How many nodes the cluster has.
-    pub(crate) size: u8,
-    /// The configuration of nodes that show none: all nodes vote.
+    /// How many nodes are servers. Client hosts come after them.
+    pub(crate) servers: u8,
+    /// The configuration of nodes that show none: all servers vote.
     pub(crate) everyone: Membership,
     pub(crate) nodes: PerNode<NodeView>,
     /// The log that some node believed to be committed.
@@ -195,7 +202,7 @@ impl View {
         }
         // A new field that a step may change belongs into `has_same_shared_parts` too.
         let Self {
-            size: _,
+            servers: _,
             everyone: _,
             vote_request: _,
             open_votes: _,
@@ -258,12 +265,13 @@ pub(crate) struct NodeView {
 }
 
 impl View {
-    pub(crate) fn new(size: u8, applies_members: bool) -> Self {
-        let mut configurations = Configurations::new(size.into());
-        configurations.wait_for_apply = applies_members;
+    pub(crate) fn new(nodes: u8, subject: &SubjectInfo) -> Self {
+        let servers = nodes - subject.client_hosts;
+        let mut configurations = Configurations::new(nodes.into());
+        configurations.wait_for_apply = subject.options.applies_members;
         Self {
-            size,
-            everyone: Membership::of_all(size.min(MAX_NODES as u8)),
+            servers,
+            everyone: Membership::of_all(servers.min(MAX_NODES as u8)),
             nodes: PerNode::default(),
             committed: CommittedLog::default(),
             links: LogLinks::default(),
@@ -316,6 +324,7 @@ impl View {
             return;
         }
         self.leaders.retain(|term, _| !lost.contains(term));
+        self.configurations.forget_terms(&lost);
         for (place, entry) in log.iter().enumerate().rev().take_while(|(_, entry)| lost.contains(&entry.term)) {
             self.links.forget(place as u64 + 1, entry.term);
         }

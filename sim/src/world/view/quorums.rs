@@ -41,7 +41,7 @@ impl View {
     /// The configurations by which decisions may be made from now on: the last committed one, and those in the logs of
     /// `nodes` that may still follow it. Where the logs do not decide that, those that `nodes` show.
     pub(crate) fn current_memberships(&self, nodes: NodeSet) -> Vec<Membership> {
-        let nodes = NodeId::all(self.size).filter(|node| nodes.contains(*node));
+        let nodes = NodeId::all(self.servers).filter(|node| nodes.contains(*node));
         match self.configurations.latest_committed() {
             Some(latest) if self.configurations.decide_quorums() => {
                 let committed = self.committed.last_index();
@@ -56,11 +56,11 @@ impl View {
     /// A voter that has not heard of a change may still need the nodes that the change removes.
     pub(crate) fn latest_memberships(&self, nodes: NodeSet) -> Vec<Membership> {
         if self.configurations.decide_quorums() {
-            return self.current_memberships(NodeSet::all(self.size));
+            return self.current_memberships(NodeSet::all(self.servers));
         }
-        let most_applied = NodeId::all(self.size).max_by_key(|node| self.nodes[*node].seen.applied_index);
+        let most_applied = NodeId::all(self.servers).max_by_key(|node| self.nodes[*node].seen.applied_index);
         let latest = most_applied.map_or(self.everyone, |node| self.membership_of(node));
-        let voters = NodeId::all(self.size).filter(|node| latest.is_voter(*node) && nodes.contains(*node));
+        let voters = NodeId::all(self.servers).filter(|node| latest.is_voter(*node) && nodes.contains(*node));
         voters.map(|node| self.membership_of(node)).chain([latest]).collect()
     }
 

@@ -42,7 +42,7 @@ impl Aim {
             (Self::Recovery, _) => (rare, draw_size(choice, 1, 31), timeout_ns),
             (Self::Background, 0..=5) => (Calls::Lines, choice.within((1, 4)), 3 * timeout_ns),
             (Self::Background, _) => (Calls::Syncs, draw_size(choice, 4, 31), 2 * timeout_ns),
-            (Self::Leader, 0..=3) | (_, 0 | 1) if cluster.leader.is_some() => {
+            (Self::Leader, 0..=3) | (_, 0 | 1) if cluster.leader.is_some() || cluster.raft.is_some() => {
                 (Calls::OfLeader, choice.within((1, requests)), short_ns)
             }
             // A few sends do not show who sends most.

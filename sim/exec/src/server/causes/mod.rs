@@ -8,9 +8,11 @@ mod usage;
 
 use std::ops::Range;
 
+use sim::subject::servers::in_crash_site;
+
 pub(super) use self::runtimes::{frame_of_faulthandler, last_trace};
 pub(super) use self::sanitizers::{begins_report, ends_report, may_begin_report, report};
-pub(super) use self::usage::error_before_usage;
+pub(super) use self::usage::{error_before_dump, error_before_usage};
 
 /// So many characters of a message tell causes apart.
 const LONGEST_MESSAGE: usize = 160;
@@ -31,7 +33,7 @@ pub(super) struct Trace {
 impl Trace {
     /// One line, which is the same whenever the same bug shows.
     pub(super) fn name(&self) -> String {
-        let frame = self.frame.as_ref().map_or(String::new(), |frame| format!(", in {frame}"));
+        let frame = self.frame.as_deref().map_or(String::new(), in_crash_site);
         without_varying_parts(&self.message) + &frame
     }
 }

@@ -7,10 +7,12 @@ use super::{Trace, starts_with_any};
 const RULE: &str = "==================";
 const GO_RACE: &str = "WARNING: DATA RACE";
 const UNDEFINED: &str = "runtime error: ";
+/// Clang's `-fsanitize-minimal-runtime` prints only this and the name of a check.
+const MINIMAL: &str = "ubsan: ";
 
 /// A quick test for all text that a server writes. It may have colours.
 pub(in crate::server) fn may_begin_report(text: &str) -> bool {
-    ["Sanitizer: ", UNDEFINED, GO_RACE].iter().any(|mark| text.contains(mark))
+    ["Sanitizer: ", UNDEFINED, MINIMAL, GO_RACE].iter().any(|mark| text.contains(mark))
 }
 
 /// True if `line` looks like the first of a report. Any line may follow an unfinished one, or a logger's prefix.
@@ -56,6 +58,15 @@ fn undefined_behaviour(line: &str) -> Option<(&str, &str)> {
         shift exponent |left shift of |declared to never |execution reached |variable length array bound|\
         which is not a valid argument|zero offset |overflowed to 0x|implicit conversion from type|\
         byte alignment|incorrect function type|control flow integrity check";
+    const CHECKS: &str = "overflow mismatch bounds unreachable return invalid nonnull nullability conversion \
+        assumption vla cfi";
+    if let Some(check) = line.split_once(MINIMAL).and_then(|(_, rest)| rest.split(" by 0x").next())
+        && check.contains('-')
+        && !check.contains(' ')
+        && check.split('-').any(|word| CHECKS.split(' ').any(|known| known == word))
+    {
+        return Some(("<unknown>", check));
+    }
     let (before, what) = line.split_once(UNDEFINED)?;
     let place = before.strip_suffix(": ")?;
     let without_number = |text| str::rsplit_once(text, ':').filter(|(_, end)| end.parse::<u32>().is_ok());
@@ -89,16 +100,34 @@ fn racer(report: &[&str], frame: fn(&[&str]) -> Option<String>) -> Option<String
     (!functions.is_empty()).then(|| functions.join(" and "))
 }
 
-/// The first of the user's functions in lines such as `#1 0x5596 in apply /src/store.c:4`.
+/// The first of the user's functions in lines such as `#1 0x5596 in apply /src/store.c:4`. For a stripped program, it
+/// is an address such as `server+0x1596`.
 fn c_frame(lines: &[&str]) -> Option<String> {
-    const RUNTIMES: [&str; 7] =
-        ["libsanitizer/", "compiler-rt/", "san.so", "libc.so", "libstdc++", "sysdeps/", "/include/c++/"];
-    // Clang links the functions that it intercepts into the program.
-    const INTERCEPTED: [&str; 6] = ["malloc", "calloc", "realloc", "free", "operator", "strlen"];
-    lines.iter().filter(|line| !RUNTIMES.iter().any(|runtime| line.contains(runtime))).find_map(|line| {
-        let (_, frame) = line.split_once("  #")?.1.split_once(' ')?;
-        let frame = if frame.starts_with("0x") { frame.split_once(" in ")?.1 } else { frame };
-        let function = frame.trim_start_matches("(anonymous namespace)::").split([' ', '(']).next()?;
-        (!starts_with_any(function, "__ <null> std::") && !INTERCEPTED.contains(&function)).then(|| function.to_owned())
+    const RUNTIMES: &str =
+        "libsanitizer/ compiler-rt/ san.so _interceptors libc.so libstdc++ sysdeps/ nptl/ /include/c++/";
+    // Clang links the functions that it intercepts into the program. There are many more, but none has a source line.
+    const INTERCEPTED: &str = "malloc calloc realloc free operator strlen strcmp strncmp strcpy strncpy strcat strchr \
+        strdup memcmp bcmp memcpy memmove memset printf fprintf sprintf snprintf vsnprintf puts _start";
+    let all: Vec<(&str, &str)> = lines.iter().filter_map(|line| line.split_once("  #")?.1.split_once(' ')).collect();
+    all.chunk_by(|_, (number, _)| *number != "0").find_map(|stack| {
+        let frames =
+            stack.iter().map(|(_, frame)| *frame).filter(|it| !RUNTIMES.split(' ').any(|own| it.contains(own)));
+        let name = |frame: &str| {
+            let frame = if frame.starts_with("0x") { frame.split_once(" in ")?.1 } else { frame };
+            let function = frame.trim_start_matches("(anonymous namespace)::").split([' ', '(']).next()?;
+            let is_intercepted = INTERCEPTED.split(' ').any(|name| name == function);
+            (!starts_with_any(function, "__ <null> std::") && !is_intercepted).then(|| function.to_owned())
+        };
+        let has_line = |frame: &&str| frame.split(':').skip(1).any(|rest| rest.starts_with(char::is_numeric));
+        let address = |frame: &str| {
+            let is_nameless = frame.starts_with("<null>") || frame.starts_with("0x") && !frame.contains(" in ");
+            frame.split(['(', '/', ')']).find(|part| is_nameless && part.contains("+0x")).map(str::to_owned)
+        };
+        frames
+            .clone()
+            .filter(has_line)
+            .chain(frames.clone())
+            .find_map(name)
+            .or_else(|| frames.clone().find_map(address))
     })
 }

@@ -1,6 +1,6 @@
 //! `printed/` has what small programs have printed with Go 1.19, Rust, Java, Python 3.11, Node 20 and GCC 12.
 
-use super::{error_before_usage, frame_of_faulthandler, last_trace, without_varying_parts};
+use super::{error_before_dump, error_before_usage, frame_of_faulthandler, last_trace, without_varying_parts};
 use crate::kernel::{Ending, Sink};
 use crate::server::reports::Reports;
 
@@ -90,6 +90,7 @@ fn a_report_is_named_by_its_kind_and_the_first_frame_of_the_program() {
         let around = |before: &str, after| text.lines().flat_map(|line| [before, line, after]).collect::<String>();
         for text in [
             around("", "\n"),
+            around("", "\\n") + "\n",
             around("\x1b[1m\x1b[31m", "\x1b[0m\r\n"),
             around("08:00:01 [n1] ", "\n"),
             ".".repeat(5_000) + text.trim(),
@@ -128,6 +129,9 @@ fn an_exit_is_named_by_the_error_before_its_usage() {
     ] {
         assert_eq!(name(&format!("starting\ninvalid id 7\n{usage}")).expect(usage), "invalid id #");
     }
+    for usage in ["  -id int\n     the id", "NAME:\n  server\nUSAGE:\n  server", "Usage: server\nReport bugs to us."] {
+        assert_eq!(name(&format!("a bad segment\n{usage}")).expect(usage), "a bad segment");
+    }
     assert_eq!(name("error: it needs:\n  --id\nUsage: server").expect("an error"), "error: it needs: --id");
     for text in ["a dial failed\nusage: a [-h]\na: error: no id", "error\nusage: 45%\n  of the disk", "Usage:\n  -v"] {
         assert_eq!(name(text), None);
@@ -145,6 +149,7 @@ fn faulthandler_names_the_function_of_a_fatal_signal() {
 fn lines_that_only_resemble_a_report_are_none() {
     let text = "==================\nWelcome\n==================\nSUMMARY: AddressSanitizer: off\nWARNING: DATA RACE\n\
         main.go:12: runtime error: index out of range\nrule.lua:3:4: runtime error: division by zero\n\
+        ubsan: on\nubsan: no-recover\n\
         ERROR: HtmlSanitizer: bad tag\n==2==WARNING: ThreadSanitizer: memory layout is incompatible\n\
         http: panic serving 10.0.0.1:80: runtime error: slice bounds out of range";
     assert!(first_report(text).is_none());
@@ -155,4 +160,27 @@ fn numbers_ids_and_paths_vary() {
     let text = "é: a bad entry -3 of n12 in /data/log.a: [1 22 3] at 0xff from 550e8400-e29b-41d4, read/write";
     assert_eq!(without_varying_parts(text), "é: a bad entry # of n# in #: [#] at # from #, read/write");
     assert_eq!(without_varying_parts("/bin/server: no id"), "#: no id");
+}
+
+#[test]
+fn an_abort_is_named_by_the_error_before_its_stack() {
+    let dump = "up\n2:M 15 Jan 2027 08:00:01.001 'a < b' is false\n--- STACK TRACE ---\nBacktrace:\n0x1\nGoodbye";
+    assert_eq!(error_before_dump(&lines(dump)), Some(" 'a < b' is false"));
+    assert_eq!(error_before_dump(&lines(&format!("{dump}\nAssertion `c' failed."))), None);
+}
+
+#[test]
+fn a_report_is_not_named_by_the_runtime_that_clang_links_into_a_program() {
+    for (stack, frame) in [
+        ("  #0 0x1 in strspn (/s+0x1) (BuildId: 1f)\n  #1 0x2 in parse /s.c:6:2", "parse"),
+        ("  #0 0x1 in strcmp (/s+0x1)\n  #1 0x2 in parse (/s+0x2)\nfreed by\n  #0 0x3 in drop /s.c:1", "parse"),
+        ("  #0 0x1 in strcmp (/s+0x1)\n  #1 0x2  (/bin/s+0x2) (BuildId: 1f)", "s+0x2"),
+    ] {
+        let name = first_report(&format!("==2==ERROR: AddressSanitizer: SEGV\n{stack}\n")).expect(stack);
+        assert_eq!(name, format!("AddressSanitizer: SEGV, in {frame}"));
+    }
+    assert_eq!(
+        first_report("ubsan: add-overflow\n").expect("a report"),
+        "UndefinedBehaviorSanitizer: add-overflow, in <unknown>"
+    );
 }

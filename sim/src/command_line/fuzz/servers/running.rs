@@ -35,6 +35,8 @@ struct Run {
     is_unfinished: bool,
     /// How many requests clients have made, and how many were carried out.
     requests: (usize, usize),
+    /// The same for their reads.
+    reads: (usize, usize),
     costs: Costs,
 }
 
@@ -51,9 +53,10 @@ impl Fuzzer<'_> {
         let runner = &Runner { reporter: &self.reporter, interest: Interest::default(), confirmed };
         let seeds = tally.next_seed()..end;
         let take = |run: Result<Run, PlanError>| {
-            let Run { report, states, is_unfinished, requests, costs } = run.map_err(|problem| problem.to_string())?;
+            let Run { report, states, is_unfinished, requests, reads, costs } =
+                run.map_err(|problem| problem.to_string())?;
             tally.costs.add(costs);
-            tally.add_requests(requests);
+            tally.add_requests(requests, reads);
             tally.unfinished.extend(is_unfinished.then_some(report.seed));
             take(tally, report, states)
         };
@@ -102,7 +105,8 @@ impl Runner<'_> {
             costs.repeated_runs = 1;
         }
         let states = visits.iter().map(|visit| visit.state).collect();
-        Ok(Run { report, states, is_unfinished, requests: world.history().asked_and_answered(), costs })
+        let (requests, reads) = (world.history().asked_and_answered(), world.history().reads());
+        Ok(Run { report, states, is_unfinished, requests, reads, costs })
     }
 
     fn needs_second_run(&self, Judged { seed, failure, .. }: &Judged) -> bool {

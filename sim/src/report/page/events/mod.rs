@@ -19,6 +19,9 @@ pub(super) struct Event {
     /// For a gap, the number of events that it stands for.
     #[serde(skip_serializing_if = "Option::is_none")]
     left_out: Option<usize>,
+    /// In the first event: true if roles come from log lines, so that a node may have none.
+    #[serde(skip_serializing_if = "is_false")]
+    has_raft_facts: bool,
     /// The virtual time in ns.
     at: u64,
     kind: &'static str,
@@ -80,6 +83,7 @@ struct State {
     is_up: Option<bool>,
     #[serde(skip_serializing_if = "Option::is_none")]
     is_paused: Option<bool>,
+    /// With facts of Raft, an empty role and the term 0 are unknown.
     #[serde(skip_serializing_if = "Option::is_none")]
     role: Option<&'static str>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -116,6 +120,7 @@ impl Event {
     /// `keys` has the key of each request.
     pub(super) fn of(record: &Record, keys: &BTreeMap<RequestId, u64>) -> Self {
         let mut event = Self {
+            has_raft_facts: record.details.has_raft_facts,
             at: record.at_ns,
             words: record.happening(),
             node: record.node.map(NodeId::index),
@@ -225,11 +230,12 @@ fn states(record: &Record) -> Vec<State> {
         let node = node.index();
         change(states.entry(node).or_insert_with(|| State { node, ..State::default() }));
     };
+    record.details.ended_roles.iter().for_each(|node| of(node, &|state| state.role = Some("")));
     for change in &record.changes {
         match change {
             Change::State(change) => of(change.node, &|state| {
                 state.role = change.role.map(name_of_role).or(state.role);
-                state.term = change.term.or(state.term);
+                state.term = change.term.or(change.role.map(|_| 0)).or(state.term);
                 state.vote = change.voted_for.map(NodeId::index).or(state.vote);
                 state.commit = change.commit_index.or(state.commit);
                 state.snapshot = change.snapshot_index.or(state.snapshot);

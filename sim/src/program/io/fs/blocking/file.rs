@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use super::{Metadata, OpenOptions};
 use crate::base::NodeId;
+use crate::base::logs::Heard;
 use crate::context::{ProcessFaults, RunContext};
 use crate::os::{FileKind, FileSystem};
 use crate::program::io::drive::note;
@@ -111,6 +112,7 @@ impl File {
             // What was written to sockets before the sync does not wait for it.
             tokio::without_pauses(&mut || io.transmit(running.0.now_ns()));
             (io.ask)(IoAsk::Block);
+            Heard::Blocks.tell_listener();
         }
         Ok(result)
     }

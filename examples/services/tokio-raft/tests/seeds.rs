@@ -1,0 +1,50 @@
+//! The Raft in simulated clusters. `RAFT_SIM_SEED=0x2a cargo test` runs one seed, `RAFT_SIM_SEEDS=10000` that many.
+
+use std::io;
+use std::time::Duration;
+
+use sim::{Nemesis, Options, Test};
+use tokio_raft::Client;
+
+const MEMBERS: [&str; 3] = ["raft-1:7000", "raft-2:7000", "raft-3:7000"];
+
+async fn serve(number: u8) -> io::Result<()> {
+    tokio_raft::serve("/", &format!("raft-{number}:7000"), &MEMBERS).await
+}
+
+fn cluster(serve: impl AsyncFn(u8) -> io::Result<()> + Send + Sync + 'static) -> Test {
+    Test::new()
+        .hosts("raft", 3, serve)
+        .workload(|| Client::new(&MEMBERS), Client::put, Client::get)
+        .faults(Nemesis::raft())
+        .raft_facts()
+        .timeout(Duration::from_millis(300))
+}
+
+#[test]
+fn the_rules_of_raft_hold() {
+    cluster(serve).check(10);
+}
+
+#[test]
+fn each_server_catches_up_without_new_requests() {
+    cluster(serve).options(Options::new().catches_up_when_idle()).check(5);
+}
+
+/// The planted bug: a server that starts finds its term and its log, but no vote.
+async fn serve_without_votes(number: u8) -> io::Result<()> {
+    if let Ok(journal) = sim::fs::read("/journal").await {
+        let journal = String::from_utf8_lossy(&journal);
+        let kept: String = journal.split_inclusive('\n').filter(|line| !line.contains("Vote")).collect();
+        sim::fs::write("/edited", kept).await?;
+        sim::fs::File::open("/edited").await?.sync_all().await?;
+        sim::fs::rename("/edited", "/journal").await?;
+    }
+    serve(number).await
+}
+
+/// Call `check` instead of `expect_failure` to see the report of a failing seed.
+#[test]
+fn a_vote_that_a_crash_forgets_is_found() {
+    assert_eq!(cluster(serve_without_votes).expect_failure(1_000).checker, "one_vote");
+}

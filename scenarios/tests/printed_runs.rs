@@ -1,0 +1,196 @@
+//! Runs of state machines become log files, whose lines are lost, late, cut and joined. `check` must pass those of
+//! `raft-core`, and find the bugs of the Go program. `RAFT_SIM_SEEDS` sets the number of runs of `raft-core`.
+
+use std::cell::RefCell;
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use scenarios::catalogue;
+use scenarios::subjects::kvstore_go::KvstoreGo;
+use scenarios::subjects::raft_core_subject::RaftCore;
+use serde_json::Value;
+use sim::choices::Choices;
+use sim::environment::Environment;
+use sim::subject::{Claim, Membership, Promise};
+use sim::{Choice, Input, LogEntry, NodeId, Observation, Outputs, PassedOn, Role, Scenario, Setup, Subject};
+
+use crate::shell::folder;
+
+thread_local! {
+    static PRINTED: RefCell<[Vec<String>; sim::MAX_NODES]> = RefCell::default();
+}
+
+fn state(node: NodeId, fact: &str) {
+    PRINTED.with_borrow_mut(|all| all[usize::from(node.0)].push(format!("raft-fact: {fact} :end")));
+}
+
+/// A Raft that prints its facts.
+struct Printing<S> {
+    raft: S,
+    node: NodeId,
+    before: Observation,
+}
+
+impl<S: Subject> Printing<S> {
+    fn state_changes(&self, now: &Observation) {
+        let (Self { raft, node, before }, term) = (self, now.term_and_vote.term);
+        let term_at = |name: &str, index: u64| {
+            let entry = (index > now.snapshot_index).then(|| raft.log_entry(index)).flatten();
+            entry.map_or(String::new(), |entry| format!("{name}={}", entry.term))
+        };
+        let entries = |from: u64, to: u64| {
+            (from.max(now.snapshot_index + 1)..=to).filter_map(|index| Some((index, raft.log_entry(index)?)))
+        };
+        if (now.role, term) != (before.role, before.term_and_vote.term) {
+            let last = format!("last_index={} {}", now.last_index, term_at("last_term", now.last_index));
+            state(*node, &format!("{:?} term={term} {last}", now.role));
+        }
+        // The Go program has no disk, so it sends each vote at once.
+        if let Some(candidate) = now.term_and_vote.voted_for
+            && (S::NAME == KvstoreGo::NAME && now.term_and_vote != before.term_and_vote
+                || now.role == Role::Leader && before.role != Role::Leader)
+        {
+            state(*node, &format!("voted term={term} for={candidate}"));
+        }
+        let first_new = now.log_changed_from.unwrap_or(u64::MAX).min(before.last_index + 1);
+        for (index, LogEntry { term, digest }) in entries(first_new, now.last_index) {
+            let previous = term_at("previous_term", index - 1);
+            state(*node, &format!("appended index={index} term={term} {previous} digest={digest}"));
+        }
+        for (index, entry) in entries(before.commit_index + 1, now.commit_index) {
+            state(*node, &format!("committed index={index} term={} in_term={term}", entry.term));
+        }
+        for (index, LogEntry { term, digest }) in entries(before.applied_index + 1, now.applied_index) {
+            state(*node, &format!("applied index={index} term={term} digest={digest}"));
+        }
+        if let Some(term) = raft.snapshot_term().filter(|_| now.snapshot_index > before.snapshot_index) {
+            state(*node, &format!("snapshot index={} term={term}", now.snapshot_index));
+        }
+    }
+}
+
+impl<S: Subject> Subject for Printing<S> {
+    type Settings = S::Settings;
+    type Message = S::Message;
+    type Command = S::Command;
+    type Answer = S::Answer;
+    type Disk = S::Disk;
+
+    const NAME: &'static str = S::NAME;
+    const MESSAGE_KINDS: &'static [&'static str] = S::MESSAGE_KINDS;
+    const FEATURES: &'static [&'static str] = S::FEATURES;
+    const CHECKERS: &'static [sim::checkers::About] = S::CHECKERS;
+
+    fn start(setup: Setup<'_, S::Settings>, disk: &S::Disk) -> Result<Self, String> {
+        Ok(Self { node: setup.node, raft: S::start(setup, disk)?, before: Observation::default() })
+    }
+
+    fn step(&mut self, now_ns: u64, input: Input<Self>, out: &mut impl Outputs<Self>) {
+        self.raft.step(now_ns, input.handed_on(), &mut PassedOn::<Self, _>::new(out));
+    }
+
+    fn observe(&mut self) -> Option<Observation> {
+        let now = self.raft.observe()?;
+        self.state_changes(&now);
+        self.before = now;
+        Some(now)
+    }
+
+    /// The simulator calls this when a message is sent.
+    fn claim(from: NodeId, to: NodeId, message: &S::Message) -> Option<Claim> {
+        let claim = S::claim(from, to, message)?;
+        if let Claim::Promises(Promise::Vote { term, candidate }) = claim {
+            state(from, &format!("voted term={term} for={candidate}"));
+        }
+        Some(claim)
+    }
+
+    fn deadline_ns(&self) -> Option<u64> {
+        self.raft.deadline_ns()
+    }
+
+    fn message_kind(message: &S::Message) -> u8 {
+        S::message_kind(message)
+    }
+
+    fn draw_command(settings: &S::Settings, client: u16, number: u32, choice: &mut Choice) -> S::Command {
+        S::draw_command(settings, client, number, choice)
+    }
+
+    fn command_digest(command: &S::Command) -> u64 {
+        S::command_digest(command)
+    }
+
+    fn log_entry(&self, index: u64) -> Option<LogEntry> {
+        self.raft.log_entry(index)
+    }
+
+    fn log_membership(&self, index: u64) -> Option<Membership> {
+        self.raft.log_membership(index)
+    }
+}
+
+/// The file that a logger may leave of `facts`.
+fn damaged(facts: Vec<String>, choice: &mut Choice) -> String {
+    let [lost, late, cut, joined] = [(); 4].map(|()| *choice.pick(&[0, 10_000, 300_000]));
+    let (prefix, mut lines) = (*choice.pick(&["", "2027-01-15 INFO ", "7 "]), Vec::new());
+    for (place, fact) in (0..).zip(facts) {
+        for text in [&fact, *choice.pick(&["3 requests end", "7", "term=1 digest=5"])] {
+            let mut line = format!("{prefix}{text}");
+            line.truncate(if choice.chance_ppm(cut) { choice.below(line.len() as u64) as usize } else { line.len() });
+            line += if choice.chance_ppm(joined) { "" } else { "\n" };
+            let delay = if choice.chance_ppm(late) { choice.below(200) } else { 0 };
+            lines.extend((!choice.chance_ppm(lost)).then_some((place + delay, line)));
+        }
+    }
+    lines.sort_by_key(|(place, _)| *place);
+    lines.into_iter().map(|(_, line)| line).collect()
+}
+
+/// What `check --json` says about the run of `seed`. No checker of the simulator ends that run.
+fn check<S: Subject>(scenario: &Scenario<S>, seed: u64, here: &Path) -> Value {
+    let (plan, mut choice) = (scenario.plan(seed), Choices::new(!seed).plan());
+    let all = sim::checkers::ALL.iter().chain(S::CHECKERS).map(|checker| checker.name);
+    let off: Vec<_> = all.filter(|name| *name != "runaway").collect();
+    let printing = Scenario::<Printing<S>>::new("printing", "", &[], move |_| plan.clone()).without(&off);
+    let run = sim::run_seed(&printing, seed).expect("the plan is valid");
+    assert!(run.failure.is_none() || S::NAME == KvstoreGo::NAME, "seed {seed}: {:?}", run.failure);
+    let mut command = Command::new(env!("CARGO_BIN_EXE_raft-sim"));
+    for (node, facts) in (0..run.nodes).map(NodeId).zip(PRINTED.take()) {
+        fs::write(here.join(node.to_string()), damaged(facts, &mut choice)).expect("the folder is writable");
+    }
+    command.args(["check", "--raft", "facts", "--json"]).args((0..run.nodes).map(|node| NodeId(node).to_string()));
+    serde_json::from_slice(&command.current_dir(here).output().expect("it starts").stdout).expect("it prints JSON")
+}
+
+#[test]
+fn damaged_logs_of_raft_core_raise_no_alarm() {
+    let (scenario, here) =
+        (catalogue::find::<RaftCore>("swarm", None).expect("it exists"), folder("printed-raft-core"));
+    let names = ["terms_with_leader", "votes", "compared_entries", "leaders_after_commit", "compared_commits"];
+    let (seeds, mut evidence) =
+        (Environment::read().expect("valid variables").seeds_or(0..30), names.map(|it| (it, 0)));
+    for seed in seeds.clone() {
+        let result = check(&scenario, seed, &here);
+        assert!(result["violations"][0].is_null(), "seed {seed}: {result:#}");
+        evidence.iter_mut().for_each(|(name, sum)| *sum += result["raft_facts"][*name].as_u64().expect("a count"));
+    }
+    println!("{evidence:?}");
+    assert!(seeds.count() < 30 || evidence.iter().all(|(_, sum)| *sum > 0), "{evidence:?}");
+}
+
+#[test]
+fn each_rule_rejects_damaged_logs_of_the_go_program() {
+    let (scenario, here) = (catalogue::find::<KvstoreGo>("swarm", None).expect("it exists"), folder("printed-go"));
+    let mut left =
+        BTreeSet::from(["election_safety", "one_vote", "log_matching", "leader_completeness", "state_machine_safety"]);
+    let has_found_all = (0..300).any(|seed| {
+        for violation in check(&scenario, seed, &here)["violations"].as_array().expect("a list") {
+            left.retain(|checker| violation["checker"] != *checker);
+        }
+        left.is_empty()
+    });
+    assert!(has_found_all, "{left:?}");
+}

@@ -1,0 +1,85 @@
+//! Facts of Raft in the output and the log files of servers. The servers are shells that then become Redis.
+
+use std::fs;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+
+use sim::Scenario;
+use sim_exec::Server;
+
+use crate::servers::folder;
+
+const LEADS: &str = "raft-fact: leader term=2 :end";
+const PATTERN: &str = r"raft.patterns.leader = 'I lead (?<term>\d+)'";
+
+/// Two servers that run `script` first.
+fn cluster(keys: &str, script: &str) -> Result<Scenario<Server>, String> {
+    let text = format!(
+        "nodes = 2\ntimeout = '100ms'\n{keys}\n\
+         command = '''sh -c '{script}; exec redis-server --protected-mode no' '''\n\
+         workload = {{ protocol = 'redis', port = 6379, served_by = 'first' }}\n\
+         faults = {{ classes = [], runs = 'light', warm_up = '0s', duration = '200ms', recovery = '2s' }}"
+    );
+    fs::create_dir_all(folder()).and_then(|()| fs::write(folder().join("cluster.toml"), text)).expect("it is writable");
+    sim_exec::scenario(folder().join("cluster.toml"))
+}
+
+/// The checker that fails, or an empty text.
+fn verdict(keys: &str, script: &str) -> String {
+    let run = sim::run_seed(&cluster(keys, script).expect("the file is valid"), 1).expect("the plan is valid");
+    run.failure.map(|failure| failure.checker).unwrap_or_default()
+}
+
+#[test]
+fn two_leaders_fail_wherever_they_say_so() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    for (keys, script) in [
+        ("", format!("echo {LEADS}")),
+        ("raft = 'facts'", format!("echo {LEADS} >&2")),
+        ("raft.log_file = '{name}.log'", format!("echo {LEADS} >>{{data}}/{{name}}.log")),
+        ("raft = 'ETCD'", "echo became leader at term 2".to_owned()),
+        (PATTERN, "printf I; echo \" lead 2\"".to_owned()),
+    ] {
+        assert_eq!(verdict(keys, &script), "election_safety", "{keys}");
+    }
+    assert_eq!(verdict(PATTERN, "printf \"I lead 2\"; echo {id}"), "");
+}
+
+#[test]
+fn a_campaign_in_which_no_pattern_matches_is_incomplete() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    let scenario = cluster(PATTERN, "echo I follow").expect("the file is valid");
+    let panic = catch_unwind(AssertUnwindSafe(|| sim::check(&scenario, 1))).expect_err("nothing was tested");
+    assert!(panic.downcast_ref::<String>().is_some_and(|text| text.contains("or matched a pattern")));
+}
+
+#[test]
+fn a_server_must_catch_up_within_the_bound() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    for (seconds, checker) in [(1, ""), (60, "liveness")] {
+        let later = format!("(sleep {seconds}; echo raft-fact: snapshot index=2 :end) &");
+        assert_eq!(
+            verdict("raft.catch_up = true", &format!("{later} echo raft-fact: applied index={{id}} :end")),
+            checker
+        );
+    }
+}
+
+#[test]
+fn a_wrong_key_is_named() {
+    for (keys, part) in [
+        ("raft = 'paxos'", "raft: `paxos` is none of facts, etcd"),
+        ("raft = true", "line 3: "),
+        ("raft.log = 'a'", "unknown field `log`"),
+        ("raft.log_file = '{nam}'", "raft.log_file: there is no placeholder"),
+        ("raft.patterns.leader = ['(?<epoch>.)']", "has no field `epoch`"),
+    ] {
+        let error = cluster(keys, "true").expect_err(keys);
+        assert!(error.contains(part), "{error}");
+    }
+}

@@ -1,0 +1,70 @@
+//! A lone voter may commit entries in memory before they and its vote are durable, since Figure 2 requires durable
+//! state only "before responding". Until then, no other server may commit them, and no answer to a client may show
+//! them.
+
+use std::hash::{Hash, Hasher};
+
+use super::About;
+use crate::linearizability::{Access, Outcome, Value, Verb};
+use crate::subject::{RequestId, Response};
+use crate::world::facts::Change;
+use crate::world::view::LoneCommit;
+use crate::world::{Answered, Checked, Cluster, Observer, Question};
+
+/// The findings belong to `durability` and `election_safety`, and are listed there.
+pub(super) const ABOUT: &[About] = &[];
+
+/// The checker.
+#[derive(Clone, PartialEq, Debug, Default)]
+pub(crate) struct Checker {
+    /// Each put with its value and its digest, the latest last.
+    puts: Vec<(RequestId, Value, u64)>,
+}
+
+/// The hash ignores the order of requests, so that it does not add to the states of a search.
+impl Hash for Checker {
+    fn hash<H: Hasher>(&self, _: &mut H) {}
+}
+
+impl Checker {
+    /// The index of the entry of `lone` whose put is acknowledged or read.
+    #[cold]
+    fn exposed_by(&self, cluster: &Cluster, lone: &LoneCommit, answered: &Answered<'_>) -> Option<u64> {
+        let Response::Done { answer, .. } = answered.response else { return None };
+        let (.., digest) = match answered.adapter.outcome(answer)? {
+            Outcome::Found(found) => self.puts.iter().rfind(|(_, value, _)| found == Some(*value))?,
+            _ => self.puts.iter().rfind(|(id, ..)| *id == answered.id)?,
+        };
+        let (durable, rest) = cluster.view.committed.log().split_at(lone.durable as usize);
+        let place = rest.iter().position(|entry| entry.digest == *digest)?;
+        // A forwarded put can be in the log twice.
+        durable.iter().all(|entry| entry.digest != *digest).then_some(lone.durable + place as u64 + 1)
+    }
+}
+
+impl Observer for Checker {
+    #[inline]
+    fn asked(&mut self, cluster: &Cluster, question: &Question) {
+        if cluster.subject.options.has_plain_puts
+            && let Some(Access { verb: Verb::Put(value), .. }) = question.access
+        {
+            self.puts.push((question.id, value, question.digest));
+        }
+    }
+
+    #[inline]
+    fn commit_moved(&mut self, cluster: &Cluster, change: &Change) -> Checked {
+        match &cluster.view.committed.lone {
+            Some(lone) if !change.commits_alone && change.now.commit_index > lone.durable => {
+                Err(lone.exposed(change.now.commit_index.min(cluster.view.committed.last_index())).boxed())
+            }
+            _ => Ok(()),
+        }
+    }
+
+    #[inline]
+    fn answered(&mut self, cluster: &Cluster, answered: &Answered<'_>) -> Checked {
+        let Some(lone) = &cluster.view.committed.lone else { return Ok(()) };
+        self.exposed_by(cluster, lone, answered).map_or(Ok(()), |index| Err(lone.exposed(index).boxed()))
+    }
+}

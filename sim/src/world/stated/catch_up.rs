@@ -1,0 +1,67 @@
+//! After the faults, each server must reach what any has applied, [without new
+//! requests](crate::Options::catches_up_when_idle). A request would make a leader send what it has forgotten to.
+
+use litemap::LiteMap;
+
+use crate::base::{HostSet, NodeId};
+use crate::findings::Finding;
+use crate::raft_facts::{Fact, Kind};
+use crate::world::{Observer, Simulator};
+
+#[derive(Clone, Debug, Default)]
+struct Group {
+    /// The highest index that was applied before the faults ended, and by which server. A snapshot does not count,
+    /// since it may end with an entry that servers apply silently.
+    goal: Option<(u64, NodeId)>,
+    /// Each server that has stated any fact, with the last index that it has applied or installed.
+    reached: LiteMap<NodeId, u64>,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct CatchUp {
+    groups: LiteMap<Option<String>, Group>,
+    /// The servers that must catch up. `None` until the faults end.
+    servers: Option<HostSet>,
+}
+
+impl CatchUp {
+    pub(super) fn note(&mut self, node: NodeId, fact: &Fact) {
+        let group = self.groups.entry(fact.group.clone()).or_default();
+        let reached = group.reached.entry(node).or_default();
+        if let (Kind::Applied | Kind::Snapshot, Some(index)) = (fact.kind, fact.index) {
+            // A server that restarts may begin anew. A snapshot of its own is behind what it has applied.
+            *reached = if fact.kind == Kind::Applied { index } else { index.max(*reached) };
+            if fact.kind == Kind::Applied && self.servers.is_none() {
+                group.goal = group.goal.max(Some((index, node)));
+            }
+        }
+    }
+}
+
+impl<O: Observer> Simulator<O> {
+    /// Called when the faults have ended on `nodes`. Returns true if requests must wait for a server that lags.
+    pub(in crate::world) fn begin_catch_up(&mut self, nodes: HostSet) -> bool {
+        let is_wanted = self.cluster.subject.options.catches_up_when_idle;
+        let Some(stated) = self.stated.as_mut().filter(|_| is_wanted) else { return false };
+        let nodes = nodes.difference(self.links.cut_by_scripts());
+        // A server may refuse damaged files.
+        let damages = self.cluster.schedule.faults().filter(|fault| fault.effect.loses_durable_data());
+        stated.catch_up.servers = Some(damages.fold(nodes, |nodes, fault| nodes.difference(fault.hosts)));
+        stated.checker.results.counts.catch_ups = stated
+            .catch_up
+            .groups
+            .values()
+            .any(|it| it.goal.is_some() && it.reached.keys().any(|node| nodes.contains(*node)))
+            .into();
+        self.find_lagging_server().is_some()
+    }
+
+    pub(in crate::world) fn find_lagging_server(&self) -> Option<Finding> {
+        let CatchUp { groups, servers } = &self.stated.as_ref()?.catch_up;
+        groups.values().find_map(|Group { goal, reached }| {
+            let ((index, other), servers) = ((*goal)?, (*servers)?);
+            let (&node, &applied) = reached.iter().find(|(node, own)| servers.contains(**node) && **own < index)?;
+            Some(Finding::LagsWhenIdle { node, applied, other, index })
+        })
+    }
+}

@@ -1,0 +1,119 @@
+//! Turns the facts of a server into the changes that timelines and pages show. No rule reads them.
+
+use crate::base::{NodeId, Role};
+use crate::raft_facts::{Fact, Kind};
+use crate::trace::{Change, LogDetails, StateChange, Trace};
+
+/// A page has a cell for each entry, so later entries are only in the text of their events.
+const LONGEST_LOG: u64 = 100_000;
+/// Stands for the term of an entry that no fact has named.
+const UNKNOWN: u64 = 0;
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Lane {
+    /// What the votes for this server call it.
+    name: Option<String>,
+    role: Option<(Role, Option<u64>)>,
+    /// The term of each entry, from index 1. Entries are stated once they are durable, so this outlasts a restart.
+    log: Vec<u64>,
+    /// The number of its entries that a page has.
+    shown: usize,
+    commit_index: u64,
+    applied_index: u64,
+}
+
+impl Lane {
+    /// The first vote of a candidate is for itself.
+    pub(super) fn learn_name(&mut self, fact: &Fact) {
+        if self.name.is_none() && self.role == Some((Role::Candidate, fact.term)) {
+            self.name.clone_from(&fact.candidate);
+        }
+    }
+
+    /// True if `fact` is a vote for this server, which is `node`.
+    pub(super) fn gets_vote(&self, node: NodeId, fact: &Fact) -> bool {
+        fact.candidate.is_some() && fact.candidate == self.name.clone().or_else(|| Some(node.to_string()))
+    }
+
+    /// Adds `fact` to the record of the current event. `candidate` is the server that it votes for, if that is known.
+    pub(super) fn show(&mut self, node: NodeId, fact: &Fact, candidate: Option<NodeId>, trace: &mut Trace) {
+        let (mut change, index) = (StateChange::none(node), fact.index.unwrap_or(0));
+        let length = self.log.len();
+        match fact.kind {
+            Kind::Role(role) => {
+                if self.role.replace((role, fact.term)) != self.role {
+                    (change.role, change.term) = (Some(role), fact.term);
+                }
+                if let Some(last) = fact.last_index {
+                    self.put(last, fact.last_term);
+                    self.log.truncate(last.min(LONGEST_LOG) as usize);
+                }
+            }
+            Kind::Voted if candidate.is_some() => change.voted_for = candidate,
+            Kind::Voted => {
+                trace.remark(|| format!("{node}: votes for {:.80}", fact.candidate.as_deref().unwrap_or("")));
+            }
+            Kind::Appended => {
+                let dropped = self.put(index, fact.term);
+                if dropped > 0 || index > length as u64 {
+                    (change.log_from, change.last_index) = (Some(index), Some(index));
+                    change.dropped = Some(dropped).filter(|count| *count > 0);
+                }
+            }
+            _ => {
+                self.put(index, fact.term);
+                change.commit_index = Some(index).filter(|_| index > self.commit_index);
+                change.snapshot_index = Some(index).filter(|_| fact.kind == Kind::Snapshot);
+                self.commit_index = self.commit_index.max(index);
+                self.applied_index = if fact.kind == Kind::Committed { self.applied_index } else { index };
+            }
+        }
+        let from = std::mem::replace(&mut self.shown, self.log.len()).min(self.log.len());
+        let changed = (from < self.log.len().max(length)).then(|| (from as u64 + 1, self.log[from..].to_vec()));
+        trace.note_log(LogDetails { node, changed, applied: self.applied_index, durable: 0 });
+        trace.note_stated(change);
+    }
+
+    /// The log has an entry of `term` at `index`. Returns the number of entries that this replaces.
+    fn put(&mut self, index: u64, term: Option<u64>) -> u64 {
+        if !(1..=LONGEST_LOG).contains(&index) {
+            return 0;
+        }
+        let (place, length) = (index as usize - 1, self.log.len().max(index as usize));
+        self.log.resize(length, UNKNOWN);
+        let Some(term) = term.filter(|term| *term != self.log[place]) else { return 0 };
+        self.shown = self.shown.min(place);
+        if std::mem::replace(&mut self.log[place], term) == UNKNOWN {
+            return 0;
+        }
+        self.log.truncate(place + 1);
+        (length - place) as u64
+    }
+
+    /// Called when the process has ended.
+    pub(super) fn forget(&mut self, node: NodeId, trace: &mut Trace) {
+        *self = Self { name: self.name.take(), log: std::mem::take(&mut self.log), ..Self::default() };
+        trace.note_details(|details| details.ended_roles = details.ended_roles.with(node));
+    }
+}
+
+impl Trace {
+    /// The facts of one step become one change, up to the next change of role.
+    fn note_stated(&mut self, change: StateChange) {
+        self.note_in_start(&|details| details.has_raft_facts = true);
+        if change == StateChange::none(change.node) {
+            return;
+        }
+        match self.last_change() {
+            Some(Change::State(last)) if last.node == change.node && change.role.is_none() => {
+                last.voted_for = change.voted_for.or(last.voted_for);
+                last.log_from = last.log_from.into_iter().chain(change.log_from).min();
+                last.last_index = change.last_index.or(last.last_index);
+                last.dropped = last.dropped.or(change.dropped);
+                last.commit_index = change.commit_index.or(last.commit_index);
+                last.snapshot_index = change.snapshot_index.or(last.snapshot_index);
+            }
+            _ => self.note_change(|| Change::State(change)),
+        }
+    }
+}

@@ -1,0 +1,184 @@
+//! The [facts of Raft](crate::raft_facts) that the nodes of a run state in their log lines.
+//!
+//! They go to the checker and trigger faults. `lanes.rs` shows them in reports, and `catch_up.rs` has the one rule that
+//! needs the simulator.
+
+mod catch_up;
+mod lanes;
+
+use std::collections::VecDeque;
+
+use self::catch_up::CatchUp;
+use self::lanes::Lane;
+use crate::base::logs::Heard;
+use crate::base::{HostSet, NodeId, PerHost, Role};
+use crate::context::RunContext;
+use crate::raft_facts::{Checker, Fact, FactCounts, Kind, Place, Reader};
+use crate::schedule::Moment;
+use crate::subject::AnySchedule;
+use crate::world::{Observer, Simulator};
+
+#[derive(Clone, Debug)]
+pub(super) struct Stated {
+    checker: Checker,
+    servers: PerHost<Server>,
+    /// The group of the first fact. Lanes and faults follow only this one.
+    first_group: Option<Option<String>>,
+    catch_up: CatchUp,
+}
+
+#[derive(Clone, Debug)]
+struct Server {
+    reader: Reader,
+    /// From its oldest blocking sync on. A crash takes these lines back.
+    waiting: VecDeque<Heard>,
+    /// The process that has stated its latest fact.
+    process: Option<u64>,
+    /// The term that it leads, as far as it has said.
+    leads: Option<u64>,
+    commit_index: u64,
+    lane: Lane,
+}
+
+impl Server {
+    /// What it has told so far, up to a sync that is not durable.
+    fn take_due(&mut self) -> Vec<Heard> {
+        let first_sync = |all: &VecDeque<Heard>| all.iter().position(|heard| matches!(heard, Heard::Blocks));
+        for heard in Heard::take() {
+            match heard {
+                Heard::Unblocks => _ = first_sync(&self.waiting).map(|place| self.waiting.remove(place)),
+                _ => self.waiting.push_back(heard),
+            }
+        }
+        self.waiting.drain(..first_sync(&self.waiting).unwrap_or(self.waiting.len())).collect()
+    }
+}
+
+impl Stated {
+    /// `None` if the run reads no facts. Real servers need not ask for that, since their lines are captured anyway.
+    pub(super) fn of(schedule: &AnySchedule) -> Option<Box<Self>> {
+        let subject = schedule.subject();
+        (subject.options.has_raft_facts || subject.platform.has_kernel).then(|| {
+            let reader = Reader::new(&schedule.settings.raft_patterns(), true);
+            let server = Server {
+                reader,
+                waiting: VecDeque::new(),
+                process: None,
+                leads: None,
+                commit_index: 0,
+                lane: Lane::default(),
+            };
+            let servers = PerHost::from_fn(schedule.nodes, |_| server.clone());
+            Box::new(Self { checker: Checker::default(), servers, first_group: None, catch_up: CatchUp::default() })
+        })
+    }
+}
+
+impl<O: Observer> Simulator<O> {
+    /// Called before `node` starts or is stepped, in a run that reads facts.
+    #[cold]
+    pub(super) fn listen_for_facts(&self) {
+        Heard::listen(self.hears_loggers());
+    }
+
+    /// True if facts come through `tracing` and `log`. An exhaustive search cannot take a line back, and reads none.
+    pub(super) fn hears_loggers(&self) -> bool {
+        self.stated.is_some() && self.cluster.subject.platform.is_users_code && !self.cluster.is_searched
+    }
+
+    /// Ends [`listen_for_facts`](Self::listen_for_facts).
+    #[cold]
+    pub(super) fn read_facts(&mut self, node: NodeId) {
+        for heard in self.stated.as_mut().map(|stated| stated.servers[node].take_due()).unwrap_or_default() {
+            let Some(server) = self.stated.as_mut().map(|stated| &mut stated.servers[node]) else { return };
+            match heard {
+                Heard::Line { process, text, is_cut } => {
+                    let facts: Vec<_> = text.lines().flat_map(|line| server.reader.read(line, is_cut)).collect();
+                    facts.into_iter().for_each(|(fact, quoted)| self.take_fact(node, process, &fact, quoted));
+                }
+                Heard::End(process) if server.process == Some(process) => self.forget_stated_role(node),
+                _ => {}
+            }
+        }
+        self.fail_if_contradicted();
+    }
+
+    fn take_fact(&mut self, node: NodeId, process: u64, fact: &Result<Fact, String>, quoted: String) {
+        let Some(stated) = &mut self.stated else { return };
+        stated.checker.take(node, Place::Time(self.cluster.now_ns), fact, quoted);
+        let Ok(fact) = fact else { return };
+        stated.catch_up.note(node, fact);
+        if *stated.first_group.get_or_insert_with(|| fact.group.clone()) != fact.group {
+            return;
+        }
+        let server = &mut stated.servers[node];
+        let (led, committed) = (server.leads, server.commit_index);
+        server.process = Some(process);
+        match fact.kind {
+            Kind::Role(role) => server.leads = fact.term.filter(|_| role == Role::Leader),
+            Kind::Committed | Kind::Applied => server.commit_index = committed.max(fact.index.unwrap_or(0)),
+            _ => {}
+        }
+        let (leads, commits) = (server.leads, server.commit_index > committed);
+        if self.trace.is_recording() {
+            server.lane.learn_name(fact);
+            let is_candidate = |other: &NodeId| stated.servers[*other].lane.gets_vote(*other, fact);
+            let candidate = NodeId::all(self.cluster.schedule.nodes).find(is_candidate);
+            stated.servers[node].lane.show(node, fact, candidate, &mut self.trace);
+        }
+        if leads != led {
+            self.publish_stated_leader();
+        }
+        if leads.is_some() && (leads != led || commits) {
+            self.notice(if commits { Moment::LeaderCommits } else { Moment::LeaderElected }, node, node);
+        }
+    }
+
+    /// Called when the process of `node` has ended, and before it starts.
+    #[cold]
+    pub(super) fn forget_stated_role(&mut self, node: NodeId) {
+        let Some(server) = self.stated.as_mut().map(|stated| &mut stated.servers[node]) else { return };
+        server.reader.forget();
+        server.waiting.clear();
+        if server.process.take().is_some() {
+            (server.leads, server.commit_index) = (None, 0);
+            server.lane.forget(node, &mut self.trace);
+            self.publish_stated_leader();
+        }
+    }
+
+    /// The server that is not down, and has said that it leads the latest term.
+    pub(super) fn stated_leader(&self) -> Option<NodeId> {
+        let servers = &self.stated.as_ref()?.servers;
+        let up = HostSet::all(self.cluster.schedule.nodes).iter().filter(|node| self.hosts[*node].downed_by.is_none());
+        up.filter(|node| servers[*node].leads.is_some()).max_by_key(|node| servers[*node].leads)
+    }
+
+    fn publish_stated_leader(&self) {
+        RunContext::with(|context| context.stated_leader = self.stated_leader());
+    }
+
+    /// Called when the run ends, for whatever reason.
+    #[cold]
+    pub(super) fn finish_facts(&mut self) {
+        self.stated.iter_mut().for_each(|stated| stated.checker.finish());
+        self.fail_if_contradicted();
+    }
+
+    /// A contradiction takes the place of a crash or a stall, since it is their likely cause.
+    fn fail_if_contradicted(&mut self) {
+        let Some(stated) = &mut self.stated else { return };
+        for contradiction in std::mem::take(&mut stated.checker.results.contradictions) {
+            if !self.has_violation() && !self.observer.ignores(contradiction.finding.checker()) {
+                let [earlier, later] = contradiction.lines();
+                self.fail_with_lines(*contradiction.finding, &format!("\n| {earlier}\n| {later}"));
+            }
+        }
+    }
+
+    /// `None` unless the run has asked for facts, or has found some.
+    pub(super) fn fact_counts(&self) -> Option<Box<FactCounts>> {
+        let counts = &self.stated.as_ref()?.checker.results.counts;
+        (self.cluster.subject.options.has_raft_facts || *counts != FactCounts::default()).then(|| counts.clone().into())
+    }
+}

@@ -1,0 +1,133 @@
+//! Facts of Raft in the log lines of hosts.
+
+use std::io;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
+use std::time::Duration;
+
+use sim::fs::blocking::File;
+use sim::script::PerRun;
+use sim::trace::{Change, Length, Slice, timeline};
+use sim::{FaultClass, Nemesis, Options, Test};
+use tokio::time::sleep;
+
+/// Each of two servers calls `log` with its number.
+fn servers(log: fn(u8)) -> Test {
+    let serve = async move |number: u8| -> io::Result<()> {
+        sleep(Duration::from_millis(number.into())).await;
+        log(number);
+        Ok(())
+    };
+    Test::new().hosts("db", 2, serve).eventually("idle", async || Ok(()))
+}
+
+#[test]
+fn two_leaders_fail_through_tracing_and_through_log() {
+    let loggers: [fn(u8); 2] =
+        [|_| tracing::debug!(id = 5, "raft-fact: leader term=2 :end"), |_| log::info!("raft-fact: leader term=2 :end")];
+    for log in loggers {
+        let failure = servers(log).raft_facts().expect_failure(1);
+        assert_eq!(failure.signature, "election_safety: two leaders in term #: db-# and db-#");
+        assert_eq!(failure.detail.matches("raft-fact: leader term=2 :end").count(), 2, "{}", failure.detail);
+    }
+}
+
+#[test]
+fn patterns_read_fields_and_the_lines_of_a_library() {
+    let own = servers(|_| tracing::info!(term = 2, "elected")).raft_pattern("leader", r"elected term=(?<term>\d+)");
+    let library = servers(|_| log::info!("became leader at term 2, raft_id: 1")).raft_library("raft-rs");
+    for test in [own, library] {
+        assert_eq!(test.expect_failure(1).checker, "election_safety");
+    }
+}
+
+#[test]
+fn a_fact_after_a_blocking_sync_counts_once_that_is_durable() {
+    let voting = |keeps_votes: bool| {
+        let starts = PerRun::new(AtomicU32::default);
+        let serve = async move || -> io::Result<()> {
+            let start = starts.get().fetch_add(1, Relaxed);
+            for term in 1..50 {
+                if File::open(format!("/{term}")).is_err() {
+                    File::create(format!("/{term}"))?.sync_all()?;
+                    File::open("/")?.sync_all()?;
+                    if !keeps_votes {
+                        sim::fs::blocking::remove_file(format!("/{term}"))?;
+                    }
+                    tracing::info!("raft-fact: voted term={term} for={start} :end");
+                    sleep(Duration::from_millis(20)).await;
+                }
+            }
+            Ok(())
+        };
+        Test::new().host("db", serve).faults(Nemesis::crashes()).eventually("idle", async || Ok(())).raft_facts()
+    };
+    voting(true).check(10);
+    assert_eq!(voting(false).expect_failure(10).checker, "one_vote");
+}
+
+#[test]
+fn a_test_without_any_fact_fails() {
+    let test = servers(|_| tracing::trace!("raft-fact: leader term=2 :end")).raft_facts();
+    let panic = catch_unwind(AssertUnwindSafe(|| test.check(2))).expect_err("nothing was tested");
+    assert!(panic.downcast_ref::<String>().unwrap().contains("no line has stated a fact"));
+}
+
+#[test]
+fn a_timeline_has_roles_and_logs() {
+    let test = servers(|term| {
+        tracing::info!("raft-fact: leader term={term} :end");
+        tracing::info!("raft-fact: appended index=7 term={term} :end");
+    });
+    let (world, run) = sim::record_seed(&test.raft_facts().scenario("lanes"), 1).unwrap();
+    let text = timeline(world.plan().nodes, world.records(), &Slice::default(), Length::Full);
+    assert!(run.failure.is_none() && text.contains("[L2]") && text.contains("db-2: LEADER in t2, log to 7"), "{text}");
+}
+
+#[test]
+fn a_server_that_stays_behind_fails_only_on_request() {
+    let test =
+        servers(|last| (1..=last).for_each(|index| log::info!("raft-fact: applied index={index} digest=a :end")));
+    test.clone().raft_facts().check(2);
+    let failure = test.raft_facts().options(Options::new().catches_up_when_idle()).expect_failure(5);
+    assert!(failure.detail.contains("db-1 stays at index 1, although db-2 has applied 2"), "{}", failure.detail);
+}
+
+/// Three servers that may crash. The second leads whenever it is up.
+fn crashing_servers() -> Test {
+    let serve = async |number: u8| -> io::Result<()> {
+        sleep(Duration::from_millis(1)).await;
+        log::info!("raft-fact: {} term=1 :end", if number == 2 { "leader" } else { "follower" });
+        Ok(())
+    };
+    let nemesis = Nemesis::plain(&[FaultClass::Crash, FaultClass::Ambush]);
+    Test::new().hosts("server", 3, serve).eventually("idle", async || Ok(())).faults(nemesis).raft_facts()
+}
+
+/// How often each host crashes in some runs.
+fn crashes(test: &Test) -> [u32; 4] {
+    let (scenario, mut counts) = (test.scenario("crashes"), [0; 4]);
+    for seed in 0..20 {
+        let (world, _) = sim::record_seed(&scenario, seed).unwrap();
+        for change in world.records().iter().flat_map(|record| &record.changes) {
+            if let Change::Crashes { node } = change {
+                counts[usize::from(node.0)] += 1;
+            }
+        }
+    }
+    counts
+}
+
+#[test]
+fn most_faults_hit_the_leader_unless_it_is_spared() {
+    let counts @ [first, leader, third, _] = crashes(&crashing_servers());
+    assert!(leader > first + third, "{counts:?}");
+    assert_eq!(crashes(&crashing_servers().spare("server")), [0; 4]);
+}
+
+#[test]
+fn a_long_name_above_a_lane_is_marked_as_cut() {
+    let (world, _) = sim::record_seed(&crashing_servers().scenario("lanes"), 1).unwrap();
+    let text = timeline(world.plan().nodes, world.records(), &Slice::default(), Length::Full);
+    assert!(text.contains(" …er-1 …er-2 …er-3 "), "{text}");
+}
