@@ -340,6 +340,10 @@ fn a_loss_says_so_if_another_final_read_has_the_value() {
         // A fault after the first read may have lost the value.
         assert!(!report(false).contains("replica"), "{}", report(false));
     }
+    let overwritten = "0 invoke :f :write :value 1; 0 ok :f :write; 0 invoke :f :write :value 2; 0 ok :f :write; \
+                       1 invoke :f :read :final true; 1 ok :value 2; 2 invoke :f :read :final true; 2 ok :value 1";
+    let (_, report) = check(&history(overwritten), "register --promises eventual");
+    assert!(report.contains("process 2 (line 7) lacks it, but process 1 (line 5) has it"), "{report}");
     let unmarked = "0 invoke :f :add :value 1; 0 ok :f :add; 1 invoke :f :read; 1 ok :value [1]; \
                     2 invoke :f :read; 2 ok :value []";
     assert!(check(&history(unmarked), "set --promises eventual").1.contains("a replica may be stale"));

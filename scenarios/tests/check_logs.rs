@@ -11,6 +11,8 @@ fn log_files_get_a_verdict_and_bad_input_gets_one_error() {
         ("a", "\u{feff}starts\r\n08:00 \x1b[32mINFO\x1b[0m raft-fact: leader \x1b[3mterm\x1b[0m=2 :end\r\n"),
         ("b", "{\"msg\":\"raft-fact: leader term=2 :end\"}"),
         ("c", "raft-fact: leader term=3 :end\nI lead 2\r\nraft-fact: leader term=2"),
+        ("d", "raft-fact: leader term=2 id=4 :end\nraft-fact: voted term=2 for=d :end\nI follow 2\n"),
+        ("e", "raft-fact: voted term=2 for=d :end\nI follow 2\n"),
         ("silent", "starts\n"),
     ] {
         fs::write(here.join(name), text).expect("the folder is writable");
@@ -23,6 +25,9 @@ fn log_files_get_a_verdict_and_bad_input_gets_one_error() {
         ),
         ("--raft facts a <(gzip <b) --json", 1, r#""checker": "election_safety""#),
         (r"a c --pattern 'leader=I lead (?<term>\d+)'", 1, "| c:2: I lead 2"),
+        (r"a e --pattern 'follower=follow (?<term>2)' --pattern 'applied=x(?<index>1)'", 0, "pattern for applied."),
+        (r"e <(cat e) --pattern 'follower=follow (?<term>2)' --pattern 'leader=x(?<term>1)'", 6, "pattern for leaders"),
+        ("--raft facts d e", 6, "no other names a leader"),
         ("--raft facts a c", 0, "NOT CHECKED\n      needs raft-fact: voted term=T for=ID :end"),
         ("--raft facts a c", 0, "cannot be read: 1."),
         ("--raft facts a c silent", 0, "no fact was found in silent"),

@@ -174,6 +174,15 @@ fn an_endless_campaign_keeps_one_example_of_a_failure_over_all_builds() {
     panic!("no failure occurred twice");
 }
 
+#[test]
+fn an_endless_campaign_keeps_the_example_of_an_earlier_campaign_in_its_folder() {
+    let (here, fuzz) = (folder("not-replaced"), "raft-sim fuzz --subject kvstore-go --out a --no-shrink");
+    run(&here, &format!("{fuzz} --count 1"), 1);
+    let later = document(&here, &format!("{fuzz} --forever --seeds 100..102"), 1);
+    assert!(later["ways"].as_array().unwrap().iter().any(|way| way["state"] == "ongoing"), "{later}");
+    run(&here, "ls a/kvstore-go-swarm-0x0/original.json", 0);
+}
+
 /// The tests below show that the options work.
 #[test]
 fn help_does_not_name_guided_search() {

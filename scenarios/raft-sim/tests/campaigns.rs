@@ -227,3 +227,13 @@ fn a_shard_notices_a_new_build_of_a_server_behind_a_shell() {
         fuzz(&project, "--count 1 --shard 0/1 --out shards", code);
     }
 }
+
+#[test]
+fn a_campaign_is_incomplete_if_every_run_ends_at_a_known_limit_of_the_simulator() {
+    let Some(project) = project() else { return };
+    let file = "nodes = 1\ncommand = 'sh -c \"while :; do :; done\"'\ntimeout = '1s'\nlongest_computation = '100ms'\n\
+        workload = { protocol = 'redis', port = 1 }";
+    fs::write(project.folder.join("chatty.toml"), file).expect("the folder is writable");
+    fuzz(&project, "--count 2 --out known", 6);
+    assert_has(&fuzz(&project, "--count 2 --known known", 6), "every run has ended without a verdict");
+}

@@ -6,7 +6,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use sim::Scenario;
 use sim_exec::Server;
 
-use crate::servers::folder;
+use crate::servers::{folder, run_command};
 
 const LEADS: &str = "raft-fact: leader term=2 :end";
 const PATTERN: &str = r"raft.patterns.leader = 'I lead (?<term>\d+)'";
@@ -54,6 +54,22 @@ fn a_campaign_in_which_no_pattern_matches_is_incomplete() {
     let scenario = cluster(PATTERN, "echo I follow").expect("the file is valid");
     let panic = catch_unwind(AssertUnwindSafe(|| sim::check(&scenario, 1))).expect_err("nothing was tested");
     assert!(panic.downcast_ref::<String>().is_some_and(|text| text.contains("or matched a pattern")));
+}
+
+#[test]
+fn the_tape_of_a_broken_rule_is_inconclusive_once_the_servers_state_no_facts() {
+    if !sim_exec::is_available() {
+        return;
+    }
+    for (script, code) in [("true", 6), ("echo raft-fact: leader term={id} :end", 0)] {
+        let plan = cluster("raft = 'facts'", script).expect("the file is valid").plan(0);
+        let (scenario, expects) =
+            ("cluster".to_owned(), "election_safety: two leaders in term #: n# and n#".to_owned());
+        let json = sim::Tape { scenario, seed: 0, expects, plan, decisions: Default::default() }.write::<Server>();
+        let json = json.replacen('{', r#"{"variations": {"tried": 1000, "failed": 1000},"#, 1);
+        fs::write(folder().join("tape.json"), json).expect("the folder is writable");
+        assert_eq!(run_command("regress @tape.json --budget 3"), code.into(), "{script}");
+    }
 }
 
 #[test]

@@ -419,15 +419,17 @@ fn the_command_line_shrinks_replays_and_explains_a_tape_without_its_cluster_file
 }
 
 #[test]
-fn neither_one_run_nor_a_tape_passes_if_all_requests_or_all_reads_fail() {
+fn no_tape_passes_if_all_reads_or_all_writes_fail_and_no_single_run_without_reads() {
     if !sim_exec::is_available() {
         return;
     }
-    for result in ["'fail'", "'ok' if 'put' in line else 'fail'"] {
-        let reply = format!("{{'type': {result}}}");
+    for result in ["'fail'", "'ok' if 'put' in line else 'fail'", "'ok' if 'get' in line else 'fail'"] {
+        let reply = format!("{{'type': {result}, 'value': None}}");
         let edits = [("perform(json.loads(line))", reply.as_str()), ("node {dir}/store.mjs", "sleep 1000"), NO_FAULTS];
         let mut plan = edited(CLIENT, &edits).plan(0);
-        assert_eq!(run_command("fuzz --cluster @cluster.toml --count 1 --without liveness"), 6.into(), "{result}");
+        if !result.contains("'get'") {
+            assert_eq!(run_command("fuzz --cluster @cluster.toml --count 1 --without liveness"), 6.into(), "{result}");
+        }
         plan.heal = None;
         let (scenario, expects) = ("cluster".to_owned(), "linearizability: a lost write".to_owned());
         let json = sim::Tape { scenario, seed: 0, expects, plan, decisions: Default::default() }.write::<Server>();

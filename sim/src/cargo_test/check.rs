@@ -79,7 +79,7 @@ fn run(scenario: &AnyScenario, seeds: u64) -> Result<CampaignReport, String> {
         report: &report,
         checkers: &checkers,
         failures: &[],
-        known_runs: known.iter().map(|one| one.runs).sum(),
+        known: &Vec::from_iter(known.iter().map(|one| (&one.failure, one.runs))),
         left_out: None,
         unfinished: 0,
         is_cut: false,

@@ -102,6 +102,7 @@ impl Report {
             conclusion.add_gap(Cause::NothingTested, why.to_owned());
         }
         conclusion.warnings = counts.warnings();
+        conclusion.warnings.extend(counts.idle_patterns(patterns).filter(|_| conclusion.gaps.is_empty()));
         if !silent.is_empty() && counts.facts > 0 {
             conclusion.warnings.push(format!("no fact was found in {}", silent.join(", ")));
         }

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::fact::{Fact, Kind};
+use super::fact::{FORMS, Fact, Kind};
 use super::reader::Patterns;
 use crate::base::Role;
 
@@ -32,6 +32,8 @@ pub(crate) struct FactCounts {
     pub(crate) facts: u64,
     /// Those that patterns have found.
     matched_facts: u64,
+    /// The names of their kinds, in the order of their first occurrence.
+    matched_kinds: Vec<String>,
     // The facts that have these fields.
     votes: u64,
     appended_digests: u64,
@@ -125,7 +127,10 @@ impl FactCounts {
     pub(super) fn count(&mut self, fact: &Fact) {
         let has = |field: Option<u64>| u64::from(field.is_some());
         self.facts += 1;
-        self.matched_facts += u64::from(fact.is_matched);
+        if fact.is_matched {
+            self.matched_facts += 1;
+            FORMS.iter().filter(|form| form.kind == fact.kind).for_each(|form| self.add_matched_kind(form.name));
+        }
         match fact.kind {
             Kind::Role(Role::Leader) => self.last_indexes += has(fact.last_index),
             Kind::Voted => self.votes += 1,
@@ -142,7 +147,18 @@ impl FactCounts {
         }
     }
 
+    fn add_matched_kind(&mut self, name: &str) {
+        if !self.has_matched(name) {
+            self.matched_kinds.push(name.to_owned());
+        }
+    }
+
+    fn has_matched(&self, kind: &str) -> bool {
+        self.matched_kinds.iter().any(|known| known == kind)
+    }
+
     pub(crate) fn add(&mut self, other: &Self) {
+        other.matched_kinds.iter().for_each(|name| self.add_matched_kind(name));
         self.facts += other.facts;
         self.matched_facts += other.matched_facts;
         self.votes += other.votes;
@@ -171,11 +187,30 @@ impl FactCounts {
     /// `None` if some rule could have failed, and the `patterns` were of use.
     pub(crate) fn why_untested(&self, patterns: &Patterns) -> Option<&'static str> {
         match self.facts {
+            0 if self.has_unreadable() => Some("no fact of Raft could be read"),
             0 => Some("no line has stated a fact of Raft or matched a pattern"),
             _ if self.matched_facts == 0 && !patterns.all.is_empty() => Some("no line has matched a pattern for facts"),
+            // Every Raft has leaders, so these are mistakes in its lines or in their pattern.
+            _ if self.terms_with_leader == 0 && self.has_unreadable() => {
+                Some("some facts of Raft cannot be read, and no other names a leader")
+            }
+            _ if self.terms_with_leader == 0 && patterns.own_kinds.contains(&"leader") => {
+                Some("no line has matched the pattern for leaders")
+            }
             _ if self.catch_ups > 0 || RULES.iter().any(|rule| (rule.evidence)(self) > 0) => None,
             _ => Some("the facts of Raft have no leader, no vote, and no entry of two servers"),
         }
+    }
+
+    pub(crate) fn has_unreadable(&self) -> bool {
+        self.unreadable.count > 0
+    }
+
+    /// The warning for the user's own `patterns` that have found no fact.
+    pub(crate) fn idle_patterns(&self, patterns: &Patterns) -> Option<String> {
+        let is_idle = |name: &&str| patterns.own_kinds.contains(name) && !self.has_matched(name);
+        let idle: Vec<&str> = FORMS.iter().map(|form| form.name).filter(is_idle).collect();
+        (!idle.is_empty()).then(|| format!("no fact was found by the pattern for {}", idle.join(", ")))
     }
 
     /// Without final full stops.

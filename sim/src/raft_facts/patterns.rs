@@ -11,7 +11,7 @@ impl Patterns {
     /// Adds a user's pattern for the facts of this `kind`.
     pub(crate) fn add(&mut self, kind: &str, pattern: &str) -> Result<(), String> {
         let form = Form::named(kind, &[FORMS, CONTEXTS])?;
-        self.needs_groups |= form.kind == Kind::Group;
+        self.own_kinds.push(form.name);
         self.push(form, pattern)
     }
 

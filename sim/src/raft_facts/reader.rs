@@ -19,8 +19,8 @@ pub(super) type Search = dyn Fn(&str, bool) -> Option<Found> + Send + Sync + Ref
 #[derive(Clone, Default)]
 pub(crate) struct Patterns {
     pub(super) all: Vec<(&'static Form, Arc<Search>)>,
-    /// True if the user has given a pattern for groups. Each matched line must then have one.
-    pub(super) needs_groups: bool,
+    /// The names of the kinds for which the user has given a pattern. With one for groups, each matched line needs one.
+    pub(super) own_kinds: Vec<&'static str>,
 }
 
 impl fmt::Debug for Patterns {
@@ -54,7 +54,7 @@ impl Reader {
             patterns: patterns.clone(),
             has_all_lines,
             earlier: BTreeMap::new(),
-            has_groups: patterns.needs_groups,
+            has_groups: patterns.own_kinds.contains(&"group"),
             highest_term: 0,
         }
     }

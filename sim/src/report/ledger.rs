@@ -4,7 +4,7 @@ use super::active_checkers::{ActiveCheckers, FEW_REQUESTS};
 use super::conclusion::{Cause, Conclusion, Gap};
 use crate::base::Fixed;
 use crate::checkers::NEED_ALL_ENTRIES;
-use crate::findings::Failed;
+use crate::findings::{Class, Failed};
 use crate::raft_facts::FactCounts;
 use crate::run::{AnyScenario, CampaignReport, Totals, never_met_by, untested};
 use crate::subject::SubjectInfo;
@@ -16,8 +16,8 @@ pub(crate) struct Ledger<'a> {
     pub(crate) checkers: &'a ActiveCheckers,
     /// Without those that the user has named as known.
     pub(crate) failures: &'a [&'a Failed],
-    /// The number of runs that have ended in a known failure.
-    pub(crate) known_runs: u64,
+    /// Each known failure, with the number of runs that have ended in it.
+    pub(crate) known: &'a [(&'a Failed, u64)],
     /// Why some seeds were not run.
     pub(crate) left_out: Option<Gap>,
     /// The number of runs that a limit of time has stopped.
@@ -71,8 +71,12 @@ impl Ledger<'_> {
         {
             all.add_gap(Cause::NothingTested, format!("{lack}, so nothing was tested"));
         }
-        if self.known_runs >= report.runs.max(1) {
-            all.warnings.push("every run has ended in a known failure, which may hide others".to_owned());
+        if self.known.iter().map(|(_, runs)| runs).sum::<u64>() >= report.runs.max(1) {
+            if self.known.iter().all(|(failure, _)| matches!(failure.class(), Class::Undecided | Class::Limit)) {
+                all.add_gap(Cause::NoVerdict, "every run has ended without a verdict, in a known way".to_owned());
+            } else {
+                all.warnings.push("every run has ended in a known failure, which may hide others".to_owned());
+            }
         }
         all.warnings.extend(checkers.hints.iter().chain(&checkers.unrepeatable).cloned());
         if self.has_all_counts {
@@ -80,6 +84,10 @@ impl Ledger<'_> {
         }
         if let Some(counts) = report.totals.features.raft_facts.as_ref().filter(|_| failures.is_empty()) {
             judge_raft_facts(scenario, counts, is_replay, &mut all);
+        }
+        let SubjectInfo { options, platform, .. } = *scenario.subject();
+        if options.catches_up_when_idle && platform.is_service && !options.has_raft_facts && !checkers.is_raft {
+            all.warnings.push("`catches_up_when_idle` checks nothing without facts of Raft, or a RaftView".to_owned());
         }
         all.warnings.extend(run_warnings(&report.totals));
         all
@@ -89,17 +97,21 @@ impl Ledger<'_> {
 fn judge_raft_facts(scenario: &AnyScenario, counts: &FactCounts, is_replay: bool, all: &mut Conclusion) {
     const NOT_ASKED: &str =
         "servers state facts of Raft. With raft = \"facts\" in the file, faults aim at their leader";
-    const NO_CATCH_UP: &str = "no run had the fact `applied` and then a recovery phase, so catching up was not tested";
+    const NO_CATCH_UP: &str = "no run had the fact `applied` and then a recovery phase, so catching up was not tested. \
+        A `Test` has that phase with a workload, or with `eventually`";
     let settings = scenario.plan(0).settings;
     let SubjectInfo { options, platform, .. } = *settings.subject;
     if !options.has_raft_facts {
         return all.warnings.push(NOT_ASKED.to_owned());
     }
     let lacks_catch_up = (options.catches_up_when_idle && counts.catch_ups == 0).then_some(NO_CATCH_UP);
-    let Some(why) = counts.why_untested(&settings.raft_patterns()).or(lacks_catch_up) else { return };
+    let patterns = settings.raft_patterns();
+    let Some(why) = counts.why_untested(&patterns).or(lacks_catch_up) else {
+        return all.warnings.extend(counts.idle_patterns(&patterns));
+    };
     let how = match platform.has_kernel {
         _ if counts.facts > 0 && is_replay => return all.warnings.push(why.to_owned()),
-        _ if counts.facts > 0 => "",
+        _ if counts.facts > 0 || counts.has_unreadable() => "",
         true => ".\nA server must flush its lines to standard output, standard error or raft.log_file",
         false => ".\nLines must go through `tracing` or `log` above the level trace, to no logger of yours",
     };
@@ -120,6 +132,12 @@ fn lack_of_activity(report: &CampaignReport, checkers: &ActiveCheckers) -> Optio
 pub(crate) fn unread((asked, answered): (usize, usize)) -> Option<String> {
     (asked >= FEW_REQUESTS && answered == 0)
         .then(|| format!("{asked} reads of clients have failed, and none has got a value, so no write was checked"))
+}
+
+/// The same for writes.
+pub(crate) fn unwritten((asked, answered): (usize, usize)) -> Option<String> {
+    (asked >= FEW_REQUESTS && answered == 0)
+        .then(|| format!("of {asked} writes of clients, none has succeeded, so the reads had nothing to show"))
 }
 
 fn advice_for_goals(scenario: &AnyScenario) -> &'static str {

@@ -93,6 +93,21 @@ fn a_server_that_stays_behind_fails_only_on_request() {
     assert!(failure.detail.contains("db-1 stays at index 1, although db-2 has applied 2"), "{}", failure.detail);
 }
 
+#[test]
+fn a_server_that_restarts_from_an_old_snapshot_and_stays_there_fails() {
+    let starts = PerRun::new(AtomicU32::default);
+    let serve = async move |number: u8| -> io::Result<()> {
+        match number == 1 && starts.get().fetch_add(1, Relaxed) > 0 {
+            true => log::info!("raft-fact: snapshot index=2 :end"),
+            false => log::info!("raft-fact: applied index=5 digest=a :end"),
+        }
+        Ok(())
+    };
+    let test = Test::new().hosts("db", 2, serve).eventually("idle", async || Ok(())).faults(Nemesis::crashes());
+    let failure = test.raft_facts().options(Options::new().catches_up_when_idle()).expect_failure(20);
+    assert!(failure.detail.contains("db-1 stays at index 2"), "{}", failure.detail);
+}
+
 /// Three servers that may crash. The second leads whenever it is up.
 fn crashing_servers() -> Test {
     let serve = async |number: u8| -> io::Result<()> {

@@ -145,12 +145,13 @@ impl<'a> Reporter<'a> {
             checkers.unanswered = unanswered(scenario.subject(), tally.requests).or_else(|| unread(tally.reads));
         }
         checkers.add_totals(&tally.report.totals);
+        let (known, others) = self.known_and_others(tally);
         let mut conclusion = Ledger {
             scenario,
             report: &tally.report,
             checkers: &checkers,
-            failures: &Vec::from_iter(self.known_and_others(tally).1.iter().map(|group| &group.failure)),
-            known_runs: tally.failed(|_| true) - self.failed(tally),
+            failures: &Vec::from_iter(others.iter().map(|group| &group.failure)),
+            known: &Vec::from_iter(known.iter().map(|group| (&group.failure, group.runs))),
             left_out: self.left_out.clone(),
             unfinished: tally.unfinished.len() as u64,
             has_all_counts: !tally.lacks_evidence || tally.requests.0 > 0,

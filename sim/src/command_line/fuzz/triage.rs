@@ -229,7 +229,9 @@ impl Triage {
                 let has_no_less = found.folder.is_some() || way.folder.is_none();
                 let is_unchanged =
                     |old: &PathBuf| Claim::of_signature(scenario, &way.signature).obstacle_in(old).is_none();
-                replaced.extend((is_endless && has_no_less).then(|| folder_of(&way)).filter(is_unchanged));
+                // The example of a seed that this campaign has not run is the result of another.
+                let is_own = is_endless && (reporter.seeds.start..tally.next_seed()).contains(&way.seed);
+                replaced.extend((is_own && has_no_less).then(|| folder_of(&way)).filter(is_unchanged));
                 continue;
             }
             let folder = folder_in_against(reporter, &way, earlier_cluster.clone()).unwrap_or_else(|| folder_of(&way));

@@ -12,11 +12,12 @@ pub(crate) use self::search::{Search, is_enough, is_weaker};
 use self::variation::Variation;
 use super::active_checkers::unanswered;
 use super::conclusion::{Cause, Conclusion};
-use super::ledger::unread;
+use super::ledger::{unread, unwritten};
 use crate::base::one_line;
 use crate::checkers::all_of;
 use crate::compat::{checker_in, is_growth_of_memory};
 use crate::findings::{Code, Failed};
+use crate::raft_facts::RULES;
 use crate::run::growth::counts_memory;
 use crate::run::{AnyWorld, Judged};
 use crate::schedule::{Decision, Otherwise, PlanError};
@@ -87,8 +88,9 @@ impl Doubts {
         let has_variations = tape.expects_failure() && self.recorded.is_some();
         let is_outdated = 2 * self.unused.len() > tape.decisions.values.len() && (!has_variations || self.events == 0);
         let checker = checker_in(&tape.expects);
-        let Served([requests, reads]) = self.results.served;
-        let mut unserved = unanswered(tape.subject(), requests).or_else(|| unread(reads));
+        let Served { requests: [requests, reads, writes], has_raft_facts } = self.results.served;
+        let mut unserved = unanswered(tape.subject(), requests).or_else(|| unread(reads)).or_else(|| unwritten(writes));
+        let needs_facts = tape.subject().options.has_raft_facts && RULES.iter().any(|rule| rule.checker == checker);
         // The tape of a crash may end before its servers are up.
         let needs_replies = !tape.expects_failure() || [history::NAME, Code::Anomaly.checker()].contains(&checker);
         // Without an event, variations count only if the seed gives them some, or if the failure was in the start of
@@ -107,6 +109,8 @@ impl Doubts {
             all.add_gap(Cause::OutdatedTape, text);
         } else if let Some(text) = unserved.take_if(|_| needs_replies) {
             all.add_gap(Cause::NothingTested, text);
+        } else if needs_facts && !has_raft_facts {
+            all.add_gap(Cause::NothingTested, format!("no run has a fact of Raft, so {checker} had nothing to check"));
         } else if let Some(weakness) = self.weakness(tape) {
             all.add_gap(Cause::FewVariations, weakness);
         } else if self.events == 0 && !may_be_empty {

@@ -47,21 +47,27 @@ pub(crate) struct Results {
     events: u64,
 }
 
-/// For the requests of clients and for their reads: how many real servers have got, and how many they have carried out.
+/// What runs have given their checkers to check.
 #[derive(Clone, Copy, Default)]
-pub(super) struct Served(pub(super) [(usize, usize); 2]);
+pub(super) struct Served {
+    /// For all requests of clients, their reads and their writes: how many real servers have got, and carried out.
+    pub(super) requests: [(usize, usize); 3],
+    pub(super) has_raft_facts: bool,
+}
 
 impl Served {
-    /// Other tapes may withhold the messages that a reply needs.
     pub(super) fn of(world: &AnyWorld) -> Self {
-        match world.subject().platform.has_kernel {
-            true => Self([world.history().asked_and_answered(), world.history().reads()]),
-            false => Self::default(),
+        // Other tapes may withhold the messages that a reply needs.
+        let history = world.subject().platform.has_kernel.then(|| world.history());
+        Self {
+            requests: history.map(|all| [all.asked_and_answered(), all.reads(), all.writes()]).unwrap_or_default(),
+            has_raft_facts: world.fact_counts().is_some_and(|counts| counts.facts > 0),
         }
     }
 
     pub(super) fn add(&mut self, other: Self) {
-        self.0.iter_mut().zip(other.0).for_each(|(sum, more)| *sum = (sum.0 + more.0, sum.1 + more.1));
+        self.requests.iter_mut().zip(other.requests).for_each(|(sum, more)| *sum = (sum.0 + more.0, sum.1 + more.1));
+        self.has_raft_facts |= other.has_raft_facts;
     }
 }
 

@@ -20,6 +20,11 @@ pub(crate) struct ShownRequest {
     pub(crate) is_final: bool,
 }
 
+/// The number of `all` requests, and of those that were carried out.
+fn counted(all: &mut dyn Iterator<Item = bool>) -> (usize, usize) {
+    all.fold((0, 0), |(asked, answered), is_answered| (asked + 1, answered + usize::from(is_answered)))
+}
+
 impl History {
     /// The input of the workload's checker. `None` unless the subject has a workload.
     pub(super) fn calls(&self) -> Option<&workload::History> {
@@ -46,10 +51,16 @@ impl History {
 
     /// The number of operations on keys and of writes of a workload, and how many of them were carried out.
     pub(crate) fn asked_and_answered(&self) -> (usize, usize) {
-        let on_keys = self.ops().iter().map(|op| op.returned.is_some());
-        let writes = self.calls().into_iter().flat_map(|calls| &calls.ops).filter(|op| op.is_write());
-        let all = on_keys.chain(writes.map(|op| op.reply().is_some()));
-        all.fold((0, 0), |(asked, answered), is_answered| (asked + 1, answered + usize::from(is_answered)))
+        let gets = self.ops().iter().filter(|op| op.access.verb == Verb::Get);
+        let (gets, writes) = (counted(&mut gets.map(|op| op.returned.is_some())), self.writes());
+        (gets.0 + writes.0, gets.1 + writes.1)
+    }
+
+    /// The number of writes, on keys or of a workload, and how many of them were carried out.
+    pub(crate) fn writes(&self) -> (usize, usize) {
+        let on_keys = self.ops().iter().filter(|op| op.access.verb != Verb::Get).map(|op| op.returned.is_some());
+        let calls = self.calls().into_iter().flat_map(|calls| &calls.ops).filter(|op| op.is_write());
+        counted(&mut on_keys.chain(calls.map(|op| op.reply().is_some())))
     }
 
     /// The number of reads that could have shown a write, and how many of them were carried out.
@@ -61,8 +72,7 @@ impl History {
                 && !matches!(op.returned, Some((_, Outcome::Found(None))))
         });
         let calls = self.calls().into_iter().flat_map(|calls| &calls.ops).filter(|op| op.action.is_read());
-        let all = on_keys.map(|op| op.returned.is_some()).chain(calls.map(|op| op.reply().is_some()));
-        all.fold((0, 0), |(asked, answered), is_answered| (asked + 1, answered + usize::from(is_answered)))
+        counted(&mut on_keys.map(|op| op.returned.is_some()).chain(calls.map(|op| op.reply().is_some())))
     }
 
     /// The lines of `history.jsonl` in the folder of a failing run.

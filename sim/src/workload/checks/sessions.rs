@@ -316,19 +316,30 @@ impl Checker<'_> {
         };
         let mut text = picture(&cycle.iter().map(row).collect::<Vec<_>>())
             + "\nEach value must be older than the next, which is impossible.";
-        if let Some(hop) = cycle.iter().find(|hop| hop.kind == FINAL && hop.reason == reader) {
-            text += &StaleReplicas::of(history).remark(reader, self.last_read_since(hop.from, reader));
+        // If two final reads differ, each lacks the value of the other. The one with the newer value is not stale.
+        let may_be_stale = |hop: &&Hop| {
+            hop.kind == FINAL
+                && self.targets[hop.reason as usize].is_some_and(|(_, read)| !self.is_newer(read, hop.from))
+        };
+        if cycle.iter().any(|hop| hop.kind == FINAL && hop.reason == reader)
+            && let Some(hop) = cycle.iter().filter(may_be_stale).min_by_key(|hop| hop.reason != reader)
+        {
+            text += &StaleReplicas::of(history).remark(hop.reason, self.last_read_since(hop.from, hop.reason));
         }
         self.report.note(anomaly, reader, &|| text.clone());
+    }
+
+    /// True if the write `node` begins after the write `other` was known.
+    fn is_newer(&self, node: u32, other: u32) -> bool {
+        let write = self.writes[node as usize].0;
+        write != INITIAL && self.history.op(write).called.order > self.writes[other as usize].1
     }
 
     /// The last read that returns the write `node`, which `reader` lacks, or a write that begins after that was known.
     fn last_read_since(&self, node: u32, reader: u32) -> Option<u32> {
         let (history, (register, stale)) = (self.history, self.targets[reader as usize]?);
-        let is_newer = |write: u32| write != INITIAL && history.op(write).called.order > self.writes[node as usize].1;
-        let has_it = |(own, read): (u32, u32)| {
-            own == register && read != stale && (read == node || is_newer(self.writes[read as usize].0))
-        };
+        let has_it =
+            |(own, read): (u32, u32)| own == register && read != stale && (read == node || self.is_newer(read, node));
         let mut reads = history.iter().filter(|(_, op)| op.action.is_read()).map(|(index, _)| index);
         reads.rfind(|index| self.targets[*index as usize].is_some_and(has_it))
     }

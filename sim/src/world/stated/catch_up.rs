@@ -15,6 +15,8 @@ struct Group {
     goal: Option<(u64, NodeId)>,
     /// Each server that has stated any fact, with the last index that it has applied or installed.
     reached: LiteMap<NodeId, u64>,
+    /// The servers whose index is that of an earlier process.
+    restarted: HostSet,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -25,12 +27,19 @@ pub(super) struct CatchUp {
 }
 
 impl CatchUp {
+    /// Called when the process of `node` has ended.
+    pub(super) fn note_end(&mut self, node: NodeId) {
+        self.groups.iter_mut().for_each(|(_, group)| group.restarted = group.restarted.with(node));
+    }
+
     pub(super) fn note(&mut self, node: NodeId, fact: &Fact) {
         let group = self.groups.entry(fact.group.clone()).or_default();
         let reached = group.reached.entry(node).or_default();
         if let (Kind::Applied | Kind::Snapshot, Some(index)) = (fact.kind, fact.index) {
             // A server that restarts may begin anew. A snapshot of its own is behind what it has applied.
-            *reached = if fact.kind == Kind::Applied { index } else { index.max(*reached) };
+            let is_anew = fact.kind == Kind::Applied || group.restarted.contains(node);
+            *reached = if is_anew { index } else { index.max(*reached) };
+            group.restarted = group.restarted.without(node);
             if fact.kind == Kind::Applied && self.servers.is_none() {
                 group.goal = group.goal.max(Some((index, node)));
             }
@@ -58,7 +67,7 @@ impl<O: Observer> Simulator<O> {
 
     pub(in crate::world) fn find_lagging_server(&self) -> Option<Finding> {
         let CatchUp { groups, servers } = &self.stated.as_ref()?.catch_up;
-        groups.values().find_map(|Group { goal, reached }| {
+        groups.values().find_map(|Group { goal, reached, .. }| {
             let ((index, other), servers) = ((*goal)?, (*servers)?);
             let (&node, &applied) = reached.iter().find(|(node, own)| servers.contains(**node) && **own < index)?;
             Some(Finding::LagsWhenIdle { node, applied, other, index })

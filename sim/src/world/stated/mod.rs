@@ -137,7 +137,9 @@ impl<O: Observer> Simulator<O> {
     /// Called when the process of `node` has ended, and before it starts.
     #[cold]
     pub(super) fn forget_stated_role(&mut self, node: NodeId) {
-        let Some(server) = self.stated.as_mut().map(|stated| &mut stated.servers[node]) else { return };
+        let Some(Stated { servers, catch_up, .. }) = self.stated.as_deref_mut() else { return };
+        let server = &mut servers[node];
+        catch_up.note_end(node);
         server.reader.forget();
         server.waiting.clear();
         if server.process.take().is_some() {
@@ -177,7 +179,7 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// `None` unless the run has asked for facts, or has found some.
-    pub(super) fn fact_counts(&self) -> Option<Box<FactCounts>> {
+    pub(crate) fn fact_counts(&self) -> Option<Box<FactCounts>> {
         let counts = &self.stated.as_ref()?.checker.results.counts;
         (self.cluster.subject.options.has_raft_facts || *counts != FactCounts::default()).then(|| counts.clone().into())
     }
