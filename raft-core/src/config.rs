@@ -33,6 +33,9 @@ use crate::snapshot::Snapshot;
 /// - No node's timeouts are more than 100 times as long as another's.
 /// - Nodes outside the majority may be down or cut off. If one is heard but hears nobody, or is removed but still runs,
 ///   every node needs `pre_vote` and `check_quorum`.
+/// - No leader is kept in office by a follower whose disk hangs. Such a follower still answers, so it counts for
+///   `check_quorum`. If the leader reaches no quorum without it, nothing is committed until the disk or a link
+///   recovers, or an operator stops one of the two.
 ///
 /// # Changing a running cluster
 ///
@@ -94,7 +97,8 @@ pub struct Config {
     pub max_uncommitted_bytes: u64,
 
     /// How many entries stay in the log when it is compacted, so that a follower that is a little behind needs no
-    /// snapshot.
+    /// snapshot. A leader keeps earlier ones too for a follower that is catching up by a snapshot, as long as these
+    /// have no more bytes than its new snapshot.
     pub trailing_entries: u64,
     /// The most bytes of a snapshot one message carries. At least 1.
     pub snapshot_chunk_bytes: u64,
@@ -186,6 +190,7 @@ impl Config {
 
 /// What a node's disk holds when it starts; [`Restored::default`] for a new node.
 #[derive(Clone, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Restored<P> {
     /// The last term and vote that were made durable.
     pub term_and_vote: TermAndVote,

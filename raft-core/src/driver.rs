@@ -64,7 +64,8 @@ pub trait Storage<P: Clone> {
     /// One write. After a crash, the storage has all of it or nothing.
     type Write;
 
-    /// Makes `write` durable. The host calls it for each [`Action::Write`], in order.
+    /// Applies `write`. The host calls it for each [`Action::Write`], in order, and reports the write once it is
+    /// durable. Writes that wait should share a sync: a leader steps down if one of them takes an election timeout.
     ///
     /// # Errors
     /// If the write fails, or does not fit the stored state.
@@ -160,11 +161,12 @@ impl<P, R> Raft<P, R> {
     /// True if this server was started with `config`. The first members are not compared.
     #[must_use]
     pub fn has_config(&self, config: &Config) -> bool {
-        self.config == Settings { trailing_bytes: self.config.trailing_bytes, ..config.into() }
+        let Settings { trailing_bytes, checks_snapshots, .. } = self.config;
+        self.config == Settings { trailing_bytes, checks_snapshots, ..config.into() }
     }
 
     /// The last index of the [latest snapshot](Self::snapshot), or 0. Only a later one may be reported with
-    /// [`Input::SnapshotTaken`].
+    /// [`Input::SnapshotTaken`], unless the latest is [unreadable](Self::is_snapshot_unreadable).
     #[must_use]
     pub fn snapshot_index(&self) -> LogIndex {
         self.snapshot().map_or(LogIndex(0), |snapshot| snapshot.last.index)

@@ -148,7 +148,7 @@ pub enum SnapshotWrite {
         /// Where `data` begins: at 0, or at the end of what is staged of this snapshot. After a restart, that is the
         /// end that [`Restored::staged`](crate::Restored::staged) has named.
         offset: u64,
-        /// The bytes.
+        /// The bytes. There are none in the write of [`Raft::accept_snapshot`](crate::Raft::accept_snapshot).
         data: Arc<[u8]>,
         /// Whether this completes it. Then it becomes the node's latest snapshot, and the whole log goes: it begins
         /// anew after `snapshot.last`.

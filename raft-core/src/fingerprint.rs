@@ -35,13 +35,14 @@ impl<P: Hash, R> Raft<P, R> {
             proposals,
             reads,
             snapshot,
+            is_snapshot_unreadable,
             // The driver may keep them, or not.
             replaced_snapshots: _,
             installing,
             staged,
         } = self;
         (is_stopped, term, voted_for, log, commit_index, last_applied, memberships).hash(hasher);
-        (role, durability, proposals, reads, snapshot, installing, staged).hash(hasher);
+        (role, durability, proposals, reads, snapshot, is_snapshot_unreadable, installing, staged).hash(hasher);
         let is_in_touch = |heard: &Time| *now < heard.after(config.shortest_election_timeout);
         // Leases need it too.
         let has_heard = config.check_quorum && heard_leader_at.as_ref().is_some_and(is_in_touch);

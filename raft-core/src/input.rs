@@ -69,7 +69,8 @@ pub enum Input<P> {
     ///
     /// Refused where a later one is installed meanwhile: compare with [`Raft::snapshot`](crate::Raft::snapshot) first.
     SnapshotTaken {
-        /// The last entry that it contains: applied, and after the one of the snapshot before.
+        /// The last entry that it contains: applied, and after the one of the snapshot before. It may be the same entry
+        /// if that snapshot is [unreadable](crate::Raft::is_snapshot_unreadable).
         last_index: LogIndex,
         /// How many bytes it has.
         size: u64,

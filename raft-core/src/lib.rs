@@ -61,6 +61,12 @@
 //! dropped is sent the bytes in parts, which it stages with [`SnapshotWrite::Chunk`]. Keep [`Raft::snapshot`], and
 //! those that [`Raft::snapshots_in_use`] names.
 //!
+//! The core never sees whether the bytes are right. Two methods keep a damaged snapshot from stopping a server:
+//!
+//! - With [`Raft::check_received_snapshots`], a follower keeps its log until its driver has accepted the snapshot.
+//! - If a leader finds its own snapshot damaged, its driver answers the load with `None`.
+//!   [`Raft::is_snapshot_unreadable`] then asks for a new one.
+//!
 //! # Members
 //!
 //! The cluster begins with the members of [`Config::voters`] and [`Config::learners`]; from then on the log says who they
@@ -73,6 +79,12 @@
 //! its leader and then serves the read itself. Leases trust clocks: see [`Config::lease_clock_drift_ppm`].
 //!
 //! # Costs
+//!
+//! **The whole log must fit in memory**: all entries after the latest snapshot, and those that stay behind it. Take
+//! snapshots often enough for that.
+//!
+//! A follower learns of a commit with the next append or heartbeat. So on an idle cluster, it applies an entry up to one
+//! heartbeat interval after the leader. Reads through it do not wait for that.
 //!
 //! Time is linear in the number of reads, proposals and entries, however many are open at once, apart from a lookup in
 //! a tree for some reads. Memory follows what is open and what the log holds, and is given back after a burst. What is
@@ -142,6 +154,7 @@ mod reconfiguration;
 mod replication;
 mod settings;
 mod snapshot;
+mod snapshot_check;
 mod snapshot_receive;
 mod snapshot_send;
 mod snapshot_transfer;

@@ -35,6 +35,8 @@ pub struct Progress {
     pub(crate) has_answered: bool,
     /// The latest round that the follower has answered.
     pub(crate) answered: Round,
+    /// True from the start of a snapshot until a compaction finds that the trailing entries suffice for the follower.
+    pub(crate) is_catching_up: bool,
 }
 
 /// How a follower is brought up to date.
@@ -90,6 +92,7 @@ impl Progress {
             heard_at: now,
             has_answered: false,
             answered: Round(0),
+            is_catching_up: false,
         }
     }
 
@@ -222,6 +225,25 @@ impl Progress {
 
     pub(crate) fn begin_snapshot(&mut self, snapshot: Arc<Snapshot>, budget: u64, now: Time) {
         self.flow = Flow::Snapshot(SnapshotTransfer::new(snapshot, budget, now));
+        self.is_catching_up = true;
+    }
+
+    /// The last entry that the follower has, or will have with the snapshot on its way. `None` if it gets no more.
+    pub(crate) fn position(&self) -> Option<LogIndex> {
+        match &self.flow {
+            Flow::Probe { .. } | Flow::Replicate(_) => Some(self.match_index),
+            Flow::Snapshot(transfer) => Some(self.match_index.max(transfer.snapshot.last.index)),
+            Flow::Lost => None,
+        }
+    }
+
+    /// True if the follower has been silent for long, or its snapshot has not advanced. Nothing is kept for it then.
+    pub(crate) fn is_stalled(&self, settings: &Settings, now: Time) -> bool {
+        let since = match &self.flow {
+            Flow::Snapshot(transfer) => self.heard_at.min(transfer.advanced_at),
+            _ => self.heard_at,
+        };
+        since.after(settings.long_wait()) <= now
     }
 
     pub(crate) fn give_up(&mut self) {

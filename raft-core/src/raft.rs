@@ -63,6 +63,8 @@ pub struct Raft<P, R = ChaCha8Rng> {
 
     /// The latest snapshot, taken or installed.
     pub(crate) snapshot: Option<Arc<Snapshot>>,
+    /// True once the driver has failed to load a part of it.
+    pub(crate) is_snapshot_unreadable: bool,
     /// Earlier snapshots, each with the write that replaces it. Until that is durable, a restart may need the snapshot.
     pub(crate) replaced_snapshots: Vec<(Sequence, SnapshotId)>,
     /// A snapshot that is installed and not durable yet, so that the state machine does not have it.
@@ -185,6 +187,7 @@ impl<P: Command, R: Rng> Raft<P, R> {
             unsaved: Unsaved { term_and_vote: false, snapshot: None, log: None },
             proposals: OpenProposals::default(),
             reads: PendingReads::default(),
+            is_snapshot_unreadable: false,
             replaced_snapshots: Vec::new(),
             installing: None,
             staged: staged.map(|(snapshot, received)| Staged::restored(snapshot, received)),
@@ -220,11 +223,16 @@ impl<P: Command, R: Rng> Raft<P, R> {
             Input::PeerUnreachable { peer } => self.peer_unreachable(peer, effects),
             Input::DeadlineReached => self.deadline_reached(effects),
         }
+        self.end_step(effects);
+        Ok(())
+    }
+
+    #[inline(always)]
+    pub(crate) fn end_step(&mut self, effects: &mut Vec<Effect<P>>) {
         self.check_invariants(effects);
         if self.unsaved.is_any() && !self.is_stopped {
             self.persist_unsaved(effects);
         }
-        Ok(())
     }
 
     fn receive(&mut self, from: NodeId, message: Message<P>, effects: &mut Vec<Effect<P>>) {

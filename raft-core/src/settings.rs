@@ -28,6 +28,8 @@ pub(crate) struct Settings {
     pub(crate) trailing_entries: u64,
     /// Set by [`Raft::limit_trailing_bytes`](crate::Raft::limit_trailing_bytes).
     pub(crate) trailing_bytes: u64,
+    /// Set by [`Raft::check_received_snapshots`](crate::Raft::check_received_snapshots).
+    pub(crate) checks_snapshots: bool,
     pub(crate) snapshot_chunk_bytes: u64,
     pub(crate) snapshot_bytes_in_flight: u64,
     pub(crate) snapshot_bytes_per_heartbeat: u64,
@@ -53,6 +55,7 @@ impl From<&Config> for Settings {
             max_uncommitted_bytes: config.max_uncommitted_bytes,
             trailing_entries: config.trailing_entries,
             trailing_bytes: u64::MAX,
+            checks_snapshots: false,
             snapshot_chunk_bytes: config.snapshot_chunk_bytes,
             snapshot_bytes_in_flight: config.snapshot_bytes_in_flight,
             snapshot_bytes_per_heartbeat: config.snapshot_bytes_per_heartbeat,

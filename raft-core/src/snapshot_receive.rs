@@ -42,6 +42,16 @@ impl Staged {
         Self::restored(snapshot, 0)
     }
 
+    /// Forgets all parts. The disk keeps them until the first one is written again.
+    pub(crate) fn start_over(&mut self) {
+        *self = Self { term: self.term, ..Self::new(self.snapshot.clone()) };
+    }
+
+    /// The snapshot, if all of it is durable, and the leader of `term` has sent its latest part.
+    pub(crate) fn durable_from(&self, term: Term) -> Option<&Arc<Snapshot>> {
+        (self.term == term && self.durable == self.snapshot.size).then_some(&self.snapshot)
+    }
+
     /// All that comes next, now that `data` has come at its turn.
     fn with_early(&mut self, data: Arc<[u8]>) -> Arc<[u8]> {
         let mut end = self.received + data.len() as u64;
@@ -124,7 +134,7 @@ impl<P: Command, R: Rng> Raft<P, R> {
     fn stage(&mut self, from: NodeId, part: InstallSnapshot, effects: &mut Vec<Effect<P>>) {
         let InstallSnapshot { term, snapshot, offset, data, .. } = part;
         let is_same = |staged: &Staged| staged.snapshot.id() == snapshot.id();
-        let is_late = |staged: &Staged| staged.term == term && staged.snapshot.last.index >= snapshot.last.index;
+        let is_late = |staged: &Staged| staged.term == term && staged.snapshot.last.index > snapshot.last.index;
         match &self.staged {
             Some(staged) if is_same(staged) => {}
             // The same leader has gone on to a later one meanwhile.
@@ -151,7 +161,7 @@ impl<P: Command, R: Rng> Raft<P, R> {
         }
         let data = staged.with_early(data);
         staged.received += data.len() as u64;
-        let is_complete = staged.received == snapshot.size;
+        let is_complete = staged.received == snapshot.size && (!self.config.checks_snapshots || snapshot.size == 0);
         staged.writes.push_back((self.durability.next_sequence(), staged.received));
         let write = SnapshotWrite::Chunk { snapshot: snapshot.clone(), offset, data, is_complete };
         self.unsaved.snapshot = Some(Box::new(write));
@@ -161,7 +171,7 @@ impl<P: Command, R: Rng> Raft<P, R> {
     }
 
     /// The snapshot is complete and takes the place of the log, which contradicts it or ends before it (§7).
-    fn install(&mut self, snapshot: Arc<Snapshot>, effects: &mut Vec<Effect<P>>) {
+    pub(crate) fn install(&mut self, snapshot: Arc<Snapshot>, effects: &mut Vec<Effect<P>>) {
         let last = snapshot.last;
         self.staged = None;
         self.log.reset(last);

@@ -17,8 +17,8 @@ use crate::snapshot::{Snapshot, SnapshotId};
 use crate::snapshot_transfer::SnapshotTransfer;
 
 impl<P: Command, R: Rng> Raft<P, R> {
-    /// Keeps at most `bytes` of entries in the log behind a snapshot, besides at most
-    /// [`Config::trailing_entries`](crate::Config::trailing_entries) of them. Without a call there is no limit in bytes.
+    /// Of the entries that [`Config::trailing_entries`](crate::Config::trailing_entries) leaves in the log behind a
+    /// snapshot, keeps at most `bytes`. Without a call there is no such limit.
     ///
     /// It takes effect with the next [`Input::SnapshotTaken`](crate::Input::SnapshotTaken). Entries count with
     /// [`Command::size_bytes`] and 16 bytes each.
@@ -34,7 +34,8 @@ impl<P: Command, R: Rng> Raft<P, R> {
         let last = LogPosition { index: last_index, term };
         let membership = self.memberships.at(last_index).clone();
         let snapshot = Arc::new(Snapshot { last, membership, size, checksum });
-        self.log.compact_to(self.base_behind(last_index));
+        let base = self.base_behind(last_index, size);
+        self.log.compact_to(base);
         self.memberships.forget_before(last_index);
         self.replace_snapshot(snapshot.clone());
         self.unsaved.snapshot = Some(Box::new(SnapshotWrite::Taken { snapshot, base: self.log.base() }));
@@ -44,13 +45,16 @@ impl<P: Command, R: Rng> Raft<P, R> {
     pub(crate) fn replace_snapshot(&mut self, snapshot: Arc<Snapshot>) {
         let completed = self.durability.last_completed();
         self.replaced_snapshots.retain(|(write, _)| *write > completed);
+        self.is_snapshot_unreadable = false;
         let earlier = self.snapshot.replace(snapshot);
         self.replaced_snapshots.extend(earlier.map(|earlier| (self.durability.next_sequence(), earlier.id())));
     }
 
-    /// The new base of the log after a snapshot up to `last_index`, as far back as the limits on trailing entries allow.
-    fn base_behind(&self, last_index: LogIndex) -> LogIndex {
+    /// The new base of the log after a snapshot of `size` bytes up to `last_index`, as far back as the limits on
+    /// trailing entries allow.
+    fn base_behind(&mut self, last_index: LogIndex, size: u64) -> LogIndex {
         let lowest = last_index.0.saturating_sub(self.config.trailing_entries).max(self.log.base().index.0);
+        let LogIndex(lowest) = self.base_for_catching_up(LogIndex(lowest), size);
         if self.config.trailing_bytes == u64::MAX {
             return LogIndex(lowest);
         }
@@ -61,6 +65,25 @@ impl<P: Command, R: Rng> Raft<P, R> {
         });
         let kept = bytes_from_end.take_while(|bytes| *bytes <= self.config.trailing_bytes).count();
         LogIndex(last_index.0 - kept as u64)
+    }
+
+    /// Moves the `usual` base back to what followers need after their snapshots. Otherwise each would get one snapshot
+    /// after the other. The bound is the `size` of a snapshot: if more is written while one crosses a link, that link
+    /// cannot keep up with the log either.
+    fn base_for_catching_up(&mut self, usual: LogIndex, size: u64) -> LogIndex {
+        let Role::Leader(leader) = &mut self.role else { return usual };
+        let mut base = usual;
+        for progress in leader.followers.iter_mut().map(|follower| &mut follower.progress) {
+            progress.is_catching_up &= progress.match_index() < usual;
+            if progress.is_catching_up
+                && !progress.is_stalled(&self.config, self.now)
+                && let Some(position) = progress.position().filter(|at| (self.log.base().index..base).contains(at))
+                && Entry::total_bytes(self.log.slice(position.next()..=usual)) <= size
+            {
+                base = position;
+            }
+        }
+        base
     }
 
     /// The follower at `place` lacks what has been compacted.
@@ -123,7 +146,7 @@ impl<P: Command, R: Rng> Raft<P, R> {
             None if self.snapshot.as_ref().is_some_and(|latest| latest.id() != id) => {
                 self.send_snapshot_to(place, effects);
             }
-            None => {}
+            None => self.is_snapshot_unreadable = true,
         }
     }
 
@@ -142,20 +165,35 @@ impl<P: Command, R: Rng> Raft<P, R> {
         let is_current = |transfer: &&mut SnapshotTransfer| transfer.snapshot.id() == reply.snapshot;
         if let Some(transfer) = leader.followers[place].progress.snapshot_transfer().filter(is_current) {
             transfer.acknowledged(reply.received);
+            // The follower may have refused these bytes, and loses nothing by a later snapshot.
+            if transfer.must_start_over() && self.snapshot.as_ref().is_some_and(|latest| latest.id() != reply.snapshot)
+            {
+                return self.send_snapshot_to(place, effects);
+            }
             self.load_chunks_for(place, effects);
         }
     }
 }
 
 impl<P, R> Raft<P, R> {
+    /// True if the driver has answered a load of the [latest snapshot](Self::snapshot) with `None`, until there is
+    /// another. No follower that needs it can catch up, so the application should take a new one.
+    /// [`Input::SnapshotTaken`](crate::Input::SnapshotTaken) may then name the same entry again.
+    #[must_use]
+    pub fn is_snapshot_unreadable(&self) -> bool {
+        self.is_snapshot_unreadable
+    }
+
     /// The snapshots to keep besides [`Raft::snapshot`]. Any earlier one may be deleted at once. One may be named
     /// twice.
     ///
     /// - A snapshot that is being sent to a follower. Without it, the transfer must start again with the latest one.
+    ///   It is not named while the follower has made no progress for ten longest election timeouts. The time of an
+    ///   open load does not count.
     /// - A snapshot whose replacement is not [reported durable](crate::Input::Persisted) yet. A restart may need it.
     pub fn snapshots_in_use(&self) -> impl Iterator<Item = SnapshotId> {
         let sent = self.progress().filter_map(|(_, progress)| match progress.flow() {
-            Flow::Snapshot(transfer) => Some(transfer.snapshot.id()),
+            Flow::Snapshot(transfer) if !progress.is_stalled(&self.config, self.now) => Some(transfer.snapshot.id()),
             _ => None,
         });
         let on_disk = self.replaced_snapshots.iter().filter(|(write, _)| *write > self.durability.last_completed());
@@ -171,10 +209,6 @@ impl<P, R> Raft<P, R> {
         let patience = self.config.longest_election_timeout;
         let answered = self.progress().filter(|(_, progress)| progress.has_answered);
         let reachable = answered.filter(move |(_, progress)| self.now < progress.heard_at.after(patience));
-        reachable.filter_map(|(_, progress)| match progress.flow() {
-            Flow::Probe { .. } | Flow::Replicate(_) => Some(progress.match_index()),
-            Flow::Snapshot(transfer) => Some(progress.match_index().max(transfer.snapshot.last.index)),
-            Flow::Lost => None,
-        })
+        reachable.filter_map(|(_, progress)| progress.position())
     }
 }

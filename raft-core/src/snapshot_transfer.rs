@@ -32,6 +32,11 @@ pub struct SnapshotTransfer {
     silent_heartbeats: u32,
     /// The follower has answered a probe with less than it had before. It is sent the rest once no load is open.
     fallen_back_to: Option<u64>,
+    /// How many bytes were sent before the last probe. On a slow link, the probe arrives behind them. Its reply then
+    /// repeats an acknowledgement although nothing is lost (as with `recover` of RFC 6582).
+    probed_after: Option<u64>,
+    /// The last heartbeat that found progress or an open load. Until then, when the transfer began.
+    pub(crate) advanced_at: Time,
 }
 
 /// Whether one part of a snapshot is to be sent again ahead of its turn.
@@ -54,6 +59,8 @@ impl SnapshotTransfer {
             repeat: Repeat::NotNeeded,
             silent_heartbeats: 0,
             fallen_back_to: None,
+            probed_after: None,
+            advanced_at: now,
         }
     }
 
@@ -111,7 +118,10 @@ impl SnapshotTransfer {
             self.go_on_from(received, if is_only_probe { received } else { self.sent.max(received) });
         } else if received < self.acknowledged && self.is_probing() {
             self.fallen_back_to = Some(received);
-        } else if received == self.acknowledged && self.repeat == Repeat::NotNeeded {
+        } else if received == self.acknowledged
+            && self.repeat == Repeat::NotNeeded
+            && self.probed_after < Some(received)
+        {
             self.repeat = Repeat::Due;
         }
     }
@@ -119,6 +129,12 @@ impl SnapshotTransfer {
     fn go_on_from(&mut self, acknowledged: u64, sent: u64) {
         (self.acknowledged, self.sent) = (acknowledged, sent);
         (self.repeat, self.silent_heartbeats, self.fallen_back_to) = (Repeat::NotNeeded, 0, None);
+        self.probed_after = self.probed_after.min(Some(sent));
+    }
+
+    /// True if the follower has dropped all that it had acknowledged, as it does when it refuses the snapshot.
+    pub(crate) fn must_start_over(&self) -> bool {
+        self.fallen_back_to == Some(0)
     }
 
     /// Time has passed: after a heartbeat interval more may be sent, and a silent follower is probed.
@@ -127,6 +143,9 @@ impl SnapshotTransfer {
             return;
         }
         self.refilled_at = now;
+        if self.silent_heartbeats == 0 {
+            self.advanced_at = now;
+        }
         // What is being loaded may be sent in this interval too.
         self.budget = settings.snapshot_bytes_per_heartbeat.saturating_sub(self.open_loads.values().sum());
         if !self.open_loads.is_empty() && !self.is_probing() {
@@ -136,6 +155,7 @@ impl SnapshotTransfer {
         self.silent_heartbeats = SILENCE_TO_PROBE.min(self.silent_heartbeats + 1);
         if self.is_probing() {
             self.repeat = Repeat::Due;
+            self.probed_after = Some(self.sent);
         }
     }
 

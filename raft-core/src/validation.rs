@@ -36,7 +36,8 @@ impl<P, R: Rng> Raft<P, R> {
     fn validate_snapshot_taken(&self, last_index: LogIndex) -> Result<(), InputError> {
         let previous = self.snapshot().map_or(LogIndex(0), |snapshot| snapshot.last.index);
         let applied = self.last_applied();
-        match previous < last_index && last_index <= applied {
+        let is_replacement = last_index == previous && self.is_snapshot_unreadable;
+        match (previous < last_index || is_replacement) && last_index <= applied {
             true => Ok(()),
             false => Err(InputError::SnapshotOutOfRange { last_index, applied }),
         }

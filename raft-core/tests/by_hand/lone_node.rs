@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use raft_core::{
     AppendOutcome, Config, ConfigError, Effect, Input, InputError, LogIndex, LogPosition, MemberChange, Message,
-    NodeId, ProposalId, Raft, ReadId, ReadMode, Restored, RoleName, Sequence, Snapshot, Term, TermAndVote, Time,
+    NodeId, ProposalId, Raft, ReadId, ReadMode, Restored, RoleName, Sequence, Snapshot, SnapshotId, Term, TermAndVote,
+    Time,
 };
 use rand_chacha::{ChaCha8Rng, rand_core::SeedableRng};
 
@@ -239,14 +240,23 @@ impl LoneNode {
     pub(crate) fn try_step(&mut self, input: Input<Command>) -> Result<Effects, InputError> {
         let mut effects = Vec::new();
         let result = self.raft.step(self.now, input, &mut effects);
-        self.unwritten.extend(effects.iter().filter_map(|effect| match effect {
-            Effect::Persist(persist) => Some(persist.sequence),
-            _ => None,
-        }));
         if result.is_err() {
             assert_eq!(effects, [], "a refused input has no effects");
         }
-        result.map(|()| Effects(effects))
+        result.map(|()| self.begin_writes(effects))
+    }
+
+    fn begin_writes(&mut self, effects: Vec<Effect<Command>>) -> Effects {
+        let effects = Effects(effects);
+        self.unwritten.extend(effects.writes().iter().map(|write| write.sequence));
+        effects
+    }
+
+    /// The driver finds the staged snapshot intact.
+    pub(crate) fn accept_snapshot(&mut self, id: SnapshotId) -> Effects {
+        let mut effects = Vec::new();
+        self.raft.accept_snapshot(self.now, id, &mut effects);
+        self.begin_writes(effects)
     }
 
     /// One step with an input that the server must accept.

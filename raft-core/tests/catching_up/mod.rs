@@ -3,8 +3,10 @@
 
 mod backpressure;
 mod compaction;
+mod damaged_snapshots;
 mod hints;
 mod huge_commands;
+mod kept_for_followers;
 mod lost_log;
 mod open_loads;
 mod receiving;

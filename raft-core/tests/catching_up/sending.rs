@@ -292,12 +292,13 @@ fn an_unreachable_follower_keeps_its_place_in_the_snapshot() {
 }
 
 /// A leader that has begun to send 2 its snapshot at 10, and has taken another at 11 since.
+/// That is smaller than entry 11, which therefore does not stay.
 fn leader_with_later_snapshot() -> (LoneNode, SnapshotId) {
     let mut leader = with_snapshot(8).configured(|config| config.trailing_entries = 0).leader();
     let earlier = id_of(&leader);
     ask_for_2(&mut leader);
     leader.receive(3, accepted(2, 11));
-    leader.snapshot_taken(11, 16);
+    leader.snapshot_taken(11, 12);
     leader.persist();
     (leader, earlier)
 }
@@ -314,7 +315,7 @@ fn a_follower_that_installed_a_snapshot_that_is_too_old_by_now_gets_the_latest()
     let (mut leader, _) = leader_with_later_snapshot();
     let effects = leader.receive(2, accepted(2, 10));
     let latest = id_of(&leader);
-    assert_eq!(effects.loads(), [(2, latest, 0, 16)]);
+    assert_eq!(effects.loads(), [(2, latest, 0, 12)]);
     assert_eq!(in_use(&leader), [latest]);
 }
 
@@ -322,7 +323,7 @@ fn a_follower_that_installed_a_snapshot_that_is_too_old_by_now_gets_the_latest()
 fn a_snapshot_that_is_gone_is_replaced_by_the_latest() {
     let (mut leader, earlier) = leader_with_later_snapshot();
     let effects = loaded(&mut leader, earlier, 0, None);
-    assert_eq!(effects.loads(), [(2, id_of(&leader), 0, 16)]);
+    assert_eq!(effects.loads(), [(2, id_of(&leader), 0, 12)]);
     assert_eq!(in_use(&leader), [id_of(&leader)]);
 }
 
@@ -344,7 +345,7 @@ fn a_part_of_what_is_not_sent_any_more_is_dropped() {
     assert_eq!(loaded(&mut leader, earlier, 0, Some(&[0; 8])).0, []);
     let latest = id_of(&leader);
     leader.receive(2, accepted(2, 11));
-    assert_eq!(loaded(&mut leader, latest, 0, Some(&[0; 16])).0, []);
+    assert_eq!(loaded(&mut leader, latest, 0, Some(&[0; 12])).0, []);
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! The work in progress of the core, of which nothing may be left in an idle cluster.
 
-use raft_core::{FlowStatus, Raft};
+use raft_core::{Command, Entry, FlowStatus, LogIndex, Raft, Snapshot};
 
 /// The names of the sizes that [`work_in_progress`] returns.
 pub const WORK_IN_PROGRESS: [&str; 5] = [
@@ -19,8 +19,15 @@ pub(super) const EMPTY_WHEN_IDLE: &[&str] = &{
     [transfers, uncommitted, in_flight, snapshots, trailing, EARLY_PARTS]
 };
 
+/// The number of entries before the trailing ones. They may stay if they fit into the size of the snapshot: a leader
+/// keeps so much for a follower that catches up, until its next snapshot. The checker `configured` knows when it may.
+fn excess_behind<P: Command, R>(raft: &Raft<P, R>, snapshot: &Snapshot, trailing_entries: u64) -> u64 {
+    let extra = raft.log().slice(LogIndex(1)..=LogIndex(snapshot.last.index.0.saturating_sub(trailing_entries)));
+    if extra.iter().map(Entry::size_bytes).sum::<u64>() > snapshot.size { extra.len() as u64 } else { 0 }
+}
+
 /// `trailing_entries` may stay in the log behind a snapshot.
-pub fn work_in_progress<P, R>(raft: &Raft<P, R>, trailing_entries: u64) -> Vec<(&'static str, u64)> {
+pub fn work_in_progress<P: Command, R>(raft: &Raft<P, R>, trailing_entries: u64) -> Vec<(&'static str, u64)> {
     let status = raft.status();
     let (mut in_flight, mut snapshots) = (0, 0);
     // Other followers may be down.
@@ -33,8 +40,8 @@ pub fn work_in_progress<P, R>(raft: &Raft<P, R>, trailing_entries: u64) -> Vec<(
             FlowStatus::Probe | FlowStatus::Lost => {}
         }
     }
-    let behind = raft.snapshot().map_or(0, |snapshot| snapshot.last.index.0 - status.compacted.0);
+    let behind = raft.snapshot().map_or(0, |snapshot| excess_behind(raft, snapshot, trailing_entries));
     let transfers = u64::from(status.transfer_to.is_some());
-    let sizes = [transfers, raft.uncommitted_bytes(), in_flight, snapshots, behind.saturating_sub(trailing_entries)];
+    let sizes = [transfers, raft.uncommitted_bytes(), in_flight, snapshots, behind];
     WORK_IN_PROGRESS.into_iter().zip(sizes).collect()
 }

@@ -27,6 +27,8 @@ pub(super) struct Limits {
     base: LogIndex,
     /// Before a snapshot is reported: how many of the entries that it covers fit into [`TRAILING_BYTES`].
     fitting_entries: u64,
+    /// Before a snapshot is reported: the followers' positions after which the covered entries fit into its size.
+    catching_up: Vec<LogIndex>,
     /// The parts of snapshots that the core has asked for in its term, and has not sent.
     loads: Vec<Part>,
 }
@@ -56,18 +58,25 @@ impl Limits {
             vote: (Term(0), None),
             base: LogIndex(0),
             fitting_entries: 0,
+            catching_up: Vec::new(),
             loads: Vec::new(),
         }
     }
 
     pub(super) fn before_step(&mut self, raft: &Core, input: &Input<Command>) {
-        if let Input::SnapshotTaken { last_index, .. } = input {
+        if let Input::SnapshotTaken { last_index, size, .. } = input {
             let (covered, mut bytes) = (raft.log().slice(raft.log().base().index.next()..=*last_index), 0);
             let fitting = covered.iter().rev().take_while(|entry| {
                 bytes += entry.size_bytes();
                 bytes <= TRAILING_BYTES
             });
             self.fitting_entries = fitting.count() as u64;
+            let usual = LogIndex(last_index.0.saturating_sub(self.config.trailing_entries));
+            let positions = raft.progress().map(|(id, progress)| {
+                transfer_to(raft, id).map_or(LogIndex(0), |(sent, _)| sent.last.index).max(progress.match_index())
+            });
+            let fits = |at: &LogIndex| *at < usual && size_bytes(raft.log().slice(at.next()..=usual)) <= *size;
+            self.catching_up = positions.filter(fits).collect();
         }
         self.vote = (raft.term(), raft.voted_for());
         self.base = raft.log().base().index;
@@ -193,7 +202,7 @@ impl Limits {
             entries => entries.min(last.0 - self.base.0),
         };
         let kept = last.0 - base.0;
-        if kept != expected {
+        if kept != expected && !self.catching_up.contains(&base) {
             return Err(format!(
                 "it keeps {kept} entries that its snapshot covers, and its settings ask for {expected}"
             ));
@@ -315,9 +324,11 @@ mod tests {
 
     #[test]
     fn compaction_keeps_the_trailing_entries_and_no_more() {
-        let limits = Limits::new(&Config { trailing_entries: 3, ..Config::new(NodeId(1), Vec::new()) });
+        let mut limits = Limits::new(&Config { trailing_entries: 3, ..Config::new(NodeId(1), Vec::new()) });
+        limits.catching_up = vec![LogIndex(5)];
         let is_right = |last, base| limits.check_compaction(LogIndex(last), LogIndex(base)).is_ok();
         assert!(is_right(10, 7) && is_right(2, 0) && !is_right(10, 8) && !is_right(10, 6));
+        assert!(is_right(10, 5) && !is_right(10, 4), "a follower that catches up may need more");
     }
 
     #[test]
