@@ -8,7 +8,7 @@
 //! | `Start()`, `Quit()` | [`Raft::start`], [`Raft::quit`] | what was started keeps its log in [`Raft::keep_in`] |
 //! | `Reset()` | [`Raft::reset`] | a leader hands over, and is a follower then |
 //! | `Outbox() <- &entry` | [`Raft::outbox`] | who does not lead says who does, instead of dropping the command |
-//! | `<-Inbox()` | [`Raft::inbox`] | what has been replicated on a majority, with its answer |
+//! | `<-Inbox()` | [`Raft::inbox`] | what has become of this server's own commands. [`Raft::committed`] has those of all servers |
 //! | `Givemap()`, `GiveLog()` | [`Raft::map`], [`Raft::log`] | keys are integers, as there |
 //! | `DiscardUpto(index)` | [`Raft::discard_up_to`] | a hint, as there: a snapshot is taken |
 //!
@@ -16,14 +16,16 @@
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::sync::mpsc;
+use std::sync::{Arc, mpsc};
 
 use raft_core::Payload;
 use tokio::runtime::{Builder, Runtime};
+use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
 use crate::command::{Command, Operation};
+use crate::machine::StateMachine;
 use crate::replica::{Outcome, Request};
-use crate::server::{Options, Server};
+use crate::server::{Applied, Options, Server};
 
 /// A command: `verb|value` for the key `index`.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -60,6 +62,28 @@ pub enum Delivered {
     },
 }
 
+/// What comes out of [`Raft::committed`].
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub enum Committed {
+    /// The whole map. It comes first, and again if a snapshot has replaced commands that you have not received.
+    #[non_exhaustive]
+    Map {
+        /// The index of the last entry of the log that it contains.
+        position: u64,
+        /// As of [`Raft::map`].
+        map: BTreeMap<i64, String>,
+    },
+    /// The next command.
+    #[non_exhaustive]
+    Command {
+        /// Its index in the log, which is the same on all servers. Other kinds of entries leave gaps.
+        position: u64,
+        /// The command.
+        entry: LogEntry,
+    },
+}
+
 /// A server of the cluster, in this process.
 #[derive(Debug)]
 pub struct Raft {
@@ -73,7 +97,8 @@ pub struct Raft {
 #[derive(Debug)]
 struct Running {
     runtime: Runtime,
-    server: std::sync::Arc<Server>,
+    server: Arc<Server>,
+    outbox: UnboundedSender<(LogEntry, Operation)>,
 }
 
 impl Raft {
@@ -153,8 +178,10 @@ impl Raft {
             .enable_all()
             .build()
             .map_err(|error| format!("cannot start a runtime: {error}"))?;
-        let server = runtime.block_on(Server::start(self.options.settings()?))?;
-        self.running = Some(Running { runtime, server: server.into() });
+        let server = Arc::new(runtime.block_on(Server::start(self.options.settings()?))?);
+        let (outbox, commands) = unbounded_channel();
+        runtime.spawn(serve_outbox(server.clone(), commands, self.deliver.clone()));
+        self.running = Some(Running { runtime, server, outbox });
         Ok(())
     }
 
@@ -176,41 +203,43 @@ impl Raft {
         }
     }
 
-    /// Takes a command; what becomes of it comes out of the [`inbox`](Self::inbox).
+    /// Takes a command; what becomes of it comes out of the [`inbox`](Self::inbox). Commands take effect in the order of
+    /// the calls. A command that fails does not keep later ones from taking effect.
     ///
     /// # Errors
     /// Where the server does not run, or the command is none: `verb|value`.
     pub fn outbox(&self, entry: LogEntry) -> Result<(), String> {
         let running = self.running.as_ref().ok_or("the server does not run")?;
         let operation = operation(&entry)?;
-        let (server, deliver) = (running.server.clone(), self.deliver.clone());
-        running.runtime.spawn(async move {
-            let outcome = server.ask(Request::Command { stamp: None, trace: 0, operation }).await;
-            let delivered = match outcome {
-                Some(Outcome::Done { answer, .. }) => Delivered::Replicated { entry, answer: answer.to_string() },
-                Some(Outcome::NotLeader { leader }) => Delivered::Refused { entry, leader: leader.map(|id| id.0) },
-                Some(Outcome::Again(reason) | Outcome::Refused(reason)) => Delivered::Failed { entry, reason },
-                _ => Delivered::Failed { entry, reason: "whether it took effect is not known".to_owned() },
-            };
-            // Nobody listens any more.
-            let _ = deliver.send(delivered);
-        });
-        Ok(())
+        running.outbox.send((entry, operation)).map_err(|_| "the server does not run".to_owned())
     }
 
-    /// What has become of commands, in the order in which that was known.
+    /// What has become of the commands of the [`outbox`](Self::outbox), in their order.
     pub fn inbox(&self) -> &mpsc::Receiver<Delivered> {
         &self.delivered
+    }
+
+    /// The map, and then the commands of all servers' outboxes as this server applies them, whether it leads or
+    /// follows. They have the order of the log, and are replicated on a majority. The writes of clients on the network
+    /// may be left out. A slow receiver holds up nothing. The channel closes when the server stops.
+    ///
+    /// # Errors
+    /// If the server does not run.
+    pub fn committed(&self) -> Result<mpsc::Receiver<Committed>, String> {
+        let running = self.running.as_ref().ok_or("the server does not run")?;
+        let (applied, (sender, receiver)) =
+            (running.runtime.block_on(running.server.subscribe()), mpsc::sync_channel(64));
+        // To copy a large map would hold up the server's own thread.
+        let convert = move || applied.into_iter().filter_map(committed).try_for_each(|news| sender.send(news));
+        std::thread::Builder::new().spawn(convert).map_err(|error| format!("cannot start a thread: {error}"))?;
+        Ok(receiver)
     }
 
     /// The map, as far as this server has applied the log.
     #[must_use]
     pub fn map(&self) -> BTreeMap<i64, String> {
         let machine = self.running.as_ref().and_then(|running| running.runtime.block_on(running.server.state()));
-        let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-        let machine = machine.unwrap_or_default();
-        let pair = |(key, value): (&crate::Bytes, &crate::Bytes)| Some((text(key).parse().ok()?, text(value)));
-        machine.range(crate::Bytes::new()).filter_map(pair).collect()
+        machine.as_ref().map(map_of).unwrap_or_default()
     }
 
     /// The commands in this server's log, but for what a snapshot has taken the place of.
@@ -240,6 +269,55 @@ impl Drop for Raft {
     }
 }
 
+/// Hands the `commands` to the server one after the other, without waiting for their outcomes.
+async fn serve_outbox(
+    server: Arc<Server>,
+    mut commands: UnboundedReceiver<(LogEntry, Operation)>,
+    deliver: mpsc::Sender<Delivered>,
+) {
+    let (open, mut oldest_first) = unbounded_channel();
+    let hand_in = async {
+        while let Some((entry, operation)) = commands.recv().await {
+            let outcome = server.hand_in(Request::Command { stamp: None, trace: 0, operation }).await;
+            // Its receiver lives as long as this function.
+            let _ = open.send((entry, outcome));
+        }
+    };
+    let hand_out = async {
+        while let Some((entry, outcome)) = oldest_first.recv().await {
+            // The receiver may be gone.
+            let _ = deliver.send(delivered(entry, outcome.await.ok()));
+        }
+    };
+    tokio::join!(hand_in, hand_out);
+}
+
+fn delivered(entry: LogEntry, outcome: Option<Outcome>) -> Delivered {
+    match outcome {
+        Some(Outcome::Done { answer, .. }) => Delivered::Replicated { entry, answer: answer.to_string() },
+        Some(Outcome::NotLeader { leader }) => Delivered::Refused { entry, leader: leader.map(|id| id.0) },
+        Some(Outcome::Again(reason) | Outcome::Refused(reason)) => Delivered::Failed { entry, reason },
+        _ => Delivered::Failed { entry, reason: "whether it took effect is not known".to_owned() },
+    }
+}
+
+fn committed(applied: Applied) -> Option<Committed> {
+    Some(match applied {
+        Applied::State(index, machine) => Committed::Map { position: index.0, map: map_of(&machine) },
+        Applied::Command(index, bytes) => {
+            // A command with a stamp may be a retry, which has no effect.
+            let command = Command::decode(&bytes).ok().filter(|command| command.stamp.is_none())?;
+            Committed::Command { position: index.0, entry: log_entry(&command.operation)? }
+        }
+    })
+}
+
+fn map_of(machine: &StateMachine) -> BTreeMap<i64, String> {
+    let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
+    let pair = |(key, value): (&crate::Bytes, &crate::Bytes)| Some((text(key).parse().ok()?, text(value)));
+    machine.range(crate::Bytes::new()).filter_map(pair).collect()
+}
+
 fn operation(entry: &LogEntry) -> Result<Operation, String> {
     let (verb, value) = entry.data.split_once('|').ok_or_else(|| format!("'{}' is not verb|value", entry.data))?;
     let key = entry.index.to_string().as_str().into();
@@ -263,7 +341,7 @@ fn log_entry(operation: &Operation) -> Option<LogEntry> {
     let index = std::str::from_utf8(key).ok()?.parse().ok()?;
     Some(LogEntry {
         index,
-        data: format!("{verb}|{}", value.map_or(String::new(), |value| value.display().to_string())),
+        data: format!("{verb}|{}", value.map_or(String::new(), |value| String::from_utf8_lossy(value).into_owned())),
     })
 }
 
@@ -303,7 +381,7 @@ mod tests {
     #[test]
     fn a_command_is_a_verb_and_a_value() {
         let entry = |data: &str| LogEntry { index: 7, data: data.to_owned() };
-        for data in ["insert|hello", "update|a|b", "delete|", "view|"] {
+        for data in ["insert|hello", "update|a|b", "update|it's é\n", "delete|", "view|"] {
             assert_eq!(log_entry(&operation(&entry(data)).unwrap()), Some(entry(data)));
         }
         assert!(operation(&entry("insert")).is_err());

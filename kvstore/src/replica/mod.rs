@@ -39,6 +39,7 @@ mod task;
 mod test_cluster;
 mod ticking;
 mod timekeeping;
+mod transfers;
 mod work_in_progress;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -69,6 +70,7 @@ use self::task::Read;
 pub use self::task::{Notice, Task};
 use self::ticking::Ticks;
 use self::timekeeping::Timekeeping;
+use self::transfers::Transfers;
 use crate::bytes::Bytes;
 use crate::cluster_name::ClusterName;
 use crate::limit_kind::Tally;
@@ -97,6 +99,7 @@ pub struct Replica<F, R> {
     repeat: Repeat,
     /// A snapshot was due, and had to wait.
     owes_snapshot: bool,
+    transfers: Transfers,
     /// The last entry that the state machine was given. A step of the core may be further already.
     applied: LogIndex,
     /// How many bytes of commands were applied since the last snapshot was begun.
@@ -165,6 +168,7 @@ impl<F: Files, R: Rng> Replica<F, R> {
         let Recovered { restored, machine, mut log, .. } = recovered;
         let mut raft = Raft::new(config, restored, now, rng).map_err(StorageError::Contradiction)?;
         raft.limit_trailing_bytes(storing::LEAST_TRAILING_BYTES.get());
+        raft.check_received_snapshots();
         let applied = raft.last_applied();
         Ok(Self {
             raft,
@@ -180,6 +184,7 @@ impl<F: Files, R: Rng> Replica<F, R> {
             waiting: Vec::new(),
             writing: None,
             owes_snapshot: false,
+            transfers: Transfers::default(),
             applied,
             applied_bytes: 0,
             written_at_snapshot: 0,
@@ -328,6 +333,7 @@ impl<F: Files, R: Rng> Replica<F, R> {
             self.carry_out(effect, outputs);
         }
         self.effects = effects;
+        self.check_received_snapshot(now, outputs);
     }
 
     fn carry_out(&mut self, effect: Effect<Bytes>, outputs: &mut Vec<Output>) {
@@ -343,7 +349,7 @@ impl<F: Files, R: Rng> Replica<F, R> {
             }
             Effect::RestoreSnapshot(snapshot) => self.restore(&snapshot, outputs),
             Effect::LoadSnapshotChunk { to, snapshot, offset, length } => {
-                let data = self.load(snapshot, offset, length);
+                let data = self.load(to, snapshot, offset, length);
                 self.inputs.push_back(CoreInput::SnapshotChunkLoaded { to, snapshot, offset, data });
             }
             Effect::ProposalOutcome { id, outcome } => self.end_proposal(id, outcome, outputs),

@@ -1,6 +1,4 @@
-//! When the replica takes a snapshot, how much log it keeps behind one, and how it reads stored snapshots.
-
-use std::sync::Arc;
+//! When the replica takes a snapshot, how much log it keeps behind one, and how it restores one.
 
 use raft_core::{
     Entry, Flow, Input as CoreInput, LogIndex, LogPosition, Payload, Persist, Raft, Snapshot, SnapshotId, SnapshotWrite,
@@ -9,10 +7,8 @@ use rand_chacha::rand_core::Rng;
 
 use super::{Output, Replica};
 use crate::bytes::Bytes;
-use crate::checksum;
 use crate::limits::Limit;
-use crate::machine::StateMachine;
-use crate::storage::{FileName, Files, read_up_to};
+use crate::storage::Files;
 
 /// When the replica takes a snapshot by itself.
 ///
@@ -57,7 +53,9 @@ pub(super) fn is_snapshot_in_use<R>(raft: &Raft<Bytes, R>, id: SnapshotId) -> bo
     let latest_size = raft.snapshot().map_or(0, |latest| latest.size);
     // `snapshots_in_use` also names the one that is being replaced. The log removes that file only afterwards.
     let is_sent = |flow: &Flow| matches!(flow, Flow::Snapshot(transfer) if transfer.snapshot().id() == id);
-    id.size <= 2 * latest_size + LONG_LOG_BYTES.get() && raft.progress().any(|(_, progress)| is_sent(progress.flow()))
+    id.size <= 2 * latest_size + LONG_LOG_BYTES.get()
+        && raft.progress().any(|(_, progress)| is_sent(progress.flow()))
+        && raft.snapshots_in_use().any(|used| used == id)
 }
 
 impl<F: Files, R: Rng> Replica<F, R> {
@@ -96,10 +94,15 @@ impl<F: Files, R: Rng> Replica<F, R> {
         }
     }
 
+    /// True if a snapshot up to `index` would be later than the latest one, or would replace that one's damaged file.
+    fn is_new_snapshot(&self, index: LogIndex) -> bool {
+        let is_damaged = |latest: &Snapshot| latest.last.index == index && self.transfers.damaged == Some(latest.id());
+        self.raft.snapshot_index() < index || self.raft.snapshot().is_some_and(|latest| is_damaged(latest))
+    }
+
     pub(super) fn take_snapshot(&mut self, outputs: &mut Vec<Output>) {
         let index = self.applied;
-        let is_new = self.raft.snapshot().map_or(LogIndex(0), |snapshot| snapshot.last.index) < index;
-        if self.log.beside().is_some() || !is_new {
+        if self.log.beside().is_some() || !self.is_new_snapshot(index) {
             return;
         }
         let Some(term) = self.raft.log().term_at(index) else { return };
@@ -130,9 +133,11 @@ impl<F: Files, R: Rng> Replica<F, R> {
             Some(room) => catching_up.min(room.max(LEAST_TRAILING_BYTES.get() / 4)),
             None => catching_up.max(LEAST_TRAILING_BYTES.get()).max(size / TRAILING_FRACTION),
         });
-        self.log.note_snapshot(SnapshotId { last, size, checksum: sum });
+        let id = SnapshotId { last, size, checksum: sum };
+        self.log.note_snapshot(id);
         // One that the leader sent may have come in between.
-        let is_new = self.raft.snapshot().is_none_or(|latest| latest.last.index < last.index);
+        let is_new = self.is_new_snapshot(last.index);
+        self.transfers.note_stored(id);
         is_new.then_some(CoreInput::SnapshotTaken { last_index: last.index, size, checksum: sum })
     }
 
@@ -157,49 +162,36 @@ impl<F: Files, R: Rng> Replica<F, R> {
 
     /// The state machine of the snapshot that the leader sent takes the place of this node's own.
     pub(super) fn restore(&mut self, snapshot: &Snapshot, outputs: &mut Vec<Output>) {
-        match self.read_state(snapshot) {
-            Ok(machine) => {
-                self.machine = machine;
-                self.applied = snapshot.last.index;
-                self.results.clear();
-                if let Some(outbox) = &mut self.outbox {
-                    outbox.note_restored();
-                }
-                self.applied_bytes = 0;
-                self.written_at_snapshot = self.log.written_bytes();
-                self.snapshot_state_bytes = self.machine.size_bytes();
-                outputs.push(Output::Restored { last: snapshot.last });
-            }
-            Err(problem) => self.stop(format!("the snapshot of {}: {problem}", snapshot.last.index), outputs),
+        // Only an empty snapshot is installed without a check, and no state has one.
+        let Some(machine) = self.transfers.accepted.take() else {
+            return self.stop(format!("the snapshot of {} is empty", snapshot.last.index), outputs);
+        };
+        self.machine = machine;
+        self.applied = snapshot.last.index;
+        self.results.clear();
+        if let Some(outbox) = &mut self.outbox {
+            outbox.note_restored();
         }
-    }
-
-    fn read_state(&self, snapshot: &Snapshot) -> Result<StateMachine, String> {
-        let file = FileName::of_snapshot(snapshot.id());
-        let bytes = read_up_to(&self.files, file, 0, snapshot.size as usize).map_err(|error| error.to_string())?;
-        if checksum(&bytes) != snapshot.checksum {
-            return Err("its bytes on disk are not those that were received".to_owned());
-        }
-        StateMachine::restore(&bytes).map_err(|error| error.to_string())
-    }
-
-    /// A part of a snapshot; `None` where it is not there any more.
-    pub(super) fn load(&self, id: SnapshotId, offset: u64, length: u64) -> Option<Arc<[u8]>> {
-        let bytes = read_up_to(&self.files, FileName::of_snapshot(id), offset, length as usize).ok()?;
-        (bytes.len() as u64 == length).then(|| bytes.into())
+        self.applied_bytes = 0;
+        self.written_at_snapshot = self.log.written_bytes();
+        self.snapshot_state_bytes = self.machine.size_bytes();
+        outputs.push(Output::Restored { last: snapshot.last });
     }
 }
 
 #[cfg(test)]
 pub(super) mod tests {
+    use std::sync::Arc;
+
     use raft_core::{Config, NodeId};
     use rand_chacha::ChaCha8Rng;
     use rand_chacha::rand_core::SeedableRng;
 
     use super::*;
+    use crate::checksum;
     use crate::command::{Condition, Operation};
     use crate::replica::{Clock, Input, Outcome, Request};
-    use crate::storage::{FileOperation, MemoryFiles, recover};
+    use crate::storage::{FileName, FileOperation, MemoryFiles, recover};
 
     const MIB: u64 = 1 << 20;
 

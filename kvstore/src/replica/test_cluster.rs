@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use raft_core::{Config, NodeId, RoleName, SnapshotId, Time};
+use raft_core::{Config, Message, NodeId, RoleName, SnapshotId, Time};
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
 
@@ -32,6 +32,10 @@ pub(super) struct Cluster {
     pub(super) servers: Vec<Server>,
     /// The right time, since 1970.
     pub(super) now_ms: u64,
+    /// So many further first parts of snapshots arrive with a flipped bit.
+    pub(super) damaged_parts: u64,
+    /// The reasons for which servers have refused something.
+    pub(super) refusals: Vec<String>,
     inputs: VecDeque<(usize, Input)>,
     next_request: u64,
     answer: Option<String>,
@@ -73,7 +77,8 @@ impl Cluster {
             Server { replica, error_ms: *error_ms, disk_bytes: None, is_up: true, is_old, started_ms: now_ms }
         };
         let servers = errors_ms.iter().enumerate().map(server).collect();
-        let mut cluster = Self { servers, now_ms, inputs: VecDeque::new(), next_request: 0, answer: None };
+        let (refusals, inputs) = Default::default();
+        let mut cluster = Self { servers, now_ms, damaged_parts: 0, refusals, inputs, next_request: 0, answer: None };
         cluster.leader();
         cluster
     }
@@ -108,6 +113,11 @@ impl Cluster {
         let leader = self.leader();
         self.inputs.push_back((leader, Input::TransferLeadership { to: id(place) }));
         self.pass_ms(STEP_MS);
+    }
+
+    pub(super) fn give(&mut self, place: usize, input: Input) {
+        self.inputs.push_back((place, input));
+        self.settle();
     }
 
     pub(super) fn make_leader(&mut self, place: usize) {
@@ -210,12 +220,21 @@ impl Cluster {
                 server.carry_out(&FileOperation::Write { file, offset: 0, data });
                 self.inputs.push_back((place, Input::SnapshotStored { last, size, checksum }));
             }
-            Output::Send { to, message } => {
+            Output::Send { to, mut message } => {
+                if let Message::InstallSnapshot(part) = &mut message
+                    && part.offset == 0
+                    && self.damaged_parts > 0
+                    && self.servers[to.0 as usize - 1].is_up
+                {
+                    self.damaged_parts -= 1;
+                    Arc::make_mut(&mut part.data)[0] ^= 1;
+                }
                 let peer = to.0 as usize - 1;
                 self.report(place, peer);
                 self.inputs.push_back((peer, Input::Receive { from: id(place), message }));
             }
             Output::Answer { outcome: Outcome::Refused(why), .. } => self.answer = Some(why),
+            Output::Refused { reason, .. } => self.refusals.push(reason),
             Output::Stop(reason) => panic!("{reason}"),
             _ => {}
         }

@@ -35,6 +35,7 @@ impl<F, R> Replica<F, R> {
             writing: _,
             repeat: _,
             owes_snapshot: _,
+            transfers: _,
             // Each step or the driver empties these.
             effects: _,
             inputs: _,

@@ -32,6 +32,7 @@ use super::rescue;
 use super::runs::Runs;
 use super::security::Security;
 use super::status::Status;
+use super::subscribers::{Applied, Subscriber};
 use super::trials::Trials;
 use crate::bytes::Bytes;
 use crate::machine::StateMachine;
@@ -221,9 +222,23 @@ impl Server {
 
     /// Asks the server for something; `None` where it stops before it has an answer.
     pub async fn ask(&self, request: Request) -> Option<Outcome> {
+        self.hand_in(request).await.await.ok()
+    }
+
+    /// Returns once `request` is in the server's queue, so that a later one cannot overtake it.
+    pub(crate) async fn hand_in(&self, request: Request) -> oneshot::Receiver<Outcome> {
         let (answer, outcome) = oneshot::channel();
-        self.events.send(Event::Asked { request, answer }).await.ok()?;
-        outcome.await.ok()
+        // If the server has stopped, this drops the sender.
+        let _ = self.events.send(Event::Asked { request, answer }).await;
+        outcome
+    }
+
+    /// Its state, and then each command that it applies. The channel closes when the server stops.
+    pub(crate) async fn subscribe(&self) -> std::sync::mpsc::Receiver<Applied> {
+        let (subscriber, applied) = Subscriber::new();
+        // As above.
+        let _ = self.events.send(Event::Subscribe(subscriber)).await;
+        applied
     }
 
     /// The state as far as it has applied the log; `None` where it has stopped.

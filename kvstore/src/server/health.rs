@@ -107,6 +107,9 @@ impl Health {
                 "the cluster's time was far from the clocks, and is corrected. Keys keep the time that they had left"
             );
         }
+        if let Some((file, problem)) = replica.take_damaged_snapshot() {
+            warn!(%file, problem, "a snapshot is damaged, and is replaced from memory. The disk may be failing");
+        }
         if now() < self.due {
             return;
         }

@@ -14,6 +14,7 @@ use super::link::{Links, Outgoing};
 use super::refusal_note;
 use super::rescue::{self, rescue};
 use super::status::{Status, role_name};
+use super::subscribers::Subscriber;
 use super::upgrading::Upgrading;
 use crate::bytes::Bytes;
 use crate::machine::StateMachine;
@@ -65,6 +66,7 @@ pub(super) enum Event {
     CopyState(oneshot::Sender<StateMachine>),
     Backup(oneshot::Sender<Backup>),
     CopyLog(oneshot::Sender<Vec<Entry<Bytes>>>),
+    Subscribe(Subscriber),
     /// Hand over leadership where there is any.
     HandOver,
     /// Stop, after handing over leadership where there is any.
@@ -89,6 +91,7 @@ pub(super) struct Node {
     waiting: BTreeMap<u64, (Caller, Instant)>,
     last_request: u64,
     transfers: Vec<(NodeId, oneshot::Sender<TransferOutcome>)>,
+    subscribers: Vec<Subscriber>,
     membership_index: LogIndex,
     was_member: bool,
     /// Why a peer refuses this server, and when this server stops for that unless it has a leader by then.
@@ -172,6 +175,7 @@ impl Node {
             waiting: BTreeMap::new(),
             last_request: 0,
             transfers: Vec::new(),
+            subscribers: Vec::new(),
             membership_index: LogIndex(0),
             was_member: false,
             refusal: noted.map(|reason| (reason, now() + FOUNDING + patience)),
@@ -264,6 +268,7 @@ impl Node {
                 }
             }
             self.follow_log();
+            self.subscribers.retain_mut(|it| it.feed(self.replica.raft(), self.replica.machine()));
             self.health.check(&mut self.replica, &mut self.links, || clock(self.origin));
             match (self.is_removed(), &self.end) {
                 (true, None) => self.end = Some(End::Removed(now() + LINGER)),
@@ -399,6 +404,7 @@ impl Node {
                 let _ = answer.send(log.slice(LogIndex(0)..=log.last_index()).to_vec());
                 return;
             }
+            Event::Subscribe(subscriber) => return self.subscribers.push(subscriber),
             Event::HandOver => match self.successor() {
                 Some(to) => Input::TransferLeadership { to },
                 None => return,

@@ -57,6 +57,7 @@ pub(crate) use files::read_up_to;
 pub use files::{Batch, FileName, FileOperation, Files, MemoryFiles};
 pub use founding::{Backup, Founding, owner};
 pub use log::Log;
+pub(crate) use record::Running;
 pub use record::{Record, Stored};
 use recovery::io_error;
 pub use recovery::{Recovered, Report, recover, stored};

@@ -197,6 +197,19 @@ fn pipelined_scripts_and_the_commands_between_them_share_log_entries_and_see_gro
 }
 
 #[test]
+fn pipelined_scripts_share_log_entries_with_reads_of_other_keys_between_them() {
+    let cluster = super::recovery::start(&[1]);
+    let mut client = Client::connect(&cluster, 1);
+    let entries = || cluster.metric(1, "kvstore_raft_last_index").expect("a metric");
+    let ([_, _], before) = ([client.ask("SET other x"), client.ask(ADD)], entries());
+    send(&mut client, &format!("{ADD}\r\nGET other"), 100);
+    for round in 2..=101 {
+        assert_eq!((number(&client.reply()), client.reply().as_str()), (round, "$1|x"));
+    }
+    assert!(entries() - before < 100, "{} entries", entries() - before);
+}
+
+#[test]
 fn after_readonly_a_follower_that_redirects_runs_all_scripts_that_only_read() {
     let cluster = Cluster::start_with(2, Timing::STEADY, &["--insecure", "--no-forward"]);
     let (follower, leader) = follower_and_leader(&cluster);

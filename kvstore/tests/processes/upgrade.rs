@@ -8,7 +8,7 @@ use super::load::Load;
 use super::wire::Client;
 
 /// The older program, where `KVSTORE_OLD` names one.
-fn old_program(test: &str) -> Option<PathBuf> {
+pub(super) fn old_program(test: &str) -> Option<PathBuf> {
     let program = std::env::var_os("KVSTORE_OLD").map(PathBuf::from);
     match &program {
         Some(program) => assert!(program.is_file(), "KVSTORE_OLD: there is no {}", program.display()),

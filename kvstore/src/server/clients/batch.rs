@@ -31,11 +31,13 @@ pub(super) struct Sequence {
     pub(super) ended: Vec<(Result<Replies, Reply>, Tally)>,
     /// The most jobs in a log entry that has one of these.
     pub(super) largest_batch: usize,
+    /// True after a conflict that one of its reads may have caused. Its reads of further keys then end a batch.
+    pub(super) keeps_reads_apart: bool,
 }
 
 impl Sequence {
     pub(super) fn new(jobs: Vec<Job>) -> Self {
-        Self { jobs: jobs.into(), ended: Vec::new(), largest_batch: usize::MAX }
+        Self { jobs: jobs.into(), ended: Vec::new(), largest_batch: usize::MAX, keeps_reads_apart: false }
     }
 
     /// Ends the first job.
@@ -86,6 +88,11 @@ impl Waiting {
 
 pub(super) struct Batch {
     pub(super) draft: Draft,
+    /// The draft before the first read that has brought further keys. Only its keys may be claimed after a conflict,
+    /// since a read must hold up no write.
+    pub(super) before_reads: Option<Draft>,
+    /// True if the group has claimed its keys. A read of another key could still cause a conflict.
+    is_claimed: bool,
     pub(super) members: VecDeque<Waiting>,
     /// For each job that waits for the commit: the place of its member, and its replies.
     pub(super) uncommitted: Vec<(usize, Replies)>,
@@ -98,8 +105,9 @@ pub(super) struct Batch {
 }
 
 impl Batch {
-    pub(super) fn new(draft: Draft, members: VecDeque<Waiting>) -> Self {
-        Self { draft, members, uncommitted: Vec::new(), long: Vec::new(), has_run: false, is_overdue: false }
+    pub(super) fn new(draft: Draft, members: VecDeque<Waiting>, is_claimed: bool) -> Self {
+        let (before_reads, uncommitted, long) = Default::default();
+        Self { draft, before_reads, is_claimed, members, uncommitted, long, has_run: false, is_overdue: false }
     }
 
     /// Runs as many jobs as fit into one log entry. This blocks.
@@ -113,6 +121,7 @@ impl Batch {
             if self.uncommitted.len() >= largest {
                 return;
             }
+            let keeps_reads_apart = self.is_claimed || member.sequence.keeps_reads_apart;
             let (job, savepoint) = (&mut member.sequence.jobs[index], self.draft.savepoint());
             match job.run(&mut self.draft, if is_long { Budget::FULL } else { Budget::SHORT }) {
                 Err(Rerun::WithFullBudget) if index == 0 => {
@@ -125,11 +134,14 @@ impl Batch {
                 }
                 // It may have met a limit only because of the jobs before it.
                 Ok(_) if !is_first && !self.draft.is_small() => return self.draft.forget(savepoint),
-                // After a conflict its keys would be claimed, and a read must hold up no write.
-                Ok(_) if !is_first && job.is_read() && self.draft.has_used_more_than(&savepoint) => {
-                    return self.draft.forget(savepoint);
-                }
                 Ok(replies) if self.draft.has_writes() => {
+                    if !is_first && job.is_read() && self.draft.has_used_more_than(&savepoint) {
+                        if keeps_reads_apart {
+                            return self.draft.forget(savepoint);
+                        } else if self.before_reads.is_none() {
+                            self.before_reads.insert(self.draft.clone()).forget(savepoint);
+                        }
+                    }
                     if is_first {
                         member.keys.truncate(MOST_KEYS);
                         member.keys.extend(self.draft.used_keys().take(MOST_KEYS).cloned());

@@ -125,8 +125,9 @@ impl Clients {
     async fn run_batch(&self, group: &mut Group<Waiting>, contention: &mut Contention) -> Result<(), Reply> {
         let (started, Contention { attempts, claim_ms, may_merge }) = (Instant::now(), contention);
         let draft = self.draft(&group.members, attempts, *claim_ms).await?;
-        let Batch { draft, members, uncommitted, long, has_run, is_overdue } =
-            self.run_on_thread(draft, &mut group.members).await?;
+        let batch = Batch::new(draft, std::mem::take(&mut group.members), attempts.to_claim.is_some());
+        let Batch { draft, before_reads, members, uncommitted, long, has_run, is_overdue, .. } =
+            self.run_on_thread(batch).await?;
         group.members = members;
         long.into_iter().for_each(|member| self.enqueue(Waiting { is_long: true, ..member }));
         let (mut has_conflict, count) = (false, uncommitted.len());
@@ -137,7 +138,10 @@ impl Clients {
         }
         *claim_ms = (2 * started.elapsed() + CLAIM_MARGIN).as_millis() as u64;
         if has_conflict {
-            attempts.note_conflict(draft);
+            if before_reads.is_some() {
+                group.members.iter_mut().take(count).for_each(|member| member.sequence.keeps_reads_apart = true);
+            }
+            attempts.note_conflict(before_reads.unwrap_or(draft));
             if attempts.has_lost_under_claim() {
                 shrink(&mut group.members, count);
             }
@@ -185,12 +189,11 @@ impl Clients {
         }
     }
 
-    /// Moves `members` into a batch and runs it. If no thread is free before the first job's deadline, ends that job.
-    async fn run_on_thread(&self, draft: Draft, members: &mut VecDeque<Waiting>) -> Result<Batch, Reply> {
-        let (first, queues) = (members.front().ok_or_else(aborted)?, &self.scripts.queues);
+    /// Runs `batch`. If no thread is free before the first job's deadline, ends that job.
+    async fn run_on_thread(&self, mut batch: Batch) -> Result<Batch, Reply> {
+        let (first, queues) = (batch.members.front().ok_or_else(aborted)?, &self.scripts.queues);
         let threads = if first.is_long { &queues.long } else { &queues.short };
         let thread = timeout_at(first.deadline, threads.acquire()).await;
-        let mut batch = Batch::new(draft, std::mem::take(members));
         if thread.is_err() {
             batch.members[0].sequence.end(Err(too_many()));
             return Ok(batch);

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::io::Write;
 use std::net;
 use std::path::Path;
+use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
 
 use bytes::BytesMut;
 use tokio::io::WriteHalf;
@@ -124,13 +125,21 @@ async fn a_script_that_never_commits_does_not_stop_its_group() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_script_that_only_reads_neither_claims_nor_watches_its_keys() {
-    let server = leader_where(|transaction| transaction.keys().any(|key| **key == *b"read"));
+async fn a_script_that_only_reads_claims_no_key_and_costs_its_pipeline_one_conflict_at_most() {
+    static CONFLICTS: AtomicU32 = AtomicU32::new(0);
+    let server = leader_where(|transaction| {
+        let conflicts = transaction.keys().any(|key| **key == *b"read");
+        assert!(!conflicts || transaction.guard().is_none_or(|guard| guard.claim.is_none()));
+        CONFLICTS.fetch_add(conflicts.into(), Relaxed);
+        conflicts
+    });
     let read = "redis.call('get', 'read') return #redis.call('time')";
     assert_eq!(run_scripts(&server, "eval_ro", &[read]).await, [Reply::Integer(2)]);
     let pipeline = [read, COUNT, &format!("#!lua flags=no-writes\n{read}")];
     let (replies, seconds) = timed(run_scripts(&server, "eval", &pipeline)).await;
     assert_eq!((replies, seconds), ([2, 1, 2].map(Reply::Integer).into(), 0));
+    // On a busy machine, the batch may end before the last read.
+    assert!(CONFLICTS.load(Relaxed) <= 1);
 }
 
 async fn assert_script_gets_tryagain_after_30_s(server: &Clients, words: &str) {
