@@ -2,8 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use serde::{Deserialize, Serialize};
+
 /// The only command.
-#[derive(Clone, Hash, Debug)]
+#[derive(Clone, Hash, Debug, Serialize, Deserialize)]
 pub struct Put {
     pub key: u64,
     pub value: u64,
@@ -31,6 +33,10 @@ impl Map {
 
     pub fn get(&self, key: u64) -> Answer {
         Answer::Found(self.0.get(&key).copied())
+    }
+
+    pub fn count(&self) -> u64 {
+        self.0.len() as u64
     }
 
     pub fn encode(&self) -> Vec<u8> {

@@ -5,21 +5,22 @@ use std::collections::BTreeMap;
 
 use raft_core::driver::{Error, Storage};
 use raft_core::{LogIndex, Persist, Restored, SnapshotId};
+use serde::{Deserialize, Serialize};
 
 use crate::Put;
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Write {
     Raft(Persist<Put>),
-    /// Stores a snapshot that ends at `last`, and deletes those that end before `oldest`.
+    /// Stores a snapshot that ends at `last`, and deletes all earlier ones but those to `keep`.
     Snapshot {
         last: LogIndex,
         bytes: Vec<u8>,
-        oldest: LogIndex,
+        keep: Vec<LogIndex>,
     },
 }
 
-#[derive(Clone, Default, Debug)]
+#[derive(Clone, Default, Debug, Serialize, Deserialize)]
 pub struct Store {
     raft: Restored<Put>,
     /// By their last index.
@@ -39,9 +40,9 @@ impl Storage<Put> for Store {
                     self.snapshots.insert(self.raft.base.index, bytes);
                 }
             }
-            Write::Snapshot { last, bytes, oldest } => {
+            Write::Snapshot { last, bytes, keep } => {
                 self.snapshots.insert(*last, bytes.clone());
-                self.snapshots.retain(|index, _| index >= oldest);
+                self.snapshots.retain(|index, _| index >= last || keep.contains(index));
             }
         }
         Ok(())
@@ -57,6 +58,18 @@ impl Store {
     pub fn snapshot(&self, id: SnapshotId) -> Result<&[u8], Error> {
         let bytes = self.snapshots.get(&id.last.index).filter(|bytes| checksum(bytes) == id.checksum);
         Ok(bytes.ok_or_else(|| format!("the snapshot of entry {} is missing or damaged", id.last.index))?)
+    }
+
+    /// A part of a snapshot for a follower. The last one is there only if the whole snapshot is intact.
+    pub fn part(&self, id: SnapshotId, offset: u64, length: u64) -> Option<&[u8]> {
+        let bytes =
+            if offset + length < id.size { self.snapshots.get(&id.last.index)? } else { self.snapshot(id).ok()? };
+        bytes.get(offset as usize..(offset + length) as usize)
+    }
+
+    /// True if what has arrived from the leader is this snapshot.
+    pub fn has_staged(&self, id: SnapshotId) -> bool {
+        checksum(&self.staged) == id.checksum
     }
 }
 
