@@ -203,8 +203,8 @@ impl Raft {
         }
     }
 
-    /// Takes a command; what becomes of it comes out of the [`inbox`](Self::inbox). Commands take effect in the order of
-    /// the calls. A command that fails does not keep later ones from taking effect.
+    /// Takes a command; what becomes of it comes out of the [`inbox`](Self::inbox). Commands take effect in the order
+    /// of the calls. A command that fails does not keep later ones from taking effect.
     ///
     /// # Errors
     /// Where the server does not run, or the command is none: `verb|value`.

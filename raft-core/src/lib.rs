@@ -83,8 +83,8 @@
 //! **The whole log must fit in memory**: all entries after the latest snapshot, and those that stay behind it. Take
 //! snapshots often enough for that.
 //!
-//! A follower learns of a commit with the next append or heartbeat. So on an idle cluster, it applies an entry up to one
-//! heartbeat interval after the leader. Reads through it do not wait for that.
+//! A follower learns of a commit with the next append or heartbeat. So on an idle cluster, it applies an entry up to
+//! one heartbeat interval after the leader. Reads through it do not wait for that.
 //!
 //! Time is linear in the number of reads, proposals and entries, however many are open at once, apart from a lookup in
 //! a tree for some reads. Memory follows what is open and what the log holds, and is given back after a burst. What is

@@ -22,8 +22,9 @@ impl<P: Command, R: Rng> Raft<P, R> {
     }
 
     /// The snapshot whose bytes are all staged and durable, and which waits for the driver's check. Ask after each
-    /// step, once its effects are carried out. Then compare the staged bytes with its checksum, and call [`accept_snapshot`](Self::accept_snapshot) or
-    /// [`refuse_snapshot`](Self::refuse_snapshot). The node may be stepped meanwhile.
+    /// step, once its effects are carried out. Then compare the staged bytes with its checksum, and call
+    /// [`accept_snapshot`](Self::accept_snapshot) or [`refuse_snapshot`](Self::refuse_snapshot). The node may be
+    /// stepped meanwhile.
     #[must_use]
     #[inline]
     pub fn snapshot_to_check(&self) -> Option<&Arc<Snapshot>> {

@@ -69,7 +69,8 @@ fn serve_peer(stream: &TcpStream, _: Ports, inbox: &SyncSender<Arrival>) -> Resu
     Ok(())
 }
 
-/// Returns the queue of the messages for `peer`. Raft repeats what is lost, so a message that meets an error is dropped.
+/// Returns the queue of the messages for `peer`. Raft repeats what is lost, so a message that meets an error is
+/// dropped.
 pub fn connect(own: NodeId, peer: NodeId, ports: Ports) -> SyncSender<Message<Put>> {
     let (queue, messages) = mpsc::sync_channel(1_024);
     let send_all = move || -> Result<(), Error> {
