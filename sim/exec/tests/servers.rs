@@ -419,7 +419,7 @@ fn the_command_line_shrinks_replays_and_explains_a_tape_without_its_cluster_file
 }
 
 #[test]
-fn no_tape_passes_if_all_reads_or_all_writes_fail_and_no_single_run_without_reads() {
+fn neither_one_run_nor_a_tape_passes_if_all_requests_all_reads_or_all_writes_fail() {
     if !sim_exec::is_available() {
         return;
     }
@@ -427,9 +427,7 @@ fn no_tape_passes_if_all_reads_or_all_writes_fail_and_no_single_run_without_read
         let reply = format!("{{'type': {result}, 'value': None}}");
         let edits = [("perform(json.loads(line))", reply.as_str()), ("node {dir}/store.mjs", "sleep 1000"), NO_FAULTS];
         let mut plan = edited(CLIENT, &edits).plan(0);
-        if !result.contains("'get'") {
-            assert_eq!(run_command("fuzz --cluster @cluster.toml --count 1 --without liveness"), 6.into(), "{result}");
-        }
+        assert_eq!(run_command("fuzz --cluster @cluster.toml --count 1 --without liveness"), 6.into(), "{result}");
         plan.heal = None;
         let (scenario, expects) = ("cluster".to_owned(), "linearizability: a lost write".to_owned());
         let json = sim::Tape { scenario, seed: 0, expects, plan, decisions: Default::default() }.write::<Server>();

@@ -101,6 +101,11 @@ pub(crate) fn checker_in(signature: &str) -> &str {
     signature.split(':').next().unwrap_or_default()
 }
 
+/// The `always` assertion of a real server that a stored signature says is false, in the words of its coverage goal.
+pub(crate) fn false_assertion_in(signature: &str) -> Option<&str> {
+    signature.strip_prefix("assertions: ")?.split_once(": ")?.1.strip_suffix(" is false")
+}
+
 pub(crate) fn is_growth_of_memory(signature: &str) -> bool {
     signature.starts_with("growth: the memory")
 }

@@ -1,6 +1,6 @@
 //! Decides what a campaign has shown, for `check`, `fuzz` and `merge`.
 
-use super::active_checkers::{ActiveCheckers, FEW_REQUESTS};
+use super::active_checkers::{ActiveCheckers, FEW_REQUESTS, unanswered};
 use super::conclusion::{Cause, Conclusion, Gap};
 use crate::base::Fixed;
 use crate::checkers::NEED_ALL_ENTRIES;
@@ -8,6 +8,7 @@ use crate::findings::{Class, Failed};
 use crate::raft_facts::FactCounts;
 use crate::run::{AnyScenario, CampaignReport, Totals, never_met_by, untested};
 use crate::subject::SubjectInfo;
+use crate::trace::history::reports::RequestCounts;
 
 /// The results of a campaign.
 pub(crate) struct Ledger<'a> {
@@ -128,16 +129,14 @@ fn lack_of_activity(report: &CampaignReport, checkers: &ActiveCheckers) -> Optio
     }
 }
 
-/// The doubt about runs in which clients have `asked` for enough reads, and none was `answered`.
-pub(crate) fn unread((asked, answered): (usize, usize)) -> Option<String> {
-    (asked >= FEW_REQUESTS && answered == 0)
-        .then(|| format!("{asked} reads of clients have failed, and none has got a value, so no write was checked"))
-}
-
-/// The same for writes.
-pub(crate) fn unwritten((asked, answered): (usize, usize)) -> Option<String> {
-    (asked >= FEW_REQUESTS && answered == 0)
-        .then(|| format!("of {asked} writes of clients, none has succeeded, so the reads had nothing to show"))
+/// The doubt about runs in which no request has succeeded, or no read, or no write.
+pub(crate) fn unserved(subject: &SubjectInfo, [all, reads, writes]: RequestCounts) -> Option<String> {
+    let all_failed = |(asked, answered)| (asked >= FEW_REQUESTS && answered == 0).then_some(asked);
+    let unread =
+        |asked| format!("{asked} reads of clients have failed, and none has got a value, so no write was checked");
+    let unwritten =
+        |asked| format!("of {asked} writes of clients, none has succeeded, so the reads had nothing to show");
+    unanswered(subject, all).or_else(|| all_failed(reads).map(unread)).or_else(|| all_failed(writes).map(unwritten))
 }
 
 fn advice_for_goals(scenario: &AnyScenario) -> &'static str {

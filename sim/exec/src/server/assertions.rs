@@ -68,6 +68,10 @@ pub(super) fn take(line: &str, host: &str) -> Result<(), String> {
     if must_hit || matches!(assert_type, Kind::Sometimes) {
         sometimes_named(is_met, &format!("the assertion \"{}\"", plain(id.as_ref().unwrap_or(&message))));
     }
+    // A tape knows an assertion by its message, and must see that it is still reached.
+    if matches!(assert_type, Kind::Always) && hit && (!must_hit || id.is_some_and(|id| id != message)) {
+        sometimes_named(true, &format!("the assertion \"{}\"", plain(&message)));
+    }
     let Some(problem) = problem.filter(|_| hit) else { return Ok(()) };
     let mut text = format!("the assertion \"{}\" {problem}", plain(&message));
     if let Some(file) = location["file"].as_str() {

@@ -22,10 +22,10 @@ use crate::command_line::output::{print, print_json, tell, warn};
 use crate::command_line::progress::Progress;
 use crate::command_line::protocol::{Found, Outcome};
 use crate::command_line::session::Session;
-use crate::report::active_checkers::{ActiveCheckers, unanswered};
+use crate::report::active_checkers::ActiveCheckers;
 use crate::report::adapter_hints::hints_at;
 use crate::report::conclusion::{Cause, Conclusion, Gap};
-use crate::report::ledger::{Ledger, unread};
+use crate::report::ledger::{Ledger, unserved};
 use crate::run::{AnyScenario, check_faults};
 use crate::shrink::claim::Claim;
 use crate::shrink::folder::{ORIGINAL_TAPE, write_tape};
@@ -142,7 +142,7 @@ impl<'a> Reporter<'a> {
         let (scenario, mut checkers) = (&self.scenario, self.checkers.clone());
         if cfg!(feature = "os") && scenario.subject().platform.is_slow && tally.seed_count() > 0 {
             checkers = ActiveCheckers::of(scenario, tally.seeds.iter().cloned().flatten()).unwrap_or(checkers);
-            checkers.unanswered = unanswered(scenario.subject(), tally.requests).or_else(|| unread(tally.reads));
+            checkers.unanswered = unserved(scenario.subject(), [tally.requests, tally.reads, tally.writes]);
         }
         checkers.add_totals(&tally.report.totals);
         let (known, others) = self.known_and_others(tally);

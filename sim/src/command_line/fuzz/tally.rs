@@ -11,6 +11,7 @@ use crate::base::sort_by_key;
 use crate::coverage::states::{Coverage, State};
 use crate::findings::Failed;
 use crate::run::{CampaignReport, Judged};
+use crate::trace::history::reports::RequestCounts;
 
 /// What a campaign remembers of single runs.
 #[derive(Clone, Copy, PartialEq, Eq, Default)]
@@ -51,6 +52,10 @@ pub(super) struct Tally {
     #[cfg_attr(feature = "os", serde(default))]
     #[cfg_attr(not(feature = "os"), serde(skip))]
     pub(super) reads: (usize, usize),
+    /// The same for their writes.
+    #[cfg_attr(feature = "os", serde(default))]
+    #[cfg_attr(not(feature = "os"), serde(skip))]
+    pub(super) writes: (usize, usize),
     #[cfg(feature = "os")]
     #[serde(default, skip_serializing_if = "super::servers::Costs::is_empty")]
     pub(super) costs: super::servers::Costs,
@@ -154,7 +159,7 @@ impl Tally {
         let Self { report, seeds, wall, virtual_time, groups, coverage, details, .. } = later;
         #[cfg(feature = "os")]
         self.costs.add(later.costs);
-        self.add_requests(later.requests, later.reads);
+        self.add_requests([later.requests, later.reads, later.writes]);
         self.lacks_evidence |= later.lacks_evidence;
         self.unfinished.extend_from_slice(&later.unfinished);
         let events_before = self.report.totals.events;
@@ -171,9 +176,11 @@ impl Tally {
         self.coverage.merge(&coverage);
     }
 
-    pub(super) fn add_requests(&mut self, (asked, answered): (usize, usize), reads: (usize, usize)) {
-        self.reads = (self.reads.0 + reads.0, self.reads.1 + reads.1);
-        self.requests = (self.requests.0 + asked, self.requests.1 + answered);
+    pub(super) fn add_requests(&mut self, counts: RequestCounts) {
+        for (sum, (asked, answered)) in [&mut self.requests, &mut self.reads, &mut self.writes].into_iter().zip(counts)
+        {
+            *sum = (sum.0 + asked, sum.1 + answered);
+        }
     }
 
     pub(super) fn is_endless(&self) -> bool {

@@ -10,12 +10,11 @@ mod variation;
 use self::search::{Results, Served};
 pub(crate) use self::search::{Search, is_enough, is_weaker};
 use self::variation::Variation;
-use super::active_checkers::unanswered;
 use super::conclusion::{Cause, Conclusion};
-use super::ledger::{unread, unwritten};
+use super::ledger::unserved;
 use crate::base::one_line;
 use crate::checkers::all_of;
-use crate::compat::{checker_in, is_growth_of_memory};
+use crate::compat::{checker_in, false_assertion_in, is_growth_of_memory};
 use crate::findings::{Code, Failed};
 use crate::raft_facts::RULES;
 use crate::run::growth::counts_memory;
@@ -67,7 +66,7 @@ impl Doubts {
             return Ok(Self::failed(tape.check_repeatable(Judged::of(world, tape.seed))?.failure));
         }
         let mut results = search.find(tape, recorded);
-        results.served.add(Served::of(world));
+        results.served.add(Served::of(world, tape));
         Ok(Self { own_failure: None, unused: world.unused_decisions(), events: world.events(), recorded, results })
     }
 
@@ -88,8 +87,8 @@ impl Doubts {
         let has_variations = tape.expects_failure() && self.recorded.is_some();
         let is_outdated = 2 * self.unused.len() > tape.decisions.values.len() && (!has_variations || self.events == 0);
         let checker = checker_in(&tape.expects);
-        let Served { requests: [requests, reads, writes], has_raft_facts } = self.results.served;
-        let mut unserved = unanswered(tape.subject(), requests).or_else(|| unread(reads)).or_else(|| unwritten(writes));
+        let Served { requests, has_raft_facts, has_assertion } = self.results.served;
+        let mut unserved = unserved(tape.subject(), requests);
         let needs_facts = tape.subject().options.has_raft_facts && RULES.iter().any(|rule| rule.checker == checker);
         // The tape of a crash may end before its servers are up.
         let needs_replies = !tape.expects_failure() || [history::NAME, Code::Anomaly.checker()].contains(&checker);
@@ -111,6 +110,8 @@ impl Doubts {
             all.add_gap(Cause::NothingTested, text);
         } else if needs_facts && !has_raft_facts {
             all.add_gap(Cause::NothingTested, format!("no run has a fact of Raft, so {checker} had nothing to check"));
+        } else if let Some(assertion) = false_assertion_in(&tape.expects).filter(|_| !has_assertion) {
+            all.add_gap(Cause::NothingTested, format!("no run has reached {assertion}"));
         } else if let Some(weakness) = self.weakness(tape) {
             all.add_gap(Cause::FewVariations, weakness);
         } else if self.events == 0 && !may_be_empty {

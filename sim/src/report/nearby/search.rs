@@ -6,9 +6,13 @@
 use super::Nearby;
 use super::variation::Variation;
 use crate::base::Threads;
+use crate::base::failure::without_numbers;
+use crate::compat::false_assertion_in;
 use crate::findings::Failed;
 use crate::run::AnyWorld;
 use crate::tape::{AnyTape, MOST_VARIATIONS, Variations};
+use crate::trace::History;
+use crate::trace::history::reports::RequestCounts;
 
 /// Runs are cheap until they have had so many events together. The first [`FEW_RUNS`] may have more.
 const CHEAP_EVENTS: u64 = 300_000;
@@ -50,24 +54,31 @@ pub(crate) struct Results {
 /// What runs have given their checkers to check.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Served {
-    /// For all requests of clients, their reads and their writes: how many real servers have got, and carried out.
-    pub(super) requests: [(usize, usize); 3],
+    /// Only those of real servers.
+    pub(super) requests: RequestCounts,
     pub(super) has_raft_facts: bool,
+    /// True if the assertion was reached that the tape expects to be false.
+    pub(super) has_assertion: bool,
 }
 
 impl Served {
-    pub(super) fn of(world: &AnyWorld) -> Self {
+    pub(super) fn of(world: &AnyWorld, tape: &AnyTape) -> Self {
+        let is_reached = |expected| {
+            world.totals().features.named.0.iter().any(|(name, met)| *met > 0 && without_numbers(name) == expected)
+        };
         // Other tapes may withhold the messages that a reply needs.
         let history = world.subject().platform.has_kernel.then(|| world.history());
         Self {
-            requests: history.map(|all| [all.asked_and_answered(), all.reads(), all.writes()]).unwrap_or_default(),
+            requests: history.map(History::request_counts).unwrap_or_default(),
             has_raft_facts: world.fact_counts().is_some_and(|counts| counts.facts > 0),
+            has_assertion: false_assertion_in(&tape.expects).is_some_and(is_reached),
         }
     }
 
     pub(super) fn add(&mut self, other: Self) {
         self.requests.iter_mut().zip(other.requests).for_each(|(sum, more)| *sum = (sum.0 + more.0, sum.1 + more.1));
         self.has_raft_facts |= other.has_raft_facts;
+        self.has_assertion |= other.has_assertion;
     }
 }
 
@@ -163,7 +174,7 @@ fn attempt(tape: &AnyTape, number: u64) -> Option<Attempt> {
     let lacks_final_reads = world.schedule().recovery.is_none() && world.subject().workload.is_some();
     let is_undecided = world.is_unreal() || !lacks_final_reads && world.totals().keys_left_open > 0;
     let events = world.events() + tape.decisions.values.len() as u64;
-    Some(Attempt { variation, events, failure, is_undecided, served: Served::of(&world) })
+    Some(Attempt { variation, events, failure, is_undecided, served: Served::of(&world, tape) })
 }
 
 impl Results {

@@ -17,7 +17,7 @@ mod keys;
 mod model;
 mod puzzle;
 mod recorder;
-mod reports;
+pub(crate) mod reports;
 mod workload;
 
 use serde::Serialize;

@@ -25,6 +25,9 @@ fn counted(all: &mut dyn Iterator<Item = bool>) -> (usize, usize) {
     all.fold((0, 0), |(asked, answered), is_answered| (asked + 1, answered + usize::from(is_answered)))
 }
 
+/// For all requests of clients, their reads and their writes: how many were made, and how many were carried out.
+pub(crate) type RequestCounts = [(usize, usize); 3];
+
 impl History {
     /// The input of the workload's checker. `None` unless the subject has a workload.
     pub(super) fn calls(&self) -> Option<&workload::History> {
@@ -49,6 +52,10 @@ impl History {
         self.repeats
     }
 
+    pub(crate) fn request_counts(&self) -> RequestCounts {
+        [self.asked_and_answered(), self.reads(), self.writes()]
+    }
+
     /// The number of operations on keys and of writes of a workload, and how many of them were carried out.
     pub(crate) fn asked_and_answered(&self) -> (usize, usize) {
         let gets = self.ops().iter().filter(|op| op.access.verb == Verb::Get);
@@ -57,14 +64,14 @@ impl History {
     }
 
     /// The number of writes, on keys or of a workload, and how many of them were carried out.
-    pub(crate) fn writes(&self) -> (usize, usize) {
+    fn writes(&self) -> (usize, usize) {
         let on_keys = self.ops().iter().filter(|op| op.access.verb != Verb::Get).map(|op| op.returned.is_some());
         let calls = self.calls().into_iter().flat_map(|calls| &calls.ops).filter(|op| op.is_write());
         counted(&mut on_keys.chain(calls.map(|op| op.reply().is_some())))
     }
 
     /// The number of reads that could have shown a write, and how many of them were carried out.
-    pub(crate) fn reads(&self) -> (usize, usize) {
+    fn reads(&self) -> (usize, usize) {
         let has_written = self.ops().iter().any(|op| op.access.verb != Verb::Get && op.returned.is_some());
         let on_keys = self.ops().iter().filter(|op| {
             has_written

@@ -14,6 +14,7 @@ use crate::findings::Code;
 use crate::run::Judged;
 use crate::schedule::PlanError;
 use crate::subject::servers::SPENT;
+use crate::trace::history::reports::RequestCounts;
 
 /// How long the runs that have begun may go on after `time`.
 fn grace(time: Duration) -> Duration {
@@ -33,10 +34,7 @@ struct Run {
     report: Judged,
     states: Vec<State>,
     is_unfinished: bool,
-    /// How many requests clients have made, and how many were carried out.
-    requests: (usize, usize),
-    /// The same for their reads.
-    reads: (usize, usize),
+    requests: RequestCounts,
     costs: Costs,
 }
 
@@ -53,10 +51,9 @@ impl Fuzzer<'_> {
         let runner = &Runner { reporter: &self.reporter, interest: Interest::default(), confirmed };
         let seeds = tally.next_seed()..end;
         let take = |run: Result<Run, PlanError>| {
-            let Run { report, states, is_unfinished, requests, reads, costs } =
-                run.map_err(|problem| problem.to_string())?;
+            let Run { report, states, is_unfinished, requests, costs } = run.map_err(|problem| problem.to_string())?;
             tally.costs.add(costs);
-            tally.add_requests(requests, reads);
+            tally.add_requests(requests);
             tally.unfinished.extend(is_unfinished.then_some(report.seed));
             take(tally, report, states)
         };
@@ -105,8 +102,8 @@ impl Runner<'_> {
             costs.repeated_runs = 1;
         }
         let states = visits.iter().map(|visit| visit.state).collect();
-        let (requests, reads) = (world.history().asked_and_answered(), world.history().reads());
-        Ok(Run { report, states, is_unfinished, requests, reads, costs })
+        let requests = world.history().request_counts();
+        Ok(Run { report, states, is_unfinished, requests, costs })
     }
 
     fn needs_second_run(&self, Judged { seed, failure, .. }: &Judged) -> bool {
