@@ -51,6 +51,7 @@ fn the_log_of_calls_has_times_arguments_and_results() {
     );
     assert!(!project.replay("--syscalls calls", 4).contains("keeping"));
     assert_has(&project.replay("--syscalls cluster.toml", 4), "keeping cluster.toml…writing to cluster-2.toml");
+    assert_has(&project.replay("--syscalls one --html one --history one", 2), "all name one");
     assert_has(&project.replay("--syscalls /dev/full", 4), "warning: --syscalls: No space left");
     assert_has(&project.run("./raft-sim replay 1 --syscalls calls", 2), "--syscalls is for real servers");
 }

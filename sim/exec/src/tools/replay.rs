@@ -56,6 +56,10 @@ pub(super) fn around(args: &ArgMatches, replay: &dyn Fn() -> Result<ExitCode, St
     let without = args.get_many::<String>("without").unwrap_or_default().cloned().collect();
     let run = find_run(&format!("--{option}"), named, path("cluster").map(PathBuf::as_path), without)?;
     let in_use: Vec<&Path> = ["html", "history"].into_iter().filter_map(path).map(PathBuf::as_path).collect();
+    // With two options, one takes another name. A third would take that same name, since its file is still empty.
+    if let Some(file) = path("syscalls").filter(|file| in_use == [file.as_path(); 2]) {
+        return Err(format!("--syscalls, --html and --history all name {}", file.display()));
+    }
     let check = |text: &str| Reason::OtherContent.unless(is_log(text));
     let calls = path("syscalls").map(|file| named_file("--syscalls", file, &in_use, &check)).transpose()?;
     let writer = Rc::new(RefCell::new(Writer::new(path("cores"), calls.as_ref())?));
