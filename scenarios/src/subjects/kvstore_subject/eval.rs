@@ -50,6 +50,12 @@ impl Eval {
         (eval, step)
     }
 
+    /// A script that has committed with these replies, and ends its claim.
+    #[cfg(test)]
+    pub(super) fn releasing(replies: Vec<Reply>) -> Self {
+        Self { awaited: Awaited::Release(Some(replies)), ..Self::begin(1, Vec::new()).0 }
+    }
+
     /// Takes the replies to the last transaction.
     pub(super) fn go_on(&mut self, latest: Option<Vec<Reply>>) -> Step {
         match std::mem::replace(&mut self.awaited, Awaited::Copy) {

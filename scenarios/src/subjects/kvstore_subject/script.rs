@@ -205,3 +205,15 @@ fn text(reply: &Reply) -> String {
         other => format!("{other:?}"),
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_script_that_has_committed_is_answered_although_its_release_fails() {
+        let mut scripts = Scripts::default();
+        scripts.0.insert(1, Stage::Evaluating(Eval::releasing(vec![Reply::OK]), None));
+        assert!(matches!(scripts.end(1), Some(Next::Answer(text)) if text == "OK"));
+    }
+}
