@@ -140,9 +140,11 @@ impl Observer for Checker {
         // and the node may learn of that later. From then on, it must not apply entries instead.
         let is_installing = &mut self.is_installing[*node];
         let is_writing = || change.adapter.disk(*node).state().snapshot_index < now.snapshot_index;
+        // In the step of the snapshot, entries may have been applied before it came.
+        let is_new = now.snapshot_index != before.snapshot_index;
         *is_installing = *is_installing
             && now.applied_index < now.snapshot_index
-            && (now.applied_index == before.applied_index || is_writing());
+            && (now.applied_index == before.applied_index || is_new || is_writing());
         if *is_installing { Ok(()) } else { check_applied(*node, now.snapshot_index, now.applied_index) }
     }
 

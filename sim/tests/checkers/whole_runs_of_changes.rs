@@ -365,6 +365,13 @@ fn a_durable_snapshot_may_be_restored_later_but_no_entry_is_applied_instead() {
 }
 
 #[test]
+fn a_step_may_apply_an_entry_and_then_install_a_snapshot() {
+    let installed = shows(1).voted_for(N1).log(&[1, 1, 1]).committed(3).compacted(3).applied(1);
+    let acts = [(N3, Shows(shows(1).log(&[1]))), (N3, Snapshots(3, &[1, 1, 1])), (N3, Shows(installed))];
+    assert_eq!(play(then(three_commits(), acts)), None);
+}
+
+#[test]
 fn snapshots_is_told_of_entries_that_a_snapshot_takes() {
     let acts = [(N2, Shows(shows(1).log(&[1, 1, 1]))), (N2, Shows(follower(1, &[1, 1], 2).compacted(2)))];
     assert_failed(play(then(three_commits(), acts)), "snapshots", &["n2 drops its entries up to 3"]);
