@@ -1,6 +1,7 @@
 //! How scripts get a copy of the keys and commit, attempt by attempt. The server and the simulator share these rules.
 //!
-//! A commit fails only if a key that the scripts have used was written, or has expired.
+//! A commit fails only if a key that the scripts have used was written or has expired, or if they have set an
+//! absolute deadline and the log's time was set back.
 //!
 //! | Conflicts in a row | The next attempt |
 //! |---|---|

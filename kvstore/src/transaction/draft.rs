@@ -321,21 +321,28 @@ impl Draft {
     /// Whether the copy of `later` has all that commands have found in this one.
     pub(super) fn holds_in(&self, later: &Self) -> bool {
         self.guard.holds_for(&later.original)
+            && (self.absolute_ms.is_empty() || later.keys.now_ms() >= self.keys.now_ms())
             && !self.guarded_writes(0).watches.iter().any(|watch| watch.has_changed(&later.original))
     }
 
     /// The transaction of the writes. It ends the claim of `owner`.
     pub fn commit(&self, owner: u64) -> Transaction {
-        let set_deadline = |key: &Bytes| {
-            let deadline_ms = self.absolute_deadline_ms(key)?.to_string();
-            Call::new(b"pexpireat", vec![key.clone(), deadline_ms.as_str().into()]).ok()
-        };
         let mut commit = self.guarded_writes(owner);
-        for call in self.used.iter().filter_map(set_deadline) {
-            commit.calls.push(call);
+        let mut add = |key: &Bytes, time_ms: u64, option: Option<&str>, reply: i64| {
+            let words = [key.clone(), time_ms.to_string().as_str().into()].into_iter().chain(option.map(Bytes::from));
+            commit.calls.extend(Call::new(b"pexpireat", words.collect()));
             if let Some(replies) = commit.guard.as_mut().and_then(|guard| guard.replies.as_mut()) {
-                *replies = digest(*replies, &Reply::Integer(1));
+                *replies = digest(*replies, &Reply::Integer(reply));
             }
+        };
+        let deadlines = self.used.iter().filter_map(|key| Some((key, self.absolute_deadline_ms(key)?)));
+        for (number, (key, deadline_ms)) in deadlines.enumerate() {
+            // The key has 1 ms left. So the first call has an effect, and fails the commit, only if a correction has
+            // set the time back since the copy. A deadline from the old time could be a year late.
+            if number == 0 {
+                add(key, self.keys.now_ms() + 1, Some("gt"), 0);
+            }
+            add(key, deadline_ms, None, 1);
         }
         commit
     }

@@ -5,6 +5,7 @@ use std::time::Duration;
 use super::*;
 use crate::StateMachine;
 use crate::machine::Applied;
+use crate::machine::correction::Correction;
 use crate::transaction::{Attempts, Transaction};
 
 /// Small, so that the tests are quick. The time never runs out, so each case must end by its count of steps.
@@ -279,6 +280,21 @@ fn a_late_commit_has_the_effect_that_the_script_saw() {
         lines.split("; ").for_each(|line| _ = draft.run(call(line), &|_| true).expect("a reply"));
         assert!(apply(&mut machine, 2_000, &draft.commit(1)).is_some(), "{lines}");
         assert_eq!(run_commands(&mut machine, 0, "PEXPIRETIME k"), [Reply::Integer(deadline_ms)], "{lines}");
+    }
+}
+
+#[test]
+fn a_script_runs_again_if_the_time_of_its_deadline_was_set_back() {
+    for (lines, commits) in [("incr k; pexpireat k 90002", false), ("set k 1 px 2", true)] {
+        let mut machine = after("");
+        let mut draft = draft_from_log(&mut machine, 90_000);
+        lines.split("; ").for_each(|line| _ = draft.run(call(line), &|_| true).expect("a reply"));
+        machine.apply(u64::MAX, Some(&Correction { from_ms: 90_000, to_ms: 1_000 }.encode()));
+        assert_eq!(apply(&mut machine, 1_000, &draft.commit(1)).is_some(), commits, "{lines}");
+        assert_eq!(machine.next_expiry_ms(), commits.then_some(1_002), "{lines}");
+        let mut attempts = Attempts::new(1);
+        attempts.note_conflict(draft);
+        assert!(!attempts.has_lost_without_cause(&draft_from_log(&mut machine, 1_000)), "{lines}");
     }
 }
 
