@@ -107,8 +107,11 @@ impl<P: Command, R: Rng> Raft<P, R> {
         let message = match follower.progress.flow() {
             Flow::Lost => Message::LogLost(LogLost { term: self.term, acknowledged: follower.progress.match_index() }),
             Flow::Probe { .. } | Flow::Replicate(_) | Flow::Snapshot(_) => {
+                // The last word to a removed server is sent only once, so it must fit even if it overtakes entries.
+                let matched = follower.progress.match_index();
+                let is_leaving = follower.removed.is_some_and(|(index, _)| index <= matched);
+                let index = if is_leaving { matched } else { follower.progress.next_index().previous() };
                 // The start of the log, which all share, where this log does not reach back so far.
-                let index = follower.progress.next_index().previous();
                 let prev = self.log.term_at(index).map_or(LogPosition::ORIGIN, |term| LogPosition { index, term });
                 Message::AppendEntries(AppendEntries {
                     term: self.term,

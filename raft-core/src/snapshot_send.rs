@@ -178,7 +178,8 @@ impl<P: Command, R: Rng> Raft<P, R> {
 impl<P, R> Raft<P, R> {
     /// True if the driver has answered a load of the [latest snapshot](Self::snapshot) with `None`, until there is
     /// another. No follower that needs it can catch up, so the application should take a new one.
-    /// [`Input::SnapshotTaken`](crate::Input::SnapshotTaken) may then name the same entry again.
+    /// [`Input::SnapshotTaken`](crate::Input::SnapshotTaken) may then name the same entry again. A durable state
+    /// machine that is ahead of [`last_applied`](Self::last_applied) must wait until the commit index has reached it.
     #[must_use]
     pub fn is_snapshot_unreadable(&self) -> bool {
         self.is_snapshot_unreadable

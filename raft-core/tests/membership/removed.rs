@@ -37,6 +37,17 @@ fn a_removed_server_is_told_that_its_removal_is_committed_and_let_go() {
 }
 
 #[test]
+fn the_last_word_to_a_removed_server_may_overtake_later_entries() {
+    let mut leader = leader_removing_the_last_of(3);
+    leader.receive(2, accepted(1, 2));
+    leader.receive(3, accepted(1, 1));
+    leader.propose(1);
+    let effects = leader.receive(3, accepted(1, 2));
+    let last = effects.appends_to(3).last().map(|append| (append.prev.index.0, append.leader_commit.0));
+    assert_eq!(last, Some((2, 2)));
+}
+
+#[test]
 fn a_removed_server_is_followed_until_the_removal_is_committed() {
     let mut leader = leader_removing_the_last_of(4);
     leader.receive(4, accepted(1, 2));
