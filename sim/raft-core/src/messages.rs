@@ -154,3 +154,12 @@ pub(crate) fn late_messages() -> Vec<(u8, Moment)> {
 fn candidacy(term: Term, last: LogPosition) -> Candidacy {
     Candidacy { term: term.0, last: (last.term.0, last.index.0) }
 }
+
+/// The bytes of the entries or of the part of a snapshot in `message`.
+pub(crate) fn bytes<P: Command>(message: &Message<P>) -> u64 {
+    match message {
+        Message::AppendEntries(append) => append.entries.iter().map(Entry::size_bytes).sum(),
+        Message::InstallSnapshot(part) => part.data.len() as u64,
+        _ => 0,
+    }
+}

@@ -4,7 +4,7 @@ use crate::base::{About, GROWTH};
 use crate::findings::{Code, Failed};
 use crate::subject::SubjectInfo;
 use crate::workload;
-use crate::world::healed::{CHANGES_END, LEFTOVERS, MEMBERS_SERVE, SPLIT_VOTES};
+use crate::world::healed::{CALM, CHANGES_END, LEFTOVERS, MEMBERS_SERVE, SPLIT_VOTES};
 
 /// The checkers of `sim`, and then those of `subject` itself.
 pub(crate) fn all_of(subject: &SubjectInfo) -> impl Iterator<Item = &'static About> + use<> {
@@ -34,6 +34,7 @@ pub(super) const OF_SIMULATOR: &[About] = &[
     CHANGES_END,
     LEFTOVERS,
     SPLIT_VOTES,
+    CALM,
     About {
         name: GROWTH,
         property: "under steady load on a fixed set of keys, the memory and the disk of a node level off",

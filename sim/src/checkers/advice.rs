@@ -1,11 +1,14 @@
-//! Keeps the findings that do not end a run of `sim::raft`.
+//! Keeps the findings that do not end a run: under `sim::raft`, and in a calm time whose checker is not asked for.
 
+use super::CALM;
 use crate::findings::{Failed, Finding};
 use crate::subject::SubjectInfo;
 use crate::trace::advice::Advice;
 
 #[derive(Clone, Debug)]
 pub(super) struct Adviser {
+    /// True if all that costs only time is advice.
+    is_lenient: bool,
     own_checkers: &'static [&'static str],
     expected: Option<&'static str>,
     /// The first of each code.
@@ -15,13 +18,20 @@ pub(super) struct Adviser {
 impl Adviser {
     /// `None` for a strict subject.
     pub(super) fn of(subject: &SubjectInfo) -> Option<Self> {
-        Some(Self { own_checkers: subject.options.advice?, expected: subject.expected, found: Vec::new() })
+        let of_calm = subject.options.has_lasting_faults && !subject.asks_for(CALM);
+        let own_checkers = subject.options.advice.or(of_calm.then_some(&[CALM.name]))?;
+        Some(Self {
+            is_lenient: subject.options.advice.is_some(),
+            own_checkers,
+            expected: subject.expected,
+            found: Vec::new(),
+        })
     }
 
     /// Returns false if `finding` is no advice.
     pub(super) fn keep(&mut self, finding: &Finding) -> bool {
         let code = finding.without_verdict().code();
-        let is_advice = (code.costs_only_time() || self.own_checkers.contains(&finding.checker()))
+        let is_advice = (self.is_lenient && code.costs_only_time() || self.own_checkers.contains(&finding.checker()))
             && self.expected.is_none_or(|expected| !Failed::of(finding, "", 0, 0).has_signature(expected));
         if is_advice && self.found.iter().all(|known| known.code() != code) {
             self.found.push(finding.without_verdict().clone());

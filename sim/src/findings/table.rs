@@ -416,6 +416,22 @@ findings! {
         SplitVotes { healed: Hosts, terms: Number }
             "the healthy quorum {healed} has begun more than {terms} terms in a row without a leader",
     }
+    Liveness "calm" {
+        LostInCalm { node: Host, id: Request }
+            "{node} has lost or given up request {id.number} of client {id.client}, although the cluster is calm",
+        LateInCalm { node: Host, id: Request, round_trips: Number }
+            "requests take more than {round_trips} round trips each, although the cluster is calm. {node} has not \
+             answered request {id.number} of client {id.client}",
+        DeposedInCalm { leader: Host, term: Term }
+            "{leader} has lost the lead of term {term}, although the cluster is calm",
+        SnapshotAfterSnapshot { node: Host, count: Number }
+            "{node} has got {count} snapshots in a row, each much larger than what was written meanwhile. It may never \
+             catch up",
+        SpeaksToRemovedServer { leader: Host, node: Host }
+            "{leader} keeps sending messages to {node}, which has long been no member",
+        RemovedServerSpeaks { node: Host, leader: Host }
+            "{node} keeps sending messages to {leader}, which has removed it long ago, while all links worked",
+    }
     Liveness "leftovers" {
         Leftovers { node: Host, size: Number, name: Name }
             "{node} still has {size} {name}, and the healthy quorum has long been idle",

@@ -85,6 +85,13 @@ pub trait Raft: Sized {
         std::iter::empty()
     }
 
+    /// The size of `message`, if it has [lasting faults](Rules::lasting_faults). It is enough to count entries and
+    /// snapshots. By default, messages take no bandwidth.
+    fn message_bytes(message: &Self::Message) -> u64 {
+        let _ = message;
+        0
+    }
+
     /// All its unfinished writes have failed. Returns true if it goes on. By default it stops, and restarts from its
     /// disk when writes succeed again.
     fn write_failed(&mut self, now: Duration, out: &mut Outputs<Self>) -> bool {

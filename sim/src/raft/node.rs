@@ -280,6 +280,10 @@ impl<R: Raft> Subject for Node<R> {
         R::meaning(message).1.kind()
     }
 
+    fn message_bytes(message: &R::Message) -> u64 {
+        R::message_bytes(message)
+    }
+
     fn claim(_: NodeId, to: NodeId, message: &R::Message) -> Option<Claim> {
         let (term, meaning) = R::meaning(message);
         meaning.claim(term, to)
@@ -362,6 +366,7 @@ fn name_in_hints(item: &str, rules: Rules) -> Option<&'static str> {
             "Raft::meaning"
         }
         "Outputs::respond" => "Outputs::reply",
+        "Options::with_lasting_faults" => "Rules::lasting_faults",
         "Outputs::write" => "Outputs::write",
         "Subject::asks_first" => "Rules::pre_vote",
         "Subject::heartbeat_ns" => "Rules::heartbeats",

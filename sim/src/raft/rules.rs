@@ -6,7 +6,7 @@ use super::backtracking::BACKTRACKING;
 use super::messages::rare_messages;
 use super::nanos;
 use crate::base::About;
-use crate::checkers::{CHANGES_END, LATER_TERMS, MEMBERS_SERVE, SPLIT_VOTES, STRANDED_REQUESTS};
+use crate::checkers::{CALM, CHANGES_END, LATER_TERMS, MEMBERS_SERVE, SPLIT_VOTES, STRANDED_REQUESTS};
 use crate::schedule::OperationClass;
 use crate::subject::{Options, Silence};
 
@@ -33,6 +33,7 @@ pub struct Rules {
     changes_one_member: bool,
     pub(super) applies_members: bool,
     has_leader_hints: bool,
+    has_lasting_faults: bool,
     is_strict: bool,
 }
 
@@ -75,6 +76,7 @@ impl Rules {
             changes_one_member: false,
             applies_members: false,
             has_leader_hints: false,
+            has_lasting_faults: false,
             is_strict: false,
         }
     }
@@ -180,6 +182,14 @@ impl Rules {
         Self { counts_ticks: true, ..self }
     }
 
+    /// Some runs end with a long time under load, in which [faults last](Options::with_lasting_faults). What
+    /// [`CALM`] finds then is advice. For links with limited bandwidth, implement
+    /// [`message_bytes`](super::Raft::message_bytes).
+    #[must_use]
+    pub const fn lasting_faults(self) -> Self {
+        Self { has_lasting_faults: true, ..self }
+    }
+
     /// Advice fails a run too. By default, a deviation that can cost only time, such as a late heartbeat, is counted
     /// and shown once, and the run goes on.
     #[must_use]
@@ -209,7 +219,8 @@ impl Rules {
     }
 
     pub(super) const fn checkers(self) -> &'static [About] {
-        const ALL: &[About] = &[CHANGES_END, LATER_TERMS, MEMBERS_SERVE, SPLIT_VOTES, STRANDED_REQUESTS, BACKTRACKING];
+        const ALL: &[About] =
+            &[CHANGES_END, CALM, LATER_TERMS, MEMBERS_SERVE, SPLIT_VOTES, STRANDED_REQUESTS, BACKTRACKING];
         let (_, rest) = ALL.split_at(!self.has(Feature::Members) as usize);
         rest.split_at(rest.len() - !self.has_fast_backtracking as usize).0
     }
@@ -220,7 +231,8 @@ impl Rules {
         options.rare_messages = rare_messages(self);
         options.has_learners = self.has(Feature::Learners);
         options.changes_one_member = self.changes_one_member;
-        options.advice = if self.is_strict { None } else { Some(&[BACKTRACKING.name]) };
+        options.advice = if self.is_strict { None } else { Some(&[BACKTRACKING.name, CALM.name]) };
+        options.has_lasting_faults = self.has_lasting_faults;
         options.has_plain_puts = true;
         options.has_leader_hints = self.has_leader_hints;
         options.applies_members = self.applies_members;

@@ -10,7 +10,7 @@ use litemap::LiteMap;
 use super::adapter_hints::{hints_at, hints_in};
 use crate::base::{Choices, GROWTH, NodeId, PerNode, SCREEN_WIDTH, wrapped_within};
 use crate::checkers::{
-    CHANGES_END, HUNG_DISKS, LATER_TERMS, LEADER_DUTIES, MEMBERS_SERVE, NEED_ALL_ENTRIES, SPLIT_VOTES,
+    CALM, CHANGES_END, HUNG_DISKS, LATER_TERMS, LEADER_DUTIES, MEMBERS_SERVE, NEED_ALL_ENTRIES, SPLIT_VOTES,
     STRANDED_REQUESTS, all_of,
 };
 use crate::raft_facts::RULES;
@@ -59,6 +59,7 @@ enum Part {
     /// The checker of this name, which a subject must ask for.
     Asked(&'static str),
     Leftovers,
+    LastingFaults,
     LongRuns,
     /// The scenario has long runs, but these seeds have none.
     MoreSeeds,
@@ -137,6 +138,7 @@ impl Part {
             Self::HeardTerms => "Outputs::hears_term",
             Self::Asked(_) => "Subject::CHECKERS",
             Self::Leftovers => "Options::empty_when_idle",
+            Self::LastingFaults => "Options::with_lasting_faults",
             Self::LongRuns | Self::MoreSeeds | Self::Sizes => "Subject::sizes",
         }
     }
@@ -196,8 +198,9 @@ const NEEDS: &[(Part, &[&str])] = &[
     (Part::PreVote, &[HUNG_DISKS.name]),
     (Part::Timeout, &[HUNG_DISKS.name]),
     (Part::Leftovers, &[LEFTOVERS.name]),
+    (Part::LastingFaults, &[CALM.name]),
     (Part::Membership, &[CHANGES_END.name]),
-    (Part::Heal, &[MEMBERS_SERVE.name, CHANGES_END.name, SPLIT_VOTES.name, LEFTOVERS.name]),
+    (Part::Heal, &[MEMBERS_SERVE.name, CHANGES_END.name, SPLIT_VOTES.name, LEFTOVERS.name, CALM.name]),
     (Part::LongRuns, &[GROWTH]),
     (Part::Sizes, &[GROWTH]),
 ];
@@ -541,6 +544,7 @@ fn look_at(world: &AnyWorld, adapter: &mut dyn AnyAdapter, seed: u64, shown: &mu
     add(Part::Leadership, view.leader_contacts.has_any());
     add(Part::HeardTerms, view.shows_roles && world.shows_heard_terms());
     add(Part::Leftovers, view.shows_roles && !subject.options.empty_when_idle.is_empty());
+    add(Part::LastingFaults, view.shows_roles && subject.options.has_lasting_faults);
     for checker in [LEADER_DUTIES, STRANDED_REQUESTS, MEMBERS_SERVE, CHANGES_END, SPLIT_VOTES, LATER_TERMS, HUNG_DISKS]
     {
         add(Part::Asked(checker.name), view.shows_roles && subject.asks_for(checker));

@@ -497,6 +497,13 @@ pub trait Subject: Sized {
         None
     }
 
+    /// The size of `message`, for a Raft with [lasting faults](Options::with_lasting_faults). It is enough to count
+    /// entries and snapshots. By default, messages take no bandwidth.
+    fn message_bytes(message: &Self::Message) -> u64 {
+        let _ = message;
+        0
+    }
+
     /// True if the simulator is to call [`over_limit`](Self::over_limit).
     const HAS_LIMITS: bool = false;
 

@@ -23,6 +23,7 @@ pub struct Options {
     pub(crate) catches_up_when_idle: bool,
     pub(crate) relays_reads: bool,
     pub(crate) has_raft_facts: bool,
+    pub(crate) has_lasting_faults: bool,
     pub(crate) definitions: &'static [(&'static str, &'static str)],
     // The rest are set by the rules of a `sim::raft::Raft`.
     /// False if a node may restart its election timer at any input but its deadline.
@@ -61,6 +62,7 @@ impl Options {
             catches_up_when_idle: false,
             relays_reads: false,
             has_raft_facts: false,
+            has_lasting_faults: false,
             definitions: &[],
             has_exact_timer: true,
             rare_messages: &[],
@@ -139,6 +141,15 @@ impl Options {
     #[must_use]
     pub const fn catches_up_when_idle(self) -> Self {
         Self { catches_up_when_idle: true, ..self }
+    }
+
+    /// For a Raft: a quarter of the [healed phases](crate::Heal) go on for long, under steady load or bursts. A
+    /// minority stays broken meanwhile. One more follower may be down or have a hung disk, and then catches up over a
+    /// link with [limited bandwidth](crate::Subject::message_bytes). The rules of
+    /// [`CALM`](crate::checkers::CALM) for that time are advice.
+    #[must_use]
+    pub const fn with_lasting_faults(self) -> Self {
+        Self { has_lasting_faults: true, ..self }
     }
 
     /// For a protocol whose followers may pass a read on to another server, and its answer back to the client. Such a

@@ -200,6 +200,10 @@ macro_rules! delegate_to_inner {
             $S::describe(message)
         }
 
+        fn message_bytes(message: &$S::Message) -> u64 {
+            $S::message_bytes(message)
+        }
+
         fn over_limit(settings: &$S::Settings, message: &$S::Message) -> Option<String> {
             $S::over_limit(settings, message)
         }

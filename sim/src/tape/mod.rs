@@ -231,7 +231,9 @@ impl AnyTape {
 
     /// The same tape, whose expected failure is no advice, neither in its run nor in any that is made from its plan.
     fn strict_as_expected(mut self) -> Self {
-        if self.expects_failure() && self.subject().options.advice.is_some() {
+        if self.expects_failure()
+            && (self.subject().options.advice.is_some() || self.subject().options.has_lasting_faults)
+        {
             Arc::make_mut(&mut self.plan.settings.subject).expected = Some(static_name(&self.expects));
         }
         self

@@ -31,6 +31,7 @@ impl fmt::Display for Advice {
         let Self { checker, runs, seed, example, .. } = self;
         let others = if *runs > 1 { format!(" and {} more", runs - 1) } else { String::new() };
         write!(f, "advice of {checker}, in seed {seed:#x}{others}: {example}. ")?;
-        f.write_str("That can cost only time. With `Rules::strict`, it fails the run")
+        let or_calm = if checker == "calm" { ", or with `CALM` in `CHECKERS`" } else { "" };
+        write!(f, "That can cost only time. With `Rules::strict`{or_calm}, it fails the run")
     }
 }

@@ -66,6 +66,7 @@ impl<O: Observer> Simulator<O> {
                 .map_or(schedule.duration_ns, |time| time.as_nanos().clamp(1, LONGEST_NS.into()) as u64),
             is_healed: false,
             healed_phase: None,
+            traffic: None,
             member_changes: super::MemberChanges::default(),
             shows_heard_terms: false,
             recovery: None,

@@ -1,5 +1,6 @@
 //! The harness itself: what it must notice about a protocol, and what its results must not depend on.
 
+mod calm;
 mod connections;
 mod core_changes;
 mod cores;

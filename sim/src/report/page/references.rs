@@ -50,6 +50,7 @@ mod tests {
         "members_serve",
         "changes_end",
         "leftovers",
+        "calm",
         "hung_disks",
     ];
 

@@ -268,6 +268,10 @@ impl<S: Subject> AnyAdapter for Adapter<S> {
         S::describe(self.messages.get(message))
     }
 
+    fn message_bytes(&self, message: &Handle) -> u64 {
+        S::message_bytes(self.messages.get(message))
+    }
+
     fn leadership(&self, message: &Handle) -> Leadership {
         let message = self.messages.get(message);
         match S::says_of_leader(message) {

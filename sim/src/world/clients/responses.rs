@@ -27,6 +27,7 @@ impl<O: Observer> Simulator<O> {
             if self.is_healed() {
                 self.note_answer_after_faults(adapter, id, matches!(response, Response::Done { .. }));
                 self.note_service(adapter, id, &response);
+                self.note_calm_answer(id, Some(&response));
             }
             let response = response.map(|answer| AnswerText(adapter.take_answer(answer, self.trace.is_recording())));
             self.send_response(node, id, response);

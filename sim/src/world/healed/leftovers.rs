@@ -39,7 +39,8 @@ impl<O: Observer> Simulator<O> {
             looks += before.looks;
         }
         let Some(&(node, name, size)) = sizes.first() else { return false };
-        if looks < STABLE_FOR {
+        // With lasting faults, work for a broken member counts too. A leader gives that up only after a long time.
+        if looks < STABLE_FOR * (1 + u64::from(self.cluster.subject.options.has_lasting_faults)) {
             phase.leftovers = Some(Leftovers { sizes, looks });
             return true;
         }

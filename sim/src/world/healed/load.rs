@@ -41,6 +41,8 @@ pub(super) enum Part {
     Transfer,
     Promotion,
     Quiet,
+    Calm,
+    CalmLoad,
 }
 
 impl<O: Observer> Simulator<O> {
@@ -81,7 +83,7 @@ impl<O: Observer> Simulator<O> {
     }
 
     /// The longest time from an append to its acknowledgement.
-    fn round_trip_ns(&self) -> u64 {
+    pub(super) fn round_trip_ns(&self) -> u64 {
         2 * self.cluster.schedule.network.latency_ns.1 + self.cluster.schedule.disk.write_ns.1
     }
 

@@ -23,7 +23,7 @@ impl<O: Observer> Simulator<O> {
             self.trace.turning_point(|| {
                 "the operator's change leaves no working quorum, so recovery is not checked".to_owned()
             });
-            (self.healed_phase, self.ends_ns) = (None, self.cluster.now_ns.max(1));
+            (self.healed_phase, self.traffic, self.ends_ns) = (None, None, self.cluster.now_ns.max(1));
             return Ok(());
         }
         let healed = self.healed_after_change(adapter, before, bystanders);

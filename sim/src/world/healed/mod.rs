@@ -9,10 +9,12 @@
 //! | Catching up while nobody asks for anything | `quiet.rs` |
 //! | A new voter while clients write | `growing.rs` |
 //! | Catching up and transfers while clients write | `load.rs` |
+//! | A long time under load while faults last | `calm.rs`, and `traffic.rs` for its messages |
 //! | Who asks the healed set | `probe.rs` until it has settled, `final_requests.rs` afterwards |
 //! | Checkers that a subject must ask for | `serving.rs`, `changes.rs`, `leftovers.rs` and `split_votes.rs` |
 
 mod bound;
+mod calm;
 mod changes;
 mod final_requests;
 mod growing;
@@ -27,13 +29,16 @@ mod quorums;
 mod serving;
 mod settling;
 mod split_votes;
+mod traffic;
 
+pub use calm::CALM;
 pub use changes::CHANGES_END;
 pub(crate) use changes::MemberChanges;
 pub(crate) use leftovers::LEFTOVERS;
 pub(crate) use phase::HealedPhase;
 pub use serving::MEMBERS_SERVE;
 pub use split_votes::SPLIT_VOTES;
+pub(crate) use traffic::Traffic;
 
 use crate::base::{HostSet, Kind, NodeId, NodeSet};
 use crate::context::RunContext;
@@ -98,6 +103,9 @@ impl<O: Observer> Simulator<O> {
             bound_ns,
             planned_operation: heal.then,
             has_shrunk: false,
+            dismissed: None,
+            awaits_calm: self.draw_calm(),
+            calm: None,
             transfer_to: None,
             newcomer: None,
             load: None,
@@ -164,6 +172,15 @@ impl<O: Observer> Simulator<O> {
             self.resume(adapter, node, fault);
         }
         Ok(())
+    }
+
+    /// Does something at the end of a part of the healed phase, where no event is under way.
+    fn in_own_event(&mut self, act: impl FnOnce(&mut Self) -> Checked) {
+        self.trace.events += 1;
+        self.trace.fold(self.cluster.now_ns);
+        let result = act(self);
+        self.judge(result);
+        self.trace.end_event(self.cluster.now_ns);
     }
 
     // ---- Nodes outside the healed set ----
@@ -260,6 +277,12 @@ impl<O: Observer> Simulator<O> {
         host.generation = host.generation.wrapping_add(1);
     }
 
+    /// Lets no write of `node` complete until it [recovers](Self::recover).
+    fn hang_disk(&mut self, node: NodeId) {
+        self.counts[FaultClass::DiskStall] += 1;
+        self.hosts[node].stalled_until_ns = u64::MAX;
+    }
+
     /// Puts `node` into `state` until the run ends.
     fn break_for_good(&mut self, adapter: &mut dyn AnyAdapter, node: NodeId, state: OutsideState) -> Checked {
         let (one, all) = (HostSet::only(node), self.cluster.all());
@@ -279,8 +302,7 @@ impl<O: Observer> Simulator<O> {
             OutsideState::Connected => return self.recover(adapter, node),
             OutsideState::HungDisk => {
                 self.recover(adapter, node)?;
-                self.counts[FaultClass::DiskStall] += 1;
-                self.hosts[node].stalled_until_ns = u64::MAX;
+                self.hang_disk(node);
                 return Ok(());
             }
             OutsideState::CutOff => cut_off,

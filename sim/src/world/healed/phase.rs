@@ -1,5 +1,6 @@
 //! What is known of the healed phase while it lasts.
 
+use super::calm::Calm;
 use super::growing::Newcomer;
 use super::leftovers::Leftovers;
 use super::livelock::Sample;
@@ -39,6 +40,12 @@ pub(crate) struct HealedPhase {
     pub(crate) planned_operation: Option<OperationClass>,
     /// True once the operator has asked for the removal of voters. After that, the healed set may only grow.
     pub(crate) has_shrunk: bool,
+    /// The working voter that this removal was about, and the term in which it was asked for.
+    pub(crate) dismissed: Option<(NodeId, u64)>,
+    /// True if the phase has a calm time that has not begun.
+    pub(crate) awaits_calm: bool,
+    /// `None` outside of that time.
+    pub(super) calm: Option<Box<Calm>>,
     /// The node that the operator wants to lead the healed set. `None` as soon as the node leads.
     pub(crate) transfer_to: Option<NodeId>,
     /// The node that an operator has asked a vote for. `None` as soon as it votes.

@@ -24,6 +24,9 @@ impl<O: Observer> Simulator<O> {
     #[inline(never)]
     pub(crate) fn check_recovery(&mut self, adapter: &mut dyn AnyAdapter) -> Checked {
         self.update_healed_set(adapter)?;
+        if self.traffic.is_some() {
+            return self.check_calm(adapter);
+        }
         self.check_transfer();
         self.check_newcomer();
         let Some(HealedPhase { healed, settled_under, write_index, load, newcomer, is_quiet, .. }) = self.healed_phase
@@ -96,6 +99,10 @@ impl<O: Observer> Simulator<O> {
     /// settled. Makes the run fail if the healed set has not done so. Returns true if the phase goes on, because an
     /// operator asks the healed set for something.
     pub(crate) fn end_healed_phase(&mut self, adapter: &mut dyn AnyAdapter) -> bool {
+        if self.traffic.is_some() {
+            self.continue_calm(adapter);
+            return true;
+        }
         if self.healed_phase.as_ref().is_some_and(|phase| phase.serving.is_some()) {
             return self.allow_one_timeout();
         }
@@ -130,7 +137,8 @@ impl<O: Observer> Simulator<O> {
                 return self.allow_one_timeout();
             }
         }
-        self.failure.is_none() && self.operate_on_healed_set(adapter)
+        self.failure.is_none()
+            && (self.begin_calm(adapter) || self.operate_on_healed_set(adapter) || self.begin_calm(adapter))
     }
 
     /// Lets the settled healed set go on for one more election timeout. Returns true.
@@ -194,10 +202,10 @@ impl<O: Observer> Simulator<O> {
             phase.deadline_ns = now_ns.saturating_add(phase.bound_ns);
             self.ends_ns = phase.deadline_ns;
         }
-        self.trace.events += 1;
-        self.trace.fold(now_ns);
-        self.send_probe(adapter);
-        self.trace.end_event(now_ns);
+        self.in_own_event(|this| {
+            this.send_probe(adapter);
+            Ok(())
+        });
     }
 
     /// True if the healed set has settled, and the run has not failed.
@@ -234,7 +242,7 @@ impl<O: Observer> Simulator<O> {
     /// carries it out or not, the healed set must then settle once more. Returns false if there is nothing to ask for.
     fn operate_on_healed_set(&mut self, adapter: &mut dyn AnyAdapter) -> bool {
         let Some(phase) = &mut self.healed_phase else { return false };
-        let (Some((leader, _)), Some(class)) = (phase.settled_under, phase.planned_operation.take()) else {
+        let (Some((leader, term)), Some(class)) = (phase.settled_under, phase.planned_operation.take()) else {
             return false;
         };
         let (healed, deadline_ns) = (phase.healed, self.cluster.now_ns.saturating_add(phase.bound_ns));
@@ -255,7 +263,9 @@ impl<O: Observer> Simulator<O> {
                 Operation::TransferLeadership { to } => Some(to),
                 Operation::ChangeMembership { .. } => None,
             };
-            if newcomer.is_none() && class == OperationClass::ChangeMembership {
+            if let (None, Operation::ChangeMembership { voters, .. }) = (newcomer, operation) {
+                let removed = healed.intersection(self.cluster.membership_of(leader).voters).difference(voters);
+                phase.dismissed = self.cluster.members(removed).next().map(|node| (node, term));
                 // A node that was removed may come back.
                 (phase.has_shrunk, phase.planned_operation) = (true, Some(class));
             }
@@ -387,7 +397,7 @@ impl<O: Observer> Simulator<O> {
 
 impl HealedPhase {
     /// The healed set must settle anew, and for that answer another write.
-    fn unsettle(&mut self) {
+    pub(super) fn unsettle(&mut self) {
         (self.settled_under, self.write_index) = (None, None);
         (self.serving, self.leftovers) = (None, None);
         self.final_requests.clear();

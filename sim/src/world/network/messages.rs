@@ -29,6 +29,9 @@ impl<O: Observer> Simulator<O> {
         if let Some(taped) = &mut self.taped {
             arrivals = taped.sent((from, to, kind), arrivals, self.cluster.schedule.network.median_ns());
         }
+        if let Some(traffic) = &mut self.traffic {
+            arrivals = traffic.carry(self.cluster.now_ns, from, to, adapter.message_bytes(&message), arrivals);
+        }
         // The hash takes in the order of sends too. So it shows if something other than the seed decides about this
         // order.
         let copies = u64::from(arrivals.first_ns.is_some()) + u64::from(arrivals.again_ns.is_some());

@@ -125,6 +125,7 @@ impl<O: Observer> Driver for Simulator<O> {
 
     fn give_up(&mut self, node: NodeId, id: RequestId) {
         self.note_response(node, id, ResponseKind::GivenUp);
+        self.note_calm_answer(id, None);
         self.observer.gave_up(node, id);
         if let Err(violation) = self.hosts[node].answered(node, id) {
             self.complain(violation);

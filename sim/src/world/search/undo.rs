@@ -98,6 +98,7 @@ impl<O: SearchedObserver> Simulator<O> {
             ends_ns: _,
             is_healed: _,
             healed_phase: _,
+            traffic: _,
             recovery: _,
             earlier_requests: _,
             is_undecided: _,
