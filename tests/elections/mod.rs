@@ -25,6 +25,9 @@ fn elections_hold_under_any_plan() {
     }
 }
 
+/// These need a disk that loses durable entries, or fault points.
+const BEYOND_THESE_PLANS: [&str; 4] = ["lost_logs", "lost_logs_noticed", "refused_snapshots", "replaced_snapshots"];
+
 /// Among the features are the freedoms that `raft-core` gives its driver and its operator.
 #[test]
 fn the_plans_use_every_feature_that_their_faults_allow() {
@@ -36,11 +39,11 @@ fn the_plans_use_every_feature_that_their_faults_allow() {
         let plan = any_plan().new_tree(&mut runner).expect("a plan").current();
         totals.add(&run_plan::<RaftCore>(&plan, seed).expect("a plan").totals);
         unused.retain(|(place, _)| totals.features.of(*place) == 0);
-        if unused.len() == 1 {
+        if unused.len() == BEYOND_THESE_PLANS.len() {
             break;
         }
     }
-    assert_eq!(unused.into_iter().map(|(_, name)| *name).collect::<Vec<_>>(), ["lost_logs"]);
+    assert_eq!(unused.into_iter().map(|(_, name)| *name).collect::<Vec<_>>(), BEYOND_THESE_PLANS);
 }
 
 /// Runs the property on a mutant with `bug`, with all checkers on. Asserts that `checker` reports the shrunk case, and

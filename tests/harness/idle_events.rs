@@ -29,7 +29,9 @@ impl Counts {
         let mut is_settled = false;
         for record in records {
             is_settled = has_remark(record, "SETTLED")
-                || is_settled && !has_remark(record, "UNSETTLED") && !matches!(record.what, What::Operation { .. });
+                || is_settled
+                    && !["UNSETTLED", "CALM"].iter().any(|start| has_remark(record, start))
+                    && !matches!(record.what, What::Operation { .. });
             self.all += 1;
             if is_settled {
                 self.settled += 1;

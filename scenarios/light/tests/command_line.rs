@@ -47,7 +47,7 @@ fn the_usual_campaign_has_2000_seeds() {
 
 #[test]
 fn a_budget_of_events_is_not_capped_by_the_usual_seeds() {
-    let (_, json, _) = cargo_sim(&["fuzz", "--budget-events", "4600000", "--json"]);
+    let (_, json, _) = cargo_sim(&["fuzz", "--budget-events", "5600000", "--json"]);
     let runs = json.lines().find_map(|line| line.trim().strip_prefix("\"runs\": ")?.trim_end_matches(',').parse().ok());
     assert!(runs > Some(2_000), "{runs:?}");
 }

@@ -196,7 +196,7 @@ pub(super) fn families(is_paced: bool) -> Vec<Family> {
                 heal_ppm: 0,
                 ..usual()
             },
-            features: Some(&["lost_logs"]),
+            features: Some(&["lost_logs", "lost_logs_noticed"]),
             focus: Focus::LostLogs,
         },
         Family {

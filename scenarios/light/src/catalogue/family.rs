@@ -2,11 +2,15 @@
 
 use sim::{Choice, Disk, Fault, FaultClass, Nemesis, OperationClass, Outside, Plan, Scenario};
 
+use super::families::families;
 use crate::cluster_files::{self, ClusterFiles, Timeouts};
 use crate::subjects::{CatalogueSubject, Focus};
 
 /// Nanoseconds in a millisecond.
 pub(super) const MS: u64 = 1_000_000;
+
+/// One run of the swarm in so many comes from each scenario that it [visits](CatalogueSubject::SWARM_VISITS).
+const VISIT_ONE_IN: u64 = 25;
 
 /// A scenario, before a subject is chosen for it.
 pub(super) struct Family {
@@ -44,10 +48,22 @@ impl Family {
         leave_out_what_does_not_apply::<S>(&mut nemesis);
         let most_nodes = files.map_or(sim::MAX_NODES as u8, cluster_files::nodes);
         let has_effect = |class: &FaultClass| class.least_nodes() <= most_nodes && !S::WITHOUT_EFFECT.contains(class);
-        let faults: Vec<FaultClass> = nemesis.faults.iter().copied().filter(has_effect).collect();
+        // The cluster of a user's files may be too small for them.
+        let visits = features.is_none() && files.is_none() && !S::SWARM_VISITS.is_empty();
+        let mut visited = if visits { families(S::PACED) } else { Vec::new() };
+        visited.retain(|family| S::SWARM_VISITS.contains(&family.name));
+        let mut faults = nemesis.faults.clone();
+        for family in &mut visited {
+            leave_out_what_does_not_apply::<S>(&mut family.nemesis);
+            faults.extend(family.nemesis.about.iter().filter(|class| !nemesis.faults.contains(class)));
+        }
+        faults.retain(has_effect);
+        let loses_logs = faults.contains(&FaultClass::LostLog);
         let draws_cluster = files.is_none();
         let files = files.cloned();
         let mut scenario = Scenario::new(name, about, &faults, move |choice| {
+            let guest = visited.get((choice.clone().below(u64::MAX) % VISIT_ONE_IN) as usize);
+            let (nemesis, has_upgrades) = guest.map_or((&nemesis, has_upgrades), |family| (&family.nemesis, false));
             let drawn_nodes = nemesis.draw_nodes(choice);
             let mut settings = S::draw_settings(choice);
             S::bring_out(focus, &mut settings, choice);
@@ -56,7 +72,7 @@ impl Family {
                 S::set_timeouts(&mut settings, timeouts);
             }
             let nodes = files.as_ref().map_or(drawn_nodes, cluster_files::nodes);
-            draw_plan::<S>(&nemesis, choice, nodes, settings, has_upgrades && timeouts.is_none())
+            draw_plan::<S>(nemesis, choice, nodes, settings, has_upgrades && timeouts.is_none())
         })
         .with_late_messages(&S::late_messages());
         if features.is_none() {
@@ -77,7 +93,7 @@ impl Family {
             // Most features need a second server.
             _ if has_one_server => scenario.features.clear(),
             Some(features) => scenario.features.retain(|feature| features.contains(feature)),
-            None => scenario.features.retain(|feature| *feature != "lost_logs"),
+            None => scenario.features.retain(|feature| loses_logs || !feature.starts_with("lost_logs")),
         }
         scenario
     }

@@ -79,6 +79,10 @@ pub trait CatalogueSubject: Subject + 'static {
     /// The faults outside Raft's contract that the subject promises to survive. Its swarm has them too.
     const SURVIVES: &'static [FaultClass] = &[];
 
+    /// The scenarios from which its swarm takes a few of its runs, since the faults that they are about are rare there
+    /// or absent.
+    const SWARM_VISITS: &'static [&'static str] = &[];
+
     /// Gives the nodes of a drawn plan settings of their own from the start. A subject that has this also gets rolling
     /// upgrades in every scenario that is not about one fault of disks. It is not called if files give the timeouts.
     const VARY_NODES: Option<VaryNodes<Self::Settings>> = None;

@@ -1,6 +1,8 @@
 //! The subject's own checkers.
 
-use sim::checkers::{About, CHANGES_END, LATER_TERMS, LEADER_DUTIES, MEMBERS_SERVE, SPLIT_VOTES, STRANDED_REQUESTS};
+use sim::checkers::{
+    About, CALM, CHANGES_END, LATER_TERMS, LEADER_DUTIES, MEMBERS_SERVE, SPLIT_VOTES, STRANDED_REQUESTS,
+};
 
 pub(super) const SESSIONS: About = About {
     name: "sessions",
@@ -30,6 +32,7 @@ pub(super) const ALL: &[About] = &[
     CHANGES_END,
     SPLIT_VOTES,
     LATER_TERMS,
+    CALM,
     SESSIONS,
     WALL_CLOCKS,
     REGISTRY,

@@ -188,6 +188,10 @@ impl Subject for Kvstore {
         Server::message_kind(message)
     }
 
+    fn message_bytes(message: &Self::Message) -> u64 {
+        Server::message_bytes(message)
+    }
+
     fn describe(message: &Self::Message) -> String {
         Server::describe(message)
     }

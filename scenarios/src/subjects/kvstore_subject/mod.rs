@@ -211,8 +211,11 @@ impl Subject for KvstoreServer {
     const MESSAGE_KINDS: &'static [&'static str] = &MESSAGE_KINDS;
     const FEATURES: &'static [&'static str] = &super::names::<{ DEFINITIONS.len() }>(&DEFINITIONS);
     const MARKS: &'static [&'static str] = &super::names::<{ limits::DEFINITIONS.len() }>(limits::DEFINITIONS);
-    const OPTIONS: Options =
-        Options::new().empty_when_idle(&EMPTY_WHEN_IDLE).keeps_next_above_match().defining(&DEFINITIONS);
+    const OPTIONS: Options = Options::new()
+        .empty_when_idle(&EMPTY_WHEN_IDLE)
+        .keeps_next_above_match()
+        .with_lasting_faults()
+        .defining(&DEFINITIONS);
     const LEADS_ONLY_BY_DURABLE_VOTES: bool = true;
     const CHECKERS: &'static [About] = checkers::ALL;
     const ENDS_REQUESTS: bool = true;
@@ -392,6 +395,10 @@ impl Subject for KvstoreServer {
 
     fn message_kind(message: &Self::Message) -> u8 {
         message.first().copied().unwrap_or_default()
+    }
+
+    fn message_bytes(message: &Self::Message) -> u64 {
+        message.len() as u64
     }
 
     fn draw_command(settings: &ServerSettings, client: u16, number: u32, choice: &mut Choice) -> ClientRequest {

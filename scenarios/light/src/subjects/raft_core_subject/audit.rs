@@ -3,7 +3,7 @@
 
 use raft_core::{Config, Effect, Input, InputError, Raft, Restored, RoleName, Time};
 use sim::checkers::{
-    About, CHANGES_END, HUNG_DISKS, LATER_TERMS, LEADER_DUTIES, MEMBERS_SERVE, SPLIT_VOTES, STRANDED_REQUESTS,
+    About, CALM, CHANGES_END, HUNG_DISKS, LATER_TERMS, LEADER_DUTIES, MEMBERS_SERVE, SPLIT_VOTES, STRANDED_REQUESTS,
 };
 use sim::{Choice, Outputs, Setup};
 
@@ -43,8 +43,8 @@ const LARGE_NUMBERS: About = About {
 };
 
 /// The checkers of `sim` that a subject must ask for.
-const ASKED: [About; 7] =
-    [LEADER_DUTIES, STRANDED_REQUESTS, MEMBERS_SERVE, CHANGES_END, SPLIT_VOTES, LATER_TERMS, HUNG_DISKS];
+const ASKED: [About; 8] =
+    [LEADER_DUTIES, STRANDED_REQUESTS, MEMBERS_SERVE, CHANGES_END, SPLIT_VOTES, LATER_TERMS, HUNG_DISKS, CALM];
 const OWN: [About; 6] = [FOLLOWERS, DISK_HANDOVERS, LAST_OUTCOMES, CONFIGURED, LARGE_NUMBERS, REFUSALS];
 
 pub(super) const CHECKERS: &[About] = &{
@@ -146,6 +146,21 @@ impl Audit {
         report(DISK_HANDOVERS, self.handovers.after_step(raft, now, effects), out);
         report(LAST_OUTCOMES, self.proposals.after_step(raft, now, effects), out);
         Ok(())
+    }
+
+    /// Called when the driver has accepted or refused a snapshot, with the `effects` of that.
+    pub(super) fn after_snapshot_check(
+        &mut self,
+        raft: &Raft<Command, Choice>,
+        now: Time,
+        is_sound: bool,
+        effects: &[Effect<Command>],
+        out: &mut impl Outputs<RaftCore>,
+    ) {
+        report(DISK_HANDOVERS, self.handovers.after_step(raft, now, effects), out);
+        if let Some(shadow) = &mut self.shadow {
+            shadow.end_check(now, is_sound);
+        }
     }
 
     #[cold]

@@ -131,10 +131,12 @@ impl Disk for RaftDisk {
 
     const HAS_COMPOUND_WRITES: bool = true;
 
-    /// A chunk that continues a snapshot from the leader.
+    /// A chunk that continues a snapshot from the leader, or a new term with entries, which may replace those of a
+    /// deposed leader.
     fn is_compound(write: &Write) -> bool {
         let Write::Persist(write) = write else { return false };
         matches!(write.snapshot.as_deref(), Some(SnapshotWrite::Chunk { offset: 1.., .. }))
+            || write.term_and_vote.is_some() && write.log.is_some()
     }
 
     #[inline]

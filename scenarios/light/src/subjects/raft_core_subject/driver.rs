@@ -14,6 +14,7 @@ use super::late_answers::{self, Load};
 use super::members::{changes_between, membership};
 use super::shared_id::SHARED;
 use super::snapshot::restore;
+use super::snapshot_faults::damage;
 use super::{RaftCore, Write, read_mode};
 use crate::kv::{Answer, Command, Verb};
 
@@ -26,6 +27,7 @@ impl RaftCore {
             Input::Request { id, command } => match command.verb {
                 Verb::Read(path) => {
                     self.reads.push((id, command.key));
+                    self.habits.tick_early(&self.raft, now, &mut self.inputs);
                     CoreInput::Read { id: read_id(id), mode: read_mode(path) }
                 }
                 _ => return self.habits.propose(&self.raft, proposal_id(id), command, self.is_writing()),
@@ -94,8 +96,10 @@ impl RaftCore {
 
     fn report_snapshot(&mut self) -> Option<CoreInput<Command>> {
         // A snapshot from the leader may have replaced it in the meantime.
-        let latest = self.raft.snapshot().map(|latest| latest.last.index);
-        self.new_snapshot.take_if(|taken| latest.is_some_and(|latest| latest >= taken.last_index));
+        let (latest, may_repeat) = (self.raft.snapshot(), self.raft.is_snapshot_unreadable());
+        let least = latest.map(|latest| if may_repeat { latest.last.index } else { latest.last.index.next() });
+        self.new_snapshot.take_if(|taken| least.is_some_and(|least| taken.last_index < least));
+        Feature::ReplacedSnapshot.count_if(may_repeat && self.new_snapshot.is_some());
         let taken = self.new_snapshot.as_ref()?;
         self.earlier_base = self.raft.log().base();
         let (size, checksum) = (taken.bytes.len() as u64, taken.checksum);
@@ -105,8 +109,10 @@ impl RaftCore {
     fn load(&mut self, load: Load) -> CoreInput<Command> {
         self.habits.late.iter_mut().for_each(|late| late.answered(load));
         let Load { to, snapshot, offset, length } = load;
-        let data =
-            self.snapshots.read(snapshot, offset, length).filter(|_| !self.habits.has_lost(&self.raft, snapshot));
+        let data = self
+            .snapshots
+            .read(snapshot, offset, length)
+            .filter(|_| !self.habits.unreadable.strikes(&self.raft, snapshot, self.remembered));
         CoreInput::SnapshotChunkLoaded { to, snapshot, offset, data }
     }
 
@@ -128,7 +134,7 @@ impl RaftCore {
 
     /// Carries out the effects of a step in order, and gives the core the inputs that result from them.
     #[inline(never)]
-    fn carry_out_effects(&mut self, now: Time, out: &mut impl Outputs<Self>) {
+    pub(super) fn carry_out_effects(&mut self, now: Time, out: &mut impl Outputs<Self>) {
         // Effects are popped from the end. That is faster than `drain` for the one or two effects of most steps.
         self.effects.reverse();
         while let Some(effect) = self.effects.last() {
@@ -146,6 +152,9 @@ impl RaftCore {
         }
         if let Err(problem) = self.snapshots.delete_unneeded(&self.raft, self.last_durable) {
             out.violate(CONFIGURED.name, problem);
+        }
+        if !self.staged.is_empty() {
+            self.check_received_snapshot(now, out);
         }
         if !self.inputs.is_empty() {
             self.step_again(now, out);
@@ -235,6 +244,7 @@ impl RaftCore {
                 if let Some(taken) = self.new_snapshot.take() {
                     self.snapshots.put(snapshot.id(), taken.bytes.clone(), sequence);
                 }
+                self.habits.unreadable.snapshot.take_if(|lost| *lost == snapshot.id());
                 self.has_compacted = true;
                 if self.habits.compacts_late {
                     Feature::EarlierBase.count_if(*base != self.earlier_base);
@@ -243,6 +253,7 @@ impl RaftCore {
                 None
             }
             SnapshotWrite::Chunk { snapshot, offset, data, is_complete } => {
+                damage(data);
                 self.staged.truncate(*offset as usize);
                 self.staged.extend_from_slice(data);
                 is_complete.then(|| {

@@ -34,6 +34,7 @@ impl Explorable for RaftCore {
             staged,
             buffer: _,
             snapshot_every: _,
+            pads_snapshots: _,
             new_snapshot,
             write_before_snapshot,
             last_asked,

@@ -64,6 +64,9 @@ features! {
         LostRead "lost_reads" "a server gives up a read that it has accepted",
         Backpressure "backpressure" "a leader refuses a proposal because too much of its log is uncommitted",
         LostLog "lost_logs" "a server learns that it has lost entries that it acknowledged, and stops",
+        LostLogNoticed "lost_logs_noticed" "a leader reports that a follower has lost entries that it acknowledged",
+        RefusedSnapshot "refused_snapshots" "a follower refuses a snapshot that has arrived damaged",
+        ReplacedSnapshot "replaced_snapshots" "a leader replaces a snapshot that it cannot read",
         LargeTerm "large_terms"
             "the term reaches a boundary such as 2^32, in a copy of a server that tests for overflows",
         LargeIndex "large_indexes"
@@ -195,6 +198,11 @@ impl FeatureTracker {
         }
     }
 
+    /// Called before the driver accepts or refuses a snapshot.
+    pub(super) fn on_snapshot_check(&mut self) {
+        (self.is_deposed, self.cause) = (false, Cause::SnapshotChunk);
+    }
+
     /// Returns the cause of the effects that the step with this input will have.
     #[inline(never)]
     fn cause_of(&mut self, raft: &Raft<Command, Choice>, input: &Input<Command>) -> Cause {
@@ -272,6 +280,7 @@ impl FeatureTracker {
             Effect::RoleChanged { term, role, leader } => self.role_changed(raft, *term, *role, *leader, is_writing),
             Effect::MembershipChanged { index, membership } => self.membership_changed(raft, *index, membership),
             Effect::Fatal(raft_core::FatalError::LogLost { .. }) => Some(Feature::LostLog),
+            Effect::FollowerLostLog { .. } => Some(Feature::LostLogNoticed),
             Effect::RestoreSnapshot(_) => Some(Feature::SnapshotInstalled),
             Effect::Persist(write) if write.snapshot.is_some() => match write.snapshot.as_deref() {
                 Some(raft_core::SnapshotWrite::Taken { .. }) => Some(Feature::SnapshotTaken),

@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use raft_core::{Config, Input, LogPosition, ProposalId, Raft, Restored, Sequence, SnapshotId};
+use raft_core::{Config, Input, LogPosition, ProposalId, Raft, Restored, Sequence, Time};
 use sim::{Choice, NodeId, Setup};
 
 use super::audit::is_costly_start;
@@ -11,6 +11,7 @@ use super::ids::core_id;
 use super::late_answers::LateAnswers;
 use super::settings::Settings;
 use super::shared_id::SharedId;
+use super::snapshot_faults::Unreadable;
 use crate::kv::Command;
 
 /// One deadline in so many comes with hints.
@@ -25,8 +26,7 @@ pub(super) struct Habits {
     batch: Vec<(ProposalId, Command)>,
     pub(super) shared_id: Option<Box<SharedId>>,
     pub(super) late: Option<Box<LateAnswers>>,
-    /// It loses one snapshot that a later one has replaced, while a follower still gets it.
-    loses_snapshot: bool,
+    pub(super) unreadable: Unreadable,
     /// It gives the core inputs that are never needed. This counts its deadlines.
     hints: Option<usize>,
     /// Its disk drops compacted entries one snapshot late.
@@ -61,7 +61,7 @@ impl Habits {
             shared_id: (one_in(5) && !batches).then(Box::default),
             // The costly checks also know the limits that late loads could break.
             late: (one_in(4) || batches && !one_in(3)).then(|| Box::new(LateAnswers::new(config, random))),
-            loses_snapshot: one_in(4),
+            unreadable: Unreadable { loses_earlier: one_in(4), snapshot: None },
             // A hint makes the leader send again, which the costly checks would count against its limits.
             hints: (one_in(4) && !batches).then_some(0),
             compacts_late: one_in(4),
@@ -104,6 +104,13 @@ impl Habits {
         (!self.batch.is_empty()).then(|| Input::ProposeAll { proposals: std::mem::take(&mut self.batch) })
     }
 
+    /// Called when a read arrives. A timer that ticks at a fixed rate may wake the core long before its deadline.
+    pub(super) fn tick_early(&self, raft: &Raft<Command, Choice>, now: Time, inputs: &mut VecDeque<Input<Command>>) {
+        if self.hints.is_some() && raft.next_deadline().is_some_and(|deadline| now < deadline) {
+            inputs.push_back(Input::DeadlineReached);
+        }
+    }
+
     /// Called at each deadline. Now and then it reports a member as unreachable, and the `reported` write once more,
     /// and proposes nothing.
     #[inline]
@@ -121,11 +128,6 @@ impl Habits {
             inputs.extend([Input::Persisted { sequence: reported }, Input::ProposeAll { proposals: Vec::new() }]);
             Feature::EmptyBatch.count_if(true);
         }
-    }
-
-    /// True if a read of `snapshot` finds that it is gone.
-    pub(super) fn has_lost(&mut self, raft: &Raft<Command, Choice>, snapshot: SnapshotId) -> bool {
-        raft.snapshot().is_some_and(|latest| latest.id() != snapshot) && std::mem::take(&mut self.loses_snapshot)
     }
 }
 

@@ -12,11 +12,12 @@ pub const WORK_IN_PROGRESS: [&str; 5] = [
 ];
 
 pub(super) const EARLY_PARTS: &str = "parts of a snapshot in memory";
+pub(super) const EARLIER_SNAPSHOTS: &str = "earlier snapshots that it may not delete";
 
 /// All sizes of the subject. [`WORK_IN_PROGRESS`] is released, so its length stays.
 pub(super) const EMPTY_WHEN_IDLE: &[&str] = &{
     let [transfers, uncommitted, in_flight, snapshots, trailing] = WORK_IN_PROGRESS;
-    [transfers, uncommitted, in_flight, snapshots, trailing, EARLY_PARTS]
+    [transfers, uncommitted, in_flight, snapshots, trailing, EARLY_PARTS, EARLIER_SNAPSHOTS]
 };
 
 /// The number of entries before the trailing ones. They may stay if they fit into the size of the snapshot: a leader

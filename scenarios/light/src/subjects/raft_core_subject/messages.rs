@@ -115,6 +115,15 @@ pub(crate) fn follows_leader_of<P>(message: &Message<P>) -> Option<u64> {
     }
 }
 
+/// The bytes of the entries or of the part of a snapshot in `message`.
+pub(crate) fn message_bytes<P: raft_core::Command>(message: &Message<P>) -> u64 {
+    match message {
+        Message::AppendEntries(append) => append.entries.iter().map(raft_core::Entry::size_bytes).sum(),
+        Message::InstallSnapshot(part) => part.data.len() as u64,
+        _ => 0,
+    }
+}
+
 /// What an append has too much of. `most` are the most entries, and the most bytes of several entries.
 #[inline]
 pub(crate) fn over_limit<P: raft_core::Command>(most: (usize, u64), message: &Message<P>) -> Option<String> {

@@ -23,6 +23,7 @@ mod settings;
 mod shadow;
 mod shared_id;
 mod snapshot;
+mod snapshot_faults;
 mod snapshot_rate;
 
 use std::collections::VecDeque;
@@ -44,9 +45,10 @@ use self::disk::identify;
 pub use self::disk::{RaftDisk, Write};
 use self::features::Feature;
 use self::habits::Habits;
-use self::messages::{follows_leader_of, over_limit};
+use self::messages::{follows_leader_of, message_bytes, over_limit};
 pub use self::settings::Settings;
 use self::snapshot::{SnapshotStore, TakenSnapshot, restore};
+use self::snapshot_faults::checks_snapshots;
 // The crate `scenarios` needs these for `explore` and for the subject `kvstore`.
 #[doc(hidden)]
 pub use self::{
@@ -85,6 +87,8 @@ pub struct RaftCore {
     buffer: Vec<u8>,
     /// A snapshot is taken after this many entries. `None`: never.
     snapshot_every: Option<u64>,
+    /// Its snapshots have [padding](snapshot::PADDING).
+    pads_snapshots: bool,
     /// So many entries stay in the log then.
     trailing_entries: u64,
     /// The core has compacted its log since the start. Before, the log has the base that the disk had.
@@ -156,6 +160,7 @@ impl Subject for RaftCore {
         .empty_when_idle(leftovers::EMPTY_WHEN_IDLE)
         .outpaces_stale_voters()
         .keeps_next_above_match()
+        .with_lasting_faults()
         .defining(Feature::DEFINITIONS);
     const LEADS_ONLY_BY_DURABLE_VOTES: bool = true;
 
@@ -167,8 +172,9 @@ impl Subject for RaftCore {
         let now = Time(setup.now_ns - habits.origin_ns);
         let wrong_start = habits.errs().then(|| refusals::check_start(&config, &restored, &setup.jitter)).flatten();
         let audit = Audit::draw(&setup, &config, &restored, now);
-        let (staged_id, staged_length) =
-            restored.staged.as_ref().map(|(snapshot, length)| (snapshot.id(), *length)).unzip();
+        // The core fetches a snapshot again if all of it is staged.
+        let resumed = restored.staged.as_ref().filter(|(snapshot, length)| *length < snapshot.size);
+        let (staged_id, staged_length) = resumed.map(|(snapshot, length)| (snapshot.id(), *length)).unzip();
         let raft = start_core(&config, restored, now, setup.jitter).map_err(|error| error.to_string())?;
         let mut snapshots = SnapshotStore::default();
         let (mut map, mut applied, mut remembered) = Default::default();
@@ -196,6 +202,7 @@ impl Subject for RaftCore {
             staged_id,
             buffer: Vec::new(),
             snapshot_every: setup.settings.snapshot_every(setup.node),
+            pads_snapshots: setup.settings.may_pad_snapshots() && sim::knob("size of snapshots", true, false),
             trailing_entries: config.trailing_entries,
             has_compacted: false,
             earlier_base: LogPosition::ORIGIN,
@@ -355,6 +362,8 @@ impl Subject for RaftCore {
     fn sizes(&self) -> Vec<(&'static str, u64)> {
         let mut sizes = work_in_progress(&self.raft, if self.has_compacted { self.trailing_entries } else { u64::MAX });
         sizes.push((leftovers::EARLY_PARTS, self.raft.early_snapshot_parts() as u64));
+        let is_earlier = |id: &SnapshotId| self.raft.snapshot().is_some_and(|latest| latest.id() != *id);
+        sizes.push((leftovers::EARLIER_SNAPSHOTS, self.raft.snapshots_in_use().filter(is_earlier).count() as u64));
         sizes
     }
 
@@ -371,6 +380,10 @@ impl Subject for RaftCore {
     #[inline]
     fn over_limit(settings: &Settings, message: &Self::Message) -> Option<String> {
         over_limit(settings.append, message)
+    }
+
+    fn message_bytes(message: &Self::Message) -> u64 {
+        message_bytes(message)
     }
 
     fn is_confirmed_read(command: &Command) -> bool {
@@ -431,6 +444,9 @@ fn start_core(
     let mut raft = Raft::new(config, restored, now, jitter)?;
     if config.trailing_entries == u64::MAX {
         raft.limit_trailing_bytes(TRAILING_BYTES);
+    }
+    if checks_snapshots() {
+        raft.check_received_snapshots();
     }
     Ok(raft)
 }

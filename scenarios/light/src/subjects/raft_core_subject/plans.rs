@@ -1,9 +1,12 @@
 //! What the catalogue needs to draw plans for `raft-core`.
 
+use sim::faults::{Aim, Trigger};
 use sim::{
     Choice, Clients, Fault, FaultClass, Mark, Moment, NodeSet, Operation, OperationClass, Outside, Plan, Subject,
+    TimedFault,
 };
 
+use super::snapshot::PADDING;
 use super::{RaftCore, Settings, own_settings};
 use crate::cluster_files::Timeouts;
 use crate::subjects::{CatalogueSubject, Focus};
@@ -15,11 +18,11 @@ impl CatalogueSubject for RaftCore {
     const FOCUSES: &'static [Focus] = Focus::ALL;
     const LONG_ONE_IN: u64 = 500;
     const HAS_FAULT_POINTS: bool = true;
+    const SWARM_VISITS: &'static [&'static str] = &["lost_log", "slow_disks"];
     const REACHES: &'static [Mark] = Mark::ALL;
     const VARY_NODES: Option<fn(&mut Plan<Settings>, &mut Choice)> = Some(own_settings::vary_nodes);
 
     fn late_messages() -> Vec<(u8, Moment)> {
-        let kind = |name| Self::MESSAGE_KINDS.iter().position(|kind| *kind == name).expect("a type of raft-core") as u8;
         let sent = |name| Moment::Sent { kind: kind(name) };
         let meetings = [
             // Replication and a snapshot cross each other.
@@ -122,7 +125,8 @@ impl CatalogueSubject for RaftCore {
             Clients::Stream { .. } | Clients::Open { .. } => 1,
         };
         // The healed phase adds one client.
-        snapshot_catch_up_ns(plan, Settings::largest_snapshot(plan.settings.keys, clients + 1))
+        let padding = if plan.settings.may_pad_snapshots() { PADDING as u64 } else { 0 };
+        snapshot_catch_up_ns(plan, Settings::largest_snapshot(plan.settings.keys, clients + 1) + padding)
     }
 
     fn adjust(plan: &mut Plan<Settings>, choice: &mut Choice) {
@@ -136,12 +140,38 @@ impl CatalogueSubject for RaftCore {
         {
             *timeout_ns = short_timeout_ns;
         }
+        let has = |is_it: fn(&Fault) -> bool| plan.faults.iter().any(|timed| is_it(&timed.fault));
+        let may_fail = has(|it| matches!(it, Fault::StallDisk { .. })) && has(|it| matches!(it, Fault::Crash { .. }));
+        if may_fail && choice.chance_ppm(750_000) {
+            add_failed_handover(plan);
+        }
     }
 
     fn trust_clocks(settings: &mut Settings, drift_ppm: u32) {
         if let Some(trusted) = &mut settings.lease_clock_drift_ppm {
             *trusted = drift_ppm;
         }
+    }
+}
+
+/// The number of a type of messages.
+fn kind(name: &str) -> u8 {
+    RaftCore::MESSAGE_KINDS.iter().position(|kind| *kind == name).expect("a type of raft-core") as u8
+}
+
+/// The disk of a leader hangs as the faults end, and the successor that it asks does not hear of that. If that leader
+/// is outside the healed set, its disk hangs for good.
+fn add_failed_handover(plan: &mut Plan<Settings>) {
+    let Some(heal) = plan.heal.as_mut().filter(|heal| heal.outside.contains(&Outside::HungDisk)) else { return };
+    heal.outside = vec![Outside::HungDisk];
+    let timeout_ns = plan.settings.election_timeout_ms.1 * MS;
+    let (at_ns, nodes, for_ns) = (plan.duration_ns.saturating_sub(3 * timeout_ns), NodeSet(1), 5 * timeout_ns);
+    let asks = Moment::Sent { kind: kind("TimeoutNow") };
+    for (moment, aim, fault) in [
+        (Moment::LeaderCommits, Aim::There, Fault::StallDisk { nodes, for_ns }),
+        (asks, Aim::Peer, Fault::Crash { nodes, down_ns: for_ns }),
+    ] {
+        plan.faults.push(TimedFault { at_ns, trigger: Some(Trigger { moment, nth: 1, after_ns: 0, aim }), fault });
     }
 }
 

@@ -9,6 +9,9 @@ use sim::{AppliedDigest, Choice, NodeId, NodeSet, Setup};
 use super::ids::core_id;
 use crate::kv::Map;
 
+/// The most bytes of a snapshot in one message that are drawn for a cluster.
+const LARGEST_CHUNK: u64 = 4096;
+
 /// The settings of a cluster. Times are in milliseconds, as in the configuration file.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct Settings {
@@ -87,7 +90,7 @@ impl Settings {
         let pre_vote = draw_nodes(choice);
         let check_quorum = draw_nodes(choice);
         let may_lease = check_quorum == everyone_or_nobody(true);
-        let chunk = *choice.pick(&[4, 16, 64, 4096]);
+        let chunk = *choice.pick(&[4, 16, 64, LARGEST_CHUNK]);
         Self {
             election_timeout_ms: (shortest_ms, shortest_ms + choice.within((shortest_ms / 4, 2 * shortest_ms))),
             // Mostly few heartbeats in an election timeout: they cost events in which nothing happens.
@@ -178,9 +181,15 @@ impl Settings {
     /// The largest size of a snapshot with this many keys and clients, in bytes.
     #[must_use]
     pub fn largest_snapshot(keys: u64, clients: u64) -> u64 {
-        super::snapshot::encode(&Map::default(), AppliedDigest::default(), 0, &mut Vec::new()).len() as u64
+        super::snapshot::encode(&Map::default(), AppliedDigest::default(), 0, false, &mut Vec::new()).len() as u64
             + keys * Map::RECORD as u64
             + clients * Map::SESSION as u64
+    }
+
+    /// Only large chunks can carry a snapshot with [padding](super::snapshot::PADDING) in a few round trips. Larger
+    /// ones may be those of one upgraded node.
+    pub(super) fn may_pad_snapshots(&self) -> bool {
+        self.snapshot_bytes.0 == LARGEST_CHUNK
     }
 
     /// After how many entries `node` takes a snapshot. `None`: never.

@@ -11,6 +11,9 @@ use super::features::Feature;
 use super::{RaftCore, Write};
 use crate::kv::{Command, Map};
 
+/// In some runs, snapshots have so many more bytes. As in a real service, they are then much larger than entries.
+pub(super) const PADDING: usize = 32 << 10;
+
 /// A snapshot that the application took, and the core has not recorded yet.
 #[derive(Clone, PartialEq, Hash, Debug)]
 pub struct TakenSnapshot {
@@ -28,12 +31,20 @@ impl TakenSnapshot {
 
 /// Encodes the state machine: the digest of all entries that it was given, and the map. `buffer` is left empty, and
 /// keeps its memory for the next call. In some runs the `author` comes first, so that snapshots of the same state differ.
-pub(super) fn encode(map: &Map, applied: AppliedDigest, author: u8, buffer: &mut Vec<u8>) -> Arc<[u8]> {
+pub(super) fn encode(
+    map: &Map,
+    applied: AppliedDigest,
+    author: u8,
+    is_padded: bool,
+    buffer: &mut Vec<u8>,
+) -> Arc<[u8]> {
     // Enough for most maps.
     buffer.reserve(512);
     buffer.extend(has_author().then_some(author));
+    buffer.push(is_padded.into());
     buffer.extend(applied.to_bits().to_le_bytes());
     map.encode(buffer);
+    buffer.resize(buffer.len() + usize::from(is_padded) * PADDING, 0);
     let bytes = buffer.as_slice().into();
     buffer.clear();
     bytes
@@ -50,8 +61,8 @@ fn decode(bytes: &[u8], sum: u64) -> Option<(Map, AppliedDigest)> {
     if bytes.is_empty() {
         return Some((Map::default(), AppliedDigest::from_bits(sum)));
     }
-    let (applied, map) =
-        bytes.get(usize::from(has_author())..).filter(|_| checksum(bytes) == sum)?.split_first_chunk()?;
+    let (is_padded, rest) = bytes.get(usize::from(has_author())..).filter(|_| checksum(bytes) == sum)?.split_first()?;
+    let (applied, map) = rest[..rest.len().checked_sub(usize::from(*is_padded) * PADDING)?].split_first_chunk()?;
     Some((Map::decode(map)?, AppliedDigest::from_bits(u64::from_le_bytes(*applied))))
 }
 
@@ -60,9 +71,8 @@ fn digest(map: &Map) -> u64 {
     Fingerprint::of(map)
 }
 
-/// The FNV-1a hash of `bytes`.
 fn checksum(bytes: &[u8]) -> u64 {
-    bytes.iter().fold(0xCBF2_9CE4_8422_2325, |hash, byte| (hash ^ u64::from(*byte)).wrapping_mul(0x0000_0100_0000_01B3))
+    Fingerprint::of(bytes)
 }
 
 /// The snapshots whose bytes a node keeps. It deletes each as soon as the core allows it.
@@ -86,7 +96,10 @@ impl Hash for Stored {
 
 impl SnapshotStore {
     pub(super) fn put(&mut self, id: SnapshotId, bytes: Arc<[u8]>, write: Sequence) {
-        self.0.push(Stored { id, bytes, write });
+        // One that replaces an unreadable snapshot may have the same bytes.
+        if self.0.last().is_none_or(|latest| latest.id != id) {
+            self.0.push(Stored { id, bytes, write });
+        }
     }
 
     /// A part of a snapshot. `None` if the snapshot is not kept, or ends before `offset + length`.
@@ -130,11 +143,14 @@ pub(super) fn restore(snapshot: &Snapshot, bytes: &[u8]) -> Result<(Map, Applied
 }
 
 impl RaftCore {
-    /// Whether enough entries have been applied since the last snapshot.
+    /// Whether enough entries have been applied since the last snapshot, or that one must be replaced.
     #[inline]
     pub(super) fn is_snapshot_due(&self) -> bool {
         let previous = || self.raft.snapshot().map_or(0, |snapshot| snapshot.last.index.0);
-        self.snapshot_every.is_some_and(|every| self.raft.last_applied().0 >= self.remembered.0.max(previous() + every))
+        self.snapshot_every.is_some_and(|every| {
+            let every = if self.raft.is_snapshot_unreadable() { 0 } else { every };
+            self.raft.last_applied().0 >= self.remembered.0.max(previous() + every)
+        })
     }
 
     /// Starts to write a snapshot.
@@ -144,7 +160,7 @@ impl RaftCore {
         let taken = Arc::new(if self.map == Map::default() {
             TakenSnapshot { last_index, bytes: Arc::default(), checksum: self.applied.to_bits() }
         } else {
-            let bytes = encode(&self.map, self.applied, self.raft.id().0 as u8, &mut self.buffer);
+            let bytes = encode(&self.map, self.applied, self.raft.id().0 as u8, self.pads_snapshots, &mut self.buffer);
             TakenSnapshot { last_index, checksum: checksum(&bytes), bytes }
         });
         self.new_snapshot = Some(taken.clone());

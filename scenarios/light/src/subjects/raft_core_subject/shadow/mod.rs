@@ -11,6 +11,7 @@ use sim::Choice;
 
 use self::shift::Shift;
 use super::features::Feature;
+use super::snapshot_faults::end_check;
 use super::start_core;
 use crate::kv::Command;
 
@@ -136,6 +137,11 @@ impl Shadow {
              writes from {:#x}, clock {} ns): {difference}",
             self.shift.writes, now.0
         ))
+    }
+
+    /// Accepts or refuses a snapshot as its server has. A difference shows in the next steps.
+    pub(super) fn end_check(&mut self, now: Time, is_sound: bool) {
+        end_check(&mut self.raft, Time(now.0.saturating_add(self.clock_shift_ns)), is_sound, &mut self.effects);
     }
 
     fn count_limits(&mut self, now: Time, input: &Input<Command>, mut count: impl FnMut(Feature)) {
