@@ -11,3 +11,8 @@ fn the_store_survives_faults() {
     let scenario = sim::raft::scenario::<Synchronous<Node<connection::Kv>>>(Nemesis::raft(), ());
     sim::check(&scenario, 20);
 }
+
+#[test]
+fn the_store_passes_the_classic_stories() {
+    sim::story::check_classics::<Synchronous<Node<connection::Kv>>>();
+}

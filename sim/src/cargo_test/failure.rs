@@ -9,7 +9,7 @@ use crate::base::{Environment, FailureKind, wrapped};
 use crate::cargo_test;
 use crate::findings::Failed;
 use crate::report::nearby::{Search, counts_in_words};
-use crate::run::AnyScenario;
+use crate::run::{AnyScenario, AnyWorld, Judged};
 use crate::schedule::Engine;
 use crate::shrink::AnyShrunk;
 use crate::shrink::claim::{Claim, keep_shorter};
@@ -17,7 +17,8 @@ use crate::shrink::folder::{
     ORIGINAL_TAPE, Original, PAGE, original_page, record_variations, summary_of, timeline_of, warnings_of, write_run,
     write_tape,
 };
-use crate::shrink::{Shrinking, shrink_any_seed};
+use crate::shrink::{Shrinking, Sizes, shrink_any_seed, shrink_tape_to};
+use crate::tape::AnyTape;
 use crate::trace::lines_only_in;
 
 /// The longest time that a failing test spends on making its run short, and then on its variations.
@@ -62,7 +63,7 @@ fn has_time(holds: &dyn Fn() -> bool) -> impl Fn() -> bool {
     }
 }
 
-pub(super) fn replay_command(seed: u64) -> String {
+pub(crate) fn replay_command(seed: u64) -> String {
     cargo_test::command("RAFT_SIM_SEED", &format!("{seed:#x}"), cargo_test::name().as_deref())
 }
 
@@ -119,39 +120,66 @@ pub(super) fn failure_text(
         if is_out_of_time {
             warning += &cargo_test::warning_line(keep_shorter(&folder, &mut shrunk));
         }
-        let whole = scenario.record(seed).ok();
-        if let Ok((world, _)) = shrunk.tape.record() {
-            let detail = wrapped(shrunk.failure.detail.lines().next().unwrap_or_default(), 2);
-            let mut summary = wrapped(&summary_of(&shrunk), 2);
-            if is_out_of_time {
-                summary += "\n  Shrinking stopped at its time limit.";
-                if cargo_test::own_profile().is_empty() {
-                    summary += " It gets further with `cargo test --release`.";
-                }
-            }
-            text += &format!("A run that fails in the same way:\n\n  {detail}\n  {summary}\n\n");
-            text += &warnings_of(&shrunk.tape, &shrunk.failure);
-            text += &timeline_of(&world, &shrunk.failure);
-            if let Some((whole, _)) = &whole {
-                text += &lines_only_in(whole.records(), world.records());
-            }
-        }
-        let page = whole.and_then(|run| original_page(run, &scenario.label(), &replay));
-        let written = write_run(&folder, &shrunk, &Original { seed, is_changed: false, replay: &replay, page }, None);
-        let count =
-            |()| record_variations(&folder, &shrunk.tape, Search { may_go_on: &has_time(&|| true), ..Search::USUAL });
-        more = match written.and_then(count) {
-            Ok(counts) => format!(
-                "\nlook:   open {} in a browser\nfiles:  {}\n        \
-                 with a report, every event, and a test to paste\n        {}",
-                cargo_test::shown(&folder.join(PAGE)),
-                cargo_test::shown(&folder),
-                counts_in_words(counts)
-            ),
-            Err(problem) => format!("\nwarning: there are no files of this run: {problem}"),
-        };
+        let whole = (scenario.record(seed).ok(), scenario.label(), seed);
+        let (run, files) = shrunk_text(&shrunk, is_out_of_time, whole, &folder);
+        (text, more) = (text + &run, files);
     } else if let Ok((world, _)) = scenario.record(seed) {
         text += &timeline_of(&world, failure);
     }
     Some(text + &format!("\n{warning}replay: {replay}{more}"))
+}
+
+/// The same for the `whole` run of a seed that only `tape` repeats. `None` if the tape does not fail as it expects.
+pub(crate) fn tape_text(tape: AnyTape, whole: (AnyWorld, Judged), environment: &Environment) -> Option<String> {
+    let (seed, label, may_go_on) = (whole.1.seed, tape.scenario.clone(), has_time(&|| true));
+    tape.run_once().ok()?.failure.filter(|failure| failure.signature == tape.expects)?;
+    let place = Claim::of_tape(&tape).folder(&cargo_test::run_folder(environment, tape.subject().name, &label, seed));
+    let saved = write_tape(&place.path, ORIGINAL_TAPE, tape.to_json());
+    let warnings = cargo_test::warning_line(place.warning) + &cargo_test::warning_line(saved.err());
+    let how = Shrinking { may_go_on: &may_go_on, ..Shrinking::usual() };
+    let shrunk = shrink_tape_to(tape, Sizes::default(), &how).ok()??;
+    let is_out_of_time = !shrunk.is_done && !may_go_on();
+    let (run, files) = shrunk_text(&shrunk, is_out_of_time, (Some(whole), label, seed), &place.path);
+    Some(format!("{run}\n{warnings}replay: {}{files}", replay_command(seed)))
+}
+
+/// Writes the files of a run that was shrunk. Returns its description, and the lines that name the files.
+fn shrunk_text(
+    shrunk: &AnyShrunk,
+    is_out_of_time: bool,
+    (whole, label, seed): (Option<(AnyWorld, Judged)>, String, u64),
+    folder: &Path,
+) -> (String, String) {
+    let (mut text, replay) = (String::new(), replay_command(seed));
+    if let Ok((world, _)) = shrunk.tape.record() {
+        let detail = wrapped(shrunk.failure.detail.lines().next().unwrap_or_default(), 2);
+        let mut summary = wrapped(&summary_of(shrunk), 2);
+        if is_out_of_time {
+            summary += "\n  Shrinking stopped at its time limit.";
+            if cargo_test::own_profile().is_empty() {
+                summary += " It gets further with `cargo test --release`.";
+            }
+        }
+        text += &format!("A run that fails in the same way:\n\n  {detail}\n  {summary}\n\n");
+        text += &warnings_of(&shrunk.tape, &shrunk.failure);
+        text += &timeline_of(&world, &shrunk.failure);
+        if let Some((whole, _)) = &whole {
+            text += &lines_only_in(whole.records(), world.records());
+        }
+    }
+    let page = whole.and_then(|run| original_page(run, &label, &replay));
+    let written = write_run(folder, shrunk, &Original { seed, is_changed: false, replay: &replay, page }, None);
+    let count =
+        |()| record_variations(folder, &shrunk.tape, Search { may_go_on: &has_time(&|| true), ..Search::USUAL });
+    let files = match written.and_then(count) {
+        Ok(counts) => format!(
+            "\nlook:   open {} in a browser\nfiles:  {}\n        \
+                 with a report, every event, and a test to paste\n        {}",
+            cargo_test::shown(&folder.join(PAGE)),
+            cargo_test::shown(folder),
+            counts_in_words(counts)
+        ),
+        Err(problem) => format!("\nwarning: there are no files of this run: {problem}"),
+    };
+    (text, files)
 }

@@ -5,7 +5,7 @@
 pub(crate) mod builder;
 pub(crate) mod check;
 mod distinct;
-mod failure;
+pub(crate) mod failure;
 mod replay;
 #[cfg(feature = "proptest")]
 pub mod strategies;
@@ -23,6 +23,12 @@ pub(crate) fn runs_seeds(environment: &Environment) -> Called {
     let test = name();
     let replay = move |seed| command("RAFT_SIM_SEED", &format!("{seed:#x}"), test.as_deref());
     Caller::new(Host::Test, environment.seed.is_some(), Box::new(replay)).enter()
+}
+
+/// Like [`runs_seeds`], for the run of `seed` after a story. That run has the seed of the story.
+pub(crate) fn runs_seed(seed: u64) -> Called {
+    let replay = failure::replay_command(seed);
+    Caller::new(Host::Test, false, Box::new(move |_| replay.clone())).enter()
 }
 
 /// Like [`runs_seeds`], for a test that plays a tape.

@@ -74,7 +74,7 @@ fn failure_text(tape: &AnyTape, failure: &Failed) -> String {
 }
 
 /// Unlike `eprintln`, this is shown for a test that passes.
-pub(super) fn warn(warning: &str) {
+pub(crate) fn warn(warning: &str) {
     let test = cargo_test::name().map_or_else(String::new, |name| name + ": ");
     let _ = writeln!(io::stderr(), "\n{}", wrapped(&format!("Warning: {test}{warning}."), 0));
 }

@@ -27,6 +27,7 @@ use serde::de::DeserializeOwned;
 pub use self::log::{Disk, Entry, Log};
 pub use self::messages::Meaning;
 pub use self::node::Node;
+pub(crate) use self::rules::Feature;
 pub use self::rules::Rules;
 pub use self::steps::{Input, Outputs, Reply, Start};
 #[cfg(feature = "proptest")]
@@ -101,6 +102,6 @@ pub trait Raft: Sized {
 }
 
 /// The length of `duration`, or the largest number if that does not fit.
-const fn nanos(duration: Duration) -> u64 {
+pub(crate) const fn nanos(duration: Duration) -> u64 {
     if duration.as_nanos() > u64::MAX as u128 { u64::MAX } else { duration.as_nanos() as u64 }
 }

@@ -3,10 +3,11 @@
 use std::time::Duration;
 
 use super::backtracking::BACKTRACKING;
-use super::messages::rare_messages;
+use super::messages::{KINDS, rare_messages};
 use super::nanos;
 use crate::base::About;
 use crate::checkers::{CALM, CHANGES_END, LATER_TERMS, MEMBERS_SERVE, SPLIT_VOTES, STRANDED_REQUESTS};
+use crate::plan::Nemesis;
 use crate::schedule::OperationClass;
 use crate::subject::{Options, Silence};
 
@@ -21,12 +22,12 @@ use crate::subject::{Options, Silence};
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub struct Rules {
-    pub(super) election_timeout_ns: (u64, u64),
+    pub(crate) election_timeout_ns: (u64, u64),
     pub(super) heartbeat_ns: Option<u64>,
     check_quorum_ns: Option<u64>,
     /// One bit for each [`Feature`].
     features: u8,
-    pub(super) is_sticky: bool,
+    pub(crate) is_sticky: bool,
     pub(super) has_fast_backtracking: bool,
     has_exact_timer: bool,
     pub(super) counts_ticks: bool,
@@ -39,7 +40,7 @@ pub struct Rules {
 
 /// A feature that runs can be seen to use.
 #[derive(Clone, Copy)]
-pub(super) enum Feature {
+pub(crate) enum Feature {
     PreVote,
     CheckQuorum,
     ReadIndex,
@@ -203,7 +204,7 @@ impl Rules {
 
     // ---- What follows for the simulator ----
 
-    pub(super) const fn has(self, feature: Feature) -> bool {
+    pub(crate) const fn has(self, feature: Feature) -> bool {
         self.features & 1 << feature as u8 != 0
     }
 
@@ -213,7 +214,13 @@ impl Rules {
         declared.map(|(_, name)| *name).collect()
     }
 
-    pub(super) fn operations(self) -> Vec<OperationClass> {
+    /// `nemesis` with the operations of these rules.
+    pub(crate) fn fit(self, nemesis: Nemesis) -> Nemesis {
+        let operations_ppm = nemesis.operations_ppm.max(Nemesis::raft().operations_ppm);
+        Nemesis { operations: self.operations(), operations_ppm, message_kinds: KINDS.len() as u8, ..nemesis }
+    }
+
+    fn operations(self) -> Vec<OperationClass> {
         let transfers = self.has(Feature::Transfers).then_some(OperationClass::TransferLeadership);
         transfers.into_iter().chain(self.has(Feature::Members).then_some(OperationClass::ChangeMembership)).collect()
     }

@@ -1,6 +1,5 @@
 //! Seeds and property tests for a [`Raft`].
 
-use super::messages::KINDS;
 use super::{Node, Raft, Rules};
 use crate::plan::Nemesis;
 use crate::run::campaign::CampaignReport;
@@ -36,7 +35,7 @@ pub fn check<S: Connected<Settings: Default>>(seeds: u64) -> CampaignReport {
 #[must_use]
 pub fn scenario<S: Connected>(nemesis: Nemesis, settings: S::Settings) -> Scenario<S> {
     let rules = S::RULES;
-    let scenario = Scenario::standard("faults", for_rules(nemesis, rules), settings, rules.election_timeout_ns);
+    let scenario = Scenario::standard("faults", rules.fit(nemesis), settings, rules.election_timeout_ns);
     scenario.warning_of_unused(rules.feature_names())
 }
 
@@ -48,10 +47,5 @@ pub fn any_plan<S: Connected>(
     settings: S::Settings,
 ) -> impl proptest::strategy::Strategy<Value = crate::plan::Plan<S::Settings>> {
     let (rules, settings) = (S::RULES, proptest::strategy::Just(settings));
-    crate::cargo_test::strategies::any_plan_of(for_rules(nemesis, rules), settings, rules.election_timeout_ns)
-}
-
-fn for_rules(nemesis: Nemesis, rules: Rules) -> Nemesis {
-    let operations_ppm = nemesis.operations_ppm.max(Nemesis::raft().operations_ppm);
-    Nemesis { operations: rules.operations(), operations_ppm, message_kinds: KINDS.len() as u8, ..nemesis }
+    crate::cargo_test::strategies::any_plan_of(rules.fit(nemesis), settings, rules.election_timeout_ns)
 }

@@ -45,7 +45,6 @@ impl<'a> Claim<'a> {
     }
 
     /// For the failure that `tape` expects.
-    #[cfg(any(feature = "command-line", feature = "proptest"))]
     pub(crate) fn of_tape(tape: &'a AnyTape) -> Self {
         let (subject, scenario, cluster) = (tape.subject(), tape.scenario_name(), cluster_in(&tape.plan.settings));
         Self { subject, scenario, cluster, signature: &tape.expects, failure: None, run: None, in_use: &[] }

@@ -34,8 +34,9 @@ use crate::findings::{Code, Failed};
 use crate::run;
 use crate::run::{AnyScenario, Scenario};
 use crate::schedule::{Decisions, Engine, Otherwise, PlanError};
-use crate::subject::Subject;
+use crate::subject::{AnySchedule, Subject};
 use crate::tape::{AnyTape, CLEAN, Tape};
+use crate::world::Recording;
 
 pub use self::folder::{FILES, shrink_summary, write_folder};
 pub use crate::old_paths::in_shrink::*;
@@ -275,12 +276,22 @@ fn spell_out_any(tape: &AnyTape) -> Result<AnyTape, PlanError> {
     if schedule.engine != Engine::Time {
         (schedule.duration_ns, schedule.recovery) = (world.now_ns() + 1, None);
     }
-    let (schedule, recording) = world.take_recording().keep(&schedule, |_| true);
+    Ok(spelled_out(tape, &schedule, &world.take_recording(), report.failure.as_ref()))
+}
+
+/// `tape` with all decisions of a run of `schedule`.
+pub(crate) fn spelled_out(
+    tape: &AnyTape,
+    schedule: &AnySchedule,
+    run: &Recording,
+    failure: Option<&Failed>,
+) -> AnyTape {
+    let (schedule, recording) = run.keep(schedule, |_| true);
     let (schedule, recording) = recording.in_order(&schedule);
-    Ok(Tape {
-        expects: report.failure.map_or(CLEAN.to_owned(), |failure| failure.public.signature),
+    Tape {
+        expects: failure.map_or(CLEAN, |failure| &failure.signature).to_owned(),
         decisions: recording.decisions(&schedule),
         plan: schedule.into_plan(),
         ..tape.clone()
-    })
+    }
 }

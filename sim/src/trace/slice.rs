@@ -85,6 +85,11 @@ impl Slice {
         Self { events: search.found, standstill }
     }
 
+    /// Just these events, in a run without a failure.
+    pub(crate) fn only(events: std::ops::Range<u64>) -> Self {
+        Self { events: events.collect(), ..Self::default() }
+    }
+
     /// True if the slice contains `event`.
     #[must_use]
     pub fn contains(&self, event: u64) -> bool {

@@ -1,5 +1,6 @@
 //! What others can read of a run, while it goes on and after its end.
 
+use crate::base::{HostSet, NodeId};
 use crate::schedule::{Clients, Decision, Engine, Schedule};
 use crate::trace::{History, Mark, MarkCounts, Record, Totals};
 use crate::world::{Cluster, Observer, Simulator};
@@ -12,6 +13,11 @@ impl<O: Observer> Simulator<O> {
 
     pub(crate) fn cluster(&self) -> &Cluster {
         &self.cluster
+    }
+
+    /// The nodes that do not get the messages of `sender` now.
+    pub(crate) fn closed_from(&self, sender: NodeId) -> HostSet {
+        self.links.closed_from(sender)
     }
 
     /// True if the run plays a tape that names decisions, and has come to none of them.

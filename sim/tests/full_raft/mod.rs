@@ -7,6 +7,7 @@ pub(crate) mod lone_voter;
 mod raft;
 mod rare_messages;
 mod reports;
+mod stories;
 
 use sim::plan::{Operation, TimedOperation};
 use sim::raft::{Node, NodeSet, scenario};

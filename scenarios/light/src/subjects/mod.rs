@@ -2,6 +2,8 @@
 
 pub mod kvstore_go;
 pub mod raft_core_subject;
+#[cfg(test)]
+mod stories;
 
 use sim::{Choice, FaultClass, Mark, OperationClass, Outside, Plan, Subject};
 

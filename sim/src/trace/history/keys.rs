@@ -83,6 +83,13 @@ impl PartialEq for CachedOps {
 }
 
 impl History {
+    /// `None` while the request is open. Then its outcome, unless it was refused.
+    #[allow(clippy::option_option)]
+    pub(crate) fn end_of(&self, id: RequestId) -> Option<Option<Outcome>> {
+        let entry = self.recorder.get(Interface::Keys, id).filter(|entry| entry.has_ended())?;
+        Some(ClientOp::of(entry)?.returned.map(|(_, outcome)| outcome))
+    }
+
     /// Records that a node has answered a request with this outcome. Fails if the outcome does not fit the operation,
     /// or the request had another one before.
     #[inline]

@@ -136,6 +136,11 @@ impl Recorder {
         self.entries.get_mut(place as usize)
     }
 
+    pub(super) fn get(&self, interface: Interface, id: RequestId) -> Option<&Entry> {
+        let place = *self.places[interface as usize].get(usize::from(id.client))?.get(id.number as usize)?;
+        self.entries.get(place as usize)
+    }
+
     pub(super) fn count(&self, interface: Interface) -> u64 {
         self.counts[interface as usize]
     }

@@ -105,6 +105,17 @@ impl<O: Observer> Simulator<O> {
         letter
     }
 
+    /// One more copy of a message that is under way.
+    #[cold]
+    pub(crate) fn copy_letter(&mut self, adapter: &mut dyn AnyAdapter, link: (NodeId, NodeId), of: &Letter) -> Letter {
+        let letter = Letter { message: adapter.copy_message(&of.message), ..*of };
+        let envelope = Envelope { place: letter.place(), from: link.0, to: link.1 };
+        self.observer.sent(&self.cluster, &envelope, self.trace.events);
+        self.trace.leads_to(letter.source());
+        self.taped.iter_mut().for_each(|taped| taped.copied(of.place(), letter.place()));
+        letter
+    }
+
     /// A message arrives.
     // Whether it gets through is decided on arrival. So a message arrives even if its sender has crashed since, or if
     // there was a partition when it was sent that is over now.

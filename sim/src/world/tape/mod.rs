@@ -17,7 +17,7 @@ use self::recorder::Recorder;
 use self::recording::Cause;
 use self::timetable::Timetable;
 use crate::base::{Choice, NodeId};
-use crate::schedule::{Decision, Decisions, DiskPlan, Injection, Operation};
+use crate::schedule::{Decision, Decisions, DiskPlan, Injection, LONGEST_NS, Operation};
 use crate::subject::RequestId;
 use crate::world::Arrivals;
 
@@ -31,13 +31,15 @@ pub(crate) struct TapedRun {
     recorder: Recorder,
     /// Decides about messages and writes in place of the tape, until the faults end.
     timetable: Option<Timetable>,
+    /// True while a story decides. Each message is sent once, each write waits, and a crash loses all that do.
+    pub(super) is_by_hand: bool,
 }
 
 /// Each method is called where the simulator takes that decision, or executes that event. `drawn` is what the seed
 /// decides. It counts where the tape does not name the decision and leaves it to the seed.
 impl TapedRun {
     fn new(decisions: Arc<Decisions>, timetable: Option<Timetable>) -> Self {
-        Self { recorder: Recorder::new(decisions.jitter), player: Player::new(decisions), timetable }
+        Self { recorder: Recorder::new(decisions.jitter), player: Player::new(decisions), timetable, is_by_hand: false }
     }
 
     /// True if the tape names decisions, and the run has come to none of them.
@@ -91,6 +93,7 @@ impl TapedRun {
                 None => {}
             }
         }
+        let drawn = if self.is_by_hand { Arrivals { first_ns: Some(median_ns), ..Arrivals::default() } } else { drawn };
         let arrivals = self.player.arrivals(message, drawn, median_ns);
         self.all_in_time(arrivals, median_ns)
     }
@@ -98,6 +101,10 @@ impl TapedRun {
     #[cold]
     pub(super) fn posted(&mut self, place: u32) {
         self.recorder.posted(place);
+    }
+
+    pub(super) fn copied(&mut self, from_place: u32, to_place: u32) {
+        self.recorder.copied(from_place, to_place);
     }
 
     #[cold]
@@ -109,7 +116,7 @@ impl TapedRun {
 
     #[cold]
     pub(super) fn write_ns(&mut self, node: NodeId, drawn_ns: u64, disk: DiskPlan) -> u64 {
-        let write_ns = self.player.write_ns(node, drawn_ns, disk);
+        let write_ns = self.player.write_ns(node, if self.is_by_hand { LONGEST_NS } else { drawn_ns }, disk);
         let mut write_ns = self.in_time(write_ns, disk.write_ns.1);
         if let Some(step) = self.recorder.step() {
             match &mut self.timetable {
@@ -139,7 +146,7 @@ impl TapedRun {
     /// survive.
     #[cold]
     pub(super) fn left(&mut self, node: NodeId, drawn: u64, most: u64) -> u64 {
-        let left = self.player.left(node, drawn, most);
+        let left = self.player.left(node, if self.is_by_hand { 0 } else { drawn }, most);
         if let Some(step) = self.recorder.step() {
             step.crashes.push((node, left));
         }
@@ -196,7 +203,7 @@ impl TapedRun {
     /// The latency of the answer that `node` gives, in ns. `None` if the answer is lost.
     #[cold]
     pub(super) fn answer_ns(&mut self, node: NodeId, id: RequestId, drawn: Option<u64>, median_ns: u64) -> Option<u64> {
-        let answered = self.recorder.answers(node, id);
+        let (answered, drawn) = (self.recorder.answers(node, id), drawn.or(self.is_by_hand.then_some(median_ns)));
         let travels_ns = self.player.answer_ns(answered.map(|(_, request)| request), drawn, median_ns);
         if let Some((step, _)) = answered {
             self.recorder.answer_travels(step, travels_ns);
@@ -217,6 +224,10 @@ impl TapedRun {
 
     pub(super) fn fault(&mut self, at_ns: u64, number: usize, fault: Injection) {
         self.recorder.fault(at_ns, number, fault);
+    }
+
+    pub(super) fn set_length(&mut self, number: usize, lasts_ns: u64) {
+        self.recorder.set_length(number, lasts_ns);
     }
 
     pub(super) fn crashes_with_others(&mut self, at_ns: u64, number: usize, node: NodeId, down_ns: u64) {

@@ -117,6 +117,13 @@ impl Recorder {
         }
     }
 
+    /// Called when the message at one place in the mail gets a copy at another.
+    pub(super) fn copied(&mut self, from_place: u32, to_place: u32) {
+        if let Some(&sent) = self.letters.get(&from_place) {
+            self.letters.insert(to_place, sent);
+        }
+    }
+
     /// Called when the message at `place` in the mail arrives.
     pub(super) fn delivered(&mut self, at_ns: u64, node: NodeId, place: u32) {
         if let Some((step, sent)) = self.letters.remove(&place) {
@@ -186,6 +193,14 @@ impl Recorder {
     pub(super) fn fault(&mut self, at_ns: u64, number: usize, fault: Injection) {
         self.begin(at_ns, NodeId(0), Cause::Fault(Box::new(fault)));
         self.struck.insert((number, None), self.last());
+    }
+
+    /// For a fault whose length was not known when it struck.
+    pub(super) fn set_length(&mut self, number: usize, lasts_ns: u64) {
+        let struck = self.struck.get(&(number, None)).map(|step| &mut self.recording.steps[*step].cause);
+        if let Some(Cause::Fault(fault)) = struck {
+            fault.set_lasts_ns(lasts_ns);
+        }
     }
 
     /// Called when `node` crashes together with others, and will restart at a time of its own. That is recorded as a

@@ -1,0 +1,44 @@
+//! The steps that try other steps.
+
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::time::Duration;
+
+use super::Script;
+use super::script::Ending;
+
+/// Steps that need not happen.
+impl Script<'_> {
+    /// Fails if `steps` can happen. Each of their goals has the time `within`. What they have done on their way stays.
+    #[track_caller]
+    pub fn never(&mut self, within: Duration, steps: impl FnOnce(&mut Self)) {
+        self.begin(format!("never within {within:?}:"));
+        assert!(!within.is_zero(), "nothing happens within no time");
+        let outer = self.bound.replace(within);
+        let happens = self.attempt(steps);
+        self.bound = outer;
+        let step = self.outcome.step.as_ref().map_or("", |step| &step.says);
+        assert!(!happens, "`{step}` has happened, which it never should");
+    }
+
+    /// Tries `steps`, and returns whether they have happened. For stories in which correct Rafts differ.
+    #[track_caller]
+    pub fn manages(&mut self, steps: impl FnOnce(&mut Self)) -> bool {
+        self.begin("try:".to_owned());
+        self.attempt(steps)
+    }
+
+    fn attempt(&mut self, steps: impl FnOnce(&mut Self)) -> bool {
+        self.diary.depth += 1;
+        let result = catch_unwind(AssertUnwindSafe(|| steps(self)));
+        let missed = self.outcome.ending.take_if(|ending| matches!(ending, Ending::Missed(..)));
+        if let (Err(panic), None) = (result, &missed) {
+            resume_unwind(panic);
+        }
+        self.note_states(true);
+        if let Some(Ending::Missed(why, _)) = &missed {
+            self.diary.add_step(&format!("({why})"));
+        }
+        self.diary.depth -= 1;
+        missed.is_none()
+    }
+}

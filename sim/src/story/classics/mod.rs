@@ -1,0 +1,179 @@
+//! The well-known stories, from the paper, the dissertation and public bug reports. Each is an ordinary script.
+//!
+//! "The paper" is Ongaro and Ousterhout, *In Search of an Understandable Consensus Algorithm* (extended version, 2014).
+//! "The dissertation" is Ongaro, *Consensus: Bridging Theory and Practice* (2014).
+
+mod elections;
+mod members;
+mod reads;
+mod replication;
+mod snapshots;
+
+use super::playing::failure_text;
+use super::{Script, Story, Transcript};
+use crate::base::Environment;
+use crate::cargo_test;
+use crate::raft::{Connected, Feature, Rules};
+
+/// How a classic story has ended.
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub enum Verdict {
+    /// It was played to its end, and nothing was violated.
+    Passed,
+    /// Where and why it has failed. A story that cannot be played has failed.
+    Failed(String),
+    /// The features that it needs, and that the [`Rules`] do not declare.
+    NotApplicable(String),
+}
+
+struct Classic {
+    name: &'static str,
+    script: fn(&mut Script<'_>),
+    /// The number of servers, and of those that vote at the start.
+    servers: (u8, u8),
+    needs: &'static [Need],
+    source: &'static str,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Need {
+    PreVote,
+    CheckQuorum,
+    StickyLeaders,
+    Snapshots,
+    Members,
+    Transfers,
+    /// Not a feature.
+    SmallKnobs,
+}
+
+macro_rules! classics {
+    ($($module:ident::$name:ident, $voters:literal of $servers:literal, [$($need:ident),*], $source:literal;)*) => {
+        &[$(Classic {
+            name: stringify!($name),
+            script: $module::$name,
+            servers: ($servers, $voters),
+            needs: &[$(Need::$need),*],
+            source: $source,
+        }),*]
+    };
+}
+
+const CLASSICS: &[Classic] = classics! {
+    elections::split_vote, 3 of 3, [], "paper §5.2";
+    elections::vote_across_a_crash, 3 of 3, [], "paper, Figure 2; akka-raft#62";
+    elections::vote_before_the_write, 3 of 3, [], "paper, Figure 2";
+    elections::duplicated_vote, 5 of 5, [], "akka-raft#45";
+    elections::late_vote, 3 of 3, [], "akka-raft#46";
+    elections::candidate_lacks_an_entry, 3 of 3, [], "paper §5.4.1";
+    elections::longer_log_loses, 3 of 3, [], "paper §5.4.1";
+    elections::disruptive_server_returns, 3 of 3, [PreVote], "dissertation §9.6";
+    elections::one_broken_link, 3 of 3, [PreVote, StickyLeaders], "Cloudflare, November 2020";
+    elections::isolated_leader, 3 of 3, [CheckQuorum], "dissertation §6.2";
+    elections::transfer_to_a_laggard, 3 of 3, [Transfers], "dissertation §3.10";
+    replication::figure_7, 7 of 7, [], "paper, Figure 7";
+    replication::figure_8, 5 of 5, [SmallKnobs], "paper, Figure 8";
+    replication::stale_tail, 3 of 3, [], "paper, Figure 2; copycat#265";
+    replication::late_reply, 5 of 5, [], "Students' Guide to Raft";
+    replication::replies_out_of_order, 3 of 3, [], "Students' Guide to Raft";
+    replication::late_append, 3 of 3, [], "Students' Guide to Raft";
+    replication::reply_before_the_write, 3 of 3, [], "paper, Figure 2";
+    replication::leader_before_its_write, 3 of 3, [], "dissertation §10.2.1";
+    reads::stale_leader_reads, 3 of 3, [], "paper §8; etcd#741";
+    reads::new_leader_reads, 3 of 3, [], "paper §8";
+    snapshots::snapshot_over_a_conflicting_log, 3 of 3, [Snapshots, SmallKnobs], "paper, Figure 13";
+    snapshots::late_snapshot, 3 of 3, [Snapshots, SmallKnobs], "paper §7";
+    snapshots::lost_snapshot, 3 of 3, [Snapshots, SmallKnobs], "dissertation §5.1";
+    members::single_server_changes, 4 of 5, [Members], "raft-dev, July 2015";
+    members::change_is_rolled_back, 3 of 4, [Members], "dissertation §4.1";
+    members::removed_server_campaigns, 3 of 3, [Members, StickyLeaders], "dissertation §4.2.3";
+};
+
+impl Need {
+    /// The declaration that `rules` lack for it.
+    fn lacking_in(self, rules: Rules) -> Option<&'static str> {
+        let (is_declared, name) = match self {
+            Self::PreVote => (rules.has(Feature::PreVote), "Rules::pre_vote"),
+            Self::CheckQuorum => (rules.has(Feature::CheckQuorum), "Rules::check_quorum"),
+            Self::StickyLeaders => (rules.is_sticky, "Rules::sticky_leaders"),
+            Self::Snapshots => (rules.has(Feature::Snapshots), "Rules::snapshots"),
+            Self::Members => (rules.has(Feature::Members), "Rules::changes_members"),
+            Self::Transfers => (rules.has(Feature::Transfers), "Rules::transfers_leadership"),
+            Self::SmallKnobs => return None,
+        };
+        (!is_declared).then_some(name)
+    }
+}
+
+/// Plays all classic stories on a Raft with its default settings, and prints the table of their verdicts.
+///
+/// # Panics
+/// If one fails. The text has the table, and the transcript of the first that has failed.
+#[track_caller]
+pub fn check_classics<S: Connected<Settings: Default>>() {
+    Story::of::<S>().check_classics();
+}
+
+impl Story {
+    /// Like [`check_classics`], with the settings and the checkers of this story. Each classic has its own servers.
+    ///
+    /// # Panics
+    /// If one fails.
+    #[track_caller]
+    pub fn check_classics(&self) {
+        match self.table_of_classics() {
+            Ok(table) => println!("{table}"),
+            Err(text) => panic!("\n{text}"),
+        }
+    }
+
+    /// The name and the verdict of each classic story. For a test that accepts a known failure.
+    #[must_use]
+    pub fn classics(&self) -> Vec<(&'static str, Verdict)> {
+        CLASSICS.iter().map(|classic| (classic.name, self.play_classic(classic).0)).collect()
+    }
+
+    fn play_classic(&self, classic: &Classic) -> (Verdict, Option<Transcript>) {
+        let lacking = Vec::from_iter(classic.needs.iter().filter_map(|need| need.lacking_in(self.rules)));
+        if !lacking.is_empty() {
+            return (Verdict::NotApplicable(lacking.join(" and ")), None);
+        }
+        let _called = cargo_test::plays_tape();
+        let has_small_knobs = self.has_small_knobs || classic.needs.contains(&Need::SmallKnobs);
+        let story = Self { has_small_knobs, ..self.clone().servers(classic.servers.0).voters(classic.servers.1) };
+        match story.play_once(classic.name, &classic.script) {
+            Ok((transcript, problem)) => (problem.map_or(Verdict::Passed, Verdict::Failed), Some(transcript)),
+            Err(problem) => (Verdict::Failed(problem), None),
+        }
+    }
+
+    /// An error is the text of the failing test.
+    fn table_of_classics(&self) -> Result<String, String> {
+        let environment = Environment::read()?;
+        let mut table = format!("The classic stories on {}:\n", self.settings.subject.name);
+        let (mut counts, mut first, mut others) = ([0; 3], String::new(), String::new());
+        for classic in CLASSICS {
+            let (verdict, transcript) = self.play_classic(classic);
+            let (column, word, remark) = match &verdict {
+                Verdict::Passed => (0, "passed", classic.source.to_owned()),
+                Verdict::Failed(_) => (1, "FAILED", classic.source.to_owned()),
+                Verdict::NotApplicable(feature) => (2, "not applicable", format!("needs {feature}")),
+            };
+            counts[column] += 1;
+            table += &format!("  {:<32} {word:<15} {remark}\n", classic.name);
+            if let Verdict::Failed(problem) = verdict {
+                let Some(transcript) = transcript else { return Err(problem) };
+                let text = failure_text(&transcript, &problem, &environment);
+                if first.is_empty() {
+                    first = text;
+                } else {
+                    others += &format!("\n{}: {problem}\n{}\n", classic.name, text.lines().last().unwrap_or(""));
+                }
+            }
+        }
+        let [passed, failed, not_applicable] = counts;
+        table += &format!("{passed} passed, {failed} failed, {not_applicable} not applicable.");
+        if failed == 0 { Ok(table) } else { Err(format!("{first}{others}\n{table}")) }
+    }
+}

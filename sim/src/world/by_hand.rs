@@ -1,0 +1,237 @@
+//! A run whose events a [story](crate::story) chooses, one after the other.
+//!
+//! Time only moves forward, as in any other run. But no message arrives, no write completes and no deadline is noticed
+//! until the story says so. The run is recorded as a tape's run is, so that its failure can be shrunk.
+
+use crate::base::{Kind, NodeId};
+use crate::linearizability::Access;
+use crate::schedule::{Entry, Injection, Operation};
+use crate::subject::{AnyAdapter, RequestId};
+use crate::trace::{ShownFault, Source, What};
+use crate::world::{Checked, ClientRequest, Event, HeldMessage, NEVER, Observer, Owner, Simulator};
+
+/// A subject with many keys needs many draws for a command on one of them.
+const MOST_DRAWS: u32 = 100_000;
+
+/// What is under way, outside the simulator's queue.
+#[derive(Debug, Default)]
+pub(crate) struct Hand {
+    /// In the order in which they were sent.
+    pub(crate) mail: Vec<Parcel>,
+    /// How many messages have been put into the mail.
+    posted: u64,
+    /// The unfinished writes and the answers to clients, the oldest first.
+    others: Vec<Event>,
+    /// The faults that are in force, each with its number and the time at which it began.
+    pub(crate) faults: Vec<(usize, Injection, u64)>,
+    /// A remark for the timeline, at the next event.
+    pub(crate) caption: Option<String>,
+}
+
+/// A message under way.
+#[derive(Debug)]
+pub(crate) struct Parcel {
+    /// No other message of the run has this number.
+    pub(crate) number: u64,
+    pub(crate) sent_ns: u64,
+    /// True if the story keeps it back.
+    pub(crate) is_held: bool,
+    pub(crate) message: HeldMessage,
+}
+
+/// One event.
+#[derive(Debug)]
+pub(crate) enum HandMove {
+    /// The node notices its deadline.
+    Wake(NodeId),
+    Deliver(Parcel),
+    Lose(Parcel),
+    /// One that [`Hand::take_due`] has returned.
+    Finish(Event),
+    Ask(NodeId, ClientRequest),
+    Operate(NodeId, Operation),
+    Inject(Injection),
+    /// Ends the fault with this number.
+    Undo(usize),
+}
+
+impl Hand {
+    /// Takes the oldest answer to a client, or the oldest write of a node for which `writes` is true.
+    pub(crate) fn take_due(&mut self, has_answers: bool, writes: &dyn Fn(NodeId) -> bool) -> Option<Event> {
+        let place = self.others.iter().position(|event| event.receiver().map_or(has_answers, writes))?;
+        Some(self.others.remove(place))
+    }
+
+    fn post(&mut self, sent_ns: u64, message: HeldMessage) -> u64 {
+        self.posted += 1;
+        self.mail.push(Parcel { number: self.posted, sent_ns, is_held: false, message });
+        self.posted
+    }
+}
+
+impl<O: Observer> Simulator<O> {
+    /// Starts the nodes of a taped run that has not begun. Its plan waits for [`hand_over`](Self::hand_over).
+    pub(crate) fn start_by_hand(&mut self, adapter: &mut dyn AnyAdapter, hand: &mut Hand) {
+        self.taped.iter_mut().for_each(|taped| taped.is_by_hand = true);
+        self.queue.drain(|_, _| {});
+        let loan = self.context.lend();
+        self.start_all(adapter);
+        self.context = loan.end();
+        self.collect(hand);
+    }
+
+    /// When `node` wants to be woken. That time may have passed.
+    pub(crate) fn alarm_of(&self, node: NodeId) -> Option<u64> {
+        Some(self.alarms.at_ns[node.index()]).filter(|at_ns| *at_ns != NEVER)
+    }
+
+    /// Lets time pass without any event.
+    pub(crate) fn skip_to(&mut self, at_ns: u64) {
+        self.cluster.now_ns = self.cluster.now_ns.max(at_ns);
+    }
+
+    /// Executes `chosen` now.
+    pub(crate) fn make_by_hand(&mut self, adapter: &mut dyn AnyAdapter, hand: &mut Hand, chosen: HandMove) {
+        let _log_route = self.trace.log_route.open();
+        let loan = self.context.lend();
+        self.trace.events += 1;
+        self.trace.fold(self.cluster.now_ns);
+        let result = self.execute_by_hand(adapter, hand, chosen);
+        if let Some(caption) = hand.caption.take() {
+            self.trace.turning_point(|| caption);
+        }
+        self.end_event(result);
+        self.context = loan.end();
+        self.collect(hand);
+    }
+
+    fn execute_by_hand(&mut self, adapter: &mut dyn AnyAdapter, hand: &mut Hand, chosen: HandMove) -> Checked {
+        let now_ns = self.cluster.now_ns;
+        match chosen {
+            HandMove::Wake(node) => self.wake_up(adapter, now_ns, node),
+            HandMove::Deliver(Parcel { message: HeldMessage { from, to, kind, letter }, .. }) => {
+                self.execute_rare(adapter, Event::Deliver { from, to, kind, letter })
+            }
+            HandMove::Lose(parcel) => {
+                self.drop_message(adapter, parcel.message, "by the story");
+                Ok(())
+            }
+            HandMove::Finish(event) => self.execute_rare(adapter, event),
+            HandMove::Ask(to, request) => {
+                self.taped.iter_mut().for_each(|taped| _ = taped.asks(now_ns, request.id, 0, to, to.0 + 1));
+                self.deliver_request(adapter, to, 0, request)
+            }
+            HandMove::Operate(node, operation) => {
+                let says = format!("──▶ {node}  {operation}");
+                self.trace.note(now_ns, Some(node), Source::Plan, || What::Operation {
+                    number: 0,
+                    says,
+                    is_dropped: false,
+                });
+                self.taped.iter_mut().for_each(|taped| taped.operation(now_ns, node, operation));
+                self.step_with_operation(adapter, node, operation)
+            }
+            HandMove::Inject(fault) => {
+                let (number, title) = (self.entries.len(), fault.title(self.cluster.schedule.settings.wording()));
+                self.entries.push(Entry::Now(fault));
+                hand.faults.push((number, fault, now_ns));
+                self.trace.note(now_ns, None, Source::Fault(number), || What::Fault { number, says: title.clone() });
+                self.trace.note_details(|details| details.fault = Some(Box::new(ShownFault { fault, title })));
+                self.trace.leads_to(Source::Fault(number));
+                self.taped.iter_mut().for_each(|taped| taped.fault(now_ns, number, fault));
+                self.inject(adapter, Owner::Entry(number), &fault).map(drop)
+            }
+            HandMove::Undo(number) => {
+                let place = hand.faults.iter().position(|(open, ..)| *open == number).expect("the fault is in force");
+                self.set_length(hand.faults.remove(place), now_ns);
+                self.fault_ends(adapter, number)
+            }
+        }
+    }
+
+    /// A fault of the story gets its length when its end is known.
+    fn set_length(&mut self, (number, mut fault, began_ns): (usize, Injection, u64), ends_ns: u64) {
+        let before = fault;
+        fault.set_lasts_ns(ends_ns - began_ns);
+        if fault.effect.closes_links() {
+            // Links know a partition by its value.
+            self.links.heal(&before);
+            self.links.cut(fault);
+        }
+        self.entries[number] = Entry::Now(fault);
+        self.taped.iter_mut().for_each(|taped| taped.set_length(number, ends_ns - began_ns));
+    }
+
+    /// Moves what the last event has started from the queue into `hand`. Clients do nothing by themselves.
+    fn collect(&mut self, hand: &mut Hand) {
+        let now_ns = self.cluster.now_ns;
+        self.queue.drain(|_, event| match event {
+            Event::Deliver { from, to, kind, letter } => _ = hand.post(now_ns, HeldMessage { from, to, kind, letter }),
+            Event::Written { .. } | Event::Response { .. } => hand.others.push(event),
+            _ => {}
+        });
+        hand.others.retain(|event| match event {
+            Event::Written { node, incarnation, .. } => self.hosts[*node].incarnation == *incarnation,
+            _ => true,
+        });
+    }
+
+    /// Puts a copy of the message at `place` into the mail, and returns its number.
+    pub(crate) fn copy_by_hand(&mut self, adapter: &mut dyn AnyAdapter, hand: &mut Hand, place: usize) -> u64 {
+        let Parcel { sent_ns, message: HeldMessage { from, to, kind, ref letter }, .. } = hand.mail[place];
+        let letter = self.copy_letter(adapter, (from, to), letter);
+        hand.post(sent_ns, HeldMessage { from, to, kind, letter })
+    }
+
+    /// Draws commands of the first client until one is `wanted`, and returns its request, its access and its digest.
+    pub(crate) fn request_by_hand(
+        &mut self,
+        adapter: &mut dyn AnyAdapter,
+        wanted: &dyn Fn(Access) -> bool,
+    ) -> Option<(ClientRequest, RequestId, Access, u64)> {
+        let id = self.clients.first_mut()?.begin();
+        for _ in 0..MOST_DRAWS {
+            let command = self.draw_command(adapter, id);
+            if let Some(access) = command.access.filter(|access| wanted(*access)) {
+                let digest = adapter.command_digest(&command);
+                return Some((self.make_request(adapter, id, command, false), id, access, digest));
+            }
+            adapter.drop_command(command);
+        }
+        None
+    }
+
+    /// From here on, the plan and the seed decide. What is under way arrives, and the faults of the story end, each
+    /// after up to `within_ns`. A message that is not held, and a write, take their usual time.
+    pub(crate) fn hand_over(&mut self, hand: Hand, seed: u64, within_ns: u64) {
+        let now_ns = self.cluster.now_ns + 1;
+        let mut choice = self.choices.rerolled(seed).of_node(Kind::Crash, NodeId(0));
+        self.taped.iter_mut().for_each(|taped| taped.is_by_hand = false);
+        // A tape names each command by its position in the stream of its client, so the streams must stay.
+        for client in &mut self.clients {
+            client.choice = client.choice.at_position(choice.below(1 << 32));
+        }
+        self.schedule_plan(now_ns);
+        let schedule = &mut self.cluster.schedule;
+        schedule.retime(&|at_ns| at_ns.saturating_add(now_ns), false);
+        let (latency_ns, write_ns) = (schedule.network.latency_ns, schedule.disk.write_ns);
+        self.ends_ns = schedule.duration_ns;
+        for Parcel { is_held, message: HeldMessage { from, to, kind, letter }, .. } in hand.mail {
+            let delay_ns = choice.within(if is_held { (1, within_ns) } else { latency_ns });
+            self.queue.push(now_ns + delay_ns, Event::Deliver { from, to, kind, letter });
+        }
+        for node in NodeId::all(self.cluster.schedule.nodes) {
+            self.hosts[node].writes_end_ns = now_ns + choice.within(write_ns);
+            let alarm_ns = self.alarms.at_ns[node.index()];
+            self.alarms.set(node, alarm_ns.max(now_ns + choice.within(latency_ns)));
+        }
+        for event in hand.others {
+            self.queue.push(event.receiver().map_or(now_ns, |node| self.hosts[node].writes_end_ns), event);
+        }
+        for fault in hand.faults {
+            let ends_ns = now_ns + choice.within((1, within_ns));
+            self.queue.push(ends_ns, Event::FaultEnds { fault: fault.0 });
+            self.set_length(fault, ends_ns);
+        }
+    }
+}
