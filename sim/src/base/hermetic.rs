@@ -69,6 +69,8 @@ thread_local! {
     /// Set by a node that has done what no real program can, because of the way in which a task was held. The simulator
     /// takes it after the step, also if that panics, and reports no failure of this run.
     pub(crate) static IS_UNREAL: std::cell::Cell<bool> = const { std::cell::Cell::new(false) };
+    /// Set by a node that has looked for one of its simulated files on the real disk, where it does not exist.
+    pub(crate) static MISSED_FILE: std::cell::Cell<Option<String>> = const { std::cell::Cell::new(None) };
 }
 
 /// While this exists, entropy and keys of hash maps come from a stream that is thrown away afterwards.
@@ -139,4 +141,12 @@ pub(crate) fn describe(refused: Refused) -> &'static str {
              `Node::sleep`, `tokio::time::sleep` or `Subject::deadline_ns`"
         }
     }
+}
+
+/// The same for a [`MISSED_FILE`].
+pub(crate) fn describe_missed(path: &str) -> String {
+    format!(
+        "looks for {path:?} on the real disk, as `Path::exists` and `std::fs` do, and misses its own file there: use \
+         `sim::fs::try_exists` or `sim::fs::blocking`"
+    )
 }

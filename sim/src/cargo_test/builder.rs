@@ -117,7 +117,7 @@ impl Test {
         name: &str,
         serve: impl AsyncFn() -> Result<(), E> + Send + Sync + 'static,
     ) -> Self {
-        let serve = Arc::new(async move |_| serve().await.map_err(Into::into));
+        let serve = Arc::new(async move |_| serve().await.map_err(Error::of_host));
         self.with_role(name, vec![(name.to_owned(), Code::Host(serve, 1))])
     }
 
@@ -130,7 +130,7 @@ impl Test {
         serve: impl AsyncFn(u8) -> Result<(), E> + Send + Sync + 'static,
     ) -> Self {
         assert!(count > 0, "the role {role:?} has no hosts");
-        let serve = Arc::new(async move |number| serve(number).await.map_err(Into::into));
+        let serve = Arc::new(async move |number| serve(number).await.map_err(Error::of_host));
         let host = |number| (format!("{role}-{number}"), Code::Host(serve.clone(), number));
         self.with_role(role, (1..=count).map(host).collect())
     }

@@ -53,8 +53,12 @@ pub(crate) struct RunContext {
     pub(crate) has_lost_failed_sync: bool,
     /// The server that leads, by the facts in its log lines.
     pub(crate) stated_leader: Option<NodeId>,
+    /// True if blocking work was aborted after it had begun.
+    pub(crate) has_aborted_thread: bool,
     /// The words that name the functions and files in which real processes have crashed.
     pub(crate) crash_sites: Vec<String>,
+    /// The values that real servers have returned in this step and that no client can have written, with their texts.
+    pub(crate) foreign_values: Vec<(crate::linearizability::Value, String)>,
 }
 
 /// What the tasks of a stalled run wait for. Empty unless the run is recorded.

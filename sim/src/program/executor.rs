@@ -211,6 +211,12 @@ impl Executor {
         &self.0.threads
     }
 
+    /// False while the node crashes or exits.
+    #[cfg(all(feature = "io", feature = "tokio"))]
+    pub(super) fn goes_on(&self) -> bool {
+        self.0.phase.get() == Phase::Runs && !self.0.exit.has_happened.get()
+    }
+
     pub(super) fn waits(&self) -> &Waits {
         &self.0.waits
     }
@@ -485,6 +491,7 @@ impl Executor {
             return;
         }
         let result = panic::catch_unwind(AssertUnwindSafe(|| self.run_within(self.0.busy.budget(self.now_ns()))));
+        self.io().inspect(|io| io.end_step());
         if result.is_err() || exit.is_allowed() {
             self.exit_if_due(result);
         }

@@ -100,7 +100,7 @@ impl Program for System {
         node.executor().waits().added_at.set((!matches!(code, Code::Workload(_))).then_some(*added_at));
         match code {
             _ if RunContext::process(node.id()).is_stopped => Ok(()),
-            Code::Host(host, number) => host.start(*number).await.map_err(|error| error.text),
+            Code::Host(host, number) => host.start(*number).await.map_err(Error::report_of_host),
             Code::Client(script) => {
                 hosts_are_idle().await;
                 script.start(Faults(system.clone())).await.map_err(|error| error.report())?;

@@ -31,6 +31,10 @@ impl Io {
         match *self {}
     }
 
+    pub(super) fn end_step(&self) {
+        match *self {}
+    }
+
     pub(super) fn transmit(&self, _: u64) {
         match *self {}
     }

@@ -1,6 +1,7 @@
 //! What the clients of a [`Test`](crate::Test) use: faults on request, values for one run, and an error that takes
 //! any other.
 
+use std::any::type_name;
 use std::fmt::{self, Debug, Display};
 use std::panic::Location;
 use std::time::Duration;
@@ -9,7 +10,7 @@ use super::Executor;
 use super::exit::GO_ON;
 use super::signal::unix::{SignalKind, signal};
 use crate::base::hermetic::IS_HERMETIC;
-use crate::base::panics::on_any_machine;
+use crate::base::panics::{on_any_machine, without_task_ids};
 use crate::base::{HostSet, in_ms};
 use crate::context::{LinkSetting, Order, RunContext};
 use crate::schedule::{Effect, Injection, LONGEST_NS, WriteError};
@@ -283,7 +284,8 @@ pub struct Error {
     pub(super) text: String,
     /// Often it has causes that `text` lacks.
     debug: String,
-    place: &'static Location<'static>,
+    /// `None` for an error of another type, which a host has returned.
+    place: Option<&'static Location<'static>>,
 }
 
 impl Error {
@@ -292,14 +294,32 @@ impl Error {
         let Self { text, debug, place } = self;
         let debug = debug.lines().next().filter(|debug| debug.trim_matches('"') != text);
         let debug = debug.map_or(String::new(), |debug| format!("\n{debug:.LONGEST_DEBUG$}"));
-        format!("{text}, at {}:{}{debug}", on_any_machine(place.file()), place.line())
+        format!("{text}{}{debug}", place.map_or(String::new(), |place| format!(", {}", at(place))))
     }
+
+    pub(crate) fn of_host<E: Into<Self>>(error: E) -> Self {
+        let (error, has_place) = (error.into(), type_name::<E>() == type_name::<Self>());
+        Self { place: error.place.filter(|_| has_place), ..error }
+    }
+
+    /// The same for a host. The place is on the second line, since stored signatures lack it.
+    pub(super) fn report_of_host(self) -> String {
+        self.text + &self.place.map_or(String::new(), |place| format!("\n{}", at(place)))
+    }
+}
+
+fn at(place: &Location<'_>) -> String {
+    format!("at {}:{}", on_any_machine(place.file()), place.line())
 }
 
 impl<E: Display + Debug> From<E> for Error {
     #[track_caller]
     fn from(error: E) -> Self {
-        Self { text: format!("{error:#}"), debug: format!("{error:?}"), place: Location::caller() }
+        Self {
+            text: without_task_ids(&format!("{error:#}")),
+            debug: format!("{error:?}"),
+            place: Some(Location::caller()),
+        }
     }
 }
 

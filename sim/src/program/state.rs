@@ -169,7 +169,7 @@ impl NodeState {
     pub(super) fn end_program(&self, result: Result<(), String>) -> Option<String> {
         let (exit, node) = (self.executor.exit(), self.executor.node());
         if !exit.is_allowed() || result.is_err() && !exit.may_fail.get() {
-            return result.err();
+            return result.err().as_deref().map(crate::base::panics::without_task_ids);
         }
         exit.is_due.set(true);
         RunContext::remark(RemarkKind::Other, &|| {

@@ -11,6 +11,9 @@ const HELD: &str = "This run holds tasks up at an `.await` while others go on, a
 
 const SET_OPTION: &str = "set `const OPTIONS: sim::Options = sim::Options::new().on_one_thread();`";
 
+const ABORTED: &str = "This run has met a limit of the simulator: it has aborted a `spawn_blocking` that had begun. Its \
+    handle then ends at once with a `JoinError`. In tokio, it waits for the thread and returns its result.";
+
 const MOST_WAITS: usize = 30;
 
 /// Each note is a paragraph, with an empty line before it.
@@ -22,6 +25,9 @@ pub(crate) fn notes_on(world: &AnyWorld) -> String {
         let is_test = world.schedule().settings.layout().is_some();
         text +=
             &format!("\n{}\n", wrapped(&if is_test { HELD.replace(SET_OPTION, option) } else { HELD.to_owned() }, 0));
+    }
+    if world.has_aborted_thread() {
+        text += &format!("\n{}\n", wrapped(ABORTED, 0));
     }
     if !world.waits().is_empty() {
         text += "\nWhat the tasks wait for at the end:\n";

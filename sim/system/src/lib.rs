@@ -47,8 +47,8 @@ pub use helper::Helper;
 #[cfg(all(feature = "tokio", tokio_unstable))]
 pub use hermetic::freeze_tokio;
 pub use local::Local;
-pub use machine::{Machine, Refused, take_refused};
+pub use machine::{Machine, Refused, take_refused, without_refusals};
 pub use muting::Muted;
-pub use paths::take_paths;
+pub use paths::{peek_paths, take_paths};
 pub use process::{Activity, ThreadId, exit_at_once, is_debugged, write_to_stderr};
 pub use waits::{Scheduler, Wait};

@@ -171,3 +171,10 @@ impl Machine {
 pub fn take_refused() -> Option<Refused> {
     REFUSED.take()
 }
+
+/// Calls `call`, and forgets what is refused meanwhile.
+pub fn without_refusals(call: &mut dyn FnMut()) {
+    let before = REFUSED.get();
+    call();
+    REFUSED.set(before);
+}

@@ -35,3 +35,12 @@ pub fn take_paths(each: &mut dyn FnMut(&[u8])) {
         bytes[..std::mem::take(length)].split(|byte| *byte == 0).filter(|path| !path.is_empty()).for_each(each);
     });
 }
+
+/// The paths that [`take_paths`] would give.
+#[must_use]
+pub fn peek_paths() -> Vec<String> {
+    USED.with_borrow(|Paths { bytes, length }| {
+        let paths = bytes[..*length].split(|byte| *byte == 0).filter(|path| !path.is_empty());
+        paths.map(|path| String::from_utf8_lossy(path).into_owned()).collect()
+    })
+}

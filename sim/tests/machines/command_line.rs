@@ -145,8 +145,8 @@ fn a_tape_of_a_machine_says_that_it_was_made_with_other_models() {
         assert!(text.contains("FAILED"), "{text}");
         text.split_whitespace().collect::<Vec<_>>().join(" ").contains("other models of sockets and files")
     };
-    let key = "\"os_model\": 1,";
-    assert!(!warns(&tape) && warns(&tape.replace(key, "")) && warns(&tape.replace(key, "\"os_model\": 2,")));
+    let key = "\"os_model\": 2,";
+    assert!(!warns(&tape) && warns(&tape.replace(key, "")) && warns(&tape.replace(key, "\"os_model\": 1,")));
 }
 
 #[test]

@@ -24,9 +24,12 @@ mod timers;
 // ---- Sockets and files ----
 
 mod disk_errors;
+#[cfg(target_os = "linux")]
+mod file_sequences;
 mod files;
 mod ipv6;
 mod leaks;
+mod like_tokio;
 mod map;
 mod raft_view;
 mod service;

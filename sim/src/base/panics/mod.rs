@@ -203,6 +203,24 @@ fn of_subject(frames: &str) -> &str {
 #[cfg(all(feature = "tokio", tokio_unstable))]
 pub(crate) mod tokio_tasks;
 
+/// `text` without the number in a `JoinError`. tokio counts the tasks of the whole process, so that differs in each run.
+pub(crate) fn without_task_ids(text: &str) -> String {
+    let mut text = text.to_owned();
+    for (before, after) in
+        [("task ", " was cancelled"), ("task ", " panicked"), ("Cancelled(Id(", ")"), ("Panic(Id(", ")")]
+    {
+        let mut from = 0;
+        while let Some(found) = text[from..].find(before) {
+            from += found + before.len();
+            let digits = text[from..].bytes().take_while(u8::is_ascii_digit).count();
+            if digits > 0 && text[from + digits..].starts_with(after) {
+                text.replace_range(from..from + digits, "#");
+            }
+        }
+    }
+    text
+}
+
 /// Removes from the path of a source file everything before the package's folder, if Cargo has unpacked that package
 /// from a registry, or if it is this package. The rest of the path is the same on every machine, as the text of a failure
 /// must be.

@@ -291,7 +291,7 @@ impl FileSystem {
                     let durable = entries.iter().map(|(name, child)| (name.clone(), (0, Some(*child)))).collect();
                     self.inode(number).body = Body::Directory { entries, durable };
                 }
-                Body::Symlink(_) | Body::Socket => {}
+                Body::Symlink(_) | Body::Name(_) => {}
             }
         }
         (self.capacity, self.committed) = (None, self.changes);

@@ -34,6 +34,8 @@ pub enum FileKind {
     Symlink,
     /// The name of a Unix socket.
     Socket,
+    /// The name of a pipe.
+    Pipe,
 }
 
 /// What is known about an inode.
@@ -100,7 +102,8 @@ enum Body {
         durable: BTreeMap<String, (u64, Option<u64>)>,
     },
     Symlink(String),
-    Socket,
+    /// A socket or a pipe, which has nothing on the disk but its name.
+    Name(FileKind),
 }
 
 /// The number of its change, the old length, and the new one.
@@ -197,6 +200,12 @@ impl FileSystem {
         alive.map(|(number, _)| self.metadata(*number).length.next_multiple_of(PAGE)).sum()
     }
 
+    /// The room that an inode takes. A hole takes none, and a reservation does.
+    #[must_use]
+    pub fn room_of(&self, inode: u64) -> u64 {
+        self.inodes[&inode].room.count() * PAGE
+    }
+
     /// The room that is left on a [full](Self::set_full) disk. `None` if it is not full.
     #[must_use]
     pub fn free_bytes(&self) -> Option<u64> {
@@ -228,7 +237,7 @@ impl FileSystem {
             Body::File { cached, .. } => (FileKind::File, cached.length()),
             Body::Directory { .. } => (FileKind::Directory, PAGE),
             Body::Symlink(target) => (FileKind::Symlink, target.len() as u64),
-            Body::Socket => (FileKind::Socket, 0),
+            Body::Name(kind) => (*kind, 0),
         };
         Metadata { kind, length, links: *links, mode: *mode, modified_ns: *modified_ns }
     }

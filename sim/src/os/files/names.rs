@@ -13,7 +13,8 @@ const LONGEST_NAME: usize = 255;
 impl FileSystem {
     /// The inode that `path` leads to. With `follows`, a symbolic link at its end is followed too.
     pub fn find(&self, path: &str, follows: bool) -> Result<u64, ErrorKind> {
-        self.walk(ROOT, path, follows, &mut 0)
+        let inode = self.walk(ROOT, path, follows || path.ends_with('/'), &mut 0)?;
+        if path.ends_with('/') { self.entries(inode).map(|_| inode) } else { Ok(inode) }
     }
 
     fn walk(&self, from: u64, path: &str, follows: bool, links: &mut u8) -> Result<u64, ErrorKind> {
@@ -70,12 +71,13 @@ impl FileSystem {
     /// The last name of `path`, in its directory, with the inode that it has now.
     fn entry(&self, path: &str) -> Result<Edit, ErrorKind> {
         let (above, name) = path.trim_end_matches('/').rsplit_once('/').ok_or(ErrorKind::InvalidInput)?;
+        let directory = self.find(above, true)?;
+        self.entries(directory)?;
         match name {
             "." | ".." => return Err(ErrorKind::InvalidInput),
             _ if name.len() > LONGEST_NAME => return Err(ErrorKind::InvalidFilename),
             _ => {}
         }
-        let directory = self.find(above, true)?;
         Ok(Edit { directory, name: name.to_owned(), inode: self.entries(directory)?.get(name).copied() })
     }
 
@@ -100,13 +102,21 @@ impl FileSystem {
 
     /// Makes the name of a Unix socket, and returns its inode.
     pub fn create_socket(&mut self, path: &str) -> Result<u64, ErrorKind> {
-        self.create(path, 0o755, Body::Socket)
+        self.create(path, 0o755, Body::Name(FileKind::Socket))
+    }
+
+    /// Makes the name of a pipe, and returns its inode.
+    pub fn create_pipe(&mut self, path: &str, mode: u32) -> Result<u64, ErrorKind> {
+        self.create(path, mode, Body::Name(FileKind::Pipe))
     }
 
     fn create(&mut self, path: &str, mode: u32, body: Body) -> Result<u64, ErrorKind> {
         let entry = self.entry(path)?;
         if entry.inode.is_some() {
             return Err(ErrorKind::AlreadyExists);
+        }
+        if path.ends_with('/') && !matches!(body, Body::Directory { .. }) {
+            return Err(ErrorKind::NotFound);
         }
         let number = self.changes + 1;
         self.inodes.insert(number, Inode::new(body, entry.directory, mode, self.now_ns));
@@ -120,6 +130,9 @@ impl FileSystem {
         if entry.inode.is_some() {
             return Err(ErrorKind::AlreadyExists);
         }
+        if path.ends_with('/') {
+            return Err(ErrorKind::NotFound);
+        }
         if self.metadata(inode).kind == FileKind::Directory {
             return Err(ErrorKind::PermissionDenied);
         }
@@ -131,6 +144,9 @@ impl FileSystem {
     pub fn remove(&mut self, path: &str, is_directory: bool) -> Result<(), ErrorKind> {
         let entry = self.entry(path)?;
         self.check_removal(entry.inode.ok_or(ErrorKind::NotFound)?, is_directory)?;
+        if path.ends_with('/') && !is_directory {
+            return Err(ErrorKind::NotADirectory);
+        }
         self.apply(vec![Edit { inode: None, ..entry }]);
         Ok(())
     }
@@ -148,12 +164,17 @@ impl FileSystem {
     pub fn rename(&mut self, from: &str, to: &str) -> Result<(), ErrorKind> {
         let (old, new) = (self.entry(from)?, self.entry(to)?);
         let moved = old.inode.ok_or(ErrorKind::NotFound)?;
+        if (from.ends_with('/') || to.ends_with('/')) && self.metadata(moved).kind != FileKind::Directory {
+            return Err(ErrorKind::NotADirectory);
+        }
         if new.inode == Some(moved) {
             return Ok(());
         }
-        let mut above = std::iter::successors(Some(new.directory), |at| (*at != ROOT).then(|| self.inodes[at].parent));
-        if above.any(|directory| directory == moved) {
+        let above = |first| std::iter::successors(Some(first), |at| (*at != ROOT).then(|| self.inodes[at].parent));
+        if above(new.directory).any(|directory| directory == moved) {
             return Err(ErrorKind::InvalidInput);
+        } else if above(old.directory).any(|directory| Some(directory) == new.inode) {
+            return Err(ErrorKind::DirectoryNotEmpty);
         }
         if let Some(replaced) = new.inode {
             self.check_removal(replaced, self.metadata(moved).kind == FileKind::Directory)?;

@@ -9,13 +9,16 @@
 use std::cell::{Cell, RefCell, RefMut};
 use std::collections::VecDeque;
 use std::fmt;
+use std::io::{self, Write};
 use std::path::Path;
 use std::rc::Rc;
+use std::sync::{Mutex, PoisonError};
 use std::task::{Context, Poll, Waker};
 
 use super::fs::absolute;
-use crate::base::{Choice, Choices, sort_by_key};
-use crate::os::{FileSystem, PendingSync};
+use crate::base::hermetic::MISSED_FILE;
+use crate::base::{Choice, Choices, Scope, sort_by_key};
+use crate::os::{FileKind, FileSystem, PendingSync};
 use crate::program::local::Local;
 use crate::program::promise::Promise;
 use crate::program::state::WriteResult;
@@ -203,6 +206,30 @@ impl Files {
         self.system().set_time(now_ns);
         self.yields.set(0);
         self.operations.set(0);
+    }
+
+    /// Called when the node has used the real `path`. If it has a file there, it has most likely meant that.
+    pub(super) fn note_real_use(&self, path: String) {
+        static WARNED: Mutex<Vec<String>> = Mutex::new(Vec::new());
+        let system = self.system();
+        let Some(inode) = absolute(path.as_ref()).ok().and_then(|path| system.find(&path, true).ok()) else { return };
+        let _outside = Scope::outside();
+        if !Path::new(&path).exists() {
+            MISSED_FILE.set(Some(path));
+        } else if system.metadata(inode).kind == FileKind::File
+            || system.entries(inode).is_ok_and(|all| !all.is_empty())
+        {
+            // It may copy a real file on purpose.
+            let mut warned = WARNED.lock().unwrap_or_else(PoisonError::into_inner);
+            if !warned.contains(&path) && system.path_of(inode).as_deref() != Some("/") {
+                // Unlike `eprintln`, this is shown if the test passes.
+                _ = writeln!(
+                    io::stderr(),
+                    "warning: a host reads the real {path:?}, and has its own there: for that, use `sim::fs`"
+                );
+                warned.push(path);
+            }
+        }
     }
 
     /// The bit of the next operation in [`Fault::DelayFiles`](crate::faults::Fault::DelayFiles).

@@ -21,7 +21,7 @@ use self::sockets::Sockets;
 use super::executor::Executor;
 use super::origin::Census;
 use super::{IoAsk, IoSetup, tokio};
-use crate::base::{Choices, HostSet, NodeId};
+use crate::base::{Choices, HostSet, IS_HERMETIC, NodeId};
 use crate::context::RunContext;
 use crate::os::is_shared;
 use crate::schedule::WriteError;
@@ -67,6 +67,13 @@ impl Io {
             self.transmit(now_ns);
         }
         sockets.borrow_mut().take_woken()
+    }
+
+    /// Called after the tasks have run.
+    pub(super) fn end_step(&self) {
+        if IS_HERMETIC && let Some(files) = &self.files {
+            sim_system::peek_paths().into_iter().for_each(|path| files.note_real_use(path));
+        }
     }
 
     /// Sends what the tasks have written to sockets, and handles the timers of TCP.

@@ -31,6 +31,7 @@ pub(super) fn node_at(address: Ipv4Addr) -> Option<NodeId> {
 pub(super) enum Direction {
     Read,
     Write,
+    Error,
 }
 
 impl Direction {
@@ -38,6 +39,7 @@ impl Direction {
         match self {
             Self::Read => readiness.can_read || readiness.has_error,
             Self::Write => readiness.can_write,
+            Self::Error => readiness.has_error,
         }
     }
 }
@@ -146,6 +148,7 @@ impl Sockets {
     fn describe_wait(&self, id: SocketId, direction: Direction) -> String {
         let name = |peer: SocketAddrV4| node_at(*peer.ip()).map_or(peer.ip().to_string(), |node| node.to_string());
         match (direction, self.network.peer_address(id).map(name)) {
+            (Direction::Error, _) => "an error of a socket".to_owned(),
             _ if self.network.is_udp(id) => format!("a datagram to its port {}", self.network.local_address(id).port()),
             (Direction::Read, Some(peer)) => format!("bytes from {peer}"),
             (Direction::Read, None) => format!("a connection to its port {}", self.network.local_address(id).port()),

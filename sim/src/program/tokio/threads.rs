@@ -188,7 +188,16 @@ impl Threads {
     /// finish their work, and after a crash they [unwind](unwind_thread).
     pub(in crate::program) fn end(&self, has_crashed: bool) {
         let mut turns = self.working.borrow().len() as u32 * TURNS_AT_END;
-        while turns > 0 && self.hurry(has_crashed, &|| false) {
+        let hurry = || {
+            let mut has_run = false;
+            // A sleep that is cut short looks like one that was refused.
+            match has_crashed {
+                true => sim_system::without_refusals(&mut || has_run = self.hurry(true, &|| false)),
+                false => has_run = self.hurry(false, &|| false),
+            }
+            has_run
+        };
+        while turns > 0 && hurry() {
             turns -= 1;
             // The next turn goes to another thread.
             let mut working = self.working.borrow_mut();

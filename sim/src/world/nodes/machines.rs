@@ -3,9 +3,11 @@
 
 use sim_system::{Machine, take_paths, take_refused};
 
-use crate::base::hermetic::{IS_UNREAL, Stream, describe, enter_simulator, on_new_thread};
+use crate::base::hermetic::{
+    IS_UNREAL, MISSED_FILE, Stream, describe, describe_missed, enter_simulator, on_new_thread,
+};
 use crate::base::logs::OutsideNodes;
-use crate::base::panics::print_backtrace;
+use crate::base::panics::{print_backtrace, without_task_ids};
 use crate::base::pulse::Progress;
 use crate::base::{Choice, catch_panic, ignore_panic};
 use crate::base::{Doing, IS_HERMETIC, MAX_HOSTS, NodeId, Pulse, Scope};
@@ -92,6 +94,11 @@ impl<O: Observer> Simulator<O> {
         &self.context.stall.waits
     }
 
+    /// True if blocking work was aborted after it had begun.
+    pub(crate) fn has_aborted_thread(&self) -> bool {
+        self.context.has_aborted_thread
+    }
+
     pub(crate) fn stall_mut(&mut self) -> &mut Stall {
         &mut self.context.stall
     }
@@ -172,15 +179,16 @@ impl<O: Observer> Simulator<O> {
     /// which followed from the refusal.
     fn fail_if_refused(&mut self, node: Option<NodeId>) -> bool {
         self.machines.is_unreal |= IS_UNREAL.take();
-        let paths = &mut self.machines.paths;
+        let (paths, mut missed) = (&mut self.machines.paths, None);
         take_paths(&mut |path| {
+            missed = MISSED_FILE.take().or(missed.take());
             let path = String::from_utf8_lossy(path).into_owned();
             if paths.len() < MOST_PATHS && !paths.contains(&path) {
                 paths.push(path);
             }
         });
-        let Some(refused) = take_refused() else { return false };
-        let what = describe(refused).to_string();
+        let refused = take_refused().map(|refused| describe(refused).to_owned());
+        let Some(what) = refused.or_else(|| missed.as_deref().map(describe_missed)) else { return false };
         self.crash_with(match node {
             Some(node) => Finding::UsesRealMachine { node, what },
             None => Finding::SubjectUsesRealMachine { what },
@@ -195,7 +203,7 @@ impl<O: Observer> Simulator<O> {
         let node = self.machines.pulse.doing().node();
         if !self.fail_if_refused(node) {
             // In a `Test`, each host may run other code.
-            let message = message.to_owned();
+            let message = without_task_ids(message);
             self.crash_with(match node.filter(|_| self.script.is_some()) {
                 Some(node) => Finding::HostPanics { node, message },
                 None => Finding::Panics { message },

@@ -197,6 +197,7 @@ impl<O: Observer> Driver for Simulator<O> {
         self.trace.fold(digest);
         if cfg!(feature = "os") {
             self.skip_if_reached(call.is_some() && self.awaited_call.is_some());
+            self.history.texts.extend(RunContext::with(|context| std::mem::take(&mut context.foreign_values)));
         }
         if let Some((kind, words)) = call {
             if let (Some(taped), Some(number)) = (&mut self.taped, self.awaited_call) {

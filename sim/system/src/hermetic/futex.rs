@@ -44,18 +44,25 @@ pub(super) fn sleep(duration_ns: u64) -> bool {
 /// # Safety
 /// `word` can be read.
 pub(super) unsafe fn wait(word: *mut u32, expected: u32, timeout_ns: Option<u64>) -> Option<c_long> {
+    if with_scheduler(|_| Some(is_static(word.cast())))? {
+        return None;
+    }
+    // SAFETY: see above. All threads access a futex atomically.
+    let has_changed = || unsafe { AtomicU32::from_ptr(word) }.load(Ordering::SeqCst) != expected;
+    let is_timed_out = wait_at(word.addr(), &has_changed, timeout_ns)?;
+    Some(if is_timed_out { fail_with(libc::ETIMEDOUT).into() } else { 0 })
+}
+
+/// Waits until `address` is woken, unless something `has_changed` already. Returns true if the time has run out, and
+/// `None` if the scheduler leaves the wait to the kernel.
+pub(super) fn wait_at(address: usize, has_changed: &dyn Fn() -> bool, timeout_ns: Option<u64>) -> Option<bool> {
     with_scheduler(|scheduler| {
-        if is_static(word.cast()) {
-            return None;
-        }
-        let wait = Arc::new(Wait { address: word.addr(), group: group(), is_woken: false.into(), waker: None.into() });
+        let wait = Arc::new(Wait { address, group: group(), is_woken: false.into(), waker: None.into() });
         with_waits(|waits| waits.push(Arc::clone(&wait)));
-        // SAFETY: see above. All threads access a futex atomically.
-        let has_changed = unsafe { AtomicU32::from_ptr(word) }.load(Ordering::SeqCst) != expected;
+        let has_changed = has_changed();
         let is_over = has_changed || (scheduler.wait)(Some(&wait), timeout_ns);
         with_waits(|waits| waits.retain(|other| !Arc::ptr_eq(other, &wait)));
-        let is_timed_out = timeout_ns.is_some() && !has_changed && !wait.is_woken();
-        is_over.then(|| if is_timed_out { fail_with(libc::ETIMEDOUT).into() } else { 0 })
+        is_over.then(|| timeout_ns.is_some() && !has_changed && !wait.is_woken())
     })
 }
 

@@ -1,5 +1,6 @@
 //! Lets the standard library and other crates see the current [`Machine`](crate::Machine).
 
+mod epoll;
 mod files;
 #[cfg(all(feature = "tokio", tokio_unstable))]
 mod freeze;

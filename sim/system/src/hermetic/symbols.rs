@@ -272,7 +272,7 @@ fn sleep_ns(duration_ns: u64) -> Option<()> {
 }
 
 /// Refuses a sleep. The clocks move as if it had happened, so that the step comes to its end, where it is reported.
-fn skip_sleep_ns(duration_ns: u64) -> Option<()> {
+pub(super) fn skip_sleep_ns(duration_ns: u64) -> Option<()> {
     if duration_ns > 0 {
         refuse(Refused::Sleep);
     }

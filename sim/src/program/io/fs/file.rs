@@ -1,7 +1,7 @@
 //! Open files for async code.
 
 use std::future::poll_fn;
-use std::io::{self, Read, Seek, SeekFrom, Write};
+use std::io::{self, IoSlice, Read, Seek, SeekFrom, Write};
 use std::path::Path;
 use std::pin::Pin;
 use std::sync::Mutex;
@@ -10,7 +10,7 @@ use std::task::{Context, Poll, ready};
 use tokio::io::{AsyncRead, AsyncSeek, AsyncWrite, ReadBuf};
 
 use super::background::{Job, Pause, lock, operate};
-use super::{Metadata, OpenOptions, blocking};
+use super::{Metadata, OpenOptions, blocking, joined};
 use crate::program::busy::Turn;
 
 /// One read or write of tokio moves at most so many bytes.
@@ -168,6 +168,18 @@ impl AsyncWrite for File {
         };
         *lock(&self.earlier) = earlier;
         Poll::Ready(Ok(buf.len()))
+    }
+
+    fn poll_write_vectored(
+        self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        bufs: &[IoSlice<'_>],
+    ) -> Poll<io::Result<usize>> {
+        self.poll_write(cx, &joined(bufs))
+    }
+
+    fn is_write_vectored(&self) -> bool {
+        true
     }
 
     fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {

@@ -48,6 +48,9 @@ pub mod blocking;
 mod entries;
 mod file;
 mod options;
+mod steps;
+#[cfg(feature = "tokio")]
+mod threads;
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -56,46 +59,22 @@ use self::background::operate;
 pub use self::entries::{DirEntry, FileType, Metadata, ReadDir};
 pub use self::file::File;
 pub use self::options::OpenOptions;
+#[cfg(feature = "tokio")]
+pub use self::threads::{block_in_place, spawn_blocking};
 pub use crate::program::io::drive::Drive;
-
-/// Runs code that makes [blocking] calls. It has the signature of `tokio::task::spawn_blocking`, and needs the feature `tokio`.
-///
-/// With the feature `hermetic`, `f` gets a thread that takes turns with the tasks of the node. It may then sleep, and wait for the locks
-/// and channels of the standard library, of `parking_lot` and of tokio, unless they are in a `static`. Without that feature, this is
-/// like [`Node::spawn_blocking`](crate::program::Node::spawn_blocking).
-#[cfg(feature = "tokio")]
-#[track_caller]
-pub fn spawn_blocking<R: Send + 'static>(f: impl FnOnce() -> R + Send + 'static) -> tokio::task::JoinHandle<R> {
-    let output = std::sync::Arc::new(std::sync::Mutex::new(None));
-    let place = std::sync::Arc::clone(&output);
-    let work = crate::program::Executor::current().spawn_thread(Box::new(move || {
-        let result = f();
-        *background::lock(&place) = Some(result);
-    }));
-    tokio::spawn(async move {
-        work.await;
-        background::lock(&output).take().expect("the work was called")
-    })
-}
-
-/// Calls `f`, which may make [blocking] calls. It takes the place of `tokio::task::block_in_place`, and needs the feature `tokio`.
-///
-/// No other task runs meanwhile, and the whole node waits for the syncs of `f`. So `f` must not wait for a task, as `blocking_lock` and
-/// `Handle::block_on` do. Use [`spawn_blocking`] for that.
-#[cfg(feature = "tokio")]
-pub fn block_in_place<R>(f: impl FnOnce() -> R) -> R {
-    let (mut f, mut output) = (Some(f), None);
-    crate::program::tokio::without_stops(&mut || output = f.take().map(|f| f()));
-    output.expect("the work was called")
-}
 
 /// `path` as the file system takes it.
 pub(super) fn absolute(path: &Path) -> io::Result<String> {
     match path.to_str().ok_or(io::ErrorKind::InvalidFilename)?.replace(std::path::MAIN_SEPARATOR, "/") {
         path if path.is_empty() => Err(io::ErrorKind::NotFound.into()),
+        path if path.contains('\0') => Err(io::Error::new(io::ErrorKind::InvalidInput, "a path contains a zero byte")),
         path if path.starts_with('/') => Ok(path),
         path => Ok(format!("/{path}")),
     }
+}
+
+fn joined(bufs: &[io::IoSlice<'_>]) -> Vec<u8> {
+    bufs.iter().flat_map(|buf| buf.iter().copied()).collect()
 }
 
 /// Declares async functions that call those of [`blocking`].
@@ -112,17 +91,31 @@ macro_rules! async_forms {
 async_forms! {
     read(path: Path) -> Vec<u8>;
     read_to_string(path: Path) -> String;
-    write(path: Path, contents: [u8]) -> ();
-    copy(from: Path, to: Path) -> u64;
     rename(from: Path, to: Path) -> ();
     hard_link(original: Path, link: Path) -> ();
     remove_file(path: Path) -> ();
     create_dir(path: Path) -> ();
-    create_dir_all(path: Path) -> ();
     remove_dir(path: Path) -> ();
-    remove_dir_all(path: Path) -> ();
     metadata(path: Path) -> Metadata;
     canonicalize(path: Path) -> PathBuf;
+}
+
+/// The same for those that are several [steps].
+macro_rules! async_steps {
+    ($($name:ident($($argument:ident: $Bound:ty),*) -> $Output:ty;)*) => {$(
+        #[doc = concat!("The async form of [`blocking::", stringify!($name), "`]. Other tasks and crashes can come between its system calls.")]
+        pub async fn $name($($argument: impl AsRef<$Bound>),*) -> io::Result<$Output> {
+            let steps = steps::$name($($argument.as_ref()),*);
+            steps::operate_all(steps).await
+        }
+    )*};
+}
+
+async_steps! {
+    write(path: Path, contents: [u8]) -> ();
+    copy(from: Path, to: Path) -> u64;
+    create_dir_all(path: Path) -> ();
+    remove_dir_all(path: Path) -> ();
 }
 
 /// The async form of [`blocking::exists`].

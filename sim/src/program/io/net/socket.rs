@@ -2,7 +2,7 @@
 
 use std::io::{self, ErrorKind, IoSlice};
 use std::net::{SocketAddr, SocketAddrV4};
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::task::{Context, Poll};
 
 use tokio::io::{Interest, Ready};
@@ -29,6 +29,8 @@ pub(super) struct Socket {
     place: Place,
     /// It has no effect.
     ttl: AtomicU32,
+    /// For reads and for writes. As in tokio, a socket counts as ready until a call would block.
+    seems_ready: [AtomicBool; 2],
 }
 
 /// The arguments are the sockets of the node, this socket, and the time in ns on the node's clock.
@@ -43,7 +45,7 @@ impl Socket {
         let id = open(&mut running.io().sockets().network);
         running.io().sockets().network.options(id).is_ipv6 = address.is_ipv6();
         running.io().census().count(SOCKETS, place, 1);
-        Ok(Self { process: running.io().process, id, place, ttl: USUAL_TTL.into() })
+        Ok(Self { process: running.io().process, id, place, ttl: USUAL_TTL.into(), seems_ready: Default::default() })
     }
 
     pub(super) fn bind(&self, address: SocketAddr) -> io::Result<()> {
@@ -66,12 +68,23 @@ impl Socket {
     /// The handle of a socket that this listener has accepted.
     pub(super) fn accepted(&self, id: SocketId, place: Place) -> Self {
         Running::closing(self.process).inspect(|running| running.io().census().count(SOCKETS, place, 1));
-        Self { process: self.process, id, place, ttl: self.ttl().into() }
+        Self { process: self.process, id, place, ttl: self.ttl().into(), seems_ready: Default::default() }
     }
 
     pub(super) fn call<T>(&self, call: impl Call<T>) -> io::Result<T> {
         let running = Running::owner(self.process)?;
         Ok(call(&mut running.io().sockets(), self.id, running.0.now_ns())?)
+    }
+
+    /// Like [`call`](Self::call), for a read or a write.
+    pub(super) fn attempt<T>(&self, direction: Direction, call: impl Call<T>) -> io::Result<T> {
+        let result = self.call(call);
+        self.set_ready(direction, result.is_ok());
+        result
+    }
+
+    pub(super) fn set_ready(&self, direction: Direction, seems_ready: bool) {
+        self.seems_ready[direction as usize].store(seems_ready, Ordering::Relaxed);
     }
 
     /// If `call` would block, the task is woken when the socket is ready in this `direction`.
@@ -84,10 +97,14 @@ impl Socket {
         operation(context, || {
             self.call(|sockets, id, now_ns| match call(sockets, id, now_ns) {
                 Err(ErrorKind::WouldBlock) => {
+                    self.set_ready(direction, false);
                     sockets.wait(id, direction, context.waker());
                     Ok(Poll::Pending)
                 }
-                result => result.map(|value| Poll::Ready(Ok(value))),
+                result => {
+                    self.set_ready(direction, result.is_ok());
+                    result.map(|value| Poll::Ready(Ok(value)))
+                }
             })?
         })
     }
@@ -120,8 +137,10 @@ impl Socket {
                     Ready::READ_CLOSED,
                 ),
                 (interest.is_writable(), Direction::Write, readiness.has_hung_up, Ready::WRITABLE, Ready::WRITE_CLOSED),
+                (interest.is_error(), Direction::Error, false, Ready::ERROR, Ready::ERROR),
             ] {
-                match (is_wanted, direction.is_in(readiness)) {
+                let is_stale = self.seems_ready.get(direction as usize).is_some_and(|was| was.load(Ordering::Relaxed));
+                match (is_wanted, direction.is_in(readiness) || is_stale) {
                     (true, true) => ready |= if is_closed { open | closed } else { open },
                     (true, false) => sockets.wait(id, direction, context.waker()),
                     (false, _) => {}

@@ -151,7 +151,7 @@ impl TcpStream {
         poll_fn(|context| self.socket.poll_ready(context, interest)).await
     }
 
-    /// Waits until a read would not block.
+    /// Waits until a read may not block. As in tokio, this returns at once if the last read has succeeded.
     pub async fn readable(&self) -> io::Result<()> {
         self.ready(Interest::READABLE).await.map(drop)
     }
@@ -205,7 +205,7 @@ impl TcpStream {
     }
 
     fn take(&self, most: usize) -> io::Result<Vec<u8>> {
-        self.socket.call(|sockets, id, now_ns| sockets.read(id, most, now_ns))
+        self.socket.attempt(Direction::Read, |sockets, id, now_ns| sockets.read(id, most, now_ns))
     }
 
     pub(super) fn poll_read_shared(&self, context: &Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
@@ -214,6 +214,8 @@ impl TcpStream {
             buf.remaining(),
             now_ns
         )))?;
+        // tokio takes a short read as a sign that nothing is left.
+        self.socket.set_ready(Direction::Read, bytes.len() == buf.remaining());
         buf.put_slice(&bytes);
         // A loop that ignores the end of the stream must yield, so that the run can report it.
         if bytes.is_empty() { Turn::default().poll(context).map(Ok) } else { Poll::Ready(Ok(())) }
@@ -228,7 +230,7 @@ impl TcpStream {
 
     /// Like [`try_write`](Self::try_write), from several buffers.
     pub fn try_write_vectored(&self, bufs: &[IoSlice<'_>]) -> io::Result<usize> {
-        self.socket.call(|sockets, id, _| send(sockets, id, bufs))
+        self.socket.attempt(Direction::Write, |sockets, id, _| send(sockets, id, bufs))
     }
 
     pub(super) fn poll_write_shared(&self, context: &Context<'_>, bufs: &[IoSlice<'_>]) -> Poll<io::Result<usize>> {

@@ -76,12 +76,12 @@ impl UdpSocket {
 
     /// Like [`send_to`](Self::send_to), without waiting. The send buffer is never full.
     pub fn try_send_to(&self, buf: &[u8], target: SocketAddr) -> io::Result<usize> {
-        self.socket.call(self.sending(buf, Some(target))?)
+        self.socket.attempt(Direction::Write, self.sending(buf, Some(target))?)
     }
 
     /// Like [`send`](Self::send), without waiting.
     pub fn try_send(&self, buf: &[u8]) -> io::Result<usize> {
-        self.socket.call(self.sending(buf, None)?)
+        self.socket.attempt(Direction::Write, self.sending(buf, None)?)
     }
 
     fn sending<'a>(&self, bytes: &'a [u8], to: Option<SocketAddr>) -> io::Result<impl Call<usize> + use<'a>> {
@@ -153,7 +153,7 @@ impl UdpSocket {
 
     /// Like [`recv_buf_from`](Self::recv_buf_from), without waiting.
     pub fn try_recv_buf_from<B: BufMut>(&self, buf: &mut B) -> io::Result<(usize, SocketAddr)> {
-        Ok(put(self.socket.call(receiving(false))?, buf))
+        Ok(put(self.socket.attempt(Direction::Read, receiving(false))?, buf))
     }
 
     /// Like [`recv_buf`](Self::recv_buf), without waiting.
@@ -163,7 +163,7 @@ impl UdpSocket {
 
     /// Like [`peek_from`](Self::peek_from), without waiting.
     pub fn try_peek_from(&self, mut buf: &mut [u8]) -> io::Result<(usize, SocketAddr)> {
-        Ok(put(self.socket.call(receiving(true))?, &mut buf))
+        Ok(put(self.socket.attempt(Direction::Read, receiving(true))?, &mut buf))
     }
 
     async fn next(&self, is_peek: bool) -> io::Result<Datagram> {

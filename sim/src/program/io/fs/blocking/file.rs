@@ -1,6 +1,6 @@
 //! Open files.
 
-use std::io::{self, ErrorKind, Read, Seek, SeekFrom, Write};
+use std::io::{self, ErrorKind, IoSlice, IoSliceMut, Read, Seek, SeekFrom, Write};
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -11,8 +11,8 @@ use crate::base::logs::Heard;
 use crate::context::{ProcessFaults, RunContext};
 use crate::os::{FileKind, FileSystem};
 use crate::program::io::drive::note;
-use crate::program::io::fs::absolute;
 use crate::program::io::fs::options::Flags;
+use crate::program::io::fs::{absolute, joined};
 use crate::program::io::{NEEDS_DRIVE, Place, Running};
 use crate::program::state::WriteResult;
 use crate::program::{IoAsk, tokio};
@@ -82,7 +82,9 @@ impl File {
 
     /// Cuts the file, or makes it longer with zeros.
     pub fn set_len(&self, size: u64) -> io::Result<()> {
-        check_mode(self.0.flags.writes(), "writing")?;
+        if !self.0.flags.writes() || i64::try_from(size).is_err() {
+            return Err(ErrorKind::InvalidInput.into());
+        }
         self.call(|system, inode| system.set_length(inode, size))
     }
 
@@ -202,6 +204,10 @@ fn check_mode(is_open: bool, mode: &str) -> io::Result<()> {
 fn find_or_create(system: &mut FileSystem, path: &str, flags: Flags) -> Result<u64, ErrorKind> {
     flags.validate()?;
     let inode = match system.find(path, true) {
+        _ if path.ends_with('/') && (flags.create || flags.create_new) => {
+            let parent = path.trim_end_matches('/').rsplit_once('/').map_or("", |(parent, _)| parent);
+            return system.find(&format!("{parent}/"), true).and(Err(ErrorKind::IsADirectory));
+        }
         Ok(_) if flags.create_new => return Err(ErrorKind::AlreadyExists),
         Err(ErrorKind::NotFound) if flags.create || flags.create_new => return system.create_file(path, 0o644),
         found => found?,
@@ -231,13 +237,25 @@ macro_rules! has_position {
             fn read(&mut self, buf: &mut [u8]) -> io::Result<usize> {
                 self.read_from(self.position(), buf).inspect(|count| self.move_to(self.position() + *count as u64))
             }
+
+            fn read_vectored(&mut self, bufs: &mut [IoSliceMut<'_>]) -> io::Result<usize> {
+                let mut bytes = vec![0; bufs.iter().map(|buf| buf.len()).sum()];
+                let count = self.read(&mut bytes)?;
+                (&bytes[..count]).read_vectored(bufs)
+            }
         }
 
         impl Write for $File {
             fn write(&mut self, buf: &[u8]) -> io::Result<usize> {
                 let (at, count) = self.write_to(self.position(), buf)?;
-                self.move_to(at + count as u64);
+                if count > 0 {
+                    self.move_to(at + count as u64);
+                }
                 Ok(count)
+            }
+
+            fn write_vectored(&mut self, bufs: &[IoSlice<'_>]) -> io::Result<usize> {
+                self.write(&joined(bufs))
             }
 
             fn flush(&mut self) -> io::Result<()> {
@@ -252,6 +270,7 @@ macro_rules! has_position {
                     SeekFrom::Current(by) => self.position().checked_add_signed(by),
                     SeekFrom::End(by) => self.metadata()?.len().checked_add_signed(by),
                 };
+                let position = position.filter(|position| i64::try_from(*position).is_ok());
                 Ok(position.inspect(|position| self.move_to(*position)).ok_or(ErrorKind::InvalidInput)?)
             }
         }

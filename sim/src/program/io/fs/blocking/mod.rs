@@ -15,9 +15,9 @@ use std::io::{self, ErrorKind, Read, Write};
 use std::path::{Path, PathBuf};
 
 pub use self::file::File;
-use super::absolute;
 pub use super::entries::{BlockingDirEntry as DirEntry, BlockingReadDir as ReadDir, FileType, Metadata};
 pub use super::options::BlockingOpenOptions as OpenOptions;
+use super::{absolute, steps};
 use crate::os::FileSystem;
 use crate::program::io::{NEEDS_DRIVE, Running};
 
@@ -45,8 +45,7 @@ pub fn write(path: impl AsRef<Path>, contents: impl AsRef<[u8]>) -> io::Result<(
 
 /// [Writes](write()) the bytes of one file to another, and returns their number.
 pub fn copy(from: impl AsRef<Path>, to: impl AsRef<Path>) -> io::Result<u64> {
-    let bytes = read(from)?;
-    write(to, &bytes).map(|()| bytes.len() as u64)
+    steps::finish(steps::copy(from.as_ref(), to.as_ref()))
 }
 
 /// Moves a name, and replaces what `to` was.
@@ -76,9 +75,7 @@ pub fn create_dir(path: impl AsRef<Path>) -> io::Result<()> {
 
 /// Makes a directory and those above it, as far as they are missing.
 pub fn create_dir_all(path: impl AsRef<Path>) -> io::Result<()> {
-    let is_missing = |path: &&Path| !path.as_os_str().is_empty() && !metadata(path).is_ok_and(|found| found.is_dir());
-    let ancestors: Vec<&Path> = path.as_ref().ancestors().collect();
-    ancestors.into_iter().rev().filter(is_missing).try_for_each(create_dir)
+    steps::finish(steps::create_dir_all(path.as_ref()))
 }
 
 /// Removes an empty directory.
@@ -88,11 +85,7 @@ pub fn remove_dir(path: impl AsRef<Path>) -> io::Result<()> {
 
 /// Removes a directory with all that is in it.
 pub fn remove_dir_all(path: impl AsRef<Path>) -> io::Result<()> {
-    for entry in read_dir(&path)? {
-        let entry = entry?;
-        if entry.file_type()?.is_dir() { remove_dir_all(entry.path())? } else { remove_file(entry.path())? }
-    }
-    remove_dir(path)
+    steps::finish(steps::remove_dir_all(path.as_ref()))
 }
 
 /// The kind and the length of what `path` names.
